@@ -61,7 +61,7 @@ func (e *ErasedError) Error() string {
 // Decision is the result of [Decide].
 type Decision[S any] struct {
 	State    S             // state on which the decision was based, before the new events
-	Events   []event.Event // appended events, with their IDs; empty if there was nothing to do
+	Events   []event.Event // appended events, with IDs but no positions, versions or times (see Result); empty if there was nothing to do
 	Result   Result        // result of the append; zero if nothing was appended
 	Position uint64        // log position at which State was read
 	Tries    int           // number of calls to Decider.Decide

@@ -35,36 +35,6 @@ func (c *Client) AppendIn(ctx context.Context, in time.Duration, a event.Append)
 	return c.setTimer(ctx, "in", max(in, 0).String(), a)
 }
 
-// RescheduleTimer replaces the timer id with a new one, as set by [Client.AppendAt]. a.Key must differ from the key of the
-// old timer. If the old timer has fired, the error satisfies [IsAlreadySettled].
-//
-// The new timer is set before the old one is cancelled, so a failure never leaves the caller without a timer. If the call is
-// interrupted, both may be pending: repeat it with the same a.Key.
-func (c *Client) RescheduleTimer(ctx context.Context, id string, at time.Time, a event.Append) (TimerSet, error) {
-	old, err := c.Timer(ctx, id)
-	if err == nil && old.State != api.TimerWaiting {
-		_, err = c.CancelTimer(ctx, id) // fails unless the timer was cancelled, as by an earlier attempt of this call
-	}
-	if err != nil {
-		return TimerSet{}, err
-	}
-	set, err := c.AppendAt(ctx, at, a)
-	if err != nil {
-		return TimerSet{}, err
-	}
-	if set.Timer == id {
-		return TimerSet{}, invalidRequest("the new timer needs a different key than the timer that it replaces")
-	}
-	if _, err = c.CancelTimer(ctx, id); !IsAlreadySettled(err) {
-		return set, err
-	}
-	// The old timer fired in between.
-	if _, err := c.CancelTimer(ctx, set.Timer); err != nil {
-		return set, fmt.Errorf("timer %s has fired; cancel its replacement %s: %w", id, set.Timer, err)
-	}
-	return TimerSet{}, err
-}
-
 func (c *Client) setTimer(ctx context.Context, member, when string, a event.Append) (TimerSet, error) {
 	key := a.Key
 	if key == "" {

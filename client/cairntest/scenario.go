@@ -78,6 +78,9 @@ func (s Scenario[S]) ThenError(want error) {
 // run folds the history into a new state, and decides.
 func (s Scenario[S]) run() ([]event.Event, error) {
 	d := &s.decider
+	if err := d.Query.Check(); err != nil {
+		return nil, err
+	}
 	var state S
 	if d.Begin != nil {
 		state = d.Begin()
@@ -98,7 +101,25 @@ func (s Scenario[S]) run() ([]event.Event, error) {
 			return nil, err
 		}
 	}
-	return d.Decide(&state)
+	events, err := d.Decide(&state)
+	if err != nil || len(events) == 0 {
+		return nil, err
+	}
+	return events, s.check(events)
+}
+
+// check validates new events as a node does.
+func (s Scenario[S]) check(events []event.Event) error {
+	a := event.Append{Events: slices.Clone(events)}
+	hasDefaultStream := len(s.decider.Streams) > 0 || s.decider.Query.IsZero()
+	for i := range a.Events {
+		e := &a.Events[i]
+		e.Data, e.IDChosen = storedData(e), e.ID != ""
+		if hasDefaultStream {
+			e.Stream = s.streamOf(e)
+		}
+	}
+	return a.Check()
 }
 
 func (s Scenario[S]) streamOf(e *event.Event) string {

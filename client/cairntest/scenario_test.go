@@ -65,3 +65,21 @@ func TestGiven_Fails(t *testing.T) {
 		}
 	}
 }
+
+func TestGiven_RejectsWhatANodeRejects(t *testing.T) {
+	for name, c := range map[string]struct {
+		queryTag string
+		decided  event.Event
+	}{
+		"no stream":       {"t", event.Event{Type: "A"}},
+		"empty tag":       {"t", event.Event{Type: "A", Stream: "a-1", Tags: []string{""}}},
+		"empty query tag": {"", event.Event{Type: "A", Stream: "a-1"}},
+	} {
+		f := &failures{TB: t}
+		d := client.Decider[int]{Query: event.Query{Items: []event.QueryItem{{Tags: []string{c.queryTag}}}}}
+		Given(f, d).When(func(*int) ([]event.Event, error) { return []event.Event{c.decided}, nil }).ThenEvents(c.decided)
+		if f.count != 1 {
+			t.Errorf("%s: got %d failures, want 1", name, f.count)
+		}
+	}
+}

@@ -476,8 +476,10 @@ func (p *program) decide(ctx context.Context, a *arguments) (any, error) {
 	}
 	made, err := client.Decide(ctx, p.client, client.Decider[int]{
 		Streams: a.Streams,
-		Fold: func(count *int, _ *event.Event) error {
-			*count++
+		Fold: func(count *int, e *event.Event) error {
+			if *count++; e.Type == "Reset" {
+				*count = 0
+			}
 			return nil
 		},
 		Decide: func(count *int) ([]event.Event, error) {

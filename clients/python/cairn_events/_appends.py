@@ -10,6 +10,7 @@ from typing import Any
 
 from ._event import Delivery, Event, new_id
 from ._json import encode
+from ._payload import payload
 from ._reads import Reads, texts
 from ._requests import Request
 from ._shared import FailedLine, Sharing
@@ -193,8 +194,8 @@ def form_of(event: Event, stream: str, schemas: Mapping[str, int]) -> dict[str, 
     if event.content_type:
         form["content_type"], form["data_base64"] = event.content_type, base64.b64encode(event.data).decode()
     elif event.data is not None:
-        form["data"] = event.data
-    form.update({name: value for name in _OPTIONAL if (value := getattr(event, name))})
+        form["data"] = payload(event.data)
+    form.update({name: payload(value) for name in _OPTIONAL if (value := getattr(event, name))})
     if event.tags:
         form["tags"] = texts(event.tags)
     if not event.schema and event.type in schemas:

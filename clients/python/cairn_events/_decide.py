@@ -6,19 +6,19 @@ import inspect
 import math
 import random
 import time
-import warnings
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Generic, TypeVar
 
-from ._appends import MAX_PAUSE, MIN_PAUSE, Appends, answers
+from ._appends import MAX_PAUSE, MIN_PAUSE, Appends, answers, as_list
 from ._calls import Caller
 from ._event import Delivery, Event, new_id
 from ._http import Response
 from ._json import encode
+from ._objects import reachable
 from ._reads import query_of, read_events
 from ._requests import Request, may_hold_later, path, with_query
-from ._state import copy_state
+from ._state import preserving, protected_parts
 from ._turns import Place
 from .errors import ConditionFailed, Deleted, Erased, IdReused, NotFound, OutcomeUnknown, Problem
 from .types import Appended, Condition, Query, QueryItem
@@ -38,20 +38,18 @@ class Decision(Generic[S]):
     state: S
     """On which the decision is based."""
     events: Sequence[Event] = ()
-    """That were appended; none = there was nothing to do."""
+    """The events as sent; empty if there was nothing to do. Their positions, versions and time are only in appended."""
     appended: Appended | None = None
     """The response to the append."""
     tries: int = 0
     """How often the decision was made."""
 
 
-def _copied(state: S) -> list[S]:
-    """Return a copy of a state, because fold may change it in place; none = it can't be copied."""
-    try:
-        return [copy_state(state)]
-    except Exception as error:
-        warnings.warn(f"begin cannot be copied ({error}): pass a new value to each decision if fold modifies it", stacklevel=3)
-        return []
+def decided_events(returned: Event | Iterable[Event] | None) -> list[Event]:
+    """Return the result of a decide callback as a list."""
+    if returned is None:
+        raise TypeError("decide returned None: return an Event, a list of events, or [] if there is nothing to do")
+    return as_list(returned)
 
 
 def _matches(item: QueryItem, event: Event) -> bool:
@@ -70,7 +68,8 @@ class Decides(Appends):
         """Append what depends on other events, and only if none of those was added meanwhile.
 
         fold gets each event of the streams, and each that the query matches, once and in their order, and returns the
-        new state; the first is a deep copy of begin. decide returns the events to append, to the first stream unless they name
+        new state; the first is begin, which is restored if a callback modifies it (the README has the limits).
+        decide returns the events to append, to the first stream unless they name
         another. If another program was faster, the new events are read, and decide is called again. So it must have
         no side effects. After so many tries, ConditionFailed is raised. None = 30, and more until retry_for is over.
 
@@ -85,8 +84,8 @@ class Decides(Appends):
         io.check_callable("decide", decide)
         names = [streams] if isinstance(streams, str) else list(streams)
         model = _Model(self._caller, names, query_of(query))
-        first = _copied(begin)
-        made = Decision(first[0] if first else begin)
+        parts = protected_parts(begin)
+        made = Decision(begin)
         most, patience = (_TRIES, time.monotonic() + self._caller.options.retry_for) if tries is None else (tries, -math.inf)
 
         def may_try_again() -> bool:
@@ -102,16 +101,17 @@ class Decides(Appends):
                     new = await model.read()
                 except Deleted:  # the state has events of a stream that was deleted since
                     made.tries += 1
-                    if not may_try_again() or not first:
+                    if not may_try_again() or parts is None:
                         raise
                     model = _Model(self._caller, names, model.query)
-                    made.state, decided = copy_state(begin), []
+                    made.state, decided = begin, []
                     continue
-                made.state = await self._folded(made.state, new, fold, fail_on_erased)
+                made.state = await self._folded(begin if parts else None, made.state, new, fold, fail_on_erased)
                 if new or not decided:
                     made.tries += 1
-                    chosen: Event | Iterable[Event] = await io.result("decide", decide(made.state))
-                    decided = [chosen] if isinstance(chosen, Event) else list(chosen)
+                    # Protecting begin makes other threads wait, so skip it if the callback cannot reach begin.
+                    shares = parts and any(id(part) in parts for part in reachable(made.state))
+                    made.state, decided = await self._decided(begin if shares else None, made.state, decide)
                 if not decided:
                     return made
                 # Another program may append exactly the same. With ids of its own, only a key tells them apart.
@@ -135,11 +135,26 @@ class Decides(Appends):
         finally:
             place.leave()
 
-    async def _folded(self, state: Any, events: list[Event], fold: Callable[[Any, Event], Any], fail_on_erased: bool) -> Any:
+    async def _decided(self, protected: object, state: Any, decide: Callable[[Any], Any]) -> tuple[Any, list[Event]]:
+        """Return the state after decide, which may have modified it, and the new events."""
+        with preserving(protected) as outcome:
+            returned = decide(state)
+            outcome.awaited = isinstance(returned, (Awaitable, AsyncIterator))
+            outcome.value = state, decided_events(await self._caller.io.result("decide", returned))
+        return outcome.value[0], outcome.value[1]
+
+    async def _folded(self, protected: object, state: Any, events: list[Event], fold: Callable[[Any, Event], Any], fail_on_erased: bool) -> Any:
         """Return the state after these events."""
         for event in events:
             if fail_on_erased and event.erased:
                 raise Erased(event.stream, event.version, event.position)
+            if protected is not None:
+                with preserving(protected) as outcome:
+                    returned = fold(state, event)
+                    outcome.awaited = inspect.isawaitable(returned)
+                    outcome.value = await self._caller.io.result("fold", returned)
+                state = outcome.value
+                continue
             before, state = state, fold(state, event)
             if type(state) is not type(before) and inspect.isawaitable(state):  # the first test is much quicker
                 state = await self._caller.io.result("fold", state)

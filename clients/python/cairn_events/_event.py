@@ -28,7 +28,8 @@ class Event:
 
     type: str
     data: Any = None
-    """A JSON value: what json.loads returns, or Decimal. It is bytes if content_type is set."""
+    """A JSON value: what json.loads returns, or Decimal. It is bytes if content_type is set. An append converts
+    dataclasses, enums, dates, times and UUIDs to JSON."""
     stream: str = field(default="", kw_only=True)
     id: str = field(default="", kw_only=True)
     """Unique in its stream. Without one, the client makes it."""
@@ -118,6 +119,8 @@ def rfc3339(when: datetime | str) -> str:
     """Return a time as requests have it."""
     if isinstance(when, str):
         return when
+    if not hasattr(when, "astimezone"):
+        raise TypeError(f"expected a datetime with a time zone or an RFC 3339 string, got {when!r}")
     if when.tzinfo is None:
         raise ValueError(f"{when!r} has no time zone; use datetime.now(timezone.utc), for example")
     return when.astimezone(timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")

@@ -62,6 +62,8 @@ class FollowsRows(Rows):
         try:
             async with aclosing(feed.batches(Outage(io, f"the subscription to projection {projection}", interrupted))) as batches:
                 async for batch in batches:
+                    if store is not None and batch.reset:  # position 0 makes a restart begin with a full copy
+                        await io.result("checkpoint.save", store.save(f"0@{place(batch.checkpoint or feed.target)[1]}"))
                     yield batch
                     if store is not None and batch.checkpoint:
                         await io.result("checkpoint.save", store.save(batch.checkpoint))

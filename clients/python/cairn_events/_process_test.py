@@ -23,7 +23,7 @@ from ._json import decoder, encode
 from ._process import AsyncProcess, Process
 from ._process_run import Document, Run, Worker
 from ._reads import read_event, texts
-from ._times import duration
+from ._times import parse_time
 from ._verdicts import reason_of
 
 Function: TypeAlias = "Callable[[Process], None] | Callable[[AsyncProcess], Awaitable[None]]"
@@ -79,8 +79,11 @@ class _Test:
             self._rules.ask({"append": [form_of(event, event.stream or "test", {})]})
         await self._retry()
 
-    async def _advance(self, time: timedelta) -> None:
-        await self._hand_out(duration(time))
+    async def _advance(self, time: timedelta | str) -> None:
+        kind, delay = parse_time(time)
+        if kind != "in":
+            raise ValueError(f"advance takes a timedelta or a duration such as '7d', got {time!r}")
+        await self._hand_out(delay)
         await self._retry()
 
     async def _set_row(self, projection: str, key: str, state: object) -> None:
@@ -155,7 +158,7 @@ class ProcessTest(_Test):
         If a step fails, or a process needs a person, that error is raised. The next call tries again."""
         self._run(self._append(events))
 
-    def advance(self, time: timedelta) -> None:
+    def advance(self, time: timedelta | str) -> None:
         """Move the clock on. Processes whose time is up meanwhile go on, as in append."""
         self._run(self._advance(time))
 
@@ -184,7 +187,7 @@ class AsyncProcessTest(_Test):
     async def append(self, *events: Event) -> None:
         await self._append(events)
 
-    async def advance(self, time: timedelta) -> None:
+    async def advance(self, time: timedelta | str) -> None:
         await self._advance(time)
 
     async def set_row(self, projection: str, key: str, state: object) -> None:

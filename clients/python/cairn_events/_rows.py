@@ -11,10 +11,11 @@ from ._endpoints import Endpoints
 from ._event import rfc3339
 from ._reads import consistency, place
 from ._requests import Request, path, with_query
-from .errors import CairnError
+from .errors import CairnError, InvalidRequest
 from .types import Row, RowHistoryHistory, RowPage, RowState, StreamState
 
 ROWS_PER_PAGE = 1000
+_ADVICE = "check the field names, and test optional fields with has()"
 
 
 def _state_request(
@@ -30,6 +31,11 @@ def _same_generation(projection: str, previous: int, current: int) -> int:
     if previous not in (0, current):
         raise CairnError(f"projection {projection} got a new definition during the read: restart the read")
     return current
+
+
+def _warn_of_failures(projection: str, page: RowPage) -> None:
+    if failed := page.get("failed"):
+        warnings.warn(f"where failed for {failed['rows']} rows of projection {projection}: {failed['reason']}; {_ADVICE}", stacklevel=2)
 
 
 class Rows(Endpoints):
@@ -68,6 +74,8 @@ class Rows(Endpoints):
         request = _state_request(path("projections", projection, "rows"), at_position, at_time, min_position, local,
                                  prefix=prefix, after=after, where=where, limit=limit)
         result: RowPage = await self._caller.fetch(request)
+        if not result["rows"]:
+            _warn_of_failures(projection, result)
         return result
 
     async def rows(
@@ -77,8 +85,8 @@ class Rows(Endpoints):
         """Iterate over the rows of a projection in key order, all as of the same position. Each row is a dict.
 
         where is a CEL expression over key and state, such as "state.total > 100". Rows for which it fails are omitted with a
-        warning. So are rows of the past whose streams have since been deleted."""
-        generation = 0
+        warning. So are rows of the past whose streams have since been deleted. If it fails for every row, InvalidRequest is raised."""
+        generation, start, matched, failures, reason = 0, after, False, 0, ""
         while limit != 0:
             request = _state_request(path("projections", projection, "rows"), at_position, at_time, min_position, local,
                                      prefix=prefix, after=after, where=where, limit=min(limit or ROWS_PER_PAGE, ROWS_PER_PAGE))
@@ -89,12 +97,18 @@ class Rows(Endpoints):
                 warnings.warn(f"rows of deleted streams are missing in projection {projection}: {gone['streams']}, such as that of {gone['stream']}",
                               stacklevel=2)
             if failed := page.get("failed"):
-                warnings.warn(f"where failed for {failed['rows']} rows of projection {projection}: {failed['reason']}", stacklevel=2)
+                failures, reason = failures + failed["rows"], failed["reason"]
+            matched, snapshot = matched or bool(page["rows"]), f"{page['as_of']}@{response.log}"
+            if failures and not matched and "next" not in page:
+                unfiltered = self.rows(projection, prefix=prefix, after=start, limit=failures + 1, at_position=snapshot, local=local)
+                if sum([1 async for _ in unfiltered]) <= failures:
+                    raise InvalidRequest({"status": 400, "detail": f"where failed for every row of projection {projection}: {reason}; {_ADVICE}"})
+            _warn_of_failures(projection, page)
             for row in page["rows"]:
                 yield row
             if "next" not in page:
                 return
-            after, at_position, at_time = page["next"], f"{page['as_of']}@{response.log}", None
+            after, at_position, at_time = page["next"], snapshot, None
             if limit is not None:
                 limit -= len(page["rows"])
 

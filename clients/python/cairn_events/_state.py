@@ -1,21 +1,99 @@
-"""Isolates the initial state of a decision from the functions that modify it."""
+"""Isolates the initial state of a decision from the callbacks that modify it.
+
+A callback receives the original objects, because applications compare them by identity. If it modifies some, the decision
+continues with copies of those, and the originals are restored."""
 
 from __future__ import annotations
 
 import copy
-import gc
-from typing import TypeVar
+import threading
+import warnings
+from collections.abc import Generator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any
 
-S = TypeVar("S")
+from ._objects import Contents, detached, is_mutable, reachable
 
-_SENTINEL_DEPTH = 4
+_OVERLAP = "an async fold or decide modified begin while another decision was using it: pass a new begin to each decision"
 
 
-def copy_state(state: S) -> S:
-    """Return a deep copy in which sentinels, made with object(), keep their identity so that `is` still recognizes them."""
-    sentinels: dict[int, object] = {}
-    level: list[object] = [state]
-    for _ in range(_SENTINEL_DEPTH):
-        sentinels |= {id(value): value for value in level if type(value) is object}
-        level = gc.get_referents(*(value for value in level if not callable(value)))
-    return copy.deepcopy(state, sentinels)
+@dataclass(slots=True)
+class _Loan:
+    """An object that running callbacks can reach."""
+
+    original: Contents
+    thread: int
+    users: int = 0
+    spoiled: bool = False
+    """Several suspended callbacks could have made or seen a modification."""
+
+
+# Process-wide, because clients can share an initial state. _returned guards _loans, whose keys are object ids.
+_loans: dict[int, _Loan] = {}
+_returned = threading.Condition()
+
+
+@dataclass(slots=True)
+class Outcome:
+    """What a callback produced. Read value after the with block, which may replace it with a copy."""
+
+    value: Any = None
+    awaited: bool = False
+
+
+@contextmanager
+def preserving(begin: object) -> Generator[Outcome, None, None]:
+    """Undo the block's modifications of begin, but keep them in the outcome. Threads that share a part of begin take turns."""
+    outcome, loans = Outcome(), _borrow(begin)
+    try:
+        yield outcome
+    finally:
+        modified = [loan for loan in loans if loan.original.is_outdated()]
+        try:
+            for loan in modified:
+                loan.spoiled |= outcome.awaited and loan.users > 1
+            if outcome.awaited and any(loan.spoiled for loan in loans):
+                raise TypeError(_OVERLAP)
+            if modified:
+                outcome.value = detached(outcome.value, [loan.original.owner for loan in modified])
+        finally:
+            for loan in modified:
+                loan.original.restore()
+            _release(loans)
+
+
+def protected_parts(begin: object) -> set[int] | None:
+    """Return the ids of the mutable objects in begin, or None if it holds a resource that cannot be restored, such as a socket."""
+    loans = _borrow(begin)
+    try:
+        copy.deepcopy(begin)
+    except Exception as error:  # noqa: BLE001 - classes refuse copying with arbitrary exceptions
+        warnings.warn(f"begin cannot be copied ({error}): pass a new value to each decision if fold modifies it", stacklevel=3)
+        return None
+    finally:
+        _release(loans)
+    return {id(loan.original.owner) for loan in loans}
+
+
+def _borrow(begin: object) -> list[_Loan]:
+    thread = threading.get_ident()
+    with _returned:
+        while _loans and any(id(part) in _loans and _loans[id(part)].thread != thread for part in reachable(begin)):
+            _returned.wait()
+        loans = [_loans.get(id(part)) or _Loan(Contents(part), thread) for part in reachable(begin) if is_mutable(part)]
+        if any(loan.users and loan.original.is_outdated() for loan in loans):
+            raise TypeError(_OVERLAP)
+        for loan in loans:
+            loan.users += 1
+            _loans[id(loan.original.owner)] = loan
+        return loans
+
+
+def _release(loans: list[_Loan]) -> None:
+    with _returned:
+        for loan in loans:
+            loan.users -= 1
+            if not loan.users:
+                del _loans[id(loan.original.owner)]
+        _returned.notify_all()

@@ -3,15 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from datetime import timedelta
 from typing import Any
 
 from ._appends import Appends, as_list, highest
-from ._event import Event, new_id
+from ._event import Event, datetime_of, new_id, reaction_id
 from ._json import encode
 from ._requests import Request, path
-from ._times import When, parse_time
-from .errors import AlreadySettled
+from ._times import When, due_time, parse_time
+from .errors import AlreadySettled, IdReused, InvalidRequest, NotFound
 from .types import Condition, Timer, TimerSet
+
+# Allows for clock skew and commit latency when due times are compared.
+_DUE_TOLERANCE = timedelta(minutes=1)
+
+
+def _state_of(timer: Timer) -> str:
+    """An erased timer stays pending until it is due, but has no events."""
+    return "erased or is unreadable with this token" if timer["state"] == "waiting" and "events" not in timer else timer["state"]
 
 
 class Timers(Appends):
@@ -39,22 +48,36 @@ class Timers(Appends):
         self, id: str, when: When, stream: str | None, events: Event | Iterable[Event], *, version: int | None = None,
         exists: bool | None = None, conditions: Iterable[Condition] = (), key: str = "",
     ) -> TimerSet:
-        """Replace the timer id with a new one, which takes the arguments of append_at and needs its own key. Raise AlreadySettled
-        if the old timer has fired.
+        """Replace the timer id with a new one, and return it for the next change. The arguments are those of append_at, but key
+        must be empty: it is derived from id, so a timer has at most one replacement, even with concurrent calls. Raise
+        AlreadySettled if the old timer has finished, was cancelled or erased, or has a different replacement.
 
         The new timer is set before the old one is cancelled, so a failure never leaves you without a timer. If the call is
-        interrupted, both may be pending: repeat it with the same key."""
-        if (await self.timer(id))["state"] != "waiting":
-            await self.cancel_timer(id)  # raises unless the timer was cancelled, as by an earlier attempt of this call
-        new = await self.append_at(when, stream, events, version=version, exists=exists, conditions=conditions, key=key)
-        if new["timer"] == id:
-            raise ValueError("the new timer needs a different key than the timer that it replaces")
+        interrupted, both may be pending: repeat it."""
+        if key:
+            raise InvalidRequest({"status": 400, "detail": "omit the key: rescheduling derives it from the ID of the old timer"})
+        key = reaction_id(Event("", id=id), "reschedule")
+        replacement = f"{key}/0"
+        if (state := _state_of(await self.timer(id))) != "waiting":
+            try:
+                await self.timer(replacement)
+            except NotFound:
+                raise AlreadySettled({"status": 409, "detail": f"timer {id} was {state}: set a new timer instead"}) from None
+        try:
+            new = await self.append_at(when, stream, events, version=version, exists=exists, conditions=conditions, key=key)
+        except (IdReused, AlreadySettled):
+            new = None  # another call set the replacement, but may have been interrupted before cancelling the old timer
         try:
             await self.cancel_timer(id)
-        except AlreadySettled:  # the old timer fired in between
-            await self.cancel_timer(new["timer"])
+        except AlreadySettled:  # the old timer finished in between
+            await self.cancel_timer(replacement)
             raise
-        return new
+        stored = await self.timer(replacement)
+        deviation = abs(datetime_of(stored["at"]) - due_time(when, datetime_of(stored["set"])))
+        if new and "events" in stored and deviation < _DUE_TOLERANCE:
+            return new
+        detail = f"timer {id} was already replaced by {replacement} ({_state_of(stored)}, due at {stored['at']}): use that ID"
+        raise AlreadySettled({"status": 409, "detail": detail})
 
     async def timers(self) -> list[Timer]:
         """Return the timers that wait, the earliest first."""

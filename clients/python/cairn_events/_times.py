@@ -40,3 +40,11 @@ def parse_time(when: object) -> tuple[Literal["at", "in"], str]:
     if _DURATION.fullmatch(when):
         return "in", when
     raise ValueError(f"expected a duration such as '15m' or an RFC 3339 timestamp with a time zone, got {when!r}")
+
+
+def due_time(when: When, now: datetime) -> datetime:
+    """Return, to the second, when a timer that is set at now is due."""
+    kind, text = parse_time(when)
+    if kind == "in":
+        return now + timedelta(seconds=seconds(text))
+    return max(now, datetime.strptime(re.sub(r"\.\d+", "", text), "%Y-%m-%dT%H:%M:%S%z"))

@@ -139,7 +139,7 @@ class Runner:
             when = [timedelta(seconds=seconds(a["in"]))] if "in" in a else [a[k] for k in ("id", "at") if k in a]
             return getattr(client, name)(*when, a.get("stream"), events(a["events"]), **more)
         if name == "decide":
-            return client.decide(a["streams"], begin=self.begin, fold=fold_in_place,
+            return client.decide(a["streams"], begin=self.begin, fold=lambda seen, event: self.begin if event.type == "Reset" else fold_in_place(seen, event),
                                  decide=lambda seen: [Event(**a["add"])] if len(seen) < a["below"] else [])
         if name == "tell_process":
             return getattr(client, a["to"] + "_process")(**{k: v for k, v in a.items() if k != "to"})

@@ -49,7 +49,8 @@ class Endpoints(unittest.TestCase):
         self.assertEqual("slot-1007", cairn.rows_page("slots", after=page["next"])["rows"][0]["key"])
         self.assertEqual(1001, len(list(cairn.rows("slots", limit=1001))))
         with self.assertWarnsRegex(UserWarning, "where failed"):
-            self.assertEqual([], list(cairn.rows("slots", where="state.m > 4")))
+            self.assertEqual([], list(cairn.rows("slots", where="state.n > 4 && state.m > 4")))
+        self.assertRaisesRegex(Exception, "where failed for every row", list, cairn.rows("slots", where="state.m > 4"))
         self.assertEqual(1, len(cairn.row("slots", "slot-1000", origins=True)["origins"]["events"]))
         cairn.append("slot-1000", [Event("Changed", {})] * 150)
         self.assertEqual(151, len(list(cairn.row_history("slots", "slot-1000"))))

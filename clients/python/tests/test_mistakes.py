@@ -2,13 +2,17 @@
 
 import threading
 import unittest
-from datetime import timedelta
+from dataclasses import dataclass
+from datetime import date, datetime, timedelta, timezone
+from decimal import Decimal
+from enum import Enum
 from itertools import count
 from typing import Any
 from unittest import mock
+from uuid import uuid4
 
 from cairn_events import Cairn, Event, Process, ProcessTest
-from cairn_events.errors import InvalidEvent, InvalidRequest
+from cairn_events.errors import AlreadySettled, InvalidEvent, InvalidRequest
 
 from tests.proxy import Proxy, need_cairn
 
@@ -36,12 +40,53 @@ class Mistakes(unittest.TestCase):
         self.assertRaises(rejected, cairn.delete, "a-1", before=False)
         self.assertEqual(1, len(list(cairn.read("a-1"))))
 
-    def test_initial_state_keeps_sentinels(self) -> None:
-        unset = object()
-        begin = {"owner": unset}
-        state = self.connect().decide("a-1", begin=begin, fold=lambda state, _: state, decide=lambda _: []).state
-        self.assertIsNot(begin, state)
-        self.assertIs(unset, state["owner"])
+    def test_initial_state_keeps_its_identity(self) -> None:
+        begin = {"owner": object()}
+        self.assertIs(begin, self.connect().decide("a-1", begin=begin, fold=lambda state, _: state, decide=lambda _: []).state)
+
+    def test_decide_may_modify_the_initial_state(self) -> None:
+        def decide(state: list[int]) -> Event:
+            state.append(1)
+            return Event("Counted", state)
+
+        cairn, begin = self.connect(), [0]
+        for stream in ("b-1", "b-2"):
+            cairn.decide(stream, begin=begin, fold=lambda state, _: state, decide=decide)
+            self.assertEqual([[0, 1]], [event.data for event in cairn.read(stream)])
+
+    def test_wrong_types_are_explained(self) -> None:
+        cairn: Any = self.connect()
+        self.assertRaisesRegex(TypeError, "returned None", cairn.decide, "a-1", begin=0, fold=lambda *_: 0, decide=lambda _: None)
+        self.assertRaisesRegex(TypeError, "expected a datetime", list, cairn.rows("a", at_time=date(2030, 1, 1)))
+
+    def test_payload_conversions(self) -> None:
+        class Kind(Enum):
+            BOOK = "book"
+
+        @dataclass
+        class Loan:
+            terms: object
+
+        cairn, uuid = self.connect(), uuid4()
+        data = Loan({Kind.BOOK: (uuid, date(2030, 1, 2), datetime(2030, 1, 2, tzinfo=timezone.utc), Decimal("1.5"))})
+        cairn.append("b-1", Event("Lent", data, meta={"request": uuid}))
+        self.assertEqual({"terms": {"book": [str(uuid), "2030-01-02", "2030-01-02T00:00:00.000000Z", 1.5]}}, cairn.event_at("b-1", 1).data)
+        self.assertRaisesRegex(ValueError, "time zone", cairn.append, "b-1", Event("Lent", datetime.fromisoformat("2030-01-02")))
+
+    def test_rescheduling_with_another_delay(self) -> None:
+        cairn, due = self.connect(), Event("Due")
+        old = cairn.append_at("1h", "a-1", due)["timer"]
+        self.assertEqual(cairn.reschedule_timer(old, "2h", "a-1", due), cairn.reschedule_timer(old, "2h", "a-1", due))
+        self.assertRaises(AlreadySettled, cairn.reschedule_timer, old, "3h", "a-1", due)
+
+    def test_reset_clears_the_checkpoint_of_rows(self) -> None:
+        cairn, store = self.connect(), mock.Mock()
+        store.load.return_value = cairn.position()
+        cairn.define_projection("a", {"match": {"category": "a"}})
+        for _ in range(2):
+            self.assertTrue(next(cairn.follow_rows("a", checkpoint=store)).reset)
+            store.load.return_value = store.save.call_args.args[0]
+            self.assertRegex(store.load(), "^0@.")
 
     def test_initial_state_that_cannot_be_copied(self) -> None:
         with self.assertWarnsRegex(UserWarning, "cannot be copied"):
@@ -67,5 +112,5 @@ class Mistakes(unittest.TestCase):
         test = ProcessTest("remind", remind, key="a", begins="Booked")
         test.append(Event("Booked", tags=["a:1"]))
         for expected in ("remind.Waiting", "remind.Ended"):
-            test.advance(timedelta(minutes=90))
+            test.advance("90m")
             self.assertEqual(expected, test.read("remind-1")[-1].type)

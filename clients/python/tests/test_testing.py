@@ -3,6 +3,7 @@
 import os
 import unittest
 from itertools import count
+from typing import Any
 from unittest import mock
 
 from cairn_events import Cairn, Event, Unavailable
@@ -36,12 +37,22 @@ class Testing(unittest.TestCase):
     def test_scenario_fails(self) -> None:
         empty = given([], begin=NOTHING, fold=collect)
         scenario = empty.when(lambda _: Event("A", 1))
-        for wrong in (NOTHING, [Event("A")], [Event("B", 1)], [Event("A", 1, tags=["t"])]):
+        for wrong in (NOTHING, [Event("A")], [Event("A", True)], [Event("B", 1)], [Event("A", 1, tags=["t"])]):
             self.assertRaises(AssertionError, scenario.then_events, wrong)
         self.assertRaises(AssertionError, scenario.then_raises, Exception)
         calls = count(1)
         with self.assertRaisesRegex(AssertionError, "second run"):
             empty.when(lambda _: Event("A", next(calls))).then_events(Event("A", 1))
+
+    def test_given_rejects_what_decide_rejects(self) -> None:
+        queries: list[Any] = [[{"type": ["A"]}], [{"tags": "a:b"}], {"tags": "a:b"}]
+        for query in queries:
+            self.assertRaisesRegex(ValueError, "query", given, [], begin=NOTHING, fold=collect, query=query)
+        empty = given([], begin=NOTHING, fold=collect, query=[{"tags": ["t"]}])
+        empty.when(lambda _: Event("A")).then_raises(ValueError, "no stream")
+        wrong: list[Any] = [[7], [""], ["t", "t"]]
+        for tags in wrong:
+            empty.when(mock.Mock(return_value=Event("A", stream="a-1", tags=tags))).then_raises(ValueError, "tags")
 
     def test_node_is_isolated_and_stops(self) -> None:
         need_cairn()

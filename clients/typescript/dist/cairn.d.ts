@@ -102,14 +102,15 @@ export declare abstract class Client extends GroupEndpoints {
     appendAt<E extends AnyEvent>(when: Date | string, stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.TimerSet>;
     appendAt<E extends AnyEvent>(when: Date | string, events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.TimerSet>;
     /**
-     * Replaces the timer `id` with a new one, which takes the arguments of `appendAt` and needs its own key. It throws
-     * {@link AlreadySettled} if the old timer has fired.
+     * Replaces the timer `id` with a new one, and returns it for the next change. The arguments are those of `appendAt`, except
+     * that the key is derived from `id`, so a timer has at most one replacement, even with concurrent calls. It throws
+     * `AlreadySettled` if the old timer has finished, was cancelled or erased, or has a different replacement.
      *
      * The new timer is set before the old one is cancelled, so a failure never leaves you without a timer. If the call is
-     * interrupted, both may be pending: repeat it with the same key.
+     * interrupted, both may be pending: repeat it.
      */
-    rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.TimerSet>;
-    rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.TimerSet>;
+    rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: Omit<AppendOptions, "key">): Promise<api.TimerSet>;
+    rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, events: NewEvent<E> | readonly NewEvent<E>[], options?: Omit<AppendOptions, "key">): Promise<api.TimerSet>;
     /** The timers that wait, the earliest first. */
     timers(signal?: AbortSignal): Found<api.Timer>;
     /** A timer, also one that has ended. */

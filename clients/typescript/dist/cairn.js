@@ -2,7 +2,6 @@ import { Appends } from "./appends.js";
 import { Cluster } from "./cluster.js";
 import { decide } from "./decide.js";
 import { apiPath, list, send, signalOf } from "./endpoints.js";
-import { AlreadySettled } from "./errors.js";
 import { eventsOf, filterNames, filterOf, queryOf, readCall, readOptionNames, rowOf, schemasOf, streamPath, } from "./events.js";
 import { follow } from "./follow.js";
 import { followRows } from "./followrows.js";
@@ -12,14 +11,15 @@ import { complete, newId } from "./ids.js";
 import { stringify } from "./json.js";
 import { checkNames, invalid } from "./names.js";
 import { address } from "./nodes.js";
-import { checkOptions, checkSettings } from "./options.js";
+import { checkOptions } from "./options.js";
 import { define, work } from "./process.js";
 import { processCommand } from "./processcommands.js";
 import { processStatus } from "./processstatus.js";
 import { rawCall } from "./rawcall.js";
 import { Found, FoundInStream, pageSize, withQuery } from "./reading.js";
+import { reschedule } from "./reschedule.js";
 import { answering, latest, settling, tagged } from "./settling.js";
-import { parseTime, timeFormats } from "./times.js";
+import { timerTime } from "./times.js";
 import { currentTrace } from "./trace.js";
 import { Work, workerOptionNames } from "./work.js";
 /**
@@ -31,7 +31,7 @@ export class Client extends GroupEndpoints {
     #platform;
     constructor(platform, given = {}) {
         if (typeof given !== "string")
-            checkSettings("Cairn", given ?? {}, ["nodes", "token", "ca", "schemas", "fixed", "attemptTimeout", "retryFor"]);
+            checkOptions("Cairn", given ?? {}, ["nodes", "token", "ca", "schemas", "fixed", "attemptTimeout", "retryFor"]);
         const options = { ...platform.defaults(), ...(typeof given === "string" ? { nodes: given } : given) };
         const { token = "", schemas = {}, fixed = false, attemptTimeout = 3_000, retryFor = 30_000 } = options;
         const nodes = [options.nodes ?? []].flat().map((node) => {
@@ -52,11 +52,11 @@ export class Client extends GroupEndpoints {
         const { append, ...context } = this.#appendOf(given);
         return this.#appends.append(append, context);
     }
-    #appendOf(given) {
+    #appendOf(given, defaultKey) {
         const stream = typeof given[0] === "string" ? given.shift() : undefined;
         const [events, options = {}] = given;
         checkOptions("append", options, ["version", "exists", "conditions", "settles", "key", "signal"]);
-        const { version, exists, conditions = [], settles = [], key, signal } = options;
+        const { version, exists, conditions = [], settles = [], key = defaultKey, signal } = options;
         if (stream !== undefined)
             checkNames(streamPath(stream));
         const all = [...conditions];
@@ -78,30 +78,16 @@ export class Client extends GroupEndpoints {
         return { append, key, place, signal, settles };
     }
     appendAt(when, ...given) {
-        return this.#setTimer(when, given);
+        return this.#setTimer(when, given, undefined);
     }
     async rescheduleTimer(id, when, ...given) {
-        // Cancelling a finished timer throws, unless it was cancelled, as by an earlier attempt of this call.
-        if ((await this.timer(id)).state !== "waiting")
-            await this.cancelTimer(id);
-        const set = await this.#setTimer(when, given);
-        if (set.timer === id)
-            throw invalid("the new timer needs a different key than the timer that it replaces");
-        try {
-            await this.cancelTimer(id);
-        }
-        catch (error) {
-            if (error instanceof AlreadySettled)
-                await this.cancelTimer(set.timer); // the old timer fired in between
-            throw error;
-        }
-        return set;
+        if (this.#appendOf([...given]).key !== undefined)
+            throw invalid("omit the key: rescheduling derives it from the ID of the old timer");
+        return reschedule(this, id, timerTime(when), (key) => this.#setTimer(when, given, key));
     }
-    async #setTimer(when, given) {
-        const { append, key = newId(), place, signal } = this.#appendOf(given);
-        const time = parseTime(when);
-        if (!time)
-            throw invalid(`a timer takes ${timeFormats}, not ${when}`);
+    async #setTimer(when, given, derivedKey) {
+        const { append, key = newId(), place, signal } = this.#appendOf(given, derivedKey);
+        const time = timerTime(when);
         return send(this, {
             method: "POST",
             path: withQuery("/v1/append", { schema: schemasOf(this.#cluster) }),
@@ -216,7 +202,7 @@ export class Client extends GroupEndpoints {
      * refuses.
      */
     async work(group, handle, options = {}) {
-        checkSettings("work", options, [...workerOptionNames, "erased", "inheritTags"]);
+        checkOptions("work", options, [...workerOptionNames, "erased", "inheritTags"]);
         return new Work(this.#cluster, this.#appends, group, handle, options).run();
     }
     /**

@@ -16,8 +16,8 @@ export interface Decider<E extends AnyEvent, S> {
      */
     query?: readonly api.QueryItem[] | api.Query;
     /**
-     * The state before the first event. `fold` receives a deep copy, except of class instances and frozen objects, so one
-     * value can be shared between decisions.
+     * The state before the first event. Decisions can share it: if a callback modifies its plain objects, arrays, maps, sets
+     * or dates, the decision continues with copies, and the originals are restored. Class instances are not protected.
      */
     begin: S;
     /** Returns the state after an event. It must not modify a class instance that is part of `begin`. */
@@ -41,6 +41,8 @@ export interface Decider<E extends AnyEvent, S> {
     settles?: readonly Delivery[];
     signal?: AbortSignal;
 }
+/** The part of a decider that selects events and folds them into a state. Several commands can share it. */
+export type DecisionModel<E extends AnyEvent, S> = Pick<Decider<E, S>, "streams" | "query" | "begin" | "fold" | "failOnErased">;
 /** What was decided. */
 export interface Decision<S> {
     /** On which the decision is based. */
@@ -54,4 +56,6 @@ export interface Decision<S> {
  */
 export declare function decide<E extends AnyEvent, S>(cluster: Cluster, appends: Appends, decider: Decider<E, S>): Promise<Decision<S>>;
 /** Returns the state after the events, without modifying `decider.begin`. */
-export declare function foldEvents<E extends AnyEvent, S>(decider: Pick<Decider<E, S>, "begin" | "fold" | "failOnErased">, from: S, events: readonly Recorded[]): Promise<S>;
+export declare function foldEvents<E extends AnyEvent, S>(decider: DecisionModel<E, S>, from: S, events: readonly Recorded[]): Promise<S>;
+/** Returns the state after `decider.decide`, which may have modified it, and the new events. */
+export declare function runCommand<E extends AnyEvent, S>(decider: Pick<Decider<E, S>, "begin" | "decide">, state: S): Promise<[S, readonly NewEvent<E>[]]>;

@@ -1,17 +1,17 @@
 import { pause } from "./attempt.js";
-import { copyState } from "./copy.js";
 import { ConditionFailed, Deleted, Erased, NotFound } from "./errors.js";
 import { eventPages, queryOf, readCall, schemasOf, streamPath, } from "./events.js";
 import { complete, newId } from "./ids.js";
-import { checkSettings } from "./options.js";
+import { checkOptions } from "./options.js";
 import { answering, latest, settling } from "./settling.js";
+import { preserving } from "./state.js";
 import { QueuePlace } from "./turns.js";
 /**
  * Reads, decides and appends. If another program was faster, it reads the new events and decides
  * again.
  */
 export async function decide(cluster, appends, decider) {
-    checkSettings("decide", decider, [
+    checkOptions("decide", decider, [
         "streams",
         "query",
         "begin",
@@ -53,7 +53,7 @@ export async function decide(cluster, appends, decider) {
             state = await foldEvents(decider, state, events);
             if (events.length > 0 || decided.length === 0) {
                 tried++;
-                decided = await decider.decide(state);
+                [state, decided] = await runCommand(decider, state);
             }
             if (decided.length === 0)
                 return { state, appended: undefined };
@@ -94,10 +94,24 @@ export async function foldEvents(decider, from, events) {
         if (decider.failOnErased && event.erased)
             throw new Erased(event);
         // Checked for every event, because a fold may return `begin` to reset the state.
-        const next = decider.fold(state === decider.begin ? copyState(state) : state, event);
+        const next = preserving(decider.begin, () => decider.fold(state, event));
         state = next instanceof Promise ? await next : next;
     }
     return state;
+}
+/** Returns the state after `decider.decide`, which may have modified it, and the new events. */
+export async function runCommand(decider, state) {
+    const withState = (events) => {
+        if (!Array.isArray(events))
+            throw new TypeError("decide must return an array of events, or [] if there is nothing to do");
+        return [state, events];
+    };
+    return preserving(decider.begin, () => {
+        const events = decider.decide(state);
+        return "then" in Object(events)
+            ? Promise.resolve(events).then(withState)
+            : withState(events);
+    });
 }
 /** For how many tries of other programs a decision pauses at most. */
 const crowd = 16;

@@ -26,7 +26,13 @@ export type Erasable<E extends AnyEvent> = E extends AnyEvent ? (E & {
 /** An event to append. Only `type` is required. */
 export type NewEvent<E extends AnyEvent = AnyEvent> = E extends AnyEvent ? Omit<api.NewStreamEvent, "type" | "data" | "stream"> & {
     stream?: string;
-} & E : never;
+} & (E | Unerased<E>) : never;
+/** Removes the marker that `Erasable` adds, so that a `NewEvent<E>` is also a `NewEvent<Erasable<E>>`. */
+type Unerased<E extends AnyEvent> = "erased" extends keyof E ? E extends {
+    erased: true;
+} ? never : Omit<E, "erased"> & {
+    type: string;
+} : never;
 /** Which events of all streams are meant. All that is given must hold. */
 export interface Filter {
     /** What stands before the first `-` of the streams' names. */

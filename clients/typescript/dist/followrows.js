@@ -16,7 +16,7 @@ export async function* followRows(cluster, projection, options, store) {
     if (typeof options.checkpoint === "string" && /^\d+@/.test(options.checkpoint))
         throw new TypeError('followRows: "checkpoint" names a store; pass the checkpoint of a batch as "after"');
     const outage = new Outage(`the subscription to projection ${projection}`, options.interrupted);
-    const feed = new RowFeed(cluster, projection, options, (await store?.load()) || options.after);
+    const feed = new RowFeed(cluster, projection, options, store, (await store?.load()) || options.after);
     for (;;) {
         let started = Date.now();
         try {
@@ -43,11 +43,13 @@ class RowFeed {
     #cluster;
     #projection;
     #options;
+    #store;
     /** Undefined if the application needs a full copy. */
     #after;
     /** The position that an incomplete series of batches leads to. It is fixed, so that a growing log cannot outrun the reader. */
     #target;
-    constructor(cluster, projection, options, after) {
+    constructor(cluster, projection, options, store, after) {
+        this.#store = store;
         this.#cluster = cluster;
         this.#projection = projection;
         this.#options = options;
@@ -87,6 +89,7 @@ class RowFeed {
         const { batchSize: limit, signal } = this.#options;
         this.#after = undefined;
         this.#target = checkpoint;
+        await this.#store?.save(`0@${part(checkpoint).log}`); // position 0 makes a restart begin with a full copy
         let reset = true;
         for await (const page of rowPages(this.#cluster, this.#projection, { atPosition: checkpoint, limit, signal })) {
             if (page.generation !== generation)

@@ -4,7 +4,7 @@ import { Forbidden, NotFound } from "./errors.js";
 import { schemasOf } from "./events.js";
 import { complete, newId } from "./ids.js";
 import { parse, stringify } from "./json.js";
-import { checkSettings } from "./options.js";
+import { checkOptions } from "./options.js";
 import { Run } from "./processrun.js";
 import { Ways } from "./processways.js";
 import { withQuery } from "./reading.js";
@@ -48,7 +48,7 @@ export function workerOf(name, run, options) {
     return { name, definition: definitionOf(name, options), run: run, id: newId(), ways: new Ways() };
 }
 function definitionOf(name, options) {
-    checkSettings("process", options, ["key", "begins", "hears", ...workerOptionNames]);
+    checkOptions("process", options, ["key", "begins", "hears", ...workerOptionNames]);
     const { key, begins, hears = [] } = options;
     for (const [what, text] of Object.entries({ name, key, begins }))
         if (!text)

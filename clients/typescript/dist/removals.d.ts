@@ -33,8 +33,8 @@ export declare abstract class RemovalEndpoints extends SchemaEndpoints {
      * Deletes each stream of a category a duration after its last event, such as `"30d"`. `null` removes the rule. It requires
      * admin permission.
      */
-    expire(category: string, after: string): Promise<api.ExpiryRule>;
-    expire(category: string, after: null): Promise<undefined>;
+    expire(category: string, after: string, options?: CallOptions): Promise<api.ExpiryRule>;
+    expire(category: string, after: null, options?: CallOptions): Promise<undefined>;
     /** Reports how many streams an expiry rule would delete now. It changes nothing. */
     planExpiry(category: string, after: string, options?: CallOptions): Promise<api.ExpiryRule>;
     /** Returns all expiry rules. */

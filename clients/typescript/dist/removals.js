@@ -17,9 +17,10 @@ export class RemovalEndpoints extends SchemaEndpoints {
     async planDeletion(stream, options = {}) {
         return send(this, deleteCall(stream, options, true));
     }
-    expire(category, after) {
+    expire(category, after, options) {
+        const signal = signalOf("expire", options);
         const path = apiPath("expiry", category);
-        return send(this, after === null ? { method: "DELETE", path, write: true } : slowWriteCall("PUT", path, { after }, undefined));
+        return send(this, after === null ? { method: "DELETE", path, write: true, signal } : slowWriteCall("PUT", path, { after }, signal));
     }
     /** Reports how many streams an expiry rule would delete now. It changes nothing. */
     async planExpiry(category, after, options) {

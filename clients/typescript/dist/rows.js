@@ -1,6 +1,7 @@
 import { apiPath, clusterOf, send } from "./endpoints.js";
 import { readCall, schemasOf } from "./events.js";
 import { LookupEndpoints } from "./lookups.js";
+import { invalid } from "./names.js";
 import { checkOptions } from "./options.js";
 import { Found, FoundRows, pages } from "./reading.js";
 const stateOptionNames = ["atVersion", "atPosition", "atTime", "minPosition", "local", "signal"];
@@ -36,15 +37,16 @@ export class RowEndpoints extends LookupEndpoints {
                 if (count >= limit)
                     return;
             }
-            // A misspelled field would otherwise look like an empty result.
-            if (failed && count === 0)
-                console.warn(`cairn: where failed for ${failed.rows} rows of projection ${projection}: ${failed.reason}`);
+            if (first && failed && count === 0)
+                await reportFailures(cluster, projection, { ...options, atTime: undefined, atPosition: `${first.as_of}@${first.answer.log}` }, failed);
         });
     }
     /** Returns one page of rows, for cursor-based pagination. */
     async rowsPage(projection, options = {}) {
         checkOptions("rowsPage", options, rowsOptionNames);
         const { rows, next, as_of, generation, failed, deleted } = await send(this, rowsCall(clusterOf(this), projection, options));
+        if (failed && rows.length === 0)
+            console.warn(`cairn: ${describeFailures(projection, failed)}`);
         return { rows: rows, next, asOf: as_of, generation, failed, deleted };
     }
     /** Iterates over the events of a row, oldest first, each with the state after it. */
@@ -85,6 +87,21 @@ export function rowPages(cluster, projection, options) {
             atPosition: `${as_of}@${answer.log}`,
         });
     });
+}
+/** Keeps a misspelled field from looking like an empty result: it throws if `where` failed for every row, and otherwise warns. */
+async function reportFailures(cluster, projection, options, failed) {
+    let total = 0;
+    for await (const page of rowPages(cluster, projection, { ...options, where: undefined, limit: failed.rows + 1 })) {
+        total += page.rows.length;
+        if (total > failed.rows)
+            break;
+    }
+    if (total <= failed.rows)
+        throw invalid(describeFailures(projection, failed));
+    console.warn(`cairn: ${describeFailures(projection, failed)}`);
+}
+function describeFailures(projection, { rows, reason }) {
+    return `where failed for ${rows} rows of projection ${projection}: ${reason}; check the field names, and test optional fields with has()`;
 }
 function checkGeneration(projection, first, page) {
     if (page.generation !== first.generation)

@@ -1,7 +1,7 @@
-import { type Decider } from "./decide.js";
+import { type Decider, type DecisionModel } from "./decide.js";
 import { type AnyEvent, type NewEvent } from "./events.js";
 /** The part of a decider that builds the state. Without `streams` and `query`, it receives all given events. */
-export type TestedDecider<E extends AnyEvent, S> = Pick<Decider<E, S>, "streams" | "query" | "begin" | "fold" | "failOnErased">;
+export type TestedDecider<E extends AnyEvent, S> = DecisionModel<E, S>;
 /** A decider with a history. */
 export interface Given<E extends AnyEvent, S> {
     /** Sets the command under test: the `decide` function of the decider. */

@@ -1,8 +1,9 @@
 // Given/when/then tests of deciders, without a cluster.
 import assert from "node:assert/strict";
-import { foldEvents } from "./decide.js";
+import { foldEvents, runCommand } from "./decide.js";
 import { queryOf } from "./events.js";
 import { parse, stringify } from "./json.js";
+import { checkStrictly } from "./options.js";
 /** Marks a given event as erased, so that `fold` receives it with `erased` set and null as its data. */
 export function erased(event) {
     return { ...event, erased: true };
@@ -12,13 +13,15 @@ export function erased(event) {
  * JSON, and `fold` receives only those that `streams` or `query` select. Each test runs twice to detect impure functions.
  */
 export function given(decider, history) {
-    const stream = decider.streams?.[0] ?? "test";
+    const { query = [] } = decider;
+    checkQuery(queryOf(query));
+    const stream = decider.streams?.[0] ?? ("length" in query && query.length === 0 ? "test" : undefined);
     return {
         when(decide) {
             const run = async () => {
-                const events = record(history, stream).filter((event) => selects(decider, event));
-                const decided = await decide(await foldEvents(decider, decider.begin, events));
-                return decided.map((event) => ({ stream, ...throughJson(event) }));
+                const events = record(history, stream ?? "test").filter((event) => selects(decider, event));
+                const [, decided] = await runCommand({ begin: decider.begin, decide }, await foldEvents(decider, decider.begin, events));
+                return decided.map((event) => checkedEvent(throughJson(event), stream));
             };
             return {
                 async thenEvents(expected) {
@@ -36,6 +39,29 @@ export function given(decider, history) {
     };
 }
 const impure = "a second run had a different result: fold and decide must be deterministic and free of side effects";
+function checkNames(field, names) {
+    if (!Array.isArray(names) || !names.every((name) => typeof name === "string" && /^\P{Cc}+$/u.test(name)))
+        throw new TypeError(`${field}: expected an array of non-empty strings without control characters, got ${stringify(names)}`);
+}
+function checkQuery(query) {
+    checkStrictly("query", query, ["items", "category", "streams"]);
+    checkNames("query streams", query.streams ?? []);
+    for (const item of query.items ?? []) {
+        checkStrictly("query item", item, ["types", "tags"]);
+        checkNames("query types", item.types ?? []);
+        checkNames("query tags", item.tags ?? []);
+    }
+}
+function checkedEvent(event, defaultStream) {
+    const { stream = defaultStream, type, tags = [] } = event;
+    if (stream === undefined)
+        throw new TypeError(`the event ${type} has no stream`);
+    checkNames("stream and type", [stream, type]);
+    checkNames("tags", tags);
+    if (new Set(tags).size < tags.length)
+        throw new TypeError(`tags: remove the duplicate from ${stringify(tags)}`);
+    return { ...event, stream };
+}
 function throughJson(event) {
     return { data: null, ...parse(stringify(event)) };
 }

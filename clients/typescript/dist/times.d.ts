@@ -6,3 +6,9 @@ export declare function parseTime(time: Date | string): {
 } | {
     in: string;
 } | undefined;
+/** Like {@link parseTime}, but throws if the time of a timer is invalid. */
+export declare function timerTime(when: Date | string): {
+    at: string;
+} | {
+    in: string;
+};

@@ -4,7 +4,6 @@ import type { CheckpointStore } from "./checkpoint.js";
 import { Cluster } from "./cluster.js";
 import { type Decider, type Decision, decide } from "./decide.js";
 import { apiPath, type CallOptions, list, send, signalOf } from "./endpoints.js";
-import { AlreadySettled } from "./errors.js";
 import {
   type AnyEvent,
   eventsOf,
@@ -30,14 +29,15 @@ import { complete, newId } from "./ids.js";
 import { stringify } from "./json.js";
 import { checkNames, invalid } from "./names.js";
 import { address } from "./nodes.js";
-import { checkOptions, checkSettings } from "./options.js";
+import { checkOptions } from "./options.js";
 import { define, type Process, type ProcessOptions, work } from "./process.js";
 import { processCommand, type StepVerdict } from "./processcommands.js";
 import { type ProcessStatus, processStatus } from "./processstatus.js";
 import { type RequestOptions, rawCall } from "./rawcall.js";
 import { Found, FoundInStream, type Note, pageSize, withQuery } from "./reading.js";
+import { reschedule } from "./reschedule.js";
 import { answering, type Delivery, latest, settling, tagged } from "./settling.js";
-import { parseTime, timeFormats } from "./times.js";
+import { timerTime } from "./times.js";
 import { currentTrace } from "./trace.js";
 import type { Transport } from "./transport.js";
 import { type Handler, Work, type WorkOptions, workerOptionNames } from "./work.js";
@@ -120,7 +120,7 @@ export abstract class Client extends GroupEndpoints {
 
   protected constructor(platform: Platform, given: string | Options = {}) {
     if (typeof given !== "string")
-      checkSettings("Cairn", given ?? {}, ["nodes", "token", "ca", "schemas", "fixed", "attemptTimeout", "retryFor"]);
+      checkOptions("Cairn", given ?? {}, ["nodes", "token", "ca", "schemas", "fixed", "attemptTimeout", "retryFor"]);
     const options = { ...platform.defaults(), ...(typeof given === "string" ? { nodes: given } : given) };
     const { token = "", schemas = {}, fixed = false, attemptTimeout = 3_000, retryFor = 30_000 } = options;
     const nodes = [options.nodes ?? []].flat().map((node) => {
@@ -158,11 +158,11 @@ export abstract class Client extends GroupEndpoints {
     return this.#appends.append(append, context);
   }
 
-  #appendOf(given: unknown[]) {
+  #appendOf(given: unknown[], defaultKey?: string) {
     const stream = typeof given[0] === "string" ? (given.shift() as string) : undefined;
     const [events, options = {}] = given as [NewEvent | readonly NewEvent[], AppendOptions?];
     checkOptions("append", options, ["version", "exists", "conditions", "settles", "key", "signal"]);
-    const { version, exists, conditions = [], settles = [], key, signal } = options;
+    const { version, exists, conditions = [], settles = [], key = defaultKey, signal } = options;
     if (stream !== undefined) checkNames(streamPath(stream));
     const all = [...conditions];
     if (version !== undefined || exists !== undefined) {
@@ -198,47 +198,39 @@ export abstract class Client extends GroupEndpoints {
     options?: AppendOptions,
   ): Promise<api.TimerSet>;
   appendAt(when: Date | string, ...given: unknown[]): Promise<api.TimerSet> {
-    return this.#setTimer(when, given);
+    return this.#setTimer(when, given, undefined);
   }
 
   /**
-   * Replaces the timer `id` with a new one, which takes the arguments of `appendAt` and needs its own key. It throws
-   * {@link AlreadySettled} if the old timer has fired.
+   * Replaces the timer `id` with a new one, and returns it for the next change. The arguments are those of `appendAt`, except
+   * that the key is derived from `id`, so a timer has at most one replacement, even with concurrent calls. It throws
+   * `AlreadySettled` if the old timer has finished, was cancelled or erased, or has a different replacement.
    *
    * The new timer is set before the old one is cancelled, so a failure never leaves you without a timer. If the call is
-   * interrupted, both may be pending: repeat it with the same key.
+   * interrupted, both may be pending: repeat it.
    */
   rescheduleTimer<E extends AnyEvent>(
     id: string,
     when: Date | string,
     stream: string,
     events: NewEvent<E> | readonly NewEvent<E>[],
-    options?: AppendOptions,
+    options?: Omit<AppendOptions, "key">,
   ): Promise<api.TimerSet>;
   rescheduleTimer<E extends AnyEvent>(
     id: string,
     when: Date | string,
     events: NewEvent<E> | readonly NewEvent<E>[],
-    options?: AppendOptions,
+    options?: Omit<AppendOptions, "key">,
   ): Promise<api.TimerSet>;
   async rescheduleTimer(id: string, when: Date | string, ...given: unknown[]): Promise<api.TimerSet> {
-    // Cancelling a finished timer throws, unless it was cancelled, as by an earlier attempt of this call.
-    if ((await this.timer(id)).state !== "waiting") await this.cancelTimer(id);
-    const set = await this.#setTimer(when, given);
-    if (set.timer === id) throw invalid("the new timer needs a different key than the timer that it replaces");
-    try {
-      await this.cancelTimer(id);
-    } catch (error) {
-      if (error instanceof AlreadySettled) await this.cancelTimer(set.timer); // the old timer fired in between
-      throw error;
-    }
-    return set;
+    if (this.#appendOf([...given]).key !== undefined)
+      throw invalid("omit the key: rescheduling derives it from the ID of the old timer");
+    return reschedule(this, id, timerTime(when), (key) => this.#setTimer(when, given, key));
   }
 
-  async #setTimer(when: Date | string, given: unknown[]): Promise<api.TimerSet> {
-    const { append, key = newId(), place, signal } = this.#appendOf(given);
-    const time = parseTime(when);
-    if (!time) throw invalid(`a timer takes ${timeFormats}, not ${when}`);
+  async #setTimer(when: Date | string, given: unknown[], derivedKey: string | undefined): Promise<api.TimerSet> {
+    const { append, key = newId(), place, signal } = this.#appendOf(given, derivedKey);
+    const time = timerTime(when);
     return send(this, {
       method: "POST",
       path: withQuery("/v1/append", { schema: schemasOf(this.#cluster) }),
@@ -399,7 +391,7 @@ export abstract class Client extends GroupEndpoints {
     handle: Handler<E>,
     options: WorkOptions<E> = {},
   ): Promise<never> {
-    checkSettings("work", options, [...workerOptionNames, "erased", "inheritTags"]);
+    checkOptions("work", options, [...workerOptionNames, "erased", "inheritTags"]);
     return new Work(this.#cluster, this.#appends, group, handle, options).run();
   }
 

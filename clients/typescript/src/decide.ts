@@ -2,7 +2,6 @@ import type * as api from "./api.js";
 import type { Appends } from "./appends.js";
 import { pause } from "./attempt.js";
 import type { Answer, Cluster } from "./cluster.js";
-import { copyState } from "./copy.js";
 import { ConditionFailed, Deleted, Erased, NotFound } from "./errors.js";
 import {
   type AnyEvent,
@@ -16,8 +15,9 @@ import {
 } from "./events.js";
 import type { Parted } from "./history.js";
 import { complete, newId } from "./ids.js";
-import { checkSettings } from "./options.js";
+import { checkOptions } from "./options.js";
 import { answering, type Delivery, latest, settling } from "./settling.js";
+import { preserving } from "./state.js";
 import { QueuePlace } from "./turns.js";
 
 /** A decision that depends on events. `S` is the state that they are folded into. */
@@ -33,8 +33,8 @@ export interface Decider<E extends AnyEvent, S> {
    */
   query?: readonly api.QueryItem[] | api.Query;
   /**
-   * The state before the first event. `fold` receives a deep copy, except of class instances and frozen objects, so one
-   * value can be shared between decisions.
+   * The state before the first event. Decisions can share it: if a callback modifies its plain objects, arrays, maps, sets
+   * or dates, the decision continues with copies, and the originals are restored. Class instances are not protected.
    */
   begin: S;
   /** Returns the state after an event. It must not modify a class instance that is part of `begin`. */
@@ -59,6 +59,12 @@ export interface Decider<E extends AnyEvent, S> {
   signal?: AbortSignal;
 }
 
+/** The part of a decider that selects events and folds them into a state. Several commands can share it. */
+export type DecisionModel<E extends AnyEvent, S> = Pick<
+  Decider<E, S>,
+  "streams" | "query" | "begin" | "fold" | "failOnErased"
+>;
+
 /** What was decided. */
 export interface Decision<S> {
   /** On which the decision is based. */
@@ -76,7 +82,7 @@ export async function decide<E extends AnyEvent, S>(
   appends: Appends,
   decider: Decider<E, S>,
 ): Promise<Decision<S>> {
-  checkSettings("decide", decider, [
+  checkOptions("decide", decider, [
     "streams",
     "query",
     "begin",
@@ -115,7 +121,7 @@ export async function decide<E extends AnyEvent, S>(
       state = await foldEvents(decider, state, events);
       if (events.length > 0 || decided.length === 0) {
         tried++;
-        decided = await decider.decide(state);
+        [state, decided] = await runCommand(decider, state);
       }
       if (decided.length === 0) return { state, appended: undefined };
       const contested = queued.hasQueued || !mayTryAgain() ? undefined : model.contested(decided);
@@ -147,7 +153,7 @@ export async function decide<E extends AnyEvent, S>(
 
 /** Returns the state after the events, without modifying `decider.begin`. */
 export async function foldEvents<E extends AnyEvent, S>(
-  decider: Pick<Decider<E, S>, "begin" | "fold" | "failOnErased">,
+  decider: DecisionModel<E, S>,
   from: S,
   events: readonly Recorded[],
 ): Promise<S> {
@@ -155,10 +161,28 @@ export async function foldEvents<E extends AnyEvent, S>(
   for (const event of events) {
     if (decider.failOnErased && event.erased) throw new Erased(event);
     // Checked for every event, because a fold may return `begin` to reset the state.
-    const next = decider.fold(state === decider.begin ? copyState(state) : state, event as Recorded<E>);
+    const next = preserving(decider.begin, () => decider.fold(state, event as Recorded<E>));
     state = next instanceof Promise ? await next : next;
   }
   return state;
+}
+
+/** Returns the state after `decider.decide`, which may have modified it, and the new events. */
+export async function runCommand<E extends AnyEvent, S>(
+  decider: Pick<Decider<E, S>, "begin" | "decide">,
+  state: S,
+): Promise<[S, readonly NewEvent<E>[]]> {
+  const withState = (events: readonly NewEvent<E>[]): [S, readonly NewEvent<E>[]] => {
+    if (!Array.isArray(events))
+      throw new TypeError("decide must return an array of events, or [] if there is nothing to do");
+    return [state, events];
+  };
+  return preserving(decider.begin, () => {
+    const events = decider.decide(state);
+    return "then" in Object(events)
+      ? Promise.resolve(events).then(withState)
+      : withState(events as readonly NewEvent<E>[]);
+  });
 }
 
 /** For how many tries of other programs a decision pauses at most. */

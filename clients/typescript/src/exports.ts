@@ -30,7 +30,7 @@ export type {
 } from "./api.js";
 export type { AppendOptions, Options } from "./cairn.js";
 export type { CheckpointStore } from "./checkpoint.js";
-export type { Decider, Decision } from "./decide.js";
+export type { Decider, Decision, DecisionModel } from "./decide.js";
 export type { CallOptions } from "./endpoints.js";
 export * from "./errors.js";
 export type { AnyEvent, Erasable, Filter, NewEvent, OfRow, ReadOptions, Recorded } from "./events.js";

@@ -51,7 +51,7 @@ export async function* followRows<S>(
   if (typeof options.checkpoint === "string" && /^\d+@/.test(options.checkpoint))
     throw new TypeError('followRows: "checkpoint" names a store; pass the checkpoint of a batch as "after"');
   const outage = new Outage(`the subscription to projection ${projection}`, options.interrupted);
-  const feed = new RowFeed<S>(cluster, projection, options, (await store?.load()) || options.after);
+  const feed = new RowFeed<S>(cluster, projection, options, store, (await store?.load()) || options.after);
   for (;;) {
     let started = Date.now();
     try {
@@ -75,12 +75,20 @@ class RowFeed<S> {
   readonly #cluster: Cluster;
   readonly #projection: string;
   readonly #options: FollowRowsOptions;
+  readonly #store: CheckpointStore | undefined;
   /** Undefined if the application needs a full copy. */
   #after: string | undefined;
   /** The position that an incomplete series of batches leads to. It is fixed, so that a growing log cannot outrun the reader. */
   #target: string | undefined;
 
-  constructor(cluster: Cluster, projection: string, options: FollowRowsOptions, after: string | undefined) {
+  constructor(
+    cluster: Cluster,
+    projection: string,
+    options: FollowRowsOptions,
+    store: CheckpointStore | undefined,
+    after: string | undefined,
+  ) {
+    this.#store = store;
     this.#cluster = cluster;
     this.#projection = projection;
     this.#options = options;
@@ -121,6 +129,7 @@ class RowFeed<S> {
     const { batchSize: limit, signal } = this.#options;
     this.#after = undefined;
     this.#target = checkpoint;
+    await this.#store?.save(`0@${part(checkpoint).log}`); // position 0 makes a restart begin with a full copy
     let reset = true;
     for await (const page of rowPages(this.#cluster, this.#projection, { atPosition: checkpoint, limit, signal })) {
       if (page.generation !== generation) return; // redefined during the copy, so the next poll starts over

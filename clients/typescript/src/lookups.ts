@@ -56,7 +56,8 @@ export abstract class LookupEndpoints extends Endpoints {
   async #event<T>(path: string, options: LookupOptions = {}, position = 0): Promise<T> {
     checkOptions("event", options, ["minPosition", "local", "raw", "signal"]);
     const cluster = clusterOf(this);
-    const call = readCall(cluster, path, options, { schema: schemasOf(cluster, options.raw) });
+    const { minPosition, local, raw, signal } = options;
+const call = readCall(cluster, path, { minPosition, local, raw, signal }, { schema: schemasOf(cluster, raw) });
     return send(this, position > (call.place?.position ?? 0) ? { ...call, place: { position, log: "" } } : call);
   }
 

@@ -12,6 +12,7 @@ const aliases = new Map([
   ["idempotencykey", "key"],
   ["maxcount", "limit"],
   ["prefix", "streamPrefix"],
+  ["filter", "where"],
   ["url", "nodes"],
   ["initialstate", "begin"],
   ["evolve", "fold"],
@@ -19,27 +20,59 @@ const aliases = new Map([
 
 const normalized = (name: string) => name.toLowerCase().replace(/_|s$/g, "");
 
-/** Throws a TypeError unless `options` is an object that sets only known options. */
-export function checkOptions<T extends object>(method: string, options: T, known: readonly (keyof T & string)[]): void {
+/** Methods that remove or replace data, definitions or progress, and their previews. */
+const destructive = new Set([
+  "delete",
+  "planDeletion",
+  "expire",
+  "planExpiry",
+  "erase",
+  "planErasure",
+  "deleteGroup",
+  "deleteProjection",
+  "seekGroup",
+  "dropParked",
+  "defineProjection",
+  "registerSchema",
+]);
+
+/** Options that are neither conditions nor filters, so that a similar name is only worth a warning. */
+const harmless = new Set([
+  "schemas",
+  "fixed",
+  "attemptTimeout",
+  "retryFor",
+  "timeout",
+  "signal",
+  "origins",
+  "batchSize",
+]);
+
+const warned = new Set<string>();
+
+/** Throws a TypeError for any unknown member, even if its value is undefined. */
+export function checkStrictly<T extends object>(
+  method: string,
+  options: T,
+  known: readonly (keyof T & string)[],
+): void {
   const [name] = unknownNames(method, options, known);
   if (name !== undefined) throw new TypeError(describe(method, name, known));
 }
 
-const warned = new Set<string>();
-
 /**
- * Validates an object in which applications may also keep members of their own, such as a configuration or a decider.
- * It throws a TypeError for a misspelling of an option that is not set, and warns once about any other unknown member.
+ * Throws a TypeError for an unknown option that is unsafe to ignore. It warns once about any other, because applications
+ * share option objects between calls and keep their own members in them.
  */
-export function checkSettings<T extends object>(
-  method: string,
-  settings: T,
-  known: readonly (keyof T & string)[],
-): void {
-  for (const name of unknownNames(method, settings, known)) {
+export function checkOptions<T extends object>(method: string, options: T, known: readonly (keyof T & string)[]): void {
+  if (destructive.has(method)) checkStrictly(method, options, known);
+  for (const name of unknownNames(method, options, known)) {
+    if (options[name as keyof T] === undefined) continue;
     const message = describe(method, name, known);
     const intended = suggestion(name, known);
-    if (intended !== undefined && !(intended in settings)) throw new TypeError(message);
+    const misspelled = intended !== undefined && !(intended in options) && !harmless.has(intended);
+    const eventAsOptions = method === "append" && name === "type";
+    if (misspelled || eventAsOptions) throw new TypeError(message);
     if (!warned.has(message)) console.warn(`cairn: ${message}`);
     warned.add(message);
   }
@@ -49,13 +82,13 @@ function unknownNames(method: string, options: unknown, known: readonly string[]
   // The tag also identifies arrays, dates, promises and abort signals, none of which has option names as keys.
   const kind = Object.prototype.toString.call(options).slice("[object ".length, -1);
   if (kind !== "Object" && kind !== "Module") throw new TypeError(`${method}: options must be an object, got ${kind}`);
-  const values = options as Record<string, unknown>;
-  return Object.keys(values).filter((name) => !known.includes(name) && values[name] !== undefined);
+  return Object.keys(options as object).filter((name) => !known.includes(name));
 }
 
 function suggestion(name: string, known: readonly string[]): string | undefined {
   const given = normalized(name);
-  return known.find((option) => normalized(option) === given || option === aliases.get(given));
+  const letters = (text: string) => [...text].sort().join(""); // also recognizes transposed letters
+  return known.find((option) => letters(normalized(option)) === letters(given) || option === aliases.get(given));
 }
 
 function describe(method: string, name: string, known: readonly string[]): string {

@@ -7,7 +7,7 @@ import { Forbidden, NotFound } from "./errors.js";
 import { type AnyEvent, type NewEvent, type Recorded, schemasOf } from "./events.js";
 import { complete, newId } from "./ids.js";
 import { type IfJsonChanges, type Json, parse, stringify } from "./json.js";
-import { checkSettings } from "./options.js";
+import { checkOptions } from "./options.js";
 import { Run, type Worker } from "./processrun.js";
 import { Ways } from "./processways.js";
 import { withQuery } from "./reading.js";
@@ -170,7 +170,7 @@ function definitionOf<B extends AnyEvent, H extends AnyEvent>(
   name: string,
   options: ProcessOptions<B, H>,
 ): api.ProcessDefinition {
-  checkSettings("process", options, ["key", "begins", "hears", ...workerOptionNames]);
+  checkOptions("process", options, ["key", "begins", "hears", ...workerOptionNames]);
   const { key, begins, hears = [] } = options;
   for (const [what, text] of Object.entries({ name, key, begins }))
     if (!text) throw new TypeError(`process ${name}: ${what} is missing`);

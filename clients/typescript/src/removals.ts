@@ -51,13 +51,14 @@ export abstract class RemovalEndpoints extends SchemaEndpoints {
    * Deletes each stream of a category a duration after its last event, such as `"30d"`. `null` removes the rule. It requires
    * admin permission.
    */
-  expire(category: string, after: string): Promise<api.ExpiryRule>;
-  expire(category: string, after: null): Promise<undefined>;
-  expire(category: string, after: string | null): Promise<api.ExpiryRule | undefined> {
+  expire(category: string, after: string, options?: CallOptions): Promise<api.ExpiryRule>;
+  expire(category: string, after: null, options?: CallOptions): Promise<undefined>;
+  expire(category: string, after: string | null, options?: CallOptions): Promise<api.ExpiryRule | undefined> {
+    const signal = signalOf("expire", options);
     const path = apiPath("expiry", category);
     return send(
       this,
-      after === null ? { method: "DELETE", path, write: true } : slowWriteCall("PUT", path, { after }, undefined),
+      after === null ? { method: "DELETE", path, write: true, signal } : slowWriteCall("PUT", path, { after }, signal),
     );
   }
 

@@ -4,6 +4,7 @@ import { apiPath, clusterOf, send } from "./endpoints.js";
 import { readCall, schemasOf } from "./events.js";
 import type { Place } from "./history.js";
 import { LookupEndpoints } from "./lookups.js";
+import { invalid } from "./names.js";
 import { checkOptions } from "./options.js";
 import { type DeletedRows, type FailedRows, Found, FoundRows, type Page, pages } from "./reading.js";
 
@@ -71,7 +72,7 @@ export abstract class RowEndpoints extends LookupEndpoints {
     const { limit = Number.POSITIVE_INFINITY } = options;
     return new FoundRows(async function* (note) {
       let count = 0;
-      let first: api.RowPage | undefined;
+      let first: Page<api.RowPage> | undefined;
       let failed: FailedRows | undefined;
       for await (const page of rowPages(cluster, projection, options)) {
         first ??= page;
@@ -82,9 +83,13 @@ export abstract class RowEndpoints extends LookupEndpoints {
         count += page.rows.length;
         if (count >= limit) return;
       }
-      // A misspelled field would otherwise look like an empty result.
-      if (failed && count === 0)
-        console.warn(`cairn: where failed for ${failed.rows} rows of projection ${projection}: ${failed.reason}`);
+      if (first && failed && count === 0)
+        await reportFailures(
+          cluster,
+          projection,
+          { ...options, atTime: undefined, atPosition: `${first.as_of}@${first.answer.log}` },
+          failed,
+        );
     });
   }
 
@@ -95,6 +100,7 @@ export abstract class RowEndpoints extends LookupEndpoints {
       this,
       rowsCall(clusterOf(this), projection, options),
     );
+    if (failed && rows.length === 0) console.warn(`cairn: ${describeFailures(projection, failed)}`);
     return { rows: rows as RowOf<S>[], next, asOf: as_of, generation, failed, deleted };
   }
 
@@ -107,7 +113,8 @@ export abstract class RowEndpoints extends LookupEndpoints {
     checkOptions("rowHistory", options, ["after", "minPosition", "local", "signal"]);
     const cluster = clusterOf(this);
     const path = apiPath("projections", projection, "rows", key, "history");
-    const call = (after: Place | undefined) => readCall(cluster, path, { ...options, after }, {});
+    const { minPosition, local, signal } = options;
+    const call = (after: Place | undefined) => readCall(cluster, path, { minPosition, local, signal, after }, {});
     return new Found(async function* (note) {
       let first: api.RowHistory | undefined;
       for await (const page of pages<api.RowHistory>(cluster, call(options.after), ({ next }) =>
@@ -152,6 +159,26 @@ export function rowPages(
   });
 }
 
+/** Keeps a misspelled field from looking like an empty result: it throws if `where` failed for every row, and otherwise warns. */
+async function reportFailures(
+  cluster: Cluster,
+  projection: string,
+  options: RowsOptions,
+  failed: FailedRows,
+): Promise<void> {
+  let total = 0;
+  for await (const page of rowPages(cluster, projection, { ...options, where: undefined, limit: failed.rows + 1 })) {
+    total += page.rows.length;
+    if (total > failed.rows) break;
+  }
+  if (total <= failed.rows) throw invalid(describeFailures(projection, failed));
+  console.warn(`cairn: ${describeFailures(projection, failed)}`);
+}
+
+function describeFailures(projection: string, { rows, reason }: FailedRows): string {
+  return `where failed for ${rows} rows of projection ${projection}: ${reason}; check the field names, and test optional fields with has()`;
+}
+
 function checkGeneration(projection: string, first: { generation: number }, page: { generation: number }): void {
   if (page.generation !== first.generation)
     throw new Error(`projection ${projection} got a new definition during the read: restart the read`);
@@ -168,8 +195,8 @@ function rowsCall(
 function stateCall(
   cluster: Cluster,
   path: string,
-  { atVersion, atTime, ...options }: StateOptions,
+  { atVersion, atTime, atPosition, minPosition, local, signal }: StateOptions,
   parameters: object,
 ): Call {
-  return readCall(cluster, path, options, { ...parameters, at_version: atVersion, at_time: atTime });
+  return readCall(cluster, path, { atPosition, minPosition, local, signal }, { ...parameters, at_version: atVersion, at_time: atTime });
 }

@@ -1,14 +1,13 @@
 // Given/when/then tests of deciders, without a cluster.
 import assert from "node:assert/strict";
-import { type Decider, foldEvents } from "./decide.js";
+import type { Query } from "./api.js";
+import { type Decider, type DecisionModel, foldEvents, runCommand } from "./decide.js";
 import { type AnyEvent, type NewEvent, queryOf, type Recorded } from "./events.js";
 import { parse, stringify } from "./json.js";
+import { checkStrictly } from "./options.js";
 
 /** The part of a decider that builds the state. Without `streams` and `query`, it receives all given events. */
-export type TestedDecider<E extends AnyEvent, S> = Pick<
-  Decider<E, S>,
-  "streams" | "query" | "begin" | "fold" | "failOnErased"
->;
+export type TestedDecider<E extends AnyEvent, S> = DecisionModel<E, S>;
 
 /** A decider with a history. */
 export interface Given<E extends AnyEvent, S> {
@@ -37,13 +36,18 @@ export function given<E extends AnyEvent, S>(
   decider: TestedDecider<E, S>,
   history: readonly NoInfer<NewEvent<E>>[],
 ): Given<E, S> {
-  const stream = decider.streams?.[0] ?? "test";
+  const { query = [] } = decider;
+  checkQuery(queryOf(query));
+  const stream = decider.streams?.[0] ?? ("length" in query && query.length === 0 ? "test" : undefined);
   return {
     when(decide) {
       const run = async () => {
-        const events = record(history, stream).filter((event) => selects(decider, event));
-        const decided = await decide(await foldEvents(decider, decider.begin, events));
-        return decided.map((event) => ({ stream, ...throughJson(event) }));
+        const events = record(history, stream ?? "test").filter((event) => selects(decider, event));
+        const [, decided] = await runCommand(
+          { begin: decider.begin, decide },
+          await foldEvents(decider, decider.begin, events),
+        );
+        return decided.map((event) => checkedEvent(throughJson(event), stream));
       };
       return {
         async thenEvents(expected) {
@@ -62,6 +66,32 @@ export function given<E extends AnyEvent, S>(
 }
 
 const impure = "a second run had a different result: fold and decide must be deterministic and free of side effects";
+
+function checkNames(field: string, names: unknown): void {
+  if (!Array.isArray(names) || !names.every((name) => typeof name === "string" && /^\P{Cc}+$/u.test(name)))
+    throw new TypeError(
+      `${field}: expected an array of non-empty strings without control characters, got ${stringify(names)}`,
+    );
+}
+
+function checkQuery(query: Query): void {
+  checkStrictly("query", query, ["items", "category", "streams"]);
+  checkNames("query streams", query.streams ?? []);
+  for (const item of query.items ?? []) {
+    checkStrictly("query item", item, ["types", "tags"]);
+    checkNames("query types", item.types ?? []);
+    checkNames("query tags", item.tags ?? []);
+  }
+}
+
+function checkedEvent(event: NewEvent, defaultStream: string | undefined): NewEvent {
+  const { stream = defaultStream, type, tags = [] } = event;
+  if (stream === undefined) throw new TypeError(`the event ${type} has no stream`);
+  checkNames("stream and type", [stream, type]);
+  checkNames("tags", tags);
+  if (new Set(tags).size < tags.length) throw new TypeError(`tags: remove the duplicate from ${stringify(tags)}`);
+  return { ...event, stream };
+}
 
 function throughJson(event: NewEvent): NewEvent {
   return { data: null, ...(parse(stringify(event)) as NewEvent) };

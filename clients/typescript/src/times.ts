@@ -1,3 +1,4 @@
+import { invalid } from "./names.js";
 import { milliseconds } from "./settling.js";
 
 const rfc3339 = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i;
@@ -11,4 +12,11 @@ export function parseTime(time: Date | string): { at: string } | { in: string } 
   const text = String(time);
   if (rfc3339.test(text)) return { at: text.toUpperCase() };
   return Number.isNaN(milliseconds(text.replace(/^-/, ""))) ? undefined : { in: text };
+}
+
+/** Like {@link parseTime}, but throws if the time of a timer is invalid. */
+export function timerTime(when: Date | string): { at: string } | { in: string } {
+  const time = parseTime(when);
+  if (!time) throw invalid(`a timer takes ${timeFormats}, not ${when}`);
+  return time;
 }

@@ -150,6 +150,7 @@ class Program {
             streams: given.streams,
             begin: this.#begin,
             fold: (state, event) => {
+              if (event.type === "Reset") return this.#begin;
               state.seen.push(event.type);
               return state;
             },

@@ -38,8 +38,9 @@ test("projections, rows and lookups", async (t) => {
   assert.equal((await cairn.rowsPage("slots", { after: next })).rows[0]?.key, "slot-1007");
   assert.equal((await cairn.rows("slots", { limit: 501 }).toArray()).length, 501);
   const warn = t.mock.method(console, "warn", () => undefined);
-  const misspelled = cairn.rows("slots", { where: "state.m > 4" });
-  assert.deepEqual([await misspelled.toArray(), misspelled.failed?.rows, warn.mock.callCount()], [[], 1_002, 1]);
+  await assert.rejects(cairn.rows("slots", { where: "state.m > 4" }).toArray(), /where failed for 1002 rows/);
+  const misspelled = cairn.rows("slots", { where: "state.n > 4 && state.m > 4" });
+  assert.deepEqual([await misspelled.toArray(), misspelled.failed?.rows, warn.mock.callCount()], [[], 997, 1]);
   assert.equal((await cairn.row("slots", "slot-1000", { origins: true })).origins?.events.length, 1);
   await cairn.append("slot-1000", Array(150).fill({ type: "Changed", data: {} }));
   assert.equal((await cairn.rowHistory("slots", "slot-1000").toArray()).length, 151);

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { Cairn, type Erasable, InvalidRequest } from "cairn-events";
-import { copyState } from "../dist/copy.js";
+import { AlreadySettled, Cairn, type Erasable, InvalidRequest, type NewEvent } from "cairn-events";
 import { Outage } from "../dist/outage.js";
+import { preserving } from "../dist/state.js";
 import { FaultyNodes } from "./faulty.js";
 
 let faulty: FaultyNodes;
@@ -23,6 +23,9 @@ test("unknown options are rejected before anything is sent", async () => {
   const decider = { streams: ["a-1"], begin: 0, fold: () => 0, decide: () => [event] };
   const mistakes: [() => unknown, RegExp][] = [
     [() => cairn.delete("a-1", untyped({ beforeVersion: 2 })), /did you mean "before"/],
+    [() => cairn.delete("a-1", untyped({ beforeVersion: undefined })), /did you mean "before"/],
+    [() => cairn.expire("a", "30d", untyped({ dryRun: true })), /unknown option "dryRun"/],
+    [() => cairn.append("a-1", event, untyped({ verison: 0 })), /did you mean "version"/],
     [() => cairn.delete("a-1", untyped(2)), /must be an object/],
     [() => cairn.append("a-1", event, untyped({ expectedVersion: 0 })), /did you mean "version"/],
     [() => cairn.append("a-1", event, untyped(0)), /must be an object/],
@@ -54,24 +57,35 @@ test("a decider may have members of its own, with one warning", async (t) => {
   assert.equal(warn.mock.callCount(), 1);
 });
 
-test("the copy of an initial state shares only class instances and frozen objects", () => {
+test("modifications of an initial state move to a copy", async () => {
   const begin = {
     byKey: new Map([["a", [1]]]),
     keys: new Set(["a"]),
     date: new Date(0),
     shallow: Object.freeze({ list: [1] }),
-    constant: Object.freeze({ kind: "open" }),
+    constant: { kind: "open" },
     instance: new URLSearchParams(),
     get size() {
       return this.keys.size;
     },
   };
-  const copy = copyState(begin);
-  assert.deepEqual(copy, begin);
-  copy.byKey.get("a")?.push(2);
-  copy.keys.add("b");
-  copy.date.setTime(1);
-  copy.shallow.list.push(2);
+  assert.equal(
+    preserving(begin, () => begin),
+    begin,
+  );
+  const modify = () => {
+    begin.byKey.get("a")?.push(2);
+    begin.keys.add("b");
+    begin.date.setTime(1);
+    begin.shallow.list.push(2);
+    return begin;
+  };
+  const copy = await preserving(begin, modify);
+  assert.deepEqual([copy.byKey.get("a"), +copy.date, copy.shallow.list], [[1, 2], 1, [1, 2]]);
+  const later = async () => preserving(begin, () => setImmediate().then(modify));
+  assert.deepEqual(await later(), copy);
+  await Promise.all([later(), later()].map((overlapping) => assert.rejects(overlapping, /pass a new begin/)));
+  assert.throws(() => preserving(begin, () => assert.ok(!modify(), "refused")), /refused/);
   assert.deepEqual([begin.byKey.get("a"), begin.size, copy.size, +begin.date, begin.shallow.list], [[1], 1, 2, 0, [1]]);
   assert.ok(copy.constant === begin.constant && copy.instance === begin.instance);
 });
@@ -92,8 +106,12 @@ test("an outage is logged after 10 s, then every minute, and when it ends", (t) 
 
 test("Erasable makes the compiler require a check for erased data", async () => {
   using cairn = new Cairn(await faulty.begin("{}"));
-  await cairn.append("a-1", { type: "Booked", data: { name: "Ada" } });
-  for await (const event of cairn.read<Erasable<{ type: "Booked"; data: { name: string } }>>("a-1")) {
+  type Booked = { type: "Booked"; data: { name: string } };
+  const booked: NewEvent<Booked> = { type: "Booked", data: { name: "Ada" } };
+  await cairn.append<Erasable<Booked>>("a-1", booked);
+  // @ts-expect-error: the data is still checked
+  ({ type: "Booked", data: null }) satisfies NewEvent<Erasable<Booked>>;
+  for await (const event of cairn.read<Erasable<Booked>>("a-1")) {
     // @ts-expect-error: data may be null
     assert.equal(event.data.name, "Ada");
     if (!event.erased) assert.equal(event.data.name, "Ada");
@@ -125,4 +143,44 @@ test("a subscription without a callback logs an outage and its end", async (t) =
   const warn = t.mock.method(console, "warn", () => undefined);
   for await (const _ of cairn.follow()) break;
   assert.equal(warn.mock.callCount(), 2);
+});
+
+test("harmless extra options only warn", async (t) => {
+  const warn = t.mock.method(console, "warn", () => undefined);
+  using cairn = new Cairn(untyped({ ...(await faulty.begin("{}")), schema: "public" }));
+  await cairn.append("a-1", { type: "Booked" });
+  await cairn.streamState("a-1", untyped({ local: true, raw: true }));
+  assert.equal(warn.mock.callCount(), 2);
+});
+
+test("decide may modify the initial state", async () => {
+  using cairn = new Cairn(await faulty.begin("{}"));
+  const begin = { n: 0 };
+  const decide = (state: typeof begin) => {
+    state.n++;
+    return [{ type: "Counted", data: state }];
+  };
+  for (const stream of ["a-1", "a-2"]) {
+    await cairn.decide({ streams: [stream], begin, fold: (state) => state, decide });
+    assert.deepEqual((await cairn.read(stream).toArray())[0]?.data, { n: 1 });
+  }
+});
+
+test("rescheduling with another delay is not a retry", async () => {
+  using cairn = new Cairn(await faulty.begin("{}"));
+  const { timer } = await cairn.appendAt("1h", "a-1", { type: "Due" });
+  const move = (delay: string) => cairn.rescheduleTimer(timer, delay, "a-1", { type: "Due" });
+  assert.deepEqual(await move("2h"), await move("2h"));
+  await assert.rejects(move("3h"), AlreadySettled);
+});
+
+test("a reset clears the checkpoint of rows", async () => {
+  using cairn = new Cairn(await faulty.begin("{}"));
+  const saved = [await cairn.position()];
+  await cairn.defineProjection("a", { match: { category: "a" } });
+  const checkpoint = { load: () => saved.at(-1), save: (at: string) => void saved.push(at) };
+  for (const run of [1, 2]) {
+    assert.ok((await cairn.followRows("a", { checkpoint }).next()).value.reset);
+    assert.match(saved[run] ?? "", /^0@./);
+  }
 });

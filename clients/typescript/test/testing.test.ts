@@ -52,3 +52,13 @@ test("startCairn ignores CAIRN_NODE, stops its node, and explains a missing bina
   process.env["CAIRN_BIN"] = "./missing";
   await assert.rejects(startCairn(), /CAIRN_BIN/);
 });
+
+test("given rejects what decide rejects", async () => {
+  for (const query of [[{ type: ["A"] }], [{ tags: "a:b" }], { tags: "a:b" }])
+    assert.throws(() => given({ ...collector, query: query as never }, []), /query/);
+  const empty = given({ ...collector, query: [{ tags: ["t"] }] }, []);
+  await empty.when(() => [{ type: "A" }]).thenThrows(/no stream/);
+  await empty.when(() => undefined as never).thenThrows(/must return an array/);
+  for (const tags of [[7], [""], ["t", "t"]] as string[][])
+    await empty.when(() => [{ type: "A", stream: "a-1", tags }]).thenThrows(/tags/);
+});

@@ -1,7 +1,6 @@
 // The business rules. They do no I/O, so their tests need no cluster.
 import { isDeepStrictEqual } from "node:util";
-import type { Erasable, NewEvent } from "cairn-events";
-import type { TestedDecider } from "cairn-events/testing";
+import type { DecisionModel, Erasable, NewEvent } from "cairn-events";
 import { Refusal } from "./refusal.js";
 
 export type Details = { patient: string; name: string; slot: string };
@@ -23,7 +22,7 @@ interface State {
 export const streamOf = (id: string) => `booking-${id}`;
 
 /** Selects and folds the events that determine whether a booking may take a slot. */
-export function boundary(id: string, slot: string): TestedDecider<BookingEvent, State> {
+export function boundary(id: string, slot: string): DecisionModel<BookingEvent, State> {
   return {
     streams: [streamOf(id)],
     query: [{ types: ["AppointmentBooked", "AppointmentMoved"], tags: [`slot:${slot}`] }],

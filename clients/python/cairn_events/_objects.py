@@ -1,0 +1,113 @@
+"""Inspects, copies and restores the objects that make up a state."""
+
+from __future__ import annotations
+
+import copy
+import operator
+import sys
+from collections import defaultdict, deque
+from collections.abc import Iterator
+from enum import Enum
+from functools import cached_property, lru_cache
+from itertools import chain
+from types import MemberDescriptorType, SimpleNamespace
+from typing import Any
+
+_CONTAINERS: tuple[type, ...] = (dict, list, set, deque, bytearray)
+
+
+@lru_cache(maxsize=1024)
+def _is_record(kind: type) -> bool:
+    """Report whether attributes of this class are state. Those of loggers, paths and other standard classes are not."""
+    if kind is SimpleNamespace or kind.__module__ in ("collections", "__main__"):
+        return not issubclass(kind, (Enum, type, tuple))
+    return kind.__module__.partition(".")[0] not in sys.stdlib_module_names and not issubclass(kind, (Enum, type, tuple))
+
+
+@lru_cache(maxsize=1024)
+def _declared(kind: type, descriptor: type) -> list[str]:
+    return [name for base in kind.__mro__ for name, member in vars(base).items() if isinstance(member, descriptor) and name != "__dict__"]
+
+
+def _attributes(value: Any) -> dict[str, Any]:
+    kind: Any = value.__class__
+    if not _is_record(kind):
+        return {}
+    caches = _declared(kind, cached_property)  # filling one is not a modification
+    slots = {name: getattr(value, name) for name in _declared(kind, MemberDescriptorType) if hasattr(value, name)}
+    return slots | {name: member for name, member in getattr(value, "__dict__", {}).items() if name not in caches}
+
+
+def _items(value: Any) -> list[Any]:
+    """Return the elements of a container. For a dict, keys and values alternate."""
+    if issubclass(value.__class__, dict):
+        return [*chain(*value.items())]
+    return [*value] if issubclass(value.__class__, (*_CONTAINERS, tuple, frozenset)) else []
+
+
+def _members(value: object) -> list[Any]:
+    return [*_items(value), *_attributes(value).values()]
+
+
+def is_mutable(value: Any) -> bool:
+    """Report whether Contents tracks this object."""
+    frozen = getattr(getattr(value.__class__, "__dataclass_params__", None), "frozen", False)
+    return issubclass(value.__class__, _CONTAINERS) or _is_record(value.__class__) and not frozen
+
+
+def reachable(root: object) -> Iterator[object]:
+    """Yield each object in root once, before inspecting it. Scalars are omitted."""
+    seen: set[int] = set()
+    pending = [root]
+    while pending:
+        value = pending.pop()
+        if value is not None and type(value) not in (str, int, float, bool) and id(value) not in seen:
+            seen.add(id(value))
+            yield value
+            pending += _members(value)
+
+
+def detached(root: object, modified: list[object]) -> object:
+    """Return root with copies of the modified objects and of those that contain them. All others keep their identity."""
+    kept = {id(part): part for part in reachable(root)}
+    parents: defaultdict[int, list[int]] = defaultdict(list)
+    for key, part in kept.items():
+        for member in _members(part):
+            parents[id(member)].append(key)
+    pending = [id(part) for part in modified]
+    while pending:
+        key = pending.pop()
+        kept.pop(key, None)
+        pending += parents.pop(key, [])
+    return copy.deepcopy(root, kept)
+
+
+class Contents:
+    """A shallow snapshot of an object."""
+
+    def __init__(self, owner: Any) -> None:
+        self.owner, self._items, self._attributes = owner, _items(owner), _attributes(owner)
+
+    def is_outdated(self) -> bool:
+        """Report whether the object has been modified since the snapshot."""
+        attributes = _attributes(self.owner)
+        then, now = [*self._items, *self._attributes.values()], [*_items(self.owner), *attributes.values()]
+        return len(then) != len(now) or list(attributes) != list(self._attributes) or any(map(operator.is_not, then, now))
+
+    def restore(self) -> None:
+        """Reset the object to the snapshot."""
+        owner = self.owner
+        for name in _attributes(owner):
+            object.__delattr__(owner, name)
+        getattr(owner, "__dict__", {}).clear()
+        for name, member in self._attributes.items():
+            object.__setattr__(owner, name, member)
+        if not issubclass(owner.__class__, _CONTAINERS):
+            return
+        owner.clear()
+        if issubclass(owner.__class__, dict):
+            owner.update(dict(zip(self._items[::2], self._items[1::2], strict=True)))
+        elif issubclass(owner.__class__, set):
+            owner.update(self._items)
+        else:
+            owner.extend(self._items)

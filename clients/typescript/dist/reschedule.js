@@ -1,0 +1,38 @@
+import { AlreadySettled, IdReused, NotFound } from "./errors.js";
+import { reactionId } from "./ids.js";
+import { milliseconds } from "./settling.js";
+/** The allowance for clock skew and commit latency when due times are compared, in milliseconds. */
+const dueTolerance = 60_000;
+/** Replaces a timer. The key of the replacement is derived from `id`, so the cluster stores at most one. */
+export async function reschedule(timers, id, time, setTimer) {
+    const key = await reactionId({ stream: "", id }, "reschedule");
+    const newId = `${key}/0`;
+    const { state } = await timers.timer(id);
+    if (state !== "waiting")
+        await timers.timer(newId).catch((error) => {
+            throw error instanceof NotFound ? settled(`timer ${id} was ${state}: set a new timer instead`) : error;
+        });
+    const set = await setTimer(key).catch((error) => {
+        // Another call set the replacement. It may have been interrupted, so the old timer is still cancelled below.
+        if (error instanceof IdReused || error instanceof AlreadySettled)
+            return undefined;
+        throw error;
+    });
+    try {
+        await timers.cancelTimer(id);
+    }
+    catch (error) {
+        if (error instanceof AlreadySettled)
+            await timers.cancelTimer(newId); // the old timer finished in between
+        throw error;
+    }
+    const stored = await timers.timer(newId);
+    const setAt = Date.parse(stored.set);
+    const due = Math.max(setAt, "at" in time ? Date.parse(time.at) : setAt + milliseconds(time.in));
+    if (set && stored.state !== "erased" && Math.abs(Date.parse(stored.at) - due) < dueTolerance)
+        return set;
+    throw settled(`timer ${id} was already replaced by ${newId} (${stored.state}, due at ${stored.at}): use that ID`);
+}
+function settled(detail) {
+    return new AlreadySettled({ type: "urn:cairn:error:already-settled", title: "Already settled", status: 409, detail });
+}

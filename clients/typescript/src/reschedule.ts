@@ -1,0 +1,53 @@
+import type * as api from "./api.js";
+import { AlreadySettled, IdReused, NotFound } from "./errors.js";
+import { reactionId } from "./ids.js";
+import { milliseconds } from "./settling.js";
+
+interface Timers {
+  timer(id: string): Promise<api.Timer>;
+  cancelTimer(id: string): Promise<api.Timer>;
+}
+
+/** The allowance for clock skew and commit latency when due times are compared, in milliseconds. */
+const dueTolerance = 60_000;
+
+/** Replaces a timer. The key of the replacement is derived from `id`, so the cluster stores at most one. */
+export async function reschedule(
+  timers: Timers,
+  id: string,
+  time: { at: string } | { in: string },
+  setTimer: (key: string) => Promise<api.TimerSet>,
+): Promise<api.TimerSet> {
+  const key = await reactionId({ stream: "", id }, "reschedule");
+  const newId = `${key}/0`;
+  const state = stateOf(await timers.timer(id));
+  if (state !== "waiting")
+    await timers.timer(newId).catch((error) => {
+      throw error instanceof NotFound ? settled(`timer ${id} was ${state}: set a new timer instead`) : error;
+    });
+  const set = await setTimer(key).catch((error) => {
+    // Another call set the replacement. It may have been interrupted, so the old timer is still cancelled below.
+    if (error instanceof IdReused || error instanceof AlreadySettled) return undefined;
+    throw error;
+  });
+  try {
+    await timers.cancelTimer(id);
+  } catch (error) {
+    if (error instanceof AlreadySettled) await timers.cancelTimer(newId); // the old timer finished in between
+    throw error;
+  }
+  const stored = await timers.timer(newId);
+  const setAt = Date.parse(stored.set);
+  const due = Math.max(setAt, "at" in time ? Date.parse(time.at) : setAt + milliseconds(time.in));
+  if (set && stored.events && Math.abs(Date.parse(stored.at) - due) < dueTolerance) return set;
+  throw settled(`timer ${id} was already replaced by ${newId} (${stateOf(stored)}, due at ${stored.at}): use that ID`);
+}
+
+/** An erased timer stays pending until it is due, but has no events. */
+function stateOf({ state, events }: api.Timer): string {
+  return state === "waiting" && !events ? "erased or is unreadable with this token" : state;
+}
+
+function settled(detail: string): AlreadySettled {
+  return new AlreadySettled({ type: "urn:cairn:error:already-settled", title: "Already settled", status: 409, detail });
+}
