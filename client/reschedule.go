@@ -48,8 +48,9 @@ func (c *Client) RescheduleTimer(ctx context.Context, id string, at time.Time, a
 	if err != nil {
 		return TimerSet{}, err
 	}
-	due := stored.Set.Add(max(at.Sub(stored.Set), 0))
-	if superseded || len(stored.Events) == 0 || stored.At.Sub(due).Abs() >= dueTolerance {
+	overdue := at.Before(stored.At) && stored.At.Sub(stored.Set) < dueTolerance // a node replaces a past date with the current time
+	sameTime := at.Equal(stored.At) || overdue
+	if superseded || len(stored.Events) == 0 || !sameTime {
 		return TimerSet{}, alreadySettled("timer %s was already replaced by %s (%s, due at %s): use that ID",
 			id, newID, timerState(&stored), stored.At.Format(time.RFC3339))
 	}

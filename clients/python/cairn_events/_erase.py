@@ -67,7 +67,8 @@ class Erases(Endpoints):
 
     async def _verify_erasure(self, selection: dict[str, Any], erasure: Erasure) -> None:
         """Plan the selection again, and raise ErasureIncomplete if anything remains."""
-        selections, running, remains = [selection], 0, []
+        selections, running = [selection], 0
+        remains: list[str] = []
         if selection["row"]:  # an erased row no longer leads to its streams or its processes
             whole = erasure.get("whole", [])
             selections += [{"stream": whole[i:i + _MAX_STREAMS]} for i in range(0, len(whole), _MAX_STREAMS)]

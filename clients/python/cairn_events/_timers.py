@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Any
 
 from ._appends import Appends, as_list, highest
 from ._event import Event, datetime_of, new_id, reaction_id
 from ._json import encode
 from ._requests import Request, path
-from ._times import When, due_time, parse_time
+from ._times import When, parse_time, seconds
 from .errors import AlreadySettled, IdReused, InvalidRequest, NotFound
 from .types import Condition, Timer, TimerSet
 
@@ -21,6 +22,16 @@ _DUE_TOLERANCE = timedelta(minutes=1)
 def _state_of(timer: Timer) -> str:
     """An erased timer stays pending until it is due, but has no events."""
     return "erased or is unreadable with this token" if timer["state"] == "waiting" and "events" not in timer else timer["state"]
+
+
+def _is_set_for(timer: Timer, when: When) -> bool:
+    kind, text = parse_time(when)
+    due = datetime_of(timer["at"])
+    delay = due - datetime_of(timer["set"])
+    if kind == "in":
+        return abs(delay - timedelta(seconds=seconds(text))) < _DUE_TOLERANCE
+    at = datetime.strptime(re.sub(r"(\.\d{6})\d+", r"\1", text), "%Y-%m-%dT%H:%M:%S" + (".%f%z" if "." in text else "%z"))
+    return at == due or (at < due and delay < _DUE_TOLERANCE)  # a node replaces a past date with the current time
 
 
 class Timers(Appends):
@@ -73,8 +84,7 @@ class Timers(Appends):
             await self.cancel_timer(replacement)
             raise
         stored = await self.timer(replacement)
-        deviation = abs(datetime_of(stored["at"]) - due_time(when, datetime_of(stored["set"])))
-        if new and "events" in stored and deviation < _DUE_TOLERANCE:
+        if new and "events" in stored and _is_set_for(stored, when):
             return new
         detail = f"timer {id} was already replaced by {replacement} ({_state_of(stored)}, due at {stored['at']}): use that ID"
         raise AlreadySettled({"status": 409, "detail": detail})

@@ -7,7 +7,7 @@ const dueTolerance = 60_000;
 export async function reschedule(timers, id, time, setTimer) {
     const key = await reactionId({ stream: "", id }, "reschedule");
     const newId = `${key}/0`;
-    const { state } = await timers.timer(id);
+    const state = stateOf(await timers.timer(id));
     if (state !== "waiting")
         await timers.timer(newId).catch((error) => {
             throw error instanceof NotFound ? settled(`timer ${id} was ${state}: set a new timer instead`) : error;
@@ -27,11 +27,21 @@ export async function reschedule(timers, id, time, setTimer) {
         throw error;
     }
     const stored = await timers.timer(newId);
-    const setAt = Date.parse(stored.set);
-    const due = Math.max(setAt, "at" in time ? Date.parse(time.at) : setAt + milliseconds(time.in));
-    if (set && stored.state !== "erased" && Math.abs(Date.parse(stored.at) - due) < dueTolerance)
+    if (set && stored.events && isSetFor(stored, time))
         return set;
-    throw settled(`timer ${id} was already replaced by ${newId} (${stored.state}, due at ${stored.at}): use that ID`);
+    throw settled(`timer ${id} was already replaced by ${newId} (${stateOf(stored)}, due at ${stored.at}): use that ID`);
+}
+/** An erased timer stays pending until it is due, but has no events. */
+function stateOf({ state, events }) {
+    return state === "waiting" && !events ? "erased or is unreadable with this token" : state;
+}
+function isSetFor(timer, time) {
+    const due = Date.parse(timer.at);
+    const delay = due - Date.parse(timer.set);
+    if ("in" in time)
+        return Math.abs(delay - milliseconds(time.in)) < dueTolerance;
+    const at = Date.parse(time.at);
+    return at === due || (at < due && delay < dueTolerance); // a node replaces a past date with the current time
 }
 function settled(detail) {
     return new AlreadySettled({ type: "urn:cairn:error:already-settled", title: "Already settled", status: 409, detail });

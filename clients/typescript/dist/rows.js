@@ -54,7 +54,8 @@ export class RowEndpoints extends LookupEndpoints {
         checkOptions("rowHistory", options, ["after", "minPosition", "local", "signal"]);
         const cluster = clusterOf(this);
         const path = apiPath("projections", projection, "rows", key, "history");
-        const call = (after) => readCall(cluster, path, { ...options, after }, {});
+        const { minPosition, local, signal } = options;
+        const call = (after) => readCall(cluster, path, { minPosition, local, signal, after }, {});
         return new Found(async function* (note) {
             let first;
             for await (const page of pages(cluster, call(options.after), ({ next }) => next ? call(next) : undefined)) {
@@ -110,6 +111,6 @@ function checkGeneration(projection, first, page) {
 function rowsCall(cluster, projection, { prefix, after, where, limit, ...options }) {
     return stateCall(cluster, apiPath("projections", projection, "rows"), options, { prefix, after, where, limit });
 }
-function stateCall(cluster, path, { atVersion, atTime, ...options }, parameters) {
-    return readCall(cluster, path, options, { ...parameters, at_version: atVersion, at_time: atTime });
+function stateCall(cluster, path, { atVersion, atTime, atPosition, minPosition, local, signal }, parameters) {
+    return readCall(cluster, path, { atPosition, minPosition, local, signal }, { ...parameters, at_version: atVersion, at_time: atTime });
 }

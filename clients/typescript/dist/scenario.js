@@ -11,6 +11,7 @@ export function erased(event) {
 /**
  * Starts a test of a decider. As in a cluster, the events get positions, versions and times, their data passes through
  * JSON, and `fold` receives only those that `streams` or `query` select. Each test runs twice to detect impure functions.
+ * Without `streams` and `query`, `fold` receives all given events.
  */
 export function given(decider, history) {
     const { query = [] } = decider;

@@ -57,7 +57,7 @@ export abstract class LookupEndpoints extends Endpoints {
     checkOptions("event", options, ["minPosition", "local", "raw", "signal"]);
     const cluster = clusterOf(this);
     const { minPosition, local, raw, signal } = options;
-const call = readCall(cluster, path, { minPosition, local, raw, signal }, { schema: schemasOf(cluster, raw) });
+    const call = readCall(cluster, path, { minPosition, local, raw, signal }, { schema: schemasOf(cluster, raw) });
     return send(this, position > (call.place?.position ?? 0) ? { ...call, place: { position, log: "" } } : call);
   }
 

@@ -37,15 +37,21 @@ export async function reschedule(
     throw error;
   }
   const stored = await timers.timer(newId);
-  const setAt = Date.parse(stored.set);
-  const due = Math.max(setAt, "at" in time ? Date.parse(time.at) : setAt + milliseconds(time.in));
-  if (set && stored.events && Math.abs(Date.parse(stored.at) - due) < dueTolerance) return set;
+  if (set && stored.events && isSetFor(stored, time)) return set;
   throw settled(`timer ${id} was already replaced by ${newId} (${stateOf(stored)}, due at ${stored.at}): use that ID`);
 }
 
 /** An erased timer stays pending until it is due, but has no events. */
 function stateOf({ state, events }: api.Timer): string {
   return state === "waiting" && !events ? "erased or is unreadable with this token" : state;
+}
+
+function isSetFor(timer: api.Timer, time: { at: string } | { in: string }): boolean {
+  const due = Date.parse(timer.at);
+  const delay = due - Date.parse(timer.set);
+  if ("in" in time) return Math.abs(delay - milliseconds(time.in)) < dueTolerance;
+  const at = Date.parse(time.at);
+  return at === due || (at < due && delay < dueTolerance); // a node replaces a past date with the current time
 }
 
 function settled(detail: string): AlreadySettled {

@@ -198,5 +198,10 @@ function stateCall(
   { atVersion, atTime, atPosition, minPosition, local, signal }: StateOptions,
   parameters: object,
 ): Call {
-  return readCall(cluster, path, { atPosition, minPosition, local, signal }, { ...parameters, at_version: atVersion, at_time: atTime });
+  return readCall(
+    cluster,
+    path,
+    { atPosition, minPosition, local, signal },
+    { ...parameters, at_version: atVersion, at_time: atTime },
+  );
 }

@@ -6,9 +6,6 @@ import { type AnyEvent, type NewEvent, queryOf, type Recorded } from "./events.j
 import { parse, stringify } from "./json.js";
 import { checkStrictly } from "./options.js";
 
-/** The part of a decider that builds the state. Without `streams` and `query`, it receives all given events. */
-export type TestedDecider<E extends AnyEvent, S> = DecisionModel<E, S>;
-
 /** A decider with a history. */
 export interface Given<E extends AnyEvent, S> {
   /** Sets the command under test: the `decide` function of the decider. */
@@ -31,9 +28,10 @@ export function erased<const T extends AnyEvent>(event: T): T {
 /**
  * Starts a test of a decider. As in a cluster, the events get positions, versions and times, their data passes through
  * JSON, and `fold` receives only those that `streams` or `query` select. Each test runs twice to detect impure functions.
+ * Without `streams` and `query`, `fold` receives all given events.
  */
 export function given<E extends AnyEvent, S>(
-  decider: TestedDecider<E, S>,
+  decider: DecisionModel<E, S>,
   history: readonly NoInfer<NewEvent<E>>[],
 ): Given<E, S> {
   const { query = [] } = decider;

@@ -1,3 +1,5 @@
 // Test helpers: import { given, startCairn } from "cairn-events/testing".
-export { erased, type Given, given, type Scenario, type TestedDecider } from "./scenario.js";
+
+export type { DecisionModel as TestedDecider } from "./decide.js";
+export { erased, type Given, given, type Scenario } from "./scenario.js";
 export { startCairn, type TestCairn } from "./testnode.js";

@@ -28,6 +28,7 @@ type Set struct {
 	Projections []Projection
 	Groups      []Group
 	Processes   []Process
+	Ignored     []string // files that may be definitions with a wrong extension
 
 	sources map[string]string // Document.Source by kind and name
 }
@@ -67,7 +68,7 @@ func Load(read Reader, paths ...string) (*Set, error) {
 			return nil, err
 		}
 	}
-	if err := s.checkProcessNames(); err != nil {
+	if err := s.CheckProcessNames(s.HasProcess); err != nil {
 		return nil, err
 	}
 	s.sortSchemas()
@@ -93,12 +94,18 @@ func (s *Set) addPath(read Reader, path string) error {
 }
 
 func (s *Set) addFolder(read Reader, dir string) error {
-	files, err := Files(dir)
+	files, err := filesBelow(dir, nil)
 	if err != nil {
 		return err
 	}
+	for _, file := range files {
+		if isMisnamed(dir, file) {
+			s.Ignored = append(s.Ignored, file)
+		}
+	}
+	files = slices.DeleteFunc(files, hasOtherFormat)
 	if files = slices.DeleteFunc(files, IsTest); len(files) == 0 {
-		return fmt.Errorf("%s: contains no definitions; %s", dir, layout)
+		return fmt.Errorf("%s: contains no definitions in .yaml, .yml or .json files; %s", dir, layout)
 	}
 	for _, file := range files {
 		folder, err := filepath.Rel(dir, filepath.Dir(file))
@@ -197,6 +204,16 @@ func (s *Set) addGroup(d Document) error {
 	return err
 }
 
+// ProcessKeyWarnings reports a process key that is legal but was probably written in the syntax of a tag or of a
+// consumer group's key. No event would start such a process, and its key cannot be changed.
+func ProcessKeyWarnings(key string) []string {
+	meant := strings.TrimSuffix(strings.TrimPrefix(key, "tag:"), ":")
+	if meant == key {
+		return nil
+	}
+	return []string{fmt.Sprintf("the key %s selects tags such as %[1]s:71; the key is %[2]s for tags such as %[2]s:71", key, meant)}
+}
+
 func (s *Set) addProcess(d Document) error {
 	var p api.ProcessDefinition
 	err := event.DecodeObject(d.JSON, func(field string, dec *event.Decoder) error {
@@ -219,16 +236,17 @@ func (s *Set) addProcess(d Document) error {
 	return cmp.Or(err, process.Check(d.Name, &p))
 }
 
-// checkProcessNames rejects definitions that would overwrite what a process defines.
-func (s *Set) checkProcessNames() error {
+// CheckProcessNames rejects definitions that would overwrite what a process defines. isProcess reports whether a process
+// has the given name.
+func (s *Set) CheckProcessNames(isProcess func(name string) bool) error {
 	for _, p := range s.Projections {
-		if s.HasProcess(p.Name) {
+		if isProcess(p.Name) {
 			return fmt.Errorf("%s: the process of this name has its own projection; rename one of them", p.Source)
 		}
 	}
 	for _, g := range s.Groups {
 		for _, field := range []string{"match", "key", "start"} {
-			if s.HasProcess(g.Name) && slices.Contains(g.Fields, field) {
+			if isProcess(g.Name) && slices.Contains(g.Fields, field) {
 				return fmt.Errorf("%s: the process of this name determines the group's %q; omit it, or rename the group", g.Source, field)
 			}
 		}
