@@ -20,7 +20,8 @@ export class LookupEndpoints extends Endpoints {
     async #event(path, options = {}, position = 0) {
         checkOptions("event", options, ["minPosition", "local", "raw", "signal"]);
         const cluster = clusterOf(this);
-        const call = readCall(cluster, path, options, { schema: schemasOf(cluster, options.raw) });
+        const { minPosition, local, raw, signal } = options;
+        const call = readCall(cluster, path, { minPosition, local, raw, signal }, { schema: schemasOf(cluster, raw) });
         return send(this, position > (call.place?.position ?? 0) ? { ...call, place: { position, log: "" } } : call);
     }
     /** Returns all row changes that the event at a position caused. */

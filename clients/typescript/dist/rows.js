@@ -1,6 +1,7 @@
 import { apiPath, clusterOf, send } from "./endpoints.js";
 import { readCall, schemasOf } from "./events.js";
 import { LookupEndpoints } from "./lookups.js";
+import { invalid } from "./names.js";
 import { checkOptions } from "./options.js";
 import { Found, FoundRows, pages } from "./reading.js";
 const stateOptionNames = ["atVersion", "atPosition", "atTime", "minPosition", "local", "signal"];
@@ -36,15 +37,16 @@ export class RowEndpoints extends LookupEndpoints {
                 if (count >= limit)
                     return;
             }
-            // A misspelled field would otherwise look like an empty result.
-            if (failed && count === 0)
-                console.warn(`cairn: where failed for ${failed.rows} rows of projection ${projection}: ${failed.reason}`);
+            if (first && failed && count === 0)
+                await reportFailures(cluster, projection, { ...options, atTime: undefined, atPosition: `${first.as_of}@${first.answer.log}` }, failed);
         });
     }
     /** Returns one page of rows, for cursor-based pagination. */
     async rowsPage(projection, options = {}) {
         checkOptions("rowsPage", options, rowsOptionNames);
         const { rows, next, as_of, generation, failed, deleted } = await send(this, rowsCall(clusterOf(this), projection, options));
+        if (failed && rows.length === 0)
+            console.warn(`cairn: ${describeFailures(projection, failed)}`);
         return { rows: rows, next, asOf: as_of, generation, failed, deleted };
     }
     /** Iterates over the events of a row, oldest first, each with the state after it. */
@@ -52,7 +54,8 @@ export class RowEndpoints extends LookupEndpoints {
         checkOptions("rowHistory", options, ["after", "minPosition", "local", "signal"]);
         const cluster = clusterOf(this);
         const path = apiPath("projections", projection, "rows", key, "history");
-        const call = (after) => readCall(cluster, path, { ...options, after }, {});
+        const { minPosition, local, signal } = options;
+        const call = (after) => readCall(cluster, path, { minPosition, local, signal, after }, {});
         return new Found(async function* (note) {
             let first;
             for await (const page of pages(cluster, call(options.after), ({ next }) => next ? call(next) : undefined)) {
@@ -86,6 +89,21 @@ export function rowPages(cluster, projection, options) {
         });
     });
 }
+/** Keeps a misspelled field from looking like an empty result: it throws if `where` failed for every row, and otherwise warns. */
+async function reportFailures(cluster, projection, options, failed) {
+    let total = 0;
+    for await (const page of rowPages(cluster, projection, { ...options, where: undefined, limit: failed.rows + 1 })) {
+        total += page.rows.length;
+        if (total > failed.rows)
+            break;
+    }
+    if (total <= failed.rows)
+        throw invalid(describeFailures(projection, failed));
+    console.warn(`cairn: ${describeFailures(projection, failed)}`);
+}
+function describeFailures(projection, { rows, reason }) {
+    return `where failed for ${rows} rows of projection ${projection}: ${reason}; check the field names, and test optional fields with has()`;
+}
 function checkGeneration(projection, first, page) {
     if (page.generation !== first.generation)
         throw new Error(`projection ${projection} got a new definition during the read: restart the read`);
@@ -93,6 +111,6 @@ function checkGeneration(projection, first, page) {
 function rowsCall(cluster, projection, { prefix, after, where, limit, ...options }) {
     return stateCall(cluster, apiPath("projections", projection, "rows"), options, { prefix, after, where, limit });
 }
-function stateCall(cluster, path, { atVersion, atTime, ...options }, parameters) {
-    return readCall(cluster, path, options, { ...parameters, at_version: atVersion, at_time: atTime });
+function stateCall(cluster, path, { atVersion, atTime, atPosition, minPosition, local, signal }, parameters) {
+    return readCall(cluster, path, { atPosition, minPosition, local, signal }, { ...parameters, at_version: atVersion, at_time: atTime });
 }

@@ -1,7 +1,5 @@
-import { type Decider } from "./decide.js";
+import { type Decider, type DecisionModel } from "./decide.js";
 import { type AnyEvent, type NewEvent } from "./events.js";
-/** The part of a decider that builds the state. Without `streams` and `query`, it receives all given events. */
-export type TestedDecider<E extends AnyEvent, S> = Pick<Decider<E, S>, "streams" | "query" | "begin" | "fold" | "failOnErased">;
 /** A decider with a history. */
 export interface Given<E extends AnyEvent, S> {
     /** Sets the command under test: the `decide` function of the decider. */
@@ -19,5 +17,6 @@ export declare function erased<const T extends AnyEvent>(event: T): T;
 /**
  * Starts a test of a decider. As in a cluster, the events get positions, versions and times, their data passes through
  * JSON, and `fold` receives only those that `streams` or `query` select. Each test runs twice to detect impure functions.
+ * Without `streams` and `query`, `fold` receives all given events.
  */
-export declare function given<E extends AnyEvent, S>(decider: TestedDecider<E, S>, history: readonly NoInfer<NewEvent<E>>[]): Given<E, S>;
+export declare function given<E extends AnyEvent, S>(decider: DecisionModel<E, S>, history: readonly NoInfer<NewEvent<E>>[]): Given<E, S>;

@@ -1,2 +1,3 @@
-export { erased, type Given, given, type Scenario, type TestedDecider } from "./scenario.js";
+export type { DecisionModel as TestedDecider } from "./decide.js";
+export { erased, type Given, given, type Scenario } from "./scenario.js";
 export { startCairn, type TestCairn } from "./testnode.js";
