@@ -7,15 +7,19 @@ from __future__ import annotations
 
 import copy
 import threading
+import time
 import warnings
 from collections.abc import Generator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from ._objects import Contents, detached, is_mutable, reachable
 
-_OVERLAP = "an async fold or decide modified begin while another decision was using it: pass a new begin to each decision"
+_TURN = 1.0
+"""Seconds for which a callback excludes other threads. Without a limit, callbacks that wait for each other would deadlock."""
+
+_OVERLAP = "fold or decide modified begin while another decision was using it: pass a new begin to each decision"
 
 
 @dataclass(slots=True)
@@ -24,7 +28,10 @@ class _Loan:
 
     original: Contents
     thread: int
+    exclusive_until: float = field(default_factory=lambda: time.monotonic() + _TURN)
     users: int = 0
+    shared: bool = False
+    """A second thread has used the object after the first one's turn expired."""
     spoiled: bool = False
     """Several suspended callbacks could have made or seen a modification."""
 
@@ -51,9 +58,10 @@ def preserving(begin: object) -> Generator[Outcome, None, None]:
     finally:
         modified = [loan for loan in loans if loan.original.is_outdated()]
         try:
+            overlaps = outcome.awaited or any(loan.shared for loan in loans)
             for loan in modified:
-                loan.spoiled |= outcome.awaited and loan.users > 1
-            if outcome.awaited and any(loan.spoiled for loan in loans):
+                loan.spoiled |= overlaps and loan.users > 1
+            if overlaps and any(loan.spoiled for loan in loans):
                 raise TypeError(_OVERLAP)
             if modified:
                 outcome.value = detached(outcome.value, [loan.original.owner for loan in modified])
@@ -79,15 +87,22 @@ def protected_parts(begin: object) -> set[int] | None:
 def _borrow(begin: object) -> list[_Loan]:
     thread = threading.get_ident()
     with _returned:
-        while _loans and any(id(part) in _loans and _loans[id(part)].thread != thread for part in reachable(begin)):
-            _returned.wait()
+        while _loans and (remaining := _turn_remaining(begin, thread)) > 0:
+            _returned.wait(remaining)
         loans = [_loans.get(id(part)) or _Loan(Contents(part), thread) for part in reachable(begin) if is_mutable(part)]
         if any(loan.users and loan.original.is_outdated() for loan in loans):
             raise TypeError(_OVERLAP)
         for loan in loans:
             loan.users += 1
+            loan.shared |= loan.thread != thread
             _loans[id(loan.original.owner)] = loan
         return loans
+
+
+def _turn_remaining(begin: object, thread: int) -> float:
+    """Return the seconds for which other threads still have exclusive use of a part of begin."""
+    loans = (_loans.get(id(part)) for part in reachable(begin))
+    return max((loan.exclusive_until - time.monotonic() for loan in loans if loan and loan.thread != thread), default=0.0)
 
 
 def _release(loans: list[_Loan]) -> None:

@@ -7,7 +7,9 @@ import unittest
 from collections import Counter, defaultdict, deque
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from threading import Barrier
 from typing import Any
+from unittest.mock import patch
 
 from cairn_events._state import preserving
 
@@ -51,8 +53,25 @@ class SharedState(unittest.TestCase):
                 outcome.value = shared
             return outcome.value
 
-        with ThreadPoolExecutor(8) as pool:
+        with patch("cairn_events._state._TURN", 60), ThreadPoolExecutor(8) as pool:
             self.assertEqual([[n] for n in range(500)], list(pool.map(run, range(500))))
+
+    def test_callbacks_may_wait_for_each_other(self) -> None:
+        begin: list[int] = []
+        both = Barrier(2, timeout=60)
+
+        def run(added: list[int]) -> None:
+            with preserving(begin):
+                both.wait()
+                begin.extend(added)
+                both.wait()
+
+        with patch("cairn_events._state._TURN", 0.01), ThreadPoolExecutor(2) as pool:
+            for future in [pool.submit(run, []), pool.submit(run, [])]:
+                self.assertIsNone(future.exception())
+            for future in [pool.submit(run, [1]), pool.submit(run, [])]:
+                self.assertIsInstance(future.exception(), TypeError)
+        self.assertEqual([], begin)
 
     def test_overlapping_async_modifications_fail(self) -> None:
         begin: list[int] = []
