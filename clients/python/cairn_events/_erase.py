@@ -13,6 +13,7 @@ from .errors import ErasureIncomplete, InvalidRequest
 from .types import Erasure, ErasurePlan
 
 _MAX_STREAMS = 100  # that nodes accept in one erasure request
+_MAX_WHOLE = 1000  # streams that nodes list in a response
 
 
 def _erasure_request(tag: list[str], stream: list[str], positions: list[int], *, dry_run: bool, **more: object) -> Request:
@@ -85,6 +86,8 @@ class Erases(Endpoints):
             remains.append(f"processes that the events started are unfinished ({running}), so end them")
         if not erasure.get("gone"):
             remains.append(f"a retention lock keeps the data in the archive until {_locked_until(erasure)}")
+        if selection["row"] and ("started" not in erasure or len(erasure.get("whole", [])) >= _MAX_WHOLE):
+            remains.append("the node did not list all streams and processes of the row, so verify them with a plan by stream")
         if remains:
             raise ErasureIncomplete(erasure, "; ".join(remains))
 

@@ -2,6 +2,8 @@ import { poll } from "./endpoints.js";
 import { ErasureIncomplete } from "./errors.js";
 /** The maximum number of streams that nodes accept in one erasure request. */
 const maxStreams = 100;
+/** The maximum number of streams that nodes list in a response. */
+const maxWhole = 1000;
 /** Waits until the payloads are gone from all files, and plans the request again to verify that nothing remains. */
 export async function awaitErasure(client, request, first, signal) {
     const last = await poll(() => client.erasure(first.id, { signal }), (now) => now.gone === true || lockedUntil(now) !== undefined, signal);
@@ -30,6 +32,8 @@ export async function awaitErasure(client, request, first, signal) {
         remains.push(`processes that the events started are unfinished (${running}), so end them`);
     if (!last.gone)
         remains.push(`a retention lock keeps the data in the archive until ${lockedUntil(last)}`);
+    if (request.row && (!first.started || (first.whole?.length ?? 0) >= maxWhole))
+        remains.push("the node did not list all streams and processes of the row, so verify them with a plan by stream");
     if (remains.length > 0)
         throw new ErasureIncomplete(erasure, remains.join("; "));
     return erasure;

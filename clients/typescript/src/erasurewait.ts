@@ -6,6 +6,8 @@ import type { RemovalEndpoints } from "./removals.js";
 
 /** The maximum number of streams that nodes accept in one erasure request. */
 const maxStreams = 100;
+/** The maximum number of streams that nodes list in a response. */
+const maxWhole = 1000;
 
 /** Waits until the payloads are gone from all files, and plans the request again to verify that nothing remains. */
 export async function awaitErasure(
@@ -43,6 +45,8 @@ export async function awaitErasure(
   }
   if (running > 0) remains.push(`processes that the events started are unfinished (${running}), so end them`);
   if (!last.gone) remains.push(`a retention lock keeps the data in the archive until ${lockedUntil(last)}`);
+  if (request.row && (!first.started || (first.whole?.length ?? 0) >= maxWhole))
+    remains.push("the node did not list all streams and processes of the row, so verify them with a plan by stream");
   if (remains.length > 0) throw new ErasureIncomplete(erasure, remains.join("; "));
   return erasure;
 }
