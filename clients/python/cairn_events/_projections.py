@@ -17,7 +17,11 @@ class Projections(Endpoints):
     async def define_projection(self, name: str, definition: Mapping[str, object], *, wait: bool = True, force: bool = False) -> Defined:
         """Create or update a projection, and by default wait until it is live. The call is idempotent.
 
-        An invalid definition raises BadDefinition. force accepts one that fails for every event tried."""
+        An invalid definition raises BadDefinition. force accepts one that fails for every event tried.
+
+        Changing a definition, even the spacing of an expression, rebuilds the rows without deleted events. Totals lose their
+        contribution, and reverting does not restore it. The result's ["trial"]["deleted"], if present, is an upper bound on the
+        number of such events. To see it beforehand, run `cairn apply --dry-run`."""
         defined: Defined = await self._caller.fetch(write_request("PUT", with_query(path("projections", name), {"force": force}), dict(definition)))
         if wait and defined["state"] != "live":
             await self.wait_live(name, defined["generation"])

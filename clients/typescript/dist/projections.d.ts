@@ -20,7 +20,13 @@ export interface TryOptions extends CallOptions {
 }
 /** Definition and status of projections. */
 export declare abstract class ProjectionEndpoints extends RowEndpoints {
-    /** Creates or updates a projection, and waits until it is live. It is idempotent. An invalid one throws `BadDefinition`. */
+    /**
+     * Creates or updates a projection, and waits until it is live. It is idempotent. An invalid one throws `BadDefinition`.
+     *
+     * Changing a definition, even the spacing of an expression, rebuilds the rows without deleted events. Totals lose their
+     * contribution, and reverting does not restore it. The result's `trial.deleted` is an upper bound on the number of such
+     * events. To see it beforehand, run `cairn apply --dry-run`.
+     */
     defineProjection(name: string, definition: api.Definition, options?: DefineOptions): Promise<api.Defined>;
     /**
      * Waits until a generation (one build) of a projection serves reads and enforces its guards. It throws a `CairnError` with

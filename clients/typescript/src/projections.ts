@@ -26,7 +26,13 @@ export interface TryOptions extends CallOptions {
 
 /** Definition and status of projections. */
 export abstract class ProjectionEndpoints extends RowEndpoints {
-  /** Creates or updates a projection, and waits until it is live. It is idempotent. An invalid one throws `BadDefinition`. */
+  /**
+   * Creates or updates a projection, and waits until it is live. It is idempotent. An invalid one throws `BadDefinition`.
+   *
+   * Changing a definition, even the spacing of an expression, rebuilds the rows without deleted events. Totals lose their
+   * contribution, and reverting does not restore it. The result's `trial.deleted` is an upper bound on the number of such
+   * events. To see it beforehand, run `cairn apply --dry-run`.
+   */
   async defineProjection(name: string, definition: api.Definition, options: DefineOptions = {}): Promise<api.Defined> {
     checkOptions("defineProjection", options, ["wait", "force", "signal"]);
     const { wait = true, force, signal } = options;
