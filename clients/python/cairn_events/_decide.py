@@ -15,7 +15,7 @@ from ._calls import Caller
 from ._event import Delivery, Event, new_id
 from ._http import Response
 from ._json import encode
-from ._objects import reachable
+from ._objects import reachable, watch
 from ._reads import query_of, read_events
 from ._requests import Request, may_hold_later, path, with_query
 from ._state import preserving, protected_parts
@@ -72,6 +72,7 @@ class Decides(Appends):
         decide returns the events to append, to the first stream unless they name
         another. If another program was faster, the new events are read, and decide is called again. So it must have
         no side effects. After so many tries, ConditionFailed is raised. None = 30, and more until retry_for is over.
+        If decide modified the state, the retry reads and folds all events again.
 
         An event whose data were erased has erased set, and None as its data. With fail_on_erased, the decision raises
         Erased instead of passing it to fold.
@@ -85,6 +86,8 @@ class Decides(Appends):
         names = [streams] if isinstance(streams, str) else list(streams)
         model = _Model(self._caller, names, query_of(query))
         parts = protected_parts(begin)
+        begin_is_lost = watch(begin if parts is None else None)  # a protected begin is always restored
+        modified = False  # decide has modified made.state, so it is no longer the fold of the events
         made = Decision(begin)
         most, patience = (_TRIES, time.monotonic() + self._caller.options.retry_for) if tries is None else (tries, -math.inf)
 
@@ -104,14 +107,20 @@ class Decides(Appends):
                     if not may_try_again() or parts is None:
                         raise
                     model = _Model(self._caller, names, model.query)
-                    made.state, decided = begin, []
+                    made.state, decided, modified = begin, [], False
+                    continue
+                if modified and (new or not decided):
+                    if begin_is_lost():
+                        raise TypeError("cannot retry: decide modified the state, and begin cannot be restored; leave the state unchanged in decide")
+                    model = _Model(self._caller, names, model.query)
+                    made.state, decided, modified = begin, [], False
                     continue
                 made.state = await self._folded(begin if parts else None, made.state, new, fold, fail_on_erased)
                 if new or not decided:
                     made.tries += 1
                     # Protecting begin makes other threads wait, so skip it if the callback cannot reach begin.
                     shares = parts and any(id(part) in parts for part in reachable(made.state))
-                    made.state, decided = await self._decided(begin if shares else None, made.state, decide)
+                    made.state, decided, modified = await self._decided(begin if shares else None, made.state, decide)
                 if not decided:
                     return made
                 # Another program may append exactly the same. With ids of its own, only a key tells them apart.
@@ -135,13 +144,15 @@ class Decides(Appends):
         finally:
             place.leave()
 
-    async def _decided(self, protected: object, state: Any, decide: Callable[[Any], Any]) -> tuple[Any, list[Event]]:
-        """Return the state after decide, which may have modified it, and the new events."""
+    async def _decided(self, protected: object, state: Any, decide: Callable[[Any], Any]) -> tuple[Any, list[Event], bool]:
+        """Return the state after decide, the new events, and whether decide modified the state."""
         with preserving(protected) as outcome:
+            is_modified = watch(state)
             returned = decide(state)
             outcome.awaited = isinstance(returned, (Awaitable, AsyncIterator))
             outcome.value = state, decided_events(await self._caller.io.result("decide", returned))
-        return outcome.value[0], outcome.value[1]
+            modified = is_modified()
+        return outcome.value[0], outcome.value[1], modified
 
     async def _folded(self, protected: object, state: Any, events: list[Event], fold: Callable[[Any, Event], Any], fail_on_erased: bool) -> Any:
         """Return the state after these events."""

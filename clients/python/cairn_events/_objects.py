@@ -6,7 +6,7 @@ import copy
 import operator
 import sys
 from collections import defaultdict, deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from enum import Enum
 from functools import cached_property, lru_cache
 from itertools import chain
@@ -80,6 +80,12 @@ def detached(root: object, modified: list[object]) -> object:
         kept.pop(key, None)
         pending += parents.pop(key, [])
     return copy.deepcopy(root, kept)
+
+
+def watch(root: object) -> Callable[[], bool]:
+    """Return a function that reports whether an object in root has been modified since this call."""
+    snapshots = [Contents(part) for part in reachable(root) if is_mutable(part)]
+    return lambda: any(snapshot.is_outdated() for snapshot in snapshots)
 
 
 class Contents:

@@ -54,6 +54,35 @@ class Mistakes(unittest.TestCase):
             cairn.decide(stream, begin=begin, fold=lambda state, _: state, decide=decide)
             self.assertEqual([[0, 1]], [event.data for event in cairn.read(stream)])
 
+    def retried(self, begin: list[Any], stored: int, step: int) -> tuple[list[int], int]:
+        """Run a decider that adds step to its count and conflicts twice. Return the counts it saw and the number of folds."""
+        cairn, folds = self.connect(), count()
+        seen: list[int] = []
+
+        def fold(state: list[Any], _: Event) -> list[Any]:
+            next(folds)
+            state[0]["n"] += 1
+            return state
+
+        def decide(state: list[Any]) -> Event:
+            seen.append(state[0]["n"])
+            state[0]["n"] += step
+            if len(seen) < 3:
+                cairn.append(f"a-{stored}", Event("Booked"))
+            return Event("Counted")
+
+        cairn.decide(f"a-{stored}", begin=begin, fold=fold, decide=decide, tries=3)
+        return seen, next(folds)
+
+    def test_retry_sees_only_stored_events(self) -> None:
+        self.assertEqual(([1, 2, 3], 3), self.retried([{"n": 0}], stored=1, step=0))
+        self.assertEqual([1, 2, 3], self.retried([{"n": 0}], stored=1, step=1)[0])
+        self.assertEqual([0, 1, 2], self.retried([{"n": 0}], stored=0, step=1)[0])
+
+    def test_retry_fails_if_begin_is_lost(self) -> None:
+        with self.assertWarns(UserWarning), self.assertRaisesRegex(TypeError, "cannot retry"):
+            self.retried([{"n": 0}, threading.Lock()], stored=1, step=1)
+
     def test_wrong_types_are_explained(self) -> None:
         cairn: Any = self.connect()
         self.assertRaisesRegex(TypeError, "returned None", cairn.decide, "a-1", begin=0, fold=lambda *_: 0, decide=lambda _: None)

@@ -142,6 +142,8 @@ export declare abstract class Client extends GroupEndpoints {
     read<E extends AnyEvent = AnyEvent>(stream: string, options?: ReadOptions & {
         from?: number;
     }): FoundInStream<Recorded<E>>;
+    /** Reads the events of all streams. */
+    read<E extends AnyEvent = AnyEvent>(): Found<Recorded<E>>;
     /** Reads the events of all streams that a filter chooses. */
     read<E extends AnyEvent = AnyEvent>(filter: Filter & OfRow & ReadOptions & {
         after?: Place;

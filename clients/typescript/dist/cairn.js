@@ -144,7 +144,11 @@ export class Client extends GroupEndpoints {
         };
         return (await send(this, call)).cancellations;
     }
-    read(what, more = {}) {
+    read(...args) {
+        // A default parameter would also read all streams for a stream name that is undefined by mistake.
+        if (args.length === 0)
+            return this.read({});
+        const [what, more = {}] = args;
         if (typeof what !== "string") {
             const all = { ...what, ...more };
             for (const given of [what, all])

@@ -29,7 +29,8 @@ export interface Decider<E extends AnyEvent, S> {
     failOnErased?: boolean;
     /**
      * Returns the events to append; none = there is nothing to do. It may be called several times, so
-     * it must have no side effects.
+     * it must have no side effects. If it modifies the state, a retry reads and folds all events again.
+     * It must not modify `#private` fields, because that cannot be detected.
      */
     decide: (state: S) => readonly NewEvent<E>[] | Promise<readonly NewEvent<E>[]>;
     /**

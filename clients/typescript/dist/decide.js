@@ -4,7 +4,7 @@ import { eventPages, queryOf, readCall, schemasOf, streamPath, } from "./events.
 import { complete, newId } from "./ids.js";
 import { checkOptions } from "./options.js";
 import { answering, latest, settling } from "./settling.js";
-import { preserving } from "./state.js";
+import { preserving, watch } from "./state.js";
 import { QueuePlace } from "./turns.js";
 /**
  * Reads, decides and appends. If another program was faster, it reads the new events and decides
@@ -33,6 +33,14 @@ export async function decide(cluster, appends, decider) {
     const mayTryAgain = () => tried < tries || Date.now() < patience;
     const queued = new QueuePlace(cluster.turns);
     let decided = []; // none = it has to decide again
+    let modified = false; // decide has modified the state, so it is no longer the fold of the events
+    const beginIsLost = watch(decider.begin); // class instances in it are not restored
+    const restart = () => {
+        model = new Model(cluster, streams, chosen, signal);
+        state = decider.begin;
+        decided = [];
+        modified = false;
+    };
     try {
         for (let conflicts = 0;;) {
             const begun = performance.now();
@@ -45,15 +53,22 @@ export async function decide(cluster, appends, decider) {
                 if (!(error instanceof Deleted) || !mayTryAgain())
                     throw error;
                 // The state has events of a stream that was deleted since.
-                model = new Model(cluster, streams, chosen, signal);
-                state = decider.begin;
-                decided = [];
+                restart();
+                continue;
+            }
+            if (modified && (events.length > 0 || decided.length === 0)) {
+                if (beginIsLost())
+                    throw new TypeError("cannot retry: decide modified the state, and begin cannot be restored; leave the state unchanged in decide");
+                restart();
                 continue;
             }
             state = await foldEvents(decider, state, events);
             if (events.length > 0 || decided.length === 0) {
                 tried++;
+                const folded = state;
+                const isModified = watch(folded);
                 [state, decided] = await runCommand(decider, state);
+                modified = !Object.is(state, folded) || isModified(); // modifying a part of begin yields a copy
             }
             if (decided.length === 0)
                 return { state, appended: undefined };

@@ -26,6 +26,14 @@ export function preserving(begin, callback) {
         return release(borrowed, result, false);
     return result.then((value) => release(borrowed, value, true), (error) => fail(error, true));
 }
+/**
+ * Returns a function that reports whether an object in `root` has been modified since this call. It also inspects class
+ * instances, except for their private fields.
+ */
+export function watch(root) {
+    const snapshots = [...reachable(root, isObject)];
+    return () => snapshots.some(([owner, original]) => isModified({ owner, original }));
+}
 function borrow(begin) {
     const borrowed = [...reachable(begin)].map(([owner, original]) => loans.get(owner) ?? { owner, original, users: 0, spoiled: false });
     if (borrowed.some((loan) => loan.users > 0 && isModified(loan)))
@@ -50,8 +58,11 @@ function release(borrowed, result, awaited) {
         throw new TypeError(overlap);
     return kept;
 }
+function isObject(value) {
+    return typeof value === "object" && value !== null;
+}
 function isTracked(value) {
-    return typeof value === "object" && value !== null && tracked.has(Object.getPrototypeOf(value));
+    return isObject(value) && tracked.has(Object.getPrototypeOf(value));
 }
 function contentsOf(value) {
     const entries = value instanceof Map || value instanceof Set ? [...value.entries()] : [];
@@ -75,11 +86,11 @@ function isModified({ owner, original }) {
     const now = membersOf(contentsOf(owner));
     return before.length !== now.length || before.some((member, i) => !Object.is(member, now[i]));
 }
-function reachable(root) {
-    const found = new Map(isTracked(root) ? [[root, contentsOf(root)]] : []);
+function reachable(root, includes = isTracked) {
+    const found = new Map(includes(root) ? [[root, contentsOf(root)]] : []);
     for (const contents of found.values())
         for (const member of membersOf(contents))
-            if (isTracked(member) && !found.has(member))
+            if (includes(member) && !found.has(member))
                 found.set(member, contentsOf(member));
     return found;
 }

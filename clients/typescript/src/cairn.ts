@@ -305,12 +305,18 @@ export abstract class Client extends GroupEndpoints {
     stream: string,
     options?: ReadOptions & { from?: number },
   ): FoundInStream<Recorded<E>>;
+  /** Reads the events of all streams. */
+  read<E extends AnyEvent = AnyEvent>(): Found<Recorded<E>>;
   /** Reads the events of all streams that a filter chooses. */
   read<E extends AnyEvent = AnyEvent>(filter: Filter & OfRow & ReadOptions & { after?: Place }): Found<Recorded<E>>;
   read<E extends AnyEvent>(
-    what: string | (Filter & OfRow & ReadOptions & { after?: Place }),
-    more: ReadOptions & { from?: number } = {},
+    ...args:
+      | []
+      | [string | (Filter & OfRow & ReadOptions & { after?: Place }), ((ReadOptions & { from?: number }) | undefined)?]
   ): Found<Recorded<E>> {
+    // A default parameter would also read all streams for a stream name that is undefined by mistake.
+    if (args.length === 0) return this.read<E>({});
+    const [what, more = {}] = args;
     if (typeof what !== "string") {
       const all = { ...what, ...more };
       for (const given of [what, all])

@@ -17,7 +17,7 @@ import type { Parted } from "./history.js";
 import { complete, newId } from "./ids.js";
 import { checkOptions } from "./options.js";
 import { answering, type Delivery, latest, settling } from "./settling.js";
-import { preserving } from "./state.js";
+import { preserving, watch } from "./state.js";
 import { QueuePlace } from "./turns.js";
 
 /** A decision that depends on events. `S` is the state that they are folded into. */
@@ -46,7 +46,8 @@ export interface Decider<E extends AnyEvent, S> {
   failOnErased?: boolean;
   /**
    * Returns the events to append; none = there is nothing to do. It may be called several times, so
-   * it must have no side effects.
+   * it must have no side effects. If it modifies the state, a retry reads and folds all events again.
+   * It must not modify `#private` fields, because that cannot be detected.
    */
   decide: (state: S) => readonly NewEvent<E>[] | Promise<readonly NewEvent<E>[]>;
   /**
@@ -103,6 +104,14 @@ export async function decide<E extends AnyEvent, S>(
   const mayTryAgain = () => tried < tries || Date.now() < patience;
   const queued = new QueuePlace(cluster.turns);
   let decided: readonly NewEvent<E>[] = []; // none = it has to decide again
+  let modified = false; // decide has modified the state, so it is no longer the fold of the events
+  const beginIsLost = watch(decider.begin); // class instances in it are not restored
+  const restart = () => {
+    model = new Model(cluster, streams, chosen, signal);
+    state = decider.begin;
+    decided = [];
+    modified = false;
+  };
   try {
     for (let conflicts = 0; ; ) {
       const begun = performance.now();
@@ -113,15 +122,24 @@ export async function decide<E extends AnyEvent, S>(
         tried++;
         if (!(error instanceof Deleted) || !mayTryAgain()) throw error;
         // The state has events of a stream that was deleted since.
-        model = new Model(cluster, streams, chosen, signal);
-        state = decider.begin;
-        decided = [];
+        restart();
+        continue;
+      }
+      if (modified && (events.length > 0 || decided.length === 0)) {
+        if (beginIsLost())
+          throw new TypeError(
+            "cannot retry: decide modified the state, and begin cannot be restored; leave the state unchanged in decide",
+          );
+        restart();
         continue;
       }
       state = await foldEvents(decider, state, events);
       if (events.length > 0 || decided.length === 0) {
         tried++;
+        const folded = state;
+        const isModified = watch(folded);
         [state, decided] = await runCommand(decider, state);
+        modified = !Object.is(state, folded) || isModified(); // modifying a part of begin yields a copy
       }
       if (decided.length === 0) return { state, appended: undefined };
       const contested = queued.hasQueued || !mayTryAgain() ? undefined : model.contested(decided);

@@ -48,6 +48,15 @@ export function preserving<T>(begin: unknown, callback: () => T | Promise<T>): T
   );
 }
 
+/**
+ * Returns a function that reports whether an object in `root` has been modified since this call. It also inspects class
+ * instances, except for their private fields.
+ */
+export function watch(root: unknown): () => boolean {
+  const snapshots = [...reachable(root, isObject)];
+  return () => snapshots.some(([owner, original]) => isModified({ owner, original }));
+}
+
 function borrow(begin: object): Loan[] {
   const borrowed = [...reachable(begin)].map(
     ([owner, original]) => loans.get(owner) ?? { owner, original, users: 0, spoiled: false },
@@ -72,8 +81,12 @@ function release<T>(borrowed: Loan[], result: T, awaited: boolean): T {
   return kept;
 }
 
+function isObject(value: unknown): value is object {
+  return typeof value === "object" && value !== null;
+}
+
 function isTracked(value: unknown): value is object {
-  return typeof value === "object" && value !== null && tracked.has(Object.getPrototypeOf(value));
+  return isObject(value) && tracked.has(Object.getPrototypeOf(value));
 }
 
 function contentsOf(value: object): Contents {
@@ -92,17 +105,17 @@ function membersOf({ properties, entries }: Contents): unknown[] {
   return members;
 }
 
-function isModified({ owner, original }: Loan): boolean {
+function isModified({ owner, original }: Pick<Loan, "owner" | "original">): boolean {
   const before = membersOf(original);
   const now = membersOf(contentsOf(owner));
   return before.length !== now.length || before.some((member, i) => !Object.is(member, now[i]));
 }
 
-function reachable(root: unknown): Map<object, Contents> {
-  const found = new Map<object, Contents>(isTracked(root) ? [[root, contentsOf(root)]] : []);
+function reachable(root: unknown, includes = isTracked): Map<object, Contents> {
+  const found = new Map<object, Contents>(includes(root) ? [[root, contentsOf(root)]] : []);
   for (const contents of found.values())
     for (const member of membersOf(contents))
-      if (isTracked(member) && !found.has(member)) found.set(member, contentsOf(member));
+      if (includes(member) && !found.has(member)) found.set(member, contentsOf(member));
   return found;
 }
 

@@ -184,3 +184,41 @@ test("a reset clears the checkpoint of rows", async () => {
     assert.match(saved[run] ?? "", /^0@./);
   }
 });
+
+test("a retry sees only the stored events", async () => {
+  using cairn = new Cairn(await faulty.begin("{}"));
+  class Count {
+    n = 0;
+  }
+  let folds = 0;
+  const inPlace = (state: Count) => {
+    folds++;
+    state.n++;
+    return state;
+  };
+  const asInstance = ({ n }: Count) => Object.assign(new Count(), { n: n + 1 });
+  const retried = async (stream: string, begin: Count, fold: (state: Count) => Count, step: number) => {
+    const seen: number[] = [];
+    const decide = async (state: Count) => {
+      if (seen.push(state.n) < 3) await cairn.append(stream, { type: "Booked" });
+      state.n += step;
+      return [{ type: "Counted" }];
+    };
+    await cairn.decide({ streams: [stream], begin, fold, decide, tries: 3 });
+    return seen;
+  };
+  assert.deepEqual(await retried("a-1", { n: 0 }, inPlace, 0), [0, 1, 2]);
+  assert.equal(folds, 2, "an unmodified state needs only the new events");
+  assert.deepEqual(await retried("a-2", { n: 0 }, inPlace, 1), [0, 1, 2]);
+  assert.deepEqual(await retried("a-2", new Count(), asInstance, 1), [3, 4, 5]);
+  await assert.rejects(retried("a-2", new Count(), inPlace, 1), /cannot retry/);
+});
+
+test("read needs no arguments, but rejects an undefined stream", async () => {
+  using cairn = new Cairn(await faulty.begin("{}"));
+  await cairn.append("a-1", { type: "Booked" });
+  const types: string[] = [];
+  for await (const event of cairn.read()) types.push(event.type);
+  assert.deepEqual(types, ["log-created", "Booked"]);
+  assert.throws(() => cairn.read(untyped(undefined)), /must be an object/);
+});
