@@ -30,7 +30,8 @@ type Decider[S any] struct {
 	Fold func(state *S, e *event.Event) error
 	// Decide returns the events to append, or no events if there is nothing to do. Return an error to reject the
 	// command; [Decide] passes it on unchanged. The function is called again after each conflict, so it must have no
-	// side effects. Events without a stream are appended to Streams[0], if there is one.
+	// side effects and must not modify the state, into which a retry folds the new events.
+	// Events without a stream are appended to Streams[0], if there is one.
 	Decide func(state *S) ([]event.Event, error)
 
 	// FailOnErased makes [Decide] return an *[ErasedError] when it reads an event whose payload was erased. By default
