@@ -26,6 +26,7 @@ type Deletions struct {
 	lastRelease uint64         // position of the latest event that released deletions, or 0
 	newest      uint64         // position of the latest deletion event
 	names       *namesSeen     // streams with deleted events; shared with earlier values, so only Apply may use it
+	latest      *latestByName  // newest deletion by stream; shared with earlier and later values
 }
 
 // Deleted reports whether the event at a position is deleted.
@@ -40,6 +41,15 @@ func (s *Deletions) Newest() uint64 {
 		return 0
 	}
 	return s.newest
+}
+
+// NewestOf returns an upper bound for the position of a stream's newest deletion. It is exact unless a stream whose name
+// has the same hash was deleted later.
+func (s *Deletions) NewestOf(stream string) uint64 {
+	if s == nil {
+		return 0
+	}
+	return min(s.latest.slot(stream).Load(), s.newest)
 }
 
 // LastRelease returns the position of the latest event that released deleted payloads for overwriting, or 0 if there is
@@ -86,7 +96,7 @@ func (s *Deletions) With(e *event.Event) (*Deletions, error) {
 	if err != nil {
 		return nil, err
 	}
-	next := Deletions{names: newNamesSeen()}
+	next := Deletions{names: newNamesSeen(), latest: new(latestByName)}
 	if s != nil {
 		next = *s
 	}
@@ -101,6 +111,7 @@ func (s *Deletions) With(e *event.Event) (*Deletions, error) {
 			next.streamEnds = next.streamEnds.With(all[len(all)-1:])
 		}
 		next.names.add(d.Stream) // also for a truncated stream, because a restored log may lack its later events
+		next.latest.slot(d.Stream).Store(e.Position)
 	}
 	next.deletions, next.newest = next.deletions.With([]uint64{e.Position}), e.Position
 	return &next, nil

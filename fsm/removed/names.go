@@ -1,6 +1,18 @@
 package removed
 
-import "hash/maphash"
+import (
+	"hash/crc32"
+	"hash/maphash"
+	"sync/atomic"
+)
+
+// latestByName holds a position for each hash of a stream name, so its size does not depend on the number of streams.
+// The hash is the same on every node.
+type latestByName [1 << 15]atomic.Uint64
+
+func (t *latestByName) slot(name string) *atomic.Uint64 {
+	return &t[crc32.ChecksumIEEE([]byte(name))%uint32(len(t))]
+}
 
 // namesSeen is a Bloom filter of stream names, with two bytes per name and a false positive rate of a few percent. It
 // lets Apply skip the deletion lookup for streams that were never deleted. When the filter is full, a layer of twice

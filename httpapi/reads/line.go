@@ -94,6 +94,9 @@ func (r *lineRead) WriteHeader(status int) {
 	if log := r.header["Cairn-Log"]; len(log) > 0 {
 		b = request.AppendText(append(b, `,"log":`...), log[0])
 	}
+	if rewritten := r.header["Cairn-Rewritten"]; len(rewritten) > 0 {
+		b = append(append(b, `,"rewritten":`...), rewritten[0]...)
+	}
 	r.line.B, r.hasBody = b, false
 }
 

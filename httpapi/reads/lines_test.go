@@ -24,6 +24,7 @@ type readAnswer struct {
 	Request, Status int
 	Position        uint64
 	Log             string
+	Rewritten       json.Number
 	Body            json.RawMessage
 }
 
@@ -108,6 +109,7 @@ func TestReadLines_LikeGet(t *testing.T) {
 			if got.Status != status || string(got.Body)+"\n" != want.Body || got.Position != position || got.Log != want.Header.Get("Cairn-Log") || got.Request != 7 {
 				t.Errorf("%s: got %d at %d@%s %s, want %+v", target, got.Status, got.Position, got.Log, got.Body, want)
 			}
+			want.CheckHeader(t, "Cairn-Rewritten", string(got.Rewritten))
 		}
 		for _, target := range []string{
 			"", "/v1/events", "/v1/streams//events", "/v1/streams/a/events/1", "/v1/streams/a/ids/events", "/v1/streams/%zz/events",

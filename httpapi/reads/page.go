@@ -171,14 +171,11 @@ func (s *Service) list(l *listing, q request.ReadOptions, at uint64, as request.
 	l.span.filter.Query = l.form.Widen(l.span.filter.Query)
 	l.span.at = at
 	l.x.SetPosition(at)
-	var version uint64
+	version, err := l.begin(s.Reads)
+	if err != nil {
+		return err
+	}
 	if l.span.stream != "" {
-		if err := l.span.checkDeleted(s.Reads); err != nil {
-			return err
-		}
-		if version, err = s.version(l.span.stream, at); err != nil {
-			return err
-		}
 		if l.span.version == 0 {
 			l.span.version = 1
 			if l.span.backward {
@@ -202,6 +199,28 @@ func (s *Service) list(l *listing, q request.ReadOptions, at uint64, as request.
 		return l.batch(version)
 	}
 	return l.lines()
+}
+
+// begin sets the Cairn-Rewritten header. For a stream, it also checks that the read can start at the requested version,
+// and returns the stream's version.
+func (l *listing) begin(reads request.LogReads) (version uint64, err error) {
+	sp := &l.span
+	v := reads.View(sp.at)
+	defer v.Close()
+	rewritten, err := v.Rewritten(sp.stream)
+	if err != nil {
+		return 0, err
+	}
+	l.x.Header()["Cairn-Rewritten"] = []string{strconv.FormatUint(rewritten, 10)}
+	if sp.stream == "" {
+		return 0, nil
+	}
+	if !sp.backward {
+		if err := v.Continue(sp.stream, sp.version); err != nil {
+			return 0, err
+		}
+	}
+	return versionIn(v, sp.stream)
 }
 
 // page writes the events as one JSON document.

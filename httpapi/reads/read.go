@@ -109,6 +109,10 @@ func (s *Service) headStream(x *request.Exchange, name string) error {
 func (s *Service) version(stream string, at uint64) (uint64, error) {
 	v := s.Reads.View(at)
 	defer v.Close()
+	return versionIn(v, stream)
+}
+
+func versionIn(v *fsm.View, stream string) (uint64, error) {
 	version, err := v.Version(stream)
 	if err == nil && version == 0 {
 		err = request.Problemf(api.CodeNotFound, "stream %q does not exist", stream)
