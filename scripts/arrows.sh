@@ -31,7 +31,7 @@ allowed() {
     feature/archive) echo event internal log snapshot ;; # it stores files of the log
     feature/signin | feature/usage) echo event internal client/api fsm/access ;;
     feature/task) echo "$core" cluster ;;
-    feature/rows | feature/work) echo "$core" cluster feature/task ;;
+    feature/rows | feature/work | feature/subscription) echo "$core" cluster feature/task ;;
     feature/removal) echo "$core" cluster feature/task feature/process feature/rows feature/work ;; # a plan says what becomes of each
     feature/integrity) echo "$core" cluster feature/task proof client ;; # client: the files of other nodes
     feature/archive/archiver) echo "$core" cluster feature/task feature/archive snapshot/datadir ;;

@@ -22,6 +22,7 @@ func TestWalk(t *testing.T) {
 	walk, _, _ = strings.Cut(walk, "\n## ")
 	directories := map[string]string{
 		"appends": "httpapi/appends", "reads": "httpapi/reads", "cluster": "cluster", "storage": "cluster/storage", "fsm": "fsm", "eventlog": "log",
+		"request": "httpapi/request", "subscription": "feature/subscription",
 	}
 	declared := map[string]map[string]bool{}
 	named := regexp.MustCompile("`([a-z]+)\\.([A-Za-z.]+)`").FindAllStringSubmatch(walk, -1)

@@ -227,7 +227,7 @@ func (f *Node) ReadIndex(ctx context.Context) error {
 	if err := get(f, &f.Indexed); err != nil {
 		return err
 	}
-	return Reads{f}.WaitPosition(ctx, f.Last())
+	return Reads{f.Machine, f}.WaitPosition(ctx, f.Last())
 }
 
 func (f *Node) Status(ctx context.Context) cluster.Status {
@@ -275,7 +275,10 @@ func (f *Node) Upgrade(_ context.Context, hold bool) error {
 }
 
 // Reads implements request.LogReads with the node's simulated lag.
-type Reads struct{ *Node }
+type Reads struct {
+	*fsm.Machine
+	*Node
+}
 
 func (r Reads) Applied() (index, position uint64) {
 	index, position = r.Machine.Applied()

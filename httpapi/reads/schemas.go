@@ -21,9 +21,9 @@ func (f *subscriber) refreshSchemas() (err error) {
 	f.names = f.form.Types
 	f.span.filter.Query = f.form.Widen(f.query)
 	if f.sub != nil {
-		after := f.s.hub.position(f.sub)
-		f.s.hub.unsubscribe(f.sub)
-		f.sub = f.s.hub.subscribe(f.span.filter, f.from, after)
+		after := f.s.hub.Position(f.sub)
+		f.s.hub.Unsubscribe(f.sub)
+		f.sub = f.s.hub.Subscribe(f.span.filter, f.from, after)
 	}
 	return nil
 }

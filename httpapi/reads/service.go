@@ -11,7 +11,7 @@
 //	cloudeventbatch.go                pages as CloudEvents
 //	textsearch.go                     full-text search in payloads
 //	subscri*.go, sse.go, schemas.go   catch-up subscriptions
-//	hub.go, share.go, leaderless.go   state shared by all subscribers
+//	share.go                          encoded history shared between subscribers
 package reads
 
 import (
@@ -19,6 +19,8 @@ import (
 	"sync"
 	"time"
 
+	"cairn/client/api"
+	"cairn/feature/subscription"
 	"cairn/httpapi/request"
 )
 
@@ -26,27 +28,31 @@ import (
 type Service struct {
 	*request.Node
 	api        http.Handler // executes the individual reads of POST /v1/reads
-	hub        *hub
-	leader     *leaderWatch
+	hub        *subscription.Hub
+	leader     *subscription.LeaderWatch
 	shared     shared
 	background sync.WaitGroup
 }
-
-const wakeDelay = 2 * time.Millisecond // minimum interval between rounds of subscriber wake-ups
 
 // New returns a Service and starts its background goroutines. Subscribers are disconnected once the node has been
 // leaderless or lagging for leaderlessAfter. api is the server's root handler.
 func New(n *request.Node, leaderlessAfter time.Duration, api http.Handler) *Service {
 	s := &Service{
-		Node: n, api: api, leader: &leaderWatch{cluster: n.Cluster, node: n.NodeID, patience: leaderlessAfter, lost: make(chan struct{})},
-		hub: startHub(n.Reads, func() uint64 { return n.Machine.Erasures().Newest() }, n.Machine.Deletions, wakeDelay, n.Logger, n.Metrics),
+		Node: n, api: api, leader: subscription.NewLeaderWatch(n.Cluster, n.NodeID, leaderlessAfter),
+		hub: subscription.StartHub(n.Reads, n.Logger, n.Metrics.WakeUps),
 	}
-	s.background.Go(func() { s.leader.run(n.Ending) })
+	s.background.Go(func() { s.leader.Run(n.Ending) })
 	return s
 }
 
 // Close stops the background goroutines and waits for them. Call Node.End first.
 func (s *Service) Close() {
-	s.hub.close()
+	s.hub.Close()
 	s.background.Wait()
+}
+
+// leaderLost returns the error sent to disconnected subscribers. It uses the no-leader code for lag too, because clients
+// of every release fail over on that code.
+func (s *Service) leaderLost() error {
+	return request.Problemf(api.CodeNoLeader, "%s and may be missing events: subscribe on another node, or use consistency=local to accept stale data", s.leader.Cause())
 }

@@ -9,6 +9,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/feature/subscription"
 	"cairn/fsm/projection/schema"
 	"cairn/httpapi/request"
 )
@@ -30,13 +31,13 @@ type subscriber struct {
 	query event.Query      // the client's original query; span.filter extends it with renamed types
 	names *schema.Registry // the schema registry used to resolve renamed types
 	from  uint64           // lowest version of the stream that is sent
-	sub   *subscription
+	sub   *subscription.Subscription
 	beat  *time.Ticker
 
-	out   *request.Buffer // nil while there is nothing to send
-	need  int             // buffer space that the next event needs, if the memory budget denied it
-	sent  int             // number of events buffered in out
-	batch []*cachedEvent  // reused for events from the hub; nil while there is nothing to send
+	out   *request.Buffer             // nil while there is nothing to send
+	need  int                         // buffer space that the next event needs, if the memory budget denied it
+	sent  int                         // number of events buffered in out
+	batch []*subscription.CachedEvent // reused for events from the hub; nil while there is nothing to send
 }
 
 // follow serves a subscription until the client disconnects or the server terminates it.
@@ -52,14 +53,14 @@ func (s *Service) follow(x *request.Exchange, q request.ReadOptions, from select
 	}
 	var lost <-chan struct{}
 	if !q.Local {
-		lost = s.leader.gone()
+		lost = s.leader.Lost()
 		select {
 		case <-lost:
-			return s.leader.problem()
+			return s.leaderLost()
 		default:
 		}
-		s.leader.subscribers.Add(1)
-		defer s.leader.subscribers.Add(-1)
+		s.leader.Subscribers.Add(1)
+		defer s.leader.Subscribers.Add(-1)
 	}
 	s.Metrics.Subscribers.Inc()
 	defer s.Metrics.Subscribers.Dec()
@@ -181,13 +182,13 @@ func (f *subscriber) run() error {
 	if err := f.catchUp(); err != nil {
 		return err
 	}
-	f.sub = f.s.hub.subscribe(f.span.filter, f.from, f.span.after)
-	defer func() { f.s.hub.unsubscribe(f.sub) }()
+	f.sub = f.s.hub.Subscribe(f.span.filter, f.from, f.span.after)
+	defer func() { f.s.hub.Unsubscribe(f.sub) }()
 	for {
 		if err := f.live(); err != nil {
 			return err
 		}
-		if err := f.wait(f.sub.wake, nil, func() uint64 { return f.s.hub.position(f.sub) }); err != nil {
+		if err := f.wait(f.sub.Wake, nil, func() uint64 { return f.s.hub.Position(f.sub) }); err != nil {
 			return err
 		}
 	}
@@ -251,7 +252,7 @@ func (f *subscriber) wait(changed <-chan struct{}, moment <-chan time.Time, posi
 		}
 		return f.sendNotice(f.heartbeat, position())
 	case <-f.lost:
-		return f.s.leader.problem()
+		return f.s.leaderLost()
 	case <-f.ctx.Done():
 		return request.Gone(f.ctx.Err())
 	case <-f.x.Ending.Done():
@@ -323,7 +324,7 @@ func (f *subscriber) next(subject string) (c *chunk, done bool, err error) {
 	if f.form, err = f.s.Converter(f.ctx, f.options); err != nil {
 		return nil, false, err
 	}
-	from, hidden := f.span.cursor(), hiddenOf(f.s.Machine)
+	from, hidden := f.span.cursor(), hiddenOf(f.s.Reads)
 	if c := f.s.shared.find(subject, f.form.Source, hidden, from, f.span.at); c != nil {
 		f.span.after, f.span.version = c.to.after, c.to.version
 		return c, false, nil
@@ -378,36 +379,36 @@ func (f *subscriber) sendChunk(c *chunk) error {
 func (f *subscriber) live() error {
 	defer f.release()
 	for {
-		if err := f.awaitLimit(func() uint64 { return f.s.hub.position(f.sub) }); err != nil {
+		if err := f.awaitLimit(func() uint64 { return f.s.hub.Position(f.sub) }); err != nil {
 			return err
 		}
 		if err := f.refreshSchemas(); err != nil {
 			return err
 		}
-		got := f.s.hub.gather(f.sub, f.batch[:0])
+		got := f.s.hub.Gather(f.sub, f.batch[:0])
 		var beyond error
-		for _, r := range got.events {
+		for _, r := range got.Events {
 			var ok bool
 			if ok, beyond = f.put(r); !ok {
-				f.s.hub.putBack(f.sub, r.event.Position)
-				got.state = more
+				f.s.hub.PutBack(f.sub, r.Event.Position)
+				got.State = subscription.More
 				break
 			}
 		}
-		clear(got.events) // drop the references, so that a slow client does not pin events evicted from the hub's cache
-		f.batch = got.events
+		clear(got.Events) // drop the references, so that a slow client does not pin events evicted from the hub's cache
+		f.batch = got.Events
 		if err := f.push(); err != nil || beyond != nil {
 			return cmp.Or(err, beyond)
 		}
-		switch got.state {
-		case upToDate:
+		switch got.State {
+		case subscription.UpToDate:
 			return nil
-		case behind:
-			f.span.after, f.span.at = got.from-1, got.through
+		case subscription.Behind:
+			f.span.after, f.span.at = got.From-1, got.Through
 			if err := f.read(); err != nil {
 				return err
 			}
-			f.s.hub.readThrough(f.sub, got.through)
+			f.s.hub.ReadThrough(f.sub, got.Through)
 		}
 		if err := f.stopped(); err != nil {
 			return err
@@ -417,13 +418,13 @@ func (f *subscriber) live() error {
 
 // put encodes an event into the buffer. It returns false if the buffer is full or the event cannot be converted to the
 // client's schema version.
-func (f *subscriber) put(r *cachedEvent) (ok bool, err error) {
-	a, err := f.form.Convert(&r.event)
+func (f *subscriber) put(r *subscription.CachedEvent) (ok bool, err error) {
+	a, err := f.form.Convert(&r.Event)
 	if err != nil || !f.room(a.JSONSize()) {
 		return false, err
 	}
 	if a.IsStored() {
-		f.out.B = f.frame.encoded(f.out.B, a.Position, r.encoded())
+		f.out.B = f.frame.encoded(f.out.B, a.Position, r.Encoded())
 	} else {
 		f.out.B = f.frame.event(f.out.B, a)
 	}
@@ -431,16 +432,12 @@ func (f *subscriber) put(r *cachedEvent) (ok bool, err error) {
 	return true, nil
 }
 
-// followChunk is the maximum number of bytes that a subscriber buffers before sending. A larger event is sent on its
-// own.
-const followChunk = 32 << 10
-
 // room tries to reserve size bytes in the buffer. If it returns false, the caller must flush with push and retry.
 func (f *subscriber) room(size int) bool {
 	if f.out == nil {
 		f.out = f.s.Budget.NewBuffer()
 	}
-	if len(f.out.B) > 0 && len(f.out.B)+size > followChunk {
+	if len(f.out.B) > 0 && len(f.out.B)+size > subscription.BatchBytes {
 		return false
 	}
 	if f.out.Grow(size) != nil {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"cairn/event"
+	"cairn/feature/subscription"
 )
 
 // Followers of other events never share what was read for one of them.
@@ -94,5 +95,18 @@ func TestFollow_SharesHistory(t *testing.T) {
 		if n := store.readings.Load(); (n > 0) != (i == 0 || i == 3) {
 			t.Errorf("reader %d of %s: %d readings of the log", i, path, n)
 		}
+	}
+}
+
+// An event that was deleted after the hub had woken a subscriber for it is not sent.
+func TestHub_Deleted(t *testing.T) {
+	ts := serve(t, newNode(t))
+	sub := ts.hub.Subscribe(event.Filter{Category: "thread"}, 0, ts.store.last())
+	defer ts.hub.Unsubscribe(sub)
+	ts.store.add(event.Event{Stream: "thread-8", Type: "Said"})
+	<-sub.Wake
+	ts.do("DELETE", "/v1/streams/thread-8", "", 200)
+	if got := ts.hub.Gather(sub, nil); len(got.Events) > 0 || got.State != subscription.UpToDate {
+		t.Errorf("%+v", got)
 	}
 }

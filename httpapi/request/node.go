@@ -22,6 +22,7 @@ import (
 	"cairn/feature/usage"
 	"cairn/fsm"
 	"cairn/fsm/access"
+	"cairn/fsm/removed"
 )
 
 // Handlers read directly from the node's state machine. Their other dependencies are the interfaces below, so that
@@ -86,6 +87,8 @@ type LogReads interface {
 	Ancestors() []event.Ancestor
 	Access() *access.Registry
 	Loaded() bool
+	Erasures() *removed.Erasures
+	Deletions() *removed.Deletions
 }
 
 // Options configures a Node. The first group of fields is required.

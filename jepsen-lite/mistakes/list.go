@@ -39,7 +39,7 @@ var all = []Mistake{
 		new: `if WRONG && s.base != 0 && s.next < readable { s.next++ }; OLD`,
 	}}},
 	{"skip-at-live", "a subscription skips the first event after catching up", []patch{{
-		old: "f.sub = f.s.hub.subscribe(f.span.filter, f.from, f.span.after)\n\tdefer",
+		old: "f.sub = f.s.hub.Subscribe(f.span.filter, f.from, f.span.after)\n\tdefer",
 		new: `if WRONG { f.span.after++ }; OLD`,
 	}}},
 	{"apply-clock", "the state machine takes the time of an event from its own clock", []patch{{

@@ -1,33 +1,36 @@
-package reads
+package subscription
 
 import (
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"cairn/event"
 	"cairn/fsm"
 	"cairn/fsm/projection"
-	"cairn/httpapi/request"
 	"cairn/internal/eventually"
 )
 
+var wakeUps = prometheus.NewCounter(prometheus.CounterOpts{Name: "wake_ups"})
+
 // testHub is a hub of a store; its pump waits for a follower.
-func testHub(t *testing.T, store *testNode) *hub {
+func testHub(t *testing.T, store *testNode) *Hub {
 	return testHubErased(t, store, func() uint64 { return 0 })
 }
 
-func testHubErased(t *testing.T, store *testNode, erased func() uint64) *hub {
-	h := startHub(store.reads(), erased, store.Machine.Deletions, time.Millisecond, discard, request.NewMetrics(nil))
-	t.Cleanup(h.close)
+func testHubErased(t *testing.T, store *testNode, erased func() uint64) *Hub {
+	h := StartHub(store.reads(), discard, wakeUps)
+	h.erased = erased // the hub is idle until the first subscription
+	t.Cleanup(h.Close)
 	return h
 }
 
 // drain takes what a subscription is owed, and checks that the ring and the log
 // agree about it.
-func (h *hub) drain(t *testing.T, s *subscription, store *testNode) (got []uint64) {
+func (h *Hub) drain(t *testing.T, s *Subscription, store *testNode) (got []uint64) {
 	t.Helper()
 	v := store.Machine.View(0)
 	defer v.Close()
@@ -38,28 +41,25 @@ func (h *hub) drain(t *testing.T, s *subscription, store *testNode) (got []uint6
 		}
 	}
 	for {
-		g := h.gather(s, nil)
-		for _, r := range g.events {
-			take(&r.event)
+		g := h.Gather(s, nil)
+		for _, r := range g.Events {
+			take(&r.Event)
 		}
-		switch g.state {
-		case upToDate:
+		switch g.State {
+		case UpToDate:
 			return got
-		case behind:
-			sp := span{filter: s.filter, after: g.from - 1, at: g.through, window: 3}
-			for done := false; !done; sp.window = 3 { // quick steps make it grow
-				var err error
-				if done, err = sp.step(store.reads(), func(e *event.Event) stepAction { take(e); return goOn }); err != nil {
-					t.Fatal(err)
-				}
+		case Behind:
+			missed := fsm.Selection{Filter: s.filter, After: g.From - 1, Before: g.Through + 1}
+			if err := v.Each(t.Context(), missed, func(e *event.Event) (bool, error) { take(e); return true, nil }); err != nil {
+				t.Fatal(err)
 			}
-			h.readThrough(s, g.through)
+			h.ReadThrough(s, g.Through)
 		}
 	}
 }
 
 // showsAll waits until the hub has shown everything.
-func (h *hub) showsAll(t *testing.T, store *testNode) {
+func (h *Hub) showsAll(t *testing.T, store *testNode) {
 	t.Helper()
 	eventually.True(t, "the hub has shown everything", func() bool { seen, _ := h.state(); return seen == store.last() })
 }
@@ -67,12 +67,12 @@ func (h *hub) showsAll(t *testing.T, store *testNode) {
 func TestHub_LateSubscriber(t *testing.T) {
 	store := filled(t, 5)
 	h := testHub(t, store)
-	first := h.subscribe(event.Filter{}, 0, 6)
+	first := h.Subscribe(event.Filter{}, 0, 6)
 	store.add(event.Event{Stream: "a", Type: "T"}, event.Event{Stream: "b", Type: "T"})
 	h.showsAll(t, store)
 	// Its history ended before the hub got on: what lies between is owed.
-	late := h.subscribe(event.Filter{}, 0, 3)
-	if len(late.wake) != 1 {
+	late := h.Subscribe(event.Filter{}, 0, 3)
+	if len(late.Wake) != 1 {
 		t.Error("the late subscriber was not woken")
 	}
 	if got := h.drain(t, late, store); !slices.Equal(got, upTo(4, 8)) {
@@ -87,7 +87,7 @@ func TestHub_LateSubscriber(t *testing.T) {
 func TestHub_RingHasNoGap(t *testing.T) {
 	store := filled(t, 1)
 	h := testHub(t, store)
-	s := h.subscribe(event.Filter{}, 0, 2)
+	s := h.Subscribe(event.Filter{}, 0, 2)
 	text := func(n int) []byte { return []byte(`"` + strings.Repeat("x", n) + `"`) }
 	want := uint64(3)
 	for _, sizes := range [][]int{{1}, {ringBytes / 2, ringBytes/2 - 2000}, {1}, {ringBytes, 1, 1}, {1, ringBytes / 4, ringBytes / 4, ringBytes / 4, 1}} {
@@ -99,11 +99,11 @@ func TestHub_RingHasNoGap(t *testing.T) {
 		h.showsAll(t, store)
 		h.mu.RLock()
 		for i := 1; i < len(h.ring); i++ {
-			if h.ring[i].event.Position != h.ring[i-1].event.Position+1 {
-				t.Errorf("%d stands behind %d", h.ring[i].event.Position, h.ring[i-1].event.Position)
+			if h.ring[i].Event.Position != h.ring[i-1].Event.Position+1 {
+				t.Errorf("%d stands behind %d", h.ring[i].Event.Position, h.ring[i-1].Event.Position)
 			}
 		}
-		if n := len(h.ring); n == 0 || h.ring[n-1].event.Position != last {
+		if n := len(h.ring); n == 0 || h.ring[n-1].Event.Position != last {
 			t.Errorf("the ring does not end at %d", last)
 		}
 		if h.ringSize > ringBytes && len(h.ring) > 1 {
@@ -121,7 +121,7 @@ func TestHub_RingHasNoGap(t *testing.T) {
 func TestHub_Jumps(t *testing.T) {
 	store := filled(t, 1)
 	h := testHub(t, store)
-	rare := h.subscribe(event.Filter{Category: "rare"}, 0, 2)
+	rare := h.Subscribe(event.Filter{Category: "rare"}, 0, 2)
 	var events []event.Event
 	for range maxBehind + 1 {
 		events = append(events, event.Event{Stream: "often", Type: "T"})
@@ -158,16 +158,16 @@ func TestHub_KeysFindWhatFiltersMatch(t *testing.T) {
 func TestHub_WakesOnlyForAMatch(t *testing.T) {
 	store := filled(t, 1)
 	h := testHub(t, store)
-	s := h.subscribe(event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: []string{"T"}, Tags: []string{"x"}}}}}, 0, 2)
+	s := h.Subscribe(event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: []string{"T"}, Tags: []string{"x"}}}}}, 0, 2)
 	store.add(event.Event{Stream: "a", Type: "U", Tags: []string{"x"}}, event.Event{Stream: "a", Type: "T"})
 	h.showsAll(t, store)
-	if len(s.wake) != 0 || h.position(s) != 4 {
-		t.Errorf("woken %d times, at %d", len(s.wake), h.position(s))
+	if len(s.Wake) != 0 || h.Position(s) != 4 {
+		t.Errorf("woken %d times, at %d", len(s.Wake), h.Position(s))
 	}
 	store.add(event.Event{Stream: "a", Type: "T", Tags: []string{"y", "x"}})
 	h.showsAll(t, store)
-	if len(s.wake) != 1 || h.position(s) != 4 {
-		t.Errorf("woken %d times, at %d", len(s.wake), h.position(s))
+	if len(s.Wake) != 1 || h.Position(s) != 4 {
+		t.Errorf("woken %d times, at %d", len(s.Wake), h.Position(s))
 	}
 }
 
@@ -175,13 +175,13 @@ func TestHub_WakesOnlyForAMatch(t *testing.T) {
 func TestHub_RestsWithoutFollowers(t *testing.T) {
 	store := filled(t, 1)
 	h := testHub(t, store)
-	h.unsubscribe(h.subscribe(event.Filter{Stream: "x"}, 0, 2))
+	h.Unsubscribe(h.Subscribe(event.Filter{Stream: "x"}, 0, 2))
 	eventually.True(t, "the hub rests", func() bool { _, idle := h.state(); return idle })
 	store.readings.Store(0)
 	for range 50 {
 		store.add(event.Event{Stream: "a", Type: "T"})
 	}
-	s := h.subscribe(event.Filter{}, 0, 52)
+	s := h.Subscribe(event.Filter{}, 0, 52)
 	store.add(event.Event{Stream: "a", Type: "T"})
 	h.showsAll(t, store)
 	if got := h.drain(t, s, store); !slices.Equal(got, []uint64{53}) || store.readings.Load() != 1 {
@@ -197,17 +197,17 @@ func TestHub_Erasure(t *testing.T) {
 	store := filled(t, 1)
 	var erased atomic.Uint64
 	h := testHubErased(t, store, erased.Load)
-	s := h.subscribe(event.Filter{}, 0, store.last())
+	s := h.Subscribe(event.Filter{}, 0, store.last())
 	store.add(event.Event{Stream: "a", Type: "T"})
 	h.showsAll(t, store)
 	erased.Store(store.last() + 1)
-	if g := h.gather(s, nil); g.state != behind || len(g.events) > 0 {
+	if g := h.Gather(s, nil); g.State != Behind || len(g.Events) > 0 {
 		t.Errorf("gathered %+v from before the erasure", g)
 	}
-	h.readThrough(s, store.last())
+	h.ReadThrough(s, store.last())
 	store.add(event.Event{Stream: "a", Type: "T"})
 	h.showsAll(t, store)
-	if g := h.gather(s, nil); g.state != upToDate || len(g.events) != 1 {
+	if g := h.Gather(s, nil); g.State != UpToDate || len(g.Events) != 1 {
 		t.Errorf("gathered %+v after it", g)
 	}
 }
@@ -216,7 +216,7 @@ func TestHub_Erasure(t *testing.T) {
 func TestHub_SchemaAmongEvents(t *testing.T) {
 	store := filled(t, 1)
 	h := testHub(t, store)
-	all, some := h.subscribe(event.Filter{}, 0, 2), h.subscribe(event.Filter{Stream: "a"}, 0, 2)
+	all, some := h.Subscribe(event.Filter{}, 0, 2), h.Subscribe(event.Filter{Stream: "a"}, 0, 2)
 	schema, err := event.SystemCommand(event.StreamTypes, event.TypeSchemaRegistered, event.SchemaRegistered{
 		Type: "Other", Number: 1, Engine: projection.Engine, Version: event.ClusterVersionNewest, Body: []byte(`{"schema":{}}`),
 	})
@@ -238,19 +238,6 @@ func TestHub_SchemaAmongEvents(t *testing.T) {
 	}
 }
 
-// An event that was deleted after the hub had woken a subscriber for it is not sent.
-func TestHub_Deleted(t *testing.T) {
-	ts := serve(t, newNode(t))
-	sub := ts.hub.subscribe(event.Filter{Category: "thread"}, 0, ts.store.last())
-	defer ts.hub.unsubscribe(sub)
-	ts.store.add(event.Event{Stream: "thread-8", Type: "Said"})
-	<-sub.wake
-	ts.do("DELETE", "/v1/streams/thread-8", "", 200)
-	if got := ts.hub.gather(sub, nil); len(got.events) > 0 || got.state != upToDate {
-		t.Errorf("%+v", got)
-	}
-}
-
 // brokenReads panic when somebody reads the log.
 type brokenReads struct{ testReads }
 
@@ -259,12 +246,12 @@ func (brokenReads) View(uint64) *fsm.View { panic("a fault") }
 // Subscribers learn of new events although they can't be read for all of them together.
 func TestPanic_OfTheHub(t *testing.T) {
 	store := filled(t, 5)
-	h := startHub(brokenReads{store.reads()}, func() uint64 { return 0 }, store.Machine.Deletions, time.Millisecond, discard, request.NewMetrics(nil))
-	defer h.close()
-	s := h.subscribe(event.Filter{}, 0, store.last())
+	h := StartHub(brokenReads{store.reads()}, discard, wakeUps)
+	defer h.Close()
+	s := h.Subscribe(event.Filter{}, 0, store.last())
 	store.add(event.Event{Stream: "a", Type: "T"})
 	h.showsAll(t, store)
-	if g := h.gather(s, nil); g.state != behind {
-		t.Errorf("the subscriber is told %v, not to read the log itself", g.state)
+	if g := h.Gather(s, nil); g.State != Behind {
+		t.Errorf("the subscriber is told %v, not to read the log itself", g.State)
 	}
 }

@@ -1,24 +1,30 @@
-package reads
+package subscription
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"cairn/client/api"
-	"cairn/httpapi/request"
 	"cairn/internal/nodeid"
 	"cairn/internal/sleep"
 )
 
-// leaderWatch disconnects subscribers when this node has had no leader, or has lagged behind the leader, for too long.
+// Cluster is the part of *cluster.Node that a LeaderWatch monitors.
+type Cluster interface {
+	ReadIndex(ctx context.Context) error
+	Leader() (server, url string)
+	Leaderless() time.Duration
+}
+
+// LeaderWatch disconnects subscribers when this node has had no leader, or has lagged behind the leader, for too long.
 // Other nodes may then have events that arrive here late or never, so the clients should reconnect elsewhere.
-type leaderWatch struct {
-	cluster     request.Leadership
+type LeaderWatch struct {
+	cluster     Cluster
 	node        string        // id of this node
 	patience    time.Duration // how long the node may be leaderless or lagging before subscribers are disconnected
-	subscribers atomic.Int64  // number of subscribers that did not request consistency=local
+	Subscribers atomic.Int64  // number of subscribers that did not request consistency=local
 
 	mu    sync.Mutex
 	lost  chan struct{} // guarded by mu; closed while subscriptions are being rejected
@@ -26,11 +32,16 @@ type leaderWatch struct {
 	cause string        // guarded by mu; why subscribers were last disconnected
 }
 
-// run monitors leadership and lag until ctx is done. It contacts the leader only while there are subscribers or the
+// NewLeaderWatch returns the watch of the node with the given ID. The caller must call Run.
+func NewLeaderWatch(c Cluster, node string, patience time.Duration) *LeaderWatch {
+	return &LeaderWatch{cluster: c, node: node, patience: patience, lost: make(chan struct{})}
+}
+
+// Run monitors leadership and lag until ctx is done. It contacts the leader only while there are subscribers or the
 // node is lagging.
-func (w *leaderWatch) run(ctx context.Context) {
+func (w *LeaderWatch) Run(ctx context.Context) {
 	for behind := false; ; {
-		if behind || w.subscribers.Load() > 0 {
+		if behind || w.Subscribers.Load() > 0 {
 			behind = w.staysBehind(ctx, behind)
 		}
 		if ctx.Err() != nil {
@@ -53,12 +64,12 @@ func (w *leaderWatch) run(ctx context.Context) {
 }
 
 // pause returns the minimum interval between checks.
-func (w *leaderWatch) pause() time.Duration { return max(w.patience/10, time.Millisecond) }
+func (w *LeaderWatch) pause() time.Duration { return max(w.patience/10, time.Millisecond) }
 
 // staysBehind reports whether this node is a follower that cannot reach the current commit index within w.patience.
 // Later commits do not count, so a busy node that keeps up is not reported. During a leader change the lag cannot be
 // measured, so it returns the previous result, was.
-func (w *leaderWatch) staysBehind(ctx context.Context, was bool) bool {
+func (w *LeaderWatch) staysBehind(ctx context.Context, was bool) bool {
 	leader, _ := w.cluster.Leader()
 	switch {
 	case leader == "":
@@ -80,7 +91,7 @@ func (w *leaderWatch) staysBehind(ctx context.Context, was bool) bool {
 }
 
 // sendAway disconnects the subscribers and rejects new ones until admit is called.
-func (w *leaderWatch) sendAway(cause string) {
+func (w *LeaderWatch) sendAway(cause string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.away {
@@ -89,7 +100,7 @@ func (w *leaderWatch) sendAway(cause string) {
 	w.away, w.cause = true, cause
 }
 
-func (w *leaderWatch) admit() {
+func (w *LeaderWatch) admit() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.away {
@@ -97,17 +108,16 @@ func (w *leaderWatch) admit() {
 	}
 }
 
-// gone returns a channel that is closed when subscribers must move to another node.
-func (w *leaderWatch) gone() <-chan struct{} {
+// Lost returns a channel that is closed when subscribers must move to another node.
+func (w *LeaderWatch) Lost() <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.lost
 }
 
-// problem returns the error sent to disconnected subscribers. It uses the no-leader code for lag too, because clients
-// of every release fail over on that code.
-func (w *leaderWatch) problem() error {
+// Cause describes why subscribers were last disconnected.
+func (w *LeaderWatch) Cause() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return request.Problemf(api.CodeNoLeader, "this node %s for %s and may be missing events: subscribe on another node, or use consistency=local to accept stale data", w.cause, w.patience)
+	return fmt.Sprintf("this node %s for %s", w.cause, w.patience)
 }

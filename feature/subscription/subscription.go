@@ -1,20 +1,20 @@
-package reads
+package subscription
 
 import "cairn/event"
 
-// subscription is the hub's record of a caught-up subscriber. The hub modifies it under the hub's write lock, and its
+// Subscription is the hub's record of a caught-up subscriber. The hub modifies it under the hub's write lock, and its
 // own subscriber under the read lock, so the two never overlap.
-type subscription struct {
+type Subscription struct {
 	filter     event.Filter
 	minVersion uint64        // lowest stream version to deliver; 0 means all
 	keys       []wakeKey     // keys under which the hub indexes this subscription; see keysOf
 	after      uint64        // events up to this position have been processed
 	dirty      bool          // a matching event may be pending at or after position from
 	from       uint64        // first position with a pending event; valid only if dirty
-	wake       chan struct{} // signalled when the subscription gets pending events
+	Wake       chan struct{} // signalled when the subscription gets pending events
 }
 
-func (s *subscription) matches(e *event.Event) bool {
+func (s *Subscription) matches(e *event.Event) bool {
 	return e.Position > s.after && e.Version >= s.minVersion && s.filter.Matches(e)
 }
 
@@ -73,8 +73,8 @@ func keysOf(f *event.Filter) []wakeKey {
 	return keys
 }
 
-// position returns the position up to which s has processed all matching events.
-func (h *hub) position(s *subscription) uint64 {
+// Position returns the position up to which s has processed all matching events.
+func (h *Hub) Position(s *Subscription) uint64 {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	if s.dirty {
@@ -84,60 +84,60 @@ func (h *hub) position(s *subscription) uint64 {
 	return s.after
 }
 
-// gathered is a batch of cached events for one subscriber, with an indication of what remains.
-type gathered struct {
-	events        []*cachedEvent
-	state         gatherState
-	from, through uint64 // range to read from the log if state is behind
+// Batch is a batch of cached events for one subscriber, with an indication of what remains.
+type Batch struct {
+	Events        []*CachedEvent
+	State         BatchState
+	From, Through uint64 // range to read from the log if State is Behind
 }
 
-type gatherState uint8
+type BatchState uint8
 
 const (
-	upToDate gatherState = iota // no more events are pending
-	more                        // more events may be pending; call gather again
-	behind                      // the events are not cached: read [from, through] from the log and call readThrough
+	UpToDate BatchState = iota // no more events are pending
+	More                       // more events may be pending; call Gather again
+	Behind                     // the events are not cached: read [From, Through] from the log and call ReadThrough
 )
 
-// gather appends about one chunk of s's pending events from the cache to into. They count as processed unless putBack
+// Gather appends about BatchBytes of s's pending events from the cache to into. They count as processed unless PutBack
 // is called. The caller converts them outside the lock, because upcasting may be slow.
-func (h *hub) gather(s *subscription, into []*cachedEvent) gathered {
+func (h *Hub) Gather(s *Subscription, into []*CachedEvent) Batch {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	if !s.dirty || s.from > h.seen {
 		s.dirty = false
 		s.after = max(s.after, h.seen)
-		return gathered{state: upToDate}
+		return Batch{State: UpToDate}
 	}
-	if len(h.ring) == 0 || h.asOf != h.erased() || h.ring[0].event.Position > s.from {
-		return gathered{state: behind, from: s.from, through: h.seen}
+	if len(h.ring) == 0 || h.asOf != h.erased() || h.ring[0].Event.Position > s.from {
+		return Batch{State: Behind, From: s.from, Through: h.seen}
 	}
-	size, deleted := 0, h.deleted()
-	for _, r := range h.ring[s.from-h.ring[0].event.Position:] {
-		if s.matches(&r.event) && !deleted.Deleted(r.event.Position) {
-			if size += r.event.JSONSize(); size > followChunk && len(into) > 0 {
-				return gathered{events: into, state: more}
+	size, deleted := 0, h.log.Deletions()
+	for _, r := range h.ring[s.from-h.ring[0].Event.Position:] {
+		if s.matches(&r.Event) && !deleted.Deleted(r.Event.Position) {
+			if size += r.Event.JSONSize(); size > BatchBytes && len(into) > 0 {
+				return Batch{Events: into, State: More}
 			}
 			into = append(into, r)
 		}
-		s.after, s.from = r.event.Position, r.event.Position+1
-		if r.event.Stream == event.StreamTypes { // a schema event may rename a type, so stop and let s update its filter
-			return gathered{events: into, state: more}
+		s.after, s.from = r.Event.Position, r.Event.Position+1
+		if r.Event.Stream == event.StreamTypes { // a schema event may rename a type, so stop and let s update its filter
+			return Batch{Events: into, State: More}
 		}
 	}
 	s.dirty = false
-	return gathered{events: into, state: upToDate}
+	return Batch{Events: into, State: UpToDate}
 }
 
-// putBack marks the events at position from and later as pending again, after gather returned them.
-func (h *hub) putBack(s *subscription, from uint64) {
+// PutBack marks the events at position from and later as pending again, after Gather returned them.
+func (h *Hub) PutBack(s *Subscription, from uint64) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	s.after, s.from, s.dirty = from-1, from, true
 }
 
-// readThrough records that s has read all events up to position after directly from the log.
-func (h *hub) readThrough(s *subscription, after uint64) {
+// ReadThrough records that s has read all events up to position after directly from the log.
+func (h *Hub) ReadThrough(s *Subscription, after uint64) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	s.after, s.from = after, after+1

@@ -1,4 +1,7 @@
-package reads
+// Package subscription holds the state that all catch-up subscriptions of a node share. A Hub wakes subscribers for new
+// events, and a LeaderWatch tells them when to use another node. Both only read, and are safe for concurrent use.
+// Package httpapi/reads sends the events.
+package subscription
 
 import (
 	"bytes"
@@ -8,10 +11,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"cairn/event"
 	"cairn/fsm"
 	"cairn/fsm/removed"
-	"cairn/httpapi/request"
 )
 
 const (
@@ -20,28 +24,38 @@ const (
 	// maxBehind is the largest backlog of new events that the hub reads itself. Beyond that it wakes every subscriber,
 	// and each reads its own events through the indexes.
 	maxBehind = 16 << 10
+	wakeDelay = 2 * time.Millisecond // minimum interval between rounds of subscriber wake-ups
+	// BatchBytes is the maximum number of bytes that a subscriber buffers before sending. A larger event is sent on its own.
+	BatchBytes = 32 << 10
 )
 
-// hub tails the log once on behalf of all subscribers and wakes a subscriber only for events that match its filter. It
+// Log is the part of *fsm.Machine that a Hub reads.
+type Log interface {
+	View(at uint64) *fsm.View
+	Applied() (index, position uint64)
+	Changed() <-chan struct{}
+	Erasures() *removed.Erasures
+	Deletions() *removed.Deletions
+}
+
+// Hub tails the log once on behalf of all subscribers and wakes a subscriber only for events that match its filter. It
 // caches the newest events and their JSON encoding, so caught-up subscribers do not read the log. It is idle while
 // there are no subscribers.
-type hub struct {
-	reads   request.LogReads
+type Hub struct {
+	log     Log
 	erased  func() uint64 // returns the position of the latest erasure
-	deleted func() *removed.Deletions
-	delay   time.Duration
 	logger  *slog.Logger
-	metrics *request.Metrics
+	wakeUps prometheus.Counter
 
 	// mu guards the fields below and all subscriptions. A subscriber may modify its own subscription while holding only
 	// the read lock.
 	mu       sync.RWMutex
-	ring     []*cachedEvent // contiguous cache of the newest events, ending at position seen; may be empty
+	ring     []*CachedEvent // contiguous cache of the newest events, ending at position seen; may be empty
 	ringSize int            // bytes in ring
 	asOf     uint64         // position of the latest erasure when ring was filled; a newer erasure invalidates ring
 	seen     uint64         // subscribers have been woken for all matching events up to this position
-	byKey    map[wakeKey]map[*subscription]struct{}
-	all      map[*subscription]struct{} // subscriptions that cannot be indexed in byKey and are checked against every event
+	byKey    map[wakeKey]map[*Subscription]struct{}
+	all      map[*Subscription]struct{} // subscriptions that cannot be indexed in byKey and are checked against every event
 	count    int
 
 	kick    chan struct{} // wakes the hub's goroutine when a subscriber registers
@@ -50,41 +64,42 @@ type hub struct {
 	done    sync.WaitGroup
 }
 
-// cachedEvent is a recent event in the hub's cache, with its lazily computed JSON encoding.
-type cachedEvent struct {
-	event event.Event
+// CachedEvent is a recent event in the hub's cache, with its lazily computed JSON encoding.
+type CachedEvent struct {
+	Event event.Event
 	once  sync.Once
 	json  []byte
 }
 
-func (r *cachedEvent) encoded() []byte {
-	r.once.Do(func() { r.json = event.AppendJSON(nil, &r.event) })
+func (r *CachedEvent) Encoded() []byte {
+	r.once.Do(func() { r.json = event.AppendJSON(nil, &r.Event) })
 	return r.json
 }
 
 // size estimates the maximum memory used by the event and its JSON encoding.
-func (r *cachedEvent) size() int { return r.event.JSONSize() + len(r.event.Data) + len(r.event.Meta) }
+func (r *CachedEvent) size() int { return r.Event.JSONSize() + len(r.Event.Data) + len(r.Event.Meta) }
 
-func startHub(reads request.LogReads, erased func() uint64, deleted func() *removed.Deletions, delay time.Duration, logger *slog.Logger, m *request.Metrics) *hub {
-	h := &hub{
-		reads: reads, erased: erased, deleted: deleted, delay: delay, logger: logger, metrics: m,
-		byKey: map[wakeKey]map[*subscription]struct{}{}, all: map[*subscription]struct{}{},
+// StartHub starts the goroutine that tails log. Close stops it.
+func StartHub(log Log, logger *slog.Logger, wakeUps prometheus.Counter) *Hub {
+	h := &Hub{
+		log: log, erased: func() uint64 { return log.Erasures().Newest() }, logger: logger, wakeUps: wakeUps,
+		byKey: map[wakeKey]map[*Subscription]struct{}{}, all: map[*Subscription]struct{}{},
 		kick: make(chan struct{}, 1), closing: make(chan struct{}),
 	}
 	h.done.Go(h.run)
 	return h
 }
 
-// close stops the hub's goroutine and waits for it. No subscriber is woken afterwards.
-func (h *hub) close() {
+// Close stops the hub's goroutine and waits for it. No subscriber is woken afterwards.
+func (h *Hub) Close() {
 	h.end.Do(func() { close(h.closing) })
 	h.done.Wait()
 }
 
-// subscribe registers a subscriber that has processed all events up to position after. minVersion is the lowest stream
+// Subscribe registers a subscriber that has processed all events up to position after. minVersion is the lowest stream
 // version to deliver.
-func (h *hub) subscribe(f event.Filter, minVersion, after uint64) *subscription {
-	s := &subscription{filter: f, minVersion: minVersion, keys: keysOf(&f), after: after, wake: make(chan struct{}, 1)}
+func (h *Hub) Subscribe(f event.Filter, minVersion, after uint64) *Subscription {
+	s := &Subscription{filter: f, minVersion: minVersion, keys: keysOf(&f), after: after, Wake: make(chan struct{}, 1)}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.count == 0 {
@@ -99,7 +114,7 @@ func (h *hub) subscribe(f event.Filter, minVersion, after uint64) *subscription 
 	}
 	for _, k := range s.keys {
 		if h.byKey[k] == nil {
-			h.byKey[k] = map[*subscription]struct{}{}
+			h.byKey[k] = map[*Subscription]struct{}{}
 		}
 		h.byKey[k][s] = struct{}{}
 	}
@@ -110,7 +125,7 @@ func (h *hub) subscribe(f event.Filter, minVersion, after uint64) *subscription 
 	return s
 }
 
-func (h *hub) unsubscribe(s *subscription) {
+func (h *Hub) Unsubscribe(s *Subscription) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.count--
@@ -127,9 +142,9 @@ func (h *hub) unsubscribe(s *subscription) {
 }
 
 // run tails the log and wakes subscribers until the hub is closed.
-func (h *hub) run() {
+func (h *Hub) run() {
 	for {
-		changed := h.reads.Changed() // get the channel before reading the position, so that no change is missed
+		changed := h.log.Changed() // get the channel before reading the position, so that no change is missed
 		applied := h.applied()
 		seen, idle := h.state()
 		if idle {
@@ -154,27 +169,27 @@ func (h *hub) run() {
 		}
 		// This delay batches the wake-ups for events that commit in quick succession.
 		select {
-		case <-time.After(h.delay):
+		case <-time.After(wakeDelay):
 		case <-h.closing:
 			return
 		}
 	}
 }
 
-func (h *hub) applied() uint64 {
-	_, position := h.reads.Applied()
+func (h *Hub) applied() uint64 {
+	_, position := h.log.Applied()
 	return position
 }
 
-func (h *hub) state() (seen uint64, idle bool) {
+func (h *Hub) state() (seen uint64, idle bool) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return h.seen, h.count == 0
 }
 
 // advance wakes subscribers for events in (seen, applied].
-func (h *hub) advance(seen, applied uint64) {
-	var fresh []*cachedEvent
+func (h *Hub) advance(seen, applied uint64) {
+	var fresh []*CachedEvent
 	var keep int
 	var err error
 	asOf := h.erased()
@@ -203,15 +218,15 @@ func (h *hub) advance(seen, applied uint64) {
 	}
 	h.cacheLocked(fresh, keep)
 	for _, r := range fresh {
-		h.notifyLocked(&r.event)
+		h.notifyLocked(&r.Event)
 	}
 	for s := range h.all {
 		for _, r := range fresh {
 			if s.dirty {
 				break
 			}
-			if s.matches(&r.event) || r.event.Stream == event.StreamTypes {
-				h.wakeLocked(s, r.event.Position)
+			if s.matches(&r.Event) || r.Event.Stream == event.StreamTypes {
+				h.wakeLocked(s, r.Event.Position)
 			}
 		}
 	}
@@ -219,13 +234,13 @@ func (h *hub) advance(seen, applied uint64) {
 
 // read returns the events in (seen, applied]. Events before index keep do not fit in the cache, so their payloads are
 // dropped and they are used only to wake subscribers.
-func (h *hub) read(seen, applied uint64) (fresh []*cachedEvent, keep int, err error) {
+func (h *Hub) read(seen, applied uint64) (fresh []*CachedEvent, keep int, err error) {
 	defer func() { // a panic must not crash the node; each subscriber that reads the event reports it instead
 		if value := recover(); value != nil {
 			fresh, err = nil, fmt.Errorf("panic: %v", value)
 		}
 	}()
-	v := h.reads.View(applied).WithDeleted() // include deleted events to keep the cache contiguous; gather filters them out
+	v := h.log.View(applied).WithDeleted() // include deleted events to keep the cache contiguous; Gather filters them out
 	defer v.Close()
 	cur, err := v.Select(fsm.Selection{After: seen})
 	if err != nil {
@@ -236,17 +251,17 @@ func (h *hub) read(seen, applied uint64) (fresh []*cachedEvent, keep int, err er
 	for cur.Next() {
 		e := *cur.Event()
 		e.Data, e.Meta, e.Tags = bytes.Clone(e.Data), bytes.Clone(e.Meta), slices.Clone(e.Tags)
-		fresh = append(fresh, &cachedEvent{event: e})
+		fresh = append(fresh, &CachedEvent{Event: e})
 		for size += fresh[len(fresh)-1].size(); size > ringBytes && keep < len(fresh)-1; keep++ {
 			size -= fresh[keep].size()
-			fresh[keep].event.Data, fresh[keep].event.Meta = nil, nil
+			fresh[keep].Event.Data, fresh[keep].Event.Meta = nil, nil
 		}
 	}
 	return fresh, keep, cur.Err()
 }
 
 // cacheLocked adds fresh[keep:] to the cache and evicts the oldest events beyond its limits.
-func (h *hub) cacheLocked(fresh []*cachedEvent, keep int) {
+func (h *Hub) cacheLocked(fresh []*CachedEvent, keep int) {
 	if keep > 0 { // some new events are not cached, so discard the older ones to avoid a gap
 		h.ring, h.ringSize = nil, 0
 	}
@@ -263,8 +278,8 @@ func (h *hub) cacheLocked(fresh []*cachedEvent, keep int) {
 }
 
 // notifyLocked wakes the indexed subscribers whose filters match e. A schema event wakes all of them, because it may
-// rename an event type (see schemas.go).
-func (h *hub) notifyLocked(e *event.Event) {
+// rename an event type.
+func (h *Hub) notifyLocked(e *event.Event) {
 	if e.Stream == event.StreamTypes {
 		h.wakeKeyedLocked(e.Position)
 		return
@@ -285,7 +300,7 @@ func (h *hub) notifyLocked(e *event.Event) {
 	}
 }
 
-func (h *hub) wakeMatchingLocked(k wakeKey, e *event.Event) {
+func (h *Hub) wakeMatchingLocked(k wakeKey, e *event.Event) {
 	for s := range h.byKey[k] {
 		if !s.dirty && s.matches(e) {
 			h.wakeLocked(s, e.Position)
@@ -293,14 +308,14 @@ func (h *hub) wakeMatchingLocked(k wakeKey, e *event.Event) {
 	}
 }
 
-func (h *hub) wakeAllLocked(from uint64) {
+func (h *Hub) wakeAllLocked(from uint64) {
 	for s := range h.all {
 		h.wakeLocked(s, from)
 	}
 	h.wakeKeyedLocked(from)
 }
 
-func (h *hub) wakeKeyedLocked(from uint64) {
+func (h *Hub) wakeKeyedLocked(from uint64) {
 	for _, set := range h.byKey {
 		for s := range set {
 			h.wakeLocked(s, from)
@@ -308,14 +323,14 @@ func (h *hub) wakeKeyedLocked(from uint64) {
 	}
 }
 
-func (h *hub) wakeLocked(s *subscription, from uint64) {
+func (h *Hub) wakeLocked(s *Subscription, from uint64) {
 	if s.dirty {
 		return
 	}
 	s.dirty, s.from = true, max(from, s.after+1)
-	h.metrics.WakeUps.Inc()
+	h.wakeUps.Inc()
 	select {
-	case s.wake <- struct{}{}:
+	case s.Wake <- struct{}{}:
 	default:
 	}
 }
