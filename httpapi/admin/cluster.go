@@ -164,7 +164,7 @@ func seconds(d time.Duration) float64 { return float64(d.Milliseconds()) / 1000 
 // transfer handles POST /v1/cluster/transfer.
 func (s *Service) transfer(x *request.Exchange) error {
 	to := ""
-	if err := x.ReadMember("to", func(d *event.Decoder) error { return d.Text(&to) }); err != nil {
+	if err := x.Body.ReadMember("to", func(d *event.Decoder) error { return d.Text(&to) }); err != nil {
 		return err
 	}
 	ctx := x.Within(request.ClusterTimeout)
@@ -200,7 +200,7 @@ func (s *Service) removeMember(x *request.Exchange) error {
 // resize handles PUT /v1/cluster/size.
 func (s *Service) resize(x *request.Exchange) error {
 	var size uint32
-	if err := x.ReadMember("size", func(d *event.Decoder) error { return d.Uint32(&size) }); err != nil {
+	if err := x.Body.ReadMember("size", func(d *event.Decoder) error { return d.Uint32(&size) }); err != nil {
 		return err
 	}
 	ctx := x.Within(request.ClusterTimeout)
@@ -217,7 +217,7 @@ func (s *Service) resize(x *request.Exchange) error {
 // upgrade handles POST /v1/cluster/upgrade.
 func (s *Service) upgrade(x *request.Exchange) error {
 	hold := false
-	if err := x.ReadMember("hold", func(d *event.Decoder) error { return d.Bool(&hold) }); err != nil {
+	if err := x.Body.ReadMember("hold", func(d *event.Decoder) error { return d.Bool(&hold) }); err != nil {
 		return err
 	}
 	ctx := x.Within(request.ClusterTimeout)

@@ -83,7 +83,7 @@ func (s *Service) readState(x *request.Exchange) error {
 
 // takeSnapshot handles POST /v1/snapshots. Like every write it needs a Content-Type.
 func (s *Service) takeSnapshot(x *request.Exchange) error {
-	if _, err := x.MediaType(request.MediaJSON[0]); err != nil {
+	if _, err := x.Body.MediaType(request.MediaJSON[0]); err != nil {
 		return err
 	}
 	ctx := x.Within(request.ClusterTimeout)
@@ -122,7 +122,7 @@ func (s *Service) snapshot(ctx context.Context) (SnapshotInfo, error) {
 // backedUp handles POST /v1/backups. Backup tools call it after a completed backup so that the status and metrics show
 // the age of the latest one. Like every write, it requires a Content-Type.
 func (s *Service) backedUp(x *request.Exchange) error {
-	if _, err := x.MediaType(request.MediaJSON[0]); err != nil {
+	if _, err := x.Body.MediaType(request.MediaJSON[0]); err != nil {
 		return err
 	}
 	x.LogAct("note a backup")
@@ -250,5 +250,5 @@ func (w *ratedWriter) Write(b []byte) (int, error) {
 }
 
 func mayBackUp(x *request.Exchange) error {
-	return x.Needs("backup", x.Caller.Rights.Admin || x.Caller.Rights.Backup)
+	return x.Access.Needs("backup", x.Caller.Rights.Admin || x.Caller.Rights.Backup)
 }

@@ -27,7 +27,7 @@ func (s *Service) readProfile(x *request.Exchange) error {
 		return p.Err
 	}
 	x.LogAct("take a profile", "profile", request.Clip(name))
-	x.TakesLong()
+	x.Timer.TakesLong()
 	var profile bytes.Buffer
 	switch name {
 	case "profile":
@@ -52,7 +52,7 @@ func (s *Service) readProfile(x *request.Exchange) error {
 // becomes invalid, or the node shuts down.
 func profileProcessor(x *request.Exchange, profile *bytes.Buffer, long time.Duration) error {
 	x.LiftDeadline()
-	x.EndWithToken()
+	x.Access.EndWithToken()
 	if pprof.StartCPUProfile(profile) != nil {
 		return request.Problemf(api.CodeOverloaded, "the node is already recording a CPU profile; retry when it has finished")
 	}

@@ -27,7 +27,7 @@ func TestProfile_RevokedUser(t *testing.T) {
 	x, _ := node.Begin(httptest.NewRecorder(), httptest.NewRequest("GET", "/debug/pprof/profile", nil), false)
 	defer x.End()
 	x.Caller = &access.Caller{Number: 9, User: 8, Name: "co:ann"} // the log has no such user
-	x.EndWithToken()
+	x.Access.EndWithToken()
 	x.Request = x.Request.WithContext(unnoticed{x.Request.Context()})
 	node.CheckCallers()
 	err := admin.ProfileProcessor(x, new(bytes.Buffer), time.Minute)

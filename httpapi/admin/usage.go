@@ -43,7 +43,7 @@ func (s *Service) readUsage(x *request.Exchange) error {
 	if p.Err != nil {
 		return p.Err
 	}
-	x.TakesLong()
+	x.Timer.TakesLong()
 	before := s.sample(x, all)
 	after, between := before, time.Duration(0)
 	if during > 0 {

@@ -45,7 +45,7 @@ func (s *Service) appendToStream(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
-	body, err := x.ReadBody(request.MaxBody)
+	body, err := x.Body.ReadAll(request.MaxBody)
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (s *Service) appendNothing(x *request.Exchange, conditions []event.Conditio
 
 // appendToStreams handles POST /v1/append.
 func (s *Service) appendToStreams(x *request.Exchange) error {
-	media, err := x.MediaType(request.MediaJSON[0], request.MediaLines[0])
+	media, err := x.Body.MediaType(request.MediaJSON[0], request.MediaLines[0])
 	if err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func (s *Service) appendToStreams(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
-	body, err := x.ReadBody(request.MaxBody)
+	body, err := x.Body.ReadAll(request.MaxBody)
 	if err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (s *Service) Append(ctx context.Context, x *request.Exchange, a *event.Appe
 	if err := prepare(x, a, key); err != nil {
 		return event.Outcome{}, err
 	}
-	x.Charge(len(a.Events) - 1) // charge the rate limit without rejecting, because the request may already have written events
+	x.Meter.Charge(len(a.Events) - 1) // charge the rate limit without rejecting, because the request may already have written events
 	return s.appendPrepared(ctx, x, a, conflictStatus)
 }
 
@@ -181,7 +181,7 @@ func (s *Service) appendOne(x *request.Exchange, a *event.Append, key string, co
 	if err := prepare(x, a, key); err != nil {
 		return err
 	}
-	if err := x.AdmitEvents(len(a.Events)); err != nil {
+	if err := x.Meter.AdmitEvents(len(a.Events)); err != nil {
 		return err
 	}
 	o, err := s.appendPrepared(x.Request.Context(), x, a, conflictStatus)
@@ -252,7 +252,7 @@ func keyIDs(a *event.Append, key string) {
 func (s *Service) propose(ctx context.Context, x *request.Exchange, a *event.Append, conflictStatus int) (event.Outcome, *request.Problem) {
 	ctx, cancel := context.WithTimeout(ctx, request.AppendTimeout)
 	defer cancel()
-	defer x.NoteDecided(time.Now(), 1)
+	defer x.Timer.NoteDecided(time.Now(), 1)
 	err := checkConditions(x, ctx, a.Conditions)
 	if err == nil && len(a.Settles) > 0 {
 		err = s.groups.SetSettledKeys(ctx, a, x.Log)
@@ -276,7 +276,7 @@ func (s *Service) propose(ctx context.Context, x *request.Exchange, a *event.App
 // recordOutcome updates the metrics and the list of rejections for a proposed append. It returns the problem for the
 // client, or nil if the append succeeded. ctx bounds the lookup of a conflicting event.
 func (s *Service) recordOutcome(ctx context.Context, x *request.Exchange, a *event.Append, o *event.Outcome, err error, conflictStatus int) *request.Problem {
-	x.Charge(int(o.GuardCost)) // guards block all other appends, so charge one request per 1,000 evaluation steps, which take about as long
+	x.Meter.Charge(int(o.GuardCost)) // guards block all other appends, so charge one request per 1,000 evaluation steps, which take about as long
 	var p *request.Problem
 	switch {
 	case err != nil:
@@ -308,7 +308,7 @@ func (s *Service) recordOutcome(ctx context.Context, x *request.Exchange, a *eve
 		s.Metrics.Appends.WithLabelValues("duplicate").Inc()
 	default:
 		s.Metrics.Appends.WithLabelValues("accepted").Inc()
-		x.CountAppended(len(a.Events))
+		x.Meter.CountAppended(len(a.Events))
 	}
 	return p
 }

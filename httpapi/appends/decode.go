@@ -15,9 +15,9 @@ import (
 // eventDecoder selects the decoder for the body of a single-stream append, based on the request headers.
 func eventDecoder(x *request.Exchange) (func(body []byte) ([]event.Event, error), error) {
 	if cloudevent.IsBinary(x.Request.Header) {
-		return func(body []byte) ([]event.Event, error) { return only(cloudevent.DecodeBinary(x.Request.Header, body)) }, x.PlainEncoding()
+		return func(body []byte) ([]event.Event, error) { return only(cloudevent.DecodeBinary(x.Request.Header, body)) }, x.Body.PlainEncoding()
 	}
-	media, err := x.MediaType(request.MediaJSON[0], request.MediaLines[0], request.MediaCloudEvent[0], request.MediaBatch[0])
+	media, err := x.Body.MediaType(request.MediaJSON[0], request.MediaLines[0], request.MediaCloudEvent[0], request.MediaBatch[0])
 	switch media {
 	case request.MediaCloudEvent[0]:
 		return func(body []byte) ([]event.Event, error) { return only(cloudevent.Decode(body)) }, err

@@ -31,7 +31,7 @@ func decodeTimed(body []byte) (event.Append, *timers.Moment, error) {
 
 // appendLater schedules an append and responds with the new timer.
 func (s *Service) appendLater(x *request.Exchange, a *event.Append, when *timers.Moment, key string) error {
-	if err := x.AdmitEvents(min(len(a.Events), event.MaxAppendEvents)); err != nil {
+	if err := x.Meter.AdmitEvents(min(len(a.Events), event.MaxAppendEvents)); err != nil {
 		return err
 	}
 	set, err := s.SetTimer(x.Request.Context(), x, a, when, key)

@@ -147,7 +147,7 @@ func (l *lineAppends) proposeAll(lines []*pending) {
 	}
 	proposed := time.Now()
 	outcomes, err := s.Cluster.ProposeAll(ctx, appends, link)
-	l.lines.x.NoteDecided(proposed, len(lines))
+	l.lines.x.Timer.NoteDecided(proposed, len(lines))
 	for i, p := range lines {
 		var o event.Outcome
 		if err == nil {

@@ -132,7 +132,7 @@ func (l *lineReader) read() error {
 	asked := time.Now()
 	n, err := l.x.Request.Body.Read(l.buf.B[len(l.buf.B):cap(l.buf.B)])
 	l.left -= time.Since(asked)
-	l.x.CountReceived(n)
+	l.x.Meter.CountReceived(n)
 	l.buf.B = l.buf.B[:len(l.buf.B)+n]
 	l.full = len(l.buf.B) == cap(l.buf.B)
 	if l.err = err; err == io.EOF {

@@ -15,13 +15,13 @@ import (
 // rate-limited response.
 func (l *lineAppends) admitNamed(p *pending) bool {
 	x := l.lines.x
-	v := x.AdmitLine(len(p.append.Events), usage.AtOnce)
+	v := x.Meter.AdmitLine(len(p.append.Events), usage.AtOnce)
 	if !v.Refused {
 		return true
 	}
-	p.fail(x.LimitProblem(v))
+	p.fail(x.Meter.LimitProblem(v))
 	l.start(&l.named.work, func() {
-		x.HoldLine(l.ctx)
+		x.Meter.HoldLine(l.ctx)
 		l.runNamed([]*pending{p})
 	})
 	return false
@@ -32,17 +32,17 @@ func (l *lineAppends) admitNamed(p *pending) bool {
 // resend this line and the later ones. The new request then gets the 429.
 func (l *lineAppends) awaitRate(p *pending) bool {
 	x := l.lines.x
-	v := x.AdmitLine(len(p.append.Events), usage.Flowing)
+	v := x.Meter.AdmitLine(len(p.append.Events), usage.Flowing)
 	if v.Refused {
 		l.release(p)
-		why := x.LimitProblem(v)
+		why := x.Meter.LimitProblem(v)
 		l.end(&pending{request: p.request, limited: why},
 			request.Problemf(api.CodeNotAttempted, "%s; this line and those after it were not attempted, send them again", why.Detail))
 		return false
 	}
 	if v.Wait > 0 {
 		l.sendNamed()
-		x.Rest(l.ctx, v.Wait)
+		x.Meter.Rest(l.ctx, v.Wait)
 	}
 	return true
 }
@@ -50,6 +50,6 @@ func (l *lineAppends) awaitRate(p *pending) bool {
 // count records the line in the token's usage statistics if it failed.
 func (p *pending) count(x *request.Exchange) {
 	if p.fault != nil {
-		x.CountProblem(cmp.Or(p.limited, p.fault))
+		x.Meter.CountProblem(cmp.Or(p.limited, p.fault))
 	}
 }

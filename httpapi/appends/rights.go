@@ -7,7 +7,7 @@ import (
 )
 
 func mayAppendHere(x *request.Exchange) error {
-	return x.InStream("append", (*access.Caller).MayAppend)
+	return x.Access.InStream("append", (*access.Caller).MayAppend)
 }
 
 // authorizeAppend checks the caller's permissions for a's events, conditions and acknowledgements, and records the
@@ -20,7 +20,7 @@ func authorizeAppend(x *request.Exchange, a *event.Append) error {
 		if i > 0 && e.Stream == a.Events[i-1].Stream && e.Type == a.Events[i-1].Type {
 			continue
 		}
-		if err := x.MayAppendEvent(e); err != nil {
+		if err := x.Access.MayAppendEvent(e); err != nil {
 			return err
 		}
 	}
@@ -30,16 +30,16 @@ func authorizeAppend(x *request.Exchange, a *event.Append) error {
 			if c.Rights.Condition {
 				continue
 			}
-			if err := x.MayQuery(&on.Query, "condition"); err != nil {
+			if err := x.Access.MayQuery(&on.Query, "condition"); err != nil {
 				return err
 			}
 		} else if !c.MayAppend(on.Stream) && !c.MayRead(on.Stream) && on.Stream != event.StreamErasures { // any caller may make an append conditional on no new erasures
-			return x.Missing("read " + on.Stream)
+			return x.Access.Missing("read " + on.Stream)
 		}
 	}
 	for i := range a.Settles {
 		if name := a.Settles[i].Group; !x.Node.MayWork(c, name) {
-			return x.Missing("work " + name)
+			return x.Access.Missing("work " + name)
 		}
 	}
 	return nil

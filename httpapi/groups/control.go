@@ -16,7 +16,7 @@ import (
 
 // setPaused handles POST /v1/groups/{name}/pause, and /v1/groups/{name}/resume.
 func (s *Service) setPaused(x *request.Exchange, name string) error {
-	if err := x.ReadEmpty(); err != nil {
+	if err := x.Body.ReadEmpty(); err != nil {
 		return err
 	}
 	ctx := x.Within(request.AppendTimeout)
@@ -44,7 +44,7 @@ func (s *Service) seekGroup(x *request.Exchange, name string) error {
 		after request.Position
 		time  int64
 	}
-	err := x.ReadObject(request.FreeBytes, func(member string, d *event.Decoder) (err error) {
+	err := x.Body.ReadObject(request.FreeBytes, func(member string, d *event.Decoder) (err error) {
 		to.given++
 		switch member {
 		case "position":
@@ -151,7 +151,7 @@ func (s *Service) awaitDrained(ctx context.Context, g *group.Group) error {
 
 // resumeWork handles POST /v1/cluster/resume.
 func (s *Service) resumeWork(x *request.Exchange) error {
-	if err := x.ReadEmpty(); err != nil {
+	if err := x.Body.ReadEmpty(); err != nil {
 		return err
 	}
 	ctx := x.Within(request.AppendTimeout)

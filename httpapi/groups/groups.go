@@ -57,7 +57,7 @@ func (s *Service) Named(ctx context.Context, name string) (g *group.Group, err e
 
 // defineGroup handles PUT /v1/groups/{name}.
 func (s *Service) defineGroup(x *request.Exchange, name string) error {
-	body, err := x.ReadJSON(request.MaxDefinition)
+	body, err := x.Body.ReadJSON(request.MaxDefinition)
 	if err != nil {
 		return err
 	}

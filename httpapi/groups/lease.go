@@ -28,7 +28,7 @@ func (s *Service) lease(x *request.Exchange, name string) error {
 	}
 	want := dispatch.Request{Max: 1, Run: 1}
 	wait := time.Duration(0)
-	if err := x.ReadObject(request.FreeBytes, func(member string, d *event.Decoder) error { return LeaseMember(member, d, &want, &wait) }); err != nil {
+	if err := x.Body.ReadObject(request.FreeBytes, func(member string, d *event.Decoder) error { return LeaseMember(member, d, &want, &wait) }); err != nil {
 		return err
 	}
 	key, err := s.IdempotencyKey(x.Request.Header)
@@ -249,7 +249,7 @@ func (d *deliveries) read(ctx context.Context, g *group.Group, q request.ReadOpt
 		d.all = d.returned // keep the redelivery delays, so that the worker's next request gets later events
 		return fault
 	}
-	d.x.CountRead(d.count)
+	d.x.Meter.CountRead(d.count)
 	return nil
 }
 

@@ -23,11 +23,11 @@ func CheckWork(x *request.Exchange, name string) error {
 	case x.Node.MayWork(x.Caller, name):
 		return nil
 	case !x.Caller.MayDefine(name):
-		return x.Missing("work " + name)
+		return x.Access.Missing("work " + name)
 	case x.Node.Machine.Groups().Find(name) == nil:
 		return errNoGroup(name)
 	}
-	return x.Beyond("work "+name, "group", name)
+	return x.Access.Beyond("work "+name, "group", name)
 }
 
 // MayWork is the route check that the caller may lease events from the consumer group in the URL path.
@@ -47,7 +47,7 @@ var maySeeGroup = request.MayUse(checkSees)
 func seesAllGroups(x *request.Exchange) bool { return x.Caller.MayWork("*") || x.Caller.MayReadAll() }
 
 func mayListGroups(x *request.Exchange) error {
-	return x.Needs("read *", seesAllGroups(x) || x.Caller.DefinesSome())
+	return x.Access.Needs("read *", seesAllGroups(x) || x.Caller.DefinesSome())
 }
 
 // MayControl is the route check for modifying a consumer group. It allows admins, the group's owners and, if the group
@@ -72,7 +72,7 @@ func checkOwn(x *request.Exchange, g *group.Group) error {
 	if g == nil || request.OwnsGroup(x.Caller, g) {
 		return nil
 	}
-	return x.Beyond("admin", "group", g.Name)
+	return x.Access.Beyond("admin", "group", g.Name)
 }
 
 // Worked returns the named consumer group if the caller may lease from it. It repeats the route's permission check,
@@ -102,15 +102,15 @@ func (s *Service) checkDefinition(x *request.Exchange, name string, old *group.G
 	}
 	if right := request.MissingForGroup(x.Caller, name, d); right != "" {
 		if right == request.MissingForProcesses(x.Caller, name) {
-			return x.Lacks(right, "Processes keep their events in these streams. Give them a name whose streams the token may read and append to")
+			return x.Access.Lacks(right, "Processes keep their events in these streams. Give them a name whose streams the token may read and append to")
 		}
-		return x.Unreadable(right)
+		return x.Access.Unreadable(right)
 	}
 	for _, rule := range s.Machine.Expiry().Rules() {
 		kept := pattern.Both(d.Match.Reach(), []string{rule.Category + "-*"})
 		isNew := old == nil || pattern.Beyond(kept, old.Match.Reach()) != ""
 		if right := x.Caller.MissingToKeep(kept); right != "" && isNew {
-			return x.Lacks(right, "These streams expire, and a group keeps them until it has settled their events. Match fewer streams, or have an admin define the group")
+			return x.Access.Lacks(right, "These streams expire, and a group keeps them until it has settled their events. Match fewer streams, or have an admin define the group")
 		}
 	}
 	if old != nil {
@@ -120,7 +120,7 @@ func (s *Service) checkDefinition(x *request.Exchange, name string, old *group.G
 	for _, g := range s.Machine.Groups().All() {
 		names = append(names, g.Name)
 	}
-	return x.CheckShare("groups", name, names, groupsShare)
+	return x.Access.CheckShare("groups", name, names, groupsShare)
 }
 
 // visibleStates is like dispatch.States, but returns only the groups that the caller may see.

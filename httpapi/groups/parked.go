@@ -54,7 +54,7 @@ func (s *Service) decideParked(x *request.Exchange, name string) error {
 	var positions []uint64
 	var named []request.Position
 	all := true
-	err := x.ReadObject(request.MaxBody, func(member string, d *event.Decoder) error {
+	err := x.Body.ReadObject(request.MaxBody, func(member string, d *event.Decoder) error {
 		if member != "positions" {
 			return event.ErrUnknownMember
 		}

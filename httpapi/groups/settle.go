@@ -26,7 +26,7 @@ const (
 func (s *Service) settleWork(x *request.Exchange, name string) error {
 	who, given := "", []givenResult(nil)
 	var fault error // error from decoding a result; kept separate because it already includes the field path
-	err := x.ReadObject(request.MaxBody, func(member string, d *event.Decoder) error {
+	err := x.Body.ReadObject(request.MaxBody, func(member string, d *event.Decoder) error {
 		switch member {
 		case "worker":
 			return decodeWorker(d, &who)

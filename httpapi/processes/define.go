@@ -68,7 +68,7 @@ func (s *Service) defineGroup(ctx context.Context, x *request.Exchange, name str
 		}
 		known, within, *next.Replaces = g.Match.Types, g.Match.Within, g.Defined
 	} else if right := request.MissingForProcesses(x.Caller, name); right != "" && x.Caller.MayDefine(name) {
-		return x.Lacks(right, "Processes keep their events in these streams. Give them a name whose streams the token may read and append to")
+		return x.Access.Lacks(right, "Processes keep their events in these streams. Give them a name whose streams the token may read and append to")
 	} else if err := s.checkName(ctx, name); err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (s *Service) defineGroup(ctx context.Context, x *request.Exchange, name str
 		return nil
 	}
 	if !mayChange {
-		p := x.Missing("admin")
+		p := x.Access.Missing("admin")
 		p.Detail = fmt.Sprintf("group %s doesn't deliver all events that the processes subscribe to, and this token can't change it. An admin must run:\ncairn process define %[1]s --key %s --begins %s%s",
 			name, process.Quote(d.Key), process.Quote(d.Begins), flags("--hears", d.Hears))
 		return p

@@ -75,7 +75,7 @@ func (l *nodeLog) Event(_ context.Context, position uint64) (*event.Event, bool,
 
 func (l *nodeLog) Stream(ctx context.Context, name string, visit func(event.Event) bool) error {
 	if !l.x.Caller.MayRead(name) {
-		return l.x.Missing("read " + name)
+		return l.x.Access.Missing("read " + name)
 	}
 	v := l.Reads.View(0)
 	defer v.Close()
@@ -112,7 +112,7 @@ func (l *nodeLog) Heard(ctx context.Context, tag string, after uint64) (all []ev
 
 func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow, from, through uint64) (state []byte, err error) {
 	if !l.x.Caller.MayReadProjection(row.Projection) && !l.x.Caller.MayDefine(row.Projection) {
-		return nil, &process.Refusal{Reason: l.x.Missing("projection " + row.Projection).Detail}
+		return nil, &process.Refusal{Reason: l.x.Access.Missing("projection " + row.Projection).Detail}
 	}
 	err = l.Confirmed(ctx, func() (err error) { // the projection may have been defined after the delivery
 		state, _, err = l.fulfilling(ctx, row, l.rows.skip(l.Reads.LogID(), rowSince{*row, from}, through), through)
@@ -120,7 +120,7 @@ func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow, from, through ui
 	})
 	isThere := state != nil || l.Machine.Catalog().Newest(row.Projection) != nil
 	if isThere && !l.MayReadProjection(l.x.Caller, row.Projection) { // check after reading, because the definition may have changed in the meantime
-		return nil, &process.Refusal{Reason: l.x.Beyond("projection "+row.Projection, "projection", row.Projection).Detail}
+		return nil, &process.Refusal{Reason: l.x.Access.Beyond("projection "+row.Projection, "projection", row.Projection).Detail}
 	}
 	if errors.As(err, new(*rows.BuildingError)) && through == 0 { // the workflow sleeps and is woken once the row has been built
 		return nil, nil

@@ -20,7 +20,7 @@ import (
 // readForm decodes a JSON request body into the struct that to points to. It rejects unknown fields.
 func readForm(x *request.Exchange, limit int, to any) error {
 	form := reflect.ValueOf(to).Elem()
-	return x.ReadObject(limit, func(member string, d *event.Decoder) error {
+	return x.Body.ReadObject(limit, func(member string, d *event.Decoder) error {
 		for i := range form.NumField() {
 			if name, _, _ := strings.Cut(form.Type().Field(i).Tag.Get("json"), ","); name != member {
 				continue

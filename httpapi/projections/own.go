@@ -25,28 +25,28 @@ func mayRead(x *request.Exchange, name string) error {
 	case x.Node.MayReadProjection(x.Caller, name):
 		return nil
 	case !x.Caller.MayDefine(name):
-		return x.Missing("projection " + name)
+		return x.Access.Missing("projection " + name)
 	case x.Node.Machine.Catalog().Newest(name) == nil:
 		return request.Problemf(api.CodeNotFound, "projection %q: %v", name, rows.ErrNoProjection)
 	}
-	return x.Beyond("projection "+name, "projection", name)
+	return x.Access.Beyond("projection "+name, "projection", name)
 }
 
 var mayReadProjection = request.MayUse(mayRead)
 
 // mayListProjections allows callers who may read all projections or may define their own.
 func mayListProjections(x *request.Exchange) error {
-	return x.Needs("read *", x.Caller.MayReadProjection("*") || x.Caller.DefinesSome())
+	return x.Access.Needs("read *", x.Caller.MayReadProjection("*") || x.Caller.DefinesSome())
 }
 
 func mayTry(x *request.Exchange) error {
-	return x.Needs("read *", x.Caller.MayReadAll() || x.Caller.DefinesSome())
+	return x.Access.Needs("read *", x.Caller.MayReadAll() || x.Caller.DefinesSome())
 }
 
 // checkReads returns an error if a definition matches streams that the caller may not read.
 func checkReads(x *request.Exchange, d *projection.Definition) error {
 	if right := x.Caller.MissingToRead(d.Match.Reach()); right != "" {
-		return x.Unreadable(right)
+		return x.Access.Unreadable(right)
 	}
 	return nil
 }
@@ -78,7 +78,7 @@ func (s *Service) checkOwn(ctx context.Context, x *request.Exchange, name string
 		return err
 	}
 	if !owns(x, s.Machine.Catalog(), name) {
-		return x.Beyond("admin", "projection", name)
+		return x.Access.Beyond("admin", "projection", name)
 	}
 	return nil
 }
@@ -100,12 +100,12 @@ func (s *Service) checkDefinition(ctx context.Context, x *request.Exchange, name
 		return err
 	}
 	if right := missingToGuard(x, d); right != "" {
-		return x.Lacks(right, "Guards refuse appends, so the token must be able to append all types to all streams that they cover. "+
+		return x.Access.Lacks(right, "Guards refuse appends, so the token must be able to append all types to all streams that they cover. "+
 			"Match fewer streams, or leave the guards out")
 	}
 	c := s.Machine.Catalog()
 	if c.Newest(name) == nil {
-		if err := x.CheckShare("projections", name, c.Names(), projectionsShare); err != nil {
+		if err := x.Access.CheckShare("projections", name, c.Names(), projectionsShare); err != nil {
 			return err
 		}
 	}

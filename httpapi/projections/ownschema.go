@@ -33,11 +33,13 @@ func mayRegister(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
-	return x.NeedsName(typ)
+	return x.Access.NeedsName(typ)
 }
 
 // mayReadSchemas allows every caller except tokens that have only the metrics permission.
-func mayReadSchemas(x *request.Exchange) error { return x.Needs("read", !x.Caller.OnlyMetrics()) }
+func mayReadSchemas(x *request.Exchange) error {
+	return x.Access.Needs("read", !x.Caller.OnlyMetrics())
+}
 
 // ownSchema authorizes a schema registration by a non-admin caller with the define permission. A nil *ownSchema allows
 // everything. It is not safe for concurrent use.
@@ -64,7 +66,7 @@ func (s *Service) ownSchemaOf(ctx context.Context, x *request.Exchange, typ stri
 		return nil, err
 	}
 	if r.Renamed != "" {
-		return nil, x.Lacks("admin", "A new name for a type affects all projections that have rules for it, so an admin must register this schema")
+		return nil, x.Access.Lacks("admin", "A new name for a type affects all projections that have rules for it, so an admin must register this schema")
 	}
 	o := &ownSchema{Service: s, x: x, r: r, names: []string{typ}}
 	for _, name := range types.Types() {
@@ -72,7 +74,7 @@ func (s *Service) ownSchemaOf(ctx context.Context, x *request.Exchange, typ stri
 			continue
 		}
 		if !x.Caller.MayDefine(name) {
-			return nil, x.Lacks("define "+name, "That is another name of type %s, so an admin must register this schema", typ)
+			return nil, x.Access.Lacks("define "+name, "That is another name of type %s, so an admin must register this schema", typ)
 		}
 		o.names = append(o.names, name)
 	}
@@ -84,13 +86,13 @@ func (s *Service) ownSchemaOf(ctx context.Context, x *request.Exchange, typ stri
 func (o *ownSchema) check(ctx context.Context) error {
 	types := o.Machine.Catalog().Coming()
 	count, bytes := 1, len(o.r.Canonical())
-	for _, typ := range o.x.SharingWith(o.names[0], types.Types()) {
+	for _, typ := range o.x.Access.SharingWith(o.names[0], types.Types()) {
 		for n := uint32(1); n <= types.Newest(typ); n++ {
 			count, bytes = count+1, bytes+len(types.Registration(typ, n).Canonical())
 		}
 	}
 	if count > schemasShare || bytes > schemaBytesShare {
-		return o.x.Lacks("admin", "Its types have a quota of %d schemas and %d MiB in total. Ask an admin",
+		return o.x.Access.Lacks("admin", "Its types have a quota of %d schemas and %d MiB in total. Ask an admin",
 			schemasShare, schemaBytesShare>>20)
 	}
 	return o.checkEvents(ctx)
@@ -108,11 +110,11 @@ func (o *ownSchema) checkEvents(ctx context.Context) error {
 		if c.MayRead(e.Stream) && c.MayAppendType(e.Stream, e.Type) {
 			return true, nil
 		}
-		return false, o.x.Lacks("admin", "A schema applies in every stream, and type %s has events in streams that the token may not both read and append to. "+
+		return false, o.x.Access.Lacks("admin", "A schema applies in every stream, and type %s has events in streams that the token may not both read and append to. "+
 			"Use another type, or ask an admin", o.r.Type)
 	})
 	if err != nil && ctx.Err() != nil {
-		return o.x.Lacks("admin", "Type %s has too many events to check in time that all are in the token's streams. Ask an admin", o.r.Type)
+		return o.x.Access.Lacks("admin", "Type %s has too many events to check in time that all are in the token's streams. Ask an admin", o.r.Type)
 	}
 	o.through = v.Position()
 	return err
@@ -128,13 +130,13 @@ func (o *ownSchema) sift(ctx context.Context, faults *trial.SchemaFaults) error 
 		return err
 	}
 	c := o.Machine.Catalog()
-	foreign := o.x.Lacks("admin", "A projection with guards that is not the token's own could not fold the new schema version. Fix the schema, or ask an admin")
+	foreign := o.x.Access.Lacks("admin", "A projection with guards that is not the token's own could not fold the new schema version. Fix the schema, or ask an admin")
 	for name, stops := range faults.Stops {
 		if !owns(o.x, c, name) || c.Newest(name) == nil {
 			return foreign
 		}
 		if slices.ContainsFunc(stops, func(row rows.FailedRow) bool { return row.Key == "" }) {
-			return o.x.Lacks("admin", "Projection %s would have an event without a key. That would block this schema and all later ones. Fix the projection or the "+
+			return o.x.Access.Lacks("admin", "Projection %s would have an event without a key. That would block this schema and all later ones. Fix the projection or the "+
 				"upcast first", name)
 		}
 	}
@@ -166,7 +168,7 @@ func (o *ownSchema) checkUnblocked(c *projection.Catalog) error {
 			return err
 		}
 		if blocked != nil {
-			return o.x.Lacks("admin", "The new definition of projection %s can't go live, and the old one may not fold the new schema version. Fix or delete the "+
+			return o.x.Access.Lacks("admin", "The new definition of projection %s can't go live, and the old one may not fold the new schema version. Fix or delete the "+
 				"projection first", g.Name)
 		}
 	}

@@ -133,7 +133,7 @@ func (s *Service) registerSchema(x *request.Exchange) error {
 	if p.Err != nil {
 		return p.Err
 	}
-	body, err := x.ReadJSON(maxRegistration)
+	body, err := x.Body.ReadJSON(maxRegistration)
 	if err != nil {
 		return err
 	}

@@ -131,7 +131,7 @@ func (s *Service) tryDefinition(ctx context.Context, x *request.Exchange, name s
 		return nil, &schema.Error{Path: path, Message: why}
 	}
 	if t.Lost != nil && !x.Caller.Rights.Admin {
-		return nil, x.Lacks("admin", "The event at position %d has no key, so the guards could never go live, and schemas and deletions of others "+
+		return nil, x.Access.Lacks("admin", "The event at position %d has no key, so the guards could never go live, and schemas and deletions of others "+
 			"would wait for them. Give it a key, or null if it belongs to no row", t.Lost.Position)
 	}
 	return new(trialOf(&t)), nil

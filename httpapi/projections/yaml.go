@@ -18,11 +18,11 @@ var definitionOrder = []string{"name", "match", "parts", "key", "init", "when", 
 
 // readDefinition reads a definition as JSON, or as YAML with one document.
 func readDefinition(x *request.Exchange) (*request.Buffer, error) {
-	media, err := x.MediaType(request.MediaJSON[0], mediaYAML[0])
+	media, err := x.Body.MediaType(request.MediaJSON[0], mediaYAML[0])
 	if err != nil {
 		return nil, err
 	}
-	body, err := x.ReadBody(request.MaxDefinition)
+	body, err := x.Body.ReadAll(request.MaxDefinition)
 	if err != nil || media == request.MediaJSON[0] {
 		return body, err
 	}

@@ -49,7 +49,7 @@ func (s *Service) readEvents(x *request.Exchange) error {
 	if p.Has("row") != p.Has("projection") {
 		p.Fault("row", "and projection must be given together")
 	} else if name := p.Text("projection"); p.Has("row") {
-		if err := x.Needs("projection "+name, s.MayReadProjection(x.Caller, name)); err != nil {
+		if err := x.Access.Needs("projection "+name, s.MayReadProjection(x.Caller, name)); err != nil {
 			return err
 		}
 		if p.Bounded("row", request.MaxRowKey) == "" {
@@ -191,7 +191,7 @@ func (s *Service) list(l *listing, q request.ReadOptions, at uint64, as request.
 	l.out = s.Budget.NewBuffer()
 	defer func() { l.out.Release() }()
 	l.x.LiftDeadline() // a large read may outlast the server's write timeout
-	defer func() { l.x.CountRead(l.count) }()
+	defer func() { l.x.Meter.CountRead(l.count) }()
 	switch as {
 	case request.AsPage:
 		return l.page(version)
@@ -314,10 +314,10 @@ func errOtherLength() error {
 func (l *listing) run(put func(request.SentEvent)) (done bool, err error) {
 	l.part = cmp.Or(l.part, chunkBytes)
 	if l.maxSize == 0 {
-		l.x.TakesLong()
+		l.x.Timer.TakesLong()
 	}
 	if l.search != nil { // a search can run for a long time before it sends anything, so watch for token revocation now
-		l.x.EndWithToken()
+		l.x.Access.EndWithToken()
 	}
 	defer func() {
 		if l.pump != nil {
@@ -368,8 +368,8 @@ func (l *listing) isEndless() bool { return l.maxSize == 0 && l.pump != nil }
 // awaitLimit blocks while the caller's token is paused or over its rate limit.
 func (l *listing) awaitLimit() error {
 	ctx := l.x.Request.Context()
-	for delay := l.x.Delay(); delay > 0; delay = l.x.Delay() {
-		l.x.Rest(ctx, delay)
+	for delay := l.x.Meter.Delay(); delay > 0; delay = l.x.Meter.Delay() {
+		l.x.Meter.Rest(ctx, delay)
 		if err := cmp.Or(ctx.Err(), l.x.Ending.Err()); err != nil {
 			return request.Gone(err)
 		}
@@ -393,7 +393,7 @@ func (l *listing) push() (err error) {
 		return nil // these bytes would complete the Content-Length, so hold them until it is certain that no more follow
 	}
 	if l.pump == nil {
-		l.x.EndWithToken()
+		l.x.Access.EndWithToken()
 		l.pump = startPump(l.x)
 	}
 	l.size += len(l.out.B)

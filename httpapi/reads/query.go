@@ -20,7 +20,7 @@ func (s *Service) query(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
-	if err := x.MayQuery(&asked.query, "read *"); err != nil && !worksFor(x, &asked.query) {
+	if err := x.Access.MayQuery(&asked.query, "read *"); err != nil && !worksFor(x, &asked.query) {
 		return err
 	}
 	// The "after" in a next-page URL overrides the body, which the client resends unchanged.
@@ -58,7 +58,7 @@ func worksFor(x *request.Exchange, q *event.Query) bool {
 
 // readQuestion reads and decodes the body of POST /v1/query.
 func readQuestion(x *request.Exchange) (question, error) {
-	body, err := x.ReadJSON(request.MaxBody)
+	body, err := x.Body.ReadJSON(request.MaxBody)
 	if err != nil {
 		return question{}, err
 	}

@@ -68,7 +68,7 @@ func (s *Service) respondEvent(x *request.Exchange, at request.Position, find fu
 	if err != nil {
 		return s.NotFound(err, "there is no such event as of position "+strconv.FormatUint(asOf, 10))
 	}
-	if err := x.MayReadEvent(&e); err != nil {
+	if err := x.Access.MayReadEvent(&e); err != nil {
 		return err
 	}
 	form, err := s.Converter(x.Request.Context(), q)
@@ -84,7 +84,7 @@ func (s *Service) respondEvent(x *request.Exchange, at request.Position, find fu
 	if err := body.Grow(a.JSONSize()); err != nil {
 		return err
 	}
-	x.CountRead(1)
+	x.Meter.CountRead(1)
 	if as == request.AsCloudEvent {
 		return x.AnswerAs(request.MediaCloudEvent, http.StatusOK, cloudevent.Append(body.B, a.Event, a.Upcast))
 	}

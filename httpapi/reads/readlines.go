@@ -30,7 +30,7 @@ const (
 //
 // The reads run concurrently, each like a separate GET with its own token check, read barrier, limits and metrics.
 func (s *Service) readLines(x *request.Exchange) error {
-	if _, err := x.MediaType(request.MediaLines[0]); err != nil {
+	if _, err := x.Body.MediaType(request.MediaLines[0]); err != nil {
 		return err
 	}
 	if err := x.BecomeConnection(); err != nil {

@@ -11,7 +11,7 @@ func mayReadNames(x *request.Exchange) error {
 }
 
 func mayReadUnder(x *request.Exchange, prefix string) error {
-	return x.Needs("read "+prefix+"*", x.Caller.MayReadPrefix(prefix))
+	return x.Access.Needs("read "+prefix+"*", x.Caller.MayReadPrefix(prefix))
 }
 
 // mayReadChosen checks permissions for a read across streams. The filter must select only streams that the caller may
@@ -23,12 +23,12 @@ func mayReadChosen(x *request.Exchange) error {
 			return nil
 		}
 		if q.Get("stream_prefix") == "" {
-			return x.Missing("read " + category + "-*")
+			return x.Access.Missing("read " + category + "-*")
 		}
 	}
 	prefix := q.Get("stream_prefix")
 	if prefix == "" && !x.Caller.MayReadAll() {
-		p := x.Missing("read *")
+		p := x.Access.Missing("read *")
 		p.Detail += ". Without it, choose a category or stream_prefix that the token may read"
 		return p
 	}
@@ -38,7 +38,7 @@ func mayReadChosen(x *request.Exchange) error {
 // mayKnowVersion allows callers who may read or append to the stream, because a failed append condition would reveal
 // the version anyway.
 func mayKnowVersion(x *request.Exchange) error {
-	return x.InStream("read", (*access.Caller).MayRead, (*access.Caller).MayAppend)
+	return x.Access.InStream("read", (*access.Caller).MayRead, (*access.Caller).MayAppend)
 }
 
 // chosen restricts f to non-system streams, unless the caller is an admin and system is true.

@@ -264,7 +264,7 @@ func (f *subscriber) wait(changed <-chan struct{}, moment <-chan time.Time, posi
 // awaitLimit blocks while the token is paused or over its rate limit. It keeps sending heartbeats with position, so
 // that clients of every release stay connected.
 func (f *subscriber) awaitLimit(position func() uint64) error {
-	for delay := f.x.Delay(); delay > 0; delay = f.x.Delay() {
+	for delay := f.x.Meter.Delay(); delay > 0; delay = f.x.Meter.Delay() {
 		f.release()
 		if err := f.wait(nil, time.After(delay), position); err != nil {
 			return err
@@ -368,7 +368,7 @@ func (f *subscriber) sendChunk(c *chunk) error {
 	if err := f.x.SendLines(&request.Buffer{B: c.b}); err != nil {
 		return err
 	}
-	f.x.CountRead(c.events)
+	f.x.Meter.CountRead(c.events)
 	if f.out != nil {
 		f.out.B = f.out.B[:0]
 	}
@@ -457,7 +457,7 @@ func (f *subscriber) push() error {
 			return err
 		}
 	}
-	f.x.CountRead(f.sent)
+	f.x.Meter.CountRead(f.sent)
 	f.sent = 0
 	return f.grow()
 }

@@ -243,5 +243,5 @@ func (s *Service) commitDeletion(ctx context.Context, plan *removal.DeletePlan, 
 }
 
 func mayDeleteHere(x *request.Exchange) error {
-	return x.InStream("delete", (*access.Caller).MayDelete)
+	return x.Access.InStream("delete", (*access.Caller).MayDelete)
 }

@@ -36,7 +36,7 @@ func (s *Service) erase(x *request.Exchange) error {
 	if p.Err != nil {
 		return p.Err
 	}
-	body, err := x.ReadJSON(maxErasure)
+	body, err := x.Body.ReadJSON(maxErasure)
 	if err != nil {
 		return err
 	}

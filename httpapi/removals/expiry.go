@@ -34,7 +34,7 @@ func (s *Service) setExpiry(x *request.Exchange) error {
 	if p.Err != nil {
 		return p.Err
 	}
-	if err := x.ReadMember("after", func(d *event.Decoder) error { return d.Text(&text) }); err != nil {
+	if err := x.Body.ReadMember("after", func(d *event.Decoder) error { return d.Text(&text) }); err != nil {
 		return err
 	}
 	after, err := event.ParseExpiry(text)

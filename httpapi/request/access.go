@@ -12,48 +12,54 @@ import (
 	"cairn/fsm/access"
 )
 
-// authorize authenticates the caller and checks its permission for route m. Requests from other nodes are always
+// Access authenticates the caller of a request and checks its permissions.
+type Access struct {
+	x         *Exchange
+	isWatched bool // the request is terminated if its token becomes invalid
+}
+
+// authorize authenticates the caller and checks its permission for route r. Requests from other nodes are always
 // allowed.
-func (x *Exchange) authorize(m *Route) error {
-	if x.fromNode {
-		x.setCaller(access.Node)
+func (a *Access) authorize(r *Route) error {
+	if a.x.fromNode {
+		a.setCaller(access.Node)
 		return nil
 	}
-	x.Caller = access.Anybody
-	if m.Traits&NoToken != 0 {
+	a.x.Caller = access.Anybody
+	if r.Traits&NoToken != 0 {
 		return nil
 	}
-	if m.Traits&AlwaysToken == 0 && !x.Node.RequiresTokens() {
-		if len(x.Request.Header["Authorization"]) > 0 {
-			x.setCaller(access.Unasked)
+	if r.Traits&AlwaysToken == 0 && !a.x.Node.RequiresTokens() {
+		if len(a.x.Request.Header["Authorization"]) > 0 {
+			a.setCaller(access.Unasked)
 		}
 		return nil
 	}
-	token, err := Bearer(x.Request.Header["Authorization"])
-	if err != nil && !x.Node.RequiresTokens() {
+	token, err := Bearer(a.x.Request.Header["Authorization"])
+	if err != nil && !a.x.Node.RequiresTokens() {
 		return unauthenticated("managing tokens requires an administrator even while authentication is off: use a token with the admin permission, or the cluster's secret")
 	}
 	if err != nil {
 		return err
 	}
-	c, err := x.Node.CallerOf(x.Request.Context(), token)
+	c, err := a.x.Node.CallerOf(a.x.Request.Context(), token)
 	if err != nil {
 		return err
 	}
-	x.setCaller(c)
-	if m.May == nil {
+	a.setCaller(c)
+	if r.May == nil {
 		return nil
 	}
-	if err := x.Node.checkLeaderless(x.Caller); err != nil {
+	if err := a.x.Node.checkLeaderless(a.x.Caller); err != nil {
 		return err
 	}
-	return m.May(x)
+	return r.May(a.x)
 }
 
-// setCaller stores the caller in x and in the request's context.
-func (x *Exchange) setCaller(c *access.Caller) {
-	x.Caller = c
-	x.Request = x.Request.WithContext(access.With(x.Request.Context(), c))
+// setCaller stores the caller in the Exchange and in the request's context.
+func (a *Access) setCaller(c *access.Caller) {
+	a.x.Caller = c
+	a.x.Request = a.x.Request.WithContext(access.With(a.x.Request.Context(), c))
 }
 
 // RequiresTokens reports whether callers need a token.
@@ -160,26 +166,26 @@ func (n *Node) checkStillValid(c *access.Caller) error {
 
 // MayQuery returns an error unless the caller may read every stream that q can match. If q is not restricted to
 // particular streams, the error reports unnamed as the missing permission.
-func (x *Exchange) MayQuery(q *event.Query, unnamed string) error {
-	right := x.Caller.MissingQuery(q)
+func (a *Access) MayQuery(q *event.Query, unnamed string) error {
+	right := a.x.Caller.MissingQuery(q)
 	if right == "" {
 		return nil
 	}
 	if q.NamesStreams() {
-		return x.Missing(right)
+		return a.Missing(right)
 	}
-	p := x.Missing(unnamed)
+	p := a.Missing(unnamed)
 	p.Detail += ". Without it, the query must name a category or streams that the token may read"
 	return p
 }
 
 // MayReadEvent returns an error if the caller may not read the stream of an event. The error does
 // not name the stream.
-func (x *Exchange) MayReadEvent(e *event.Event) error {
-	if x.Caller.MayRead(e.Stream) {
+func (a *Access) MayReadEvent(e *event.Event) error {
+	if a.x.Caller.MayRead(e.Stream) {
 		return nil
 	}
-	return Problemf(api.CodeForbidden, "token %q may not read the stream of this event", x.Caller.Name).Text("right", "read")
+	return Problemf(api.CodeForbidden, "token %q may not read the stream of this event", a.x.Caller.Name).Text("right", "read")
 }
 
 // EndReason returns the problem for which the server cancelled the request, or nil if it did not.

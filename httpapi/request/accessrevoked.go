@@ -32,18 +32,18 @@ const watchEvery = time.Second
 // graceChecks is the number of token checks that a request survives between being asked to finish and being cancelled.
 const graceChecks = 10
 
-// EndWithToken registers x for periodic token checks. If the caller's credentials become invalid, the request's context
+// EndWithToken registers the request for periodic token checks. If the caller's credentials become invalid, the request's context
 // is cancelled with a *Problem as its cause.
-func (x *Exchange) EndWithToken() {
-	if x.isWatched {
+func (a *Access) EndWithToken() {
+	if a.isWatched {
 		return
 	}
-	ctx, end := context.WithCancelCause(x.Request.Context())
-	x.Request, x.isWatched = x.Request.WithContext(ctx), true
-	if x.Caller.Unasked || x.Caller.User != 0 {
-		ending, askAgain := context.WithCancel(x.Ending)
+	ctx, end := context.WithCancelCause(a.x.Request.Context())
+	a.x.Request, a.isWatched = a.x.Request.WithContext(ctx), true
+	if a.x.Caller.Unasked || a.x.Caller.User != 0 {
+		ending, askAgain := context.WithCancel(a.x.Ending)
 		cut, looks := end, 0
-		x.Ending, end = ending, func(err error) {
+		a.x.Ending, end = ending, func(err error) {
 			defer askAgain()
 			p, _ := errors.AsType[*Problem](err)
 			mayGoOn := p != nil && p.Code == api.CodeOverloaded // the client can continue with a new request
@@ -52,10 +52,10 @@ func (x *Exchange) EndWithToken() {
 			}
 		}
 	}
-	g := &x.Node.watched
+	g := &a.x.Node.watched
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.ends[x] = end; len(g.ends) == 1 {
+	if g.ends[a.x] = end; len(g.ends) == 1 {
 		select {
 		case g.came <- struct{}{}:
 		default:
@@ -63,16 +63,16 @@ func (x *Exchange) EndWithToken() {
 	}
 }
 
-// ended unregisters the finished request x from periodic token checks.
-func (x *Exchange) ended() {
-	if !x.isWatched {
+// ended unregisters the finished request from periodic token checks.
+func (a *Access) ended() {
+	if !a.isWatched {
 		return
 	}
-	g := &x.Node.watched
+	g := &a.x.Node.watched
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.ends[x](nil)
-	delete(g.ends, x)
+	g.ends[a.x](nil)
+	delete(g.ends, a.x)
 }
 
 // watch periodically revalidates the tokens of long-running requests until the server stops.
@@ -102,7 +102,7 @@ func (n *Node) CheckCallers() bool {
 		if err := n.checkStillValid(x.Caller); err != nil {
 			end(err)
 		}
-		x.EndIfPaused()
+		x.Meter.EndIfPaused()
 	}
 	return len(g.ends) > 0
 }

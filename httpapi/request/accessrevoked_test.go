@@ -12,9 +12,10 @@ import (
 func TestEndWithToken_KeepsTheEndByAPause(t *testing.T) {
 	n := &Node{Ending: t.Context(), watched: watched{ends: map[*Exchange]func(error){}}}
 	x := &Exchange{Node: n, Request: httptest.NewRequest("GET", "/", nil), Caller: &access.Caller{Number: 7, User: 6}}
-	x.Ending, x.endWaiting = context.WithCancel(n.Ending)
-	x.EndWithToken()
-	x.endWaiting()
+	x.Access.x = x
+	x.Ending, x.Meter.endWaiting = context.WithCancel(n.Ending)
+	x.Access.EndWithToken()
+	x.Meter.endWaiting()
 	if x.Ending.Err() == nil {
 		t.Error("it goes on waiting")
 	}

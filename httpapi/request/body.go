@@ -2,19 +2,15 @@ package request
 
 import (
 	"bytes"
-	"context"
 	"io"
 	"mime"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"cairn/client/api"
+	"cairn/event"
 	"cairn/feature/usage"
-	"cairn/internal/sleep"
 )
 
 const (
@@ -26,156 +22,35 @@ const (
 	FreeBytes = 8 << 10
 )
 
-// Budget bounds the memory for all requests and responses together.
-type Budget struct{ Sem *semaphore.Weighted }
+// Body reads the body of a request, within its size and time limits.
+type Body struct{ x *Exchange }
 
-func newBudget(bytes int64) *Budget { return &Budget{semaphore.NewWeighted(bytes)} }
-
-// Buffer is a pooled byte buffer. Its capacity above FreeBytes counts against the memory budget until it is released.
-type Buffer struct {
-	B        []byte
-	budget   *Budget
-	reserved int64
-	small    []byte // the initial backing array of B, kept for reuse; nil until B grows
-}
-
-var bufferPool = sync.Pool{New: func() any { return &Buffer{B: make([]byte, 0, FreeBytes)} }}
-
-// NewBuffer returns an empty buffer. It does not count against the budget until it grows, so idle requests use none of
-// the budget.
-func (b *Budget) NewBuffer() *Buffer {
-	h := bufferPool.Get().(*Buffer)
-	h.budget = b
-	return h
-}
-
-// Grow makes room for n more bytes. It returns an overloaded problem if the memory budget is exhausted.
-func (h *Buffer) Grow(n int) error {
-	if cap(h.B)-len(h.B) >= n {
-		return nil
-	}
-	return h.enlarge(n, h.budget.Sem.TryAcquire)
-}
-
-// budgetPause is the interval at which GrowWithin polls the memory budget. Blocking on the FIFO semaphore instead would
-// keep smaller requests from acquiring free memory.
-const budgetPause = 20 * time.Millisecond
-
-// GrowWithin is like Grow, but waits for memory to become available until ctx is done.
-func (h *Buffer) GrowWithin(ctx context.Context, n int) error {
-	if cap(h.B)-len(h.B) >= n {
-		return nil
-	}
-	return h.enlarge(n, func(more int64) bool {
-		for !h.budget.Sem.TryAcquire(more) {
-			if sleep.For(ctx, budgetPause) != nil {
-				return false
-			}
-		}
-		return true
-	})
-}
-
-// Add appends b. It fails if the memory budget is exhausted.
-func (h *Buffer) Add(b []byte) error {
-	if err := h.Grow(len(b)); err != nil {
-		return err
-	}
-	h.B = append(h.B, b...)
-	return nil
-}
-
-// Element reserves n bytes for the next element of a JSON array and appends a comma unless it is the first element.
-func (h *Buffer) Element(n int) error {
-	if err := h.Grow(n + 1); err != nil {
-		return err
-	}
-	if h.B[len(h.B)-1] != '[' {
-		h.B = append(h.B, ',')
-	}
-	return nil
-}
-
-func (h *Buffer) enlarge(n int, acquire func(more int64) bool) error {
-	size := max(2*cap(h.B), len(h.B)+n)
-	more := int64(size-FreeBytes) - h.reserved
-	if !acquire(more) {
-		return Problemf(api.CodeOverloaded, "the node has reached its memory limit for requests and responses")
-	}
-	h.reserved += more
-	old := h.B
-	h.B = append(takeMemory(size), old...)
-	if h.small == nil && cap(old) == FreeBytes {
-		h.small = old
-	}
-	return nil
-}
-
-// grownPools hold slices of 2, 4, 8 and 16 times FreeBytes. These sizes cover most response pages.
-var grownPools [4]sync.Pool
-
-// poolOf returns the pool for slices of exactly the given capacity, or nil if there is none.
-func poolOf(size int) *sync.Pool {
-	for i := range grownPools {
-		if size == FreeBytes<<(i+1) {
-			return &grownPools[i]
-		}
-	}
-	return nil
-}
-
-// takeMemory returns an empty slice of the given capacity, from a pool if possible.
-func takeMemory(size int) []byte {
-	if pool := poolOf(size); pool != nil {
-		if b, ok := pool.Get().(*[]byte); ok {
-			return (*b)[:0]
-		}
-	}
-	return make([]byte, 0, size)
-}
-
-// Release returns the memory to the budget and the pools. h must not be used afterwards.
-func (h *Buffer) Release() {
-	if h.reserved > 0 {
-		h.budget.Sem.Release(h.reserved)
-	}
-	h.reserved, h.budget = 0, nil
-	if pool := poolOf(cap(h.B)); pool != nil && h.small != nil {
-		pool.Put(new(h.B))
-		h.B, h.small = h.small, nil
-	}
-	if cap(h.B) == FreeBytes {
-		h.B = h.B[:0]
-		bufferPool.Put(h)
-	}
-}
-
-// ReadBody reads the whole body within Options.BodyTimeout. A body of more than limit bytes is an
+// ReadAll reads the whole body within Options.BodyTimeout. A body of more than limit bytes is an
 // error. The caller releases the buffer.
-func (x *Exchange) ReadBody(limit int) (*Buffer, error) {
-	if x.Request.ContentLength > int64(limit) {
-		x.discardBody()
-		return nil, OverLimit("body", int(x.Request.ContentLength), limit, "bytes")
+func (b *Body) ReadAll(limit int) (*Buffer, error) {
+	if b.x.Request.ContentLength > int64(limit) {
+		b.discard()
+		return nil, OverLimit("body", int(b.x.Request.ContentLength), limit, "bytes")
 	}
-	buf := x.Node.Budget.NewBuffer()
-	if x.Request.Body == nil || x.Request.Body == http.NoBody {
+	buf := b.x.Node.Budget.NewBuffer()
+	if b.x.Request.Body == nil || b.x.Request.Body == http.NoBody {
 		return buf, nil
 	}
 	begun := time.Now()
-	_ = x.Controller.SetReadDeadline(begun.Add(x.Node.BodyTimeout)) // unsupported only by test response writers
-	err := x.fill(buf, limit)
-	x.times.note(receiving, begun)
-	x.CountReceived(len(buf.B))
+	_ = b.x.Controller.SetReadDeadline(begun.Add(b.x.Node.BodyTimeout)) // unsupported only by test response writers
+	err := b.fill(buf, limit)
+	b.x.Timer.times.note(receiving, begun)
+	b.x.Meter.CountReceived(len(buf.B))
 	if err != nil {
 		n := len(buf.B)
 		buf.Release()
 		if n > limit {
-			return nil, OverLimit("body", n+x.discardBody(), limit, "bytes")
+			return nil, OverLimit("body", n+b.discard(), limit, "bytes")
 		}
 		return nil, err
 	}
-	_ = x.Controller.SetReadDeadline(time.Time{})
-	if strings.Contains(x.Request.Header.Get("Content-Type"), "json") {
+	_ = b.x.Controller.SetReadDeadline(time.Time{})
+	if strings.Contains(b.x.Request.Header.Get("Content-Type"), "json") {
 		if err := checkEncoding(buf.B); err != nil {
 			buf.Release()
 			return nil, err
@@ -198,7 +73,7 @@ func checkEncoding(body []byte) error {
 
 // fill reads the body into buf. The buffer grows as bytes arrive, so that a client can't make the
 // server reserve memory for bytes that it does not send.
-func (x *Exchange) fill(buf *Buffer, limit int) error {
+func (b *Body) fill(buf *Buffer, limit int) error {
 	for {
 		if len(buf.B) > limit {
 			return tooLong(limit)
@@ -206,7 +81,7 @@ func (x *Exchange) fill(buf *Buffer, limit int) error {
 		if err := buf.Grow(1); err != nil {
 			return err
 		}
-		n, err := x.Request.Body.Read(buf.B[len(buf.B):cap(buf.B)])
+		n, err := b.x.Request.Body.Read(buf.B[len(buf.B):cap(buf.B)])
 		buf.B = buf.B[:len(buf.B)+n]
 		switch {
 		case err == io.EOF:
@@ -215,30 +90,30 @@ func (x *Exchange) fill(buf *Buffer, limit int) error {
 			}
 			return nil
 		case err != nil:
-			return x.brokenBody(err)
+			return b.broken(err)
 		}
 	}
 }
 
-// discardBody drains the rest of a rejected body, for at most BodyTimeout, and returns the number of bytes read. Many
+// discard drains the rest of a rejected body, for at most BodyTimeout, and returns the number of bytes read. Many
 // clients read the response only after sending the whole body, and would miss it if the connection closed earlier.
 // Nothing is read from a client that sent Expect, because it waits before sending the body.
-func (x *Exchange) discardBody() int {
-	if x.Request.Header.Get("Expect") != "" {
+func (b *Body) discard() int {
+	if b.x.Request.Header.Get("Expect") != "" {
 		return 0
 	}
-	defer x.times.note(receiving, time.Now())
-	_ = x.Controller.SetReadDeadline(time.Now().Add(x.Node.BodyTimeout))
-	n, _ := io.Copy(io.Discard, x.Request.Body)
-	x.count(usage.Received, int(n))
+	defer b.x.Timer.times.note(receiving, time.Now())
+	_ = b.x.Controller.SetReadDeadline(time.Now().Add(b.x.Node.BodyTimeout))
+	n, _ := io.Copy(io.Discard, b.x.Request.Body)
+	b.x.Meter.count(usage.Received, int(n))
 	return int(n)
 }
 
-// brokenBody converts an error from reading the body to a problem and marks the connection for closing.
-func (x *Exchange) brokenBody(err error) error {
-	x.Header()["Connection"] = []string{"close"}
+// broken converts an error from reading the body to a problem and marks the connection for closing.
+func (b *Body) broken(err error) error {
+	b.x.Header()["Connection"] = []string{"close"}
 	if IsTimeout(err) {
-		return Problemf(api.CodeTimeout, "the body did not arrive within %s", x.Node.BodyTimeout)
+		return Problemf(api.CodeTimeout, "the body did not arrive within %s", b.x.Node.BodyTimeout)
 	}
 	return Problemf(api.CodeInvalidRequest, "body: is truncated: %v", err)
 }
@@ -248,19 +123,19 @@ func tooLong(limit int) error {
 }
 
 // PlainEncoding returns an error if the body is compressed.
-func (x *Exchange) PlainEncoding() error {
-	if e := x.Request.Header.Get("Content-Encoding"); e != "" && e != "identity" {
+func (b *Body) PlainEncoding() error {
+	if e := b.x.Request.Header.Get("Content-Encoding"); e != "" && e != "identity" {
 		return Problemf(api.CodeMediaType, "Content-Encoding: %q is not supported", e)
 	}
 	return nil
 }
 
 // MediaType returns which of the allowed media types the body has.
-func (x *Exchange) MediaType(allowed ...string) (string, error) {
-	if err := x.PlainEncoding(); err != nil {
+func (b *Body) MediaType(allowed ...string) (string, error) {
+	if err := b.PlainEncoding(); err != nil {
 		return "", err
 	}
-	values := x.Request.Header["Content-Type"]
+	values := b.x.Request.Header["Content-Type"]
 	if len(values) != 1 {
 		return "", Problemf(api.CodeMediaType, "Content-Type: must be %s", strings.Join(allowed, " or "))
 	}
@@ -277,4 +152,45 @@ func (x *Exchange) MediaType(allowed ...string) (string, error) {
 		}
 	}
 	return "", Problemf(api.CodeMediaType, "Content-Type: must be %s, not %q", strings.Join(allowed, " or "), values[0])
+}
+
+// ReadJSON is like ReadAll, but requires the Content-Type application/json.
+func (b *Body) ReadJSON(limit int) (*Buffer, error) {
+	if _, err := b.MediaType(MediaJSON[0]); err != nil {
+		return nil, err
+	}
+	return b.ReadAll(limit)
+}
+
+// ReadObject reads a JSON object body, limited to most bytes, and calls member for each field. The body may be empty.
+// The Content-Type is required even then, because browsers send cross-origin requests without one with no CORS
+// preflight.
+func (b *Body) ReadObject(most int, member func(name string, d *event.Decoder) error) error {
+	body, err := b.ReadJSON(most)
+	if err != nil {
+		return err
+	}
+	defer body.Release()
+	if len(body.B) == 0 {
+		return nil
+	}
+	if err := event.DecodeObject(body.B, member); err != nil {
+		return RequestError(err)
+	}
+	return nil
+}
+
+// ReadMember reads a JSON object body whose only allowed field is name. The field and the body are optional.
+func (b *Body) ReadMember(name string, read func(*event.Decoder) error) error {
+	return b.ReadObject(FreeBytes, func(given string, d *event.Decoder) error {
+		if given != name {
+			return event.ErrUnknownMember
+		}
+		return read(d)
+	})
+}
+
+// ReadEmpty reads a body that must be empty or an empty JSON object.
+func (b *Body) ReadEmpty() error {
+	return b.ReadObject(FreeBytes, func(string, *event.Decoder) error { return event.ErrUnknownMember })
 }

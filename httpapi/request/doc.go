@@ -30,7 +30,7 @@
 //	node.go, metrics.go                          dependencies and shared state
 //	route.go, routeparams.go, router.go          route definitions and routing
 //	exchange*.go, forwarded.go, eventsource.go   the life cycle of a request
-//	params.go, body*.go, etag.go, limit.go       request parsing and limits
+//	params.go, body.go, etag.go, limit.go        request parsing and limits
 //	idempotencykey.go                            idempotency keys
 //	position.go, readconsistency.go              positions from other logs, and read consistency
 //	current.go                                   read barriers
@@ -39,5 +39,5 @@
 //	slow.go                                      slow request log and audit log
 //	problem*.go, panic.go                        problem documents and error codes
 //	schema*.go                                   conversion of events to the client's schema versions
-//	readturns.go                                 fair scheduling of large reads
+//	budget.go, readturns.go                      the memory budget, and fair scheduling of large reads
 package request

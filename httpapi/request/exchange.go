@@ -53,18 +53,17 @@ type Exchange struct {
 	Caller      *access.Caller
 	fromNode    bool            // the request comes from another node and skips permission checks
 	write       bool            // the route modifies state
-	isWatched   bool            // the request is terminated if its token becomes invalid
 	Ending      context.Context // cancelled to ask a long-running request to finish so that the client reconnects
 	long        bool            // counts against MaxStreams instead of the request limit
 	WithReceipt bool            // the response to an append includes receipts
 	Schemas     SchemaNumbers   // default schema versions for appended events that specify none
 	paced       bool            // write deadlines apply per chunk instead of to the whole response
 	cancels     []func()        // cleanup functions that End calls
-	endWaiting  func()          // cancels Ending when the token is paused; nil if pausing does not stop this request
-	takesLong   bool            // exempt from the slow request log
-	begun       time.Time
-	times       times
-	meter
+
+	Access Access
+	Body   Body
+	Meter  Meter
+	Timer  Timer
 }
 
 func (x *Exchange) Header() http.Header { return x.Writer.Header() }
@@ -89,13 +88,13 @@ func (x *Exchange) Write(b []byte) (int, error) {
 		x.WriteHeader(http.StatusOK)
 	}
 	n, err := x.Writer.Write(b)
-	x.countBytes(usage.Sent, n)
+	x.Meter.countBytes(usage.Sent, n)
 	return n, err
 }
 
 // Within returns the request's context with a timeout. End cancels it, so the caller does not have to.
 func (x *Exchange) Within(limit time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(context.WithValue(x.Request.Context(), timesKey{}, &x.times), limit)
+	ctx, cancel := context.WithTimeout(context.WithValue(x.Request.Context(), timesKey{}, &x.Timer.times), limit)
 	x.cancels = append(x.cancels, cancel)
 	return ctx
 }
@@ -165,7 +164,7 @@ func (x *Exchange) Send(b []byte) error {
 		}
 		begun := time.Now()
 		_, err := x.Write(piece)
-		waited := x.times.note(sending, begun)
+		waited := x.Timer.times.note(sending, begun)
 		if err != nil {
 			if waited >= x.Node.StallTimeout {
 				x.Node.Logger.Info("disconnected a client that stopped reading", "route", x.Route, "client", x.Request.RemoteAddr, "waited", waited.Round(time.Second).String())

@@ -12,8 +12,9 @@ import (
 // requests in flight. The caller must call End after responding.
 func (n *Node) Begin(w http.ResponseWriter, r *http.Request, fromNode bool) (x *Exchange, inFlight int64) {
 	x = &Exchange{
-		Node: n, Writer: w, Request: r, Controller: http.NewResponseController(w), Route: "other", fromNode: fromNode, paced: fromNode, Ending: n.Ending, begun: time.Now(),
+		Node: n, Writer: w, Request: r, Controller: http.NewResponseController(w), Route: "other", fromNode: fromNode, paced: fromNode, Ending: n.Ending,
 	}
+	x.Access.x, x.Body.x, x.Meter.x, x.Timer.x, x.Timer.begun = x, x, x, x, time.Now()
 	h := w.Header()
 	h["Cairn-Node"] = n.id
 	h["Cache-Control"] = noStore
@@ -31,18 +32,18 @@ func (x *Exchange) End() {
 		cancel()
 	}
 	x.releaseSlot()
-	x.ended()
-	took := time.Since(x.begun)
+	x.Access.ended()
+	took := time.Since(x.Timer.begun)
 	x.Node.Metrics.done(x, took)
-	x.noteIfSlow(took)
+	x.Timer.noteIfSlow(took)
 }
 
 // BecomeStream is like BecomeConnection, but also cancels x.Ending when the caller's token is paused. It is meant for
 // requests that block, such as long polls.
 func (x *Exchange) BecomeStream() error {
-	if x.account != nil && x.Caller.Number != 0 && !x.isWatched {
-		x.Ending, x.endWaiting = context.WithCancel(x.Ending)
-		x.cancels = append(x.cancels, x.endWaiting)
+	if x.Meter.account != nil && x.Caller.Number != 0 && !x.Access.isWatched {
+		x.Ending, x.Meter.endWaiting = context.WithCancel(x.Ending)
+		x.cancels = append(x.cancels, x.Meter.endWaiting)
 	}
 	return x.BecomeConnection()
 }
@@ -56,7 +57,7 @@ func (x *Exchange) BecomeConnection() error {
 	}
 	x.releaseSlot()
 	x.long = true
-	x.EndWithToken()
+	x.Access.EndWithToken()
 	return nil
 }
 
@@ -68,4 +69,13 @@ func (x *Exchange) releaseSlot() {
 	}
 	x.Node.Requests.Add(-1)
 	x.Node.Metrics.inFlight.Dec()
+}
+
+// BecomeSubscription marks the request as long-running and counts it among the token's open subscriptions.
+func (x *Exchange) BecomeSubscription() error {
+	err := x.BecomeConnection()
+	if err == nil && x.Meter.account != nil {
+		x.cancels = append(x.cancels, x.Meter.account.Subscribe())
+	}
+	return err
 }

@@ -74,37 +74,37 @@ func MissingForProcesses(c *access.Caller, name string) string {
 }
 
 // Lacks returns a forbidden problem for a missing permission, followed by a formatted explanation.
-func (x *Exchange) Lacks(right, format string, args ...any) *Problem {
-	p := x.Missing(right)
+func (a *Access) Lacks(right, format string, args ...any) *Problem {
+	p := a.Missing(right)
 	p.Detail += ". " + fmt.Sprintf(format, args...)
 	return p
 }
 
 // Beyond returns a forbidden problem for a caller who may define name, but whose permissions do not cover the streams
 // of the existing definition. The problem does not list those streams, because the caller may not read the definition.
-func (x *Exchange) Beyond(right, kind, name string) *Problem {
-	return x.Lacks(right, "The %s %s has one of its names, but reaches streams beyond its rights. Choose another name, or ask an admin", kind, name)
+func (a *Access) Beyond(right, kind, name string) *Problem {
+	return a.Lacks(right, "The %s %s has one of its names, but reaches streams beyond its rights. Choose another name, or ask an admin", kind, name)
 }
 
 // Unreadable returns a forbidden problem for a definition that matches streams which the caller may not read.
-func (x *Exchange) Unreadable(right string) *Problem {
-	readable := x.Caller.Readable()
+func (a *Access) Unreadable(right string) *Problem {
+	readable := a.x.Caller.Readable()
 	if len(readable) == 0 {
-		return x.Lacks(right, "A definition can only match streams that the token may read")
+		return a.Lacks(right, "A definition can only match streams that the token may read")
 	}
-	return x.Lacks(right, `A definition can only match streams that the token may read. Name them in match, for example with "within": ["%s"]`,
+	return a.Lacks(right, `A definition can only match streams that the token may read. Name them in match, for example with "within": ["%s"]`,
 		strings.Join(readable, `", "`))
 }
 
 // NeedsName returns an error unless the caller is an admin or its define permission matches name.
-func (x *Exchange) NeedsName(name string) error {
+func (a *Access) NeedsName(name string) error {
 	switch {
-	case x.Caller.MayDefine(name):
+	case a.x.Caller.MayDefine(name):
 		return nil
-	case x.Caller.DefinesSome():
-		return x.Lacks("define "+name, "It may define these names: %s", strings.Join(x.Caller.Rights.Define, " "))
+	case a.x.Caller.DefinesSome():
+		return a.Lacks("define "+name, "It may define these names: %s", strings.Join(a.x.Caller.Rights.Define, " "))
 	}
-	return x.Missing("admin")
+	return a.Missing("admin")
 }
 
 // MayDefineHere checks that the caller may define the name in the URL path. The handler must still check the streams
@@ -117,34 +117,34 @@ func MayDefineHere(x *Exchange) error {
 	if err != nil {
 		return err
 	}
-	return x.NeedsName(name)
+	return x.Access.NeedsName(name)
 }
 
 // teamNames returns the name patterns that share a quota with name. They are the define patterns of the caller's oldest
 // role that matches name or, without such a role, of the caller's token.
-func (x *Exchange) teamNames(name string) []string {
-	for _, number := range x.Caller.Roles {
-		if role := x.Node.Reads.Access().Numbered(number); role != nil && pattern.AnyCovers(role.Rights.Define, name) {
+func (a *Access) teamNames(name string) []string {
+	for _, number := range a.x.Caller.Roles {
+		if role := a.x.Node.Reads.Access().Numbered(number); role != nil && pattern.AnyCovers(role.Rights.Define, name) {
 			return role.Rights.Define
 		}
 	}
-	return x.Caller.Rights.Define
+	return a.x.Caller.Rights.Define
 }
 
 // SharingWith returns the elements of names that count against the same team quota as name.
-func (x *Exchange) SharingWith(name string, names []string) []string {
-	team := x.teamNames(name)
+func (a *Access) SharingWith(name string, names []string) []string {
+	team := a.teamNames(name)
 	return slices.DeleteFunc(slices.Clone(names), func(other string) bool { return !pattern.AnyCovers(team, other) })
 }
 
 // CheckShare returns an error if creating name would exceed the team's quota (share) of a limited resource, such as
 // projections. names lists the existing resources of that kind.
-func (x *Exchange) CheckShare(kinds, name string, names []string, share int) error {
-	own := x.SharingWith(name, names)
+func (a *Access) CheckShare(kinds, name string, names []string, share int) error {
+	own := a.SharingWith(name, names)
 	if len(own) < share {
 		return nil
 	}
-	return x.Lacks("admin", "There are %d %s under the names that it may define, which exhausts its quota. Delete one first, or ask an admin", len(own), kinds)
+	return a.Lacks("admin", "There are %d %s under the names that it may define, which exhausts its quota. Delete one first, or ask an admin", len(own), kinds)
 }
 
 // Definers serializes definition requests that share a quota, so that concurrent requests to this node cannot exceed
@@ -158,7 +158,7 @@ func (d *Definers) Turn(ctx context.Context, x *Exchange, name string) (done fun
 	if !x.Caller.DefinesSome() {
 		return func() {}, nil
 	}
-	stored, _ := d.turns.LoadOrStore(strings.Join(x.teamNames(name), "\x00"), semaphore.NewWeighted(1))
+	stored, _ := d.turns.LoadOrStore(strings.Join(x.Access.teamNames(name), "\x00"), semaphore.NewWeighted(1))
 	turn := stored.(*semaphore.Weighted)
 	if turn.Acquire(ctx, 1) != nil {
 		return nil, Problemf(api.CodeOverloaded, "timed out waiting for other definition requests that share this quota; nothing was written")

@@ -32,7 +32,7 @@ var repeatable = []string{"type", "tag", "schema", "append"}
 
 // Params parses the query string. A parameter that the route does not declare is an error.
 func (x *Exchange) Params() *Params {
-	p := &Params{Log: x.Log, times: &x.times}
+	p := &Params{Log: x.Log, times: &x.Timer.times}
 	if x.Request.URL.RawQuery == "" {
 		return p
 	}

@@ -185,7 +185,7 @@ func (x *Exchange) problem(p *Problem) {
 	if !slices.Contains(Probes, x.Route) {
 		x.Node.Metrics.refusals.WithLabelValues(string(p.Code)).Inc()
 	}
-	x.CountProblem(p)
+	x.Meter.CountProblem(p)
 	h := x.Header()
 	h["Content-Type"] = MediaProblem
 	if p.header[0] != "" {

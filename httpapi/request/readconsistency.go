@@ -165,5 +165,5 @@ func (n *Node) AwaitEvent(x *Exchange, p *Params, read func(*fsm.View, uint64) (
 	if err != nil {
 		return 0, n.NotFound(err, "there is no such event as of position "+strconv.FormatUint(applied, 10))
 	}
-	return at.N, x.MayReadEvent(&e)
+	return at.N, x.Access.MayReadEvent(&e)
 }

@@ -145,8 +145,8 @@ func (x *Exchange) run(m *Route) {
 			x.problem(p)
 		}
 	}()
-	err := x.authorize(m)
-	if limited := x.admit(m); limited != nil { // rate-limit forbidden requests too, because a client may retry them in a tight loop
+	err := x.Access.authorize(m)
+	if limited := x.Meter.admit(m); limited != nil { // rate-limit forbidden requests too, because a client may retry them in a tight loop
 		err = limited
 	}
 	if err == nil {

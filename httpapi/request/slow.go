@@ -61,43 +61,51 @@ const (
 	slowEvery = 10 * time.Second
 )
 
+// Timer measures a request for the slow request log.
+type Timer struct {
+	x         *Exchange
+	begun     time.Time
+	times     times
+	takesLong bool // exempt from the slow request log
+}
+
 // TakesLong exempts the request from the slow request log because it is expected to take a long time.
-func (x *Exchange) TakesLong() { x.takesLong = true }
+func (t *Timer) TakesLong() { t.takesLong = true }
 
 // NoteDecided records the latency of a batch of appends that was proposed at the given time. For a streaming request,
 // which may never finish, it logs a slow batch immediately. Any goroutine of the request may call it.
-func (x *Exchange) NoteDecided(proposed time.Time, appends int) {
-	took := x.times.note(deciding, proposed)
-	x.Node.Metrics.appendWait.Observe(took.Seconds())
-	if x.long && took >= x.Node.SlowAfter {
-		x.logSlow(took, "lines", appends, "deciding", shown(took))
+func (t *Timer) NoteDecided(proposed time.Time, appends int) {
+	took := t.times.note(deciding, proposed)
+	t.x.Node.Metrics.appendWait.Observe(took.Seconds())
+	if t.x.long && took >= t.x.Node.SlowAfter {
+		t.logSlow(took, "lines", appends, "deciding", shown(took))
 	}
 }
 
 // noteIfSlow logs a request that has ended, if it was slow.
-func (x *Exchange) noteIfSlow(took time.Duration) {
-	if x.long || x.takesLong || x.fromNode {
+func (t *Timer) noteIfSlow(took time.Duration) {
+	if t.x.long || t.takesLong || t.x.fromNode {
 		return
 	}
-	t := &x.times
-	if took -= t.of(asked); took < x.Node.SlowAfter {
+	spent := &t.times
+	if took -= spent.of(asked); took < t.x.Node.SlowAfter {
 		return
 	}
-	working := max(0, took-t.of(receiving)-t.of(confirming)-t.of(deciding)-t.of(sending))
-	x.logSlow(took, "status", x.Status, "receiving", shown(t.of(receiving)), "confirming", shown(t.of(confirming)), "deciding", shown(t.of(deciding)),
-		"working", shown(working), "sending", shown(t.of(sending)))
+	working := max(0, took-spent.of(receiving)-spent.of(confirming)-spent.of(deciding)-spent.of(sending))
+	t.logSlow(took, "status", t.x.Status, "receiving", shown(spent.of(receiving)), "confirming", shown(spent.of(confirming)), "deciding", shown(spent.of(deciding)),
+		"working", shown(working), "sending", shown(spent.of(sending)))
 }
 
 // logSlow counts a slow request and logs it, subject to a rate limit. It logs the route template instead of the path,
 // because the path may contain personal data that erasure cannot remove from log files.
-func (x *Exchange) logSlow(took time.Duration, details ...any) {
-	n := x.Node
+func (t *Timer) logSlow(took time.Duration, details ...any) {
+	n := t.x.Node
 	n.Metrics.slow.Inc()
 	if !n.slow.lines.Allow() {
 		n.slow.leftOut.Add(1)
 		return
 	}
-	line := append([]any{"token", x.tokenName(), "route", x.Request.Method + " " + x.Route, "took", shown(took)}, details...)
+	line := append([]any{"token", t.x.tokenName(), "route", t.x.Request.Method + " " + t.x.Route, "took", shown(took)}, details...)
 	if more := n.slow.leftOut.Swap(0); more > 0 {
 		line = append(line, "left_out", more)
 	}

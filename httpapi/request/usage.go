@@ -11,79 +11,81 @@ import (
 	"cairn/feature/usage"
 )
 
-// meter tracks a request's usage for per-token accounting and rate limiting. Any goroutine of the request may call the
-// methods in this file, except admit and BecomeSubscription.
-type meter struct {
-	account *usage.Account             // nil if the request is neither counted nor rate-limited
-	bytes   atomic.Int64               // total bytes received and sent
-	bill    atomic.Pointer[usage.Bill] // the latest rate limit charge, which Delay waits for
+// Meter tracks a request's usage for per-token accounting and rate limiting. Any goroutine of the request may call its
+// exported methods.
+type Meter struct {
+	x          *Exchange
+	endWaiting func()                     // cancels x.Ending when the token is paused; nil if pausing does not stop this request
+	account    *usage.Account             // nil if the request is neither counted nor rate-limited
+	bytes      atomic.Int64               // total bytes received and sent
+	bill       atomic.Pointer[usage.Bill] // the latest rate limit charge, which Delay waits for
 }
 
 // admit counts the request against the caller's rate limit. It returns a problem if the token is paused or over its
 // limit.
-func (x *Exchange) admit(m *Route) error {
-	if x.fromNode || m.Traits&NoToken != 0 {
+func (m *Meter) admit(r *Route) error {
+	if m.x.fromNode || r.Traits&NoToken != 0 {
 		return nil
 	}
-	x.account = x.Node.Usage.Account(x.Caller.Number)
-	x.count(usage.Requests, 1)
-	if m.Traits&EndsWork != 0 {
-		x.Charge(1)
+	m.account = m.x.Node.Usage.Account(m.x.Caller.Number)
+	m.count(usage.Requests, 1)
+	if r.Traits&EndsWork != 0 {
+		m.Charge(1)
 		return nil
 	}
-	v := x.account.Take(1, usage.AtOnce)
+	v := m.account.Take(1, usage.AtOnce)
 	if !v.Refused {
 		return nil
 	}
-	if length := x.Request.ContentLength; length > 0 && length <= MaxBody {
-		x.discardBody()
-	} else if length != 0 && x.Request.ProtoMajor < 2 {
-		x.Header()["Connection"] = []string{"close"} // otherwise net/http would wait for the rest of the body
+	if length := m.x.Request.ContentLength; length > 0 && length <= MaxBody {
+		m.x.Body.discard()
+	} else if length != 0 && m.x.Request.ProtoMajor < 2 {
+		m.x.Header()["Connection"] = []string{"close"} // otherwise net/http would wait for the rest of the body
 	}
-	return x.refuse(v)
+	return m.refuse(v)
 }
 
 // AdmitEvents charges the caller's rate limit for every event of an append after the first. It may block, or return a
 // rate-limited problem.
-func (x *Exchange) AdmitEvents(events int) error {
-	if x.account == nil || events < 2 {
+func (m *Meter) AdmitEvents(events int) error {
+	if m.account == nil || events < 2 {
 		return nil
 	}
-	v := x.account.Take(events-1, usage.Rest)
+	v := m.account.Take(events-1, usage.Rest)
 	if v.Refused {
-		return x.refuse(v)
+		return m.refuse(v)
 	}
-	x.Rest(x.Request.Context(), v.Wait)
+	m.Rest(m.x.Request.Context(), v.Wait)
 	return nil
 }
 
 // AdmitLine counts one NDJSON append line as a request and charges its events to the caller's rate limit.
-func (x *Exchange) AdmitLine(events int, t usage.Terms) usage.Verdict {
-	x.count(usage.Requests, 1)
-	return x.account.Take(max(events, 1), t)
+func (m *Meter) AdmitLine(events int, t usage.Terms) usage.Verdict {
+	m.count(usage.Requests, 1)
+	return m.account.Take(max(events, 1), t)
 }
 
 // HoldLine delays the rate-limit rejection of an NDJSON line if the caller has had many rejections.
-func (x *Exchange) HoldLine(ctx context.Context) { x.Rest(ctx, x.account.Hold()) }
+func (m *Meter) HoldLine(ctx context.Context) { m.Rest(ctx, m.account.Hold()) }
 
 // refuse returns a rate-limited problem. It first waits if the caller has had many rejections, to slow down retry
 // loops.
-func (x *Exchange) refuse(v usage.Verdict) error {
-	hold, done := x.account.HoldRequest()
+func (m *Meter) refuse(v usage.Verdict) error {
+	hold, done := m.account.HoldRequest()
 	defer done()
-	x.Rest(x.Request.Context(), hold)
+	m.Rest(m.x.Request.Context(), hold)
 	v.Wait -= hold
-	return x.LimitProblem(v)
+	return m.LimitProblem(v)
 }
 
 // LimitProblem returns the 429 problem, with Retry-After, for a caller that is paused or over its rate limit.
-func (x *Exchange) LimitProblem(v usage.Verdict) *Problem {
-	p := Problemf(api.CodeRateLimited, "token %q is over its rate limit of %d per second", x.Caller.Name, v.Limit.Rate)
+func (m *Meter) LimitProblem(v usage.Verdict) *Problem {
+	p := Problemf(api.CodeRateLimited, "token %q is over its rate limit of %d per second", m.x.Caller.Name, v.Limit.Rate)
 	switch {
-	case v.Limit.Paused && x.Caller.User != 0:
-		p = Problemf(api.CodeRateLimited, "user %q, or one of its roles, is paused until an administrator resumes it", x.Caller.Name)
+	case v.Limit.Paused && m.x.Caller.User != 0:
+		p = Problemf(api.CodeRateLimited, "user %q, or one of its roles, is paused until an administrator resumes it", m.x.Caller.Name)
 	case v.Limit.Paused:
-		p = Problemf(api.CodeRateLimited, "token %q is paused until an administrator resumes it", x.Caller.Name)
+		p = Problemf(api.CodeRateLimited, "token %q is paused until an administrator resumes it", m.x.Caller.Name)
 	}
 	seconds := uint64(max(1, math.Ceil(v.Wait.Seconds())))
 	p.header = [2]string{"Retry-After", strconv.FormatUint(seconds, 10)}
@@ -91,88 +93,79 @@ func (x *Exchange) LimitProblem(v usage.Verdict) *Problem {
 }
 
 // Rest sleeps for d to enforce the caller's rate limit. It returns early if ctx is done or the node is shutting down.
-func (x *Exchange) Rest(ctx context.Context, d time.Duration) {
+func (m *Meter) Rest(ctx context.Context, d time.Duration) {
 	if d <= 0 {
 		return
 	}
-	defer x.times.note(asked, time.Now())
+	defer m.x.Timer.times.note(asked, time.Now())
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
 	case <-ctx.Done():
-	case <-x.Node.Ending.Done():
+	case <-m.x.Node.Ending.Done():
 	}
 }
 
 // Charge deducts cost requests from the caller's rate limit without rejecting anything.
-func (x *Exchange) Charge(cost int) {
-	if x.account == nil || cost <= 0 {
+func (m *Meter) Charge(cost int) {
+	if m.account == nil || cost <= 0 {
 		return
 	}
-	if bill := x.account.Charge(cost); bill != nil {
-		x.bill.Store(bill)
+	if bill := m.account.Charge(cost); bill != nil {
+		m.bill.Store(bill)
 	}
 }
 
 // Delay returns how long a streaming response must wait for the rate limit before calling Delay again. Zero means that
 // it may send now.
-func (x *Exchange) Delay() time.Duration {
-	if x.account == nil {
+func (m *Meter) Delay() time.Duration {
+	if m.account == nil {
 		return 0
 	}
-	return x.account.Delay(x.bill.Load())
+	return m.account.Delay(m.bill.Load())
 }
 
 // EndIfPaused asks a blocked request to finish if its token has been paused.
-func (x *Exchange) EndIfPaused() {
-	if x.endWaiting != nil && x.account.Limit().Paused {
-		x.endWaiting()
+func (m *Meter) EndIfPaused() {
+	if m.endWaiting != nil && m.account.Limit().Paused {
+		m.endWaiting()
 	}
 }
 
-func (x *Exchange) count(kind usage.Kind, n int) {
-	if x.account != nil && n > 0 {
-		x.account.Count(kind, n)
+func (m *Meter) count(kind usage.Kind, n int) {
+	if m.account != nil && n > 0 {
+		m.account.Count(kind, n)
 	}
 }
 
 // countBytes records n request or response bytes and charges them to the caller's rate limit.
-func (x *Exchange) countBytes(kind usage.Kind, n int) {
-	x.count(kind, n)
-	after := x.bytes.Add(int64(n))
-	x.Charge(int(after/usage.BytesPerRequest - (after-int64(n))/usage.BytesPerRequest))
+func (m *Meter) countBytes(kind usage.Kind, n int) {
+	m.count(kind, n)
+	after := m.bytes.Add(int64(n))
+	m.Charge(int(after/usage.BytesPerRequest - (after-int64(n))/usage.BytesPerRequest))
 }
 
 // CountReceived counts bytes of the body that were read.
-func (x *Exchange) CountReceived(n int) { x.countBytes(usage.Received, n) }
+func (m *Meter) CountReceived(n int) { m.countBytes(usage.Received, n) }
 
 // CountAppended counts events that were accepted.
-func (x *Exchange) CountAppended(events int) {
-	x.Node.Metrics.Events.Add(float64(events))
-	x.count(usage.Appended, events)
+func (m *Meter) CountAppended(events int) {
+	m.x.Node.Metrics.Events.Add(float64(events))
+	m.count(usage.Appended, events)
 }
 
 // CountRead counts events that were sent to a reader, subscriber or worker.
-func (x *Exchange) CountRead(events int) {
-	x.Node.Metrics.Read.Add(float64(events))
-	x.count(usage.Read, events)
+func (m *Meter) CountRead(events int) {
+	m.x.Node.Metrics.Read.Add(float64(events))
+	m.count(usage.Read, events)
 }
 
 // CountProblem records a failed request or NDJSON line in the token's usage.
-func (x *Exchange) CountProblem(p *Problem) {
+func (m *Meter) CountProblem(p *Problem) {
 	if p.Code == api.CodeRateLimited {
-		x.count(usage.Limited, 1)
+		m.count(usage.Limited, 1)
 		return
 	}
-	x.count(usage.Refused, 1)
-}
-
-// BecomeSubscription marks the request as long-running and counts it among the token's open subscriptions.
-func (x *Exchange) BecomeSubscription() error {
-	err := x.BecomeConnection()
-	if err == nil && x.account != nil {
-		x.cancels = append(x.cancels, x.account.Subscribe())
-	}
-	return err
+	m.count(usage.Refused, 1)
 }

@@ -268,7 +268,7 @@ func (s *Service) timerNamed(ctx context.Context, x *request.Exchange) (work.Tim
 		return t, request.MayAdminister(x)
 	}
 	for i := range t.Append.Events {
-		if err := x.MayAppendEvent(&t.Append.Events[i]); err != nil {
+		if err := x.Access.MayAppendEvent(&t.Append.Events[i]); err != nil {
 			return t, err
 		}
 	}

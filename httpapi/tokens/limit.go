@@ -10,7 +10,7 @@ import (
 
 // limitToken handles POST /v1/tokens/{name}/limit.
 func (s *Service) limitToken(x *request.Exchange) error {
-	body, err := x.ReadJSON(maxToken)
+	body, err := x.Body.ReadJSON(maxToken)
 	if err != nil {
 		return err
 	}

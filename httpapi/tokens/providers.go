@@ -47,7 +47,7 @@ func (s *Service) setProvider(x *request.Exchange) error {
 
 // readFields decodes a JSON object body into fields, whose values are *string or *[]string.
 func readFields(x *request.Exchange, fields map[string]any) error {
-	body, err := x.ReadJSON(maxToken)
+	body, err := x.Body.ReadJSON(maxToken)
 	if err != nil {
 		return err
 	}

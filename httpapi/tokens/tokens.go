@@ -35,7 +35,7 @@ func (s *Service) tokenOf(c *access.Caller) api.Token {
 
 // createToken handles POST /v1/tokens.
 func (s *Service) createToken(x *request.Exchange) error {
-	body, err := x.ReadJSON(maxToken)
+	body, err := x.Body.ReadJSON(maxToken)
 	if err != nil {
 		return err
 	}
