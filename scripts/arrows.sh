@@ -129,6 +129,12 @@ while read -r path name; do
   case $name in util | utils | common | types | helpers | misc) complain "$path: '$name' says nothing about what is in it" ;; esac
 done < <(go list -e -f '{{.ImportPath}} {{.Name}}' ./...)
 
+# Handlers translate. Only server.go, which wires them, and the test harnesses may name the state machine.
+in_handlers() { grep -rnE --include='*.go' --exclude='*_test.go' --exclude-dir={apitest,memnode,memserver} "$1" httpapi || true; }
+while read -r line; do
+  complain "a handler must use fsm.Reader instead of the state machine: $line"
+done < <(in_handlers 'fsm\.Machine\b|opts\.Machine\b' | grep -v '^httpapi/server.go:')
+
 # log/ holds package eventlog; its import says so.
 while read -r line; do
   complain "import it as eventlog: $line"

@@ -44,7 +44,7 @@ const partBytes = 256 << 10
 
 // PlanDeletion finds the events to delete, skipping streams that have none. It reads only the index, so it is fast. It
 // returns an *event.InvalidError if a target cannot be deleted.
-func PlanDeletion(ctx context.Context, m *fsm.Machine, targets ...DeleteTarget) (DeletePlan, error) {
+func PlanDeletion(ctx context.Context, m fsm.Reader, targets ...DeleteTarget) (DeletePlan, error) {
 	v := m.View(0)
 	defer v.Close()
 	var p DeletePlan
@@ -141,7 +141,7 @@ func (p *DeletePlan) Commands(of event.History, by, expired string) ([]event.Com
 }
 
 // DescribeDeletion reads the events to delete, and sets Bytes, Keeping and Ending of the plan.
-func DescribeDeletion(ctx context.Context, m *fsm.Machine, p *DeletePlan) error {
+func DescribeDeletion(ctx context.Context, m fsm.Reader, p *DeletePlan) error {
 	v := m.View(0).WithDeleted() // the events may have been deleted since planning
 	defer v.Close()
 	whole := map[string]bool{}
@@ -206,7 +206,7 @@ func (p *DeletePlan) noteProjection(g *projection.Generation, whole bool) {
 
 // eachTimedStream calls visit for each stream that a pending timer will append to, earliest timer first, until visit
 // returns false. Streams may repeat. due is in Unix nanoseconds.
-func eachTimedStream(ctx context.Context, m *fsm.Machine, visit func(stream string, due int64) (more bool)) error {
+func eachTimedStream(ctx context.Context, m fsm.Reader, visit func(stream string, due int64) (more bool)) error {
 	v := m.View(0)
 	defer v.Close()
 	return group.EachTimer(v.State(), 0, 0, func(position uint64, due int64) (bool, error) {

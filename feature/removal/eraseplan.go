@@ -97,13 +97,13 @@ const planNames = 1_000
 
 // Planner plans erasures. It is safe for concurrent use.
 type Planner struct {
-	m          *fsm.Machine
+	m          fsm.Reader
 	rows       *rows.Reader
 	timerNames timerNames
 }
 
 // NewPlanner returns a Planner. A node should have only one, because it caches an index of timers.
-func NewPlanner(m *fsm.Machine, r *rows.Reader) *Planner { return &Planner{m: m, rows: r} }
+func NewPlanner(m fsm.Reader, r *rows.Reader) *Planner { return &Planner{m: m, rows: r} }
 
 // PlanErasure finds the selected events as of the last applied entry. If the target selects an
 // event that can't be erased, the error is an *event.InvalidError.
@@ -170,7 +170,7 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 }
 
 // addPositions adds the events that the target selects by position.
-func (p *planning) addPositions(m *fsm.Machine, v *fsm.View) error {
+func (p *planning) addPositions(m fsm.Reader, v *fsm.View) error {
 	for _, position := range slices.Compact(slices.Sorted(slices.Values(p.target.Positions))) {
 		e, err := erasable(m, v, position)
 		if err != nil {
@@ -232,7 +232,7 @@ func (p *planning) addReasons(ctx context.Context, v *fsm.View) error {
 }
 
 // erasable returns the event at a position, or an error if it can't be erased.
-func erasable(m *fsm.Machine, v *fsm.View, position uint64) (e event.Event, err error) {
+func erasable(m fsm.Reader, v *fsm.View, position uint64) (e event.Event, err error) {
 	if position == 0 || position > v.Position() {
 		return e, &event.InvalidError{Field: "positions", Reason: fmt.Sprintf("there is no event at position %d", position)}
 	}

@@ -19,7 +19,7 @@ import (
 // The state exists only in the leader's memory. A new leader resumes from the last checkpoint in the log
 // (event.ExpiryPassed).
 type ExpirySearch struct {
-	Machine *fsm.Machine
+	Machine fsm.Reader
 	Rule    removed.ExpiryRule
 
 	read  uint64   // position up to which the category has been scanned
@@ -222,7 +222,7 @@ type timedStreams struct {
 }
 
 // update adds the timers set since the previous call.
-func (t *timedStreams) update(ctx context.Context, m *fsm.Machine, v *fsm.View, category string) error {
+func (t *timedStreams) update(ctx context.Context, m fsm.Reader, v *fsm.View, category string) error {
 	if !m.Groups().Timers() || t.streams != nil && t.through >= v.Position() {
 		return nil
 	}

@@ -157,7 +157,7 @@ func (x *extraction) add(e *event.Event, some []*projection.Generation) {
 // withoutErased removes the extracts of erased events from the log. One event of '$extracts' holds many extracts. So it returns
 // commands that write the other extracts again, followed by one that erases the old events. It returns none if no event that was
 // erased up to position through has an extract. id is the id of the erasure.
-func withoutErased(ctx context.Context, m *fsm.Machine, through uint64, id string) (commands []event.Command, err error) {
+func withoutErased(ctx context.Context, m fsm.Reader, through uint64, id string) (commands []event.Command, err error) {
 	v := m.View(0)
 	defer v.Close()
 	if v.Deletions == nil {

@@ -20,7 +20,7 @@ type NeedingProcess struct {
 }
 
 // NeedingDeleted returns the workflows that depend on events selected by t, ordered by name and tag.
-func NeedingDeleted(ctx context.Context, m *fsm.Machine, t DeleteTarget) ([]NeedingProcess, error) {
+func NeedingDeleted(ctx context.Context, m fsm.Reader, t DeleteTarget) ([]NeedingProcess, error) {
 	n := newNeeds(m)
 	defer n.view.Close()
 	n.deleting = true
@@ -39,7 +39,7 @@ func NeedingDeleted(ctx context.Context, m *fsm.Machine, t DeleteTarget) ([]Need
 }
 
 // NeedingErased returns the workflows that need the data of the events at positions, ordered by name and tag.
-func NeedingErased(ctx context.Context, m *fsm.Machine, positions []uint64) ([]NeedingProcess, error) {
+func NeedingErased(ctx context.Context, m fsm.Reader, positions []uint64) ([]NeedingProcess, error) {
 	n := newNeeds(m)
 	defer n.view.Close()
 	if len(n.groups) == 0 {
@@ -63,7 +63,7 @@ func NeedingErased(ctx context.Context, m *fsm.Machine, positions []uint64) ([]N
 }
 
 // EndsWait reports whether the scheduled append a would wake a workflow that is still waiting.
-func EndsWait(ctx context.Context, m *fsm.Machine, a *event.Append) (bool, error) {
+func EndsWait(ctx context.Context, m fsm.Reader, a *event.Append) (bool, error) {
 	n := newNeeds(m)
 	defer n.view.Close()
 	for _, g := range n.groups {
@@ -89,7 +89,7 @@ type processNeeds struct {
 }
 
 // newNeeds returns an empty processNeeds. The caller must close its view.
-func newNeeds(m *fsm.Machine) *processNeeds {
+func newNeeds(m fsm.Reader) *processNeeds {
 	return &processNeeds{neededEvents: newNeededEvents(m.View(0), m.Groups()), found: map[string]*NeedingProcess{}}
 }
 

@@ -18,7 +18,7 @@ import (
 
 // ReleaseErased returns the command that releases the erasures up to last. But if the log still has extracts of their events, it
 // returns the commands that erase these extracts instead. That is one more erasure, and the release follows it.
-func ReleaseErased(ctx context.Context, m *fsm.Machine, last removed.ErasedPart) ([]event.Command, error) {
+func ReleaseErased(ctx context.Context, m fsm.Reader, last removed.ErasedPart) ([]event.Command, error) {
 	if commands, err := withoutErased(ctx, m, last.Position, last.ID); err != nil || len(commands) > 0 {
 		return commands, err
 	}
@@ -63,7 +63,7 @@ func extractCommands(found []event.Extract) (all []event.Command, err error) {
 // search. On error it returns a partial result.
 //
 // Before releasing the deletions, the caller must ensure that no node can revert to a state that precedes them.
-func FindUnreleased(ctx context.Context, m *fsm.Machine, after, through uint64, patience time.Duration) (found Unreleased, err error) {
+func FindUnreleased(ctx context.Context, m fsm.Reader, after, through uint64, patience time.Duration) (found Unreleased, err error) {
 	begun := time.Now()
 	v := m.View(0).WithDeleted()
 	defer v.Close()

@@ -14,7 +14,7 @@ import (
 // DefineCommand returns the command that defines a projection. It uses the schemas known here, and
 // the newest expression engine that all nodes have. If the definition is not valid, the error is a
 // *projection.Error.
-func DefineCommand(m *fsm.Machine, name string, body []byte) (event.Command, error) {
+func DefineCommand(m fsm.Reader, name string, body []byte) (event.Command, error) {
 	d, err := projection.ParseDefinition(name, body)
 	if err == nil {
 		err = cmp.Or(d.CheckVersion(m.ClusterVersion()), m.Catalog().CheckNames(d), m.Catalog().CheckTotal(d))
@@ -27,7 +27,7 @@ func DefineCommand(m *fsm.Machine, name string, body []byte) (event.Command, err
 
 // RedefineCommand returns the command that defines a projection again with the same definition, and
 // with the schemas known here. g is its newest generation.
-func RedefineCommand(m *fsm.Machine, g *projection.Generation) (event.Command, error) {
+func RedefineCommand(m fsm.Reader, g *projection.Generation) (event.Command, error) {
 	body := event.ProjectionDefined{Engine: g.Engine, Version: m.ClusterVersion()}
 	if m.ClusterVersion() >= event.ClusterVersionReplaces {
 		body.Replaces = g.ID
@@ -36,14 +36,14 @@ func RedefineCommand(m *fsm.Machine, g *projection.Generation) (event.Command, e
 }
 
 // WithdrawCommand returns the command that replaces a blocked generation with an exact copy of the active definition.
-func WithdrawCommand(m *fsm.Machine, live, blocked *projection.Generation, by *fold.BlockedError) (event.Command, error) {
+func WithdrawCommand(m fsm.Reader, live, blocked *projection.Generation, by *fold.BlockedError) (event.Command, error) {
 	return defineCommand(m, live.Definition(), event.ProjectionDefined{
 		Engine: live.Engine, Version: live.Version, Replaces: blocked.ID, BlockedBy: by.Position,
 	})
 }
 
 // defineCommand fills in the definition and its schemas.
-func defineCommand(m *fsm.Machine, d *projection.Definition, body event.ProjectionDefined) (event.Command, error) {
+func defineCommand(m fsm.Reader, d *projection.Definition, body event.ProjectionDefined) (event.Command, error) {
 	p, err := projection.Compile(d, body.Engine)
 	if err != nil {
 		return event.Command{}, err
@@ -77,7 +77,7 @@ func SchemaLiveCommand(p *projection.Pending, built uint64, keeps, later []strin
 
 // PrepareSchema sets the fields of a schema registration that depend on the log: the expression engine, the rules
 // version, and whether the new name continues the old type.
-func PrepareSchema(m *fsm.Machine, r *schema.Registration) error {
+func PrepareSchema(m fsm.Reader, r *schema.Registration) error {
 	version := m.ClusterVersion()
 	r.Engine, r.Version, r.Continues = projection.EngineAt(version), projection.SchemaVersionAt(version), false
 	if r.Renamed == "" || version < event.ClusterVersionForms || !m.Catalog().Coming().IsNew(r.Renamed) {

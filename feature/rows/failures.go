@@ -21,7 +21,7 @@ type FailedRow struct {
 
 // Failures returns the first failures of a generation, at most limit, and their total number,
 // counted up to 1,000. unkeyed is how many of them are events without a row.
-func Failures(m *fsm.Machine, g *projection.Generation, limit int) (first []FailedRow, total, unkeyed int, err error) {
+func Failures(m fsm.Reader, g *projection.Generation, limit int) (first []FailedRow, total, unkeyed int, err error) {
 	v := m.View(0)
 	defer v.Close()
 	prefix := fold.KeysOf(g).Prefix(fold.FailurePrefix)
@@ -67,7 +67,7 @@ func StoredRow(v *fsm.View, g *projection.Generation, key string) (row projectio
 }
 
 // Blocked returns why g cannot be activated, or nil. The result may change until g has caught up with the log.
-func Blocked(m *fsm.Machine, g *projection.Generation) (*fold.BlockedError, error) {
+func Blocked(m fsm.Reader, g *projection.Generation) (*fold.BlockedError, error) {
 	if g.Live > 0 || m.ClusterVersion() < event.ClusterVersionBlocked {
 		return nil, nil
 	}

@@ -12,7 +12,7 @@ import (
 // UpcastAffects searches the events that a projection has folded after a position for one that the
 // pending schema's upcast changes. If there is none, the projection need not be rebuilt for the
 // schema. through is the position up to which that is certain. It may read the whole log, until ctx is done.
-func UpcastAffects(ctx context.Context, m *fsm.Machine, name string, after uint64) (found bool, through uint64, err error) {
+func UpcastAffects(ctx context.Context, m fsm.Reader, name string, after uint64) (found bool, through uint64, err error) {
 	v := m.View(0)
 	defer v.Close()
 	c := m.Catalog()
@@ -60,7 +60,7 @@ func eachFolded(
 
 // FirstExtract returns the position of the first event of some types that a generation folds from its extract, because the payload
 // is gone. It returns 0 if there is none. The upcast of a later schema can't change such an event.
-func FirstExtract(ctx context.Context, m *fsm.Machine, g *projection.Generation, types []string) (position uint64, err error) {
+func FirstExtract(ctx context.Context, m fsm.Reader, g *projection.Generation, types []string) (position uint64, err error) {
 	v := m.View(0)
 	defer v.Close()
 	if !v.Deletions.AnyGone() {

@@ -15,7 +15,6 @@ import (
 
 	"cairn/event"
 	"cairn/fsm"
-	"cairn/fsm/removed"
 )
 
 const (
@@ -29,20 +28,11 @@ const (
 	BatchBytes = 32 << 10
 )
 
-// Log is the part of *fsm.Machine that a Hub reads.
-type Log interface {
-	View(at uint64) *fsm.View
-	Applied() (index, position uint64)
-	Changed() <-chan struct{}
-	Erasures() *removed.Erasures
-	Deletions() *removed.Deletions
-}
-
 // Hub tails the log once on behalf of all subscribers and wakes a subscriber only for events that match its filter. It
 // caches the newest events and their JSON encoding, so caught-up subscribers do not read the log. It is idle while
 // there are no subscribers.
 type Hub struct {
-	log     Log
+	log     fsm.Reader
 	erased  func() uint64 // returns the position of the latest erasure
 	logger  *slog.Logger
 	wakeUps prometheus.Counter
@@ -80,7 +70,7 @@ func (r *CachedEvent) Encoded() []byte {
 func (r *CachedEvent) size() int { return r.Event.JSONSize() + len(r.Event.Data) + len(r.Event.Meta) }
 
 // StartHub starts the goroutine that tails log. Close stops it.
-func StartHub(log Log, logger *slog.Logger, wakeUps prometheus.Counter) *Hub {
+func StartHub(log fsm.Reader, logger *slog.Logger, wakeUps prometheus.Counter) *Hub {
 	h := &Hub{
 		log: log, erased: func() uint64 { return log.Erasures().Newest() }, logger: logger, wakeUps: wakeUps,
 		byKey: map[wakeKey]map[*Subscription]struct{}{}, all: map[*Subscription]struct{}{},

@@ -18,7 +18,7 @@ const maxTimer = 64 << 10
 // TimerCommand returns the command that schedules a for the time due. It validates a against the current schemas and
 // pins their versions. If validation fails, it returns the rejection as a non-nil outcome, unless a timer with this ID
 // already exists, so that retries succeed. If id is empty, an ID is generated.
-func TimerCommand(m *fsm.Machine, a *event.Append, id string, due time.Time) (event.Command, *event.Outcome, error) {
+func TimerCommand(m fsm.Reader, a *event.Append, id string, due time.Time) (event.Command, *event.Outcome, error) {
 	refusal, err := m.Check(a)
 	if refusal != nil && id != "" {
 		if _, unknown := TimerByID(m, id); unknown == nil {
@@ -67,7 +67,7 @@ type Timer struct {
 }
 
 // TimerByID returns a timer, or eventlog.ErrNotFound.
-func TimerByID(m *fsm.Machine, id string) (Timer, error) {
+func TimerByID(m fsm.Reader, id string) (Timer, error) {
 	v := m.View(0)
 	defer v.Close()
 	e, err := v.EventByID(event.StreamTimers, id)
@@ -82,7 +82,7 @@ func TimerByID(m *fsm.Machine, id string) (Timer, error) {
 
 // Timers returns up to limit waiting timers, the earliest first. For the next page, pass Due and Position of the last timer. For
 // the first page, pass 0 and 0.
-func Timers(m *fsm.Machine, due int64, position uint64, limit int) (all []Timer, err error) {
+func Timers(m fsm.Reader, due int64, position uint64, limit int) (all []Timer, err error) {
 	v := m.View(0)
 	defer v.Close()
 	err = group.EachTimer(v.State(), due, position, func(position uint64, _ int64) (bool, error) {

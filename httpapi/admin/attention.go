@@ -77,14 +77,14 @@ func (s *Service) needsAttention(ctx context.Context) (findings, error) {
 	if begun.Before(a.until) && a.seen >= wanted && a.log == s.Reads.LogID() {
 		return a.found, nil
 	}
-	found := findings{Attention: api.Attention{Entries: []api.AttentionEntry{}, Held: s.Machine.Groups().StoppedByRestore()}}
-	found.catalogs[0], found.groups[0] = s.Machine.Catalog(), s.Machine.Groups()
+	found := findings{Attention: api.Attention{Entries: []api.AttentionEntry{}, Held: s.Reads.Groups().StoppedByRestore()}}
+	found.catalogs[0], found.groups[0] = s.Reads.Catalog(), s.Reads.Groups()
 	log := s.Reads.LogID()
 	err := s.addGroups(ctx, &found.Attention)
 	if err == nil {
 		err = s.addStoppedRows(&found.Attention)
 	}
-	found.catalogs[1], found.groups[1] = s.Machine.Catalog(), s.Machine.Groups()
+	found.catalogs[1], found.groups[1] = s.Reads.Catalog(), s.Reads.Groups()
 	slices.SortStableFunc(found.Entries, func(a, b api.AttentionEntry) int {
 		return cmp.Compare(slices.Index(worst, a.Kind), slices.Index(worst, b.Kind))
 	})
@@ -101,7 +101,7 @@ func (s *Service) addGroups(ctx context.Context, a *api.Attention) error {
 	for after, more := "", true; more; {
 		var groups []dispatch.Counted
 		err := s.Turns.Run(ctx, func() (err error) {
-			groups, more, err = dispatch.States(ctx, s.Machine, after, request.MaxRows, s.LogTime())
+			groups, more, err = dispatch.States(ctx, s.Reads, after, request.MaxRows, s.LogTime())
 			return err
 		}, func() error { return nil })
 		if err != nil {
@@ -121,7 +121,7 @@ func (s *Service) addGroups(ctx context.Context, a *api.Attention) error {
 			if g.Parked == 0 {
 				continue
 			}
-			causes, err := dispatch.Causes(ctx, s.Machine, groups[i].Group)
+			causes, err := dispatch.Causes(ctx, s.Reads, groups[i].Group)
 			if err != nil {
 				return err
 			}
@@ -150,7 +150,7 @@ func waitingFor(g *api.Group) string {
 
 // addStoppedRows adds an entry for each projection that has rows which stopped because an event could not be applied.
 func (s *Service) addStoppedRows(a *api.Attention) error {
-	catalog := s.Machine.Catalog()
+	catalog := s.Reads.Catalog()
 	for _, name := range catalog.Names() {
 		status, err := s.projections.StatusOf(catalog, name, 1)
 		if err != nil {

@@ -41,7 +41,7 @@ func (s *Service) clusterStatus(x *request.Exchange) error {
 		status.Ancestors = []event.Ancestor{}
 	}
 	status.Time = s.ClusterTime().UTC()
-	status.Held = s.Machine.Resting()
+	status.Held = s.Reads.Resting()
 	var err error
 	if status.Backup, err = s.lastBackup(x.Request.Context()); err != nil {
 		return err

@@ -34,12 +34,12 @@ func (s *Service) logFiles(x *request.Exchange) error {
 	if _, err := x.AwaitOptions(p, q); err != nil {
 		return err
 	}
-	have, err := s.Machine.LogFiles()
+	have, err := s.options.Segments.LogFiles()
 	if err != nil {
 		return err
 	}
 	files := segmentsOf(&have)
-	saved, _ := s.Machine.Packed()
+	saved, _ := s.options.Segments.Packed()
 	for _, f := range files.Segments {
 		files.Stored += f.Size
 	}
@@ -62,7 +62,7 @@ func segmentsOf(have *fsm.LogFiles) api.LogFiles {
 
 // readSegment handles GET /v1/segments/{name}.
 func (s *Service) readSegment(x *request.Exchange) error {
-	return s.sendFile(x, s.Machine.OpenSegment)
+	return s.sendFile(x, s.options.Segments.OpenSegment)
 }
 
 // readState handles GET /v1/snapshots/{id}/state/{name}.
@@ -127,7 +127,7 @@ func (s *Service) backedUp(x *request.Exchange) error {
 	}
 	x.LogAct("note a backup")
 	s.NoteBackup(s.ClusterTime())
-	if s.Machine.ClusterVersion() < event.ClusterVersionBackupMade {
+	if s.Reads.ClusterVersion() < event.ClusterVersionBackupMade {
 		return x.AnswerNothing()
 	}
 	ctx := x.Within(request.AppendTimeout)

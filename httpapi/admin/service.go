@@ -8,17 +8,27 @@ import (
 	"net/http"
 	"sync/atomic"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
+	"cairn/fsm"
 	"cairn/httpapi/groups"
 	"cairn/httpapi/projections"
 	"cairn/httpapi/request"
 	"cairn/snapshot"
 )
 
+// Segments gives read access to the files of the event log. The state machine implements it.
+type Segments interface {
+	LogFiles() (fsm.LogFiles, error)
+	OpenSegment(name string) (vfs.File, int64, error)
+	Packed() (saved int64, left int)
+}
+
 // Options configures a Service.
 type Options struct {
+	Segments  Segments
 	Snapshots *snapshot.Store
 	Metrics   http.Handler      // serves GET /metrics; if nil, that route returns 404
 	Peers     Peers             // nil if there are no other nodes

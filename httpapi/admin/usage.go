@@ -77,7 +77,7 @@ func (s *Service) sample(x *request.Exchange, all bool) usage.Sample {
 		}
 	}
 	own := &api.Usage{Tokens: s.Usage.Totals()}
-	for _, c := range s.Machine.ProjectionCosts() {
+	for _, c := range s.Reads.ProjectionCosts() {
 		own.Projections = append(own.Projections, api.ProjectionUsage{Name: c.Name, Total: api.Spent{Folding: c.Folding.Seconds(), Guards: c.Guards.Seconds()}})
 	}
 	sample[s.NodeID] = own

@@ -274,7 +274,7 @@ func (f *Node) Upgrade(_ context.Context, hold bool) error {
 	return nil
 }
 
-// Reads implements request.LogReads with the node's simulated lag.
+// Reads implements fsm.Reader with the node's simulated lag.
 type Reads struct {
 	*fsm.Machine
 	*Node

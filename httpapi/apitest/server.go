@@ -61,9 +61,9 @@ func NewHandler(t testing.TB, store *Node, change ...func(*httpapi.Options)) *ht
 func (f *Node) Options() httpapi.Options {
 	return httpapi.Options{
 		RequestOptions: httpapi.RequestOptions{
-			NodeID: memnode.ID, Machine: f.Machine, Cluster: f, Operator: f.Operator, Logger: discard, Reads: Reads{f.Machine, f}, Now: f.Now,
+			NodeID: memnode.ID, Cluster: f, Operator: f.Operator, Logger: discard, Reads: Reads{f.Machine, f}, Now: f.Now,
 		},
-		Snapshots: f.Snapshots, Signer: f, Eraser: f, LeaseQueue: f,
+		Machine: f.Machine, Snapshots: f.Snapshots, Signer: f, Eraser: f, LeaseQueue: f,
 	}
 }
 

@@ -70,7 +70,7 @@ func useStoredForm(x *request.Exchange, ctx context.Context, a *event.Append, re
 	}
 	v := x.Node.Reads.View(0).WithDeleted()
 	defer v.Close()
-	found, err := v.Reused(a, x.Node.Machine.ClusterVersion())
+	found, err := v.Reused(a, x.Node.Reads.ClusterVersion())
 	if err != nil || len(found) != len(a.Events) || slices.ContainsFunc(found, func(id event.IDAt) bool { return id.Position == 0 }) {
 		return false, err
 	}

@@ -53,7 +53,7 @@ func TestLines_EndWhileOneWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	n := request.NewNode(request.Options{Machine: store.Machine, Cluster: store, Logger: slog.New(slog.DiscardHandler)})
+	n := request.NewNode(request.Options{Reads: store.Machine, Cluster: store, Logger: slog.New(slog.DiscardHandler)})
 	defer n.Close()
 	l := &lineAppends{s: &Service{Node: n}, ctx: ctx, bytes: semaphore.NewWeighted(1)}
 	p := &pending{after: []*pending{{done: make(chan struct{})}}, done: make(chan struct{})}

@@ -132,7 +132,7 @@ const drainCheck = time.Second
 func (s *Service) awaitDrained(ctx context.Context, g *group.Group) error {
 	for until := time.Now().Add(drainTime); ; {
 		changed := s.Reads.Changed()
-		state, err := dispatch.StateOf(ctx, s.Machine, g, s.LogTime())
+		state, err := dispatch.StateOf(ctx, s.Reads, g, s.LogTime())
 		if err != nil || state.UnderWay == 0 {
 			return err
 		}

@@ -37,7 +37,7 @@ func (s *Service) CheckInForce(ctx context.Context) error {
 // needsVersion returns an error if the cluster version is below version. what starts the message, as in "groups need".
 func (s *Service) needsVersion(ctx context.Context, what string, version uint32) error {
 	return s.Confirmed(ctx, func() error {
-		if now := s.Machine.ClusterVersion(); now < version {
+		if now := s.Reads.ClusterVersion(); now < version {
 			return &fsm.RefusedError{Reason: fmt.Sprintf("%s cluster version %d, and this cluster has version %d: see 'cairn cluster upgrade'", what, version, now)}
 		}
 		return nil
@@ -47,7 +47,7 @@ func (s *Service) needsVersion(ctx context.Context, what string, version uint32)
 // Named looks up a consumer group by name. It performs a read barrier before reporting that the group does not exist.
 func (s *Service) Named(ctx context.Context, name string) (g *group.Group, err error) {
 	err = s.Confirmed(ctx, func() error {
-		if g = s.Machine.Groups().Find(name); g == nil {
+		if g = s.Reads.Groups().Find(name); g == nil {
 			return errNoGroup(name)
 		}
 		return nil
@@ -94,7 +94,7 @@ func (s *Service) Put(ctx context.Context, x *request.Exchange, name string, giv
 	if err := s.needsVersion(ctx, what, version); err != nil {
 		return false, err
 	}
-	g := s.Machine.Groups().Find(name)
+	g := s.Reads.Groups().Find(name)
 	if err := checkOwn(x, g); err != nil {
 		return true, err
 	}
@@ -113,7 +113,7 @@ func (s *Service) Put(ctx context.Context, x *request.Exchange, name string, giv
 		switch {
 		case g.Key != def.Key:
 			return true, unchangeable(name, "key", g.Key)
-		case !bytes.Equal(g.MatchForm(), def.MatchForm()) && s.Machine.ClusterVersion() < event.ClusterVersionMatches:
+		case !bytes.Equal(g.MatchForm(), def.MatchForm()) && s.Reads.ClusterVersion() < event.ClusterVersionMatches:
 			return true, unchangeable(name, "match", string(g.MatchForm()))
 		case start.Replaces == nil && narrows(&g.Match, &def.Match):
 			return true, &group.Error{Path: "match", Message: fmt.Sprintf("may leave out events that group %s matches now, with %s. An outdated application may be redefining it. If this is intended, "+
@@ -132,7 +132,7 @@ func (s *Service) Put(ctx context.Context, x *request.Exchange, name string, giv
 		}
 	}
 	body := event.GroupDefined{Name: name, Definition: def.Canonical(), After: start.After}
-	if s.Machine.ClusterVersion() >= event.ClusterVersionMatches {
+	if s.Reads.ClusterVersion() >= event.ClusterVersionMatches {
 		body.NewMatch, body.Replaces = known, start.Replaces
 	}
 	if x.Caller.DefinesSome() { // make the write conditional, in case an admin redefines the group concurrently
@@ -145,7 +145,7 @@ func (s *Service) Put(ctx context.Context, x *request.Exchange, name string, giv
 	}
 	_, err = s.Change(ctx, event.StreamGroups, event.TypeGroupDefined, body)
 	if errors.As(err, new(*fsm.RefusedError)) && s.AwaitCurrent(ctx) == nil {
-		err = cmp.Or(overtaken(name, s.Machine.Groups().Find(name), start.Replaces), err)
+		err = cmp.Or(overtaken(name, s.Reads.Groups().Find(name), start.Replaces), err)
 	}
 	return known, err
 }
@@ -171,7 +171,7 @@ func definedAt(g *group.Group) uint64 {
 // wasGroup reports whether a deleted consumer group with this name ever delivered events. It returns false if the
 // cluster version cannot record that fact.
 func (s *Service) wasGroup(name string) (bool, error) {
-	if s.Machine.ClusterVersion() < event.ClusterVersionRedelivered {
+	if s.Reads.ClusterVersion() < event.ClusterVersionRedelivered {
 		return false, nil
 	}
 	v := s.Reads.View(0)
@@ -229,7 +229,7 @@ func (s *Service) listGroups(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
-	page := api.Groups{Groups: make([]api.Group, len(groups)), Held: s.Machine.Groups().StoppedByRestore()}
+	page := api.Groups{Groups: make([]api.Group, len(groups)), Held: s.Reads.Groups().StoppedByRestore()}
 	for i := range groups {
 		if page.Groups[i], err = s.FormOf(ctx, &groups[i]); err != nil {
 			return err
@@ -248,7 +248,7 @@ func (s *Service) answerGroup(ctx context.Context, x *request.Exchange, status i
 		return err
 	}
 	x.SetPosition(s.Applied()) // read the position first, because the counts may not reflect later events
-	state, err := dispatch.StateOf(ctx, s.Machine, g, s.LogTime())
+	state, err := dispatch.StateOf(ctx, s.Reads, g, s.LogTime())
 	if err != nil {
 		return err
 	}
@@ -273,7 +273,7 @@ func (s *Service) answerGroup(ctx context.Context, x *request.Exchange, status i
 func (s *Service) FormOf(ctx context.Context, g *dispatch.Counted) (api.Group, error) {
 	state := &g.State
 	a := api.Group{
-		Name: g.Name, Defined: g.Defined, After: g.After, Cursor: state.Cursor, Paused: g.Paused(s.LogTime()), Held: s.Machine.Groups().StoppedByRestore(),
+		Name: g.Name, Defined: g.Defined, After: g.After, Cursor: state.Cursor, Paused: g.Paused(s.LogTime()), Held: s.Reads.Groups().StoppedByRestore(),
 		UnderWay: state.UnderWay, Waiting: state.Waiting, Parked: state.Parked, Delayed: state.Delayed, First: state.First,
 		Warnings: g.Warnings(),
 	}
@@ -283,7 +283,7 @@ func (s *Service) FormOf(ctx context.Context, g *dispatch.Counted) (api.Group, e
 	if state.Oldest > 0 {
 		a.Oldest = time.Unix(0, state.Oldest).UTC()
 	}
-	attendance, err := dispatch.AttendanceOf(ctx, s.Machine, g.Group, s.LogTime())
+	attendance, err := dispatch.AttendanceOf(ctx, s.Reads, g.Group, s.LogTime())
 	if attendance.Worker != "" {
 		a.LastWorker = &api.LastWorker{Name: attendance.Worker, Time: time.Unix(0, attendance.At).UTC()}
 	}

@@ -23,7 +23,7 @@ func (s *Service) readHandling(x *request.Exchange) error {
 	answer := api.Handlings{Groups: []api.Handling{}}
 	err = s.Turns.Run(ctx, func() (err error) {
 		may := func(name string) bool { return x.Caller.MayReadAll() || s.MayWork(x.Caller, name) }
-		found, answer.More, err = dispatch.HandlingOf(ctx, s.Machine, position, s.LogTime(), brief, may)
+		found, answer.More, err = dispatch.HandlingOf(ctx, s.Reads, position, s.LogTime(), brief, may)
 		return err
 	}, func() error { return nil })
 	if err != nil {

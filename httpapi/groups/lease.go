@@ -201,7 +201,7 @@ func (d *deliveries) read(ctx context.Context, g *group.Group, q request.ReadOpt
 	if err := s.Reads.WaitPosition(ctx, d.lease.Fence); err != nil {
 		return err
 	}
-	list, err := dispatch.Deliveries(s.Machine, d.lease, g.Name)
+	list, err := dispatch.Deliveries(s.Reads, d.lease, g.Name)
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func CheckWork(x *request.Exchange, name string) error {
 		return nil
 	case !x.Caller.MayDefine(name):
 		return x.Access.Missing("work " + name)
-	case x.Node.Machine.Groups().Find(name) == nil:
+	case x.Node.Reads.Groups().Find(name) == nil:
 		return errNoGroup(name)
 	}
 	return x.Access.Beyond("work "+name, "group", name)
@@ -63,7 +63,7 @@ func MayControl(x *request.Exchange) error {
 	if err := x.Node.AwaitCurrent(x.Within(request.AppendTimeout)); err != nil {
 		return err
 	}
-	return checkOwn(x, x.Node.Machine.Groups().Find(name))
+	return checkOwn(x, x.Node.Reads.Groups().Find(name))
 }
 
 // checkOwn returns an error unless the caller may modify g. It succeeds if g is nil, meaning that the group does not
@@ -106,7 +106,7 @@ func (s *Service) checkDefinition(x *request.Exchange, name string, old *group.G
 		}
 		return x.Access.Unreadable(right)
 	}
-	for _, rule := range s.Machine.Expiry().Rules() {
+	for _, rule := range s.Reads.Expiry().Rules() {
 		kept := pattern.Both(d.Match.Reach(), []string{rule.Category + "-*"})
 		isNew := old == nil || pattern.Beyond(kept, old.Match.Reach()) != ""
 		if right := x.Caller.MissingToKeep(kept); right != "" && isNew {
@@ -117,7 +117,7 @@ func (s *Service) checkDefinition(x *request.Exchange, name string, old *group.G
 		return nil
 	}
 	var names []string
-	for _, g := range s.Machine.Groups().All() {
+	for _, g := range s.Reads.Groups().All() {
 		names = append(names, g.Name)
 	}
 	return x.Access.CheckShare("groups", name, names, groupsShare)
@@ -126,17 +126,17 @@ func (s *Service) checkDefinition(x *request.Exchange, name string, old *group.G
 // visibleStates is like dispatch.States, but returns only the groups that the caller may see.
 func (s *Service) visibleStates(ctx context.Context, x *request.Exchange, after string, limit int) (all []dispatch.Counted, more bool, err error) {
 	if seesAllGroups(x) {
-		return dispatch.States(ctx, s.Machine, after, limit, s.LogTime())
+		return dispatch.States(ctx, s.Reads, after, limit, s.LogTime())
 	}
 	due := fsm.PageEnd(ctx)
-	for _, g := range s.Machine.Groups().All() {
+	for _, g := range s.Reads.Groups().All() {
 		if g.Name <= after || !x.Caller.MayWork(g.Name) && !request.OwnsGroup(x.Caller, g) {
 			continue
 		}
 		if len(all) == limit || len(all) > 0 && due() {
 			return all, true, nil
 		}
-		state, err := dispatch.StateOf(ctx, s.Machine, g, s.LogTime())
+		state, err := dispatch.StateOf(ctx, s.Reads, g, s.LogTime())
 		if err != nil {
 			return nil, false, err
 		}

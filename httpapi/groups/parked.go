@@ -26,7 +26,7 @@ func (s *Service) listParked(x *request.Exchange, name string) error {
 	if err != nil {
 		return err
 	}
-	parked, more, err := dispatch.Parked(ctx, s.Machine, g, cause, after.N, limit)
+	parked, more, err := dispatch.Parked(ctx, s.Reads, g, cause, after.N, limit)
 	if err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (s *Service) allParked(ctx context.Context, g *group.Group, delayed bool) f
 		if len(chunk) > 0 || err != nil || !delayed {
 			return chunk, err
 		}
-		all, err := dispatch.Delayed(ctx, s.Machine, g, s.LogTime(), maxWork+len(ended))
+		all, err := dispatch.Delayed(ctx, s.Reads, g, s.LogTime(), maxWork+len(ended))
 		for i := range all {
 			if at := all[i].Event.Position; !ended[at] && len(chunk) < maxWork {
 				chunk, ended[at] = append(chunk, at), true
@@ -181,7 +181,7 @@ const maxDelays = 100
 
 // delays returns the API representation of g's events whose redelivery time is later than after.
 func (s *Service) delays(ctx context.Context, g *group.Group, after int64, limit int) ([]api.DelayedEvent, error) {
-	all, err := dispatch.Delayed(ctx, s.Machine, g, after, limit)
+	all, err := dispatch.Delayed(ctx, s.Reads, g, after, limit)
 	forms := make([]api.DelayedEvent, len(all))
 	for i := range all {
 		e := &all[i]

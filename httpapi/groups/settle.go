@@ -183,7 +183,7 @@ func (s *Service) setResultKeys(g *group.Group, results []event.Result, given []
 
 // settleResults commits a worker's results and returns the status of each.
 func (s *Service) settleResults(ctx context.Context, g *group.Group, worker string, results []event.Result, failed []event.Event) ([]event.SettleStatus, error) {
-	if s.Machine.ClusterVersion() < event.ClusterVersionRedelivered {
+	if s.Reads.ClusterVersion() < event.ClusterVersionRedelivered {
 		for i := range results {
 			results[i].Begun = nil // older nodes do not support this field
 		}
@@ -240,7 +240,7 @@ func (s *Service) SetSettledKeys(ctx context.Context, a *event.Append, log strin
 	defer v.Close()
 	for i := range a.Settles {
 		settles := &a.Settles[i]
-		g := s.Machine.Groups().Find(settles.Group)
+		g := s.Reads.Groups().Find(settles.Group)
 		if g == nil {
 			continue // the group does not exist, but a retry of an earlier append must still succeed
 		}

@@ -79,10 +79,10 @@ func (s *Server) use(node *memnode.Node) {
 	}
 	o := httpapi.Options{
 		RequestOptions: httpapi.RequestOptions{
-			NodeID: memnode.ID, Machine: node.Machine, Cluster: node, Operator: node.Operator, Logger: slog.New(slog.DiscardHandler),
+			NodeID: memnode.ID, Cluster: node, Operator: node.Operator, Logger: slog.New(slog.DiscardHandler),
 			Now: func() int64 { return node.Now() }, // indirect, because a test may replace node.Now
 		},
-		Snapshots: node.Snapshots, Signer: node, Eraser: node, LeaseQueue: node,
+		Machine: node.Machine, Snapshots: node.Snapshots, Signer: node, Eraser: node, LeaseQueue: node,
 	}
 	if s.change != nil {
 		s.change(&o)

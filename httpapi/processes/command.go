@@ -50,7 +50,7 @@ func (s *Service) command(to string) func(*request.Exchange) error {
 		if earlier && !strings.HasSuffix(answer.Done, process.EarlierWarning) {
 			answer.Done += process.EarlierWarning
 		}
-		if to == api.CommandCancel && s.Machine.ClusterVersion() < event.ClusterVersionCancellations {
+		if to == api.CommandCancel && s.Reads.ClusterVersion() < event.ClusterVersionCancellations {
 			answer.Done += ". But the cluster's upgrade is not complete, and older nodes let a process continue until its next wait"
 		}
 		x.SetPosition(s.Applied())
@@ -128,7 +128,7 @@ func (l *nodeLog) Backlog(ctx context.Context, tag string) (b process.Backlog, e
 	if err != nil || len(b.Parked) == 0 {
 		return b, err
 	}
-	first, _, err := dispatch.Parked(ctx, l.Machine, l.group, "", b.Parked[0]-1, 1)
+	first, _, err := dispatch.Parked(ctx, l.Reads, l.group, "", b.Parked[0]-1, 1)
 	if len(first) == 0 || first[0].Position != b.Parked[0] {
 		return b, err
 	}

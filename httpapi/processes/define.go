@@ -42,12 +42,12 @@ func (s *Service) define(x *request.Exchange, name string) error {
 		}
 	}
 	// The projection that lists the workflow's instances is optional, so skip it if the token may not define it.
-	if live, next := s.Machine.Catalog().Find(name); live == nil && next == nil && x.Caller.MayDefine(name) {
+	if live, next := s.Reads.Catalog().Find(name); live == nil && next == nil && x.Caller.MayDefine(name) {
 		if _, err := s.projections.DefineFor(ctx, x, name, process.List(name)); err != nil && !isForbidden(err) {
 			return s.ChangeError(err)
 		}
 	}
-	if live, next := s.Machine.Catalog().Find(name); live == nil && next != nil { // wait, so that the list of instances is readable when the response arrives
+	if live, next := s.Reads.Catalog().Find(name); live == nil && next != nil { // wait, so that the list of instances is readable when the response arrives
 		s.projections.AwaitLive(ctx, name, next.ID)
 	}
 	x.SetPosition(s.Applied())
@@ -61,7 +61,7 @@ func (s *Service) defineGroup(ctx context.Context, x *request.Exchange, name str
 	}
 	next := api.GroupDefinition{Key: "tag:" + d.Key, Replaces: new(uint64)}
 	var known, within []string
-	g := s.Machine.Groups().Find(name)
+	g := s.Reads.Groups().Find(name)
 	if g != nil {
 		if err := cmp.Or(groups.CheckWork(x, name), checkGroup(g, d)); err != nil {
 			return err

@@ -56,7 +56,7 @@ func (w *dropWatch) find(ctx context.Context) (wakes []event.Event, through uint
 		w.log, w.through = v.LogID(), through-min(through, dropsBack)
 	}
 	needs := removal.NeedsOfProcesses(v)
-	for _, of := range w.Machine.Groups().All() {
+	for _, of := range w.Reads.Groups().All() {
 		g := w.processesOf(of)
 		if g == nil || through == w.through {
 			continue

@@ -30,7 +30,7 @@ type nodeLog struct {
 }
 
 func (l *nodeLog) Time() (log, clock time.Time) {
-	return time.Unix(0, l.Machine.Time()).UTC(), l.ClusterTime().UTC()
+	return time.Unix(0, l.Reads.Time()).UTC(), l.ClusterTime().UTC()
 }
 
 // kept returns a deep copy of e, converted to the caller's schema version.
@@ -118,7 +118,7 @@ func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow, from, through ui
 		state, _, err = l.fulfilling(ctx, row, l.rows.skip(l.Reads.LogID(), rowSince{*row, from}, through), through)
 		return err
 	})
-	isThere := state != nil || l.Machine.Catalog().Newest(row.Projection) != nil
+	isThere := state != nil || l.Reads.Catalog().Newest(row.Projection) != nil
 	if isThere && !l.MayReadProjection(l.x.Caller, row.Projection) { // check after reading, because the definition may have changed in the meantime
 		return nil, &process.Refusal{Reason: l.x.Access.Beyond("projection "+row.Projection, "projection", row.Projection).Detail}
 	}
@@ -137,7 +137,7 @@ func (l *nodeLog) IsOpen(e *event.Event) (bool, error) {
 func (l *nodeLog) Append(ctx context.Context, a *event.Append) (event.Outcome, error) {
 	o, err := l.appends.Append(ctx, l.x, a, event.NewID(), http.StatusConflict)
 	if err == nil {
-		return o, l.Machine.WaitPosition(ctx, o.Last)
+		return o, l.Reads.WaitPosition(ctx, o.Last)
 	}
 	if o.Code == event.NotOpen {
 		err = process.ErrLeaseLost
@@ -171,7 +171,7 @@ func (l *nodeLog) refusal(err error) *process.Refusal {
 }
 
 func (l *nodeLog) SetTimer(ctx context.Context, key string, at time.Time, e event.Event) (time.Time, error) {
-	known, err := work.TimerByID(l.Machine, idempotency.ID(key, 0))
+	known, err := work.TimerByID(l.Reads, idempotency.ID(key, 0))
 	switch {
 	case err == nil && (known.Result == "" || known.First > 0):
 		return time.Unix(0, known.Due).UTC(), nil
@@ -188,7 +188,7 @@ func (l *nodeLog) SetTimer(ctx context.Context, key string, at time.Time, e even
 }
 
 func (l *nodeLog) CancelTimer(ctx context.Context, key string) {
-	t, err := work.TimerByID(l.Machine, idempotency.ID(key, 0))
+	t, err := work.TimerByID(l.Reads, idempotency.ID(key, 0))
 	woken := func(e event.Event) bool { return e.Stream == l.group.Name && e.ID == key }
 	if err == nil && t.Result == "" && t.Append != nil && slices.ContainsFunc(t.Append.Events, woken) { // a worker may cancel only the timer that wakes this workflow
 		err = l.timers.Cancel(ctx, t.Position)

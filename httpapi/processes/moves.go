@@ -40,7 +40,7 @@ func (w *moveWatch) find() (moved bool) {
 		w.log, w.sweeps, old = log, nil, applied-min(applied, dropsBack)
 	}
 	sweeps := map[string]*sweep{}
-	for _, g := range w.Machine.Groups().All() {
+	for _, g := range w.Reads.Groups().All() {
 		if w.processesOf(g) == nil {
 			continue
 		}
@@ -64,7 +64,7 @@ func (w *moveWatch) find() (moved bool) {
 // look advances each unfinished scan by one batch.
 func (w *moveWatch) look(ctx context.Context) (faults error) {
 	for name, s := range w.sweeps {
-		g := w.Machine.Groups().Find(name)
+		g := w.Reads.Groups().Find(name)
 		if all := w.processesOf(g); all != nil && !s.isDone() {
 			faults = cmp.Or(w.advance(ctx, g, all, s), faults)
 		}

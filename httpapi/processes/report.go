@@ -58,7 +58,7 @@ func (s *Service) report(x *request.Exchange, name string) error {
 	}
 	var all *process.Group
 	err = s.Confirmed(ctx, func() error {
-		g = s.Machine.Groups().Find(name)
+		g = s.Reads.Groups().Find(name)
 		if all = s.processesOf(g); all == nil {
 			return request.Problemf(api.CodeInvalidRequest, "group %s runs no processes: define them with PUT /v1/processes/%[1]s", name)
 		}

@@ -157,7 +157,7 @@ func (s *Service) watch() {
 	w, drops, moves := &rowWatch{Service: s}, &dropWatch{Service: s}, &moveWatch{Service: s}
 	for sleep.For(s.Ending, rowsEvery) == nil {
 		s.caches.dropOld()
-		if !s.Reads.Loaded() || len(s.Machine.Groups().All()) == 0 {
+		if !s.Reads.Loaded() || len(s.Reads.Groups().All()) == 0 {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(s.Ending, time.Minute)
@@ -248,7 +248,7 @@ func (w *rowWatch) find(ctx context.Context) error {
 	defer v.Close()
 	tagged := event.Filter{Query: event.Query{Items: []event.QueryItem{{Tags: []string{process.RowTag}}}}}
 	return v.Each(ctx, fsm.Selection{Filter: tagged, After: w.through}, func(e *event.Event) (bool, error) {
-		if g := w.processesOf(w.Machine.Groups().Find(event.Category(e.Stream))); g != nil {
+		if g := w.processesOf(w.Reads.Groups().Find(event.Category(e.Stream))); g != nil {
 			version, err := v.Version(e.Stream)
 			if err != nil {
 				return false, err
@@ -287,7 +287,7 @@ func (w *rowWatch) wake(ctx context.Context, wait *rowWait) error {
 
 // isOwnAndGone reports whether c may define the named projection and no such projection exists.
 func (w *rowWatch) isOwnAndGone(c *access.Caller, name string) bool {
-	return c.MayDefine(name) && w.Machine.Catalog().Newest(name) == nil
+	return c.MayDefine(name) && w.Reads.Catalog().Newest(name) == nil
 }
 
 // appendOnce proposes an append that other nodes may also propose. An already used event ID counts as success.

@@ -48,7 +48,7 @@ func (s *Service) processesOf(g *group.Group) *process.Group {
 	}
 	all := process.GroupOf(g.Name, g.Key, g.Match.Types)
 	if all != nil {
-		all.Within, all.Names = g.Match.Within, s.Machine.Catalog().Types().Names
+		all.Within, all.Names = g.Match.Within, s.Reads.Catalog().Types().Names
 		all.IgnoredStart = func(position uint64) {
 			s.Logger.Warn("workflow start ignored because its tag was already used", "group", g.Name, "position", position)
 		}

@@ -26,7 +26,7 @@ func mayRead(x *request.Exchange, name string) error {
 		return nil
 	case !x.Caller.MayDefine(name):
 		return x.Access.Missing("projection " + name)
-	case x.Node.Machine.Catalog().Newest(name) == nil:
+	case x.Node.Reads.Catalog().Newest(name) == nil:
 		return request.Problemf(api.CodeNotFound, "projection %q: %v", name, rows.ErrNoProjection)
 	}
 	return x.Access.Beyond("projection "+name, "projection", name)
@@ -77,7 +77,7 @@ func (s *Service) checkOwn(ctx context.Context, x *request.Exchange, name string
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return err
 	}
-	if !owns(x, s.Machine.Catalog(), name) {
+	if !owns(x, s.Reads.Catalog(), name) {
 		return x.Access.Beyond("admin", "projection", name)
 	}
 	return nil
@@ -103,7 +103,7 @@ func (s *Service) checkDefinition(ctx context.Context, x *request.Exchange, name
 		return x.Access.Lacks(right, "Guards refuse appends, so the token must be able to append all types to all streams that they cover. "+
 			"Match fewer streams, or leave the guards out")
 	}
-	c := s.Machine.Catalog()
+	c := s.Reads.Catalog()
 	if c.Newest(name) == nil {
 		if err := x.Access.CheckShare("projections", name, c.Names(), projectionsShare); err != nil {
 			return err

@@ -61,7 +61,7 @@ func (s *Service) ownSchemaOf(ctx context.Context, x *request.Exchange, typ stri
 	if err == nil {
 		err = s.AwaitCurrent(ctx)
 	}
-	types := s.Machine.Catalog().Coming()
+	types := s.Reads.Catalog().Coming()
 	if err != nil || types.Registration(typ, number) != nil {
 		return nil, err
 	}
@@ -84,7 +84,7 @@ func (s *Service) ownSchemaOf(ctx context.Context, x *request.Exchange, typ stri
 // check returns an error if the schema would exceed the caller's quota or apply to other teams' events. It scans only
 // the events appended since its last call.
 func (o *ownSchema) check(ctx context.Context) error {
-	types := o.Machine.Catalog().Coming()
+	types := o.Reads.Catalog().Coming()
 	count, bytes := 1, len(o.r.Canonical())
 	for _, typ := range o.x.Access.SharingWith(o.names[0], types.Types()) {
 		for n := uint32(1); n <= types.Newest(typ); n++ {
@@ -129,7 +129,7 @@ func (o *ownSchema) sift(ctx context.Context, faults *trial.SchemaFaults) error 
 	if err := o.check(ctx); err != nil { // check again, because the dry run may have read newer events
 		return err
 	}
-	c := o.Machine.Catalog()
+	c := o.Reads.Catalog()
 	foreign := o.x.Access.Lacks("admin", "A projection with guards that is not the token's own could not fold the new schema version. Fix the schema, or ask an admin")
 	for name, stops := range faults.Stops {
 		if !owns(o.x, c, name) || c.Newest(name) == nil {
@@ -163,7 +163,7 @@ func (o *ownSchema) checkUnblocked(c *projection.Catalog) error {
 		if isChange := live != nil && g != live; !o.r.Converts() || !isChange || !owns(o.x, c, g.Name) {
 			continue
 		}
-		blocked, err := rows.Blocked(o.Machine, g)
+		blocked, err := rows.Blocked(o.Reads, g)
 		if err != nil {
 			return err
 		}

@@ -54,7 +54,7 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	state := s.AwaitLive(ctx, name, o.First)
 	x.SetPosition(max(s.Applied(), o.First))
 	var warnings []string
-	if g := s.Machine.Catalog().Newest(name); g != nil && g.ID == o.First {
+	if g := s.Reads.Catalog().Newest(name); g != nil && g.ID == o.First {
 		warnings = g.Definition().Warnings()
 	}
 	return x.AnswerJSON(status, struct {
@@ -77,7 +77,7 @@ func (s *Service) Define(ctx context.Context, name string, body []byte) (event.O
 		if err := s.AwaitCurrent(ctx); err != nil {
 			return event.Outcome{}, err
 		}
-		c, err := rows.DefineCommand(s.Machine, name, body)
+		c, err := rows.DefineCommand(s.Reads, name, body)
 		if err != nil {
 			return event.Outcome{}, err
 		}
@@ -98,7 +98,7 @@ func (s *Service) AwaitLive(ctx context.Context, name string, generation uint64)
 	defer cancel()
 	state := api.StateBuilding
 	s.WaitUntil(ctx, func() bool {
-		live, next := s.Machine.Catalog().Find(name)
+		live, next := s.Reads.Catalog().Find(name)
 		if live != nil && live.ID == generation {
 			state = api.StateLive
 		}
@@ -125,7 +125,7 @@ func (s *Service) deleteDefinition(ctx context.Context, name string) error {
 	if refused, ok := errors.AsType[*fsm.RefusedError](err); !ok || refused.Transient || s.AwaitCurrent(ctx) != nil {
 		return err
 	}
-	if live, next := s.Machine.Catalog().Find(name); live == nil && next == nil {
+	if live, next := s.Reads.Catalog().Find(name); live == nil && next == nil {
 		err = rows.ErrNoProjection
 	}
 	return err
@@ -137,7 +137,7 @@ func (s *Service) listProjections(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
-	catalog := s.Machine.Catalog() // use one catalog snapshot, so that a concurrent deletion cannot fail the listing
+	catalog := s.Reads.Catalog() // use one catalog snapshot, so that a concurrent deletion cannot fail the listing
 	list := []ProjectionStatus{}
 	for _, name := range catalog.Names() {
 		if !request.MayReadIn(catalog, x.Caller, name) {
@@ -166,7 +166,7 @@ func (s *Service) projection(x *request.Exchange, name string) error {
 	if _, err := x.AwaitRead(p); err != nil {
 		return err
 	}
-	status, err := s.StatusOf(s.Machine.Catalog(), name, failures)
+	status, err := s.StatusOf(s.Reads.Catalog(), name, failures)
 	if err != nil {
 		return s.projectionError(err, name)
 	}
@@ -219,7 +219,7 @@ func (s *Service) StatusOf(c *projection.Catalog, name string, failures int) (Pr
 // generationStatus returns the status of one projection build, listing up to failures failed rows. If failures is 0, it
 // skips the slow search for them.
 func (s *Service) generationStatus(g *projection.Generation, failures int) (ProjectionStatus, error) {
-	folded := s.Machine.Folded(g.ID)
+	folded := s.Reads.Folded(g.ID)
 	status := ProjectionStatus{
 		Name: g.Name, Generation: g.ID, State: api.StateBuilding, Guarding: g.Guarding(), Since: g.Live,
 		Position: folded.Position, Head: folded.Head, Progress: math.Floor(folded.Progress()*10_000) / 10_000,
@@ -237,12 +237,12 @@ func (s *Service) generationStatus(g *projection.Generation, failures int) (Proj
 	if failures == 0 {
 		return status, nil
 	}
-	failed, total, unkeyed, err := rows.Failures(s.Machine, g, failures)
+	failed, total, unkeyed, err := rows.Failures(s.Reads, g, failures)
 	if err != nil {
 		return status, err
 	}
 	status.Rows, status.Failures = &api.RowCounts{Failed: uint64(total), Unkeyed: uint64(unkeyed)}, failedRows(failed)
-	if blocked, err := rows.Blocked(s.Machine, g); err != nil {
+	if blocked, err := rows.Blocked(s.Reads, g); err != nil {
 		return status, err
 	} else if blocked != nil {
 		status.Blocked = &api.BlockingEvent{Position: blocked.Position, Reason: blocked.Reason}

@@ -48,7 +48,7 @@ func (s *Service) registration(ctx context.Context, typ string, number uint32, b
 		err = s.AwaitCurrent(ctx)
 	}
 	if err == nil {
-		err = rows.PrepareSchema(s.Machine, r)
+		err = rows.PrepareSchema(s.Reads, r)
 	}
 	if err != nil {
 		return nil, event.Command{}, err
@@ -60,7 +60,7 @@ func (s *Service) registration(ctx context.Context, typ string, number uint32, b
 // checkRegistration returns an error if r cannot be registered, and reports whether it already exists. The state
 // machine repeats these checks, but its error messages are less detailed.
 func (s *Service) checkRegistration(r *schema.Registration) (exists bool, err error) {
-	known := s.Machine.Catalog().Coming()
+	known := s.Reads.Catalog().Coming()
 	if err := known.CheckTotal(r); err != nil {
 		return false, err
 	}
@@ -76,7 +76,7 @@ func (s *Service) checkRegistration(r *schema.Registration) (exists bool, err er
 // schemasInForce waits until no schema is pending activation. It returns false if ctx is done first.
 func (s *Service) schemasInForce(ctx context.Context) bool {
 	return s.WaitUntil(ctx, func() bool {
-		pending, _, _ := s.Machine.Catalog().Pending()
+		pending, _, _ := s.Reads.Catalog().Pending()
 		return pending == nil
 	})
 }
@@ -192,7 +192,7 @@ func (s *Service) readSchema(x *request.Exchange) error {
 	if _, err := x.AwaitRead(x.Params()); err != nil {
 		return err
 	}
-	r := s.Machine.Catalog().Coming().Registration(typ, number)
+	r := s.Reads.Catalog().Coming().Registration(typ, number)
 	if r == nil {
 		return request.Problemf(api.CodeNotFound, "there is no schema %d of type %q", number, typ)
 	}
@@ -206,5 +206,5 @@ func (s *Service) listTypes(x *request.Exchange) error {
 	}
 	return x.AnswerJSON(http.StatusOK, struct {
 		Types []api.TypeSchemas `json:"types"`
-	}{typesOf(s.Machine.Catalog())})
+	}{typesOf(s.Reads.Catalog())})
 }

@@ -23,7 +23,7 @@ func (s *Service) trySchema(ctx context.Context, own *ownSchema, typ string, num
 	if err != nil {
 		return err
 	}
-	faults, err := trial.Schema(ctx, s.Machine, &c.Append.Events[0], r)
+	faults, err := trial.Schema(ctx, s.Reads, &c.Append.Events[0], r)
 	if err == nil {
 		err = own.sift(ctx, &faults)
 	}
@@ -70,7 +70,7 @@ func (s *Service) previewSchema(ctx context.Context, own *ownSchema, typ string,
 	if exists {
 		return answer, nil
 	}
-	t, err := trial.PreviewSchema(ctx, s.Machine, &c.Append.Events[0], r)
+	t, err := trial.PreviewSchema(ctx, s.Reads, &c.Append.Events[0], r)
 	if err == nil {
 		err = own.sift(ctx, &t.Faults)
 	}

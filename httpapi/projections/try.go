@@ -53,14 +53,14 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 		return request.Problemf(api.CodeOverloaded, "the node has reached its limit of concurrent projection dry runs")
 	}
 	defer s.attempts.Release(1)
-	attempt, err := trial.Begin(s.Machine, body.B, after.N, at)
+	attempt, err := trial.Begin(s.Reads, body.B, after.N, at)
 	if err != nil {
 		return err
 	}
 	if err := s.foldAttempt(x.Request.Context(), attempt, most); err != nil {
 		return err
 	}
-	tried, err := trial.Definition(x.Request.Context(), s.Machine, attempt.Name(), body.B) // also run the check that defining would run, which covers the newest events
+	tried, err := trial.Definition(x.Request.Context(), s.Reads, attempt.Name(), body.B) // also run the check that defining would run, which covers the newest events
 	if err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (s *Service) tryDefinition(ctx context.Context, x *request.Exchange, name s
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return nil, err
 	}
-	t, err := trial.Definition(ctx, s.Machine, name, body)
+	t, err := trial.Definition(ctx, s.Reads, name, body)
 	if err != nil || t.Tried == 0 && len(t.Examples) == 0 && t.Unseen == 0 {
 		return nil, err
 	}

@@ -35,7 +35,7 @@ type laggingNode struct {
 func newLaggingNode(t *testing.T, leader string, patience time.Duration) *laggingNode {
 	l := &laggingNode{testNode: newNode(t), t: t}
 	l.leader.Store(leader)
-	n := request.NewNode(request.Options{NodeID: memnode.ID, Machine: l.Machine, Cluster: l, Operator: l.Operator, Logger: discard})
+	n := request.NewNode(request.Options{NodeID: memnode.ID, Reads: l.Machine, Cluster: l, Operator: l.Operator, Logger: discard})
 	s := New(n, patience, nil)
 	router := request.NewRouter(s.Routes())
 	l.serve = func(w http.ResponseWriter, r *http.Request) {

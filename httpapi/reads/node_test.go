@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/event"
+	"cairn/feature/rows"
 	"cairn/fsm"
 	"cairn/httpapi/memnode"
 	"cairn/httpapi/projections"
@@ -106,7 +107,7 @@ type testServer struct {
 
 func serve(t *testing.T, store *testNode) *testServer {
 	n := request.NewNode(request.Options{
-		NodeID: memnode.ID, Machine: store.Machine, Cluster: store, Operator: store.Operator, Logger: discard, Reads: store.reads(),
+		NodeID: memnode.ID, Rows: rows.NewReader(store.Machine), Cluster: store, Operator: store.Operator, Logger: discard, Reads: store.reads(),
 	})
 	s := New(n, time.Minute, nil)
 	router := request.NewRouter(slices.Concat(s.Routes(), projections.New(n).Routes(), removals.New(n, store, store, nil).Routes()))

@@ -12,6 +12,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/fsm"
 	"cairn/httpapi/request"
 )
 
@@ -203,7 +204,7 @@ func (s *Service) list(l *listing, q request.ReadOptions, at uint64, as request.
 
 // begin sets the Cairn-Rewritten header. For a stream, it also checks that the read can start at the requested version,
 // and returns the stream's version.
-func (l *listing) begin(reads request.LogReads) (version uint64, err error) {
+func (l *listing) begin(reads fsm.Reader) (version uint64, err error) {
 	sp := &l.span
 	v := reads.View(sp.at)
 	defer v.Close()

@@ -45,7 +45,7 @@ func mayQuerySomething(x *request.Exchange) error {
 // queries are allowed because a resuming workflow must read its earlier events.
 func worksFor(x *request.Exchange, q *event.Query) bool {
 	var types []string
-	for _, g := range x.Node.Machine.Groups().All() {
+	for _, g := range x.Node.Reads.Groups().All() {
 		m := &g.Match
 		if all := !m.NamesStreams() && len(m.Tags) == 0; all && x.Caller.MayWork(g.Name) {
 			types = append(types, m.Types...)

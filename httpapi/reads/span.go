@@ -6,7 +6,6 @@ import (
 
 	"cairn/event"
 	"cairn/fsm"
-	"cairn/httpapi/request"
 )
 
 // span is the unread remainder of a range of events, with its order and the position that the read reflects. It is read
@@ -49,7 +48,7 @@ const (
 
 // step calls take for each event until take stops it or one window of positions has been scanned. It returns true once
 // the whole span has been read.
-func (sp *span) step(reads request.LogReads, take func(*event.Event) stepAction) (done bool, err error) {
+func (sp *span) step(reads fsm.Reader, take func(*event.Event) stepAction) (done bool, err error) {
 	if sp.stream != "" && len(sp.filter.Query.Items) == 0 {
 		return sp.stepStream(reads, take)
 	}
@@ -125,7 +124,7 @@ func (sp *span) left(newest uint64) uint64 {
 
 // choose prepares a filtered read of one stream by translating the starting version to a log position. newest is the
 // stream's current version.
-func (sp *span) choose(reads request.LogReads, newest uint64) error {
+func (sp *span) choose(reads fsm.Reader, newest uint64) error {
 	if len(sp.filter.Query.Items) == 0 {
 		return nil
 	}
@@ -155,7 +154,7 @@ func (sp *span) choose(reads request.LogReads, newest uint64) error {
 
 // view opens the log view for one step. It returns a *fsm.DeletedError if the client may have missed deleted events,
 // including those deleted since the previous step.
-func (sp *span) view(reads request.LogReads, at uint64) (*fsm.View, error) {
+func (sp *span) view(reads fsm.Reader, at uint64) (*fsm.View, error) {
 	v := reads.View(at)
 	if sp.backward || sp.follows {
 		return v, nil
@@ -168,7 +167,7 @@ func (sp *span) view(reads request.LogReads, at uint64) (*fsm.View, error) {
 }
 
 // checkDeleted returns a *fsm.DeletedError if the client resumes from a stream version that has been deleted.
-func (sp *span) checkDeleted(reads request.LogReads) error {
+func (sp *span) checkDeleted(reads fsm.Reader) error {
 	if sp.version <= 1 {
 		return nil // a read from the start of the stream depends on no earlier events
 	}
@@ -187,7 +186,7 @@ func (sp *span) past(position uint64) (after, before uint64) {
 	return position, sp.before
 }
 
-func (sp *span) stepStream(reads request.LogReads, take func(*event.Event) stepAction) (done bool, err error) {
+func (sp *span) stepStream(reads fsm.Reader, take func(*event.Event) stepAction) (done bool, err error) {
 	if sp.at == 0 || sp.version == 0 {
 		return true, nil
 	}

@@ -81,10 +81,10 @@ func (s *Service) planDeletion(ctx context.Context, r *deletion) (plan removal.D
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return plan, 0, err
 	}
-	if version := s.Machine.ClusterVersion(); version < event.ClusterVersionDeletions {
+	if version := s.Reads.ClusterVersion(); version < event.ClusterVersionDeletions {
 		return plan, 0, &fsm.RefusedError{Reason: fsm.TooOldToDelete(version)}
 	}
-	if plan, err = removal.PlanDeletion(ctx, s.Machine, r.target); err != nil {
+	if plan, err = removal.PlanDeletion(ctx, s.Reads, r.target); err != nil {
 		if request.InvalidProblem(err) != nil {
 			err = request.RequestError(err)
 		}
@@ -123,7 +123,7 @@ func (s *Service) planDeletion(ctx context.Context, r *deletion) (plan removal.D
 func (s *Service) tryDeletion(ctx context.Context, r *deletion) (api.DeletionPlan, error) {
 	p, version, err := s.planDeletion(ctx, r)
 	if err == nil {
-		err = removal.DescribeDeletion(ctx, s.Machine, &p)
+		err = removal.DescribeDeletion(ctx, s.Reads, &p)
 	}
 	if err != nil {
 		return api.DeletionPlan{}, err
@@ -132,11 +132,11 @@ func (s *Service) tryDeletion(ctx context.Context, r *deletion) (api.DeletionPla
 	if err != nil {
 		return api.DeletionPlan{}, err
 	}
-	needing, err := removal.NeedingDeleted(ctx, s.Machine, r.target)
+	needing, err := removal.NeedingDeleted(ctx, s.Reads, r.target)
 	if err != nil {
 		return api.DeletionPlan{}, err
 	}
-	groups, err := dispatch.GroupsWith(ctx, s.Machine, positions)
+	groups, err := dispatch.GroupsWith(ctx, s.Reads, positions)
 	return api.DeletionPlan{
 		Stream: r.target.Stream, Version: version, Events: p.Events, Bytes: p.Bytes, Keeping: p.Keeping, Ending: p.Ending, Groups: groups,
 		Processes: named(needing),
@@ -162,7 +162,7 @@ func (s *Service) delete(ctx context.Context, r *deletion) (api.Deletion, error)
 		}
 		var needing []removal.NeedingProcess
 		if plan.Events > 0 {
-			if needing, err = removal.NeedingDeleted(ctx, s.Machine, r.target); err != nil {
+			if needing, err = removal.NeedingDeleted(ctx, s.Reads, r.target); err != nil {
 				return done, err
 			}
 		}

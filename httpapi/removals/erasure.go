@@ -190,7 +190,7 @@ func (s *Service) listErasures(x *request.Exchange) error {
 // erasing returns a predicate that selects the first erasure of the event at position, or all erasures if position is
 // 0.
 func (s *Service) erasing(position uint64) func(removed.ErasedPart) bool {
-	marks, found := s.Machine.Erasures(), false
+	marks, found := s.Reads.Erasures(), false
 	return func(part removed.ErasedPart) bool {
 		if position == 0 {
 			return true
@@ -208,7 +208,7 @@ func (s *Service) planErasure(ctx context.Context, r api.ErasureRequest) (remova
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return removal.ErasePlan{}, err
 	}
-	if version := s.Machine.ClusterVersion(); version < event.ClusterVersionErasure {
+	if version := s.Reads.ClusterVersion(); version < event.ClusterVersionErasure {
 		return removal.ErasePlan{}, &fsm.RefusedError{Reason: fsm.TooOldToErase(version)}
 	}
 	return s.Planner.PlanErasure(ctx, targetOf(&r))
@@ -243,10 +243,10 @@ func (s *Service) tryErasure(ctx context.Context, r api.ErasureRequest) (api.Era
 	if n := len(p.Positions); n > 0 {
 		plan.First, plan.Last = p.Positions[0], p.Positions[n-1]
 	}
-	if plan.Groups, err = dispatch.GroupsWith(ctx, s.Machine, p.Positions); err != nil {
+	if plan.Groups, err = dispatch.GroupsWith(ctx, s.Reads, p.Positions); err != nil {
 		return plan, err
 	}
-	needing, err := removal.NeedingErased(ctx, s.Machine, p.Positions)
+	needing, err := removal.NeedingErased(ctx, s.Reads, p.Positions)
 	if err != nil {
 		return plan, err
 	}
@@ -292,7 +292,7 @@ func (s *Service) erasePayloads(ctx context.Context, r api.ErasureRequest, id st
 		}
 		return e, false, err
 	}
-	needing, err := removal.NeedingErased(ctx, s.Machine, p.Positions)
+	needing, err := removal.NeedingErased(ctx, s.Reads, p.Positions)
 	if err != nil {
 		return api.Erasure{}, false, err
 	}
@@ -348,7 +348,7 @@ func (s *Service) erasurePart(r *api.ErasureRequest, p *removal.ErasePlan, id st
 		Erasure: id, Reason: r.Reason, By: r.By, Stream: r.Stream, Tag: r.Tag, Streams: r.Streams, Tags: r.Tags,
 		Positions: positions, Projections: p.Projections, Through: p.Through,
 	}
-	if s.Machine.ClusterVersion() >= event.ClusterVersionNamedErasures {
+	if s.Reads.ClusterVersion() >= event.ClusterVersionNamedErasures {
 		body.History = event.History{Log: s.Reads.LogID(), Ancestors: s.Reads.Ancestors()}
 	}
 	return body, body.Check()
@@ -356,7 +356,7 @@ func (s *Service) erasurePart(r *api.ErasureRequest, p *removal.ErasePlan, id st
 
 // erasureAt returns the erasure recorded by the system event at position.
 func (s *Service) erasureAt(position uint64) (api.Erasure, error) {
-	for part := range s.Machine.Erasures().Parts(position - 1) {
+	for part := range s.Reads.Erasures().Parts(position - 1) {
 		if part.Position == position {
 			found, err := s.erasures(func(other removed.ErasedPart) bool { return other.ID == part.ID })
 			if err != nil || len(found) == 0 {
@@ -373,7 +373,7 @@ func (s *Service) erasures(wanted func(removed.ErasedPart) bool) ([]api.Erasure,
 	v := s.Reads.View(0)
 	defer v.Close()
 	var all []api.Erasure
-	for part := range s.Machine.Erasures().Parts(0) {
+	for part := range s.Reads.Erasures().Parts(0) {
 		if !wanted(part) || part.Position > v.Position() {
 			continue
 		}

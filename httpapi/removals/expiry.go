@@ -49,17 +49,17 @@ func (s *Service) setExpiry(x *request.Exchange) error {
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return err
 	}
-	if version := s.Machine.ClusterVersion(); version < event.ClusterVersionDeletions {
+	if version := s.Reads.ClusterVersion(); version < event.ClusterVersionDeletions {
 		return &fsm.RefusedError{Reason: fsm.TooOldToDelete(version)}
 	}
-	rule := s.Machine.Expiry().RuleAfter(category, after)
+	rule := s.Reads.Expiry().RuleAfter(category, after)
 	if dry {
 		rule.Set = 0
 	} else {
 		if _, err := s.Commit(ctx, c); err != nil {
 			return s.ChangeError(err)
 		}
-		rule, _ = s.Machine.Expiry().Rule(category) // zero if another request has already removed the rule
+		rule, _ = s.Reads.Expiry().Rule(category) // zero if another request has already removed the rule
 		rule.Category, rule.After = category, cmp.Or(rule.After, after)
 	}
 	x.SetPosition(s.Applied())
@@ -80,7 +80,7 @@ func (s *Service) endExpiry(x *request.Exchange) error {
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return err
 	}
-	if _, ok := s.Machine.Expiry().Rule(category); !ok {
+	if _, ok := s.Reads.Expiry().Rule(category); !ok {
 		return request.Problemf(api.CodeNotFound, "category %q has no expiry rule", category)
 	}
 	return s.AnswerChange(ctx, x, event.StreamDeletions, event.TypeExpiryEnded, event.ExpiryEnded{Category: category})
@@ -93,7 +93,7 @@ func (s *Service) listExpiry(x *request.Exchange) error {
 	}
 	ctx := x.Within(request.ClusterTimeout)
 	x.SetPosition(s.Applied()) // read the position first, because the counts may not reflect later events
-	expiry := s.Machine.Expiry()
+	expiry := s.Reads.Expiry()
 	rules := expiry.Rules()
 	answer := api.Expiry{Rules: make([]api.ExpiryRule, len(rules)), Held: expiry.StoppedByRestore()}
 	for i := range rules {
@@ -112,14 +112,14 @@ func (s *Service) listExpiry(x *request.Exchange) error {
 // expiryRule returns the API representation of rule, with the number of streams that are due for deletion. Counting
 // stops after patience.
 func (s *Service) expiryRule(ctx context.Context, rule removed.ExpiryRule, patience time.Duration) (api.ExpiryRule, error) {
-	search := removal.ExpirySearch{Machine: s.Machine, Rule: rule}
+	search := removal.ExpirySearch{Machine: s.Reads, Rule: rule}
 	now := cmp.Or(s.Now(), s.LogTime())
 	if rule.Set > 0 {
-		now = s.Machine.Expiry().SteadyTimeNow(now) // use the same clock as the leader does when it expires streams
+		now = s.Reads.Expiry().SteadyTimeNow(now) // use the same clock as the leader does when it expires streams
 	}
 	found, err := search.CountExpiring(ctx, now, patience)
 	answer := api.ExpiryRule{
-		Category: rule.Category, After: event.FormatExpiry(rule.After), By: s.Machine.Access().Name(rule.ByNumber),
+		Category: rule.Category, After: event.FormatExpiry(rule.After), By: s.Reads.Access().Name(rule.ByNumber),
 		Streams: found.Streams, More: found.More,
 	}
 	if rule.Set > 0 {
@@ -136,7 +136,7 @@ func (s *Service) expiryRule(ctx context.Context, rule removed.ExpiryRule, patie
 func (s *Service) heldSpace(ctx context.Context) ([]api.ExpirySpace, error) {
 	hurried, cancel := context.WithTimeout(ctx, countingTime)
 	defer cancel()
-	found, err := removal.FindUnreleased(hurried, s.Machine, 0, s.Applied(), countingTime)
+	found, err := removal.FindUnreleased(hurried, s.Reads, 0, s.Applied(), countingTime)
 	if err != nil && (ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded)) {
 		return nil, err
 	}

@@ -63,7 +63,7 @@ func (a *Access) setCaller(c *access.Caller) {
 }
 
 // RequiresTokens reports whether callers need a token.
-func (n *Node) RequiresTokens() bool { return n.Machine.AsksCallers(n.Auth) }
+func (n *Node) RequiresTokens() bool { return n.Reads.AsksCallers(n.Auth) }
 
 // callerByToken authenticates token against this node's applied state. An invalid token yields an *access.Error.
 func (n *Node) callerByToken(token string) (*access.Caller, error) {

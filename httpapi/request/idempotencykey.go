@@ -28,7 +28,7 @@ func (n *Node) IdempotencyKey(h http.Header) (string, error) {
 // CheckedKey validates an idempotency key and, if the cluster version allows, removes its surrounding quotes. name is
 // the header or field to cite in errors.
 func (n *Node) CheckedKey(name, key string) (string, error) {
-	if n.Machine.ClusterVersion() >= event.ClusterVersionQuotedKeys {
+	if n.Reads.ClusterVersion() >= event.ClusterVersionQuotedKeys {
 		key = idempotency.Unquote(key)
 	}
 	switch {

@@ -22,11 +22,7 @@ import (
 	"cairn/feature/usage"
 	"cairn/fsm"
 	"cairn/fsm/access"
-	"cairn/fsm/removed"
 )
-
-// Handlers read directly from the node's state machine. Their other dependencies are the interfaces below, so that
-// tests can inject delays and failures.
 
 // Cluster replicates appends and administers the cluster. It is implemented by *cluster.Node, which documents the
 // guarantees of each method.
@@ -77,24 +73,11 @@ type Signer interface {
 	Attest(text string) (string, error)
 }
 
-// LogReads lets the server read the event log and wait for new events. Outside tests it is a *fsm.Machine.
-type LogReads interface {
-	View(at uint64) *fsm.View
-	Applied() (index, position uint64)
-	WaitPosition(ctx context.Context, position uint64) error
-	Changed() <-chan struct{}
-	LogID() string
-	Ancestors() []event.Ancestor
-	Access() *access.Registry
-	Loaded() bool
-	Erasures() *removed.Erasures
-	Deletions() *removed.Deletions
-}
-
 // Options configures a Node. The first group of fields is required.
 type Options struct {
 	NodeID  string       // sent in the Cairn-Node response header
-	Machine *fsm.Machine // the state machine that serves all reads
+	Reads   fsm.Reader   // the state machine that serves all reads
+	Rows    *rows.Reader // reads projection rows from the same state machine
 	Cluster Cluster
 	// Operator returns the verifier for operator tokens, which are signed with the cluster secret.
 	Operator func() (*access.Operator, error)
@@ -120,14 +103,12 @@ type Options struct {
 	// Now is the clock for scheduled appends and defaults to the system clock. LogTime returns the timestamp that a new
 	// event would get, is the clock for consumer group leases, and defaults to Now. Both return Unix nanoseconds.
 	Now, LogTime func() int64
-
-	Reads LogReads // defaults to Machine
 }
 
 func (o *Options) Validate() error {
 	var faults []error
 	for name, missing := range map[string]bool{
-		"node id": o.NodeID == "", "machine": o.Machine == nil, "cluster": o.Cluster == nil, "operator": o.Operator == nil, "logger": o.Logger == nil,
+		"node id": o.NodeID == "", "machine": o.Reads == nil, "cluster": o.Cluster == nil, "operator": o.Operator == nil, "logger": o.Logger == nil,
 	} {
 		if missing {
 			faults = append(faults, fmt.Errorf("%s: is missing", name))
@@ -147,9 +128,6 @@ func (o *Options) setDefaults() {
 	o.SlowAfter = cmp.Or(o.SlowAfter, DefaultSlowAfter)
 	o.MaxStreams = cmp.Or(o.MaxStreams, 12<<10)
 	o.MaxHeldBytes = cmp.Or(o.MaxHeldBytes, 256<<20)
-	if o.Reads == nil {
-		o.Reads = o.Machine
-	}
 	if o.Now == nil {
 		o.Now = func() int64 { return time.Now().UnixNano() }
 	}
@@ -171,7 +149,6 @@ type Node struct {
 	Options
 	id []string // value of the Cairn-Node response header
 
-	Rows    *rows.Reader
 	Planner *removal.Planner
 	Metrics *Metrics
 	Usage   *usage.Book
@@ -206,8 +183,7 @@ func NewNode(o Options) *Node {
 	n.Usage = usage.NewBook(func() *access.Registry { return n.Reads.Access() })
 	n.slow.lines = rate.NewLimiter(rate.Every(slowEvery), slowBurst)
 	n.Upcasts = n.NewestUpcasts
-	n.Rows = rows.NewReader(o.Machine)
-	n.Planner = removal.NewPlanner(o.Machine, n.Rows)
+	n.Planner = removal.NewPlanner(o.Reads, n.Rows)
 	n.Turns = newTurns(max(1, runtime.GOMAXPROCS(0)/2), n.Applied) // half of the processors are left for other work
 	n.background.Go(n.watch)
 	return n

@@ -27,7 +27,7 @@ import (
 
 // MayReadProjection reports whether c may read a projection's rows, either by explicit permission or as its owner.
 func (n *Node) MayReadProjection(c *access.Caller, name string) bool {
-	return MayReadIn(n.Machine.Catalog(), c, name)
+	return MayReadIn(n.Reads.Catalog(), c, name)
 }
 
 // MayReadIn reports whether c may read the named projection as it is defined in catalog.
@@ -45,7 +45,7 @@ func MayReadIn(catalog *projection.Catalog, c *access.Caller, name string) bool 
 // MayWork reports whether c may lease and acknowledge a consumer group's events, either by explicit permission or as
 // its owner.
 func (n *Node) MayWork(c *access.Caller, name string) bool {
-	return c.MayWork(name) || OwnsGroup(c, n.Machine.Groups().Find(name))
+	return c.MayWork(name) || OwnsGroup(c, n.Reads.Groups().Find(name))
 }
 
 // OwnsGroup reports whether c owns g: c may define its name, and c's permissions cover the streams of its current and

@@ -54,7 +54,7 @@ func (a *Access) MayAppendEvent(e *event.Event) error {
 		return a.Missing(a.x.Caller.MissingAppend(e.Stream, e.Type))
 	}
 	return a.x.Node.Confirmed(a.x.Request.Context(), func() error {
-		for _, name := range a.x.Node.Machine.Catalog().Types().Names(e.Type) {
+		for _, name := range a.x.Node.Reads.Catalog().Types().Names(e.Type) {
 			if a.x.Caller.MayAppendType(e.Stream, name) {
 				return nil
 			}

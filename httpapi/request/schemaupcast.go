@@ -30,7 +30,7 @@ type Upcasts interface {
 // NewestUpcasts returns the conversions for clients that specify no schema versions, or nil if no event needs
 // conversion.
 func (n *Node) NewestUpcasts() Upcasts {
-	registry := n.Machine.Catalog().Types()
+	registry := n.Reads.Catalog().Types()
 	switch unaware := registry.Unaware(); {
 	case unaware != nil:
 		return unaware
@@ -89,7 +89,7 @@ func (n SchemaNumbers) Stamp(events []event.Event) {
 // reporting that a version does not exist.
 func (n *Node) SchemaReader(ctx context.Context, numbers SchemaNumbers) (reader *schema.Reader, err error) {
 	err = n.Confirmed(ctx, func() (err error) {
-		catalog := n.Machine.Catalog()
+		catalog := n.Reads.Catalog()
 		reader, err = catalog.Types().Reader(numbers)
 		var missing *schema.MissingError
 		if pending, _, _ := catalog.Pending(); errors.As(err, &missing) && pending != nil && pending.Type == missing.Type && pending.Number == missing.Schema {
@@ -123,7 +123,7 @@ func (n *Node) Converter(ctx context.Context, q ReadOptions) (Converter, error) 
 	if q.Raw {
 		return Converter{preview: q.Preview}, nil
 	}
-	f := Converter{Upcasts: n.Upcasts(), Types: n.Machine.Catalog().Types(), preview: q.Preview}
+	f := Converter{Upcasts: n.Upcasts(), Types: n.Reads.Catalog().Types(), preview: q.Preview}
 	f.Source = f.Upcasts
 	if len(q.Schemas) > 0 {
 		reader, err := n.SchemaReader(ctx, q.Schemas)

@@ -82,7 +82,7 @@ func (s *Service) Set(ctx context.Context, a *event.Append, when *Moment, at tim
 	var c event.Command
 	err := s.Confirmed(ctx, func() (err error) {
 		var refusal *event.Outcome
-		if c, refusal, err = work.TimerCommand(s.Machine, a, id, at); refusal != nil {
+		if c, refusal, err = work.TimerCommand(s.Reads, a, id, at); refusal != nil {
 			return request.OutcomeProblem(refusal, len(a.Events), http.StatusConflict)
 		}
 		return err
@@ -106,7 +106,7 @@ func (s *Service) Set(ctx context.Context, a *event.Append, when *Moment, at tim
 	if err != nil {
 		return api.TimerSet{}, err
 	}
-	t, err := work.TimerByID(s.Machine, e.ID)
+	t, err := work.TimerByID(s.Reads, e.ID)
 	if err != nil {
 		return api.TimerSet{}, err
 	}
@@ -214,11 +214,11 @@ func (s *Service) listTimers(x *request.Exchange) error {
 		return err
 	}
 	x.SetPosition(s.Applied())
-	all, err := work.Timers(s.Machine, due, position, limit)
+	all, err := work.Timers(s.Reads, due, position, limit)
 	if err != nil {
 		return err
 	}
-	answer := api.Timers{Timers: make([]api.Timer, len(all)), Held: s.Machine.Groups().StoppedByRestore()}
+	answer := api.Timers{Timers: make([]api.Timer, len(all)), Held: s.Reads.Groups().StoppedByRestore()}
 	for i := range all {
 		answer.Timers[i] = timerOf(&all[i], x.Caller)
 	}
@@ -260,7 +260,7 @@ func (s *Service) timerNamed(ctx context.Context, x *request.Exchange) (work.Tim
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return work.Timer{}, err
 	}
-	t, err := work.TimerByID(s.Machine, id)
+	t, err := work.TimerByID(s.Reads, id)
 	if err != nil {
 		return t, s.NotFound(err, "there is no timer "+request.Clip(id))
 	}
@@ -317,7 +317,7 @@ func (s *Service) cancelTimer(x *request.Exchange) error {
 // endWait performs the scheduled append a immediately if a workflow is waiting for it, since the workflow would
 // otherwise sleep forever. It runs before the timer is cancelled, so a failure between the two steps is harmless.
 func (s *Service) endWait(ctx context.Context, x *request.Exchange, a event.Append) error {
-	if ends, err := removal.EndsWait(ctx, s.Machine, &a); err != nil || !ends {
+	if ends, err := removal.EndsWait(ctx, s.Reads, &a); err != nil || !ends {
 		return err
 	}
 	a.ByNumber = x.Caller.Number

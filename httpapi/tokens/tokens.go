@@ -83,7 +83,7 @@ func (s *Service) checkVersion(t *api.Token) error {
 
 // needVersion returns an error if the cluster version is below needs. what names the feature in the message.
 func (s *Service) needVersion(what string, needs uint32) error {
-	version := s.Machine.ClusterVersion()
+	version := s.Reads.ClusterVersion()
 	if version >= needs {
 		return nil
 	}

@@ -92,9 +92,9 @@ func scanServer(b *testing.B) (url string) {
 	fillForScan(b, m)
 	s, err := httpapi.New(httpapi.Options{
 		RequestOptions: httpapi.RequestOptions{
-			NodeID: "node-1", Machine: m, Cluster: alone{}, Operator: func() (*access.Operator, error) { return access.NewOperator() }, Logger: logger,
+			NodeID: "node-1", Cluster: alone{}, Operator: func() (*access.Operator, error) { return access.NewOperator() }, Logger: logger,
 		},
-		Snapshots: new(snapshot.Store), Signer: alone{}, Eraser: alone{}, LeaseQueue: alone{},
+		Machine: m, Snapshots: new(snapshot.Store), Signer: alone{}, Eraser: alone{}, LeaseQueue: alone{},
 	})
 	if err != nil {
 		b.Fatal(err)

@@ -89,10 +89,10 @@ func (c *cluster) use(n *memnode.Node) error {
 	n.Now = func() int64 { return time.Now().Add(-time.Hour).UnixNano() + c.advanced.Load() }
 	api, err := httpapi.New(httpapi.Options{
 		RequestOptions: httpapi.RequestOptions{
-			NodeID: memnode.ID, Machine: n.Machine, Cluster: node{n, c}, Operator: n.Operator,
+			NodeID: memnode.ID, Cluster: node{n, c}, Operator: n.Operator,
 			Logger: slog.New(slog.DiscardHandler), Heartbeat: time.Second, Auth: c.secure, Now: n.Now,
 		},
-		Snapshots: n.Snapshots, Signer: n, Eraser: n, LeaseQueue: n, Origins: []string{"*"},
+		Machine: n.Machine, Snapshots: n.Snapshots, Signer: n, Eraser: n, LeaseQueue: n, Origins: []string{"*"},
 	})
 	if err != nil {
 		return errors.Join(err, n.Close())

@@ -17,7 +17,7 @@ import (
 // not safe for concurrent use.
 type Attempt struct {
 	*trial
-	m       *fsm.Machine
+	m       fsm.Reader
 	at      uint64
 	Through uint64 // last position processed
 	midway  bool   // the range starts mid-log, so rows may lack earlier events
@@ -28,7 +28,7 @@ const attemptName = "trial"
 
 // Begin starts an Attempt over the positions in (after, at]. It returns a *projection.Error if the definition is
 // invalid.
-func Begin(m *fsm.Machine, body []byte, after, at uint64) (*Attempt, error) {
+func Begin(m fsm.Reader, body []byte, after, at uint64) (*Attempt, error) {
 	var named struct{ Name string }
 	if json.Unmarshal(body, &named) != nil || !projection.ValidName(named.Name) {
 		named.Name = attemptName // ParseDefinition reports any error

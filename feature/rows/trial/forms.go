@@ -85,7 +85,7 @@ type SchemaFaults struct {
 }
 
 // Schema returns the reasons to reject a schema. registration is the event that would register it.
-func Schema(ctx context.Context, m *fsm.Machine, registration *event.Event, r *schema.Registration) (SchemaFaults, error) {
+func Schema(ctx context.Context, m fsm.Reader, registration *event.Event, r *schema.Registration) (SchemaFaults, error) {
 	c := m.Catalog()
 	next, err := c.With(registration)
 	if err != nil {
@@ -95,7 +95,7 @@ func Schema(ctx context.Context, m *fsm.Machine, registration *event.Event, r *s
 	return schemaFaults(m, c, next, r, tried), err
 }
 
-func schemaFaults(m *fsm.Machine, c, next *projection.Catalog, r *schema.Registration, tried map[string]Result) SchemaFaults {
+func schemaFaults(m fsm.Reader, c, next *projection.Catalog, r *schema.Registration, tried map[string]Result) SchemaFaults {
 	stops := map[string][]rows.FailedRow{}
 	for name, t := range tried {
 		if c.Newest(name).Guarding() && len(t.Stops) > 0 {
@@ -108,7 +108,7 @@ func schemaFaults(m *fsm.Machine, c, next *projection.Catalog, r *schema.Registr
 // tryForms dry-runs the projections that a schema affects, and returns the results by name. next is the catalog after
 // the registration. Projections with guards run first, because they determine whether the schema is rejected. The
 // others run only if all is true.
-func tryForms(ctx context.Context, m *fsm.Machine, c, next *projection.Catalog, all bool) (map[string]Result, error) {
+func tryForms(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, all bool) (map[string]Result, error) {
 	if pending, _, _ := next.Pending(); pending == nil {
 		return nil, nil // no projection is affected
 	}
@@ -143,7 +143,7 @@ func tryForms(ctx context.Context, m *fsm.Machine, c, next *projection.Catalog, 
 }
 
 // tryForm dry-runs a projection with the new schema (then) and the active schema (now) side by side.
-func tryForm(ctx context.Context, m *fsm.Machine, then, now *trial) (Result, error) {
+func tryForm(ctx context.Context, m fsm.Reader, then, now *trial) (Result, error) {
 	then.beside(now)
 	tried, err := try(ctx, m, then)
 	return tried, cmp.Or(err, then.unread, now.unread)
@@ -156,7 +156,7 @@ func (t *trial) beside(now *trial) {
 }
 
 // newStops returns the failures that g has not already recorded.
-func newStops(m *fsm.Machine, g *projection.Generation, failed []rows.FailedRow) (stops []rows.FailedRow, err error) {
+func newStops(m fsm.Reader, g *projection.Generation, failed []rows.FailedRow) (stops []rows.FailedRow, err error) {
 	v := m.View(0)
 	defer v.Close()
 	for i := range failed {

@@ -55,7 +55,7 @@ const maxSchemaFindings = 20
 
 // PreviewSchema finds what a schema would change. registration is the event that would register it.
 // Its time is limited, so it may not find everything.
-func PreviewSchema(ctx context.Context, m *fsm.Machine, registration *event.Event, r *schema.Registration) (t SchemaPreview, err error) {
+func PreviewSchema(ctx context.Context, m fsm.Reader, registration *event.Event, r *schema.Registration) (t SchemaPreview, err error) {
 	c := m.Catalog()
 	next, err := c.With(registration)
 	if err != nil {
@@ -92,7 +92,7 @@ func PreviewSchema(ctx context.Context, m *fsm.Machine, registration *event.Even
 
 // keepsForm adds a finding if g would mix schema versions, because the fields retained from deleted events are not
 // upcast.
-func (t *SchemaPreview) keepsForm(ctx context.Context, m *fsm.Machine, g *projection.Generation, types []string) error {
+func (t *SchemaPreview) keepsForm(ctx context.Context, m fsm.Reader, g *projection.Generation, types []string) error {
 	position, err := rows.FirstExtract(ctx, m, g, types)
 	if position > 0 {
 		t.Changed = append(t.Changed, rows.FailedRow{Key: g.Name, Position: position, Reason: "this event was deleted, and still counts with its current values"})
@@ -102,7 +102,7 @@ func (t *SchemaPreview) keepsForm(ctx context.Context, m *fsm.Machine, g *projec
 
 // tryWriters reads the latest events of a type with the new schema, and simulates appending them again. refused maps
 // the positions of events that guards would reject to the reason.
-func tryWriters(ctx context.Context, m *fsm.Machine, now, next *schema.Registry, typ string, refused map[uint64]string, t *SchemaPreview) error {
+func tryWriters(ctx context.Context, m fsm.Reader, now, next *schema.Registry, typ string, refused map[uint64]string, t *SchemaPreview) error {
 	ctx, cancel := context.WithTimeout(ctx, trialTime)
 	defer cancel()
 	v := m.View(0)
@@ -232,7 +232,7 @@ func clipData(data []byte) string {
 // failedExamples returns the projections that would fail on one of the schema's examples, or whose guards would reject
 // it, each with the first reason. Problems that also occur with the old data are ignored. If guards is true, it reports
 // only evaluation failures, and only for guarded projections that are certain to receive such events.
-func failedExamples(m *fsm.Machine, c, next *projection.Catalog, r *schema.Registration, guards bool) (failed []rows.FailedRow) {
+func failedExamples(m fsm.Reader, c, next *projection.Catalog, r *schema.Registration, guards bool) (failed []rows.FailedRow) {
 	for _, name := range c.Names() {
 		g := c.Newest(name)
 		if guards && !g.Guarding() {
@@ -334,7 +334,7 @@ func foldsAlone(c *projection.Catalog, g *projection.Generation, e *event.Event)
 
 // tryExamples applies the examples of each type's latest schema to g, and returns the failures by type. It ignores
 // errors that may depend on the row's state, which is unknown here.
-func tryExamples(m *fsm.Machine, c *projection.Catalog, g *projection.Generation) (failed []rows.FailedRow) {
+func tryExamples(m fsm.Reader, c *projection.Catalog, g *projection.Generation) (failed []rows.FailedRow) {
 	types := c.Coming()
 	for _, typ := range types.Types() {
 		r := types.Registration(typ, types.Newest(typ))

@@ -111,7 +111,7 @@ func (t *trial) forget() {
 func (t *trial) full() bool { return t.bytes > trialBytes || t.now != nil && t.now.full() }
 
 // try runs a dry run over the oldest and newest events. Its generation and catalog need not be active or in the log.
-func try(ctx context.Context, m *fsm.Machine, t *trial) (Result, error) {
+func try(ctx context.Context, m fsm.Reader, t *trial) (Result, error) {
 	v := m.View(0)
 	defer v.Close()
 	reached, err := t.fold(ctx, v, 0, false, trialTime)
@@ -285,7 +285,7 @@ func (t *trial) fail(key string, e *event.Event, why error) {
 
 // Definition tests a definition with existing events. It does nothing if the projection already
 // has this definition. If the definition is not valid, the error is a *projection.Error.
-func Definition(ctx context.Context, m *fsm.Machine, name string, body []byte) (Result, error) {
+func Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Result, error) {
 	c := m.Catalog()
 	d, err := projection.ParseDefinition(name, body)
 	if err != nil {
@@ -309,7 +309,7 @@ func Definition(ctx context.Context, m *fsm.Machine, name string, body []byte) (
 }
 
 // defined compiles d into a temporary generation for a dry run.
-func defined(m *fsm.Machine, c *projection.Catalog, d *projection.Definition) (*projection.Generation, error) {
+func defined(m fsm.Reader, c *projection.Catalog, d *projection.Definition) (*projection.Generation, error) {
 	if err := cmp.Or(d.CheckVersion(m.ClusterVersion()), c.CheckNames(d)); err != nil {
 		return nil, err
 	}
@@ -322,14 +322,14 @@ func defined(m *fsm.Machine, c *projection.Catalog, d *projection.Definition) (*
 }
 
 // generation returns the generation that a projection would get if it were defined now.
-func generation(m *fsm.Machine, c *projection.Catalog, name string, p *projection.Projection, engine int) *projection.Generation {
+func generation(m fsm.Reader, c *projection.Catalog, name string, p *projection.Projection, engine int) *projection.Generation {
 	return &projection.Generation{Projection: p, Name: name, Engine: engine, Schemas: c.Pins(p), Version: m.ClusterVersion()}
 }
 
 // checkOldNames refuses a definition that has rules only for the new name of a renamed type, if
 // there are events with the old name. Events from before the type's first schema keep the old name
 // if that schema has no upcast.
-func checkOldNames(m *fsm.Machine, c *projection.Catalog, p *projection.Projection) error {
+func checkOldNames(m fsm.Reader, c *projection.Catalog, p *projection.Projection) error {
 	v := m.View(0)
 	defer v.Close()
 	for old, now := range c.OldNames(p.Definition()) {

@@ -27,7 +27,7 @@ const (
 )
 
 // AttendanceOf returns a consumer group's worker activity as of the last applied entry. now is the current log time.
-func AttendanceOf(ctx context.Context, m *fsm.Machine, g *group.Group, now int64) (a Attendance, err error) {
+func AttendanceOf(ctx context.Context, m fsm.Reader, g *group.Group, now int64) (a Attendance, err error) {
 	v := m.View(0)
 	defer v.Close()
 	known, err := attended(ctx, m, v, g)
@@ -44,7 +44,7 @@ func AttendanceOf(ctx context.Context, m *fsm.Machine, g *group.Group, now int64
 
 // attended finds the latest worker activity in the group's system stream. It caches the result and scans only new
 // events, because group lists are polled, and unnamed workers may have written thousands of events.
-func attended(ctx context.Context, m *fsm.Machine, v *fsm.View, g *group.Group) (fsm.Attended, error) {
+func attended(ctx context.Context, m fsm.Reader, v *fsm.View, g *group.Group) (fsm.Attended, error) {
 	before := m.Idle(g).Attended
 	if before.Through >= v.Position() {
 		return before, nil
@@ -78,7 +78,7 @@ func attended(ctx context.Context, m *fsm.Machine, v *fsm.View, g *group.Group) 
 }
 
 // readySince returns the time since which an event has been deliverable, or 0 if none is.
-func readySince(ctx context.Context, m *fsm.Machine, v *fsm.View, g *group.Group, now int64) (since int64, err error) {
+func readySince(ctx context.Context, m fsm.Reader, v *fsm.View, g *group.Group, now int64) (since int64, err error) {
 	def, rows := withNewNames(m, g), v.State()
 	err = group.EachDue(rows, g, group.Span{Since: m.Idle(g).Since, Until: now + 1}, func(d group.Due) (bool, error) {
 		row, err := group.RowOf(rows, g, d.ID)

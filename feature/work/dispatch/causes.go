@@ -36,7 +36,7 @@ func CauseOf(reason string) string {
 const maxCauses = 100_000
 
 // Causes groups the parked events of g by reason, most frequent first.
-func Causes(ctx context.Context, m *fsm.Machine, g *group.Group) ([]Cause, error) {
+func Causes(ctx context.Context, m fsm.Reader, g *group.Group) ([]Cause, error) {
 	v := m.View(0)
 	defer v.Close()
 	var all []*Cause

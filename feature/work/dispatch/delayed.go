@@ -22,7 +22,7 @@ type DelayedEvent struct {
 
 // Delayed returns up to limit events of a consumer group that await a retry, earliest first. now is the current log
 // time.
-func Delayed(ctx context.Context, m *fsm.Machine, g *group.Group, now int64, limit int) (all []DelayedEvent, err error) {
+func Delayed(ctx context.Context, m fsm.Reader, g *group.Group, now int64, limit int) (all []DelayedEvent, err error) {
 	v := m.View(0)
 	defer v.Close()
 	def := withNewNames(m, g)

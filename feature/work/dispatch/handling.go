@@ -42,7 +42,7 @@ const (
 // HandlingOf returns an event's delivery status in each matching consumer group that may permits, ordered by name. It
 // omits groups that started after the event. If brief is true, it skips the slow search for the worker that settled the
 // event. more is true if it ran out of time.
-func HandlingOf(ctx context.Context, m *fsm.Machine, position uint64, now int64, brief bool, may func(group string) bool) (all []Handling, more bool, err error) {
+func HandlingOf(ctx context.Context, m fsm.Reader, position uint64, now int64, brief bool, may func(group string) bool) (all []Handling, more bool, err error) {
 	v := m.View(0)
 	defer v.Close()
 	e, err := v.Event(position)

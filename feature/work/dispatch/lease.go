@@ -21,7 +21,7 @@ type Lease struct {
 }
 
 // leaseOf returns the lease already granted for a request ID, or nil.
-func leaseOf(m *fsm.Machine, name, id string) (*Lease, error) {
+func leaseOf(m fsm.Reader, name, id string) (*Lease, error) {
 	v := m.View(0)
 	defer v.Close()
 	stream := event.StreamGroupPrefix + name
@@ -50,7 +50,7 @@ type Delivery struct {
 
 // Deliveries returns the events that the worker still holds under l, in order within each key. This node must have
 // applied the lease.
-func Deliveries(m *fsm.Machine, l *Lease, name string) (all []Delivery, err error) {
+func Deliveries(m fsm.Reader, l *Lease, name string) (all []Delivery, err error) {
 	g := m.Groups().Find(name)
 	if g == nil || g.Begin != l.Begin {
 		return nil, nil

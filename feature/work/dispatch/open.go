@@ -12,7 +12,7 @@ import (
 
 // GroupsWith returns the consumer groups in which any event at the given ascending positions is leased, pending or
 // parked, as of the last applied entry. Their workers may still act on those events.
-func GroupsWith(ctx context.Context, m *fsm.Machine, positions []uint64) (names []string, err error) {
+func GroupsWith(ctx context.Context, m fsm.Reader, positions []uint64) (names []string, err error) {
 	err = EachOpen(ctx, m, positions, func(_ uint64, group string) bool {
 		names = append(names, group)
 		return false
@@ -26,7 +26,7 @@ func GroupsWith(ctx context.Context, m *fsm.Machine, positions []uint64) (names 
 
 // EachOpen calls visit for each event at the given ascending positions and each consumer group in which it is leased,
 // pending or parked, as of the last applied entry. If visit returns false, that group is skipped from then on.
-func EachOpen(ctx context.Context, m *fsm.Machine, positions []uint64, visit func(position uint64, group string) (goOn bool)) error {
+func EachOpen(ctx context.Context, m fsm.Reader, positions []uint64, visit func(position uint64, group string) (goOn bool)) error {
 	var left []openGroup
 	first := uint64(math.MaxUint64) // lowest position that any group has not acknowledged
 	for _, g := range m.Groups().All() {

@@ -19,7 +19,7 @@ type ParkedEvent struct {
 
 // Parked returns up to limit parked events of a consumer group after a position, in log order. A non-empty cause
 // filters them by CauseOf. more is true if further events exist.
-func Parked(ctx context.Context, m *fsm.Machine, g *group.Group, cause string, after uint64, limit int) (all []ParkedEvent, more bool, err error) {
+func Parked(ctx context.Context, m fsm.Reader, g *group.Group, cause string, after uint64, limit int) (all []ParkedEvent, more bool, err error) {
 	v := m.View(0)
 	defer v.Close()
 	err = eachParked(ctx, v, g, after, func(p group.Parked, reason string) (bool, error) {

@@ -93,7 +93,7 @@ func Find(ctx context.Context, m *fsm.Machine, g *group.Group, requests []Reques
 }
 
 // withNewNames returns g's definition, extended to match the newer names of renamed event types.
-func withNewNames(m *fsm.Machine, g *group.Group) *group.Definition {
+func withNewNames(m fsm.Reader, g *group.Group) *group.Definition {
 	if len(g.Match.Types) == 0 {
 		return g.Definition
 	}

@@ -31,7 +31,7 @@ type Counted struct {
 
 // States returns up to limit consumer groups whose names sort after the given one, in name order. If it runs out of
 // time it returns fewer, but at least one. more is true if further groups exist.
-func States(ctx context.Context, m *fsm.Machine, after string, limit int, now int64) (all []Counted, more bool, err error) {
+func States(ctx context.Context, m fsm.Reader, after string, limit int, now int64) (all []Counted, more bool, err error) {
 	due := fsm.PageEnd(ctx)
 	for _, g := range m.Groups().All() {
 		switch {
@@ -51,7 +51,7 @@ func States(ctx context.Context, m *fsm.Machine, after string, limit int, now in
 
 // StateOf returns a consumer group's state as of the last applied entry. now is the timestamp that an entry proposed
 // now would get.
-func StateOf(ctx context.Context, m *fsm.Machine, g *group.Group, now int64) (State, error) {
+func StateOf(ctx context.Context, m fsm.Reader, g *group.Group, now int64) (State, error) {
 	v := m.View(0)
 	defer v.Close()
 	c := &groupCount{ctx: ctx, view: v, def: withNewNames(m, g), now: now}
@@ -130,7 +130,7 @@ func (c *groupCount) row(id group.ID, row *group.Row) (more bool, err error) {
 }
 
 // fresh counts the events after the cursor.
-func (c *groupCount) fresh(m *fsm.Machine, g *group.Group) error {
+func (c *groupCount) fresh(m fsm.Reader, g *group.Group) error {
 	before := c.Waiting
 	for after := max(c.Cursor, m.Idle(g).Through); after < c.view.Position() && c.Waiting < MaxCounted; {
 		if err := c.ctx.Err(); err != nil {

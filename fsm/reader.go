@@ -1,0 +1,43 @@
+package fsm
+
+import (
+	"context"
+
+	"cairn/event"
+	"cairn/fsm/access"
+	"cairn/fsm/group"
+	"cairn/fsm/projection"
+	"cairn/fsm/removed"
+)
+
+// Reader is the part of a Machine that queries use. It cannot change replicated state, touch files or stop the machine,
+// so HTTP handlers receive a Reader instead of the Machine. The methods are documented on Machine.
+type Reader interface {
+	// Events.
+	View(at uint64) *View
+	Applied() (index, position uint64)
+	Time() int64
+	WaitPosition(ctx context.Context, position uint64) error
+	Changed() <-chan struct{}
+	Loaded() bool
+
+	// State derived from system events, as of the last applied entry.
+	LogID() string
+	Ancestors() []event.Ancestor
+	ClusterVersion() uint32
+	Access() *access.Registry
+	AsksCallers(told bool) bool
+	Catalog() *projection.Catalog
+	Check(a *event.Append) (*event.Outcome, error)
+	Groups() *group.Registry
+	Resting() bool
+	Erasures() *removed.Erasures
+	Deletions() *removed.Deletions
+	Expiry() *removed.Expiry
+
+	// Progress and caches that are local to this node.
+	Folded(generation uint64) FoldStatus
+	ProjectionCosts() []ProjectionCost
+	Idle(g *group.Group) Idle
+	NoteIdle(note func(*Idle), some ...*group.Group)
+}
