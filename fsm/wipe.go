@@ -46,7 +46,8 @@ func (m *Machine) Removable() (through, since uint64) {
 }
 
 // Wipe overwrites erased and deleted payloads in the segments, up to the position through that Removable returned. It
-// skips removals that NoteWiped has already recorded. Deletions are not urgent, so pace throttles them.
+// skips removals that NoteWiped has already recorded. Deletions are not urgent, so pace throttles them. It continues past
+// corrupt segments, and then returns their *eventlog.CorruptError.
 func (m *Machine) Wipe(ctx context.Context, through uint64, pace eventlog.Pace) error {
 	img, err := m.acquireImage()
 	if err != nil {
@@ -57,39 +58,36 @@ func (m *Machine) Wipe(ctx context.Context, through uint64, pace eventlog.Pace) 
 	if err != nil {
 		return err
 	}
-	positions := erased.Members()
-	for some := range slices.Chunk(positions, event.MaxErased) {
-		if err := ctx.Err(); err != nil {
-			return err
+	var errs error
+	mustStop := func(err error) bool {
+		if err == nil {
+			return false
 		}
-		if err := m.wipeError(img, img.log.Wipe(some)); err != nil {
-			return err
+		errs = errors.Join(errs, fmt.Errorf("overwrite erased payloads: %w", err))
+		if img.log.Poisoned() {
+			errs = m.fail(errs)
+			return true
+		}
+		return !errors.As(err, new(*eventlog.CorruptError)) // the scrubber repairs corrupt segments
+	}
+	for some := range slices.Chunk(erased.Members(), event.MaxErased) {
+		if mustStop(ctx.Err()) || mustStop(img.log.Wipe(some)) {
+			return errs
 		}
 	}
 	deleted, err := m.Removals(ctx, event.StreamDeletions, img.log.Wiped(), through)
 	if err != nil {
-		return err
+		return errors.Join(errs, err)
 	}
 	next := uint64(1)
 	for _, s := range img.log.Sealed(through) { // one segment at a time, because there may be very many positions
-		if err := m.wipeError(img, img.log.WipeSlowly(ctx, deleted.Within(next, s.Last), pace)); err != nil {
-			return err
+		if mustStop(img.log.WipeSlowly(ctx, deleted.Within(next, s.Last), pace)) {
+			return errs
 		}
 		next = s.Last + 1
 	}
-	return m.wipeError(img, img.log.WipeSlowly(ctx, deleted.Within(next, math.MaxUint64), pace))
-}
-
-// wipeError adds context to an error of overwriting payloads. If the log can't be written any more, it also fails the machine.
-func (m *Machine) wipeError(img *image, err error) error {
-	if err == nil {
-		return nil
-	}
-	err = fmt.Errorf("overwrite erased payloads: %w", err)
-	if img.log.Poisoned() {
-		return m.fail(err)
-	}
-	return err // the scrubber repairs a segment that can't be read
+	mustStop(img.log.WipeSlowly(ctx, deleted.Within(next, math.MaxUint64), pace))
+	return errs
 }
 
 // Wiped returns the position up to which erasures and deletions have been overwritten on this node, as recorded by

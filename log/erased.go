@@ -204,26 +204,29 @@ func (l *Log) note(change func(*wiping)) error {
 // Wipe durably removes the payloads and salts of the events at positions. The positions must be ascending, and the
 // events must be synced and already hidden by Hide. Payloads are overwritten in place; if a crash interrupts that, Cut
 // completes it. Packed (compressed) segments are rewritten without the payloads instead. Wipe may run concurrently with
-// reads and appends.
+// reads and appends. If segments are corrupt, it wipes the others and then returns a *CorruptError for each.
 func (l *Log) Wipe(positions []uint64) error {
 	l.rewrites.lock()
 	defer l.rewrites.files.Unlock()
 	var left []uint64
+	var skipped error
 	for some := range l.bySegment(positions) {
 		whole, err := l.unwiped(context.Background(), some, nil)
-		if err != nil {
-			return err
+		packed := false
+		if err == nil {
+			packed, err = l.wipePacked(whole)
 		}
-		packed, err := l.wipePacked(whole)
-		if err != nil {
+		switch {
+		case errors.As(err, new(*CorruptError)):
+			skipped = errors.Join(skipped, err)
+		case err != nil:
 			return err
-		}
-		if !packed {
+		case !packed:
 			left = append(left, whole...)
 		}
 	}
 	if len(left) == 0 {
-		return nil
+		return skipped
 	}
 	if err := l.noteWiping(left); err != nil {
 		return err
@@ -231,7 +234,7 @@ func (l *Log) Wipe(positions []uint64) error {
 	if err := l.overwrite(left); err != nil {
 		return l.poison(err)
 	}
-	return l.noteWiping(nil)
+	return errors.Join(l.noteWiping(nil), skipped)
 }
 
 // WipeSlowly is a rate-limited Wipe for payloads whose removal is not urgent, such as those of deleted streams. It also

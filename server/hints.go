@@ -98,8 +98,7 @@ var hints = map[string]string{
 	"events were changed on the disk, and their checksums with them": "run 'cairn verify', and find out who modified the files",
 	"segment is damaged": "the node fetches the segment from another node; if this happens again, replace the disk",
 	"segment not repaired: the node stops when it is read":       "start another node that has it, or run 'cairn repair'",
-	"could not compress a segment":                               triedAgain,
-	"segment not read by the scrubber":                           triedAgain,
+	"background task keeps failing":                              "fix the cause that the error names; the node keeps retrying",
 	"emptying raft's log":                                        afterCrash,
 	"dropping damaged entries that a snapshot covers":            afterCrash,
 	"snapshot not fetched":                                       catchesUp,
@@ -120,7 +119,6 @@ var hints = map[string]string{
 	"not activated: one event would make its guards reject every append":                            badDefinition,
 	"a blocked definition is withdrawn, because an erasure waits for the old one to be built again": badDefinition,
 	"processes that lack removed events were not woken":                                             "they stay suspended until their next event; use 'cairn process wake' or 'cairn process end' to resolve them",
-	"timers are late: their appends could not be proposed, and are tried again":                     triedAgain,
 	"a timer's append was refused":                                                                  "the $timers stream records the reason",
 	"workflow start ignored because its tag was already used":                                       "each tag runs once; use a new tag for each run",
 

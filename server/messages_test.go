@@ -52,7 +52,7 @@ func TestMessages_HaveOneHint(t *testing.T) {
 		logger := newLogger(&Config{LogFormat: format}, &out).With("component", "test")
 		logger.Info("segment is damaged")
 		logger.Error("segment is damaged")
-		logger.Warn("could not compress a segment", "hint", "its own", "segment", 7)
+		logger.Warn("background task keeps failing", "hint", "its own", "segment", 7)
 		logger.Warn("said by a library")
 		lines := strings.Split(out.String(), "\n")
 		for i, want := range []string{"", "replace the disk", "its own", ofLibrary} {

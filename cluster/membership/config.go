@@ -39,6 +39,8 @@ type Config struct {
 	// CertificateExpires returns the earliest expiry of this node's certificates, or zero if unknown. It is nil if the
 	// node has none.
 	CertificateExpires func() time.Time
+	// FailingTasks returns the background tasks that keep failing on this node. It may be nil.
+	FailingTasks func() []TaskFailure
 
 	// MayFound returns an error if this node must not bootstrap a new cluster. It must not block, and may be nil.
 	MayFound func() error

@@ -66,6 +66,15 @@ type Member struct {
 	Archive *Archive `json:"archive,omitzero"` // archiving status; nil if the node has no archive configured
 
 	CertificateExpires time.Time `json:"certificate_expires,omitzero"` // earliest expiry of the member's certificates; zero if none or unknown
+
+	FailingTasks []TaskFailure `json:"failing_tasks,omitzero"`
+}
+
+// TaskFailure describes a background task that keeps failing.
+type TaskFailure struct {
+	Task  string    `json:"task"`
+	Since time.Time `json:"since"`
+	Error string    `json:"error"`
 }
 
 // Archive is a node's status of the archive, the continuous copy of the log in external storage.
@@ -124,7 +133,8 @@ type peerStatus struct {
 	NoEntries bool       `json:"no_entries,omitzero"` // the responder rejects entries because its disk is full
 	Archive   *Archive   `json:"archive,omitzero"`
 
-	CertificateExpires time.Time `json:"certificate_expires,omitzero"`
+	CertificateExpires time.Time     `json:"certificate_expires,omitzero"`
+	FailingTasks       []TaskFailure `json:"failing_tasks,omitzero"`
 }
 
 // serveStatus handles the status RPC.
@@ -164,6 +174,9 @@ func (m *Membership) ownStatus(asker string) (peerStatus, error) {
 	}
 	if m.cfg.CertificateExpires != nil {
 		s.CertificateExpires = m.cfg.CertificateExpires()
+	}
+	if m.cfg.FailingTasks != nil {
+		s.FailingTasks = m.cfg.FailingTasks()
 	}
 	list := Servers(r)
 	for _, server := range list {
@@ -423,6 +436,7 @@ func (m *Membership) member(s raft.Server, leader string, first uint64, lately t
 		Archive:  last.Archive,
 
 		CertificateExpires: last.CertificateExpires,
+		FailingTasks:       last.FailingTasks,
 	}
 	if !one.Alive && last.why != nil {
 		one.Failure = last.why.Error()

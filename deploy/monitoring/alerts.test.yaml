@@ -293,3 +293,14 @@ tests:
           - {labels: '{alertname="CairnLogSuperseded",instance="old"}', value: 1}
           - {labels: '{alertname="CairnTwoLeaders"}', value: 1}
           - {labels: '{alertname="CairnArchiveBehind"}', value: 1}
+
+  - name: a background task fails for ten minutes
+    interval: 1m
+    input_series:
+      - {series: 'cairn_task_failing_seconds{job="a",instance="1",task="erasure"}', values: '0+60x10 0x10'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="CairnTaskFailing"}', eval_time: 4m, exp_samples: []}
+      - expr: 'count by (task) (ALERTS{alertname="CairnTaskFailing",alertstate="firing"})'
+        eval_time: 7m
+        exp_samples: [{labels: '{task="erasure"}', value: 1}]
+      - {expr: 'ALERTS{alertname="CairnTaskFailing"}', eval_time: 12m, exp_samples: []}

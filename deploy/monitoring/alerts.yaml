@@ -280,6 +280,16 @@ groups:
             while. During that time, redelivering a crashed worker's events may take twice as long.
           runbook: docs/watch.md#cairnclockoff
 
+      - alert: CairnTaskFailing
+        expr: cairn_task_failing_seconds > 300
+        labels: {severity: warning}
+        annotations:
+          summary: "The background task {{ $labels.task }} of {{ $labels.instance }} has been failing for five minutes."
+          description: >-
+            `cairn cluster status` and the node's log show the error. The task's work, such as completing erasures or firing timers,
+            is delayed. The node keeps retrying, so it needs no restart after you have fixed the cause.
+          runbook: docs/watch.md#cairntaskfailing
+
       - alert: CairnCertificateExpires
         expr: last_over_time(cairn_certificate_expiry_timestamp_seconds[14d]) - time() < 14 * 86400 and on (job, instance) up
         labels: {severity: warning}

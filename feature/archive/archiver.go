@@ -347,7 +347,7 @@ func (a *Archiver) discard(ctx context.Context, name string) {
 	}
 	if err := a.Store.Delete(ctx, a.dir()+"/"+name); err != nil {
 		a.noDelete = errors.Is(err, ErrReadOnly)
-		a.Logger.Debug("cannot delete a redundant archive file", "file", name, "error", err)
+		a.Logger.Info("cannot delete a redundant archive file", "file", name, "error", err)
 	}
 }
 

@@ -49,22 +49,19 @@ type Comparer struct {
 }
 
 // StartComparer starts the comparison loop. It calls onFatal with a *DivergedError if this node has diverged.
-func StartComparer(h *Heads, onFatal func(error)) *Comparer {
+func StartComparer(tasks *task.Runner, h *Heads, onFatal func(error)) *Comparer {
 	c := &Comparer{Heads: h, onFatal: onFatal}
-	c.Loop = task.StartLoop(compareEvery, func(ctx context.Context) bool {
+	c.Loop = tasks.Start(task.Task{Name: "comparison", Every: compareEvery, Step: func(ctx context.Context) error {
 		err := c.confirm(ctx)
 		if !errors.As(err, new(*DivergedError)) {
 			err = cmp.Or(c.compare(ctx), err)
 		}
 		if errors.As(err, new(*DivergedError)) {
 			c.onFatal(err)
-			return false
+			return task.ErrDone
 		}
-		if err != nil && ctx.Err() == nil {
-			c.logger.Debug("cannot compare Merkle trees", "error", err)
-		}
-		return true
-	})
+		return err
+	}})
 	return c
 }
 

@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"os"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -49,12 +48,17 @@ type Scrubber struct {
 	logger  *slog.Logger
 	every   time.Duration
 
-	http    *http.Transport
-	ctx     context.Context
-	cancel  context.CancelFunc
-	limit   *rate.Limiter
-	running sync.WaitGroup
-	broken  []string // damaged segments that could not be repaired yet
+	http   *http.Transport
+	ctx    context.Context
+	cancel context.CancelFunc
+	limit  *rate.Limiter
+	loop   *task.Loop // nil if scrubbing is disabled
+
+	// Only the loop goroutine accesses these fields.
+	pending []snapshot.Segment // the rest of the current pass
+	next    time.Time          // start of the next pass
+	errs    map[string]error   // by name, the segments that are unreadable or not repaired
+	broken  []string           // damaged segments that could not be repaired yet
 
 	bytes, passes, damaged, repaired atomic.Uint64
 }
@@ -68,6 +72,7 @@ type ScrubberOptions struct {
 	Dial    task.Dialer              // connects to peers
 	Changed func(end uint64)         // called if the 256-event block ending at end no longer matches the Merkle tree; may be nil
 	Busy    func() bool              // reports whether appends wait for the disk; nil = never
+	Tasks   *task.Runner
 	Logger  *slog.Logger
 	Rate    int64         // bytes per second; 0 means 2 MiB, and a negative value disables scrubbing
 	Pause   time.Duration // delay between passes over the log; 0 means a minute
@@ -77,14 +82,14 @@ type ScrubberOptions struct {
 func StartScrubber(o ScrubberOptions) *Scrubber {
 	s := &Scrubber{
 		machine: o.Machine, fs: o.FS, dir: o.Dir, peers: o.Peers, changed: o.Changed, busy: o.Busy, logger: o.Logger,
-		every: cmp.Or(o.Pause, scrubPause),
+		every: cmp.Or(o.Pause, scrubPause), errs: map[string]error{},
 	}
 	bytesPerSecond := cmp.Or(o.Rate, scrubRate)
 	s.limit = rate.NewLimiter(rate.Limit(bytesPerSecond), scrubPiece)
 	s.http = &http.Transport{DialContext: o.Dial, ResponseHeaderTimeout: 10 * time.Second, DisableCompression: true, IdleConnTimeout: time.Minute}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if bytesPerSecond > 0 {
-		s.running.Go(s.run)
+		s.loop = o.Tasks.Start(task.Task{Name: "scrub", Step: s.step, Wait: func(ctx context.Context) { _ = sleep.For(ctx, time.Until(s.next)) }})
 	}
 	return s
 }
@@ -92,27 +97,40 @@ func StartScrubber(o ScrubberOptions) *Scrubber {
 // Close cancels the current pass and waits for the scrubber to stop.
 func (s *Scrubber) Close() {
 	s.cancel()
-	s.running.Wait()
+	s.loop.Close()
 	s.http.CloseIdleConnections()
 }
 
-// run begins each pass with a random segment. Otherwise a node that is restarted more often than a
+// step checks the next segment. It fails for as long as any segment is known to be unreadable.
+func (s *Scrubber) step(context.Context) error {
+	if !time.Now().Before(s.next) {
+		s.advance()
+	}
+	if s.ctx.Err() != nil {
+		return task.ErrDone
+	}
+	return errors.Join(slices.Collect(maps.Values(s.errs))...)
+}
+
+// advance begins each pass with a random segment. Otherwise a node that is restarted more often than a
 // pass takes would never check the last ones.
-func (s *Scrubber) run() {
-	for s.ctx.Err() == nil {
+func (s *Scrubber) advance() {
+	if len(s.pending) == 0 {
 		segments := s.machine.DurableSegments()
 		first := rand.IntN(len(segments) + 1)
-		for _, segment := range slices.Concat(segments[first:], segments[:first]) {
-			if s.ctx.Err() != nil {
-				return
-			}
-			s.repairBroken()
-			s.scrub(segment.Name)
-			s.compareWithTree(segment)
-		}
-		s.compareWithTree(s.newest(segments))
+		s.pending = slices.Concat(segments[first:], segments[:first])
+		maps.DeleteFunc(s.errs, func(name string, _ error) bool { _, err := s.find(name); return err != nil })
+	}
+	if len(s.pending) > 0 {
+		s.repairBroken()
+		s.scrub(s.pending[0].Name)
+		s.compareWithTree(s.pending[0])
+		s.pending = s.pending[1:]
+	}
+	if len(s.pending) == 0 && s.ctx.Err() == nil {
+		s.compareWithTree(s.newest(s.machine.DurableSegments()))
 		s.passes.Add(1)
-		_ = sleep.For(s.ctx, s.every)
+		s.next = time.Now().Add(s.every)
 	}
 }
 
@@ -134,6 +152,7 @@ func (s *Scrubber) newest(sealed []snapshot.Segment) snapshot.Segment {
 
 // scrub checks a segment, and repairs it if it is damaged.
 func (s *Scrubber) scrub(name string) {
+	delete(s.errs, name)
 	err := s.machine.VerifySegment(slowFS{s.fs, s}, name)
 	switch {
 	case s.ctx.Err() != nil, errors.Is(err, eventlog.ErrNotFound): // a snapshot has replaced the log
@@ -141,7 +160,7 @@ func (s *Scrubber) scrub(name string) {
 	case err == nil:
 		return
 	case !lost(err):
-		s.logger.Warn("segment not read by the scrubber", "segment", name, "error", err)
+		s.errs[name] = fmt.Errorf("read segment %s: %w", name, err)
 		return
 	}
 	s.damaged.Add(1)
@@ -154,6 +173,7 @@ func (s *Scrubber) scrub(name string) {
 	}
 	if err != nil && s.ctx.Err() == nil && !errors.Is(err, eventlog.ErrNotFound) {
 		s.logger.Error("segment not repaired: the node stops when it is read", "segment", name, "error", err)
+		s.errs[name] = fmt.Errorf("repair corrupt segment %s: %w", name, err)
 		if repeats(err) && !slices.Contains(s.broken, name) {
 			s.broken = append(s.broken, name)
 		}
@@ -242,6 +262,7 @@ func (s *Scrubber) repair(name string) error {
 	if err := errors.Join(d.Run(s.ctx, new(snapshot.Progress)), s.fs.RemoveAll(s.dir)); err != nil {
 		return err
 	}
+	delete(s.errs, name)
 	s.repaired.Add(1)
 	s.logger.Info("segment repaired", "segment", name)
 	return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/feature/integrity"
+	"cairn/feature/task"
 	"cairn/fsm"
 	"cairn/internal/eventually"
 	"cairn/server/node/nodetest"
@@ -25,7 +26,7 @@ import (
 func scrubOf(t *testing.T, w *nodetest.Node, log *nodetest.Messages, fs vfs.FS, peers func() map[string]string) *integrity.Scrubber {
 	t.Helper()
 	s := integrity.StartScrubber(integrity.ScrubberOptions{
-		Machine: w.Machine(), FS: fs, Dir: w.Parts().Dir.Path("logs", "main", "test-repair.tmp"), Peers: peers, Dial: w.Cluster().DialPeer, Logger: slog.New(log), Pause: time.Millisecond, Rate: 1 << 40,
+		Machine: w.Machine(), FS: fs, Dir: w.Parts().Dir.Path("logs", "main", "test-repair.tmp"), Peers: peers, Dial: w.Cluster().DialPeer, Tasks: task.NewRunner(slog.New(log)), Logger: slog.New(log), Pause: time.Millisecond, Rate: 1 << 40,
 	})
 	t.Cleanup(s.Close)
 	return s
@@ -198,7 +199,7 @@ func TestScrub_CloseEndsAPass(t *testing.T) {
 	w.Compact()
 	w.Durable()
 	log := nodetest.NewMessages(t, "node")
-	s := integrity.StartScrubber(integrity.ScrubberOptions{Machine: w.Machine(), FS: vfs.Default, Peers: w.Cluster().Peers, Dial: w.Cluster().DialPeer, Logger: slog.New(log), Pause: time.Microsecond, Rate: 1})
+	s := integrity.StartScrubber(integrity.ScrubberOptions{Machine: w.Machine(), FS: vfs.Default, Peers: w.Cluster().Peers, Dial: w.Cluster().DialPeer, Tasks: task.NewRunner(slog.New(log)), Logger: slog.New(log), Pause: time.Microsecond, Rate: 1})
 	eventually.True(t, "it to wait", func() bool { return s.Bytes() > integrity.ScrubPiece }) // so much is read at once
 	s.Close()
 	if s.Damaged() != 0 || len(log.Counts()) != 0 {

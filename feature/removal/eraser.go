@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"cairn/feature/task"
 	"cairn/fsm"
 	"cairn/internal/nodeid"
+	eventlog "cairn/log"
 	"cairn/snapshot"
 )
 
@@ -56,6 +56,7 @@ type Eraser struct {
 	index    uint64        // Raft entries up to this index may contain the payloads
 	removing uint64        // position of the latest erasure being wiped
 	image    string        // the data image (set of files) that index, renewed, purged and passed refer to
+	corrupt  bool          // the last Wipe skipped a corrupt segment
 	renewed  bool          // a snapshot was taken after Wipe, because the next one may be hours away
 	purged   bool          // the payloads have been removed from the state tables
 	passed   bool          // the latest snapshot no longer contains the payloads
@@ -75,6 +76,7 @@ type EraserOptions struct {
 	Saves     *Saves // handles the leader's snapshot requests
 	Server    string // the id of this server
 	Peers     *task.PeerClient
+	Tasks     *task.Runner
 	Logger    *slog.Logger
 
 	Archive     Archive       // nil if archiving is not configured
@@ -91,14 +93,9 @@ func newEraser(o EraserOptions) *Eraser {
 // StartEraser starts the eraser of a node.
 func StartEraser(o EraserOptions) *Eraser {
 	r := newEraser(o)
-	r.Loop = task.StartLoop(eraseEvery, func(ctx context.Context) bool {
-		if changed := r.machine.Changed(); r.machine.Erasures().Newest() == 0 && r.machine.Deletions() == nil {
-			return task.Await(ctx, changed)
-		}
-		if err := r.step(ctx); err != nil && ctx.Err() == nil {
-			r.logger.Debug("erased payloads are not gone yet", "reason", err)
-		}
-		return true
+	idle := func() bool { return r.machine.Erasures().Newest() == 0 && r.machine.Deletions() == nil }
+	r.Loop = o.Tasks.Start(task.Task{
+		Name: "erasure", Step: r.step, Wait: task.WhileIdle(r.machine.Changed, idle), Every: eraseEvery, MaxBackoff: 15 * time.Second,
 	})
 	return r
 }
@@ -109,7 +106,7 @@ func (r *Eraser) step(ctx context.Context) error {
 	// would delay that.
 	if !r.ready {
 		if err := r.cluster.Ready(); err != nil {
-			return err
+			return task.Waiting("%w", err)
 		}
 		r.ready = true
 	}
@@ -162,21 +159,36 @@ func (r *Eraser) remove(ctx context.Context, released, since uint64) error {
 // removeOwn removes the payloads from this node's files.
 func (r *Eraser) removeOwn(ctx context.Context, released, since uint64) error {
 	if _, durable := r.machine.Durable(); durable < since {
-		return errors.Join(errors.New("no savepoint includes the release of the erasure yet"), r.save(ctx))
+		return errors.Join(task.Waiting("no savepoint includes the release of the erasure yet"), r.save(ctx))
 	}
 	newest := r.machine.Erasures().Newest()
 	laterErasureWaits := func() bool { return r.machine.Erasures().Newest() > newest }
 	pace := task.YieldToAppends(r.cluster.Writes, laterErasureWaits)
-	if err := r.machine.Wipe(ctx, released, pace); err != nil {
+	err := r.machine.Wipe(ctx, released, pace)
+	switch {
+	case errors.Is(err, eventlog.ErrInterrupted):
+		return task.Waiting("%w", err)
+	case errors.As(err, new(*eventlog.CorruptError)): // a corrupt segment must not keep the payloads in all other files
+		r.corrupt = true
+	case err != nil:
 		return err
+	default:
+		if r.corrupt { // the latest snapshot may link to the segment as it was before this wipe
+			r.corrupt, r.renewed, r.passed = false, false, false
+		}
+		r.wiped.Store(released)
 	}
-	r.wiped.Store(released)
+	return errors.Join(err, r.removeCopies(ctx, released))
+}
+
+// removeCopies removes the payloads from the state tables, the Raft log and the snapshots.
+func (r *Eraser) removeCopies(ctx context.Context, released uint64) error {
 	whole := ctx
 	ctx, cancel := context.WithTimeout(ctx, eraseTimeout)
 	defer cancel()
 	if !r.purged {
 		if dropped, err := r.machine.Dropped(released); err != nil || !dropped {
-			return errors.Join(errors.New("rows of old generations are not dropped yet"), err, r.pass(ctx))
+			return errors.Join(task.Waiting("rows of old generations are not dropped yet"), err, r.pass(ctx))
 		}
 		if dropped, err := r.machine.DropEnded(ctx, released); err != nil || !dropped {
 			// The latest snapshot records a hash of the unsealed segment from before the wipe, so peers can no longer
@@ -185,7 +197,7 @@ func (r *Eraser) removeOwn(ctx context.Context, released, since uint64) error {
 				err = r.save(ctx)
 				r.renewed = err == nil
 			}
-			return errors.Join(errors.New("rows of deleted streams have not been removed yet"), err)
+			return errors.Join(task.Waiting("rows of deleted streams have not been removed yet"), err)
 		}
 		if err := r.save(ctx); err != nil { // the previous savepoint still contains the dropped rows
 			return err
@@ -198,7 +210,7 @@ func (r *Eraser) removeOwn(ctx context.Context, released, since uint64) error {
 		r.purged = true
 	}
 	if done, err := r.cluster.Forget(ctx, r.index); err != nil || !done {
-		return errors.Join(errors.New("a Raft log file still contains the payloads"), err, r.write(ctx))
+		return errors.Join(task.Waiting("a Raft log file still contains the payloads"), err, r.write(ctx))
 	}
 	if !r.passed {
 		if err := r.save(ctx); err != nil { // the previous snapshot may still contain the payloads
@@ -207,7 +219,7 @@ func (r *Eraser) removeOwn(ctx context.Context, released, since uint64) error {
 		r.passed = true
 	}
 	if left, err := r.store.Leftovers(); err != nil || len(left) > 0 {
-		return errors.Join(fmt.Errorf("older files are still in use: %v", left), err)
+		return errors.Join(task.Waiting("older files are still in use: %v", left), err)
 	}
 	return nil
 }
@@ -248,5 +260,8 @@ func (r *Eraser) Progress(position uint64) api.ErasureNode {
 		Archive: r.archive.Erasure(position, noted),
 	}
 	n.Segments = n.Gone || r.wiped.Load() >= position && r.copies.Load() == r.machine.Replaced()
+	if _, err := r.Failure(); err != nil && !n.Gone {
+		n.Failure = err.Error()
+	}
 	return n
 }

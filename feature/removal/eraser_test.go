@@ -1,6 +1,8 @@
 package removal_test
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -9,7 +11,10 @@ import (
 
 	"cairn/client/api"
 	"cairn/feature/rows"
+	"cairn/feature/task"
 	"cairn/internal/eventually"
+	eventlog "cairn/log"
+	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
 
@@ -165,4 +170,51 @@ func TestErase_AfterCatchingUp(t *testing.T) {
 	}
 	first.Start()
 	first.AwaitGone(e.ID, 2)
+}
+
+// A corrupt segment keeps only its own payloads. The erasure names it, and completes once the segment is intact.
+func TestErase_PastACorruptSegment(t *testing.T) {
+	t.Parallel()
+	w := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); o.ScrubRate = -1 })
+	w.Parts().Packer.Close()
+	w.Name("Corrupta", "customer:9", 1)
+	w.Append(200)
+	w.Name("Secretia", "customer:9", 2)
+	w.Stop()
+
+	// Pause the eraser until the segment is corrupt, because planning the erasure must still read it.
+	corrupted := make(chan struct{})
+	w.Options.InterceptTask = func(k *task.Task) {
+		step := k.Step
+		k.Step = func(ctx context.Context) error {
+			if k.Name == "compression" {
+				return task.ErrDone
+			}
+			select {
+			case <-corrupted:
+			case <-ctx.Done():
+			}
+			return step(ctx)
+		}
+	}
+	w.Start()
+	e := w.Erase("customer:9")
+	name := eventlog.SegmentName(1)
+	intact := w.Read(name)
+	w.Overwrite(name, bytes.Replace(intact, []byte("person-1"), []byte("person-X"), 1))
+	close(corrupted)
+
+	progress := func() api.ErasureNode { return w.Parts().Eraser.Progress(e.Position) }
+	eventually.True(t, "the erasure to name the segment, and wait for nothing else", func() bool {
+		failure := progress().Failure
+		return strings.Contains(failure, name) && !strings.Contains(failure, "\n")
+	})
+	if p := progress(); p.Gone || p.Segments {
+		t.Errorf("progress with a corrupt segment: %+v", p)
+	}
+	nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
+
+	w.Overwrite(name, intact)
+	w.AwaitGone(e.ID, 1)
+	nodetest.ExpectNowhere(t, w.Options.Dir, "Corrupta")
 }

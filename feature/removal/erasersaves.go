@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"cairn/feature/task"
 	"cairn/snapshot"
 )
 
@@ -37,7 +38,7 @@ func (r *Eraser) save(ctx context.Context) error {
 	after, _, err := r.store.Newest()
 	renewed := after != nil && (before == nil || before.ID != after.ID)
 	if err == nil && !renewed {
-		return errors.Join(errors.New("there is nothing to take a snapshot of"), r.write(ctx))
+		return errors.Join(task.Waiting("there is nothing to take a snapshot of"), r.write(ctx))
 	}
 	return err
 }
@@ -61,7 +62,7 @@ func (r *Eraser) awaitSnapshots(ctx context.Context, position uint64) error {
 		return err
 	}
 	if r.snapshot() < position {
-		return errors.New("this node has no sufficiently recent snapshot yet")
+		return task.Waiting("this node has no sufficiently recent snapshot yet")
 	}
 	body, err := json.Marshal(saveCall{Position: position})
 	if err != nil {
@@ -77,7 +78,7 @@ func (r *Eraser) awaitSnapshots(ctx context.Context, position uint64) error {
 			err = json.Unmarshal(got, &answer)
 		}
 		if err == nil && answer.Position < position {
-			err = errors.New("no sufficiently recent snapshot yet")
+			err = task.Waiting("no sufficiently recent snapshot yet")
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", m.ID, err)

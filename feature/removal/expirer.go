@@ -2,6 +2,8 @@ package removal
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -36,6 +38,7 @@ type Expirer struct {
 	// Only the loop goroutine accesses the remaining fields.
 	searches map[string]*expirySearch // by category
 	time     ruleTime
+	more     bool // the last step may have left expired streams
 	*task.Loop
 }
 
@@ -45,45 +48,48 @@ type expirySearch struct {
 }
 
 // StartExpirer starts an Expirer. id is this server's ID.
-func StartExpirer(machine *fsm.Machine, c Leader, id string, logger *slog.Logger) *Expirer {
+func StartExpirer(tasks *task.Runner, machine *fsm.Machine, c Leader, id string, logger *slog.Logger) *Expirer {
 	r := &Expirer{machine: machine, cluster: c, id: id, logger: logger, searches: map[string]*expirySearch{}}
-	r.Loop = task.StartLoop(expireNext, func(ctx context.Context) bool {
-		changed := r.machine.Changed()
-		if len(r.machine.Expiry().Rules()) == 0 {
-			clear(r.searches)
-			return task.Await(ctx, changed)
+	awaitRules := task.WhileIdle(machine.Changed, func() bool { return len(machine.Expiry().Rules()) == 0 })
+	r.Loop = tasks.Start(task.Task{Name: "expiry", Step: r.deleteDue, Every: expireNext, Wait: func(ctx context.Context) {
+		if !r.more {
+			_ = sleep.For(ctx, expireEvery)
 		}
-		return r.deleteDue(ctx) || sleep.For(ctx, expireEvery) == nil
-	})
+		awaitRules(ctx)
+	}})
 	return r
 }
 
-// deleteDue deletes a batch of expired streams, and reports whether more may remain.
-func (r *Expirer) deleteDue(ctx context.Context) (more bool) {
+// deleteDue deletes a batch of expired streams for each rule.
+func (r *Expirer) deleteDue(ctx context.Context) error {
+	if r.more = false; len(r.machine.Expiry().Rules()) == 0 {
+		clear(r.searches)
+		return nil
+	}
 	clock, expiry := r.cluster.Clock(), r.machine.Expiry()
 	if leader, _ := r.cluster.Leader(); leader != r.id || clock == 0 || expiry.StoppedByRestore() {
 		clear(r.searches)
 		r.time.follow(expiry)
 		r.time.late = false
-		return false
+		return nil
 	}
 	now, jumped, err := r.time.at(clock, r.machine.Expiry, func(c event.Command) error { return r.propose(ctx, c) })
 	if err != nil {
-		r.logger.Debug("expiry is waiting for the clock to be recorded in the log", "reason", err)
-		return false
+		return fmt.Errorf("record the clock in the log: %w", err)
 	}
 	if jumped {
 		r.logger.Warn("the clock is far ahead of the last time in the log: expiry ignores the jump until nodes have run with the new time for a day",
 			"clock", time.Unix(0, clock).UTC(), "before", time.Unix(0, now).UTC())
 	}
+	var errs []error
 	for _, rule := range expiry.Rules() {
-		again, err := r.expire(ctx, rule, now)
-		if err != nil && ctx.Err() == nil {
-			r.logger.Debug("expired streams are not deleted yet", "category", rule.Category, "reason", err)
+		more, err := r.expire(ctx, rule, now)
+		if err != nil {
+			errs = append(errs, fmt.Errorf("delete expired streams of category %s: %w", rule.Category, err))
 		}
-		more = more || again && err == nil
+		r.more = r.more || more && err == nil
 	}
-	return more
+	return errors.Join(errs...)
 }
 
 // expire deletes the next batch of streams that have expired under rule.

@@ -86,27 +86,25 @@ func (h delays) keep(ids []uint64) {
 }
 
 // errNotBuilt indicates that this node is still building a generation.
-var errNotBuilt = errors.New("it is being built here")
+var errNotBuilt = task.Waiting("it is being built here")
 
 // StartActivator starts an Activator. id is this server's ID.
-func StartActivator(machine *fsm.Machine, c Cluster, id string, peers *task.PeerClient, logger *slog.Logger) *Activator {
+func StartActivator(tasks *task.Runner, machine *fsm.Machine, c Cluster, id string, peers *task.PeerClient, logger *slog.Logger) *Activator {
 	l := &Activator{machine: machine, cluster: c, id: id, peers: peers, logger: logger, delays: delays{}}
-	l.Loop = task.StartLoop(liveEvery, func(ctx context.Context) bool {
-		changed := l.machine.Changed()
-		if leader, _ := l.cluster.Leader(); leader == l.id {
-			l.putInForce(ctx)
-		} else {
-			clear(l.delays)
-		}
-		return !l.machine.Catalog().Complete() || task.Await(ctx, changed)
-	})
+	idle := func() bool { return machine.Catalog().Complete() }
+	l.Loop = tasks.Start(task.Task{Name: "activation", Step: l.putInForce, Wait: task.WhileIdle(machine.Changed, idle), Every: liveEvery, MaxBackoff: time.Second})
 	return l
 }
 
 // putInForce activates all generations and schemas that are ready. The next iteration retries any failures.
-func (l *Activator) putInForce(ctx context.Context) {
+func (l *Activator) putInForce(ctx context.Context) error {
+	if leader, _ := l.cluster.Leader(); leader != l.id {
+		clear(l.delays)
+		return nil
+	}
 	catalog := l.machine.Catalog()
 	var ids []uint64
+	var errs []error
 	try := func(what string, id uint64, put func(context.Context) error) {
 		ids = append(ids, id)
 		ctx, cancel := context.WithTimeout(ctx, liveTimeout)
@@ -121,8 +119,9 @@ func (l *Activator) putInForce(ctx context.Context) {
 				"what", what, "position", id, "event", blocked.Position, "reason", blocked.Reason)
 		case log:
 			l.logger.Warn("not activated, although it is ready on this node", "what", what, "position", id, "reason", err)
-		default:
-			l.logger.Debug("not activated yet", "what", what, "position", id, "reason", err)
+		}
+		if err != nil && !errors.As(err, &blocked) { // a blocked definition is its author's problem, and appears in the projection's status
+			errs = append(errs, fmt.Errorf("activate %s: %w", what, err))
 		}
 	}
 	pending, lacking, with := catalog.Pending()
@@ -159,6 +158,7 @@ func (l *Activator) putInForce(ctx context.Context) {
 		})
 	}
 	l.delays.keep(ids)
+	return errors.Join(errs...)
 }
 
 // again resubmits the unchanged definitions of the named projections, to rebuild them for the pending schema or without
@@ -202,7 +202,7 @@ func (l *Activator) enforce(ctx context.Context, all []*projection.Generation, c
 		least = min(least, position)
 	}
 	if head-least > liveLag {
-		return fmt.Errorf("a voter has built it to position %d of %d", least, head)
+		return task.Waiting("a voter has built it to position %d of %d", least, head)
 	}
 	c, err := command(least)
 	if err != nil {

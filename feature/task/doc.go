@@ -1,5 +1,6 @@
-// Package task provides the building blocks of a node's background tasks. A task is a Loop that inspects the state
-// machine, may query the progress of other nodes, and proposes system events.
+// Package task runs a node's background tasks. A task inspects the state machine, may query the progress of other nodes,
+// and proposes system events. Its step returns errors to the Runner, which backs off and reports lasting failures in the
+// log, the metrics and the cluster status.
 //
 // A Loop calls its step function on a single goroutine, so fields that only the step uses need no lock. Close waits for
 // the last step. This package does not guarantee that only one node runs a task, because a deposed leader may still

@@ -2,33 +2,165 @@ package task
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
 	"sync"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"cairn/internal/sleep"
 )
 
-// Loop is a background task of a node. It has its own goroutine.
+const (
+	// Grace is how long a task must keep failing before it is reported. Shorter failures are normal, for example during
+	// an election, so they are only counted and logged at Info level.
+	Grace = 5 * time.Second
+	// backoffShare sets the pause after a failed step to 1/backoffShare of the time since the failure began.
+	backoffShare = 4
+	// logEvery limits how often a task logs short failures.
+	logEvery = time.Minute
+)
+
+// Task describes a background task.
+type Task struct {
+	Name string // identifies the task in the log, the metrics and the cluster status
+	// Step does the work that is due. It returns an error from Waiting if it cannot proceed for a normal reason, and
+	// ErrDone to end the task. Any other error is a failure.
+	Step func(context.Context) error
+	// Wait, if not nil, runs after each step and blocks until there may be more work or its context is done.
+	Wait  func(context.Context)
+	Every time.Duration // minimum pause between steps
+	// MaxBackoff limits the pause of a failing task. It should be short or zero if a step handles independent items,
+	// because one failing item would otherwise delay the others.
+	MaxBackoff time.Duration
+}
+
+// ErrDone ends a task when its step returns it.
+var ErrDone = errors.New("the task is done")
+
+type waitingError struct{ error }
+
+func (e waitingError) Unwrap() error { return e.error }
+
+// Waiting returns an error, formatted as by fmt.Errorf, that does not count as a failure of a task.
+func Waiting(format string, args ...any) error { return waitingError{fmt.Errorf(format, args...)} }
+
+// failed reports whether err, or any error joined into it, is a failure.
+func failed(err error) bool {
+	switch e := err.(type) {
+	case nil, waitingError:
+		return false
+	case interface{ Unwrap() []error }:
+		return slices.ContainsFunc(e.Unwrap(), failed)
+	case interface{ Unwrap() error }:
+		return e.Unwrap() == nil || failed(e.Unwrap())
+	}
+	return true
+}
+
+// Loop is a running task. It has its own goroutine.
 type Loop struct {
+	task    Task
+	logger  *slog.Logger
+	errors  prometheus.Counter
 	cancel  context.CancelFunc
 	running sync.WaitGroup
+
+	mu       sync.Mutex  // guards the fields below
+	err      error       // failure of the last step, or nil
+	since    time.Time   // when the current run of failures began
+	logged   time.Time   // when the start of a failure was last logged
+	grace    *time.Timer // calls report; a timer, because the next step may take long
+	reported bool        // the failure has lasted for Grace
 }
 
-// StartLoop calls step immediately and then repeatedly, pausing between calls, until step returns false or Close is
-// called. Close cancels step's context.
-func StartLoop(pause time.Duration, step func(context.Context) (more bool)) *Loop {
-	l := &Loop{}
-	ctx, cancel := context.WithCancel(context.Background())
-	l.cancel = cancel
-	l.running.Go(func() {
-		for ctx.Err() == nil && step(ctx) {
-			_ = sleep.For(ctx, pause)
+func (l *Loop) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		err := l.task.Step(ctx)
+		if ctx.Err() != nil || errors.Is(err, ErrDone) {
+			break
 		}
-	})
-	return l
+		backoff := min(l.record(err)/backoffShare, l.task.MaxBackoff)
+		l.wait(ctx, err)
+		_ = sleep.For(ctx, max(l.task.Every, backoff))
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.clearLocked()
 }
 
-// Close stops the loop and waits for it to exit. It is a no-op on a nil Loop.
+// wait calls Task.Wait. After a failure it limits the wait, so that the failure cannot outlive its cause.
+func (l *Loop) wait(ctx context.Context, err error) {
+	if l.task.Wait == nil {
+		return
+	}
+	if failed(err) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Second)
+		defer cancel()
+	}
+	l.task.Wait(ctx)
+}
+
+// record stores the result of a step, and returns how long the task has been failing.
+func (l *Loop) record(err error) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !failed(err) {
+		if l.reported {
+			l.logger.Info("background task has recovered")
+		}
+		if l.clearLocked(); err != nil {
+			l.logger.Debug("background task is waiting", "reason", err)
+		}
+		return 0
+	}
+	if l.err == nil {
+		l.since, l.grace = time.Now(), time.AfterFunc(Grace, l.report)
+		if l.since.Sub(l.logged) >= logEvery {
+			l.logged = l.since
+			l.logger.Info("background task will retry", "error", err)
+		}
+	}
+	l.err = err
+	l.errors.Inc()
+	return time.Since(l.since)
+}
+
+func (l *Loop) clearLocked() {
+	if l.err != nil {
+		l.grace.Stop()
+	}
+	l.err, l.reported = nil, false
+}
+
+func (l *Loop) report() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.err != nil && time.Since(l.since) >= Grace {
+		l.reported = true
+		l.logger.Warn("background task keeps failing", "error", l.err)
+	}
+}
+
+// Failure returns the start of a failure that has lasted for Grace, and its latest error. The error is nil if there is
+// no such failure or the Loop is nil.
+func (l *Loop) Failure() (since time.Time, err error) {
+	if l == nil {
+		return since, nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.reported {
+		return since, nil
+	}
+	return l.since, l.err
+}
+
+// Close cancels the context of the task and waits for it to exit. It is a no-op on a nil Loop.
 func (l *Loop) Close() {
 	if l != nil {
 		l.cancel()
@@ -36,12 +168,15 @@ func (l *Loop) Close() {
 	}
 }
 
-// Await blocks until changed is signalled. It returns false if ctx is done first.
-func Await(ctx context.Context, changed <-chan struct{}) bool {
-	select {
-	case <-changed:
-		return true
-	case <-ctx.Done():
-		return false
+// WhileIdle returns a Task.Wait that, if idle returns true, blocks until the state changes. changed is
+// fsm.Machine.Changed.
+func WhileIdle(changed func() <-chan struct{}, idle func() bool) func(context.Context) {
+	return func(ctx context.Context) {
+		if next := changed(); idle() {
+			select {
+			case <-next:
+			case <-ctx.Done():
+			}
+		}
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"log/slog"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -36,16 +36,18 @@ type LeaseQueue struct {
 	cluster    Cluster
 	dispatcher *Dispatcher
 	id         string
-	logger     *slog.Logger
 
 	mu     sync.Mutex
 	groups map[string]*groupQueue // groups with waiting requests; guarded by mu
 	wakeup chan struct{}          // signalled when a request arrives or is requeued
 	asks   sync.WaitGroup         // in-flight RPCs to the leader
 
-	// Only the loop goroutine accesses these two fields.
-	pausedUntil time.Time // earliest time of the next search
-	searched    uint64    // last position searched
+	// Only the loop goroutine accesses these fields.
+	changed     <-chan struct{} // ends the wait for the next step; nil if changes of the state do not matter
+	next        time.Time       // latest time of the next step
+	searchErr   error           // result of the last search
+	pausedUntil time.Time       // earliest time of the next search
+	searched    uint64          // last position searched
 
 	steps atomic.Int64 // number of loop iterations
 	*task.Loop
@@ -58,6 +60,7 @@ type groupQueue struct {
 	unasked bool      // some request has not been sent to the leader yet
 	retryAt time.Time // end of the backoff after a failed or empty RPC
 	misses  int       // consecutive failed or empty RPCs
+	err     error     // result of the last RPC
 }
 
 // waiter is a waiting lease request.
@@ -74,10 +77,10 @@ type waiter struct {
 
 // StartLeaseQueue starts the queue for the server with the given ID. While that server is the leader, the queue calls
 // dispatcher directly.
-func StartLeaseQueue(machine *fsm.Machine, c Cluster, dispatcher *Dispatcher, id string, logger *slog.Logger) *LeaseQueue {
-	q := &LeaseQueue{machine: machine, cluster: c, dispatcher: dispatcher, id: id, logger: logger}
+func StartLeaseQueue(tasks *task.Runner, machine *fsm.Machine, c Cluster, dispatcher *Dispatcher, id string) *LeaseQueue {
+	q := &LeaseQueue{machine: machine, cluster: c, dispatcher: dispatcher, id: id}
 	q.groups, q.wakeup = map[string]*groupQueue{}, make(chan struct{}, 1)
-	q.Loop = task.StartLoop(0, q.step)
+	q.Loop = tasks.Start(task.Task{Name: "leases", Step: q.step, Wait: q.wait})
 	return q
 }
 
@@ -159,43 +162,46 @@ func (q *LeaseQueue) removeEmptyLocked(name string, g *groupQueue) {
 	}
 }
 
-// step sends new requests to the leader, searches locally for work for the others, and then blocks until more work may
-// be available.
-func (q *LeaseQueue) step(ctx context.Context) bool {
+// step sends new requests to the leader, and searches locally for work for the others.
+func (q *LeaseQueue) step(ctx context.Context) error {
 	q.steps.Add(1)
-	changed, begun := q.machine.Changed(), time.Now()
-	next := begun.Add(never)
-	asked, unasked := q.names(begun)
+	begun := time.Now()
+	q.changed, q.next = q.machine.Changed(), begun.Add(never)
+	asked, unasked, askErr := q.names(begun)
 	for _, name := range unasked {
 		q.ask(ctx, name)
 	}
 	switch {
 	case len(asked) == 0:
-		changed = nil
+		q.changed, q.searchErr = nil, nil
 	case begun.Before(q.pausedUntil):
-		changed, next = nil, q.pausedUntil
+		q.changed, q.next = nil, q.pausedUntil
 	default:
-		next = q.search(ctx, asked, begun)
+		q.next, q.searchErr = q.search(ctx, asked, begun)
 		q.pausedUntil = time.Now().Add(searchShare * time.Since(begun))
 	}
-	due := time.NewTimer(time.Until(next))
+	return errors.Join(askErr, q.searchErr)
+}
+
+// wait blocks until more work may be available.
+func (q *LeaseQueue) wait(ctx context.Context) {
+	due := time.NewTimer(time.Until(q.next))
 	defer due.Stop()
 	select {
-	case <-changed:
+	case <-q.changed:
 	case <-due.C:
 	case <-q.wakeup:
 	case <-ctx.Done():
-		return false
 	}
-	return true
 }
 
 // names returns the groups with waiting requests and no RPC in flight. Those in unasked should be sent to the leader
-// immediately. Those in asked wait until this node finds work locally.
-func (q *LeaseQueue) names(now time.Time) (asked, unasked []string) {
+// immediately. Those in asked wait until this node finds work locally. err is set if the last RPC of some group failed.
+func (q *LeaseQueue) names(now time.Time) (asked, unasked []string, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for name, g := range q.groups {
+		err = cmp.Or(err, g.err)
 		switch {
 		case len(g.waiting) == 0 || g.asking:
 		case g.unasked && !now.Before(g.retryAt):
@@ -204,12 +210,12 @@ func (q *LeaseQueue) names(now time.Time) (asked, unasked []string) {
 			asked = append(asked, name)
 		}
 	}
-	return asked, unasked
+	return asked, unasked, err
 }
 
 // search contacts the leader for each named group that may have work. It returns when to search again if the state does
 // not change first.
-func (q *LeaseQueue) search(ctx context.Context, names []string, now time.Time) (next time.Time) {
+func (q *LeaseQueue) search(ctx context.Context, names []string, now time.Time) (next time.Time, failure error) {
 	next = now.Add(never)
 	_, position := q.machine.Applied()
 	registry, logTime := q.machine.Groups(), q.cluster.LogTime() // log time may be ahead of the wall clock
@@ -221,12 +227,10 @@ func (q *LeaseQueue) search(ctx context.Context, names []string, now time.Time) 
 			q.dismiss(name)
 		}
 	}
-	if err := dispatch.SkipIdle(ctx, q.machine, groups, q.searched, position); err != nil {
-		q.logger.Debug("searching for groups without work", "error", err)
-	}
+	failure = dispatch.SkipIdle(ctx, q.machine, groups, q.searched, position)
 	q.searched = position
 	if registry.StoppedByRestore() {
-		return next
+		return next, failure
 	}
 	for _, g := range groups {
 		at := q.retryAt(g.Name)
@@ -236,7 +240,7 @@ func (q *LeaseQueue) search(ctx context.Context, names []string, now time.Time) 
 				may, due, err = dispatch.HasWork(ctx, q.machine, g, position, logTime)
 			}
 			if err != nil {
-				q.logger.Debug("searching for work", "group", g.Name, "error", err)
+				failure = fmt.Errorf("search for work of group %s: %w", g.Name, err)
 			}
 			if may {
 				q.ask(ctx, g.Name)
@@ -248,7 +252,7 @@ func (q *LeaseQueue) search(ctx context.Context, names []string, now time.Time) 
 			next = at
 		}
 	}
-	return next
+	return next, failure
 }
 
 // retryAt returns the end of a group's RPC backoff.
@@ -296,7 +300,6 @@ func (q *LeaseQueue) ask(ctx context.Context, name string) {
 		}
 		leases, err := q.askLeader(ctx, call)
 		if err != nil {
-			q.logger.Debug("asking the leader for work", "group", name, "error", err)
 			leases = make([]*dispatch.Lease, len(asked))
 		}
 		q.serve(name, g, asked, leases, err, unasked)
@@ -329,7 +332,7 @@ func (q *LeaseQueue) serve(name string, g *groupQueue, asked []*waiter, leases [
 		g.retryAt = now.Add(time.Millisecond << g.misses)
 		g.unasked = g.unasked || err != nil
 	}
-	g.waiting, g.asking = append(back, g.waiting...), false
+	g.waiting, g.asking, g.err = append(back, g.waiting...), false, err
 	q.removeEmptyLocked(name, g)
 	q.wake()
 }

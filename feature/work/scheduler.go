@@ -2,6 +2,7 @@ package work
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"maps"
 	"time"
@@ -34,18 +35,23 @@ type Scheduler struct {
 }
 
 // StartScheduler starts a Scheduler. id is this server's ID.
-func StartScheduler(machine *fsm.Machine, c Cluster, id string, logger *slog.Logger) *Scheduler {
+func StartScheduler(tasks *task.Runner, machine *fsm.Machine, c Cluster, id string, logger *slog.Logger) *Scheduler {
 	t := &Scheduler{machine: machine, cluster: c, id: id, logger: logger, postponed: map[uint64]time.Time{}}
-	t.Loop = task.StartLoop(0, func(ctx context.Context) bool { return sleep.For(ctx, t.step(ctx)) == nil })
+	var pause time.Duration
+	t.Loop = tasks.Start(task.Task{
+		Name: "timers",
+		Step: func(ctx context.Context) (err error) { pause, err = t.step(ctx); return err },
+		Wait: func(ctx context.Context) { _ = sleep.For(ctx, pause) },
+	})
 	return t
 }
 
 // step fires the timers that are due, and returns how long to wait until the next search.
-func (t *Scheduler) step(ctx context.Context) time.Duration {
+func (t *Scheduler) step(ctx context.Context) (time.Duration, error) {
 	groups, now := t.machine.Groups(), t.cluster.Clock()
 	mayFire := groups.Timers() && !groups.StoppedByRestore() && now != 0
 	if leader, _ := t.cluster.Leader(); leader != t.id || !mayFire {
-		return timersRest
+		return timersRest, nil
 	}
 	maps.DeleteFunc(t.postponed, func(_ uint64, until time.Time) bool { return time.Now().After(until) })
 	postponed := func(position uint64) bool { return !t.postponed[position].IsZero() }
@@ -55,17 +61,14 @@ func (t *Scheduler) step(ctx context.Context) time.Duration {
 		ended, err = t.fire(ctx, due)
 	}
 	switch {
-	case ctx.Err() != nil:
-		return 0
 	case err != nil:
-		t.logger.Warn("timers are late: their appends could not be proposed, and are tried again", "timers", len(due), "error", err)
-		return timersRest
+		return timersRest, fmt.Errorf("fire %d due timers: %w", len(due), err)
 	case ended > 0:
-		return 0
+		return 0, nil
 	case next > now:
-		return min(timersEvery, time.Duration(next-now))
+		return min(timersEvery, time.Duration(next-now)), nil
 	}
-	return timersEvery
+	return timersEvery, nil
 }
 
 // fire proposes the appends of due timers in order, and returns the number of timers that ended.

@@ -49,12 +49,18 @@ func (s *Service) clusterStatus(x *request.Exchange) error {
 	if status.Removed, err = s.removed(); err != nil {
 		return err
 	}
+	if !x.Caller.MayReadAll() { // an error may name the streams of other teams
+		for i := range status.FailingTasks {
+			status.FailingTasks[i].Error = ""
+		}
+	}
 	body, err := json.Marshal(status)
 	if err != nil {
 		return fmt.Errorf("encode status: %w", err)
 	}
 	now.body = request.Newline(body)
-	if ctx.Err() == nil { // do not cache after a timeout: some members may not have had time to respond
+	// Do not cache a response that depends on the caller, or one for which some members had no time to respond.
+	if ctx.Err() == nil && len(status.FailingTasks) == 0 {
 		s.status.Store(&now)
 	}
 	return x.Answer(http.StatusOK, now.body)
@@ -101,6 +107,9 @@ func statusOf(s cluster.Status) api.Cluster {
 		}
 		if member.Standby && status.Members[i].Role == "non-voter" {
 			status.Members[i].HTTP, status.Members[i].StandbyHTTP = "", member.HTTP
+		}
+		for _, f := range member.FailingTasks {
+			status.FailingTasks = append(status.FailingTasks, api.FailingTask{Node: nodeid.Of(member.ID), Task: f.Task, Since: f.Since, Error: f.Error})
 		}
 		if member.Archive != nil {
 			status.Members[i].ArchiveError = member.Archive.Failure

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"net/url"
@@ -34,9 +35,9 @@ const requireTime = time.Second
 
 // requireAuth enables token authentication for the whole cluster. It does so only if this node runs with -auth, the
 // cluster version supports it, and no member would receive tokens unencrypted over the network.
-func (n *Node) requireAuth() {
+func (n *Node) requireAuth() error {
 	if !n.options.API.Auth || n.machine.Access().Required() || n.machine.ClusterVersion() < event.ClusterVersionAccess {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), requireTime)
 	defer cancel()
@@ -44,7 +45,7 @@ func (n *Node) requireAuth() {
 		if m.HTTP != "" && !Private(m.HTTP) {
 			n.options.Logger.Warn("the cluster does not require tokens yet: others on the network could read them", "node", m.ID, "http", m.HTTP,
 				"hint", "enable TLS on that node, or give the https URL of a proxy as -advertise-http")
-			return
+			return nil
 		}
 	}
 	c, err := event.SystemCommand(event.StreamAccess, event.TypeAuthRequired, event.AuthRequired{})
@@ -52,8 +53,9 @@ func (n *Node) requireAuth() {
 		_, err = task.Propose(ctx, n.cluster, c)
 	}
 	if err != nil {
-		n.options.Logger.Debug("the cluster does not require tokens yet", "error", err)
+		return fmt.Errorf("enable authentication for the cluster: %w", err)
 	}
+	return nil
 }
 
 // Private reports whether traffic to the URL is safe from network eavesdropping, because it uses HTTPS, a Unix socket

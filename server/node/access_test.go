@@ -51,8 +51,7 @@ func TestAccess_TypesThroughAFollower(t *testing.T) {
 	secret := func(o *node.Options) { o.API.Auth, o.Cluster.Secret = true, []byte("a secret for tests alone") }
 	leader := nodetest.Start(t, "n1", secret)
 	eventually.True(t, "it to lead, and to ask for tokens", func() bool {
-		leader.RequireAuth()
-		return leader.Cluster().Ready() == nil && leader.Machine().Access().Required()
+		return leader.RequireAuth() == nil && leader.Cluster().Ready() == nil && leader.Machine().Access().Required()
 	})
 	w := nodetest.Start(t, "n2", secret, leader.Gossip)
 	eventually.True(t, "the second node", func() bool { return w.Cluster().Ready() == nil && w.Machine().Access().Required() })

@@ -14,11 +14,11 @@ import (
 const MaxFailed = maxFailed
 
 func (n *Node) Listener() net.Listener              { return n.options.Listener }
-func (n *Node) RequireAuth()                        { n.requireAuth() }
+func (n *Node) RequireAuth() error                  { return n.requireAuth() }
 func (n *Node) Operator() (*access.Operator, error) { return n.operator() }
 func (n *Node) Present() error                      { return n.present() }
 func (n *Node) MayPack() bool                       { return n.packer.may() }
-func (n *Node) Pack(ctx context.Context) bool       { return n.packer.pack(ctx) }
+func (n *Node) Pack(ctx context.Context) bool       { more, _ := n.packer.pack(ctx); return more }
 func (n *Node) PackerRoom() *func() space.Room      { return &n.packer.room }
 func (n *Node) Fetched() int64                      { return n.catchUp.received.Load() }
 

@@ -39,7 +39,7 @@ func (n *Node) register() {
 			Help: "Earliest expiry of the certificates that this node presents to clients and other nodes, as a Unix time; 0 if one cannot be read.",
 		}, n.certificateExpiry))
 	}
-	for _, c := range slices.Concat(own, n.machine.Collectors(), []prometheus.Collector{rows.Collector(n.machine), dispatch.Collector(n.machine)}, n.scrubber.Collectors(), n.comparer.Collectors(), n.packer.collectors()) {
+	for _, c := range slices.Concat(own, n.machine.Collectors(), []prometheus.Collector{n.tasks, rows.Collector(n.machine), dispatch.Collector(n.machine)}, n.scrubber.Collectors(), n.comparer.Collectors(), n.packer.collectors()) {
 		if err := n.registry.Register(c); err != nil {
 			n.options.Logger.Warn("could not register a metric", "error", err)
 		}

@@ -80,7 +80,8 @@ type Options struct {
 	// once. It must not wait for the node. Required.
 	OnFatal func(error)
 
-	ArchiveStore archive.Store // overrides the storage backend for Archive in tests
+	ArchiveStore  archive.Store    // overrides the storage backend for Archive in tests
+	InterceptTask func(*task.Task) // changes background tasks in tests
 }
 
 // DivergedError is passed to OnFatal when the node's events or read models differ from those of a majority of voters.
@@ -110,11 +111,12 @@ type Node struct {
 	server        *httpapi.Server                // nil without HTTP
 	answers       atomic.Pointer[httpapi.Server] // the server field, published for the handlers of peer requests
 	serving       sync.WaitGroup                 // the goroutine that accepts connections
-	tidying       *task.Loop                     // runs tidy, the periodic housekeeping
-	accessMessage string                         // the last message from logAccess; used only by tidy
-	warned        sync.Once                      // runs logWarnings once
-	peerClient    *task.PeerClient               // sends HTTP requests to other nodes
-	background    []interface{ Close() }         // background tasks, in startup order
+	tasks         *task.Runner
+	tidying       *task.Loop             // runs tidy, the periodic housekeeping
+	accessMessage string                 // the last message from logAccess; used only by tidy
+	warned        sync.Once              // runs logWarnings once
+	peerClient    *task.PeerClient       // sends HTTP requests to other nodes
+	background    []interface{ Close() } // background tasks, in startup order
 }
 
 // Start starts a node. It does not wait for other nodes. ctx limits only the start. If there is an
@@ -130,6 +132,8 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	o.FS = eventlog.Unpacked(disk.FS())
 	defer context.AfterFunc(ctx, disk.StopWaiting)()
 	n := &Node{disk: disk, options: &o, registry: prometheus.NewRegistry(), release: func() error { return nil }}
+	n.tasks = task.NewRunner(o.Logger)
+	n.tasks.Intercept = o.InterceptTask
 	for _, step := range []func(context.Context) error{n.openData, n.openMachine, n.startCluster, n.startHTTP} {
 		if err := step(ctx); err != nil {
 			// Log cleanup errors only at debug level, because they result from the startup error.
@@ -210,7 +214,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 	c.Calls = map[string]func(context.Context, []byte) ([]byte, error){
 		integrity.CallTree: n.heads.Serve, work.CallDispatch: dispatcher.Serve, removal.CallSave: saves.Serve,
 	}
-	c.JustRestored, c.CertificateExpires = n.justRestored, n.certificateExpires
+	c.JustRestored, c.CertificateExpires, c.FailingTasks = n.justRestored, n.certificateExpires, n.tasks.Failures
 	if o.Archive != "" {
 		n.archiver, err = archiver.New(archiver.Options{
 			Place: o.Archive, Every: o.ArchiveEvery, Store: o.ArchiveStore,
@@ -228,28 +232,28 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 	dispatcher.Connect(n.cluster)
 	n.heads.Connect(n.cluster)
 	if n.archiver != nil {
-		n.archiver.Start(n.cluster)
+		n.archiver.Start(n.tasks, n.cluster)
 		n.background = append(n.background, n.archiver)
 	}
-	n.tidying = task.StartLoop(time.Second, n.tidy)
-	n.comparer = integrity.StartComparer(n.heads, o.OnFatal)
+	n.tidying = n.tasks.Start(task.Task{Name: "housekeeping", Step: n.tidy, Every: time.Second})
+	n.comparer = integrity.StartComparer(n.tasks, n.heads, o.OnFatal)
 	n.scrubber = integrity.StartScrubber(integrity.ScrubberOptions{
 		Machine: n.machine, FS: o.FS, Dir: o.FS.PathJoin(n.dir.Log(), "repair.tmp"), Peers: n.peers, Dial: n.dialPeer,
-		Changed: n.comparer.Changed, Busy: n.busy, Logger: o.Logger, Rate: o.ScrubRate,
+		Changed: n.comparer.Changed, Busy: n.busy, Tasks: n.tasks, Logger: o.Logger, Rate: o.ScrubRate,
 	})
 	n.peerClient = task.NewPeerClient(n.cluster.DialPeer)
 	erasing := removal.EraserOptions{
-		Machine: n.machine, Cluster: n.cluster, Snapshots: n.store, Saves: saves, Server: n.dir.Server(), Peers: n.peerClient, Logger: o.Logger,
+		Machine: n.machine, Cluster: n.cluster, Snapshots: n.store, Saves: saves, Server: n.dir.Server(), Peers: n.peerClient, Tasks: n.tasks, Logger: o.Logger,
 	}
 	if n.archiver != nil {
 		erasing.Archive, erasing.KeepDeleted = n.archiver, o.KeepDeleted
 	}
 	n.eraser = removal.StartEraser(erasing)
-	n.leases = work.StartLeaseQueue(n.machine, n.cluster, dispatcher, n.dir.Server(), o.Logger)
-	n.packer = startPacker(&packer{machine: n.machine, cluster: n.cluster, room: n.disk.Room, logger: o.Logger})
-	scheduler := work.StartScheduler(n.machine, n.cluster, n.dir.Server(), o.Logger)
-	expirer := removal.StartExpirer(n.machine, n.cluster, n.dir.Server(), o.Logger)
-	activator := rows.StartActivator(n.machine, n.cluster, n.dir.Server(), n.peerClient, o.Logger)
+	n.leases = work.StartLeaseQueue(n.tasks, n.machine, n.cluster, dispatcher, n.dir.Server())
+	n.packer = startPacker(n.tasks, &packer{machine: n.machine, cluster: n.cluster, room: n.disk.Room, logger: o.Logger})
+	scheduler := work.StartScheduler(n.tasks, n.machine, n.cluster, n.dir.Server(), o.Logger)
+	expirer := removal.StartExpirer(n.tasks, n.machine, n.cluster, n.dir.Server(), o.Logger)
+	activator := rows.StartActivator(n.tasks, n.machine, n.cluster, n.dir.Server(), n.peerClient, o.Logger)
 	n.background = append(n.background, n.tidying, n.comparer, n.scrubber, n.peerClient, n.eraser, n.leases, n.packer, scheduler, expirer, activator)
 	return nil
 }
@@ -312,22 +316,22 @@ func (n *Node) answerPeer(w http.ResponseWriter, r *http.Request) {
 // tidy performs periodic housekeeping. It fails the node if the data directory or part of it has vanished. While the
 // node is ready, it also removes leftover snapshot downloads, enables authentication, and records the log ID next to
 // the data directory.
-func (n *Node) tidy(context.Context) bool {
+func (n *Node) tidy(context.Context) error {
 	if err := n.present(); err != nil {
 		n.options.OnFatal(err)
-		return false
+		return task.ErrDone
 	}
 	if n.cluster.Ready() != nil {
-		return true
+		return nil
 	}
 	n.catchUp.forget()
-	n.requireAuth()
+	err := n.requireAuth()
 	n.warned.Do(n.logWarnings)
 	n.accessMessage = n.logAccess(n.accessMessage)
-	if err := n.dir.NoteBeside(); err != nil {
+	if err := n.dir.NoteBeside(); err != nil { // not a failure, because the parent directory is often read-only
 		n.options.Logger.Debug("could not record the log id next to the data directory", "error", err)
 	}
-	return true
+	return err
 }
 
 // present returns a *datadir.VanishedError if the data directory or a file being written was deleted or replaced, so

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"math"
 	"time"
@@ -16,7 +17,7 @@ import (
 )
 
 const (
-	// packEvery is the interval between checks for segments to compress. packRetry is the delay after an error.
+	// packEvery is the interval between checks for segments to compress. packRetry limits the backoff after errors.
 	packEvery = time.Second
 	packRetry = time.Minute
 )
@@ -30,16 +31,16 @@ type packer struct {
 	room    func() space.Room
 	logger  *slog.Logger
 
-	retry time.Time // earliest time of the next attempt after an error; owned by the loop goroutine
 	*task.Loop
 }
 
-func startPacker(p *packer) *packer {
-	p.Loop = task.StartLoop(packEvery, func(ctx context.Context) bool {
-		for p.may() && p.pack(ctx) {
+func startPacker(tasks *task.Runner, p *packer) *packer {
+	p.Loop = tasks.Start(task.Task{Name: "compression", Every: packEvery, MaxBackoff: packRetry, Step: func(ctx context.Context) (err error) {
+		for more := true; more && p.may(); {
+			more, err = p.pack(ctx)
 		}
-		return true
-	})
+		return err
+	}})
 	return p
 }
 
@@ -49,12 +50,11 @@ func (p *packer) may() bool {
 	if p.machine.ClusterVersion() < event.ClusterVersionPacked {
 		return false
 	}
-	pausesAfterFailure := !time.Now().After(p.retry)
-	return !p.room().Full && !pausesAfterFailure && p.cluster.Ready() == nil
+	return !p.room().Full && p.cluster.Ready() == nil
 }
 
 // pack compresses one segment and reports whether there may be more.
-func (p *packer) pack(ctx context.Context) (more bool) {
+func (p *packer) pack(ctx context.Context) (more bool, err error) {
 	pace := task.YieldToAppends(p.cluster.Writes, nil)
 	name, freed, err := p.machine.Pack(ctx, pace)
 	if name == "" && err == nil {
@@ -62,14 +62,12 @@ func (p *packer) pack(ctx context.Context) (more bool) {
 	}
 	switch {
 	case name == "" && err == nil || ctx.Err() != nil:
-		return false
+		return false, nil
 	case err != nil:
-		p.logger.Warn("could not compress a segment", "segment", name, "error", err)
-		p.retry = time.Now().Add(packRetry)
-		return false
+		return false, fmt.Errorf("compress segment %s: %w", name, err)
 	}
 	p.logger.Debug("segment compressed", "segment", name, "freed_bytes", freed)
-	return true
+	return true, nil
 }
 
 // spare returns how much disk space recompression may spend to make reads faster. It leaves twice the reserve free,

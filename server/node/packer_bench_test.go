@@ -79,7 +79,7 @@ func BenchmarkPacker(b *testing.B) {
 	for first := 0; b.Loop(); first = 1 - first { // each comes first as often as the other
 		for _, packing := range []int{first, 1 - first} {
 			if packing == 1 {
-				startPacker(n.packer)
+				startPacker(n.tasks, n.packer)
 			}
 			end := time.Now().Add(turn)
 			events[packing] += appends(func() bool { return time.Now().After(end) || b.Failed() })

@@ -84,6 +84,7 @@ type Archiver struct {
 	removedAt uint64             // value of fsm.Machine.Wiped when removed was set
 	nextSweep time.Time          // earliest time for the next removal of deleted data from the archive
 
+	unsigned   error // error from the last attempt to sign a tree head
 	unreadable error // error from the last audit
 	sharing    sharing
 	heartbeats heartbeats
@@ -177,15 +178,27 @@ func (a *Archiver) retract() {
 }
 
 // Start starts the loop. The cluster starts after New, because it needs Tell and MayFound.
-func (a *Archiver) Start(c Cluster) {
+func (a *Archiver) Start(tasks *task.Runner, c Cluster) {
 	a.cluster = c
-	a.Loop = task.StartLoop(min(archivePoll, a.every), func(ctx context.Context) bool {
+	a.Loop = tasks.Start(task.Task{Name: "archive", Every: min(archivePoll, a.every), Step: func(ctx context.Context) error {
 		a.begun.Store(time.Now().UnixNano())
 		a.step(ctx)
 		a.publish()
 		a.begun.Store(0)
-		return true
-	})
+		return a.lastError()
+	}})
+}
+
+// lastError returns the errors of the operations whose latest attempt failed. Each operation has its own schedule and
+// backoff, so that none delays the upload of new events.
+func (a *Archiver) lastError() error {
+	switch {
+	case a.own.Failure != "":
+		return errors.New(a.own.Failure)
+	case a.own.Active:
+		return errors.Join(a.unsigned, a.heartbeats.err)
+	}
+	return a.sharing.err
 }
 
 // Tell returns the archive status that this node reports to its peers, or nil if it has no archive.
@@ -392,11 +405,11 @@ func (a *Archiver) beside(ctx context.Context, work func()) {
 // cannot sign it, the next attempt is due after one upload interval.
 func (a *Archiver) storeHead(ctx context.Context) error {
 	begun := time.Now()
-	a.nextHead = begun.Add(a.every)
+	a.nextHead, a.unsigned = begun.Add(a.every), nil
 	signing, cancel := context.WithTimeout(ctx, signTime)
 	head, err := a.head(signing, a.through)
 	if cancel(); err != nil {
-		a.logger.Debug("cannot sign a new tree head for the archive", "error", err)
+		a.unsigned = fmt.Errorf("sign a tree head for the archive: %w", err)
 		return nil
 	}
 	if err = a.archive.StoreHead(ctx, head); err == nil {

@@ -8,11 +8,12 @@ import (
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/archive"
+	"cairn/feature/task"
 	"cairn/fsm"
 	"cairn/internal/positions"
 )
 
-var errArchived = errors.New("the archive still has erased payloads")
+var errArchived = task.Waiting("the archive still has erased payloads")
 
 // cleaned records that the node's local files contain no payloads erased or deleted up to position through. It is valid
 // only for one image (set of local files), because installing another node's snapshot creates a new image and may

@@ -3,6 +3,7 @@ package archiver
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"cairn/feature/archive"
@@ -19,6 +20,7 @@ type heartbeats struct {
 	neighbours string // result of Neighbours at the last survey
 	surveyIn   int    // heartbeats until the next survey
 	doubt      string // warning if a restore might not select this log by default
+	err        error  // result of the last survey
 }
 
 // beat uploads a heartbeat if one is due. Without heartbeats, a restored copy would mistake an idle cluster for a lost
@@ -36,9 +38,9 @@ func (a *Archiver) beat(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	h.next = time.Now().Add(every)
+	h.next, h.err = time.Now().Add(every), nil
 	if err := h.survey(ctx, a.archive); err != nil {
-		a.logger.Debug("cannot survey the other logs in the archive", "error", err)
+		h.err = fmt.Errorf("survey the other logs in the archive: %w", err)
 	}
 	return nil
 }

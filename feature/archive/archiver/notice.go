@@ -36,6 +36,7 @@ type sharing struct {
 	found  uint64    // last position seen in the archive
 	missed uint64    // announced position that was missing at the last check, or 0
 	notice string
+	err    error // why the last check could not be made
 }
 
 // checkShared verifies that this node can see keeper's uploads. The same path may refer to different directories on
@@ -53,11 +54,11 @@ func (a *Archiver) checkShared(ctx context.Context, keeper *membership.Member) {
 		*s = sharing{}
 		return
 	}
-	s.next = time.Now().Add(archiveHeads * a.every)
+	s.next, s.err = time.Now().Add(archiveHeads*a.every), nil
 	last, err := a.archive.Last(ctx)
 	switch {
 	case err != nil:
-		a.logger.Debug("the archive was not compared with that of another node", "error", err)
+		s.err = fmt.Errorf("compare the archive with that of another node: %w", err)
 	case s.missed == 0 && last < keeper.Archive.Position:
 		s.missed = keeper.Archive.Position
 	case last < s.missed:

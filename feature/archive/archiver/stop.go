@@ -141,7 +141,7 @@ func (a *Archiver) storeLast(ctx context.Context, position uint64) (seen bool, e
 			return seen, nil
 		case err == nil:
 			if err := a.storeBeat(ctx); err != nil { // the heartbeat lets a check detect the loss of the last file
-				a.logger.Debug("cannot store the final heartbeat in the archive", "error", err)
+				a.logger.Info("cannot store the final heartbeat in the archive", "error", err)
 			}
 			return seen, nil
 		}

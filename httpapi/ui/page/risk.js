@@ -7,6 +7,7 @@ import { count, list } from "./words.js";
  *   standby?: boolean, standby_http?: string,
  *   error?: string, archive_error?: string, clock_off?: number, disk?: { free: number, reserve: number, state: string } }} Member
  * @typedef {{ reason?: string, leader: string, size: number, survives: number, disk_full?: boolean, held?: boolean, members: Member[],
+ *   failing_tasks?: { node: string, task: string, error?: string }[],
  *   archive?: { restorable?: string }, backup?: string, log: string, cluster_version: number, time_ahead?: number,
  *   upgrade?: { version: number, at?: string, held?: boolean, waits_for?: string[] } }} Cluster
  */
@@ -62,6 +63,9 @@ export function risk(cluster) {
     cluster.size > voters.length &&
       `The cluster should have ${count(cluster.size, "voter")}, and has ${voters.length}.`,
     ...cluster.members.map((m) => m.standby && !m.alive && `The standby ${m.id} is not responding.`),
+    ...(cluster.failing_tasks ?? []).map(
+      ({ node, task, error }) => `The ${task} task of ${node} keeps failing${error ? `: ${error}` : ""}.`,
+    ),
     ...cluster.members.map((m) => m.archive_error && `${m.id} can't write the archive.`),
     ...cluster.members.map((m) => m.alive && m.disk?.state === "low" && `The disk of ${m.id} is nearly full.`),
   ].filter((text) => typeof text === "string" && text !== "");

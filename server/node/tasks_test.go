@@ -1,0 +1,70 @@
+package node_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"cairn/client/api"
+	"cairn/feature/task"
+	"cairn/internal/eventually"
+	"cairn/server/node"
+	"cairn/server/node/nodetest"
+)
+
+// Every task that a node registers is reported while it fails: in its log and metrics, and in the status at other nodes.
+func TestTasks_EachFailureIsReported(t *testing.T) {
+	t.Parallel()
+	var names []string
+	var fixed atomic.Bool
+	first := nodetest.Start(t, "n1", nil)
+	sick := nodetest.Start(t, "n2", func(o *node.Options) {
+		nodetest.Archiving(t.TempDir())(o)
+		o.InterceptTask = func(k *task.Task) {
+			names = append(names, k.Name)
+			step := k.Step
+			k.Step = func(ctx context.Context) error {
+				if err := step(ctx); fixed.Load() {
+					return err
+				}
+				return errors.New("injected into " + k.Name)
+			}
+		}
+	}, first.Gossip)
+	var status api.Cluster
+	await := func(failing int) {
+		eventually.TrueOr(t, func() bool {
+			status = api.Cluster{}
+			return first.Ask(t, "GET", "/v1/cluster", "", &status) == 200 && len(status.FailingTasks) == failing
+		}, func() string { return fmt.Sprintf("got %+v, want %d failing tasks", status.FailingTasks, failing) })
+	}
+	if slices.Sort(names); len(names) < 10 {
+		t.Fatalf("the node registered only %v", names)
+	}
+	await(len(names))
+	manual, err := os.ReadFile("../../docs/watch.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, metrics := sick.Get("/metrics", "")
+	for i, name := range names {
+		if f := status.FailingTasks[i]; f.Node != "n2" || f.Task != name || f.Error != "injected into "+name || f.Since.IsZero() {
+			t.Errorf("status of %s: %+v", name, f)
+		}
+		if series := fmt.Sprintf("cairn_task_failing_seconds{task=%q} ", name); !strings.Contains(metrics, series) || strings.Contains(metrics, series+"0\n") {
+			t.Errorf("%s is missing or zero", series)
+		}
+		if !strings.Contains(string(manual), "`"+name+"`") {
+			t.Errorf("docs/watch.md does not list the task %s", name)
+		}
+	}
+	sick.Expect("background task keeps failing", len(names))
+	fixed.Store(true)
+	await(0)
+	sick.Expect("background task has recovered", len(names))
+}
