@@ -34,14 +34,22 @@ func (s cairn) load(ctx context.Context, c *cart) error {
 }
 
 func (s cairn) decide(ctx context.Context, c *cart, items []string) error {
-	made, err := client.Decide(ctx, s.client, client.Decider[cart]{
-		Streams: []string{c.stream()},
-		Begin:   func() cart { return *c },
-		Fold:    func(c *cart, e *event.Event) error { return c.add(e.Version, e.Data) },
-		Decide: func(c *cart) ([]event.Event, error) {
-			return []event.Event{{Type: eventType, Data: c.next(items)}}, nil
-		},
-	})
+	return s.decideWithin(ctx, c, items, client.Decider[cart]{Streams: []string{c.stream()}}, nil)
+}
+
+func (s cairn) decideByTag(ctx context.Context, c *cart, items []string) error {
+	tags := []string{c.stream()}
+	return s.decideWithin(ctx, c, items, client.Decider[cart]{Query: event.Query{Items: []event.QueryItem{{Tags: tags}}}}, tags)
+}
+
+// decideWithin appends the next event of a cart, within the consistency boundary of d.
+func (s cairn) decideWithin(ctx context.Context, c *cart, items []string, d client.Decider[cart], tags []string) error {
+	d.Begin = func() cart { return *c }
+	d.Fold = func(c *cart, e *event.Event) error { return c.add(e.Version, e.Data) }
+	d.Decide = func(c *cart) ([]event.Event, error) {
+		return []event.Event{{Stream: c.stream(), Type: eventType, Tags: tags, Data: c.next(items)}}, nil
+	}
+	made, err := client.Decide(ctx, s.client, d)
 	if client.IsConflict(err) {
 		return errGaveUp
 	}

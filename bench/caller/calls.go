@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"time"
 
@@ -17,6 +18,8 @@ type store interface {
 	// decide loads an empty cart, and appends the next event at that version. After a conflict it reads the new events and tries
 	// again. The error is errGaveUp if the client stops trying.
 	decide(ctx context.Context, c *cart, items []string) error
+	// decideByTag is like decide, but a query selects the events and detects conflicts, without using stream versions.
+	decideByTag(ctx context.Context, c *cart, items []string) error
 	// append appends an event without a condition.
 	append(ctx context.Context, stream string, data []byte) error
 	// scan reads so many events of all streams after a position, and returns how many came with data.
@@ -47,6 +50,10 @@ func prepareCalls(ctx context.Context, o *order) (work, error) {
 		}
 	}
 	var first errgroup.Group
+	first.SetLimit(max(o.Callers, 32))
+	for i := 0; o.Prime && i < o.Streams; i++ {
+		first.Go(func() error { return stores[0].load(ctx, &cart{number: o.First + o.Streams - 1 - i}) })
+	}
 	for i := range o.Callers {
 		first.Go(func() error { return call(ctx, o, stores[i%clients]) })
 	}
@@ -92,7 +99,12 @@ func (r *result) repeat(p period, call func() error) error {
 // call does the work once.
 func call(ctx context.Context, o *order, s store) error {
 	c := &cart{number: o.First + rand.N(o.Streams)}
+	if o.Zipf {
+		c.number = o.First + int(math.Pow(float64(o.Streams), rand.Float64())) - 1
+	}
 	switch o.Work {
+	case "dcb":
+		return s.decideByTag(ctx, c, o.Items)
 	case "load":
 		err := s.load(ctx, c)
 		if err == nil && c.items != o.Events {

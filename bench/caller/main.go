@@ -25,14 +25,16 @@ type order struct {
 	Fixed    bool     `json:"fixed"`    // the client uses only these nodes
 	CA       string   `json:"ca"`       // file with the servers' certificate; "" = without TLS
 
-	Work    string `json:"work"` // load, scan, decide, append or follow
+	Work    string `json:"work"` // load, scan, decide, dcb, append or follow
 	Callers int    `json:"callers"`
 	Apart   bool   `json:"apart"` // each caller has its own client
 
 	// Each call picks one of so many streams at random, from cart-First on. They had so many events when the store was filled.
-	First   int `json:"first"`
-	Streams int `json:"streams"`
-	Events  int `json:"events"`
+	First   int  `json:"first"`
+	Streams int  `json:"streams"`
+	Events  int  `json:"events"`
+	Zipf    bool `json:"zipf"`  // the stream of rank k is picked with a probability of about 1/k, instead of uniformly
+	Prime   bool `json:"prime"` // each stream is loaded once before the warm-up
 
 	Scanned int      `json:"scanned"` // events that a scan reads
 	Items   []string `json:"items"`   // how the data of new events may go on after their beginning

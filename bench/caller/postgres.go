@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/jackc/pgx/v5/pgxpool"
 )
@@ -52,6 +54,10 @@ func (s postgres) each(ctx context.Context, f func(version uint64, data []byte) 
 	if err != nil {
 		return err
 	}
+	return eachRow(rows, f)
+}
+
+func eachRow(rows pgx.Rows, f func(version uint64, data []byte) error) error {
 	var (
 		position, version int64
 		id                pgtype.UUID
@@ -59,7 +65,7 @@ func (s postgres) each(ctx context.Context, f func(version uint64, data []byte) 
 		at                time.Time
 		data              pgtype.DriverBytes
 	)
-	_, err = pgx.ForEachRow(rows, []any{&position, &version, &id, &typ, &at, &data}, func() error { return f(uint64(version), data) })
+	_, err := pgx.ForEachRow(rows, []any{&position, &version, &id, &typ, &at, &data}, func() error { return f(uint64(version), data) })
 	return err
 }
 
@@ -78,6 +84,32 @@ func (s postgres) decide(ctx context.Context, c *cart, items []string) error {
 			return err
 		}
 	}
+}
+
+// decideByTag uses the stream column as the tag, because a B-tree is the cheapest index for it. Only serializable
+// isolation detects conflicts. Pipelining limits each attempt to two round trips.
+func (s postgres) decideByTag(ctx context.Context, c *cart, items []string) error {
+	return s.pool.AcquireFunc(ctx, func(conn *pgxpool.Conn) error {
+		for ; ; c.items = 0 {
+			var read, write pgx.Batch
+			read.Queue(`BEGIN ISOLATION LEVEL SERIALIZABLE`)
+			read.Queue(selectAfter, c.stream(), 0).Query(func(rows pgx.Rows) error {
+				return eachRow(rows, func(_ uint64, data []byte) error { return c.add(uint64(c.items+1), data) })
+			})
+			err := conn.SendBatch(ctx, &read).Close()
+			if err == nil {
+				write.Queue(insertAny, c.stream(), eventType, c.next(items))
+				write.Queue(`COMMIT`)
+				err = conn.SendBatch(ctx, &write).Close()
+			}
+			if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != "40001" { // serialization_failure
+				return err
+			}
+			if _, err := conn.Exec(ctx, `ROLLBACK`); err != nil {
+				return err
+			}
+		}
+	})
 }
 
 func (s postgres) append(ctx context.Context, stream string, data []byte) error {

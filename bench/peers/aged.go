@@ -16,8 +16,9 @@ import (
 // agedStore is a store that is filled before it is measured.
 type agedStore struct {
 	name    string
-	bin     string // folder with its programs, and with the caller that has its client
-	clients string // folder with its clients for other languages
+	bin     string   // folder with its programs, and with the caller that has its client
+	clients string   // folder with its clients for other languages
+	flags   []string // additional flags of its nodes
 	// start starts the servers, and returns when they have the aged streams.
 	start func(ctx context.Context, s *settings, c *agedCluster) error
 }
@@ -33,8 +34,9 @@ type agedCluster struct {
 	version    string
 	eventBytes int64 // that the events take on a disk
 
-	diskBytes int64 // of the data directory of one server, when it was filled
-	nextCart  int   // the first stream that nobody has used
+	diskBytes int64         // of the data directory of one server, when it was filled
+	nextCart  int           // the first stream that nobody has used
+	primed    map[bool]bool // by job.elsewhere, whether the node has served every aged stream once
 }
 
 // agedServer is what differs between Cairn and Postgres once they run.
@@ -60,7 +62,7 @@ func (s *settings) measureAged(ctx context.Context, stdout, stderr io.Writer) er
 	}
 	var all []*measure.Node
 	for i := range s.aged {
-		c := &agedCluster{agedStore: &s.aged[i], tls: tls, nextCart: s.streams}
+		c := &agedCluster{agedStore: &s.aged[i], tls: tls, nextCart: s.streams, primed: map[bool]bool{}}
 		if c.nodes, err = s.newNodes(c.folder()); err != nil {
 			return err
 		}

@@ -42,7 +42,7 @@ func startCairn(ctx context.Context, s *settings, c *agedCluster) (err error) {
 	a := &agedCairn{agedCluster: c, scheme: "http://", http: &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}}
 	c.server = a
 	// Nodes that wait for their turn must not look for damage meanwhile.
-	options := []string{"-segment-size", strconv.Itoa(s.segmentSize()), "-scrub-rate", "0"}
+	options := append([]string{"-segment-size", strconv.Itoa(s.segmentSize()), "-scrub-rate", "0"}, c.flags...)
 	withFile := func(flag string, content []byte) {
 		file := filepath.Join(s.data, c.folder(), flag)
 		options, err = append(options, "-"+flag, file), errors.Join(err, os.WriteFile(file, content, 0o600))

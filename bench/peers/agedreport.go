@@ -16,10 +16,10 @@ type agedFigure struct {
 	longest      time.Duration
 	gaveUp       int
 	cpu          cpu
-	memory       int64 // the most bytes that the leader had at the end of a turn
+	memory       [clusterSize]int64 // peak MiB of each server at the end of a turn, the leader first
 }
 
-func (f *agedFigure) add(got *outcome, seconds float64, used cpu, memory int64) {
+func (f *agedFigure) add(got *outcome, seconds float64, used cpu, memory ...int64) {
 	for _, took := range got.Took {
 		f.took.Add(time.Duration(took) * time.Microsecond)
 	}
@@ -30,7 +30,9 @@ func (f *agedFigure) add(got *outcome, seconds float64, used cpu, memory int64) 
 	f.longest = max(f.longest, time.Duration(got.Longest)*time.Microsecond)
 	f.gaveUp += got.GaveUp
 	f.cpu = cpu{f.cpu.leader + used.leader, f.cpu.followers + used.followers, f.cpu.clients + used.clients}
-	f.memory = max(f.memory, memory)
+	for i, bytes := range memory {
+		f.memory[i] = max(f.memory[i], bytes>>20)
+	}
 }
 
 // cell is the place of a figure: the names of its job, language and store.
@@ -128,7 +130,7 @@ func (r *agedReport) rates(l *language) string {
 
 // costs shows what the stores need for that.
 func (r *agedReport) costs(l *language) string {
-	t := r.newTable("µs of processor time for each: the leader + each of the others + the callers; memory of the leader")
+	t := r.newTable("µs of processor time for each: the leader + each of the others + the callers; resident memory of each server")
 	for _, j := range r.settings.jobs {
 		r.row(t, j.title, &j, l, func(f *agedFigure) string {
 			if r.operations(&j, f) == 0 {
@@ -138,7 +140,7 @@ func (r *agedReport) costs(l *language) string {
 			if j.work == "scan" {
 				digits = 1
 			}
-			return fmt.Sprintf("%.*f + %.*f + %.*f; %d MiB", digits, f.cpu.leader*each, digits, f.cpu.followers*each, digits, f.cpu.clients*each, f.memory>>20)
+			return fmt.Sprintf("%.*f + %.*f + %.*f; %d MiB", digits, f.cpu.leader*each, digits, f.cpu.followers*each, digits, f.cpu.clients*each, f.memory)
 		})
 	}
 	return t.String() + "\n"

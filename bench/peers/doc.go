@@ -24,6 +24,9 @@
 // fast store adds one event per second to each of those streams. The single-stream job starts each turn with an empty
 // stream, so its rate falls as -seconds grows.
 //
+// Before its first turn, each store serves every aged stream once, so that its cache is warm. The DCB jobs select a
+// cart's events by tag and start with empty carts. Postgres runs them in SERIALIZABLE transactions.
+//
 // Subscribers are spread evenly over Cairn's nodes. Events are appended one at a time, and delivery latency is measured
 // from the call to Append.
 //

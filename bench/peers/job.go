@@ -13,6 +13,7 @@ type job struct {
 	callers     int
 	elsewhere   bool // Cairn's callers use only a node that doesn't lead
 	apart       bool // each caller has its own client
+	zipf        bool // a few streams get most calls
 
 	// The job uses the aged streams from one tenth of them up to another, or so many new streams in each turn.
 	from, to   int
@@ -23,18 +24,22 @@ type job struct {
 // streams longer, so each job has its own: most for the one that appends most.
 var allJobs = []job{
 	{name: "load64", title: "load a stream, 64 callers", work: "load", callers: 64, to: 10},
+	{name: "load-zipf", title: "load, 64 callers, Zipf distribution", work: "load", callers: 64, zipf: true, to: 10},
 	{name: "load1", title: "load, 1 caller", work: "load", callers: 1, to: 10},
 	{name: "load-other", title: "load, 1 caller, through a node that doesn't lead", work: "load", callers: 1, elsewhere: true, to: 10},
 	{name: "scan", title: "events of a scan", work: "scan", callers: 1, to: 10},
 	{name: "decide64", title: "decide, 64 callers", work: "decide", callers: 64, to: 7},
 	{name: "decide1", title: "decide, 1 caller", work: "decide", callers: 1, from: 7, to: 9},
 	{name: "decide-other", title: "decide, 1 caller, through a node that doesn't lead", work: "decide", callers: 1, elsewhere: true, from: 9, to: 10},
+	{name: "dcb64", title: "decide over a tag query (DCB), 64 callers", work: "dcb", callers: 64, newStreams: 10_000},
+	{name: "dcb1", title: "decide over a tag query, 1 caller", work: "dcb", callers: 1, newStreams: 1000},
 	{name: "busy", title: "8 callers on one stream, one client", work: "decide", callers: 8, newStreams: 1},
 	{name: "busy-apart", title: "8 callers on one stream, 8 clients", work: "decide", callers: 8, apart: true, newStreams: 1},
 	{name: "follow", title: "1,000 followers, each of its own stream", work: "follow", callers: 1000, newStreams: 1000},
 	{name: "follow-one", title: "1,000 followers of one stream", work: "follow", callers: 1000, newStreams: 1},
 	{name: "append1", title: "append without a condition, 1 caller", work: "append", callers: 1, newStreams: streams},
 	{name: "append64", title: "append without a condition, 64 callers", work: "append", callers: 64, newStreams: streams},
+	{name: "append200", title: "append without a condition, 200 callers", work: "append", callers: 200, newStreams: streams},
 }
 
 // freshJob names the appends and the scan on new stores, beside etcd and NATS. agedJobs names all others.

@@ -38,6 +38,8 @@ type settings struct {
 	jobs          []job // of the aged stores
 	languages     []language
 	streams       int // of the aged stores
+	cache         int // MiB; 0 = enough for all aged streams
+	uncached      bool
 	secret, https bool
 	profile       bool
 	source        string // Cairn's repository
@@ -98,6 +100,8 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	jobs := flags.String("jobs", "", "measure only these jobs: "+strings.Join(jobNames(), ","))
 	languages := flags.String("languages", "go", "of the programs that use the aged stores: "+strings.Join(languageNames(), ","))
 	flags.IntVar(&s.streams, "streams", 10_000, "streams of the aged stores, with 20 events each")
+	flags.IntVar(&s.cache, "cache", 0, "MiB for Cairn's stream cache and for the buffers of Postgres; 0 = Cairn's default, and buffers for all events")
+	flags.BoolVar(&s.uncached, "uncached", false, "also measure Cairn without its stream cache")
 	flags.BoolVar(&s.secret, "secret", false, "the servers of an aged store use TLS among themselves, Cairn's with a secret")
 	flags.BoolVar(&s.https, "https", false, "clients use TLS to reach the aged stores")
 	flags.BoolVar(&s.profile, "profile", false, "write profiles of the processor time of Cairn's leader and of callers in Go to -out")
@@ -143,12 +147,19 @@ func (s *settings) chooseStores(only, before string) error {
 		return !slices.ContainsFunc(strings.Split(only, ","), named)
 	}
 	clients := filepath.Join(s.source, "clients")
-	s.stores, s.aged = contenders(), []agedStore{{postgresName, s.bin, clients, startPostgres}}
+	s.stores, s.aged = contenders(), []agedStore{{postgresName, s.bin, clients, nil, startPostgres}}
 	if before != "" {
 		s.stores = append(s.stores, cairnBefore(before)...)
-		s.aged = append(s.aged, agedStore{"Cairn before", before, filepath.Join(before, "clients"), startCairn})
+		s.aged = append(s.aged, agedStore{"Cairn before", before, filepath.Join(before, "clients"), nil, startCairn})
 	}
-	s.aged = append(s.aged, agedStore{"Cairn", s.bin, clients, startCairn})
+	if s.uncached {
+		s.aged = append(s.aged, agedStore{"Cairn uncached", s.bin, clients, []string{"-stream-cache", "0"}, startCairn})
+	}
+	var flags []string
+	if s.cache > 0 {
+		flags = []string{"-stream-cache", fmt.Sprintf("%dMiB", s.cache)}
+	}
+	s.aged = append(s.aged, agedStore{"Cairn", s.bin, clients, flags, startCairn})
 	s.stores = slices.DeleteFunc(s.stores, func(c *contender) bool { return !s.fresh || unwanted(c.name) })
 	s.aged = slices.DeleteFunc(s.aged, func(a agedStore) bool { return len(s.jobs) == 0 || unwanted(a.name) })
 	if len(s.stores)+len(s.aged) == 0 {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -164,13 +165,13 @@ func (p *postgres) initialize(ctx context.Context) error {
 	return p.write(filepath.Join(dir, "server.pem"), p.tls.withKey)
 }
 
-// startServer starts Postgres with buffers that hold all events. No checkpoint falls into the measurement.
+// startServer starts Postgres with buffers that hold all events, unless -cache limits them. No checkpoint falls into the measurement.
 func (p *postgres) startServer(n *measure.Node) error {
 	host, port, err := net.SplitHostPort(n.Client)
 	if err != nil {
 		return err
 	}
-	buffers := 128 + p.settings.streams*cartEvents*500>>20
+	buffers := cmp.Or(p.settings.cache, 128+p.settings.streams*cartEvents*500>>20)
 	return n.Start(filepath.Join(p.programs, "postgres"), "-D", n.Dir, "-h", host, "-p", port, "-k", "",
 		fmt.Sprintf("--shared_buffers=%dMB", buffers), "--max_wal_size=16GB", "--checkpoint_timeout=1d", "--random_page_cost=1.1",
 		"--ssl=on", "--ssl_cert_file=server.pem", "--ssl_key_file=server.pem")

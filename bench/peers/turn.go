@@ -30,6 +30,8 @@ type order struct {
 	First    int      `json:"first"`
 	Streams  int      `json:"streams"`
 	Events   int      `json:"events"`
+	Zipf     bool     `json:"zipf,omitzero"`
+	Prime    bool     `json:"prime,omitzero"`
 	Scanned  int      `json:"scanned"`
 	Items    []string `json:"items"`
 	Warmup   float64  `json:"warmup"`
@@ -49,7 +51,7 @@ func (s *settings) scanned() int { return min(10_000, s.streams) }
 
 // newOrder returns the order for a turn, without the place of the store.
 func (s *settings) newOrder(c *agedCluster, j *job) *order {
-	o := &order{Work: j.work, Callers: j.callers, Apart: j.apart, Scanned: s.scanned(), Warmup: s.warmup, Seconds: s.seconds}
+	o := &order{Work: j.work, Callers: j.callers, Apart: j.apart, Zipf: j.zipf, Scanned: s.scanned(), Warmup: s.warmup, Seconds: s.seconds}
 	if j.newStreams > 0 {
 		o.First, o.Streams = c.nextCart, j.newStreams
 		c.nextCart += j.newStreams
@@ -70,6 +72,8 @@ func (s *settings) turn(ctx context.Context, c *agedCluster, j *job, l *language
 	ctx, cancel := context.WithTimeout(ctx, s.duration()+time.Duration(s.warmup*float64(time.Second))+startLimit)
 	defer cancel()
 	o := s.newOrder(c, j)
+	o.Prime = l.name == "go" && j.newStreams == 0 && !c.primed[j.elsewhere]
+	c.primed[j.elsewhere] = c.primed[j.elsewhere] || o.Prime && o.Streams == s.streams
 	nodes, err := c.server.direct(ctx, j, o)
 	if err != nil {
 		return err
@@ -89,9 +93,14 @@ func (s *settings) turn(ctx context.Context, c *agedCluster, j *job, l *language
 	if err := errors.Join(err, profiling.Wait(), measure.Check(nodes...)); err != nil {
 		return err
 	}
-	memory, err := memoryOf(nodes[0])
-	f.add(&got, s.seconds, used, memory)
-	return err
+	memory := make([]int64, len(nodes))
+	for i, n := range nodes {
+		if memory[i], err = memoryOf(n); err != nil {
+			return err
+		}
+	}
+	f.add(&got, s.seconds, used, memory...)
+	return nil
 }
 
 // runCaller runs a caller to its end. It also returns the processor time that was used while the caller measured. It calls begun when
