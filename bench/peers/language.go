@@ -26,7 +26,9 @@ var allLanguages = []language{
 }
 
 // loadsOrDecides leaves out the jobs through another node, which measure the nodes and not the client.
-func loadsOrDecides(j *job) bool { return (j.work == "load" || j.work == "decide") && !j.elsewhere }
+func loadsOrDecides(j *job) bool {
+	return (j.work == "load" || j.work == "decide") && !j.elsewhere && !j.zipf
+}
 
 func pythonCaller(file string) func(context.Context, *settings, *agedStore) *exec.Cmd {
 	return func(ctx context.Context, s *settings, store *agedStore) *exec.Cmd {

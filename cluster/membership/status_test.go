@@ -38,7 +38,7 @@ func TestStatus_Cluster(t *testing.T) {
 		if id == leader.id {
 			want.Role = RoleLeader
 		}
-		if st.Members[i] != want {
+		if !reflect.DeepEqual(st.Members[i], want) {
 			t.Errorf("member %+v, want %+v", st.Members[i], want)
 		}
 	}
