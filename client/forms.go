@@ -24,6 +24,8 @@ type (
 	// Upgrade describes the pending upgrade to the next cluster version.
 	Upgrade = api.Upgrade
 
+	// ClusterProblem is a fault of a node or of the network between nodes.
+	ClusterProblem = api.ClusterProblem
 	// SecretUse is the progress of a rotation of the cluster secret.
 	SecretUse = api.SecretUse
 

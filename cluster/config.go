@@ -140,4 +140,5 @@ type Stores struct {
 	Log     raft.LogStore
 	Stable  raft.StableStore
 	Promise membership.PromiseStore
+	Probe   func() // takes as long as a sync of the disk that holds the stores; may be nil
 }

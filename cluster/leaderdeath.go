@@ -34,6 +34,7 @@ func (n *Node) watchLeader(ctx context.Context) {
 			continue
 		}
 		if n.leaderDied(ctx, v) {
+			n.logger.Info("leader died", "leader", string(v.leader))
 			n.shortenTimeouts(ctx, v)
 		}
 		_ = n.leadership.await(ctx, v, watchPause)
@@ -73,7 +74,6 @@ func (n *Node) serveWatch(ctx context.Context, _ []byte) ([]byte, error) {
 func (n *Node) shortenTimeouts(ctx context.Context, dead *leadership) {
 	lease := n.cfg.LeaseTimeout
 	hasty := min(lease+time.Millisecond+rand.N(lease/4), n.cfg.HeartbeatTimeout)
-	n.logger.Info("leader died", "leader", string(dead.leader))
 	n.setTimeouts(hasty)
 	defer n.setTimeouts(0)
 	// Raft checks the heartbeat timeout only when its timer fires or the timeout is reduced. Wait until the timeout has

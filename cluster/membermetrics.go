@@ -3,13 +3,17 @@ package cluster
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"cairn/cluster/health"
 	"cairn/cluster/membership"
 	"cairn/internal/nodeid"
 )
 
 // memberCollector exports per-member metrics. Only the leader knows and exports them, so each member has one time
-// series in the whole cluster, and none while there is no leader.
-type memberCollector struct{ members memberships }
+// series in the whole cluster, and none while there is no leader. Every node exports the problems that it sees.
+type memberCollector struct {
+	members memberships
+	health  *health.Monitor
+}
 
 var (
 	memberAlive = prometheus.NewDesc("cairn_member_alive",
@@ -20,6 +24,8 @@ var (
 		"Number of voters that can fail without the cluster losing its quorum. Reported only by the leader.", nil, nil)
 	wantedVoters = prometheus.NewDesc("cairn_wanted_voters",
 		"Target number of voters. Reported only by the leader.", nil, nil)
+	clusterProblems = prometheus.NewDesc("cairn_cluster_problems",
+		"Number of problems that this node reports in the cluster status.", []string{"kind"}, nil)
 )
 
 // Describe implements prometheus.Collector.
@@ -28,16 +34,24 @@ func (c memberCollector) Describe(out chan<- *prometheus.Desc) {
 	out <- memberLag
 	out <- survivable
 	out <- wantedVoters
+	out <- clusterProblems
 }
 
 // Collect implements prometheus.Collector.
 func (c memberCollector) Collect(out chan<- prometheus.Metric) {
-	st := c.members.Watched()
-	if len(st.Members) == 0 {
-		return
-	}
+	st := withHealth(c.members.Watched(), c.health.Diagnosis())
 	gauge := func(d *prometheus.Desc, value float64, labels ...string) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
+	}
+	problems := map[string]float64{}
+	for _, p := range st.Problems {
+		problems[p.Kind]++
+	}
+	for _, kind := range health.Kinds {
+		gauge(clusterProblems, problems[kind], kind)
+	}
+	if len(st.Members) == 0 {
+		return
 	}
 	gauge(survivable, float64(st.Survives))
 	gauge(wantedVoters, float64(st.Size))

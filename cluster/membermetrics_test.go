@@ -1,11 +1,13 @@
 package cluster
 
 import (
+	"maps"
 	"reflect"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"cairn/cluster/health"
 	"cairn/cluster/membership"
 )
 
@@ -45,7 +47,12 @@ func gathered(t *testing.T, c prometheus.Collector) map[string]float64 {
 // The metrics show one member.
 func TestMemberCollector(t *testing.T) {
 	members := &watchedMembers{}
-	if got := gathered(t, memberCollector{members}); len(got) != 0 {
+	collector := memberCollector{members, health.NewMonitor(health.Config{})}
+	noProblems := map[string]float64{}
+	for _, kind := range health.Kinds {
+		noProblems["cairn_cluster_problems "+kind] = 0
+	}
+	if got := gathered(t, collector); !maps.Equal(got, noProblems) {
 		t.Errorf("a node that does not lead says %v", got)
 	}
 	members.seen = membership.Status{Survives: 1, Size: 3, Members: []membership.Member{
@@ -60,7 +67,8 @@ func TestMemberCollector(t *testing.T) {
 		"cairn_member_alive b non-voter": 1, "cairn_member_lag_events b non-voter": 7,
 		"cairn_member_alive c voter": 0, "cairn_member_lag_events c voter": 9,
 	}
-	if got := gathered(t, memberCollector{members}); !reflect.DeepEqual(got, want) {
+	maps.Copy(want, noProblems)
+	if got := gathered(t, collector); !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %v\nwant %v", got, want)
 	}
 }

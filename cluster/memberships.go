@@ -22,6 +22,8 @@ type memberships interface {
 	Address(id raft.ServerID) (raft.ServerAddress, bool)
 	// Answers reports whether a server has responded to an RPC in the last few seconds.
 	Answers(id raft.ServerID) bool
+	// Ping blocks briefly and reports whether a server responds on its gossip port.
+	Ping(id string) bool
 	// Established reports whether the cluster is no longer waiting for this node to become a voter. It blocks while it
 	// queries the other nodes.
 	Established(ctx context.Context) bool

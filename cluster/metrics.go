@@ -133,7 +133,7 @@ func (n *Node) registerMetrics(r prometheus.Registerer) error {
 		count, _ := n.proposer.queue.depth()
 		return float64(count)
 	})
-	n.stats.registry.MustRegister(memberCollector{n.members})
+	n.stats.registry.MustRegister(memberCollector{n.members, n.health})
 	if err := r.Register(n.stats.registry); err != nil {
 		return fmt.Errorf("register metrics: %w", err)
 	}

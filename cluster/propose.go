@@ -110,6 +110,9 @@ func (n *Node) propose(ctx context.Context, r *request) []result {
 		return sameError(len(r.appends), wire.ErrClosed)
 	}
 	defer n.gate.leave()
+	if err := n.admit(ctx); err != nil {
+		return sameError(len(r.appends), err)
+	}
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, proposeTimeout)

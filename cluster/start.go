@@ -35,6 +35,7 @@ func Start(ctx context.Context, cfg Config, sm StateMachine, snaps storage.Snaps
 	}
 	n.ending, n.end = context.WithCancel(context.Background())
 	n.leadership = newLeaderTracker(raft.ServerID(cfg.NodeID), n.newForwarder, n.ending.Done())
+	n.health = n.newMonitor()
 	steps := []func(context.Context, storage.Snapshots) error{
 		n.startStores, n.replay, n.startNetwork, n.startRaft, n.startLoops,
 		func(ctx context.Context, _ storage.Snapshots) error { return n.members.Start(ctx) },
@@ -144,6 +145,7 @@ func (n *Node) startNetwork(context.Context, storage.Snapshots) error {
 	n.server.Handle(callForward, n.serveForward)
 	n.server.Handle(callTransfer, n.serveTransfer)
 	n.server.Handle(callWatch, n.serveWatch)
+	n.server.Handle(callHealth, n.health.Serve)
 	wire.HandleJSON(n.server, callOffer, n.serveOffer)
 	for name, answer := range n.cfg.Calls {
 		n.server.Handle(name, answer)
@@ -196,9 +198,10 @@ func (n *Node) startRaft(_ context.Context, snaps storage.Snapshots) error {
 	n.localReads, n.remoteReads = &readRounds{run: n.readLocal}, &readRounds{run: n.readRemote}
 	logs, stable, shown := n.stores.ForRaft(snaps, n.replayed, func() uint64 { index, _ := n.sm.Applied(); return index })
 	votes := wire.NewVoteTransport(n.network.Transport(), n.members, n.noteVote)
+	votes.Unfit = n.health.Unfit
 	transport := &wire.LeaderTransport{
 		Transport: votes, Written: n.log.Written, Replicates: n.replicates, HasSpace: n.members.HasSpace, Commits: &n.commits,
-		Log: logs, Votes: n.votes,
+		Log: logs, Votes: n.votes, Unfit: n.health.Unfit,
 	}
 	r, err := raft.NewRaft(n.raftConfig(), n.machine, logs, stable, shown, transport)
 	if err != nil {
@@ -220,6 +223,7 @@ func (n *Node) startRaft(_ context.Context, snaps storage.Snapshots) error {
 			}
 		case raft.LeaderObservation:
 			n.leadership.refresh(n.raft.LeaderWithID)
+			n.health.Refresh()
 			if state.LeaderID != "" {
 				n.noteElected()
 			}
@@ -262,6 +266,7 @@ func (n *Node) startLoops(context.Context, storage.Snapshots) error {
 	n.running.Go(func() { n.compact(n.ending) })
 	n.running.Go(func() { n.watchLeader(n.ending) })
 	n.running.Go(func() { n.catchUp(n.ending) })
+	n.running.Go(func() { n.health.Run(n.ending) })
 	n.network.Serve(n.serve)
 	return nil
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,17 +29,53 @@ const (
 )
 
 // Transfer transfers leadership to the given voter, or to any other voter if to is empty. It may be called on any node.
-// It returns nil once the old leader has seen the new one, or if to is already the leader.
+// It returns nil once this node knows that the requested voter leads.
 func (n *Node) Transfer(ctx context.Context, to string) error {
-	return n.gate.run(func() error {
+	return n.gate.run(func() (err error) {
 		l := n.leadership.load()
 		if l.forward == nil {
-			return n.transferFrom(ctx, to)
+			err = n.transferFrom(ctx, to)
+		} else {
+			_, err = n.peers.Call(ctx, l.forward.addr(), callTransfer, []byte(to))
+			err = wire.Decoded(err)
 		}
-		_, err := n.peers.Call(ctx, l.forward.addr(), callTransfer, []byte(to))
-		return wire.Decoded(err)
+		for _, refusal := range []error{ErrNoLeader, ErrTimeout, ErrUnknownMember, ErrLastVoter, ErrNoQuorum, ErrNotPossible} {
+			if errors.Is(err, refusal) {
+				return err
+			}
+		}
+		if isNamed(string(l.leader), to) {
+			return err
+		}
+		return n.transferOutcome(ctx, string(l.leader), to, err)
 	})
 }
+
+// transferOutcome determines the result of a transfer from who leads afterwards. The old leader's result, reported, is
+// unreliable: Raft times out if that node is slow to step down, and succeeds whichever voter wins the election.
+func (n *Node) transferOutcome(ctx context.Context, from, to string, reported error) error {
+	ctx, cancel := context.WithTimeout(ctx, longestElection)
+	defer cancel()
+	leader, moved := "", false
+	// Prefer to wait until this node follows the new leader, so that its status agrees with the result.
+	err := await(ctx, func() bool {
+		leader = n.health.Diagnosis().Leader()
+		moved = leader != "" && leader != from
+		return moved && leader == string(n.leadership.load().leader)
+	})
+	switch {
+	case moved && (to == "" || isNamed(leader, to)):
+		return nil
+	case moved:
+		return wire.NotPossible("%s gave up leadership, but %s was elected instead of %s", nodeid.Of(from), nodeid.Of(leader), to)
+	case leader == from && reported != nil:
+		return wire.NotPossible("%s is still the leader: %v", nodeid.Of(from), reported)
+	}
+	return fmt.Errorf("no successor of %s is known yet: %w", nodeid.Of(from), cmp.Or(reported, err))
+}
+
+// isNamed reports whether name is a server's ID or the ID of its node.
+func isNamed(server, name string) bool { return name == server || name == nodeid.Of(server) }
 
 func (n *Node) serveTransfer(ctx context.Context, body []byte) ([]byte, error) {
 	return nil, wire.Coded(n.transferFrom(ctx, string(body)))
@@ -65,7 +102,7 @@ func (n *Node) transferFrom(ctx context.Context, to string, excluded ...string) 
 	if !l.accepts() {
 		return wire.ErrNoLeader
 	}
-	if to == n.cfg.NodeID || to == nodeid.Of(n.cfg.NodeID) {
+	if isNamed(n.cfg.NodeID, to) {
 		return nil // the target is already the leader
 	}
 	target, err := n.transferTarget(ctx, to, excluded)
@@ -99,13 +136,16 @@ func (n *Node) transferTarget(ctx context.Context, to string, excluded []string)
 		if s.ID == raft.ServerID(n.cfg.NodeID) || s.Suffrage != raft.Voter || slices.Contains(excluded, string(s.ID)) {
 			continue
 		}
-		if to == "" || string(s.ID) == to || nodeid.Of(string(s.ID)) == to {
+		if to == "" || isNamed(string(s.ID), to) {
 			others = append(others, s)
 		}
 	}
+	fit := slices.DeleteFunc(slices.Clone(others), func(s raft.Server) bool { return n.health.Unfit(string(s.ID)) })
 	switch {
+	case len(fit) > 0:
+		return n.longestLog(ctx, fit)
 	case len(others) > 0:
-		return n.longestLog(ctx, others)
+		return raft.Server{}, wire.NotPossible("%s cannot lead: it is down, its disk is slow, or it lacks working links to a quorum", nodeid.Of(string(others[0].ID)))
 	case to != "":
 		return raft.Server{}, fmt.Errorf("%w: no voter %s", wire.ErrUnknownMember, to)
 	default:
@@ -132,7 +172,8 @@ func (n *Node) longestLog(ctx context.Context, servers []raft.Server) (best raft
 func (n *Node) awaitOtherLeader(ctx context.Context) error {
 	for {
 		l := n.leadership.load()
-		if l.forward != nil {
+		// If the new leader's messages do not arrive, or wait for this node's disk, only the peers' reports name it.
+		if l.forward != nil || n.Leaderless() > n.cfg.HeartbeatTimeout && n.health.Diagnosis().Leader() != "" {
 			return nil
 		}
 		if l.accepts() {

@@ -81,13 +81,13 @@ spec:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 2
             failureThreshold: 1800
-          livenessProbe:
+          livenessProbe: # never /readyz: a restart does not repair a slow disk or a broken link
             httpGet: {path: /healthz, port: http}
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
             httpGet: {path: /readyz, port: http}
-            periodSeconds: 5
+            periodSeconds: 1 # three failures remove an impaired node from the Service
             timeoutSeconds: 5
           resources:
             requests: {cpu: 500m, memory: 1Gi}

@@ -23,8 +23,9 @@ allowed() {
     cluster/clustertest | cluster/raftlogger) ;;
     cluster/wire) echo internal snapshot cluster/raftlogger ;;
     cluster/storage) echo internal cluster/raftlogger ;;
-    cluster/membership) echo event internal fsm/access cluster/wire ;;
-    cluster) echo event internal snapshot cluster/raftlogger cluster/wire cluster/storage cluster/membership ;;
+    cluster/health) echo internal cluster/wire ;;
+    cluster/membership) echo event internal fsm/access cluster/wire cluster/health ;;
+    cluster) echo event internal snapshot cluster/raftlogger cluster/wire cluster/storage cluster/membership cluster/health ;;
 
     feature/process) echo event internal client/api ;; # programs link it, to test their processes
     feature/agents) echo event internal client client/api fsm/access ;; # its tools are a client of the API

@@ -126,6 +126,19 @@ func (m *Membership) gossipConfig() *memberlist.Config {
 	return c
 }
 
+// Ping reports whether a server responds to a UDP packet on its gossip port. Gossip itself hides a blocked port,
+// because it falls back to indirect probes.
+func (m *Membership) Ping(id string) bool {
+	i, _ := m.roster.get(id)
+	addr, err := netip.ParseAddrPort(i.gossip)
+	list := m.list.Load()
+	if err != nil || list == nil {
+		return false
+	}
+	_, err = list.Ping(i.name, net.UDPAddrFromAddrPort(addr))
+	return err == nil
+}
+
 // lookup resolves host:port to an address. empty is the address for an empty host.
 func (m *Membership) lookup(ctx context.Context, hostPort string, empty netip.Addr) (netip.AddrPort, error) {
 	all, err := m.lookupAll(ctx, hostPort, empty)

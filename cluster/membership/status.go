@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cairn/cluster/health"
 	"cairn/event"
 	"cairn/internal/nodeid"
 	"cairn/internal/space"
@@ -28,6 +29,8 @@ type Status struct {
 	Members    []Member `json:"members"`  // sorted by node ID
 
 	Reason string `json:"reason,omitzero"` // explains a lasting outage: no cluster yet, no quorum, or appends blocked after a restore
+
+	Problems []health.Problem `json:"problems,omitempty"` // faults found by health probes; package cluster sets it
 
 	DiskFull bool `json:"disk_full,omitzero"` // appends are refused because too few voters have free disk space
 

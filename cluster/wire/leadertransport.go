@@ -36,12 +36,16 @@ type LeaderTransport struct {
 	Log        raft.LogStore            // the local Raft log
 	Votes      func(raft.ServerID) bool // whether a server is a voter; nil = all are
 	Commits    *Commits
+	Unfit      Unfit
 	answered   sync.Map // maps raft.ServerID to the time.Time of its last response
 	installed  sync.Map // maps raft.ServerID to the last index (uint64) of the snapshot that it installed
 }
 
 // AppendEntries sends entries or a heartbeat.
 func (t *LeaderTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if t.Unfit.drops(args.RPCHeader) {
+		return errUnfit
+	}
 	t.shape(id, args)
 	begun := time.Now()
 	err := t.Transport.AppendEntries(id, target, args, resp)
@@ -63,17 +67,21 @@ func (t *LeaderTransport) AppendEntriesPipeline(id raft.ServerID, target raft.Se
 	if err != nil {
 		return nil, err
 	}
-	return limitedPipeline{t.Commits.pipeline(p), func(args *raft.AppendEntriesRequest) { t.shape(id, args) }}, nil
+	return limitedPipeline{t.Commits.pipeline(p), func(args *raft.AppendEntriesRequest) { t.shape(id, args) }, t.Unfit}, nil
 }
 
 // limitedPipeline adjusts each request with LeaderTransport.shape before sending it.
 type limitedPipeline struct {
 	raft.AppendPipeline
 	shape func(*raft.AppendEntriesRequest)
+	unfit Unfit
 }
 
 // AppendEntries sends entries.
 func (p limitedPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	if p.unfit.drops(args.RPCHeader) {
+		return nil, errUnfit
+	}
 	p.shape(args)
 	return p.AppendPipeline.AppendEntries(args, resp)
 }

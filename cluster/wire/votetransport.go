@@ -23,9 +23,21 @@ import (
 type VoteTransport struct {
 	Transport
 	Contacts
+	Unfit Unfit
 	calls chan raft.RPC
 	voted func(took time.Duration)
 }
+
+// Unfit reports whether a server must not lead, without blocking. If it is nil, all may lead.
+//
+// Both the sender and the receiver drop such a server's pre-vote and AppendEntries requests, because either may lack
+// the evidence or run an older release. The server thus loses leadership and starts no election, but it still votes
+// and stores entries. A leadership transfer would depend on the very disk or link that has failed.
+type Unfit func(server string) bool
+
+func (u Unfit) drops(h raft.RPCHeader) bool { return u != nil && u(string(h.ID)) }
+
+var errUnfit = errors.New("the sender must not lead: its disk is slow, or it lacks working links to a quorum")
 
 // Contacts provides the membership state with which VoteTransport filters Raft requests.
 type Contacts interface {
@@ -68,6 +80,9 @@ func (t *VoteTransport) RequestVote(id raft.ServerID, target raft.ServerAddress,
 
 // RequestPreVote asks whether a server would give its vote.
 func (t *VoteTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	if t.Unfit.drops(args.RPCHeader) {
+		return errUnfit
+	}
 	t.Handshake(string(id))
 	if !t.HandshakeDone(string(id)) {
 		return errNoHandshake
@@ -117,10 +132,18 @@ func (t *VoteTransport) Guard(end <-chan struct{}, r Follower, patience time.Dur
 				rpc.Respond(&raft.RequestPreVoteResponse{}, errNoHandshake)
 				continue
 			}
+			if t.Unfit.drops(c.RPCHeader) {
+				rpc.Respond(&raft.RequestPreVoteResponse{}, errUnfit)
+				continue
+			}
 			rpc.Command = t.admitPre(c, r)
 		case *raft.AppendEntriesRequest:
 			if !t.AcceptsLeader(string(c.ID)) {
 				rpc.Respond(&raft.AppendEntriesResponse{}, errNoHandshake)
+				continue
+			}
+			if t.Unfit.drops(c.RPCHeader) {
+				rpc.Respond(&raft.AppendEntriesResponse{}, errUnfit)
 				continue
 			}
 			if len(c.Entries) > 0 && !t.AcceptsEntries() {

@@ -28,6 +28,16 @@ tests:
       - {expr: 'ALERTS', eval_time: 20m, exp_samples: []}
       - {expr: 'ALERTS', eval_time: 1h, exp_samples: []}
 
+  - name: one node reports a broken link, and another cluster only restarts a node
+    interval: 1m
+    input_series:
+      - {series: 'cairn_cluster_problems{job="a",instance="1",kind="link"}', values: '0x9'}
+      - {series: 'cairn_cluster_problems{job="a",instance="2",kind="link"}', values: '0 1x8'}
+      - {series: 'cairn_cluster_problems{job="b",instance="1",kind="unreachable"}', values: '0x2 1 1 0x4'}
+      - {series: 'cairn_leader{job="a",instance="1"}', values: '1x9'}
+    promql_expr_test:
+      - {expr: 'count by (alertname, job) (ALERTS{alertstate="firing"})', eval_time: 4m, exp_samples: [{labels: '{alertname="CairnDegraded",job="a"}', value: 1}]}
+
   - name: none leads
     interval: 1m
     input_series:

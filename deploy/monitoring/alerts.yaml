@@ -57,11 +57,22 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "One more node failure will lose the quorum and stop appends. Start the nodes that are down, free disk space, or add a node."
+          summary: "One more node failure will lose the quorum and stop appends. 'cairn cluster status' shows the cause."
           description: >-
-            `cairn cluster status` shows which node is down or has a full disk. Start it, free some space, or add a node as in
+            `cairn cluster status` shows which node is down, which disk is full or slow, or which link is broken. Repair it, or add a node as in
             docs/deploy.md#more-nodes-or-fewer.
           runbook: docs/watch.md#cairnnextfailurestops
+
+      - alert: CairnDegraded
+        expr: max by (job) (cairn_cluster_problems{kind!="no-leader"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A node, a disk or a link between nodes is failing. 'cairn cluster status' names it."
+          description: >-
+            The cluster may still serve requests, but it may not survive another failure. Repair the reported fault before you
+            restart any healthy node. See docs/recovery.md#partial-faults.
+          runbook: docs/watch.md#cairndegraded
 
       - alert: CairnMemberAway
         expr: cairn:member_alive == 0

@@ -115,6 +115,9 @@ func statusOf(s cluster.Status) api.Cluster {
 			status.Members[i].ArchiveError = member.Archive.Failure
 		}
 	}
+	for _, p := range s.Problems {
+		status.Problems = append(status.Problems, api.ClusterProblem(p))
+	}
 	status.Archive = archiveOf(&s)
 	return status
 }
@@ -182,7 +185,8 @@ func (s *Service) transfer(x *request.Exchange) error {
 	}
 	x.LogAct("transfer the leadership", "to", request.Clip(to))
 	if err := s.Cluster.Transfer(ctx, to); err != nil {
-		return s.NotFound(err, fmt.Sprintf("there is no voting member %q, and only a voter can lead", request.Clip(to)))
+		err = s.NotFound(err, fmt.Sprintf("there is no voting member %q, and only a voter can lead", request.Clip(to)))
+		return s.ChangeErrorWith(err, "the cluster status shows the leader")
 	}
 	return x.AnswerNothing()
 }

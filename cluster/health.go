@@ -1,0 +1,92 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"cairn/cluster/health"
+	"cairn/cluster/membership"
+	"cairn/cluster/wire"
+)
+
+const callHealth = "health"
+
+// newMonitor connects a health monitor to this node. It must not run before Raft does.
+func (n *Node) newMonitor() *health.Monitor {
+	return health.NewMonitor(health.Config{
+		Server: n.cfg.NodeID, Interval: max(time.Second, n.cfg.HeartbeatTimeout), Sync: n.probeDisk, Diagnosed: n.diagnosed,
+		State: func() health.State {
+			s := health.State{Servers: membership.Servers(n.raft), Term: n.raft.CurrentTerm(), Leader: string(n.leadership.load().leader)}
+			s.Applied, _ = n.sm.Applied()
+			return s
+		},
+		Call: func(ctx context.Context, to raft.Server, body []byte) ([]byte, error) {
+			return n.ask(ctx, to, callHealth, body)
+		},
+		Ping: func(server string) bool { return n.members.Ping(server) },
+	})
+}
+
+// probeDisk syncs one byte next to the Raft log. The file is never read, so an error is not fatal.
+func (n *Node) probeDisk() {
+	if given := n.cfg.Stores; given != nil {
+		if given.Probe != nil {
+			given.Probe()
+		}
+		return
+	}
+	f, err := os.OpenFile(filepath.Join(filepath.Dir(n.cfg.StableDB), "probe"), os.O_WRONLY|os.O_CREATE, 0o600)
+	if err == nil {
+		_, err = f.Write([]byte{0})
+		err = errors.Join(err, f.Sync(), f.Close())
+	}
+	if err != nil && !n.cfg.Room().Low { // a full disk has its own warning
+		n.logger.Warn("could not probe the disk", "error", err, "hint", "check the disk of the data directory")
+	}
+}
+
+// diagnosed logs changes of the diagnosis. The transports drop the messages of an unfit leader, so its followers need
+// not wait for the heartbeat timeout.
+func (n *Node) diagnosed(before, now *health.Diagnosis) {
+	const hint = "'cairn cluster status' names the suspected node or link; see docs/recovery.md, 'Partial faults'"
+	if now.Impairment != "" && before.Impairment == "" {
+		n.logger.Warn("this node rejects requests", "reason", "it "+now.Impairment, "hint", hint)
+	} else if now.Impairment == "" && before.Impairment != "" {
+		n.logger.Info("this node accepts requests again")
+	}
+	v := n.leadership.load()
+	if leader := string(v.leader); slices.Contains(now.Unfit, leader) && !slices.Contains(before.Unfit, leader) {
+		n.logger.Warn("replacing the leader: its disk is slow, or it lacks working links to a quorum", "leader", leader, "hint", hint)
+		if v.forward != nil {
+			n.running.Go(func() { n.shortenTimeouts(n.ending, v) })
+		}
+	}
+}
+
+// admit rejects a request if this node is impaired. It first waits briefly, in case the fault has just ended and so
+// that callers that retry do not spin. The error wraps ErrTimeout, because clients of every release avoid a node after
+// that error, whereas they return to it after ErrNoLeader.
+func (n *Node) admit(ctx context.Context) error {
+	if n.health.Diagnosis().Impairment != "" {
+		membership.Pause(ctx, longestPause, nil)
+	}
+	if why := n.health.Diagnosis().Impairment; why != "" {
+		return fmt.Errorf("%w: this node %s; use another node", wire.ErrTimeout, why)
+	}
+	return nil
+}
+
+// withHealth adds the diagnosis to a status that is based only on which members respond.
+func withHealth(s Status, d *health.Diagnosis) Status {
+	if s.Problems = d.Problems(); len(s.Problems) > 0 {
+		s.Survives = min(s.Survives, d.Survives())
+	}
+	return s
+}

@@ -1,0 +1,151 @@
+// Package health detects lasting partial faults, which Raft's heartbeats do not reveal: a slow disk, a link that works
+// in only one direction, or a link that drops large packets.
+//
+// Each node probes its disk and its links, and exchanges the results with its peers (monitor.go). Pure functions of
+// that evidence decide which nodes should serve and lead (this file), and describe the faults (problems.go). Probes
+// bypass the queues in which requests wait, and disks are compared with each other, so overload is not a fault.
+//
+// Package cluster acts on a diagnosis only by rejecting requests and dropping Raft messages. A wrong diagnosis can
+// therefore cost availability, but never safety. All exported methods are safe for concurrent use.
+package health
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"cairn/internal/nodeid"
+)
+
+// A disk is slow if its syncs take at least slowSync, and slowFactor times as long as those of another voter. A request
+// can wait for three syncs in a row, so a faster disk still serves it within a second.
+const (
+	slowSync   = 250 * time.Millisecond
+	slowFactor = 4
+)
+
+// link is the result of one node's recent probes of another. The zero value means that they are inconclusive.
+type link string
+
+const (
+	linkUp        link = "up"
+	linkNoGossip  link = "no-gossip"  // calls succeed, but gossip pings fail
+	linkSmallOnly link = "small-only" // only calls that fit in one packet succeed
+	linkDown      link = "down"
+)
+
+func (l link) works() bool  { return l == linkUp || l == linkNoGossip }
+func (l link) broken() bool { return l == linkSmallOnly || l == linkDown }
+
+// report is what one node has observed itself. It is immutable once it is published.
+type report struct {
+	Server   string `json:"server"`
+	Run      string `json:"run"`      // changes when the process restarts
+	Sequence uint64 `json:"sequence"` // orders the reports of one run
+
+	Term    uint64 `json:"term"`
+	Leader  string `json:"leader"`
+	Applied uint64 `json:"applied"`
+	Stalled bool   `json:"stalled"` // the node applies nothing although the leader is ahead
+
+	// SyncLow and SyncHigh are a low and a high estimate of the disk's recent sync latency, or 0 if it is unknown.
+	SyncLow  time.Duration `json:"sync_low"`
+	SyncHigh time.Duration `json:"sync_high"`
+
+	Links map[string]link `json:"links"` // by the ID of the called server
+}
+
+// Evidence is what one node knows about the cluster at one moment. It is immutable.
+type Evidence struct {
+	self    string
+	servers []string // sorted
+	voters  []string
+	reports map[string]report // recent reports, including this node's; nodes of release 0.5 send none
+}
+
+// Leader returns the leader of the latest Raft term that any node reports, or "" if none is known.
+func (e *Evidence) Leader() string {
+	latest := e.reports[e.self]
+	for _, id := range e.servers {
+		if r := e.reports[id]; r.Term > latest.Term || r.Term == latest.Term && latest.Leader == "" {
+			latest = r
+		}
+	}
+	return latest.Leader
+}
+
+// slow reports whether a server's disk is slow. It compares that disk's low estimate with the others' high estimates,
+// so that no disk stands out when all slow down or recover at about the same time.
+func (e *Evidence) slow(id string) bool {
+	own := e.reports[id].SyncLow
+	return own >= slowSync && slices.ContainsFunc(e.voters, func(other string) bool {
+		high := e.reports[other].SyncHigh
+		return high > 0 && own >= slowFactor*high
+	})
+}
+
+// mayConnect reports whether neither server has found the link between them broken.
+func (e *Evidence) mayConnect(a, b string) bool {
+	return !e.reports[a].Links[b].broken() && !e.reports[b].Links[a].broken()
+}
+
+// connects is like mayConnect, but also requires a recent successful probe.
+func (e *Evidence) connects(a, b string) bool {
+	return e.mayConnect(a, b) && (e.reports[a].Links[b].works() || e.reports[b].Links[a].works())
+}
+
+// canLead reports whether a voter has a healthy disk, and links to enough such voters among alive to form a quorum.
+func (e *Evidence) canLead(id string, alive []string, linked func(a, b string) bool) bool {
+	votes := 0
+	for _, other := range alive {
+		if !e.slow(other) && (other == id || linked(id, other)) {
+			votes++
+		}
+	}
+	return !e.slow(id) && votes > len(e.voters)/2
+}
+
+// hasQuorum reports whether any of the voters in alive can lead without the other voters.
+func (e *Evidence) hasQuorum(alive []string, linked func(a, b string) bool) bool {
+	return slices.ContainsFunc(alive, func(id string) bool { return e.canLead(id, alive, linked) })
+}
+
+// unfit returns the voters that should not lead. It returns none unless probes show that another voter can lead,
+// because an impaired leader is better than none.
+func (e *Evidence) unfit() []string {
+	if !e.hasQuorum(e.voters, e.connects) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(e.voters), func(id string) bool { return e.canLead(id, e.voters, e.mayConnect) })
+}
+
+// impairment returns why clients should use another node than this one, or "" if they need not.
+func (e *Evidence) impairment() string {
+	switch leader := e.Leader(); {
+	case e.slow(e.self) && e.hasQuorum(e.voters, e.connects):
+		return "has a slow or hung disk"
+	case !e.mayConnect(e.self, leader):
+		return fmt.Sprintf("has a broken network link with the leader, %s", nodeid.Of(leader))
+	}
+	return ""
+}
+
+// Survives returns how many voters can fail, in the worst case, before no healthy and connected quorum remains.
+func (e *Evidence) Survives() int { return max(0, e.failuresToStop(e.voters, 0)-1) }
+
+// failuresToStop returns the least number of failures among alive[from:] that leaves no quorum, or the number of voters
+// if no such failures exist.
+func (e *Evidence) failuresToStop(alive []string, from int) int {
+	if !e.hasQuorum(alive, e.mayConnect) {
+		return 0
+	}
+	least := len(e.voters)
+	for i := from; i < len(alive); i++ {
+		least = min(least, 1+e.failuresToStop(without(alive, alive[i]), i))
+	}
+	return least
+}
+
+func without(ids []string, id string) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(other string) bool { return other == id })
+}

@@ -1,0 +1,83 @@
+package health
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// evidence returns what self knows about voters with one-letter names, of which "a" leads. The faults are:
+//
+//	a>b  a cannot call b       a#b  large packets from a to b are lost    a~b  gossip from a to b is lost
+//	a!   a's disk is slow      a?   there is no report from a
+func evidence(self, voters, faults string) *Evidence {
+	ids := strings.Split(voters, "")
+	e := &Evidence{self: self, servers: ids, voters: ids, reports: map[string]report{}}
+	has := func(fault string) bool { return slices.Contains(strings.Fields(faults), fault) }
+	for _, id := range ids {
+		r := report{Term: 2, Leader: "a", SyncLow: time.Millisecond, SyncHigh: time.Millisecond, Links: map[string]link{}}
+		if has(id + "!") {
+			r.SyncLow, r.SyncHigh = time.Second, time.Second
+		}
+		for _, other := range without(ids, id) {
+			r.Links[other] = linkUp
+			for sign, state := range map[string]link{">": linkDown, "#": linkSmallOnly, "~": linkNoGossip} {
+				if has(id + sign + other) {
+					r.Links[other] = state
+				}
+			}
+		}
+		if !has(id + "?") {
+			e.reports[id] = r
+		}
+	}
+	return e
+}
+
+func summary(problems []Problem) string {
+	var parts []string
+	for _, p := range problems {
+		parts = append(parts, p.Kind+":"+strings.Join(p.Nodes, ""))
+	}
+	return strings.Join(parts, " ")
+}
+
+func TestEvidence(t *testing.T) {
+	type verdict struct {
+		unfit    string
+		impaired bool
+		survives int
+		problems string
+	}
+	for _, c := range []struct {
+		name, self, voters, faults string
+		want                       verdict
+	}{
+		{"healthy", "a", "abc", "", verdict{"", false, 1, ""}},
+		{"five healthy", "a", "abcde", "", verdict{"", false, 2, ""}},
+		{"single slow node", "a", "a", "a!", verdict{"", false, 0, ""}},
+		{"slow leader", "a", "abc", "a!", verdict{"a", true, 0, "slow-disk:a"}},
+		{"slow follower", "a", "abc", "b!", verdict{"b", false, 0, "slow-disk:b leader-critical:a"}},
+		{"all slow", "a", "abc", "a! b! c!", verdict{"", false, 1, ""}},
+		{"slow majority", "a", "abc", "a! b!", verdict{"", false, 0, "slow-disk:a slow-disk:b leader-critical:a"}},
+		{"slow leader that is needed", "a", "abc", "a! c? a>c b>c", verdict{"", false, 0, "unreachable:c slow-disk:a leader-critical:a"}},
+		{"leader cannot be called", "b", "abc", "b>a c>a", verdict{"a", true, 0, "unreachable:a"}},
+		{"follower cannot call", "b", "abc", "b>a b>c", verdict{"b", true, 0, "link:b leader-critical:a"}},
+		{"leader loses large packets", "c", "abc", "a#b a#c", verdict{"a", true, 0, "large-packets:a"}},
+		{"all lose large packets", "a", "abc", "a#b a#c b#c", verdict{"", false, 0, "large-packets:a large-packets:bc leader-critical:a"}},
+		{"link of the leader", "c", "abc", "a>b b>a", verdict{"", false, 0, "link:ab"}},
+		{"link between followers", "a", "abc", "b>c c>b", verdict{"", false, 0, "link:bc leader-critical:a"}},
+		{"isolated", "b", "abc", "a? c? b>a b>c", verdict{"", true, 0, "link:bac leader-critical:a"}},
+		{"gossip", "a", "abc", "b~a c~a", verdict{"", false, 1, "gossip:a"}},
+		{"quorum only with a slow voter", "a", "abcde", "b! a>d a>e", verdict{"ab", false, 0, "link:a slow-disk:b"}},
+		{"older peers", "a", "abc", "b? c?", verdict{"", false, 1, ""}},
+		{"older leader cannot be called", "b", "abc", "a? b>a c>a", verdict{"a", true, 0, "unreachable:a"}},
+		{"slow leader and an older follower", "a", "abc", "a! c?", verdict{"a", true, 0, "slow-disk:a"}},
+	} {
+		e := evidence(c.self, c.voters, c.faults)
+		if got := (verdict{strings.Join(e.unfit(), ""), e.impairment() != "", e.Survives(), summary(e.Problems())}); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", c.name, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,189 @@
+package health
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// These durations are in ticks of the monitor. A process that is paused or starved of CPU time skips ticks, so it does
+// not blame its peers for that time.
+const (
+	freshTicks  = 2 // how long a report or a successful probe counts as evidence
+	faultTicks  = 4 // how long a symptom must last to be a fault
+	gossipTicks = 6 // the same for gossip pings, which have a short timeout and are not retransmitted
+
+	// If the fit voters elect no leader within electionTicks, they have a fault that the probes miss. Any voter may then
+	// lead for fallbackTicks.
+	electionTicks = 8
+	fallbackTicks = 60
+)
+
+// State is a node's own view of Raft.
+type State struct {
+	Servers       []raft.Server
+	Leader        string
+	Term, Applied uint64
+}
+
+// Config connects a Monitor to its node. All fields are required.
+type Config struct {
+	Server   string        // this node's server ID
+	Interval time.Duration // duration of a tick; each tick starts one round of probes
+
+	State     func() State                                                           // must not wait for the disk
+	Call      func(ctx context.Context, to raft.Server, body []byte) ([]byte, error) // invokes a peer's Monitor.Serve
+	Ping      func(server string) bool                                               // probes a peer's gossip port
+	Sync      func()                                                                 // makes a small durable write
+	Diagnosed func(before, now *Diagnosis)                                           // receives each diagnosis; must not block
+}
+
+// Diagnosis holds the evidence and the conclusions on which a node acts. It is immutable.
+type Diagnosis struct {
+	Evidence
+	Unfit      []string // servers that must not be or become the leader
+	Impairment string   // why this node should reject requests; "" if it should not
+	Stalled    bool     // this node applies nothing although the leader is ahead
+}
+
+// Monitor collects evidence and keeps a current Diagnosis.
+type Monitor struct {
+	cfg     Config
+	run     string
+	wake    chan struct{}
+	current atomic.Pointer[Diagnosis]
+	probes  sync.WaitGroup
+
+	mu         sync.Mutex // guards the following fields, and those of each peer
+	peers      map[string]*peer
+	disk       disk
+	applied    uint64 // this node's applied index at the last tick
+	stalled    int    // consecutive ticks in which this node was behind the leader and applied nothing
+	leaderless int    // consecutive ticks with unfit voters and no leader
+	fallback   int    // remaining ticks in which any voter may lead
+}
+
+// NewMonitor returns a Monitor, which finds no faults until Run is called.
+func NewMonitor(cfg Config) *Monitor {
+	m := &Monitor{cfg: cfg, run: rand.Text(), wake: make(chan struct{}, 1)}
+	m.current.Store(&Diagnosis{})
+	return m
+}
+
+// Diagnosis returns the latest diagnosis without blocking.
+func (m *Monitor) Diagnosis() *Diagnosis { return m.current.Load() }
+
+// Unfit reports whether a server must not be or become the leader. It does not block.
+func (m *Monitor) Unfit(server string) bool { return slices.Contains(m.Diagnosis().Unfit, server) }
+
+// Refresh requests a new diagnosis before the next tick. It does not block.
+func (m *Monitor) Refresh() { notify(m.wake) }
+
+func notify(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Run probes and diagnoses until ctx is done, and then waits for the probes in progress.
+func (m *Monitor) Run(ctx context.Context) {
+	defer m.probes.Wait()
+	syncs := make(chan struct{}, 1)
+	defer close(syncs)
+	m.probes.Go(func() { m.probeDisk(syncs) })
+	ticker := time.NewTicker(m.cfg.Interval)
+	defer ticker.Stop()
+	for tick := true; ; {
+		state, before := m.cfg.State(), m.Diagnosis()
+		if tick && len(state.Servers) > 1 { // a single node has no disk to compare with
+			m.advance(state, before)
+			notify(syncs)
+		}
+		now := m.diagnose(state, before)
+		m.current.Store(now)
+		m.cfg.Diagnosed(before, now)
+		// Peers learn of a change immediately, so that they do not avoid a node that has recovered.
+		was, own := before.reports[m.cfg.Server], now.reports[m.cfg.Server]
+		if tick || own.Leader != was.Leader || !maps.Equal(own.Links, was.Links) {
+			m.probePeers(ctx, state.Servers)
+		}
+		select {
+		case <-ticker.C:
+			tick = true
+		case <-m.wake:
+			tick = false
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// advance ages all observations by one tick.
+func (m *Monitor) advance(state State, last *Diagnosis) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, p := range m.peers {
+		p.advance()
+	}
+	m.disk.sample()
+	leader := last.Leader()
+	m.stalled = streak(m.stalled, state.Applied == m.applied && state.Applied < last.reports[leader].Applied)
+	m.applied = state.Applied
+	m.leaderless = streak(m.leaderless, leader == "" && len(last.Unfit) > 0)
+	if m.fallback = max(0, m.fallback-1); m.leaderless >= electionTicks {
+		m.fallback = fallbackTicks
+	}
+}
+
+// streak counts the consecutive ticks in which a condition holds.
+func streak(ticks int, holds bool) int {
+	if holds {
+		return ticks + 1
+	}
+	return 0
+}
+
+// diagnose updates the set of peers, and builds this node's report and a diagnosis.
+func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	e := Evidence{self: m.cfg.Server, reports: map[string]report{}}
+	own := report{
+		Server: e.self, Run: m.run, Sequence: last.reports[e.self].Sequence + 1, Links: map[string]link{},
+		Term: state.Term, Leader: state.Leader, Applied: state.Applied, Stalled: m.stalled >= faultTicks && state.Applied == m.applied,
+	}
+	own.SyncLow, own.SyncHigh = m.disk.estimates()
+	if last.slow(e.self) { // one fast sync does not show that a slow disk has recovered
+		own.SyncLow = own.SyncHigh
+	}
+	peers := map[string]*peer{}
+	for _, s := range state.Servers {
+		id := string(s.ID)
+		if e.servers = append(e.servers, id); s.Suffrage == raft.Voter {
+			e.voters = append(e.voters, id)
+		}
+		if id == e.self {
+			continue
+		}
+		p := cmp.Or(m.peers[id], &peer{})
+		peers[id], own.Links[id] = p, p.link()
+		if p.report.Server != "" && p.sinceReport <= freshTicks {
+			e.reports[id] = p.report
+		}
+	}
+	slices.Sort(e.servers)
+	m.peers, e.reports[e.self] = peers, own
+	d := &Diagnosis{Evidence: e, Impairment: e.impairment(), Stalled: own.Stalled}
+	if m.fallback == 0 {
+		d.Unfit = e.unfit()
+	}
+	return d
+}

@@ -1,0 +1,149 @@
+package health
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"cairn/cluster/wire"
+)
+
+// A scenario changes the configuration of a monitor. active reports whether its fault is in effect.
+type scenario func(c *Config, active func() bool)
+
+// slowSyncs gives the disks of some servers a repeating sequence of latencies.
+func slowSyncs(latencies map[string][]time.Duration) scenario {
+	return func(c *Config, active func() bool) {
+		count := 0
+		c.Sync = func() {
+			if own := latencies[c.Server]; own != nil && active() {
+				time.Sleep(own[count%len(own)] * time.Millisecond)
+				count++
+			}
+		}
+	}
+}
+
+// callsOfA runs intercept before each call from or to server "a".
+func callsOfA(intercept func(size int) error) scenario {
+	return func(c *Config, active func() bool) {
+		call := c.Call
+		c.Call = func(ctx context.Context, to raft.Server, body []byte) ([]byte, error) {
+			if active() && (c.Server == "a" || to.ID == "a") {
+				if err := intercept(len(body)); err != nil {
+					return nil, err
+				}
+			}
+			return call(ctx, to, body)
+		}
+	}
+}
+
+func changeState(c *Config, change func(*State)) {
+	state := c.State
+	c.State = func() State {
+		s := state()
+		change(&s)
+		return s
+	}
+}
+
+// watch runs three monitors, with a fault from second 10 to 30, and passes their diagnoses to check twice a second.
+func watch(t *testing.T, s scenario, check func(second float64, d *Diagnosis)) {
+	synctest.Test(t, func(t *testing.T) {
+		begun := time.Now()
+		second := func() float64 { return time.Since(begun).Seconds() }
+		servers := []raft.Server{{ID: "a"}, {ID: "b"}, {ID: "c"}}
+		monitors := map[raft.ServerID]*Monitor{}
+		for _, server := range servers {
+			c := Config{
+				Server: string(server.ID), Interval: time.Second,
+				Sync: func() {}, Ping: func(string) bool { return true }, Diagnosed: func(_, _ *Diagnosis) {},
+				State: func() State { return State{Servers: servers, Leader: "a", Term: 2, Applied: uint64(10 * second())} },
+				Call: func(ctx context.Context, to raft.Server, body []byte) ([]byte, error) {
+					if err := ctx.Err(); err != nil {
+						return nil, err
+					}
+					return monitors[to.ID].Serve(ctx, body)
+				},
+			}
+			s(&c, func() bool { return second() > 10 && second() < 30 })
+			monitors[server.ID] = NewMonitor(c)
+		}
+		var running sync.WaitGroup
+		t.Cleanup(running.Wait)
+		for _, server := range servers {
+			running.Go(func() { monitors[server.ID].Run(t.Context()) })
+			time.Sleep(310 * time.Millisecond)
+		}
+		for ; second() < 40; time.Sleep(time.Second / 2) {
+			for _, m := range monitors {
+				check(second(), m.Diagnosis())
+			}
+		}
+	})
+}
+
+func TestMonitor(t *testing.T) {
+	type disks = map[string][]time.Duration
+	for name, c := range map[string]struct {
+		want string
+		scenario
+	}{
+		"slow disk":          {"slow-disk:a", slowSyncs(disks{"a": {1500}})},
+		"mostly slow disk":   {"slow-disk:a", slowSyncs(disks{"a": {600, 600, 600, 600, 600, 1}})},
+		"hung disk":          {"slow-disk:a", slowSyncs(disks{"a": {20_000}})},
+		"occasional stalls":  {"", slowSyncs(disks{"a": {2500, 1, 1, 1}})},
+		"equally slow disks": {"", slowSyncs(disks{"a": {1500}, "b": {1000}, "c": {2000}})},
+		"all disks hang":     {"", slowSyncs(disks{"a": {12_000}, "b": {12_000}, "c": {12_000}})},
+		"overloaded node":    {"", callsOfA(func(int) error { time.Sleep(2500 * time.Millisecond); return nil })},
+		"older release":      {"", callsOfA(func(int) error { return &wire.PeerError{Code: wire.CodeNoHandler} })},
+		"large packets": {"large-packets:a", callsOfA(func(size int) error {
+			if size > 1200 {
+				return context.DeadlineExceeded
+			}
+			return nil
+		})},
+		"gossip": {"gossip:a", func(c *Config, active func() bool) {
+			c.Ping = func(to string) bool { return to != "a" || !active() }
+		}},
+		"stalled follower": {"stalled:b", func(c *Config, active func() bool) {
+			changeState(c, func(s *State) {
+				if c.Server == "b" && active() {
+					s.Applied = 100
+				}
+			})
+		}},
+		"lagging follower": {"", func(c *Config, _ func() bool) {
+			if c.Server == "b" {
+				changeState(c, func(s *State) { s.Applied /= 2 })
+			}
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			watch(t, c.scenario, func(second float64, d *Diagnosis) {
+				got := summary(d.Problems())
+				if healthy := c.want == "" || second < 10 || second > 36; healthy && got != "" {
+					t.Errorf("second %.1f: %s reports %q, want nothing", second, d.self, got)
+				} else if second > 17 && second < 30 && got != c.want {
+					t.Errorf("second %.1f: %s reports %q, want %q", second, d.self, got, c.want)
+				}
+			})
+		})
+	}
+}
+
+func TestMonitor_UnfitVoterMayLeadIfNoOtherIsElected(t *testing.T) {
+	watch(t, func(c *Config, active func() bool) {
+		slowSyncs(map[string][]time.Duration{"a": {1500}})(c, active)
+		changeState(c, func(s *State) { s.Leader = "" })
+	}, func(second float64, d *Diagnosis) {
+		if unfit := len(d.Unfit) > 0; second > 16 && second < 22 && !unfit || second > 25 && unfit {
+			t.Errorf("second %.1f: %s considers %v unfit", second, d.self, d.Unfit)
+		}
+	})
+}

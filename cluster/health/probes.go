@@ -1,0 +1,169 @@
+package health
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"cairn/cluster/wire"
+)
+
+// A probe is an RPC whose request and response are the two nodes' reports as JSON, so evidence crosses a link even if
+// only one end can call. A large probe appends paddingBytes zero bytes to the request, which exceeds a jumbo frame.
+const paddingBytes = 10_000
+
+// peer holds the observations of another server.
+type peer struct {
+	report  report
+	reached bool // a large probe has succeeded
+
+	// Ticks since the last report, and since the last successful probe of any size, large probe and gossip ping.
+	sinceReport, sinceAny, sinceLarge, sincePing int
+}
+
+func (p *peer) advance() {
+	p.sinceReport++
+	p.sinceAny++
+	p.sinceLarge++
+	p.sincePing = streak(p.sincePing, p.link().works())
+}
+
+func (p *peer) link() link {
+	switch {
+	case p.sinceAny >= faultTicks:
+		return linkDown
+	case p.sinceLarge >= faultTicks:
+		return linkSmallOnly
+	case !p.reached || p.sinceLarge > freshTicks:
+		return ""
+	case p.sincePing >= gossipTicks:
+		return linkNoGossip
+	}
+	return linkUp
+}
+
+// receive stores a report, unless a newer one has overtaken it.
+func (p *peer) receive(r report) {
+	if r.Run != p.report.Run {
+		*p = peer{} // probes that failed before the peer started are no evidence against it
+	}
+	if r.Sequence >= p.report.Sequence {
+		p.report, p.sinceReport = r, 0
+	}
+}
+
+// observe updates the observations of a server, unless it is not a peer.
+func (m *Monitor) observe(server string, update func(*peer)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p := m.peers[server]; p != nil {
+		update(p)
+		m.Refresh()
+	}
+}
+
+// probePeers starts a round of probes. Rounds overlap, so neither a slow response nor one dead connection is a fault.
+func (m *Monitor) probePeers(ctx context.Context, servers []raft.Server) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range servers {
+		p := m.peers[string(s.ID)]
+		if p == nil {
+			continue
+		}
+		m.probes.Go(func() {
+			if m.probe(ctx, s, paddingBytes) && m.cfg.Ping(string(s.ID)) {
+				m.observe(string(s.ID), func(p *peer) { p.sincePing = 0 })
+			}
+		})
+		if p.sinceLarge > 1 {
+			m.probes.Go(func() { m.probe(ctx, s, 0) })
+		}
+	}
+}
+
+// probe exchanges reports with a server, and reports whether that server responded.
+func (m *Monitor) probe(ctx context.Context, s raft.Server, padding int) bool {
+	ctx, cancel := context.WithTimeout(ctx, faultTicks*m.cfg.Interval)
+	defer cancel()
+	body, err := m.encodeReport()
+	if err == nil {
+		body, err = m.cfg.Call(ctx, s, append(body, make([]byte, padding)...))
+	}
+	// Release 0.5 rejects the call after it has read the whole request, which proves the link too.
+	refused, ok := errors.AsType[*wire.PeerError](err)
+	older := ok && refused.Code == wire.CodeNoHandler
+	var r report
+	reported := err == nil && json.Unmarshal(body, &r) == nil && r.Server == string(s.ID)
+	if !reported && !older {
+		return false
+	}
+	m.observe(string(s.ID), func(p *peer) {
+		p.receive(r)
+		if p.sinceAny = 0; padding > 0 {
+			p.reached, p.sinceLarge = true, 0
+		}
+	})
+	return true
+}
+
+// Serve handles a peer's probe.
+func (m *Monitor) Serve(_ context.Context, body []byte) ([]byte, error) {
+	var r report
+	body, _, _ = bytes.Cut(body, []byte{0})
+	if err := json.Unmarshal(body, &r); err != nil {
+		return nil, fmt.Errorf("decode health report: %w", err)
+	}
+	m.observe(r.Server, func(p *peer) { p.receive(r) })
+	return m.encodeReport()
+}
+
+func (m *Monitor) encodeReport() ([]byte, error) {
+	return json.Marshal(m.Diagnosis().reports[m.cfg.Server])
+}
+
+// disk holds the observations of this node's disk.
+type disk struct {
+	begun   time.Time       // start of the sync in progress; zero if there is none
+	took    time.Duration   // latency of the last completed sync
+	samples []time.Duration // one for each of the last faultTicks ticks
+}
+
+// sample records the current latency. A sync in progress counts, because it never completes on a hung disk.
+func (d *disk) sample() {
+	took := max(d.took, time.Microsecond) // zero would mean unknown
+	if !d.begun.IsZero() {
+		took = max(took, time.Since(d.begun))
+	}
+	if d.samples = append(d.samples, took); len(d.samples) > faultTicks {
+		d.samples = d.samples[1:]
+	}
+}
+
+// estimates returns the lowest and the second highest sample, so that one outlier raises neither.
+func (d *disk) estimates() (low, high time.Duration) {
+	if len(d.samples) < faultTicks {
+		return 0, 0
+	}
+	sorted := slices.Sorted(slices.Values(d.samples))
+	return sorted[0], sorted[faultTicks-2]
+}
+
+// probeDisk times one sync for each request.
+func (m *Monitor) probeDisk(requests <-chan struct{}) {
+	for range requests {
+		m.mu.Lock()
+		m.disk.begun = time.Now()
+		m.mu.Unlock()
+		m.cfg.Sync()
+		m.mu.Lock()
+		m.disk.took, m.disk.begun = time.Since(m.disk.begun), time.Time{}
+		m.mu.Unlock()
+	}
+}

@@ -1,0 +1,109 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"cairn/internal/nodeid"
+)
+
+// Problem describes a fault for the operator. api.ClusterProblem documents the fields and the kinds.
+type Problem struct {
+	Kind   string
+	Nodes  []string
+	Detail string
+}
+
+// Kinds lists the values of Problem.Kind.
+var Kinds = []string{"unreachable", "link", "large-packets", "gossip", "slow-disk", "stalled", "no-leader", "leader-critical"}
+
+// Problems returns the faults that the evidence shows, causes before consequences.
+func (e *Evidence) Problems() []Problem {
+	found := slices.Concat(
+		e.linkProblems(linkDown, "link", "calls %s fail: check that the nodes run, and the network to their Raft ports"),
+		e.linkProblems(linkSmallOnly, "large-packets", "large packets %s are lost: check the MTU"),
+		e.linkProblems(linkNoGossip, "gossip", "gossip pings %s fail: open the gossip port for UDP and TCP"),
+	)
+	add := func(kind, id, detail string) {
+		found = append(found, Problem{kind, names(id), nodeid.Of(id) + " " + detail})
+	}
+	leader := e.Leader()
+	for _, id := range e.servers {
+		if r := e.reports[id]; e.slow(id) {
+			add("slow-disk", id, fmt.Sprintf("has a slow or hung disk: a sync takes %s or more", r.SyncLow.Round(10*time.Millisecond)))
+		} else if r.Stalled && e.mayConnect(id, leader) && slices.Contains(e.voters, id) {
+			add("stalled", id, "is behind the leader and applies no entries: unless it is downloading a snapshot, read its log output")
+		}
+	}
+	switch {
+	case len(e.voters) > 0 && leader == "":
+		found = append(found, Problem{"no-leader", []string{}, "no leader is known, so appends and linearizable reads fail at this node"})
+	case len(e.voters) > 2 && !e.hasQuorum(without(e.voters, leader), e.mayConnect):
+		add("leader-critical", leader, "must keep running: the cluster would not survive losing its leader")
+	}
+	return found
+}
+
+// linkProblems describes the links that are in the given state. It repeatedly selects the server with the most affected
+// peers, so that a fault at one node is reported once, with that node as the suspect.
+func (e *Evidence) linkProblems(state link, kind, format string) (found []Problem) {
+	for left := e.servers; ; {
+		var worst affected
+		for _, id := range left {
+			if a := e.affectedLinks(id, left, state); len(a.peers) > len(worst.peers) {
+				worst = a
+			}
+		}
+		if worst.peers == nil {
+			return found
+		}
+		p := Problem{kind, names(worst.server), fmt.Sprintf(format, worst.directions())}
+		if len(worst.peers) == 1 || len(e.reports) == 1 { // the fault may be at either end
+			p.Nodes = append(p.Nodes, names(worst.peers...)...)
+		} else if state == linkDown && len(worst.from) > 1 {
+			p.Kind = "unreachable"
+		}
+		found, left = append(found, p), without(left, worst.server)
+	}
+}
+
+// affected lists the peers whose links from or to a server have the same fault.
+type affected struct {
+	server          string
+	from, to, peers []string // peers is the union of from and to
+}
+
+func (e *Evidence) affectedLinks(id string, others []string, state link) affected {
+	a := affected{server: id}
+	for _, other := range others {
+		if e.reports[other].Links[id] == state {
+			a.from, a.peers = append(a.from, other), append(a.peers, other)
+		}
+		if e.reports[id].Links[other] == state {
+			a.to, a.peers = append(a.to, other), append(a.peers, other)
+		}
+	}
+	a.peers = slices.Compact(a.peers)
+	return a
+}
+
+func (a affected) directions() string {
+	var parts []string
+	if len(a.from) > 0 {
+		parts = append(parts, "from "+strings.Join(names(a.from...), ", ")+" to "+nodeid.Of(a.server))
+	}
+	if len(a.to) > 0 {
+		parts = append(parts, "from "+nodeid.Of(a.server)+" to "+strings.Join(names(a.to...), ", "))
+	}
+	return strings.Join(parts, " and ")
+}
+
+// names converts server IDs to node IDs.
+func names(servers ...string) (nodes []string) {
+	for _, id := range servers {
+		nodes = append(nodes, nodeid.Of(id))
+	}
+	return nodes
+}

@@ -1,0 +1,77 @@
+package cluster
+
+import (
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestHealth_SlowLeaderGivesWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var slow [3]atomic.Bool
+		c := newMemCluster(t, 3, func(i int, cfg *Config) {
+			cfg.Stores.Probe = func() {
+				if slow[i].Load() {
+					time.Sleep(time.Second)
+				}
+			}
+		})
+		defer c.closeAll()
+		old := c.leader()
+		sick := c.nodes[old]
+		slow[old].Store(true)
+		time.Sleep(7 * time.Second)
+		next := c.leader()
+		if next == old {
+			t.Fatal("the slow node still leads")
+		}
+		term := c.nodes[next].raft.CurrentTerm()
+		c.propose(next, "during the fault")
+		_, err := sick.Propose(t.Context(), one("rejected"))
+		if read := sick.ReadIndex(t.Context()); !errors.Is(err, ErrTimeout) || !errors.Is(read, ErrTimeout) {
+			t.Errorf("at the slow node: append: %v, read: %v; want ErrTimeout", err, read)
+		}
+		if err := c.nodes[next].Transfer(t.Context(), nodeID(old)); !errors.Is(err, ErrNotPossible) {
+			t.Errorf("transfer to the slow node: got %v, want ErrNotPossible", err)
+		}
+		for i, n := range c.nodes {
+			if err := n.Established(); (err != nil) != (n == sick) {
+				t.Errorf("readiness of %s: %v", nodeID(i), err)
+			}
+			if got := gathered(t, memberCollector{n.members, n.health}); got["cairn_cluster_problems slow-disk"] != 1 {
+				t.Errorf("metrics of %s: %v", nodeID(i), got)
+			}
+		}
+
+		slow[old].Store(false)
+		time.Sleep(6 * time.Second)
+		c.propose(old, "after the fault")
+		if got := sick.raft.CurrentTerm(); got != term {
+			t.Errorf("the term rose from %d to %d", term, got)
+		}
+	})
+}
+
+func TestTransfer_ReportsWhoLeads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMemCluster(t, 3, nil)
+		defer c.closeAll()
+		l := c.leader()
+		n, leader, second, third := c.nodes[l], nodeID(l), nodeID((l+1)%3), nodeID((l+2)%3)
+		timeout := errors.New("leadership transfer timeout")
+		if err := n.transferOutcome(t.Context(), second, leader, timeout); err != nil {
+			t.Errorf("the target leads although Raft timed out: got %v", err)
+		}
+		for want, err := range map[string]error{
+			leader + " was elected instead": n.transferOutcome(t.Context(), second, third, nil),
+			leader + " is still the leader": n.transferOutcome(t.Context(), leader, third, timeout),
+		} {
+			if !errors.Is(err, ErrNotPossible) || !strings.Contains(err.Error(), want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		}
+	})
+}
