@@ -9,6 +9,7 @@ import { count, list } from "./words.js";
  * @typedef {{ reason?: string, leader: string, size: number, survives: number, disk_full?: boolean, held?: boolean, members: Member[],
  *   failing_tasks?: { node: string, task: string, error?: string }[],
  *   archive?: { restorable?: string }, backup?: string, log: string, cluster_version: number, time_ahead?: number,
+ *   problems?: { detail: string }[],
  *   upgrade?: { version: number, at?: string, held?: boolean, waits_for?: string[] } }} Cluster
  */
 
@@ -23,6 +24,7 @@ export function risk(cluster) {
   const missing = [
     away.length > 0 && `${list(away)} ${away.length === 1 ? "is" : "are"} not responding.`,
     full.length > 0 && `The disk of ${list(full)} is full.`,
+    ...(cluster.problems ?? []).map((p) => `Problem: ${p.detail}.`),
   ].filter((text) => text !== false);
   if (cluster.reason && voters.length === 0)
     return { level: "bad", short: "No cluster yet", next: [`The cluster has not formed: ${cluster.reason}.`] };

@@ -27,6 +27,7 @@ test("words for what the next failure would cost", () => {
       "n3 is not responding. If another voter fails",
     ],
     [cluster("..f", 0), "bad", "3 of 3 nodes, the next failure stops appends", "The disk of n3 is full."],
+    [cluster("...", 1, { problems: [{ detail: "x" }] }), "careful", "3 of 3 nodes, survives 1 failure", "Problem: x."],
     [cluster("....x", 1), "careful", "4 of 5 nodes, survives 1 failure", "n5 is not responding."],
     [
       cluster(".....", 2),
