@@ -67,6 +67,17 @@ allowed() {
 # harness PACKAGE: whether only tests may import it. It may import anything.
 harness() { [[ $1 == client/internal/clienttest || $1 == fsm/fsmtest || $1 == httpapi/apitest || $1 == server/node/nodetest ]]; }
 
+# cli_allows FROM TO: the rules for the packages below cmd/cairn. Command packages share code through cli instead of
+# importing each other, and the libraries beside them import neither.
+cli_allows() {
+  local commands='^cmd/cairn/(access|cluster|events|node|projections|storage|ui|work)$'
+  case "$1 $2" in
+    'cmd/cairn/ui cmd/cairn/projections') ;; # the web UI runs SQL queries
+    cmd/cairn/*' cmd/cairn/cli') [[ $1 =~ $commands ]] ;;
+    cmd/cairn/*) [[ ! $2 =~ $commands ]] ;;
+  esac
+}
+
 # owner PACKAGE: the entry of the table above that it falls under.
 owner() {
   case $1 in
@@ -95,6 +106,7 @@ while read -r from to; do
       to=${to#"$module"/}
       harness "$from" && continue
       harness "$to" && complain "$from must not import $to, which is for tests"
+      cli_allows "$from" "$to" || complain "$from must not import $to"
       [ "$(owner "$from")" = "$(owner "$to")" ] && continue
       # Who may use cluster or httpapi may use their rooms, which have rules among themselves.
       for house in cluster httpapi; do [[ $from != $house* && $to == $house/* ]] && to=$house; done

@@ -8,6 +8,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/projections"
+	"cairn/cmd/cairn/words"
 )
 
 const (
@@ -48,7 +52,7 @@ func (n *testNode) apply(t *testing.T, dir, flags string, wantCode int, wants ..
 	t.Helper()
 	code, out, errs := n.run(t, "", append([]string{"apply", "-o", "text", "-f", dir}, strings.Fields(flags)...)...)
 	for _, want := range append(wants, "") {
-		if code != wantCode || !strings.Contains(oneLine(out+errs), want) {
+		if code != wantCode || !strings.Contains(words.OneLine(out+errs), want) {
 			t.Fatalf("apply %s: got exit code %d, want %d and %q in:\n%s%s", flags, code, wantCode, want, out, errs)
 		}
 	}
@@ -57,8 +61,8 @@ func (n *testNode) apply(t *testing.T, dir, flags string, wantCode int, wants ..
 func TestApply_Releases(t *testing.T) {
 	n, dir := newTestNode(t), shopFolder(t)
 	n.apply(t, dir, "--dry-run", 0, "5 steps to apply")
-	n.apply(t, dir, "--dry-run --exit-code --yes", exitChanges)
-	n.apply(t, dir, "--exit-code", exitUsage)
+	n.apply(t, dir, "--dry-run --exit-code --yes", projections.ExitChanges)
+	n.apply(t, dir, "--exit-code", cli.ExitUsage)
 	n.apply(t, dir, "", 1, "--yes")
 	if got := len(n.events()); got != 0 {
 		t.Fatalf("got %d events before confirmation", got)
@@ -164,7 +168,7 @@ func TestApply_WaitsForEarlierBuild(t *testing.T) {
 	n, dir := newTestNode(t), shopFolder(t)
 	n.Paused.Store(true)
 	n.ok(t, "", "projection", "apply", "--no-wait", "-f", dir+"/projections/till.yaml")
-	n.apply(t, dir, "--dry-run --exit-code", exitChanges, "wait projection till")
+	n.apply(t, dir, "--dry-run --exit-code", projections.ExitChanges, "wait projection till")
 	n.Paused.Store(false)
 	n.apply(t, dir, "--yes", 0)
 }

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"cairn/cmd/cairn/projections"
 )
 
 func TestApply_IgnoresFormatting(t *testing.T) {
@@ -27,9 +29,9 @@ guards: {A: [{rule: 1+1 == 2, message: 1-1}]}`
 	putFiles(t, dir, "groups/a.yaml", "name: a")
 	n.apply(t, dir, "--yes", 0, "applied 1 step")
 	write("1*1", "1 * 1")
-	n.apply(t, dir, "--dry-run --exit-code", exitChanges, "/init/note")
+	n.apply(t, dir, "--dry-run --exit-code", projections.ExitChanges, "/init/note")
 	write("1-1", "1 - 1")
-	n.apply(t, dir, "--dry-run --exit-code", exitChanges, "/message")
+	n.apply(t, dir, "--dry-run --exit-code", projections.ExitChanges, "/message")
 	write("1+1", "0+2")
 	n.apply(t, dir, "--dry-run", 1, "/upcast", "/when/A", "already registered")
 }

@@ -7,13 +7,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"cairn/feature/archive"
 	"cairn/feature/archive/archivetest"
 	"cairn/feature/backup"
-	"cairn/feature/offline"
 	eventlog "cairn/log"
 )
 
@@ -76,51 +73,5 @@ func TestCheck_DamagedArchive(t *testing.T) {
 	if code != 1 || !strings.Contains(out, files[0]) || strings.Contains(out, "delete") ||
 		!strings.Contains(out, "'cairn cluster status' does not report another history, move these files elsewhere") {
 		t.Errorf("exit %d\n%s%s", code, out, errs)
-	}
-}
-
-func TestRestore_SaysHowLong(t *testing.T) {
-	for want, plan := range map[string]backup.Plan{
-		"": {Fetched: 1 << 20, Computed: 1000},
-		"this takes roughly 10 seconds, or longer on a slow network: compute the state of 2,000,000 events":                                                                         {Computed: 2e6},
-		"this takes roughly 25 minutes, or longer on a slow network: rewrite up to 100,000,000 events, compute the state of 100,000,000 events":                                     {Rewritten: 1e8, Computed: 1e8},
-		"this takes roughly 3 hours, or longer on a slow network: read " + bytesText(1e12) + ", compute the state of 0 events; an earlier attempt already copied " + bytesText(1e9): {Fetched: 1e12, Kept: 1e9},
-	} {
-		if got := planText(plan); got != want {
-			t.Errorf("%+v: got %q, want %q", plan, got, want)
-		}
-	}
-}
-
-// Where there is no terminal, long work says how far it is in lines.
-func TestProgress_Lines(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var out strings.Builder
-		p := newProgress(&out)
-		p.lines = time.Minute
-		for done := range uint64(100) {
-			p.stage(offline.Progress{Stage: "copy", Done: done, Total: 100, Unit: "events"})
-			time.Sleep(time.Second)
-		}
-		if p.clear(); !strings.HasSuffix(out.String(), " 60 %  copy: 60 events, 1/s, 40s left\n") || strings.Count(out.String(), "\n") != 1 {
-			t.Errorf("got %q", &out)
-		}
-	})
-}
-
-// The new nodes need the place above the directory of a log.
-func TestRestore_NamesTheArchive(t *testing.T) {
-	dir, n := t.TempDir(), archivetest.New(t)
-	n.Add(1, 1, "a")
-	a := &archive.Archiver{Log: n, Store: archive.NewFolder(nil, dir), Logger: slog.New(slog.DiscardHandler)}
-	if _, err := a.Upload(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	for _, place := range []string{dir, dir + "/", filepath.Join(dir, n.LogID())} {
-		files, _, err := backup.Open(t.Context(), place)
-		o := &backup.RestoreOptions{FromFS: files}
-		if got := archiveNote(false, place, o); err != nil || !strings.HasSuffix(got, "'-archive "+dir+"'\n") || archiveNote(true, place, o) != "" {
-			t.Errorf("%s: %q, %v", place, got, err)
-		}
 	}
 }

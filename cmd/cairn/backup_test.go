@@ -16,6 +16,7 @@ import (
 	"github.com/google/uuid"
 
 	"cairn/client"
+	"cairn/cmd/cairn/storage"
 	"cairn/event"
 	"cairn/feature/backup"
 	"cairn/feature/offline"
@@ -101,7 +102,7 @@ func TestBackup_AndRestore(t *testing.T) {
 		regexp.QuoteMeta(saved) + ` --data DIRECTORY'\n$`).MatchString(out) {
 		t.Errorf("got %s", out)
 	}
-	var again backedUp
+	var again storage.BackupResult
 	if err := json.Unmarshal([]byte(f.ok(t, "", "backup", saved, "--pin")), &again); err != nil || again.New != 0 || again.CopiedBytes != 0 || again.Copied != 0 || again.Segments < 2 || again.Position != endPosition {
 		t.Errorf("again: %+v, %v", again, err)
 	}
@@ -206,7 +207,7 @@ func TestBackup_AndRestore(t *testing.T) {
 	}
 
 	// The stopped node itself gives the same backup, and its events.
-	var stopped backedUp
+	var stopped storage.BackupResult
 	code, out, errs = offlineRun(t.Context(), "backup", filepath.Join(dir, "stopped"), "--data", data)
 	if err := json.Unmarshal([]byte(out), &stopped); code != 0 || err != nil || stopped.Log != again.Log || stopped.Position != endPosition || stopped.Segments != again.Segments {
 		t.Errorf("exit %d, %v\n%s%s", code, err, out, errs)

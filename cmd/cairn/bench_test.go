@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -11,7 +10,8 @@ import (
 
 	"github.com/go-json-experiment/json"
 
-	"cairn/event"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/cluster"
 )
 
 // bench measures for a moment, and for longer where a busy machine does nothing in that.
@@ -31,9 +31,10 @@ func (f *testNode) bench(t *testing.T, args ...string) (out, seconds string) {
 func TestBench(t *testing.T) {
 	f := newTestNode(t)
 	out, _ := f.bench(t, "--clients", "1,4", "--batch", "1,3", "--warmup", "1ms", "--streams", "5", "--ids")
+	type load struct{ clients, batch int }
 	var loads []load
 	for line := range strings.Lines(out) {
-		var r benchRow
+		var r cluster.BenchRow
 		if err := json.Unmarshal([]byte(line), &r); err != nil {
 			t.Fatalf("%s: %v", line, err)
 		}
@@ -72,7 +73,7 @@ func TestBench_GoClient(t *testing.T) {
 			t.Fatalf("got %+v", e)
 		}
 	}
-	if code, _, errs := f.run(t, "", "bench", "--go-client", "--spread"); code != exitUsage {
+	if code, _, errs := f.run(t, "", "bench", "--go-client", "--spread"); code != cli.ExitUsage {
 		t.Errorf("exit %d, %s", code, errs)
 	}
 }
@@ -96,43 +97,4 @@ func TestBench_NothingSucceeds(t *testing.T) {
 		t.Logf("%s seconds: exit %d, %s", seconds, code, errs)
 	}
 	t.Error("it does not say why")
-}
-
-func TestBenchFlags_Loads(t *testing.T) {
-	cmd := (&app{}).newBench()
-	f := benchFlags{clients: []int{1, 64, 256}, batch: []int{1, 100}}
-	if got, want := f.loads(cmd), []load{{1, 1}, {64, 1}, {256, 1}, {1, 100}, {64, 100}, {256, 100}, {8, 100}}; !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
-	}
-}
-
-// The bytes are a request that the server understands, and each id is a new one.
-func TestBenchRequest(t *testing.T) {
-	var bodies []string
-	s := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		b, _ := io.ReadAll(r.Body)
-		bodies = append(bodies, r.URL.Path+" "+string(b))
-	}))
-	defer s.Close()
-	server, err := benchServer(s.URL, &target{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := &benchRequest{server: server, batch: 2, data: benchData(5), nextID: 7}
-	for stream := range 2 {
-		if err := r.send(t.Context(), stream+1); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want := `/v1/streams/bench-000002/events [{"type":"Measured","id":"bench-0000000000000009","data":"012"},` +
-		`{"type":"Measured","id":"bench-0000000000000010","data":"012"}]`
-	if len(bodies) != 2 || bodies[1] != want {
-		t.Errorf("got  %q\nwant %s", bodies, want)
-	}
-	plain := &benchRequest{server: server, batch: 1, data: benchData(256)}
-	plain.prepare(1)
-	_, body, _ := strings.Cut(string(plain.bytes), "\r\n\r\n")
-	if e, err := event.DecodeNew([]byte(strings.Trim(body, "[]"))); err != nil || len(e.Data) != 256 || e.ID != "" {
-		t.Errorf("got %+v, %v", e, err)
-	}
 }

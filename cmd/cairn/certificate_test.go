@@ -12,13 +12,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cairn/cmd/cairn/cli"
 )
 
 // try runs a command and returns what it printed, and how it ended.
 func try(t *testing.T, args ...string) (code int, out, errs string) {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
-	code = report(run(t.Context(), args, strings.NewReader("token-of-stdin\n"), &stdout, &stderr), &stderr)
+	code = cli.Report(run(t.Context(), args, strings.NewReader("token-of-stdin\n"), &stdout, &stderr), &stderr)
 	return code, stdout.String(), stderr.String()
 }
 
@@ -44,7 +46,7 @@ func mode(t *testing.T, path string) os.FileMode {
 func TestCert(t *testing.T) {
 	dir := filepath.Join(t.TempDir())
 	in := func(name string) string { return filepath.Join(dir, name) }
-	if code, _, errs := try(t, "cert", "node", "a", "--dir", dir); code != exitError || !strings.Contains(errs, "make one with 'cairn cert ca'") {
+	if code, _, errs := try(t, "cert", "node", "a", "--dir", dir); code != cli.ExitError || !strings.Contains(errs, "make one with 'cairn cert ca'") {
 		t.Errorf("without an authority: exit %d, %s", code, errs)
 	}
 	if out := must(t, "cert", "ca", "--dir", dir, "-o", "text"); !strings.Contains(out, "cairn cert node ") {
@@ -82,7 +84,7 @@ func TestCert(t *testing.T) {
 		t.Errorf("it holds for %.0f days, which Apple's systems refuse", days)
 	}
 	for _, again := range [][]string{{"cert", "ca"}, {"cert", "node", "bücher.example"}} {
-		if code, _, errs := try(t, append(again, "--dir", dir)...); code != exitError || !strings.Contains(errs, "exists already") {
+		if code, _, errs := try(t, append(again, "--dir", dir)...); code != cli.ExitError || !strings.Contains(errs, "exists already") {
 			t.Errorf("%q again: exit %d, %s", again, code, errs)
 		}
 	}
@@ -93,7 +95,7 @@ func TestCert(t *testing.T) {
 		t.Error("it was not renewed")
 	}
 	for _, name := range []string{"https://a", "10.0.0.1:7070", "a:7070", "a b", "a,b", "", "*", "a/../b"} {
-		if code, _, errs := try(t, "cert", "node", name, "--dir", dir); code != exitUsage || !strings.Contains(errs, "without scheme and port") {
+		if code, _, errs := try(t, "cert", "node", name, "--dir", dir); code != cli.ExitUsage || !strings.Contains(errs, "without scheme and port") {
 			t.Errorf("%q: exit %d, %s", name, code, errs)
 		}
 	}
@@ -137,7 +139,7 @@ func TestRun_HTTPS(t *testing.T) {
 		if tt.ca != "" {
 			args = append(args, "--ca", tt.ca)
 		}
-		if code, _, errs := try(t, args...); code != exitError || !strings.Contains(errs, tt.want) || strings.Count(errs, "\n") != 1 {
+		if code, _, errs := try(t, args...); code != cli.ExitError || !strings.Contains(errs, tt.want) || strings.Count(errs, "\n") != 1 {
 			t.Errorf("%q: exit %d, %s", args, code, errs)
 		}
 	}

@@ -7,15 +7,12 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"path"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
-	"cairn/client"
 	"cairn/cluster"
 	"cairn/cluster/membership"
 	"cairn/event"
@@ -105,24 +102,5 @@ func TestClusterReport(t *testing.T) {
 	}
 	if code, _, _ := runAt(t, s.URL, "", "cluster", "report", file); code == 0 || len(unzipped(t, file)) != 7 {
 		t.Errorf("a second report has overwritten the first: exit %d", code)
-	}
-}
-
-// A frozen node accepts connections and says nothing.
-func TestClusterReport_Frozen(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	n := &nodeReport{name: "frozen", address: "http://" + l.Addr().String()}
-	c, err := client.New(client.Config{Nodes: []string{n.address}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	n.collect(t.Context(), c, "", reportParts(1), 50*time.Millisecond)
-	if len(n.files) != 0 || len(n.missing) != 1 || !strings.HasPrefix(n.missing[0], "frozen: ") {
-		t.Errorf("it has %d files, and lacks %q", len(n.files), n.missing)
 	}
 }

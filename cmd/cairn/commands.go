@@ -5,30 +5,40 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/access"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/cluster"
+	"cairn/cmd/cairn/events"
+	"cairn/cmd/cairn/node"
+	"cairn/cmd/cairn/projections"
+	"cairn/cmd/cairn/storage"
+	"cairn/cmd/cairn/ui"
+	"cairn/cmd/cairn/work"
 )
 
 // shortName is the annotation key of a subcommand that also has a top-level alias. The value is the alias.
 const shortName = "short name"
 
 // addCommands adds all commands to root. The root help lists about twenty, and the rest appear as their subcommands.
-func (a *app) addCommands(root *cobra.Command) {
+func addCommands(a *cli.App, root *cobra.Command) {
 	stream := &cobra.Command{Use: "stream", Short: "List, explain and delete streams", Example: `  cairn stream list
   cairn stream why account-42`}
 	log := &cobra.Command{Use: "log", Short: "Search, import, export, erase and verify events", Example: `  cairn log find 'ring twice'
   cairn log export > events.ndjson`}
-	node := &cobra.Command{Use: "node", Short: "Run a node, or check, repair and recover a stopped one", Example: `  cairn node check --data /var/lib/cairn`}
-	for _, topic := range []*cobra.Command{stream, log, node} {
-		group(topic)
+	nodeTopic := &cobra.Command{Use: "node", Short: "Run a node, or check, repair and recover a stopped one", Example: `  cairn node check --data /var/lib/cairn`}
+	for _, topic := range []*cobra.Command{stream, log, nodeTopic} {
+		cli.AsParent(topic)
 	}
-	projection, groups, cluster := a.newProjection(), a.newGroup(), a.newCluster()
+	projection, groups, clusterTopic := projections.NewProjection(a), work.NewGroup(a), cluster.NewCluster(a)
 	for _, g := range []struct {
 		title    string
 		commands []*cobra.Command
 	}{
-		{"Write and read events:", []*cobra.Command{a.newAppend(), a.newRead(), a.newTail(), a.newState(), a.newSQL(), stream, log}},
-		{"Define rules and process events:", []*cobra.Command{projection, a.newSchema(), groups, a.newProcess(), a.newTimer(), a.newMCP()}},
-		{"Run a cluster:", []*cobra.Command{a.newDev(), a.newUI(), cluster, node, a.newToken(), a.newBackup(), a.newRestore()}},
-		{"Help:", []*cobra.Command{a.newMan()}},
+		{"Write and read events:", []*cobra.Command{events.NewAppend(a), events.NewRead(a), events.NewTail(a), projections.NewState(a), projections.NewSQL(a), stream, log}},
+		{"Define rules and process events:", []*cobra.Command{projection, projections.NewSchema(a), groups, work.NewProcess(a), work.NewTimer(a), ui.NewMCP(a)}},
+		{"Run a cluster:", []*cobra.Command{node.NewDev(a), ui.NewUI(a), clusterTopic, nodeTopic, access.NewToken(a), storage.NewBackup(a), storage.NewRestore(a)}},
+		{"Help:", []*cobra.Command{newMan(a)}},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})
 		for _, cmd := range g.commands {
@@ -38,12 +48,12 @@ func (a *app) addCommands(root *cobra.Command) {
 		}
 	}
 	hideInHelp(root, slices.Concat(
-		below(stream, a.newStreams, a.newWhy, a.newDiff, a.newDelete, a.newExpire),
-		below(log, a.newFind, a.newTrace, a.newImport, a.newExport, a.newErase, a.newVerify, a.newReceipt),
-		below(projection, a.newMirror),
-		below(groups, a.newWork),
-		below(cluster, a.newApply, a.newContext, a.newLogin, a.newLogout, a.newCert, a.newResume, a.newTop, a.newBench),
-		below(node, a.newServe, a.newCheck, a.newRepair, a.newRebuild, a.newRecover, a.newDump),
+		below(a, stream, events.NewStreams, projections.NewWhy, projections.NewDiff, events.NewDelete, events.NewExpire),
+		below(a, log, events.NewFind, events.NewTrace, events.NewImport, events.NewExport, events.NewErase, storage.NewVerify, storage.NewReceipt),
+		below(a, projection, projections.NewMirror),
+		below(a, groups, work.NewWork),
+		below(a, clusterTopic, projections.NewApply, access.NewContext, access.NewLogin, access.NewLogout, access.NewCert, work.NewResume, cluster.NewTop, cluster.NewBench),
+		below(a, nodeTopic, node.NewServe, storage.NewCheck, storage.NewRepair, storage.NewRebuild, storage.NewRecover, storage.NewDump),
 	))
 }
 
@@ -51,9 +61,9 @@ func (a *app) addCommands(root *cobra.Command) {
 var usesBelow = map[string]string{"streams": "list"}
 
 // below adds each command both to topic and, as a top-level alias, to the root. It returns the aliases.
-func below(topic *cobra.Command, commands ...func() *cobra.Command) (short []*cobra.Command) {
+func below(a *cli.App, topic *cobra.Command, commands ...func(*cli.App) *cobra.Command) (short []*cobra.Command) {
 	for _, newCommand := range commands {
-		nested, alone := newCommand(), newCommand()
+		nested, alone := newCommand(a), newCommand(a)
 		nested.Flags().SortFlags, alone.Flags().SortFlags = false, false
 		nested.Use = cmp.Or(usesBelow[nested.Use], nested.Use)
 		nested.Annotations = map[string]string{shortName: alone.Name()}

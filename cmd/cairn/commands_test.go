@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/cli"
 )
 
 // The help lists about twenty commands. Each of the others is found below one of them.
@@ -24,7 +26,7 @@ func TestCommands_AboutTwenty(t *testing.T) {
 	if len(found) > 23 { // with help, man and completion
 		t.Errorf("the help lists %d commands:%s", len(found), lists)
 	}
-	root := new(app).newRoot()
+	root := newRoot(new(cli.App))
 	eachCommand(root, func(c *cobra.Command) { found[c.Annotations[shortName]] = true })
 	for _, c := range root.Commands() {
 		if !found[c.Name()] {

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cairn/cmd/cairn/cli"
 )
 
 // TestMain keeps the tests from the clusters of who runs them.
@@ -51,41 +53,41 @@ func TestContext(t *testing.T) {
 
 	for _, tt := range []struct {
 		about string
-		flags targetFlags
+		flags cli.TargetFlags
 		env   map[string]string
 		want  string // nodes, token, whether there is an authority
 	}{
-		{"the context in use", targetFlags{}, nil, "https://b:1 token-of-stdin ca"},
-		{"another one", targetFlags{context: "test"}, nil, "c:1 other-secret"},
-		{"another one, whatever the environment says", targetFlags{context: "test"}, map[string]string{"CAIRN_NODE": "d:1", "CAIRN_TOKEN": "env"}, "c:1 other-secret"},
-		{"the environment first", targetFlags{}, map[string]string{"CAIRN_TOKEN": "env"}, "https://b:1 env ca"},
-		{"no token for a node that is named otherwise", targetFlags{nodes: []string{"d:1"}}, nil, "d:1 "},
-		{"nor by the environment", targetFlags{}, map[string]string{"CAIRN_NODE": "d:1"}, "d:1 "},
-		{"nor by another flag", targetFlags{from: []string{"d:1"}}, nil, "d:1 "},
-		{"but for who says so", targetFlags{nodes: []string{"d:1"}, context: "prod"}, nil, "d:1 token-of-stdin ca"},
-		{"flags first", targetFlags{nodes: []string{"d:1"}, token: "flag", context: "prod"}, map[string]string{"CAIRN_TOKEN": "env"}, "d:1 flag ca"},
+		{"the context in use", cli.TargetFlags{}, nil, "https://b:1 token-of-stdin ca"},
+		{"another one", cli.TargetFlags{Context: "test"}, nil, "c:1 other-secret"},
+		{"another one, whatever the environment says", cli.TargetFlags{Context: "test"}, map[string]string{"CAIRN_NODE": "d:1", "CAIRN_TOKEN": "env"}, "c:1 other-secret"},
+		{"the environment first", cli.TargetFlags{}, map[string]string{"CAIRN_TOKEN": "env"}, "https://b:1 env ca"},
+		{"no token for a node that is named otherwise", cli.TargetFlags{Nodes: []string{"d:1"}}, nil, "d:1 "},
+		{"nor by the environment", cli.TargetFlags{}, map[string]string{"CAIRN_NODE": "d:1"}, "d:1 "},
+		{"nor by another flag", cli.TargetFlags{From: []string{"d:1"}}, nil, "d:1 "},
+		{"but for who says so", cli.TargetFlags{Nodes: []string{"d:1"}, Context: "prod"}, nil, "d:1 token-of-stdin ca"},
+		{"flags first", cli.TargetFlags{Nodes: []string{"d:1"}, Token: "flag", Context: "prod"}, map[string]string{"CAIRN_TOKEN": "env"}, "d:1 flag ca"},
 	} {
 		t.Run(tt.about, func(t *testing.T) {
 			for name, value := range tt.env {
 				t.Setenv(name, value)
 			}
-			got, err := (&app{flags: tt.flags, stderr: os.Stderr}).target()
+			got, err := (&cli.App{Flags: tt.flags, Stderr: os.Stderr}).Target()
 			if err != nil {
 				t.Fatal(err)
 			}
-			text := strings.Join(got.nodes, ",") + " " + got.token
-			if got.ca != nil {
+			text := strings.Join(got.Nodes, ",") + " " + got.Token
+			if got.CA != nil {
 				text += " ca"
 			}
-			if text != tt.want || !got.chosen {
+			if text != tt.want || !got.Explicit {
 				t.Errorf("got %q, want %q", text, tt.want)
 			}
 		})
 	}
 
-	a := &app{flags: targetFlags{nodes: []string{"d:1"}, tokenFile: "-"}, stdin: strings.NewReader("piped\n")}
+	a := &cli.App{Flags: cli.TargetFlags{Nodes: []string{"d:1"}, TokenFile: "-"}, Stdin: strings.NewReader("piped\n")}
 	for range 2 { // commands ask more than once
-		if got, err := a.target(); err != nil || got.token != "piped" {
+		if got, err := a.Target(); err != nil || got.Token != "piped" {
 			t.Fatalf("got %+v, %v", got, err)
 		}
 	}
@@ -95,7 +97,7 @@ func TestContext(t *testing.T) {
 	}
 	must(t, "context", "remove", "here")
 	must(t, "context", "remove", "prod")
-	if got, err := (&app{stderr: os.Stderr}).target(); err != nil || got.chosen || got.token != "" {
+	if got, err := (&cli.App{Stderr: os.Stderr}).Target(); err != nil || got.Explicit || got.Token != "" {
 		t.Errorf("without a context: %+v, %v", got, err)
 	}
 	for args, want := range map[string]string{
@@ -107,7 +109,7 @@ func TestContext(t *testing.T) {
 		"context add a,b --node c:1":             "is not a name for a context",
 		"streams --token a --token-file /nobody": "not both",
 	} {
-		if code, _, errs := try(t, strings.Fields(args)...); code != exitUsage || !strings.Contains(errs, want) {
+		if code, _, errs := try(t, strings.Fields(args)...); code != cli.ExitUsage || !strings.Contains(errs, want) {
 			t.Errorf("%s: exit %d, %s", args, code, errs)
 		}
 	}
@@ -118,11 +120,11 @@ func TestContext_Pin(t *testing.T) {
 	n := newTestNode(t)
 	pins := func(args ...string) bool {
 		t.Helper()
-		a := new(app)
-		if err := a.run(t.Context(), append(args, "streams"), nil, io.Discard, io.Discard); err != nil {
+		a := new(cli.App)
+		if err := execute(t.Context(), a, append(args, "streams"), nil, io.Discard, io.Discard); err != nil {
 			t.Fatal(err)
 		}
-		return a.pin
+		return a.Pin
 	}
 	must(t, "context", "add", "far", "--node", n.url, "--pin")
 	must(t, "context", "add", "far", "--node", n.url) // the pin stays

@@ -6,13 +6,11 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
-	"cairn/internal/eventually"
+	"cairn/cmd/cairn/cli"
 )
 
 // Tests find their node in CAIRN_NODE. It ends with them, and their exit code stays.
@@ -20,7 +18,7 @@ func TestDev_Program(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	var out, errs bytes.Buffer
 	err := run(t.Context(), []string{"dev", "--single", "--", "sh", "-c", `echo "$CAIRN_NODE"; exit 7`}, nil, &out, &errs)
-	if code := report(err, &errs); code != 7 || errs.Len() > 0 {
+	if code := cli.Report(err, &errs); code != 7 || errs.Len() > 0 {
 		t.Errorf("exit %d, %s", code, &errs)
 	}
 	address := strings.TrimSpace(out.String())
@@ -71,20 +69,8 @@ func TestDev_Single(t *testing.T) {
 
 func TestDev_Usage(t *testing.T) {
 	for _, args := range [][]string{{"dev", "--", "sh"}, {"dev", "--single", "sh"}, {"dev", "sh"}} {
-		if err := run(t.Context(), args, nil, io.Discard, io.Discard); !is[*usageError](err) {
+		if err := run(t.Context(), args, nil, io.Discard, io.Discard); !cli.Is[*cli.UsageError](err) {
 			t.Errorf("%q: %v", args, err)
 		}
-	}
-}
-
-// A signal that only this process gets reaches the program, which may clean up.
-func TestRunSignalled(t *testing.T) {
-	cmd := exec.Command("sh", "-c", `trap 'exit 9' TERM; touch "$0"; while :; do sleep 0.01; done`, filepath.Join(t.TempDir(), "ready"))
-	signals, ended := make(chan os.Signal, 1), make(chan error, 1)
-	go func() { ended <- runSignalled(cmd, signals) }()
-	eventually.Succeeds(t, func() error { _, err := os.Stat(cmd.Args[3]); return err })
-	signals <- syscall.SIGTERM
-	if err := <-ended; cmd.ProcessState.ExitCode() != 9 {
-		t.Errorf("it ended with %v", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"cairn/cmd/cairn/cli"
 	"cairn/server"
 )
 
@@ -33,7 +34,7 @@ func TestDocuments_NameWhatExists(t *testing.T) {
 	nodeFlags := map[string]bool{"help": true, "version": true, "check": true}
 	server.EachFlag(func(name, _, _, _ string) { nodeFlags[name] = true })
 	flags := map[string]bool{"help": true}
-	eachCommand((&app{}).newRoot(), func(c *cobra.Command) {
+	eachCommand(newRoot(&cli.App{}), func(c *cobra.Command) {
 		c.LocalFlags().VisitAll(func(f *pflag.Flag) { flags[f.Name] = true })
 	})
 	routes := readRoutes(t)
@@ -91,7 +92,7 @@ func eachCommand(c *cobra.Command, do func(*cobra.Command)) {
 
 // missing says which command or flag of a line there is not.
 func missing(words []string) string {
-	root := (&app{}).newRoot()
+	root := newRoot(&cli.App{})
 	root.InitDefaultCompletionCmd()
 	c, rest, err := root.Find(words)
 	if err != nil {

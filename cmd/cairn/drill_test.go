@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/cluster"
 	"cairn/httpapi/memserver"
 	"cairn/jepsen-lite/drill"
 )
@@ -39,7 +41,7 @@ func drillThrough(t *testing.T, proxy http.HandlerFunc) (code int, r drill.Resul
 	var out, errs lockedText
 	page := filepath.Join(t.TempDir(), "report.html")
 	args := []string{"cluster", "drill", "--node", server.URL, "--pin", "--rate", "400", "--time", "3m", "--report", page}
-	code = report(run(ctx, args, strings.NewReader(""), &out, &errs), &errs)
+	code = cli.Report(run(ctx, args, strings.NewReader(""), &out, &errs), &errs)
 	if err := json.Unmarshal([]byte(out.text.String()), &r); err != nil {
 		t.Fatalf("exit %d, %v: %s", code, err, errs.text.String())
 	}
@@ -112,7 +114,7 @@ func TestDrill_FindsACache(t *testing.T) {
 		w.WriteHeader(old.Code)
 		_, _ = io.WriteString(w, old.Body.String())
 	})
-	if code != exitDrillBroken || !broke(r, "stale") || broke(r, "lost") {
+	if code != cluster.ExitDrillBroken || !broke(r, "stale") || broke(r, "lost") {
 		t.Errorf("exit %d: %+v", code, r)
 	}
 	if streams := n.ok(t, "", "streams"); !strings.Contains(streams, drill.Category) {
@@ -126,7 +128,7 @@ func TestDrill_FindsTwoClusters(t *testing.T) {
 	both[1].Restore("0190a5b6-7c00-7000-8000-0000000000b2", 1)
 	var requests atomic.Int64
 	code, r := drillThrough(t, func(w http.ResponseWriter, r *http.Request) { both[requests.Add(1)/3%2].ServeHTTP(w, r) })
-	if code != exitDrillBroken || !broke(r, "one log") {
+	if code != cluster.ExitDrillBroken || !broke(r, "one log") {
 		t.Errorf("exit %d: %+v", code, r)
 	}
 }
@@ -135,7 +137,7 @@ func TestDrill_TooLittle(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)
 	code, out, errs := n.run(t, "", "cluster", "drill", "--time", "1s", "--rate", "1", "-o", "text", "--report", filepath.Join(t.TempDir(), "report.html"))
-	if code != exitDrillUnclear || !strings.Contains(out, "\nNo verdict. Only ") {
+	if code != cluster.ExitDrillUnclear || !strings.Contains(out, "\nNo verdict. Only ") {
 		t.Errorf("exit %d: %s%s", code, out, errs)
 	}
 }

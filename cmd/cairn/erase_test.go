@@ -4,12 +4,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 
+	"cairn/cmd/cairn/events"
 	"cairn/httpapi/memserver"
 )
 
@@ -144,7 +143,7 @@ func TestErase_StatusAndCertificate(t *testing.T) {
 	}
 	out := f.ok(t, "", "erase", "--certificate", "e-1")
 	for _, want := range append([]string{"NOT COMPLETE", "e-1", "2026-01-02T03:04:05Z", "tag x:1", "officer", "archive /b/log-2: gone from all files",
-		"archive /b/log-1, of another log: not yet: no right; not searched: events after position 1,005"}, notCovered...) {
+		"archive /b/log-1, of another log: not yet: no right; not searched: events after position 1,005"}, events.NotCovered...) {
 		if !strings.Contains(out, want) {
 			t.Errorf("the statement lacks %q:\n%s", want, out)
 		}
@@ -237,24 +236,6 @@ func TestReceipt_OfAnAncestor(t *testing.T) {
 	for at, want := range map[string]int{"3": 0, "3@before": 0, "4@before": 1, "4@" + memserver.LogID: 0, "3@other": 1} {
 		if code, out, errs := f.run(t, "", "receipt", at); code != want || (out == "") != (want != 0) {
 			t.Errorf("receipt %s: exit %d, %s%s", at, code, out, errs)
-		}
-	}
-}
-
-func TestReadErasures(t *testing.T) {
-	a := &app{}
-	file := filepath.Join(t.TempDir(), "erasures")
-	for text, ok := range map[string]bool{
-		`{"position":9,"stream":"$erasures","version":1,"time":"2026-01-02T03:04:05Z","id":"1","type":"payloads-erased","data":{"positions":[3]}}`: true,
-		`{"position":9,"stream":"other","version":1,"time":"2026-01-02T03:04:05Z","id":"1","type":"payloads-erased","data":{"positions":[3]}}`:     false,
-		`{"position":9,"stream":"$erasures","version":1,"time":"2026-01-02T03:04:05Z","id":"1","type":"payloads-erased","data":{"positions":3}}`:   false,
-		"x": false, "": false,
-	} {
-		if err := os.WriteFile(file, []byte(text+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if events, err := a.readErasures(file); (err == nil) != ok || ok && len(events) != 1 {
-			t.Errorf("%s: %d events, %v", text, len(events), err)
 		}
 	}
 }

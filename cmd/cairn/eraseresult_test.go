@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"cairn/client"
 	"cairn/event"
@@ -70,10 +69,7 @@ func TestErase_WaitGivesUp(t *testing.T) {
 		return n
 	}
 	serve(locked).eraseFails(t, "--stream user-1 --yes --wait", "in the archive until 2099")
-	_, err := verifyWithin(t.Context(), serve(fakeErasure).client, 10*time.Millisecond, client.ErasureRequest{Stream: "user-1"}, client.Erasure{ID: "e"})
-	if err == nil || !strings.Contains(err.Error(), "not verified within 10ms") {
-		t.Errorf("got %v, want a timeout", err)
-	}
+
 }
 
 func TestErase_WaitByRow(t *testing.T) {

@@ -6,6 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"cairn/cmd/cairn/cli"
 )
 
 // Whoever gives a flag twice gets both values, or an error: `erase --stream a --stream b` must not leave a
@@ -13,7 +15,7 @@ import (
 func TestFlags_Twice(t *testing.T) {
 	samples := map[string][2]string{"position": {"3", "4"}, "uint16": {"3", "4"}, "uint64": {"3", "4"}, "intSlice": {"3", "4"}, "TYPE:NUMBER": {"A:1", "B:2"}}
 	refused, added := 0, 0
-	eachCommand((&app{}).newRoot(), func(c *cobra.Command) {
+	eachCommand(newRoot(&cli.App{}), func(c *cobra.Command) {
 		if c.DisableFlagParsing { // a node has its own: see server
 			return
 		}
@@ -22,7 +24,7 @@ func TestFlags_Twice(t *testing.T) {
 			if !known {
 				two = [2]string{"first", "second"}
 			}
-			_, setting := f.Annotations[lastCounts]
+			_, setting := f.Annotations[cli.SettingAnnotation]
 			switch f.Value.Type() {
 			case "bool", "int", "uint32", "float64", "duration": // how, how many, how long
 				setting = true

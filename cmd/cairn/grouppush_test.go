@@ -1,9 +1,11 @@
 package main
 
 import (
-	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
 	"encoding/json"
-	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -12,50 +14,22 @@ import (
 	"testing"
 	"time"
 
-	"cairn/client"
+	"cairn/cmd/cairn/cli"
 	"cairn/event"
 )
 
 // received is an event as a receiver got it.
 type received struct{ ID, Source, Type string }
 
-// An event that the group has taken back is not posted, and the others don't wait for it.
-func TestWebhook_Lost(t *testing.T) {
-	s := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("posted") }))
-	defer s.Close()
-	lost, lose := context.WithCancelCause(t.Context())
-	why := errors.New("another worker has it")
-	lose(why)
-	h := newWebhook(t.Context(), s.URL, nil, 1, nil)
-	if err := h.post(lost, &client.Delivery{}); !errors.Is(err, why) || h.pause != 0 {
-		t.Errorf("got %v, and others wait %s", err, h.pause)
-	}
-}
-
-// The status of an answer counts, however long its text goes on.
-func TestWebhook_AnswerGoesOn(t *testing.T) {
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(io.Discard, r.Body)
-		_ = http.NewResponseController(w).Flush()
-		<-r.Context().Done()
-	}))
-	defer s.Close()
-	h, begun := newWebhook(t.Context(), s.URL, nil, 1, nil), time.Now()
-	if err := h.post(t.Context(), &client.Delivery{}); err != nil || time.Since(begun) >= webhookTimeout/2 {
-		t.Errorf("after %s: %v", time.Since(begun), err)
-	}
-}
-
 // A receiver gets the events of a stream in order, each until it takes it. What it refuses for good is
 // parked.
 func TestGroupPush(t *testing.T) {
 	n := newTestNode(t)
 	t.Setenv("CAIRN_WEBHOOK_SECRET", "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw")
-	keys, err := webhookKeys("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw")
+	key, err := base64.StdEncoding.DecodeString("MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw")
 	if err != nil {
 		t.Fatal(err)
 	}
-	signer := newWebhook(t.Context(), "", keys, 1, nil)
 	var mu sync.Mutex
 	var got []string
 	ids := map[string]string{}
@@ -65,7 +39,9 @@ func TestGroupPush(t *testing.T) {
 		defer mu.Unlock()
 		body, _ := io.ReadAll(r.Body)
 		id, timestamp := r.Header.Get("webhook-id"), r.Header.Get("webhook-timestamp")
-		if r.Header.Get("webhook-signature") != signer.sign(id, timestamp, body) || strings.Contains(id, ".") {
+		mac := hmac.New(sha256.New, key)
+		fmt.Fprintf(mac, "%s.%s.%s", id, timestamp, body)
+		if r.Header.Get("webhook-signature") != "v1,"+base64.StdEncoding.EncodeToString(mac.Sum(nil)) || strings.Contains(id, ".") {
 			t.Errorf("it is not signed: %v", r.Header)
 		}
 		var e received
@@ -110,45 +86,11 @@ func TestGroupPush(t *testing.T) {
 		t.Errorf("parked are %s", text)
 	}
 	n.append(event.Event{Stream: "order-d", Type: "OrderPlaced", ID: "5"})
-	if code, _, errs := n.run(t, "", "group", "push", "mailer", s.URL); code != exitUsage || !strings.Contains(errs, "410 Gone") {
+	if code, _, errs := n.run(t, "", "group", "push", "mailer", s.URL); code != cli.ExitUsage || !strings.Contains(errs, "410 Gone") {
 		t.Errorf("exit %d, %s", code, errs)
 	}
 	if show := n.ok(t, "", "group", "show", "mailer", "-o", "text"); !strings.Contains(show, "0 in flight, 1 waiting") {
 		t.Errorf("got %s", show)
-	}
-}
-
-// While a receiver is down, its events wait and are not parked. A proxy in front of it says so, or several events fail.
-func TestWebhook_Down(t *testing.T) {
-	status := http.StatusOK
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
-	defer s.Close()
-	h := newWebhook(t.Context(), s.URL, nil, 1, nil)
-	post := func(code int, position uint64) (waits bool) {
-		t.Helper()
-		status = code
-		h.until, h.pause = time.Time{}, 0
-		err := h.post(t.Context(), &client.Delivery{Event: event.Event{Position: position, ID: "a"}})
-		if (err == nil) != (code == http.StatusOK) {
-			t.Errorf("%d: %v", code, err)
-		}
-		return h.pause > 0
-	}
-	for _, code := range []int{408, 425, 429, 502, 503, 504, 507, 520, 524} {
-		if !post(code, 1) {
-			t.Errorf("%d parks events", code)
-		}
-	}
-	for _, code := range []int{302, 400, 404, 500} {
-		if post(http.StatusOK, 9) || post(code, 1) || post(code, 1) {
-			t.Errorf("%d for one event has all wait", code)
-		}
-		if !post(code, 2) || !post(code, 1) {
-			t.Errorf("%d for all events parks them", code)
-		}
-		if post(422, 3) || post(code, 1) {
-			t.Errorf("%d has all wait although the receiver works", code)
-		}
 	}
 }
 
@@ -178,14 +120,5 @@ func TestGroupPush_LongPause(t *testing.T) {
 	}, "group", "push", "mailer", s.URL)
 	if !strings.Contains(errs, "no event is posted before 2") || !strings.Contains(errs, "'cairn group retry mailer --all'") {
 		t.Errorf("got %s", errs)
-	}
-}
-
-// Other events learn that a person has ended the pause, too.
-func TestWebhook_PauseEnded(t *testing.T) {
-	h := newWebhook(t.Context(), "", nil, 1, func(_ context.Context, position uint64) bool { return position == 7 })
-	h.pollInterval, h.until, h.asked = time.Millisecond, time.Now().Add(time.Hour), 7
-	if !h.ready(&client.Delivery{Event: event.Event{Position: 8}}) || !h.until.IsZero() {
-		t.Error("the pause goes on")
 	}
 }

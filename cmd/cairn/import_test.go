@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"cairn/cmd/cairn/cli"
 	"cairn/event"
 	"cairn/httpapi/memserver"
 )
@@ -176,7 +177,7 @@ func TestImport_Interrupted(t *testing.T) {
 	}
 	// Its answer may still be on the way: the line it ended after is not sure.
 	cancel()
-	code := report(<-done, &errs)
+	code := cli.Report(<-done, &errs)
 	_ = feed.Close()
 	if code != 1 || !regexp.MustCompile(`^cairn: import ended after line \d \(interrupted\); repeat the import, or continue with --from-line \d: `).MatchString(errs.String()) {
 		t.Errorf("exit %d, %s", code, errs.String())

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/importer"
 	"cairn/event"
 )
@@ -165,8 +166,8 @@ func TestImport_OwnCSV(t *testing.T) {
 	r, letters := rand.New(rand.NewPCG(1, 0)), []rune("''==+-@＝;,\"\t\n a1ä#")
 	titles, want := []string{"key", "@at", "text"}, []map[string]string(nil)
 	var file bytes.Buffer
-	table := newTable(&file, titles...)
-	table.asCSV()
+	table := cli.NewTable(&file, titles...)
+	table.AsCSV()
 	for i := range 500 {
 		row := map[string]string{"key": fmt.Sprint("k", i)}
 		for _, title := range titles[1:] {
@@ -178,10 +179,10 @@ func TestImport_OwnCSV(t *testing.T) {
 				row[title] = strings.TrimSpace(string(text))
 			}
 		}
-		table.row(row["key"], row["@at"], row["text"])
+		table.Row(row["key"], row["@at"], row["text"])
 		want = append(want, row)
 	}
-	if err := table.flush(); err != nil {
+	if err := table.Flush(); err != nil {
 		t.Fatal(err)
 	}
 	code, printed, errs := newTestNode(t).run(t, "\ufeff"+file.String(), "import", "--print", "--type", "T", "--stream", "s")

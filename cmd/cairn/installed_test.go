@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"cairn/cmd/cairn/cli"
 	"cairn/fsm/access"
 )
 
@@ -41,7 +42,7 @@ func TestInstalledNode(t *testing.T) {
 			if err := os.WriteFile("node.env", []byte(settings), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if got, err := (&app{settings: "node.env", stderr: t.Output()}).target(); err != nil || !got.chosen {
+			if got, err := (&cli.App{SettingsFile: "node.env", Stderr: t.Output()}).Target(); err != nil || !got.Explicit {
 				t.Fatalf("the node was not found: %v", err)
 			}
 			cases := map[string]bool{"cluster status": true, "cluster status --token mine": false, "streams": false}
@@ -50,7 +51,7 @@ func TestInstalledNode(t *testing.T) {
 			}
 			for line, want := range cases {
 				var out bytes.Buffer
-				err := (&app{settings: "node.env"}).run(t.Context(), strings.Fields(line), strings.NewReader(""), &out, &out)
+				err := execute(t.Context(), &cli.App{SettingsFile: "node.env"}, strings.Fields(line), strings.NewReader(""), &out, &out)
 				if got := operator.Load(); err != nil || got != want {
 					t.Errorf("%s: used the secret: %t, want %t; %v", line, got, want, err)
 				}
@@ -59,7 +60,7 @@ func TestInstalledNode(t *testing.T) {
 	}
 }
 
-// The drill and the benchmark open their own connections, which must also go to the node's listen address.
+// The drill opens its own connections, which must also go to the node's listen address.
 func TestInstalledNode_Redirect(t *testing.T) {
 	n := newTestNode(t)
 	ctx, interrupt := context.WithCancel(t.Context())
@@ -82,19 +83,14 @@ func TestInstalledNode_Redirect(t *testing.T) {
 	}
 	named.StartTLS()
 	defer named.Close()
-	to := &target{
-		nodes: []string{named.URL}, chosen: true,
-		ca:        pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: listening.Certificate().Raw}),
-		redirects: map[string]string{named.Listener.Addr().String(): listening.Listener.Addr().String()},
+	to := &cli.Target{
+		Nodes: []string{named.URL}, Explicit: true,
+		CA: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: listening.Certificate().Raw}),
 	}
-	to.transport = to.redirectingTransport()
-
-	if s, err := benchServer(named.URL, to); err != nil || s.Address != listening.Listener.Addr().String() {
-		t.Errorf("bench: got %+v, %v; want the address of %s", s, err, listening.URL)
-	}
+	to.Redirect(named.Listener.Addr().String(), listening.Listener.Addr().String())
 	var out lockedText
 	args := []string{"cluster", "drill", "--pin", "--rate", "400", "--time", "1m", "--report", filepath.Join(t.TempDir(), "report.html")}
-	if err := (&app{chosen: to}).run(ctx, args, strings.NewReader(""), &out, &out); err != nil {
+	if err := execute(ctx, &cli.App{Resolved: to}, args, strings.NewReader(""), &out, &out); err != nil {
 		t.Errorf("drill: %v\n%s", err, &out.text)
 	}
 }

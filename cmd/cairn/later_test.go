@@ -4,12 +4,9 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
-	"cairn/client"
-	"cairn/client/api"
 	"cairn/httpapi"
 	"cairn/httpapi/memserver"
 )
@@ -35,15 +32,6 @@ func TestDurations_OfTheCluster(t *testing.T) {
 		if at := ask(); at.Before(from) || at.After(ahead().Add(2*time.Hour+time.Second)) {
 			t.Errorf("%s 2h is at %s, want %s", what, at, from)
 		}
-	}
-}
-
-// How old the archive is depends on the cluster's time, not on that of this machine.
-func TestArchiveText_TimeOfTheCluster(t *testing.T) {
-	now := time.Now().Add(time.Hour)
-	s := client.Cluster{Size: 3, Time: now, Archive: &api.Archive{Restorable: now.Add(-5 * time.Second)}}
-	if text := archiveText(&s); !strings.HasSuffix(text, " can be restored, 5s ago\n") {
-		t.Errorf("the status says %q", text)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"cairn/client/api"
+	"cairn/cmd/cairn/cli"
 	"cairn/event"
 	"cairn/feature/signin/signintest"
 )
@@ -67,20 +68,20 @@ func TestLogin(t *testing.T) {
 			t.Errorf("%s: got %s, %v; want a consent prompt: %t", line, &out, err, want)
 		}
 	}
-	if code, _, errs := try(t, "login", "--consent", "--device"); code != exitUsage {
+	if code, _, errs := try(t, "login", "--consent", "--device"); code != cli.ExitUsage {
 		t.Errorf("--consent with --device: got exit code %d, want a usage error: %s", code, errs)
 	}
 	// whoAmI asks when it is time to renew, and reports whether that happened.
-	whoAmI := func(change func(*savedLogin)) (renewed bool, said string) {
+	whoAmI := func(change func(*cli.SavedLogin)) (renewed bool, said string) {
 		t.Helper()
 		before := ""
-		err := changeContexts(func(known *contexts) error {
+		err := cli.ChangeContexts(func(known *cli.Contexts) error {
 			before, known.Contexts["prod"].Login.Renew = known.Contexts["prod"].Token, time.Time{}
 			change(known.Contexts["prod"].Login)
 			return nil
 		})
 		_, out, errs := try(t, "token", "whoami")
-		known, err2 := readContexts()
+		known, err2 := cli.ReadContexts()
 		if err != nil || err2 != nil {
 			t.Fatal(err, err2)
 		}
@@ -88,13 +89,13 @@ func TestLogin(t *testing.T) {
 	}
 	for _, away := range []bool{false, true, false} {
 		p.Away.Store(away)
-		if renewed, said := whoAmI(func(*savedLogin) {}); renewed == away || !strings.Contains(said, "co:ann") || strings.Contains(said, "503") != away {
+		if renewed, said := whoAmI(func(*cli.SavedLogin) {}); renewed == away || !strings.Contains(said, "co:ann") || strings.Contains(said, "503") != away {
 			t.Errorf("provider away %t: renewed %t, %s", away, renewed, said)
 		}
 	}
 	// A session that can't be saved is not renewed, so its refresh token stays good. No temporary file can have this long a name.
 	file, long := filepath.Join(home, "cairn", "contexts.json"), filepath.Join(home, "cairn", strings.Repeat("n", 255))
-	due := changeContexts(func(known *contexts) error { known.Contexts["prod"].Login.Renew = time.Time{}; return nil })
+	due := cli.ChangeContexts(func(known *cli.Contexts) error { known.Contexts["prod"].Login.Renew = time.Time{}; return nil })
 	if err := errors.Join(due, os.Rename(file, long), os.Symlink(long, file)); err != nil {
 		t.Fatal(err)
 	}
@@ -104,13 +105,13 @@ func TestLogin(t *testing.T) {
 	if err := os.Rename(long, file); err != nil {
 		t.Fatal(err)
 	}
-	if renewed, said := whoAmI(func(*savedLogin) {}); !renewed {
+	if renewed, said := whoAmI(func(*cli.SavedLogin) {}); !renewed {
 		t.Errorf("afterwards: %s", said)
 	}
 	// A JWT that can't be renewed serves until it expires. Its refresh token may be spent, and is never sent again.
-	for reason, end := range map[string]func(*savedLogin){
-		"used already": func(l *savedLogin) { l.Refresh = "ended" },
-		"no ID token":  func(*savedLogin) { p.IDToken.Store(new("")) },
+	for reason, end := range map[string]func(*cli.SavedLogin){
+		"used already": func(l *cli.SavedLogin) { l.Refresh = "ended" },
+		"no ID token":  func(*cli.SavedLogin) { p.IDToken.Store(new("")) },
 	} {
 		_, said := whoAmI(end)
 		for _, want := range []string{reason, "sign in again with 'cairn login", "co:ann"} {
@@ -118,7 +119,7 @@ func TestLogin(t *testing.T) {
 				t.Errorf("%s: %q is not in %s", reason, want, said)
 			}
 		}
-		if _, said := whoAmI(func(*savedLogin) {}); !strings.Contains(said, "co:ann") || strings.Contains(said, "provider") {
+		if _, said := whoAmI(func(*cli.SavedLogin) {}); !strings.Contains(said, "co:ann") || strings.Contains(said, "provider") {
 			t.Errorf("%s, the next command: %s", reason, said)
 		}
 		p.IDToken.Store(nil)
@@ -155,10 +156,10 @@ func TestLogin_RenewedButNotSaved(t *testing.T) {
 	}))
 	defer provider.Close()
 	must(t, "context", "add", "prod", "--node", n.url)
-	err := changeContexts(func(known *contexts) error {
+	err := cli.ChangeContexts(func(known *cli.Contexts) error {
 		saved := known.Contexts["prod"]
 		saved.Token = operatorToken(t, n)
-		saved.Login = &savedLogin{Provider: api.SignInProvider{Name: "co", TokenURL: provider.URL}, Refresh: "first"}
+		saved.Login = &cli.SavedLogin{Provider: api.SignInProvider{Name: "co", TokenURL: provider.URL}, Refresh: "first"}
 		known.Contexts["prod"] = saved
 		return nil
 	})
@@ -216,7 +217,7 @@ func TestContext_FileOfAJWT(t *testing.T) {
 
 // A flag for a list takes a second value only if its help ends in the right words.
 func TestListFlags_TakeSeveralValues(t *testing.T) {
-	eachCommand(new(app).newRoot(), func(cmd *cobra.Command) {
+	eachCommand(newRoot(new(cli.App)), func(cmd *cobra.Command) {
 		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 			if kind := f.Value.Type(); kind != "stringArray" && kind != "stringSlice" {
 				return

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"cairn/cmd/cairn/cli"
 	sources "cairn/internal/version"
 	"cairn/server"
 	"cairn/snapshot"
@@ -28,9 +29,9 @@ func main() {
 	}
 	snapshot.KeepPrivate()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	a, ended := new(app), make(chan error, 1)
-	go func() { ended <- a.run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr) }()
-	os.Exit(report(a.waitFor(ctx, stop, ended), os.Stderr))
+	a, ended := new(cli.App), make(chan error, 1)
+	go func() { ended <- execute(ctx, a, os.Args[1:], os.Stdin, os.Stdout, os.Stderr) }()
+	os.Exit(cli.Report(waitFor(ctx, a, stop, ended), os.Stderr))
 }
 
 // shutdownGrace is how long an interrupted command may take to report its progress.
@@ -40,7 +41,7 @@ const shutdownGrace = 2 * time.Second
 // command may be blocked in a call that ignores the context, such as a write to a full pipe. A second signal kills the
 // process immediately. This is safe because files stay consistent wherever a write is interrupted. For nodes and
 // workers it waits without a limit, because they bound their own shutdown.
-func (a *app) waitFor(ctx context.Context, stop func(), ended <-chan error) error {
+func waitFor(ctx context.Context, a *cli.App, stop func(), ended <-chan error) error {
 	select {
 	case err := <-ended:
 		return err
@@ -51,7 +52,7 @@ func (a *app) waitFor(ctx context.Context, stop func(), ended <-chan error) erro
 	case err := <-ended:
 		return err
 	case <-time.After(shutdownGrace):
-		if a.serves.Load() {
+		if a.SlowShutdown.Load() {
 			return <-ended
 		}
 		return ctx.Err()

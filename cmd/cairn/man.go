@@ -6,15 +6,17 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
+
+	"cairn/cmd/cairn/cli"
 )
 
 // newMan returns the command that writes the manual pages. Packages contain them.
-func (a *app) newMan() *cobra.Command {
+func newMan(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:     "man DIRECTORY",
 		Short:   "Write manual pages into a directory",
 		Example: `  cairn man /usr/local/share/man/man1`,
-		Args:    exactArgs(1, "a directory"),
+		Args:    cli.ExactArgs(1, "a directory"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			root := cmd.Root()
 			root.DisableAutoGenTag = true // without the date, the pages depend on the version alone

@@ -10,6 +10,7 @@ import (
 
 	"cairn/client"
 	"cairn/cluster"
+	"cairn/cmd/cairn/storage"
 	"cairn/internal/freeport"
 	"cairn/server/node"
 )
@@ -66,7 +67,7 @@ func TestMembers_AddressOfOthers(t *testing.T) {
 			}
 			want, before := state(here), state(other)
 
-			var saved backedUp
+			var saved storage.BackupResult
 			code, out, errs := runAt(t, here, "", "backup", filepath.Join(t.TempDir(), "backup"))
 			if err := json.Unmarshal([]byte(out), &saved); code != 0 || err != nil || saved.Log != want.Log {
 				t.Errorf("backup: exit %d, %s%s, want log %s", code, out, errs, want.Log)

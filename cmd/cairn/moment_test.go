@@ -5,13 +5,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cairn/cmd/cairn/cli"
 )
 
 // A date is a whole day in local time, in each command that takes a time.
 func TestPlainDates(t *testing.T) {
-	local := localTime
-	localTime = time.FixedZone("", 2*60*60)
-	defer func() { localTime = local }()
+	local := cli.LocalTime
+	cli.LocalTime = time.FixedZone("", 2*60*60)
+	defer func() { cli.LocalTime = local }()
 	n := account(t)
 	for _, test := range []struct{ args, asks, says string }{
 		{"state account-42 --at 2036-01-31", "2036-01-31T21:59:59.999999999Z", "--at 2036-01-31 is 2036-02-01T00:00:00+02:00, the end of the day in local time"},

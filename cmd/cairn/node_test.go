@@ -14,6 +14,7 @@ import (
 	"cairn/cluster"
 	"cairn/cluster/membership"
 	"cairn/cluster/wire"
+	"cairn/cmd/cairn/cli"
 	"cairn/event"
 	"cairn/httpapi"
 	"cairn/httpapi/memnode"
@@ -21,7 +22,7 @@ import (
 )
 
 func run(ctx context.Context, args []string, in io.Reader, stdout, stderr io.Writer) error {
-	return new(app).run(ctx, args, in, stdout, stderr)
+	return execute(ctx, new(cli.App), args, in, stdout, stderr)
 }
 
 // testNode is a node that commands run against: the real HTTP API over a log in memory.
@@ -89,7 +90,7 @@ func runAt(t *testing.T, url, stdin string, args ...string) (code int, stdout, s
 	defer cancel()
 	var out, errs bytes.Buffer
 	err := run(ctx, append(args, "--node", url), strings.NewReader(stdin), &out, &errs)
-	code = report(err, &errs)
+	code = cli.Report(err, &errs)
 	return code, out.String(), unusedNode.ReplaceAllString(strings.ReplaceAll(errs.String(), url, "NODE"), "")
 }
 

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"cairn/cluster"
+	"cairn/cmd/cairn/cli"
 	"cairn/event"
 	"cairn/feature/offline"
 	"cairn/server/node"
@@ -55,7 +56,7 @@ func nodeData(t *testing.T) (dir, segment string) {
 // offlineRun runs a command line that talks to no node.
 func offlineRun(ctx context.Context, args ...string) (code int, out, errs string) {
 	var stdout, stderr bytes.Buffer
-	code = report(run(ctx, args, strings.NewReader(""), &stdout, &stderr), &stderr)
+	code = cli.Report(run(ctx, args, strings.NewReader(""), &stdout, &stderr), &stderr)
 	return code, stdout.String(), stderr.String()
 }
 

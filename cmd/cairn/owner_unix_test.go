@@ -9,7 +9,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+
+	"cairn/cmd/cairn/cli"
 )
 
 const somebody = 4711 // a user, and a group, that need not exist
@@ -28,7 +31,7 @@ func own(t *testing.T, dir string, id int) {
 // Root repairs what is a service's: whatever is new in the data directory is the service's too.
 func TestOwner(t *testing.T) {
 	if args := os.Getenv("CAIRN_ARGS"); args != "" { // the process that gives its rights up
-		os.Exit(report(run(t.Context(), strings.Fields(args), strings.NewReader(""), os.Stdout, os.Stderr), os.Stderr))
+		os.Exit(cli.Report(run(t.Context(), strings.Fields(args), strings.NewReader(""), os.Stdout, os.Stderr), os.Stderr))
 	}
 	if os.Geteuid() != 0 {
 		t.Skip("only root can give files away")
@@ -122,4 +125,10 @@ func TestOwner_Backup(t *testing.T) {
 	}); err != nil {
 		t.Error(err)
 	}
+}
+
+func owner(path string) (uid, gid int, err error) {
+	var st syscall.Stat_t
+	err = syscall.Stat(path, &st)
+	return int(st.Uid), int(st.Gid), err
 }

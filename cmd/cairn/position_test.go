@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/cmd/cairn/cli"
 	"cairn/event"
 )
 
@@ -35,7 +36,7 @@ func TestPlaces(t *testing.T) {
 		for _, at := range []string{"4", "5"} {
 			args := strings.Fields(strings.ReplaceAll(line, "AT", at+"@"+old))
 			code, _, errs := n.run(t, "name: orders", args...)
-			if at == "4" && code != 0 || at == "5" && (code != exitError || !strings.Contains(errs, old)) {
+			if at == "4" && code != 0 || at == "5" && (code != cli.ExitError || !strings.Contains(errs, old)) {
 				t.Errorf("%q: exit %d, %s", args, code, errs)
 			}
 		}

@@ -12,9 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"cairn/client"
+	"cairn/cmd/cairn/cli"
 	"cairn/internal/parallel"
 )
 
@@ -65,7 +64,7 @@ func TestPrepare_Again(t *testing.T) {
 	if again := preparedFiles(t); !maps.Equal(files, again) {
 		t.Errorf("a second run has changed %s", rewritten(again, files))
 	}
-	second := readSettings([]byte(files["prod/db2/node.env"]))
+	second := cli.ReadSettings([]byte(files["prod/db2/node.env"]))
 	if second["CAIRN_RAFT"] != "10.0.0.2:7071" || second["CAIRN_ADVERTISE_HTTP"] != "https://db2:7070" || second["CAIRN_JOIN"] != "db1:7072,[fd00::3]:7072" {
 		t.Errorf("db2 has %v", second)
 	}
@@ -76,20 +75,20 @@ func TestPrepare_Again(t *testing.T) {
 	if got := rewritten(files, more); got != "config/cairn/contexts.json prod/cluster.json" {
 		t.Errorf("a fourth machine has changed %s", got)
 	}
-	fourth := readSettings([]byte(more["prod/db4/node.env"]))
+	fourth := cli.ReadSettings([]byte(more["prod/db4/node.env"]))
 	if fourth["CAIRN_EXPECT"] != "3" || fourth["CAIRN_ARCHIVE"] != "s3://b/p" || fourth["AWS_SECRET_ACCESS_KEY"] != "a key$" || more["prod/db4/secret"] != files["prod/db1/secret"] {
 		t.Errorf("db4 has %v, or another secret", fourth)
 	}
-	if known, err := readContexts(); err != nil || len(known.Contexts["prod"].Nodes) != 4 || known.Contexts["prod"].Token != "mine" {
+	if known, err := cli.ReadContexts(); err != nil || len(known.Contexts["prod"].Nodes) != 4 || known.Contexts["prod"].Token != "mine" {
 		t.Errorf("the contexts are %+v, %v", known, err)
 	}
 
 	must(t, "cluster", "prepare", "far1", "--standby")
 	more = preparedFiles(t)
-	if far := readSettings([]byte(more["prod/far1/node.env"])); far["CAIRN_STANDBY"] != "true" || fourth["CAIRN_STANDBY"] != "" {
+	if far := cli.ReadSettings([]byte(more["prod/far1/node.env"])); far["CAIRN_STANDBY"] != "true" || fourth["CAIRN_STANDBY"] != "" {
 		t.Errorf("the standby has %v, and db4 has %v", far, fourth)
 	}
-	if known, err := readContexts(); err != nil || len(known.Contexts["prod"].Nodes) != 4 {
+	if known, err := cli.ReadContexts(); err != nil || len(known.Contexts["prod"].Nodes) != 4 {
 		t.Errorf("with a standby the contexts are %+v, %v", known, err)
 	}
 
@@ -145,10 +144,10 @@ func TestPrepare_Proxy(t *testing.T) {
 	if files["prod/proxy/cairn.pem"] != files["prod/proxy/cairn.crt"]+files["prod/proxy/cairn.key"] {
 		t.Error("cairn.pem is not the certificate with its key")
 	}
-	if got := readSettings([]byte(files["prod/db2/node.env"]))["CAIRN_ADVERTISE_HTTP"]; got != "https://events.example:8443" {
+	if got := cli.ReadSettings([]byte(files["prod/db2/node.env"]))["CAIRN_ADVERTISE_HTTP"]; got != "https://events.example:8443" {
 		t.Errorf("db2 advertises %s", got)
 	}
-	if known, err := readContexts(); err != nil || !known.Contexts["prod"].Pin || !slices.Equal(known.Contexts["prod"].Nodes, []string{"https://events.example:8443"}) {
+	if known, err := cli.ReadContexts(); err != nil || !known.Contexts["prod"].Pin || !slices.Equal(known.Contexts["prod"].Nodes, []string{"https://events.example:8443"}) {
 		t.Errorf("the contexts are %+v, %v", known, err)
 	}
 }
@@ -196,17 +195,6 @@ func TestPrepare_Refuses(t *testing.T) {
 	}
 }
 
-func TestCertificateText(t *testing.T) {
-	now := time.Date(2030, 6, 15, 12, 0, 0, 0, time.Local)
-	text := certificateText(&client.Cluster{Time: now, Members: []client.Member{
-		{ID: "plain"}, {ID: "fine", CertificateExpires: now.AddDate(0, 0, 15)},
-		{ID: "soon", CertificateExpires: now.AddDate(0, 0, 13)}, {ID: "over", CertificateExpires: now.Add(-time.Second)},
-	}})
-	if strings.Count(text, "\n") != 2 || !strings.Contains(text, "of soon expires at 2030-06-28") || !strings.Contains(text, "of over has expired at 2030-06-15") {
-		t.Error(text)
-	}
-}
-
 func TestPrepare_Change(t *testing.T) {
 	preparing(t)
 	must(t, "cluster", "prepare", "db1", "--archive", "/old", "--proxy", "old.example")
@@ -216,11 +204,11 @@ func TestPrepare_Change(t *testing.T) {
 		{"db3", "--archive none --proxy none", "", "https://db3:7070", "https://db1:7070 https://db2:7070 https://db3:7070"},
 	} {
 		must(t, strings.Fields("cluster prepare --change "+c.machine+" "+c.flags)...)
-		got := readSettings([]byte(readText(t, "prod/"+c.machine+"/node.env")))
+		got := cli.ReadSettings([]byte(readText(t, "prod/"+c.machine+"/node.env")))
 		if got["CAIRN_ARCHIVE"] != c.archive || got["CAIRN_ADVERTISE_HTTP"] != c.advertised || got["A"] != "b" {
 			t.Errorf("%s: the settings are %v", c.flags, got)
 		}
-		if known, err := readContexts(); err != nil || strings.Join(known.Contexts["prod"].Nodes, " ") != c.context {
+		if known, err := cli.ReadContexts(); err != nil || strings.Join(known.Contexts["prod"].Nodes, " ") != c.context {
 			t.Errorf("%s: the contexts are %+v, %v", c.flags, known, err)
 		}
 	}
@@ -236,11 +224,11 @@ func TestPrepare_ConcurrentContexts(t *testing.T) {
 	errs := parallel.Map(names, func(name string) error {
 		return run(t.Context(), []string{"cluster", "prepare", "db1", "--name", name}, strings.NewReader(""), io.Discard, io.Discard)
 	})
-	known, err := readContexts()
+	known, err := cli.ReadContexts()
 	if err := errors.Join(append(errs, err)...); err != nil {
 		t.Fatal(err)
 	}
-	if got := known.names(); !slices.Equal(got, names) {
+	if got := known.Names(); !slices.Equal(got, names) {
 		t.Errorf("got the contexts %q, want %q", got, names)
 	}
 }

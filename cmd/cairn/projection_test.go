@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/client"
+	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/jsondiff"
 	"cairn/event"
 	"cairn/fsm/projection"
@@ -106,7 +106,7 @@ func TestProjection_Docs(t *testing.T) {
 		if bytes.Contains(part, []byte(".test.yaml\n")) { // the page's own commands run its test cases
 			continue
 		}
-		documents, err := splitDocuments(part)
+		documents, err := cli.SplitDocuments(part)
 		if err != nil || len(documents) != 1 {
 			t.Fatalf("got %d documents, %v", len(documents), err)
 		}
@@ -145,7 +145,7 @@ func TestProjection_ApplyErrors(t *testing.T) {
 		"name: a\n---\nname: [b]n":  `stdin: yaml:`,
 		"name: a\ninit: {n: 010}":   `stdin: can't be written as JSON: line 2: the number 010`,
 	} {
-		if code, out, errs := f.run(t, text, "projection", "apply", "-f", "-"); code != exitError || out != "" || !strings.HasPrefix(errs, "cairn: "+want) {
+		if code, out, errs := f.run(t, text, "projection", "apply", "-f", "-"); code != cli.ExitError || out != "" || !strings.HasPrefix(errs, "cairn: "+want) {
 			t.Errorf("%q: exit %d, %s", text, code, errs)
 		}
 	}
@@ -153,7 +153,7 @@ func TestProjection_ApplyErrors(t *testing.T) {
 		t.Errorf("it sent %v", sent)
 	}
 	code, _, errs := f.run(t, "name: a\n---\nname: b\nwhen: {T: '{} + sum(1)'}\n", "projection", "apply", "-f", "-")
-	if want := "cairn: stdin, document 2, b: when.T, line 1, column 9: there is no function sum(); write x.sum(…)\n"; code != exitError || errs != want {
+	if want := "cairn: stdin, document 2, b: when.T, line 1, column 9: there is no function sum(); write x.sum(…)\n"; code != cli.ExitError || errs != want {
 		t.Errorf("exit %d, got %s", code, errs)
 	}
 }
@@ -162,25 +162,13 @@ func TestProjection_ApplyErrors(t *testing.T) {
 func TestProjection_TryRefused(t *testing.T) {
 	n := newTestNode(t)
 	n.append(event.Event{Stream: "order-a", Type: "OrderPlaced", ID: "a"})
-	for definition, want := range map[string]int{`{"name":"p"}`: 0, `{"name":"p","when":{"*":"{'n': event.data.no}"}}`: exitError} {
+	for definition, want := range map[string]int{`{"name":"p"}`: 0, `{"name":"p","when":{"*":"{'n': event.data.no}"}}`: cli.ExitError} {
 		code, out, errs := n.run(t, definition, "projection", "try", "-f", "-")
 		if code != want || !strings.HasPrefix(out, `{"rows":`) || strings.Contains(errs, "would refuse") != (want != 0) {
 			t.Errorf("%s: exit %d, %s%s", definition, code, out, errs)
 		}
 		if code, _, errs := n.run(t, definition, "projection", "apply", "-f", "-"); code != want {
 			t.Errorf("%s: applied with exit %d, %s", definition, code, errs)
-		}
-	}
-}
-
-func TestFailedText(t *testing.T) {
-	for n, want := range map[client.RowCounts]string{
-		{Failed: 2}:             "2 rows stopped, each at an event that could not be applied",
-		{Failed: 2, Unkeyed: 2}: "2 events have no known row",
-		{Failed: 3, Unkeyed: 1}: "2 rows stopped, each at an event that could not be applied, and 1 event has no known row",
-	} {
-		if got := failedText(n); got != want {
-			t.Errorf("%+v: %s, want %s", n, got, want)
 		}
 	}
 }
@@ -219,7 +207,7 @@ func TestProjection_Show(t *testing.T) {
 	}
 	for _, command := range []string{"status", "delete", "rows"} {
 		want := `cairn: there is no projection "next"; 'cairn projection list' lists them` + "\n"
-		if code, _, errs := f.run(t, "", "projection", command, "next"); code != exitError || errs != want {
+		if code, _, errs := f.run(t, "", "projection", command, "next"); code != cli.ExitError || errs != want {
 			t.Errorf("%s: exit %d, %s", command, code, errs)
 		}
 	}
@@ -296,7 +284,7 @@ func TestProjection_Rows(t *testing.T) {
 	}
 	slowProjection(f)
 	want := `cairn: projection "slow" is being built, 43 % done; see 'cairn projection status slow'` + "\n"
-	if code, _, errs := f.run(t, "", "projection", "rows", "slow"); code != exitError || errs != want {
+	if code, _, errs := f.run(t, "", "projection", "rows", "slow"); code != cli.ExitError || errs != want {
 		t.Errorf("exit %d, %s", code, errs)
 	}
 }
@@ -325,7 +313,7 @@ func TestState(t *testing.T) {
 		"state none -p account": `projection "account", row "none": no such row at that moment; 'cairn projection list' lists projections, 'cairn projection rows account' rows`,
 		"state none -p cart":    `projection "cart", row "none": no such projection; 'cairn projection list' lists projections, 'cairn projection rows cart' rows`,
 	} {
-		if code, _, errs := f.run(t, "", strings.Fields(args)...); code != exitError || errs != "cairn: "+want+"\n" {
+		if code, _, errs := f.run(t, "", strings.Fields(args)...); code != cli.ExitError || errs != "cairn: "+want+"\n" {
 			t.Errorf("%s: exit %d, %s", args, code, errs)
 		}
 	}
@@ -350,7 +338,7 @@ func TestDiff(t *testing.T) {
 			t.Errorf("%s\ngot\n%s\nwant\n%s", args, got, want)
 		}
 	}
-	if code, _, errs := f.run(t, "", "diff", "none"); code != exitError || errs != "cairn: stream \"none\" does not exist; 'cairn streams' lists the streams\n" {
+	if code, _, errs := f.run(t, "", "diff", "none"); code != cli.ExitError || errs != "cairn: stream \"none\" does not exist; 'cairn streams' lists the streams\n" {
 		t.Errorf("exit %d, %s", code, errs)
 	}
 	// Two states by two definitions tell nothing of what happened between them.
@@ -365,7 +353,7 @@ func TestDiff(t *testing.T) {
 	})
 	for _, args := range [][]string{{"diff", "--from", "v1"}, {"why", "-o", "json"}} {
 		code, out, errs := f.run(t, "", append(args, "account-42", "-p", "account")...)
-		if code != exitError || out != "" || !strings.Contains(errs, "the definition of projection account changed") {
+		if code != cli.ExitError || out != "" || !strings.Contains(errs, "the definition of projection account changed") {
 			t.Errorf("%s: exit %d, %s%s", args, code, out, errs)
 		}
 	}
@@ -431,7 +419,7 @@ func TestWhy(t *testing.T) {
 	if got := f.ok(t, "", "why", "account-9"); !strings.Contains(got, `"erased":true,"changes":[]`) {
 		t.Errorf("of an erased event: %s", got)
 	}
-	if code, _, errs := f.run(t, "", "why", "none"); code != exitError || errs != "cairn: stream \"none\" does not exist; 'cairn streams' lists the streams\n" {
+	if code, _, errs := f.run(t, "", "why", "none"); code != cli.ExitError || errs != "cairn: stream \"none\" does not exist; 'cairn streams' lists the streams\n" {
 		t.Errorf("exit %d, %s", code, errs)
 	}
 }
@@ -457,12 +445,12 @@ func TestProjection_Usage(t *testing.T) {
 		"projection apply -f /does/not/exist": ``,
 	} {
 		var errs strings.Builder
-		code := report(run(t.Context(), strings.Fields(args), strings.NewReader(""), &errs, &errs), &errs)
+		code := cli.Report(run(t.Context(), strings.Fields(args), strings.NewReader(""), &errs, &errs), &errs)
 		if want == "" {
 			want = "open /does/not/exist: no such file or directory"
 			code++
 		}
-		if got := errs.String(); code != exitUsage || got != "cairn: "+want+"\n" {
+		if got := errs.String(); code != cli.ExitUsage || got != "cairn: "+want+"\n" {
 			t.Errorf("%s: exit %d\ngot  %swant cairn: %s", args, code, got, want)
 		}
 	}

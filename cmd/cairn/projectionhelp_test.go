@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/projections"
 )
 
 // The help of projections lists the functions that expressions can call.
@@ -14,7 +17,7 @@ func TestProjection_HelpHasFunctions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	listed, found := strings.Fields(new(app).newProjection().Long), 0
+	listed, found := strings.Fields(projections.NewProjection(new(cli.App)).Long), 0
 	for _, file := range files {
 		for _, m := range regexp.MustCompile(`\b(?:free|methods|over)\["([A-Za-z.]*[A-Za-z])"\]`).FindAllStringSubmatch(readText(t, file), -1) {
 			if found++; !slices.Contains(listed, m[1]) {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"cairn/cmd/cairn/cli"
 	"cairn/server"
 )
 
@@ -44,7 +45,7 @@ func reference(t *testing.T) string {
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", strings.TrimSpace("-"+name+" "+value), variable, inCell.Replace(help))
 	})
-	root := (&app{}).newRoot()
+	root := newRoot(&cli.App{})
 	b.WriteString("\n## Global flags\n\nEvery `cairn` command accepts these. `…` after a value marks a repeatable flag.\n\n")
 	for _, f := range flagsOf(root.PersistentFlags()) {
 		fmt.Fprintf(&b, "- %s\n", f)

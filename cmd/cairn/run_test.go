@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -18,10 +17,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"cairn/client"
+	"cairn/cmd/cairn/cli"
 	"cairn/event"
 	"cairn/httpapi/memserver"
-	eventlog "cairn/log"
 )
 
 // Every command explains itself, with examples.
@@ -45,7 +43,7 @@ func TestRun_Help(t *testing.T) {
 			walk(sub)
 		}
 	}
-	walk((&app{}).newRoot())
+	walk(newRoot(&cli.App{}))
 }
 
 // Wrong usage is told in one line that says where to look, before any node is
@@ -111,8 +109,8 @@ func TestRun_Usage(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.args, func(t *testing.T) {
 			var errs bytes.Buffer
-			code := report(run(t.Context(), strings.Fields(test.args), strings.NewReader(""), &errs, &errs), &errs)
-			if got, want := errs.String(), "cairn: "+test.want+"\n"; code != exitUsage || got != want {
+			code := cli.Report(run(t.Context(), strings.Fields(test.args), strings.NewReader(""), &errs, &errs), &errs)
+			if got, want := errs.String(), "cairn: "+test.want+"\n"; code != cli.ExitUsage || got != want {
 				t.Errorf("exit %d\ngot  %swant %s", code, got, want)
 			}
 		})
@@ -127,14 +125,14 @@ func TestRun_Arguments(t *testing.T) {
 			check(sub)
 		}
 		for _, args := range [][]string{{}, {""}, strings.Fields(strings.Repeat("7 ", 20))} {
-			if err := cmd.ValidateArgs(args); cmd.Name() != "help" && err != nil && !is[*usageError](err) {
+			if err := cmd.ValidateArgs(args); cmd.Name() != "help" && err != nil && !cli.Is[*cli.UsageError](err) {
 				t.Errorf("%s %q: %v", cmd.CommandPath(), args, err)
 			}
 		}
 	}
-	check(new(app).newRoot())
+	check(newRoot(new(cli.App)))
 	for _, args := range [][]string{{"find", ""}, {"expire", ""}, {"mirror", "shop.sqlite", ""}, {"sql", ""}, {"read", ""}, {"state", ""}, {"export", ""}, {"why", ""}} {
-		if err := run(t.Context(), args, strings.NewReader(""), io.Discard, io.Discard); !is[*usageError](err) {
+		if err := run(t.Context(), args, strings.NewReader(""), io.Discard, io.Discard); !cli.Is[*cli.UsageError](err) {
 			t.Errorf("%q: %v", args, err)
 		}
 	}
@@ -159,7 +157,7 @@ func TestRun_ResultNotWritten(t *testing.T) {
 	})
 	for _, args := range []string{"append jobs --type Run", "import --stream jobs", "projection delete p", "cluster size 3", "token revoke t"} {
 		var errs bytes.Buffer
-		code := report(run(t.Context(), append(strings.Fields(args), "--node", n.url), strings.NewReader(`{"type":"Run"}`), noSpace{}, &errs), &errs)
+		code := cli.Report(run(t.Context(), append(strings.Fields(args), "--node", n.url), strings.NewReader(`{"type":"Run"}`), noSpace{}, &errs), &errs)
 		if code != 0 || !strings.HasPrefix(errs.String(), "cairn: the command succeeded, but the output could not be written (no space left on device): ") {
 			t.Errorf("%s: exit %d, %s", args, code, errs.String())
 		}
@@ -167,7 +165,7 @@ func TestRun_ResultNotWritten(t *testing.T) {
 	if got := len(n.events()); got != 2 {
 		t.Errorf("the log has %d events, want 2", got)
 	}
-	if code := report(run(t.Context(), []string{"read", "jobs", "--node", n.url}, strings.NewReader(""), noSpace{}, io.Discard), io.Discard); code != exitError {
+	if code := cli.Report(run(t.Context(), []string{"read", "jobs", "--node", n.url}, strings.NewReader(""), noSpace{}, io.Discard), io.Discard); code != cli.ExitError {
 		t.Errorf("a read without its output exits with %d", code)
 	}
 }
@@ -181,14 +179,14 @@ func TestRun_EmptyPlace(t *testing.T) {
 		"append a --type T --id=", "append a --idempotency-key=", "state a --at=", "repair --from=", "repair --from=127.0.0.1:1,", "schema put T 1 --file=", "cluster status --node=", "read a --node=127.0.0.1:1, ",
 	} {
 		var errs bytes.Buffer
-		code := report(run(t.Context(), strings.Fields(args), strings.NewReader(""), &errs, &errs), &errs)
-		if code != exitUsage || !strings.Contains(errs.String(), " is empty; see 'cairn ") {
+		code := cli.Report(run(t.Context(), strings.Fields(args), strings.NewReader(""), &errs, &errs), &errs)
+		if code != cli.ExitUsage || !strings.Contains(errs.String(), " is empty; see 'cairn ") {
 			t.Errorf("%s: exit %d, %s", args, code, errs.String())
 		}
 	}
 	for _, command := range []string{"backup", "restore", "check"} {
 		var errs bytes.Buffer
-		if code := report(run(t.Context(), []string{command, ""}, nil, &errs, &errs), &errs); code != exitUsage {
+		if code := cli.Report(run(t.Context(), []string{command, ""}, nil, &errs, &errs), &errs); code != cli.ExitUsage {
 			t.Errorf("%s of an empty directory: exit %d, %s", command, code, errs.String())
 		}
 	}
@@ -199,8 +197,8 @@ func TestRun_EmptyPlace(t *testing.T) {
 
 func TestRun_NobodyAnswers(t *testing.T) {
 	var errs bytes.Buffer
-	code := report(run(t.Context(), []string{"read", "a", "--node", "127.0.0.1:1"}, strings.NewReader(""), &errs, &errs), &errs)
-	if code != exitError || !strings.HasPrefix(errs.String(), "cairn: no node responds at 127.0.0.1:1 (") || strings.Count(errs.String(), "\n") != 1 {
+	code := cli.Report(run(t.Context(), []string{"read", "a", "--node", "127.0.0.1:1"}, strings.NewReader(""), &errs, &errs), &errs)
+	if code != cli.ExitError || !strings.HasPrefix(errs.String(), "cairn: no node responds at 127.0.0.1:1 (") || strings.Count(errs.String(), "\n") != 1 {
 		t.Errorf("exit %d, %s", code, errs.String())
 	}
 }
@@ -211,86 +209,6 @@ func TestRun_NodeOfEnvironment(t *testing.T) {
 	var out bytes.Buffer
 	if err := run(t.Context(), []string{"cluster", "status"}, nil, &out, &out); err != nil || !strings.Contains(out.String(), memserver.LogID) {
 		t.Errorf("got %s, %v", out.String(), err)
-	}
-}
-
-// What goes wrong is told in one line, with what to do.
-func TestReport(t *testing.T) {
-	problem := func(code string, status int) *client.Problem {
-		return &client.Problem{Code: code, Status: status, Detail: "details", Node: "node-1"}
-	}
-	tests := []struct {
-		err  error
-		code int
-		want string
-	}{
-		{nil, 0, ""},
-		{errors.New("two\nlines \x1b[31m"), 1, `cairn: two lines \u001b[31m`},
-		{problem(client.CodeConditionFailed, 412), 3, "cairn: conflict: details; reread the stream before you retry"},
-		{problem(client.CodeIDReused, 409), 3, "cairn: conflict: details; choose another id for a new event"},
-		{&client.Problem{Code: client.CodeGuardFailed, Status: 409, Projection: "account", Key: "account-42", Guard: "state.balance >= 0", Message: "insufficient funds"}, 3,
-			"cairn: refused by projection account for account-42: insufficient funds (not true: state.balance >= 0)"},
-		{fmt.Errorf("line 3: %w", problem(client.CodeInvalidEvent, 400)), 1, "cairn: line 3: details"},
-		{problem(client.CodeLogChanged, 409), 1, "cairn: details; start again with --from-start"},
-		{&client.Problem{Code: client.CodeLogChanged, Detail: "details", CommonPosition: 12}, 1,
-			"cairn: details; continue with --after 12 if you can undo everything after that position, or start again with --from-start"},
-		{problem("", 418), 1, "cairn: node-1 responded with status 418: details; it may not be a Cairn node"},
-		{&client.UnavailableError{Err: problem(client.CodeNoLeader, 503)}, 1,
-			"cairn: nothing was written: details"},
-		{&client.UnavailableError{Err: &client.Problem{Code: client.CodeNoLeader, Detail: "no leader: context deadline exceeded"}}, 1, "cairn: nothing was written: " + noLeader},
-		{&timeoutError{outage: outageOf(&client.Cluster{Leader: "a", Reason: "superseded"}), err: context.DeadlineExceeded}, 1, "cairn: superseded"},
-		{&unreachableError{context: "shop", err: &client.UnavailableError{Err: problem(client.CodeNoLeader, 503)}}, 1, "cairn: node node-1 can't serve requests: details"},
-		{&client.UnavailableError{Err: &client.Problem{Code: client.CodeNoLeader, Detail: "this restored log waits"}}, 1, "cairn: nothing was written: this restored log waits"},
-		{&client.UnavailableError{Err: problem(client.CodeOverloaded, 503)}, 1, "cairn: nothing was written: details; try again later"},
-		{problem(client.CodeDiskFull, 507), 1, "cairn: disk full: details"},
-		{&client.UnavailableError{Err: problem(client.CodeDiskFull, 507)}, 1, "cairn: disk full: details"},
-		{&client.UnavailableError{Err: errors.New("EOF")}, 1, "cairn: no node could serve this request (EOF); see 'cairn cluster status'"},
-		{&client.UnknownError{IDs: []string{"x"}, Err: problem(client.CodeOutcomeUnknown, 504)}, 1,
-			"cairn: it is unknown whether this was written (details); repeat it with --id x: it is not appended twice"},
-		{&client.UnknownError{IDs: []string{"x", "y"}, Err: errors.New("EOF")}, 1,
-			"cairn: it is unknown whether this was written (EOF); repeat it with the same ids: events that exist are not appended again"},
-		{&client.UnavailableError{Err: context.Canceled}, 1, "cairn: interrupted"},
-		{&timeoutError{after: time.Second, err: context.DeadlineExceeded}, 1, "cairn: no response within 1s; allow more time with --timeout, or see 'cairn cluster status'"},
-		{&timeoutError{after: time.Second, err: &client.UnavailableError{Err: fmt.Errorf("%w, while: %w", context.DeadlineExceeded, problem(client.CodeNoLeader, 503))}}, 1,
-			"cairn: nothing was written: details"},
-		{fmt.Errorf("segment version 2: %w", eventlog.ErrFormat), 1,
-			"cairn: segment version 2: written by a newer version of Cairn; use that version"},
-		{fmt.Errorf("write /dev/stdout: %w", syscall.ENOSPC), 1, "cairn: write /dev/stdout: no space left on device; free some space, and start again"},
-		{&reportedError{problem(client.CodeConditionFailed, 412)}, 3, ""},
-		{&partialError{done: "import ended after line 7", err: &client.UnknownError{Err: errors.New("EOF")}, next: "repeat it"}, 1,
-			"cairn: import ended after line 7 (some of the following lines may have been appended, too: EOF); repeat it"},
-		{&partialError{done: "export ended after 7 events", err: context.Canceled, next: "go on"}, 1, "cairn: export ended after 7 events (interrupted); go on"},
-	}
-	for _, test := range tests {
-		var out bytes.Buffer
-		code := report(test.err, &out)
-		if test.want != "" {
-			test.want += "\n"
-		}
-		if code != test.code || out.String() != test.want {
-			t.Errorf("exit %d, want %d\ngot  %swant %s", code, test.code, out.String(), test.want)
-		}
-	}
-}
-
-// A time that a table shows can be given to --at: it is that of the event.
-func TestTimesOfTables(t *testing.T) {
-	e := event.Event{Stream: "a", Position: 7, Version: 1, Time: 1767323042123456789, Type: "T", Data: []byte("1")}
-	var out bytes.Buffer
-	a := &app{stdout: &out, output: "text", full: true}
-	w := a.newEventWriter(false, "DATA")
-	w.write(e)
-	if err := errors.Join(w.flush(), a.drawTrace(traced([]event.Event{e}))); err != nil {
-		t.Fatal(err)
-	}
-	times := regexp.MustCompile(`20\d\d-\S+Z`).FindAllString(out.String(), -1)
-	for _, text := range times {
-		if ns, err := event.ParseTime(text); ns != e.Time || err != nil {
-			t.Errorf("%s is not the time of the event, %v", text, err)
-		}
-	}
-	if len(times) != 2 {
-		t.Errorf("got %s", out.String())
 	}
 }
 
@@ -394,7 +312,7 @@ func TestAppend(t *testing.T) {
 		"append a --type T --expect-version 9":       `cairn: conflict: stream "a" is at version 3, not 9; reread the stream before you retry` + "\n",
 		"append a --type T --missing --id something": `cairn: conflict: stream "a" already exists, at version 3; reread the stream before you retry` + "\n",
 	} {
-		if code, out, errs := f.run(t, "", strings.Fields(args)...); code != exitConflict || out != "" || errs != want {
+		if code, out, errs := f.run(t, "", strings.Fields(args)...); code != cli.ExitConflict || out != "" || errs != want {
 			t.Errorf("%s: exit %d, %s%s", args, code, out, errs)
 		}
 	}
@@ -402,21 +320,12 @@ func TestAppend(t *testing.T) {
 		"{\"type\":\"T\"}\nnonsense":    "cairn: line 2: body: is not valid JSON",
 		`{"type":"T","stream":"other"}`: `cairn: line 1: it belongs to stream "other"; use 'cairn import' for several streams`,
 	} {
-		if code, _, errs := f.run(t, stdin, "append", "a"); code != exitError || !strings.HasPrefix(errs, want) {
+		if code, _, errs := f.run(t, stdin, "append", "a"); code != cli.ExitError || !strings.HasPrefix(errs, want) {
 			t.Errorf("%q: exit %d, %s", stdin, code, errs)
 		}
 	}
 	if len(f.events()) != n {
 		t.Error("something was appended by what failed")
-	}
-}
-
-// Only what may have been meant is warned of: Kubernetes makes variables too.
-func TestWarnOfVariables(t *testing.T) {
-	var errs bytes.Buffer
-	(&app{stderr: &errs}).warnOfVariables([]string{"CAIRN_NODES=x", "CAIRN_NODE=y", "CAIRN_PORT=tcp://10.0.0.1:7070", "CAIRN_SERVICE_HOST=z", "CAIRN_DATA=d", "NODE=n"})
-	if got, want := errs.String(), "cairn: there is no variable CAIRN_NODES; did you mean CAIRN_NODE?\n"; got != want {
-		t.Errorf("got %s", got)
 	}
 }
 
@@ -426,18 +335,18 @@ func TestAwait(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		ended <- errors.New("done")
-		if err := new(app).waitFor(ctx, func() {}, ended); err == nil || err.Error() != "done" {
+		if err := waitFor(ctx, new(cli.App), func() {}, ended); err == nil || err.Error() != "done" {
 			t.Errorf("got %v", err)
 		}
 		cancel()
 		stopped := false
-		if err := new(app).waitFor(ctx, func() { stopped = true }, ended); !errors.Is(err, context.Canceled) || !stopped {
+		if err := waitFor(ctx, new(cli.App), func() { stopped = true }, ended); !errors.Is(err, context.Canceled) || !stopped {
 			t.Errorf("got %v, a second signal ends it: %v", err, stopped)
 		}
-		node := new(app)
-		node.serves.Store(true)
+		node := new(cli.App)
+		node.SlowShutdown.Store(true)
 		time.AfterFunc(10*shutdownGrace, func() { ended <- errors.New("saved its state") })
-		if err := node.waitFor(ctx, func() {}, ended); err == nil || err.Error() != "saved its state" {
+		if err := waitFor(ctx, node, func() {}, ended); err == nil || err.Error() != "saved its state" {
 			t.Errorf("a node that stops is given up: %v", err)
 		}
 	})
@@ -583,7 +492,7 @@ func TestRun_NoLeader(t *testing.T) {
 	f.hang()
 	for _, args := range []string{"cluster size 4", "cluster remove node-2", "cluster upgrade", "cluster transfer", "append a --type T"} {
 		code, _, errs := f.run(t, "", append(strings.Fields(args), "--timeout", "1s")...)
-		if code != 1 || !strings.Contains(errs, noLeader) {
+		if code != 1 || !strings.Contains(errs, cli.NoLeader) {
 			t.Errorf("%s: exit %d, %s", args, code, errs)
 		}
 	}
@@ -619,120 +528,5 @@ func TestCluster_OldNodes(t *testing.T) {
 		if out := f.ok(t, "", "cluster", "upgrade", "--hold", "-o", form); out != want {
 			t.Errorf("got %s", out)
 		}
-	}
-}
-
-// What a cluster survives, in one line, and who is dead.
-func TestCluster_Health(t *testing.T) {
-	for _, c := range []struct {
-		roles string // of each member: V = voter, L = with little room, S = spare; small = dead
-		size  int
-		want  string
-	}{
-		{"", 0, "no cluster yet"},
-		{"VVV", 3, "3 of 3 voters alive: the cluster survives 1 failure"},
-		{"VVVVVs", 5, "5 of 5 voters alive: the cluster survives 2 failures"},
-		{"VvVS", 3, "2 of 3 voters alive: one more failure stops the cluster; dead: n1"},
-		{"VVS", 0, "2 of 2 voters alive: one more failure stops the cluster"},
-		{"VVV", 5, "3 of 3 voters alive: the cluster survives 1 failure; it should have 5 voters"},
-		{"Vvv", 3, "1 of 3 voters alive: too few to write; dead: n1, n2"},
-		{"VVL", 3, "3 of 3 voters alive, 2 with free disk space: one more failure stops the cluster"},
-		{"VLv", 3, "2 of 3 voters alive, 1 with free disk space: too few to write; dead: n2"},
-	} {
-		s := client.Cluster{Size: c.size}
-		for i, r := range c.roles {
-			role := "voter"
-			if strings.ContainsRune("Ss", r) {
-				role = "non-voter"
-			}
-			disk := &client.Disk{State: "ok"}
-			if r == 'L' {
-				disk.State = "low"
-			}
-			s.Members = append(s.Members, client.Member{ID: fmt.Sprint("n", i), Role: role, Alive: r < 'a', Disk: disk})
-		}
-		if got := healthText(&s); got != c.want {
-			t.Errorf("%s: %s, want %s", c.roles, got, c.want)
-		}
-	}
-}
-
-func TestCluster_Clocks(t *testing.T) {
-	s := client.Cluster{TimeAhead: 7200, Members: []client.Member{{ID: "n1"}, {ID: "n2", ClockOff: -90.4}, {ID: "n3", ClockOff: 5}}}
-	want := "the clock of n2 is 1m30s behind\nthe clock of n3 is 5s ahead\n" +
-		"the newest event's time is 2h0m0s ahead of the clocks; until they reach it, event times advance at half speed, and leases of workers last up to twice as long\n"
-	if got := clockText(&s); got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-	if got := clockText(&client.Cluster{Members: s.Members[:1]}); got != "" {
-		t.Errorf("all is well: %q", got)
-	}
-}
-
-// Why there is no cluster, and why members don't respond.
-func TestCluster_Why(t *testing.T) {
-	s := client.Cluster{Reason: "1 of 3 nodes is here", Members: []client.Member{{ID: "n1", Role: "non-voter"}, {ID: "n2", Role: "non-voter", Error: "x509: certificate has expired"}}}
-	if got := healthText(&s); got != "no cluster yet: 1 of 3 nodes is here" {
-		t.Errorf("got %q", got)
-	}
-	if got := silentText(&s); got != "n2 does not respond: x509: certificate has expired\n" {
-		t.Errorf("got %q", got)
-	}
-}
-
-func TestCluster_Disks(t *testing.T) {
-	disk := func(state string) *client.Disk { return &client.Disk{Free: 40 << 20, Reserve: 100 << 20, State: state} }
-	s := client.Cluster{DiskFull: true, Members: []client.Member{{ID: "n1", Disk: disk("full")}, {ID: "n2", Disk: disk("ok")}, {ID: "n3"}}}
-	want := "the disk of n1 is full: 40.0 MiB free, 100.0 MiB are reserved\nappends are refused until there is free space: too few voters have any\n"
-	if got := diskText(&s); got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-	if got := diskText(&client.Cluster{Members: s.Members[1:]}); got != "" {
-		t.Errorf("all is well: %q", got)
-	}
-}
-
-// How far a change of the secret is, and who delays that all is encrypted.
-func TestCluster_Secrets(t *testing.T) {
-	for want, u := range map[string]*client.SecretUse{
-		"": {InUse: "a"},
-		"secret a is in use; b replaces it when these nodes have it: n1, n2\n":                {InUse: "a", Next: "b", WaitsFor: []string{"n1", "n2"}},
-		"secret b is in use; the old one stays valid until these nodes use the new one: n1\n": {InUse: "b", Former: true, WaitsFor: []string{"n1"}},
-		"secret b is in use; the old one stays valid for some seconds\n":                      {InUse: "b", Former: true},
-		"not encrypted before cluster version 3: traffic to n1, n3\n":                         {InUse: "a", Plain: []string{"n1", "n3"}},
-	} {
-		if got := secretText(&client.Cluster{Secret: u}); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	}
-	if got := secretText(&client.Cluster{}); got != "" {
-		t.Errorf("without a secret: %q", got)
-	}
-}
-
-// What an upgrade waits for.
-func TestCluster_Rising(t *testing.T) {
-	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.Local)
-	for want, u := range map[string]*client.Upgrade{
-		"": nil,
-		"cluster version 2; version 3 follows at 2026-01-02 03:04:05\n":                                                     {Version: 3, At: at},
-		"cluster version 2, held until 'cairn cluster upgrade'\n":                                                           {Version: 3, Held: true},
-		"cluster version 2; version 3 waits until these nodes run and support it: n1, n2\n":                                 {Version: 3, WaitsFor: []string{"n1", "n2"}},
-		"cluster version 2, held until 'cairn cluster upgrade'; version 3 waits until these nodes run and support it: n1\n": {Version: 3, Held: true, WaitsFor: []string{"n1"}},
-	} {
-		if got := upgradeText(&client.Cluster{ClusterVersion: 2, Upgrade: u}); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	}
-}
-
-func TestTextWidth(t *testing.T) {
-	for s, want := range map[string]int{"abc": 3, "注文": 4, "e\u0301": 1, "🙂": 2, "": 0} {
-		if got := textWidth(s); got != want {
-			t.Errorf("%q: got %d, want %d", s, got, want)
-		}
-	}
-	if got := truncate("注文番号", 6); got != "注文…" {
-		t.Errorf("got %q", got)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/cmd/cairn/cli"
 	"cairn/event"
 	"cairn/fsm/projection/schema"
 )
@@ -240,7 +241,7 @@ func TestSchema_Docs(t *testing.T) {
 		_, after, begun := bytes.Cut(rest, []byte("```yaml\n"))
 		text, after, ended := bytes.Cut(after, []byte("```"))
 		rest = after
-		documents, err := splitDocuments(text)
+		documents, err := cli.SplitDocuments(text)
 		if !begun || !ended || err != nil || len(documents) != 1 {
 			t.Fatalf("document %d: got %d, %v", i+1, len(documents), err)
 		}

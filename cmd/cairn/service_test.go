@@ -9,11 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"cairn/cmd/cairn/cli"
 	"cairn/feature/archive"
 	"cairn/feature/archive/archivetest"
-	"cairn/feature/backup"
-	"cairn/feature/offline"
-	"cairn/snapshot/datadir"
 )
 
 // without makes sure that this process lacks variables, also after the test.
@@ -43,8 +41,8 @@ func TestRestore_OfTheService(t *testing.T) {
 	}
 	restore := func(dir string) (out string, err error) {
 		var stdout, stderr bytes.Buffer
-		a := &app{settings: settings}
-		err = a.run(t.Context(), []string{"restore", "--data", dir, "-o", "text"}, strings.NewReader(""), &stdout, &stderr)
+		a := &cli.App{SettingsFile: settings}
+		err = execute(t.Context(), a, []string{"restore", "--data", dir, "-o", "text"}, strings.NewReader(""), &stdout, &stderr)
 		return stdout.String(), err
 	}
 	if _, err := restore(filepath.Join(t.TempDir(), "another")); err == nil || os.Getenv("CAIRN_ID") != "" {
@@ -57,36 +55,6 @@ func TestRestore_OfTheService(t *testing.T) {
 	}
 	if os.Getenv("AWS_REGION") != "moon" || os.Getenv("AWS_ACCESS_KEY_ID") != "of the shell" {
 		t.Errorf("region %q, key %q", os.Getenv("AWS_REGION"), os.Getenv("AWS_ACCESS_KEY_ID"))
-	}
-}
-
-// Who must choose between a node and its archive sees what both have, and what to type for each.
-func TestRecover_Parted(t *testing.T) {
-	without(t, "SUDO_USER")
-	var screen bytes.Buffer
-	a := &app{stderr: &screen}
-	r := &offline.Recovery{NodeID: "node-1", Position: 1900, Applied: 1900, LastTime: "2026-05-04T12:00:00Z", Archive: datadir.Archive{Place: "s3://backups"}}
-	other := &archivedLog{location: "s3://backups/LOG", Manifest: &backup.Manifest{Position: 2100, Taken: "2026-05-04T11:00:00Z"}}
-	f := &recoverFlags{dir: "/srv/data", secretFile: "/srv/secret"}
-	a.printDiverged(r, &offline.PartedError{Common: 1200}, other, f)
-	for _, want := range []string{
-		"different events after position 1,200.",
-		"\n  node-1: up to position 1,900, from 2026-05-04T12:00:00Z\n  s3://backups/LOG: up to position 2,100, from 2026-05-04T11:00:00Z\n",
-		"\n  cairn recover --data /srv/data --secret-file /srv/secret --archive none\n",
-		" && cairn restore s3://backups/LOG --data /srv/data --id node-1 --keep-tokens\n",
-		" --after 1200 > rest.ndjson && cairn import rest.ndjson\n",
-	} {
-		if !strings.Contains(screen.String(), want) {
-			t.Errorf("no %q in\n%s", want, &screen)
-		}
-	}
-	if strings.Contains(screen.String(), "never have been committed") || strings.Contains(screen.String(), "--yes") {
-		t.Errorf("the node had applied its events:\n%s", &screen)
-	}
-	r.Position, f.lost = 1907, []string{"node-2"} // the last events are only in Raft's log, where an export doesn't look
-	a.printDiverged(r, &offline.PartedError{Common: 1900}, other, f)
-	if !strings.Contains(screen.String(), " --secret-file /srv/secret --lost node-2 --archive none --yes && cairn export --data /srv/data.") {
-		t.Errorf("the way to the last events is missing:\n%s", &screen)
 	}
 }
 

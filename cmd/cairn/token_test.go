@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/client"
+	"cairn/cmd/cairn/cli"
 	"cairn/fsm/access"
 )
 
@@ -77,18 +77,8 @@ func TestToken(t *testing.T) {
 		t.Errorf("showed %q, printed %q", shown, got)
 	}
 	for _, args := range [][]string{{"token", "create"}, {"token", "create", "a"}, {"token", "create", "a", "--admin", "--expires", "soon"}, {"token", "list", "--secret-file", "/nowhere"}, {"token", "list", "--token", ""}} {
-		if code, _, stderr := f.run(t, "", args...); code != exitUsage {
+		if code, _, stderr := f.run(t, "", args...); code != cli.ExitUsage {
 			t.Errorf("%q: exit code %d, %s", args, code, stderr)
-		}
-	}
-}
-
-// Who lacks a right learns with which flag a token gets it.
-func TestExplain_MissingRight(t *testing.T) {
-	for right, want := range map[string]string{"projection orders": "--projection 'orders'", "read order-*": "--read 'order-*'", "backup": "--backup", "admin": "--admin"} {
-		p := &client.Problem{Status: http.StatusForbidden, Code: client.CodeForbidden, Detail: "it lacks a right", Right: right}
-		if got := explainProblem(p, p); !strings.HasSuffix(got, "with "+want) {
-			t.Errorf("%s: %s", right, got)
 		}
 	}
 }

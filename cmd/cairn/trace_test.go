@@ -1,11 +1,11 @@
 package main
 
 import (
-	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 
+	"cairn/cmd/cairn/cli"
 	"cairn/event"
 )
 
@@ -77,23 +77,6 @@ func TestTrace_Circles(t *testing.T) {
 	}
 }
 
-// A chain of any length is drawn in lines of bounded width.
-func TestTrace_Deep(t *testing.T) {
-	var events []event.Event
-	for i := range 20_000 {
-		e := caused("s", "T", fmt.Sprint(i), fmt.Sprint(i-1))
-		e.Position = uint64(i + 1)
-		events = append(events, e)
-	}
-	lines := traced(events)
-	if len(lines) != len(events) || lines[len(lines)-1].depth != len(events)-1 {
-		t.Fatalf("%d lines, the last at depth %d", len(lines), lines[len(lines)-1].depth)
-	}
-	if got := lines[len(lines)-1].branch(); len(got) > 100 || !strings.HasSuffix(got, "(19999) ") {
-		t.Errorf("got %q", got)
-	}
-}
-
 func TestTrace_Errors(t *testing.T) {
 	f := newTestNode(t)
 	tests := []struct {
@@ -101,9 +84,9 @@ func TestTrace_Errors(t *testing.T) {
 		code int
 		want string
 	}{
-		{"trace nothing", exitError, `cairn: no event has the correlation id "nothing"`},
-		{"trace", exitUsage, `cairn: trace takes one correlation id, not 0; see 'cairn trace --help'`},
-		{"trace a b", exitUsage, `cairn: trace takes one correlation id, not 2; see 'cairn trace --help'`},
+		{"trace nothing", cli.ExitError, `cairn: no event has the correlation id "nothing"`},
+		{"trace", cli.ExitUsage, `cairn: trace takes one correlation id, not 0; see 'cairn trace --help'`},
+		{"trace a b", cli.ExitUsage, `cairn: trace takes one correlation id, not 2; see 'cairn trace --help'`},
 	}
 	for _, test := range tests {
 		if code, _, errs := f.run(t, "", strings.Fields(test.args)...); code != test.code || errs != test.want+"\n" {

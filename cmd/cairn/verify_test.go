@@ -16,6 +16,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"cairn/client"
+	"cairn/cmd/cairn/cli"
 	"cairn/proof"
 )
 
@@ -188,7 +189,7 @@ func TestVerify_FindsWhatWasChanged(t *testing.T) {
 			verify := func() (int, string) {
 				var out, errs bytes.Buffer
 				err := run(t.Context(), []string{"verify", "--known", known, "--node", all[0].url, "--events", "0", "-o", "text"}, strings.NewReader(""), &out, &errs)
-				return report(err, &errs), out.String() + errs.String()
+				return cli.Report(err, &errs), out.String() + errs.String()
 			}
 			if code, said := verify(); code != 0 || !strings.Contains(said, "all nodes have the same log") || strings.Contains(said, "nothing was changed") {
 				t.Fatalf("the first time: exit %d\n%s", code, said)

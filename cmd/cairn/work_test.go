@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cairn/client"
+	"cairn/cmd/cairn/cli"
 	"cairn/event"
 )
 
@@ -109,7 +110,7 @@ func TestWork_Settles(t *testing.T) {
 	n.append(event.Event{Stream: "order-a", Type: "OrderPlaced", ID: "a"})
 	n.ok(t, "", "group", "put", "mailer", "--category", "order", "--start", "beginning", "--lease", "24h")
 	answer := []string{"append", "mail-a", "--type", "MailSent", "--settles"}
-	if code, _, errs := n.run(t, "", answer...); code != exitUsage || !strings.Contains(errs, "CAIRN_GROUP") {
+	if code, _, errs := n.run(t, "", answer...); code != cli.ExitUsage || !strings.Contains(errs, "CAIRN_GROUP") {
 		t.Errorf("exit %d, %s", code, errs)
 	}
 	c, err := client.New(client.Config{Nodes: []string{n.url}, Fixed: true})
@@ -133,7 +134,7 @@ func TestWork_Settles(t *testing.T) {
 	if !n.isDone(t)() {
 		t.Error("the event is not done")
 	}
-	if code, _, errs := n.run(t, "", answer...); code != exitConflict || !strings.Contains(errs, "settled") {
+	if code, _, errs := n.run(t, "", answer...); code != cli.ExitConflict || !strings.Contains(errs, "settled") {
 		t.Errorf("exit %d, %s", code, errs)
 	}
 }
@@ -171,8 +172,8 @@ func TestWork_WrongAnswers(t *testing.T) {
 			t.Fatalf("got %v, %v", leased, err)
 		}
 		d := leased[0]
-		for name, value := range map[string]string{envGroup: d.Group, envPosition: fmt.Sprint(d.Event.Position), envFence: fmt.Sprint(d.Fence), envLog: d.Log,
-			envID: d.Event.ID, envCorrelation: d.Event.CorrelationID} {
+		for name, value := range map[string]string{cli.EnvGroup: d.Group, cli.EnvPosition: fmt.Sprint(d.Event.Position), cli.EnvFence: fmt.Sprint(d.Fence), cli.EnvLog: d.Log,
+			cli.EnvID: d.Event.ID, cli.EnvCorrelation: d.Event.CorrelationID} {
 			t.Setenv(name, value)
 		}
 		code, _, errs := n.run(t, "", "append", "mail", "--type", "MailSent", "--settles", "--data", data)

@@ -5,6 +5,7 @@ package words
 import (
 	"fmt"
 	"strings"
+	"unicode"
 )
 
 // Printable escapes control characters, so that a terminal displays them instead of interpreting them.
@@ -48,3 +49,46 @@ func Plural[N int | int64 | uint64](n N, one, several string) string {
 
 // OneLine collapses whitespace in s and escapes control characters.
 func OneLine(s string) string { return Printable(strings.Join(strings.Fields(s), " ")) }
+
+// ShellQuote quotes s, if necessary, so that a shell treats it as one word.
+func ShellQuote(s string) string {
+	plain := func(r rune) bool {
+		return r < 0x80 && (unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune("-_.:/@", r))
+	}
+	if s != "" && !strings.ContainsFunc(s, func(r rune) bool { return !plain(r) }) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
+
+// YesNo returns "yes" or "no".
+func YesNo(yes bool) string {
+	if yes {
+		return "yes"
+	}
+	return "no"
+}
+
+// PrintableLines escapes unprintable characters in s but preserves line breaks.
+func PrintableLines(s string) string {
+	lines := strings.Split(s, "\n")
+	for i := range lines {
+		lines[i] = Printable(lines[i])
+	}
+	return strings.Join(lines, "\n")
+}
+
+// Bytes formats a byte count with a suitable unit, such as "312 B" or "4.0 MiB".
+func Bytes(n int64) string {
+	units := []string{"KiB", "MiB", "GiB", "TiB"}
+	if n < 1<<10 {
+		return fmt.Sprintf("%d B", n)
+	}
+	v := float64(n) / (1 << 10)
+	i := 0
+	for v >= 1024 && i < len(units)-1 {
+		v /= 1024
+		i++
+	}
+	return fmt.Sprintf("%.1f %s", v, units[i])
+}

@@ -1,0 +1,115 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/client"
+	"cairn/cmd/cairn/words"
+	"cairn/internal/sleep"
+)
+
+// Connect returns a client and the cluster status from the first node that responds. It retries for up to --timeout,
+// but fails immediately if no node accepts a connection.
+func (a *App) Connect(ctx context.Context) (*client.Client, client.Cluster, error) {
+	t, err := a.Target()
+	if err != nil {
+		return nil, client.Cluster{}, err
+	}
+	c, err := a.NewClient(t, client.Config{RetryFor: a.Timeout, AttemptTimeout: min(a.Timeout, 5*time.Second), Schemas: a.schemas})
+	if err != nil {
+		return nil, client.Cluster{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	begun, warned, nobody := time.Now(), false, &unreachableError{nodes: t.Nodes, chosen: t.Explicit, context: t.Context, needsSudo: t.needsSudo}
+	for {
+		s, err := c.Discover(ctx)
+		if err == nil {
+			return c, s, nil
+		}
+		if p, ok := errors.AsType[*client.Problem](err); ok && p.Code != "" && p.Status < 500 {
+			if deadline, _ := ctx.Deadline(); p.Code == client.CodeRateLimited && time.Until(deadline) > 2*time.Second && sleep.For(ctx, time.Second) == nil {
+				continue
+			}
+			c.Close()
+			return nil, client.Cluster{}, p // a node rejected the request, so a retry would fail too
+		}
+		again := nobody.err != nil
+		if !again || !errors.Is(err, context.DeadlineExceeded) { // keep the earlier error, which is more informative than a timeout
+			nobody.err = err
+		}
+		if !listens(err) || sleep.For(ctx, 250*time.Millisecond) != nil {
+			if errors.Is(ctx.Err(), context.Canceled) {
+				nobody.err = ctx.Err()
+			}
+			c.Close()
+			return nil, client.Cluster{}, nobody
+		}
+		if !warned && (again || time.Since(begun) > time.Second) { // do not warn about a single failed request
+			warned = true
+			fmt.Fprintf(a.Stderr, "cairn: no response yet from %s (%s); trying for up to %s\n", strings.Join(t.Nodes, ", "), words.OneLine(LastLine(err)), a.Timeout)
+		}
+	}
+}
+
+// listens reports whether any node accepted a connection, given an error of Discover. Such a node may
+// respond later.
+func listens(err error) bool {
+	var all interface{ Unwrap() []error }
+	return errors.As(err, &all) && slices.ContainsFunc(all.Unwrap(), func(err error) bool {
+		var dial *net.OpError
+		return !client.IsUntrusted(err) && (!errors.As(err, &dial) || dial.Op != "dial")
+	})
+}
+
+// Request returns a RunE function that calls f with a client and the command's arguments, limited by --timeout.
+func (a *App) Request(f func(ctx context.Context, c *client.Client, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		return a.WithClient(cmd.Context(), func(ctx context.Context, c *client.Client) error { return f(ctx, c, args) })
+	}
+}
+
+// Handler is like Request, for a function that also takes the App.
+func (a *App) Handler(f func(context.Context, *App, *client.Client, []string) error) func(*cobra.Command, []string) error {
+	return a.Request(func(ctx context.Context, c *client.Client, args []string) error { return f(ctx, a, c, args) })
+}
+
+// WithClient calls f with a client and a context that expires after --timeout.
+func (a *App) WithClient(all context.Context, f func(context.Context, *client.Client) error) error {
+	return a.WithClientFor(all, a.Timeout, f)
+}
+
+// WithClientFor calls f with a client and a context that expires after limit. It fails after --timeout if no node responds.
+func (a *App) WithClientFor(all context.Context, limit time.Duration, f func(context.Context, *client.Client) error) error {
+	begun := time.Now()
+	ctx, cancel := context.WithTimeout(all, limit)
+	defer cancel()
+	c, _, err := a.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	err = f(ctx, c)
+	noResponse := errors.Is(err, context.DeadlineExceeded) || client.IsUnknown(err) || client.IsUnavailable(err)
+	// Check the elapsed time instead of ctx: an attempt with the same timeout may expire just before ctx does.
+	if noResponse && all.Err() == nil && time.Since(begun) >= a.Timeout {
+		outage := ""
+		if s, err := c.Discover(all); err == nil { // nodes wait for a leader longer than this command does
+			outage = outageOf(&s)
+		}
+		after := a.Timeout
+		if time.Since(begun) >= limit {
+			after = limit
+		}
+		return &timeoutError{after: after, outage: outage, err: err}
+	}
+	return err
+}

@@ -1,0 +1,65 @@
+package cli
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"cairn/cmd/cairn/definitions"
+	"cairn/cmd/cairn/textfile"
+	"cairn/internal/yamljson"
+)
+
+// ReadDocuments returns the documents of a file as JSON.
+func (a *App) ReadDocuments(file string) ([][]byte, error) {
+	b, err := a.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	documents, err := SplitDocuments(b)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", InputName(file), err)
+	}
+	return documents, nil
+}
+
+// SplitDocuments splits b into JSON documents. Input that begins with '{' is parsed as a sequence of JSON values, and
+// anything else as YAML.
+func SplitDocuments(b []byte) ([][]byte, error) {
+	if first := bytes.TrimLeft(b, " \t\r\n"); len(first) > 0 && first[0] == '{' {
+		return splitJSON(b)
+	}
+	return yamljson.Split(b, math.MaxInt)
+}
+
+func splitJSON(b []byte) ([][]byte, error) {
+	var documents [][]byte
+	dec := jsontext.NewDecoder(bytes.NewReader(b))
+	for {
+		v, err := dec.ReadValue()
+		var syntax *jsontext.SyntacticError
+		switch {
+		case errors.Is(err, io.EOF):
+			return documents, nil
+		case errors.As(err, &syntax):
+			end := min(int(syntax.ByteOffset), len(bytes.TrimRight(b, " \t\r\n")))
+			return nil, fmt.Errorf("line %d: %w", 1+bytes.Count(b[:end], []byte("\n")), textfile.SyntaxFault(syntax))
+		case err != nil:
+			return nil, err
+		}
+		documents = append(documents, v.Clone())
+	}
+}
+
+// ReadDefinitions returns the documents of a file, each of which must have a name.
+func (a *App) ReadDefinitions(file string) ([]definitions.Document, error) {
+	documents, err := a.ReadDocuments(file)
+	if err != nil {
+		return nil, err
+	}
+	return definitions.Named(InputName(file), documents)
+}

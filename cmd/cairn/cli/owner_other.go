@@ -1,0 +1,7 @@
+//go:build !unix
+
+package cli
+
+// ActAsOwner and ChownFunc do nothing on systems without Unix file ownership.
+func ActAsOwner(string) error             { return nil }
+func ChownFunc(string) func(string) error { return nil }

@@ -1,0 +1,61 @@
+package cli
+
+import (
+	"fmt"
+
+	"cairn/client"
+	"cairn/cmd/cairn/words"
+	"cairn/event"
+)
+
+// Position is a position with an optional log ID, which defaults to the cluster's current log. As a flag it has the
+// syntax of the HTTP API: POSITION@LOG or POSITION.
+type Position struct {
+	Position uint64
+	Log      string
+}
+
+// ParsePosition parses POSITION or POSITION@LOG.
+func ParsePosition(s string) (Position, error) {
+	position, log, err := words.ParsePosition(s)
+	return Position{position, log}, err
+}
+
+// ParsePositions parses a list of positions, each of which must be at least 1.
+func ParsePositions(args []string) (all []Position, err error) {
+	for _, arg := range args {
+		at, err := ParsePosition(arg)
+		if err != nil || at.Position == 0 {
+			return nil, fmt.Errorf("a position is a whole number from 1, with or without @ and the id of its log, not %q", arg)
+		}
+		all = append(all, at)
+	}
+	return all, nil
+}
+
+// CheckWithin returns an error if p refers to another log and lies outside the history that the cluster's log shares with
+// it.
+func (p Position) CheckWithin(c *client.Cluster) error {
+	if p.Log == "" || p.Log == c.Log {
+		return nil
+	}
+	is := event.History{Log: c.Log, Ancestors: c.Ancestors}
+	common := is.Common(event.History{Log: p.Log})
+	if common == 0 {
+		return fmt.Errorf("this is log %s, which does not continue log %s", c.Log, p.Log)
+	}
+	if p.Position > common {
+		return fmt.Errorf("this is log %s, which has the events of log %s up to position %d", c.Log, p.Log, common)
+	}
+	return nil
+}
+
+func (p Position) String() string { return words.Position(p.Position, p.Log) }
+
+// Set and Type make Position a flag's value.
+func (p *Position) Set(s string) (err error) {
+	*p, err = ParsePosition(s)
+	return err
+}
+
+func (*Position) Type() string { return "position" }

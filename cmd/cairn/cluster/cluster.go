@@ -1,0 +1,402 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/client"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/words"
+)
+
+func NewCluster(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "cluster",
+		Short: "Inspect the cluster and manage its members",
+		Long:  "Prepare, inspect or resize a cluster, finalize an upgrade, transfer leadership or remove a member.",
+		Example: `  cairn cluster status
+  cairn cluster size 5
+  cairn cluster upgrade
+  cairn cluster transfer node-2
+  cairn cluster remove node-3`,
+	}
+	cli.AsParent(cmd)
+	cmd.AddCommand(newUpgrade(a), &cobra.Command{
+		Use:   "status",
+		Short: "Show the members and their progress",
+		Long: `Show the members, the leader and each member's applied position, as seen by the node that
+responds. Also show how many failures the cluster can currently tolerate, until when an
+upgrade can be rolled back, and certificates that expire within 14 days.`,
+		Example: `  cairn cluster status
+  cairn cluster status --node 127.0.0.1:7020 --output json`,
+		Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return clusterStatus(cmd.Context(), a) },
+	}, &cobra.Command{
+		Use:   "size N",
+		Short: "Set the number of voters",
+		Long: `Set the number of Raft voters. Additional nodes are non-voters: they replicate all data,
+and one of them is promoted to replace a dead voter, unless it runs with -standby. Three
+voters tolerate one failure, and five tolerate two. An even number tolerates no more
+failures than the odd number below it.`,
+		Example: `  cairn cluster size 5`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			size, err := strconv.Atoi(strings.Join(args, " "))
+			if err != nil {
+				return cli.Usagef(cmd, "size takes the number of voters")
+			}
+			return a.WithClient(cmd.Context(), func(ctx context.Context, c *client.Client) error { return clusterSize(ctx, a, c, size) })
+		},
+	}, &cobra.Command{
+		Use:   "transfer [NODE]",
+		Short: "Transfer leadership to another member",
+		Long:  "Transfer Raft leadership to NODE or, if NODE is omitted, to the most suitable member.",
+		Example: `  cairn cluster transfer
+  cairn cluster transfer node-2`,
+		Args: func(cmd *cobra.Command, args []string) error { // an empty argument, as from an unset shell variable, counts as omitted
+			if len(args) > 1 {
+				return cli.Usagef(cmd, "transfer takes the id of one member, not %d", len(args))
+			}
+			return nil
+		},
+		RunE: a.Handler(clusterTransfer),
+	}, newRemove(a), newClusterReport(a))
+	for _, sub := range cmd.Commands() {
+		a.AcceptSecret(sub)
+	}
+	cmd.AddCommand(newPrepare(a), newDrill(a))
+	return cmd
+}
+
+func newRemove(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "remove NODE",
+		Short: "Permanently remove a member from the cluster",
+		Long: `Permanently remove a member from the cluster. It cannot rejoin with its data directory: to
+reuse the machine, start the node with an empty one. A node that lost its disk and rejoined
+is listed twice. Its ID selects the dead server first, and then the live one. You can also
+specify a server ID, which 'cairn cluster status -o json' shows.`,
+		Example: `  cairn cluster remove node-3
+  cairn cluster remove node-3~5f3a01bc`,
+		Args: cli.ExactArgs(1, "the id of one member; 'cairn cluster status' lists them"),
+		RunE: a.Handler(clusterRemove),
+	}
+}
+
+func newUpgrade(a *cli.App) *cobra.Command {
+	hold := false
+	cmd := &cobra.Command{
+		Use:   "upgrade",
+		Short: "Finalize or postpone a cluster upgrade",
+		Long: `Finalize an upgrade by activating the latest cluster version that all nodes support. Until
+then, any node can be rolled back to its previous release. Unless you use --hold, the cluster
+does this automatically an hour after its last node is upgraded (cairn-node -upgrade-after).`,
+		Example: `  cairn cluster upgrade --hold    # before or while nodes are upgraded
+  cairn cluster upgrade`,
+		Args: cli.NoArgs,
+		RunE: a.Request(func(ctx context.Context, c *client.Client, _ []string) error { return clusterUpgrade(ctx, a, c, hold) }),
+	}
+	cmd.Flags().BoolVar(&hold, "hold", false, "keep the cluster version until you run the command without --hold")
+	return cmd
+}
+
+func clusterUpgrade(ctx context.Context, a *cli.App, c *client.Client, hold bool) error {
+	upgrade, text := c.Upgrade, "is active"
+	if hold {
+		upgrade, text = c.HoldUpgrade, "stays active until 'cairn cluster upgrade'"
+	}
+	if err := upgrade(ctx); err != nil {
+		return explainChange("upgrade", "", err)
+	}
+	s, err := c.Discover(ctx)
+	if err != nil {
+		return err
+	}
+	number := ""
+	if s.ClusterVersion > 0 { // older nodes do not report the cluster version
+		number = fmt.Sprintf(" %d", s.ClusterVersion)
+	}
+	return a.PrintDone(struct {
+		ClusterVersion uint32 `json:"cluster_version,omitzero"`
+		Held           bool   `json:"held"`
+	}{s.ClusterVersion, hold}, "cluster version%s %s\n", number, text)
+}
+
+// originText names the log from which this one was restored or recovered. It returns "" if there is none.
+func originText(s *client.Cluster) string {
+	if len(s.Ancestors) == 0 {
+		return ""
+	}
+	parent := s.Ancestors[len(s.Ancestors)-1]
+	return fmt.Sprintf("this log was restored or recovered from log %s at position %d\n", words.Printable(parent.Log), parent.Position)
+}
+
+// upgradeText describes a pending upgrade. It returns "" if there is none.
+func upgradeText(s *client.Cluster) string {
+	u := s.Upgrade
+	if u == nil {
+		return ""
+	}
+	text := fmt.Sprintf("cluster version %d", s.ClusterVersion)
+	if u.Held {
+		text += ", held until 'cairn cluster upgrade'"
+	}
+	switch {
+	case len(u.WaitsFor) > 0:
+		text += fmt.Sprintf("; version %d waits until these nodes run and support it: %s", u.Version, words.Printable(strings.Join(u.WaitsFor, ", ")))
+	case !u.At.IsZero():
+		text += fmt.Sprintf("; version %d follows at %s", u.Version, u.At.Local().Format("2006-01-02 15:04:05"))
+	}
+	return text + "\n"
+}
+
+// secretText describes a rotation of the cluster secret in progress and any unencrypted traffic between nodes. It
+// returns "" if there is neither.
+func secretText(s *client.Cluster) string {
+	u := s.Secret
+	if u == nil {
+		return ""
+	}
+	text, waits := "", words.Printable(strings.Join(u.WaitsFor, ", "))
+	switch {
+	case u.Next != "":
+		text = fmt.Sprintf("secret %s is in use; %s replaces it when these nodes have it: %s\n", words.Printable(u.InUse), words.Printable(u.Next), waits)
+	case u.Former && waits != "":
+		text = fmt.Sprintf("secret %s is in use; the old one stays valid until these nodes use the new one: %s\n", words.Printable(u.InUse), waits)
+	case u.Former:
+		text = fmt.Sprintf("secret %s is in use; the old one stays valid for some seconds\n", words.Printable(u.InUse))
+	}
+	if len(u.Plain) > 0 {
+		text += fmt.Sprintf("not encrypted before cluster version 3: traffic to %s\n", words.Printable(strings.Join(u.Plain, ", ")))
+	}
+	return text
+}
+
+// clockText describes clock skew among members, and event times ahead of the clocks. It returns "" if there is neither.
+func clockText(s *client.Cluster) string {
+	text := ""
+	length := func(seconds float64) time.Duration {
+		return time.Duration(seconds * float64(time.Second)).Abs().Round(time.Second)
+	}
+	for _, m := range s.Members {
+		switch name := words.Printable(cli.MemberName(s, m)); {
+		case m.ClockOff > 0:
+			text += fmt.Sprintf("the clock of %s is %s ahead\n", name, length(m.ClockOff))
+		case m.ClockOff < 0:
+			text += fmt.Sprintf("the clock of %s is %s behind\n", name, length(m.ClockOff))
+		}
+	}
+	if s.TimeAhead > 0 {
+		text += fmt.Sprintf("the newest event's time is %s ahead of the clocks; until they reach it, event times advance at half speed, and leases of workers last up to twice as long\n", length(s.TimeAhead))
+	}
+	return text
+}
+
+// diskText lists the members that are low on disk space. It returns "" if there are none.
+func diskText(s *client.Cluster) string {
+	text := ""
+	for _, m := range s.Members {
+		if d := m.Disk; d != nil && d.State != "ok" {
+			text += fmt.Sprintf("the disk of %s is %s: %s free, %s are reserved\n", words.Printable(cli.MemberName(s, m)), words.Printable(d.State), words.Bytes(d.Free), words.Bytes(d.Reserve))
+		}
+	}
+	if s.DiskFull {
+		text += "appends are refused until there is free space: too few voters have any\n"
+	}
+	return text
+}
+
+// certificateNotice is how long before expiry the status warns about a certificate. The alert CairnCertificateExpires
+// uses the same threshold.
+const certificateNotice = 14 * 24 * time.Hour
+
+// certificateText lists certificates that have expired or soon will. It returns "" if there are none.
+func certificateText(s *client.Cluster) string {
+	text, now := "", cmp.Or(s.Time, time.Now())
+	for _, m := range s.Members {
+		until := m.CertificateExpires
+		if until.IsZero() || until.Sub(now) > certificateNotice {
+			continue
+		}
+		verb := "expires"
+		if until.Before(now) {
+			verb = "has expired"
+		}
+		text += fmt.Sprintf("the certificate of %s %s at %s: replace its files, and the running node loads them\n",
+			words.Printable(cli.MemberName(s, m)), verb, until.Local().Format("2006-01-02 15:04:05"))
+	}
+	return text
+}
+
+// silentText lists the errors of unresponsive members. It returns "" if all members respond or no cause is known.
+func silentText(s *client.Cluster) string {
+	text := ""
+	for _, m := range s.Members {
+		if m.Error != "" {
+			text += fmt.Sprintf("%s does not respond: %s\n", words.Printable(cli.MemberName(s, m)), words.Printable(m.Error))
+		}
+	}
+	return text
+}
+
+// standbyText lists standbys that are unreachable or are still voters. It returns "" if there are none.
+func standbyText(s *client.Cluster) string {
+	text := ""
+	for _, m := range s.Members {
+		switch name := words.Printable(cli.MemberName(s, m)); {
+		case !m.Standby:
+		case m.Role != "non-voter":
+			text += fmt.Sprintf("%s runs with -standby: it gives up its vote as soon as two other voters are alive; to keep it a voter, restart it without the flag\n", name)
+		case !m.Alive:
+			text += fmt.Sprintf("the standby %s is unreachable and receives no new events\n", name)
+		}
+	}
+	return text
+}
+
+// archiveText describes the archive's latest restorable time and lists the nodes that cannot write to it.
+func archiveText(s *client.Cluster) string {
+	switch {
+	case s.Archive == nil && s.Size == 0: // there is nothing to archive
+		return ""
+	case s.Archive == nil:
+		return "archive: none, so only 'cairn backup' makes backups\n"
+	}
+	text := "archive: it is not known yet what can be restored\n"
+	if at := s.Archive.Restorable; !at.IsZero() {
+		text = fmt.Sprintf("archive: everything up to %s can be restored, %s ago\n", at.Local().Format("2006-01-02 15:04:05"), max(0, cmp.Or(s.Time, time.Now()).Sub(at)).Round(time.Second))
+	}
+	if s.Archive.Notice != "" {
+		text += words.Printable(s.Archive.Notice) + "\n"
+	}
+	for _, m := range s.Members {
+		if m.ArchiveError != "" {
+			text += fmt.Sprintf("%s cannot write to the archive: %s\n", words.Printable(cli.MemberName(s, m)), words.Printable(m.ArchiveError))
+		}
+	}
+	return text
+}
+
+func clusterStatus(ctx context.Context, a *cli.App) error {
+	c, s, err := a.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if !a.Text() {
+		return a.PrintJSON(s)
+	}
+	fmt.Fprintf(a.Stdout, "log %s, term %d, leader %s\n%s\n%s%s%s%s%s%s%s%s%s\n", words.Printable(cmp.Or(s.Log, "none")), s.Term, words.Printable(cmp.Or(s.Leader, "none")), healthText(&s),
+		originText(&s)+silentText(&s), standbyText(&s), certificateText(&s), cli.PausedNotice(&s), upgradeText(&s), secretText(&s), clockText(&s), diskText(&s), archiveText(&s))
+	t := cli.NewTable(a.Stdout, "NODE", "ROLE", "ALIVE", "APPLIED", "LAG", "VERSION", "HTTP")
+	for _, m := range s.Members {
+		alive, role := cli.Styled("yes", cli.Green), cli.Styled(m.Role, cli.Plain)
+		if !m.Alive {
+			alive = cli.Styled("no", cli.Red)
+		}
+		if m.Role == "leader" {
+			role.Style = cli.Bold
+		}
+		if m.Standby && m.Role == "non-voter" {
+			role.Value = "non-voter (standby)"
+		}
+		t.Row(cli.Styled(cli.MemberName(&s, m), cli.Cyan), role, alive, m.Applied, m.Lag, m.Version, cmp.Or(m.HTTP, m.StandbyHTTP))
+	}
+	return t.Flush()
+}
+
+// healthText describes how many failures the cluster can tolerate and which voters are dead or missing.
+func healthText(s *client.Cluster) string {
+	voters, alive, able := 0, 0, 0 // able counts voters that are alive and have free disk space
+	var dead []string
+	for _, m := range s.Members {
+		if m.Role == "non-voter" {
+			continue
+		}
+		voters++
+		if !m.Alive {
+			dead = append(dead, words.Printable(cli.MemberName(s, m)))
+			continue
+		}
+		alive++
+		if m.Disk == nil || m.Disk.State == "ok" {
+			able++
+		}
+	}
+	if voters == 0 {
+		if s.Reason != "" {
+			return "no cluster yet: " + words.Printable(s.Reason)
+		}
+		return "no cluster yet"
+	}
+	text := fmt.Sprintf("%d of %d voters alive", alive, voters)
+	if able < alive {
+		text += fmt.Sprintf(", %d with free disk space", able)
+	}
+	text += ": "
+	switch survives := able - voters/2 - 1; {
+	case s.Reason != "" && (survives < 0 || s.Leader != ""): // a reason despite a leader means that a restored node is waiting for the others
+		return text + words.Printable(s.Reason)
+	case survives < 0:
+		text += "too few to write"
+	case survives == 0:
+		text += "one more failure stops the cluster"
+	default:
+		text += fmt.Sprintf("the cluster survives %s", words.Counted(survives, "failure"))
+	}
+	if len(dead) > 0 {
+		text += "; dead: " + strings.Join(dead, ", ")
+	}
+	if voters < s.Size {
+		text += fmt.Sprintf("; it should have %d voters", s.Size)
+	}
+	return text
+}
+
+func clusterSize(ctx context.Context, a *cli.App, c *client.Client, size int) error {
+	if err := c.Resize(ctx, size); err != nil {
+		return explainChange("size", "", err)
+	}
+	more := ""
+	if size%2 == 0 {
+		more = fmt.Sprintf("; an even number survives no more failures than %d", size-1)
+	}
+	return a.PrintDone(map[string]int{"size": size}, "the cluster will have %s%s\n", words.Counted(size, "voter"), more)
+}
+
+func clusterTransfer(ctx context.Context, a *cli.App, c *client.Client, args []string) error {
+	to := strings.Join(args, "")
+	if err := c.Transfer(ctx, to); err != nil {
+		return explainChange("transfer", to, err)
+	}
+	s, err := c.Discover(ctx)
+	if err != nil {
+		return err
+	}
+	return a.PrintDone(map[string]string{"leader": s.Leader}, "%s is the leader\n", words.Printable(s.Leader))
+}
+
+func clusterRemove(ctx context.Context, a *cli.App, c *client.Client, args []string) error {
+	server, err := c.RemoveServer(ctx, args[0])
+	if err != nil {
+		return explainChange("remove", args[0], err)
+	}
+	return a.PrintDone(map[string]string{"removed": args[0], "server": server}, "removed %s; keep its data directory if it was restored or recovered, because it may have other events\n", words.Printable(server))
+}
+
+// explainChange adds context to the error of a cluster or membership change. If member is empty, a 404 means that the
+// route is missing because the responding node or the leader runs an older release.
+func explainChange(what, member string, err error) error {
+	if client.IsNotFound(err) && member == "" {
+		err = errors.New("the nodes run an older release that does not support this: upgrade them first")
+	} else if p, ok := errors.AsType[*client.Problem](err); ok && client.IsNotFound(err) {
+		err = fmt.Errorf("%s; 'cairn cluster status' lists them", cli.ProblemDetail(p))
+	}
+	return fmt.Errorf("%s: %w", what, err)
+}

@@ -1,0 +1,135 @@
+package events
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cairn/client"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/words"
+)
+
+// deleteFlags are the flags of `cairn delete`.
+type deleteFlags struct {
+	removalFlags
+	stream string
+	before uint64
+	by     string
+}
+
+func NewDelete(a *cli.App) *cobra.Command {
+	var f deleteFlags
+	cmd := &cobra.Command{
+		Use:   "delete STREAM",
+		Short: "Permanently delete a stream or its earliest events",
+		Long: `Delete a stream or, with --before, its earliest events. From then on no node returns them.
+Only a restore can recover them, and only while a backup still contains their data.
+
+A deleted stream behaves like a new one, except that its version numbers continue. Rows
+keyed by the stream are removed. Totals across streams keep the contribution of the deleted
+events, even after a rebuild.
+
+To remove personal data but keep the events, use 'cairn erase'.
+
+Event IDs remain in use, so a late retry of an append writes nothing. Projections that are
+defined or changed later never see the events. A client that resumes reading from a deleted
+version gets the error 410 deleted, and should reread the stream from the start.
+
+The data is removed from disk later, except for the fields that totals read. If a projection
+reads event.data as a whole, all of it is retained while that projection exists.
+'cairn expire' lists such projections.`,
+		Example: `  cairn delete session-7 --dry-run
+  cairn delete session-7 --yes --by Nora
+  cairn delete thread-3 --before 41`,
+		Args: cli.ExactArgs(1, "the name of a stream"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("before") && f.before == 0 {
+				return cli.Usagef(cmd, "--before needs a version, 1 or more")
+			}
+			f.stream = args[0]
+			return runDelete(cmd.Context(), a, &f)
+		},
+	}
+	flags := cmd.Flags()
+	flags.Uint64Var(&f.before, "before", 0, "delete only the versions before this one")
+	flags.StringVar(&f.by, "by", "", "requester, stored permanently in the log; the web UI shows it next to the token name")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "only show what would be deleted")
+	flags.BoolVar(&f.yes, "yes", false, "don't ask for confirmation")
+	return cmd
+}
+
+func runDelete(ctx context.Context, a *cli.App, f *deleteFlags) error {
+	o := client.DeleteOptions{Before: f.before, By: f.by}
+	plan, agreed, err := agreeTo(ctx, a, f.removalFlags, "permanently delete these events?", func(ctx context.Context, c *client.Client) (client.DeletionPlan, error) {
+		return c.PlanDeletion(ctx, f.stream, o)
+	}, printDeletion)
+	if !agreed {
+		return err
+	}
+	if !f.yes && plan.Events > 0 {
+		o.Version = plan.Version // fail if events were appended after the plan that the user confirmed
+	}
+	return toRemove(ctx, a, func(ctx context.Context, c *client.Client) error {
+		d, err := c.Delete(ctx, f.stream, o)
+		if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeConditionFailed {
+			return fmt.Errorf("stream %s has received new events and is now at version %s: nothing was deleted; review it and try again", words.Printable(f.stream), words.Thousands(p.Actual))
+		}
+		if err != nil {
+			return err
+		}
+		now := "the stream is now empty"
+		if d.First > 0 {
+			now = "the stream begins with version " + words.Thousands(d.First)
+		}
+		return a.PrintDone(d, "deleted: no node returns the events any more, and %s\n", now)
+	})
+}
+
+// printDeletion prints a deletion plan and reports whether there is anything left to delete.
+func printDeletion(w io.Writer, p *client.DeletionPlan) bool {
+	if p.Events == 0 {
+		fmt.Fprintf(w, "there is nothing left to delete: these events of stream %s are deleted already\n", words.Printable(p.Stream))
+		return false
+	}
+	fmt.Fprintf(w, "%s of stream %s, with %s of data\n", words.Counted(p.Events, "event"), words.Printable(p.Stream), words.Bytes(p.Bytes))
+	if len(p.Ending) > 0 {
+		fmt.Fprintf(w, "projections that lose the stream's row: %s\n", words.Printable(strings.Join(p.Ending, ", ")))
+	}
+	if len(p.Keeping) > 0 {
+		fmt.Fprintf(w, "projections that keep their totals: %s\n", words.Printable(strings.Join(p.Keeping, ", ")))
+	}
+	if len(p.Groups) > 0 {
+		fmt.Fprintf(w, "consumer groups that have not handled all of these events: %s\n", words.Printable(strings.Join(p.Groups, ", ")))
+		fmt.Fprintln(w, "  these events will not be delivered; to avoid that, let the groups finish first: see 'cairn group show'")
+	}
+	printNeeding(w, p.Processes)
+	return true
+}
+
+// printNeeding lists the unfinished workflows that depend on data that a deletion or erasure would remove.
+func printNeeding(w io.Writer, all *client.NeedingProcesses) {
+	if all == nil {
+		return
+	}
+	fmt.Fprintf(w, "%s not ended, and may be unable to continue afterwards; to avoid that, let them finish first, or see 'cairn process cancel' and 'cairn process end'\n",
+		words.Plural(all.Count, "process that needs this has", "processes that need this have"))
+	for _, p := range all.First {
+		var loses []string
+		if p.Events {
+			loses = append(loses, "events")
+		}
+		if p.Timer {
+			loses = append(loses, "the timer of its wait, which then never times out")
+		}
+		fmt.Fprintf(w, "  %s %s loses %s\n", words.Printable(p.Name), words.Printable(p.Process), strings.Join(loses, ", and "))
+	}
+	if more := all.Count - len(all.First); more > 0 && len(all.First) > 0 {
+		fmt.Fprintf(w, "  and %s more\n", words.Thousands(more))
+	}
+	fmt.Fprintln(w, "  deleting a process's whole stream ends it without compensation; 'cairn process list' shows other processes that cannot continue")
+}

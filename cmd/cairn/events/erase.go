@@ -1,0 +1,420 @@
+package events
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os/user"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/client"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/words"
+)
+
+// eraseFlags are the flags of `cairn erase`.
+type eraseFlags struct {
+	client.ErasureRequest
+	removalFlags
+	status, certificate string // erasure IDs passed to --status and --certificate
+	list, wait          bool
+	waitLimit           time.Duration // --timeout if it was given; 0 means no limit
+}
+
+func NewErase(a *cli.App) *cobra.Command {
+	var f eraseFlags
+	cmd := &cobra.Command{
+		Use:   "erase [POSITION…]",
+		Short: "Permanently erase event payloads (GDPR erasure)",
+		Long: `Erase the data and metadata of events, selected by position, stream or tag. Selectors are
+combined as a union: --stream does not narrow --tag. If a person is identified only inside
+event data, use --row with a projection that is keyed by that value. It selects only the
+events with that value, so add --whole-streams to erase the rest of their streams. This
+skips shared streams, which contain events of another row or another tag of the same kind.
+The command lists the streams and tags under which data remains.
+
+From then on no node returns the data. Projections are rebuilt without the events, so
+totals change; --dry-run shows an example. The nodes then overwrite the data in their files.
+Position, type, ID, tags and stream name remain, so all proofs stay valid. The command
+warns about names that may identify a person.
+
+An erasure cannot be undone. The --reason text is stored permanently, so do not include
+personal data in it. Events appended later are not erased: run the command again for them.
+
+--end-processes first ends the processes that the selected events started, and also erases
+their steps and timers. It runs no compensation, so cancel processes that need it first.
+
+--wait waits until the data is gone from all files, and exits with 1 if selected events,
+timers or processes remain. It waits for nodes that are down, unless you set --timeout.
+
+--status shows the progress of each node. --certificate writes a statement of erasure for
+your records. It also lists what the erasure does not cover, such as old backups and exports.
+
+The length of the data remains, as does a salted digest that does not reveal it. The source
+and ID of a CloudEvent leave a fingerprint, so anyone who guesses both can confirm the guess.
+A row that depends on an erased event stops. To avoid that, write state.?total.orValue(0)
+instead of state.total. The 'cairn sql' cache is purged at its next query.`,
+		Example: `  cairn erase --tag customer:9 --dry-run
+  cairn erase --tag customer:9 --stream customer-9 --reason 'request 2026-17'
+  cairn erase --projection email --row ann@example.org --whole-streams --reason 'request 2026-17'
+  cairn erase --tag customer:9 --whole-streams --end-processes --reason 'request 2026-17' --wait
+  cairn erase 1041 1042 --reason 'sent by mistake' --yes
+  cairn erase 1041@0192f0c1-7c1e-7000-8000-000000000001 --reason 'sent by mistake'
+  cairn erase --status 0192f0c1-7c1e-7000-8000-000000000001`,
+		RunE: func(cmd *cobra.Command, args []string) error { return erase(a, cmd, &f, args) },
+	}
+	flags := cmd.Flags()
+	flags.StringArrayVar(&f.Streams, "stream", nil, "erase the events of this stream; repeatable")
+	flags.StringArrayVar(&f.Tags, "tag", nil, "erase the events with this tag; repeatable")
+	flags.StringVar(&f.Projection, "projection", "", "with --row: erase the events of a row of this projection")
+	flags.StringVar(&f.Row, "row", "", "row key, such as an email address that appears only in event data")
+	flags.BoolVar(&f.WholeStreams, "whole-streams", false, "also erase the other events of these events' streams, unless a stream is shared")
+	flags.BoolVar(&f.EndProcesses, "end-processes", false, "end the processes that these events started, without compensation, and erase their steps")
+	flags.BoolVar(&f.wait, "wait", false, "wait until the data is gone from all files, and verify that nothing selected remains")
+	flags.StringVar(&f.Reason, "reason", "", "reason, stored permanently in the log; do not include personal data")
+	flags.StringVar(&f.By, "by", "", "requester, stored permanently in the log (default: your user name)")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "only show what would be erased")
+	flags.BoolVar(&f.yes, "yes", false, "don't ask for confirmation")
+	flags.BoolVar(&f.list, "list", false, "list all erasures")
+	flags.StringVar(&f.status, "status", "", "show the progress of the erasure with this id")
+	flags.StringVar(&f.certificate, "certificate", "", "write the statement for the erasure with this id")
+	cli.RequireValues(flags, "stream", "tag", "projection", "row", "status", "certificate")
+	cli.MarkSettings(flags, "by")
+	return cmd
+}
+
+func erase(a *cli.App, cmd *cobra.Command, f *eraseFlags, args []string) error {
+	at, err := cli.ParsePositions(args)
+	if err != nil {
+		return cli.Usagef(cmd, "%v", err)
+	}
+	for i, at := range at {
+		if i > 0 && at.Log != f.Log {
+			return cli.Usagef(cmd, "specify positions of one log at a time")
+		}
+		f.Positions, f.Log = append(f.Positions, at.Position), at.Log
+	}
+	if (f.Row == "") != (f.Projection == "") {
+		return cli.Usagef(cmd, "--projection and --row must be used together")
+	}
+	chosen := 0
+	for _, is := range []bool{len(args)+len(f.Streams)+len(f.Tags) > 0 || f.Row != "", f.status != "", f.certificate != "", f.list} {
+		if is {
+			chosen++
+		}
+	}
+	if chosen != 1 {
+		return cli.Usagef(cmd, "select events with positions, --stream, --tag or --row, or use one of --status, --certificate and --list")
+	}
+	if inspects := f.list || f.status != "" || f.certificate != ""; inspects && (f.wait || f.EndProcesses) {
+		return cli.Usagef(cmd, "--wait and --end-processes need a selection of events; repeat the original command with them; %s", erasedRowAdvice)
+	}
+	if cmd.Flags().Changed("timeout") {
+		f.waitLimit = a.Timeout
+	}
+	ctx := cmd.Context()
+	switch {
+	case f.list:
+		return a.WithClient(ctx, func(ctx context.Context, c *client.Client) error { return listErasures(ctx, a, c) })
+	case f.status != "":
+		return a.WithClient(ctx, func(ctx context.Context, c *client.Client) error { return erasureStatus(ctx, a, c, f.status) })
+	case f.certificate != "":
+		return a.WithClient(ctx, func(ctx context.Context, c *client.Client) error { return certificate(ctx, a, c, f.certificate) })
+	case f.Reason == "" && !f.dryRun:
+		return cli.Usagef(cmd, "--reason is required; it is stored permanently in the log")
+	}
+	return eraseEvents(ctx, a, f)
+}
+
+func eraseEvents(ctx context.Context, a *cli.App, f *eraseFlags) error {
+	plan, agreed, err := agreeTo(ctx, a, f.removalFlags, "permanently erase these events?", func(ctx context.Context, c *client.Client) (client.ErasurePlan, error) {
+		p, err := c.PlanErasure(ctx, f.ErasureRequest)
+		if err == nil && f.wait {
+			err = checkVerifiable(f, &p)
+		}
+		return p, explainErasure(err)
+	}, func(w io.Writer, p *client.ErasurePlan) bool {
+		var all []string
+		for _, stream := range f.Streams {
+			all = append(all, "all events of stream "+words.Printable(stream))
+		}
+		for _, tag := range f.Tags {
+			all = append(all, "all events with tag "+words.Printable(tag)+" in any stream")
+		}
+		if f.Row != "" {
+			all = append(all, "all events of row "+words.Printable(f.Row)+" of projection "+words.Printable(f.Projection))
+		}
+		if len(all) > 1 {
+			fmt.Fprintf(w, "%s:\n", strings.Join(all, ", and "))
+		}
+		erases, ends := printPlan(w, p, f.WholeStreams), printStarted(w, p.Started, f.EndProcesses)
+		if f.Row != "" && p.Events+p.Erased == 0 {
+			fmt.Fprintln(w, erasedRowAdvice)
+		}
+		return erases || ends
+	})
+	if !agreed {
+		return err
+	}
+	if f.Log == "" && len(f.Positions) > 0 { // pin the plan's log ID, so that nothing is erased if the log has been replaced since
+		f.Log = plan.Log
+	}
+	if f.By == "" {
+		if u, err := user.Current(); err == nil {
+			f.By = u.Username
+		}
+	}
+	var e client.Erasure
+	err = toRemove(ctx, a, func(ctx context.Context, c *client.Client) (err error) {
+		e, err = c.Erase(ctx, f.ErasureRequest)
+		return explainErasure(err)
+	})
+	if err != nil {
+		return err
+	}
+	if f.wait {
+		return awaitErasure(ctx, a, f, e)
+	}
+	return a.PrintDone(e, "%sto see when they are gone from all files: cairn erase --status %s\n", erasedText(&e, f.WholeStreams), words.Printable(e.ID))
+}
+
+// explainErasure rewords the error for a position from another log, because the default advice applies only to reads.
+func explainErasure(err error) error {
+	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeLogChanged {
+		return fmt.Errorf("%s; nothing was erased", cli.ProblemDetail(p))
+	}
+	return err
+}
+
+// printPlan prints an erasure plan and reports whether there is anything left to erase. whole is the value of
+// --whole-streams.
+func printPlan(w io.Writer, p *client.ErasurePlan, whole bool) bool {
+	switch {
+	case p.Events == 0 && p.Erased == 0:
+		fmt.Fprintln(w, "there are no such events; check the name")
+		return false
+	case p.Events == 0:
+		fmt.Fprintf(w, "there is nothing left to erase; %s erased already\n", words.Plural(p.Erased, "event is", "events are"))
+		fmt.Fprint(w, leftText(p, whole))
+		return false
+	}
+	where := "at position " + words.Thousands(p.First)
+	if p.Last > p.First {
+		where = fmt.Sprintf("at positions %s to %s", words.Thousands(p.First), words.Thousands(p.Last))
+	}
+	fmt.Fprintf(w, "%s with %s of data, %s\n", words.Counted(p.Events, "event"), words.Bytes(p.Bytes), where)
+	if p.Erased > 0 {
+		fmt.Fprintf(w, "%s erased already\n", words.Plural(p.Erased, "event is", "events are"))
+	}
+	if len(p.Whole) > 0 {
+		fmt.Fprintf(w, "this includes all events of these streams: %s\n", words.Printable(strings.Join(p.Whole, ", ")))
+	}
+	fmt.Fprint(w, leftText(p, whole))
+	if len(p.Projections) > 0 {
+		fmt.Fprintf(w, "projections that are rebuilt without them: %s\n", words.Printable(strings.Join(p.Projections, ", ")))
+		fmt.Fprintln(w, "their rows will no longer reflect these events: sums and other values change")
+	}
+	if len(p.Groups) > 0 {
+		fmt.Fprintf(w, "consumer groups that have not handled all of these events: %s\n", words.Printable(strings.Join(p.Groups, ", ")))
+		fmt.Fprintln(w, "  their workers will skip these events or get them without data; to avoid that, let them finish first: see 'cairn group show'")
+	}
+	if row := p.Changed; row != nil {
+		fmt.Fprintf(w, "  for example %s of %s: now %s, afterwards %s\n", words.Printable(row.Key), words.Printable(row.Projection), words.Printable(string(row.Before)), words.Printable(string(row.After)))
+	}
+	cli.PrintEach(w, "these rows will stop, because their remaining events can't be applied without the erased data; a definition that does not need the data avoids that:",
+		p.Stops, cli.StoppedRowText)
+	printNeeding(w, p.Processes)
+	printIdentifying(w, p.Identifying)
+	return true
+}
+
+// leftText describes related data that an erasure does not cover, and how to erase it too. whole is the value of
+// --whole-streams.
+func leftText(p *client.ErasurePlan, whole bool) (text string) {
+	add := func(names []string, what, advice string) {
+		if len(names) > 0 {
+			text += fmt.Sprintf("%s: %s\n  %s\n", what, words.Printable(strings.Join(names, ", ")), advice)
+		}
+	}
+	advice := "--whole-streams or --stream erases them, too"
+	if whole {
+		advice = "they appear to be shared with other people; 'cairn read' shows them, and --stream erases them anyway"
+	}
+	add(p.Mixed, "these streams also have other events or timers, which stay", advice)
+	add(p.Related, "these streams have other events with the same correlation id, and stay as they are",
+		"they may repeat the erased data, as AI agents often do; 'cairn read' shows them, and --stream erases them, too")
+	add(p.Tagged, "other events with these tags stay", "if a tag identifies the same person, --tag erases them, too")
+	if p.MoreLeft {
+		text += "more related data may remain: the search was cut short\n"
+	}
+	return text
+}
+
+// printIdentifying warns of remaining names that may identify a person.
+func printIdentifying(w io.Writer, names []string) {
+	if len(names) > 0 {
+		fmt.Fprintf(w, "names of streams, tags and ids stay, and these may identify a person: %s\n", words.Printable(strings.Join(names, ", ")))
+	}
+}
+
+func listErasures(ctx context.Context, a *cli.App, c *client.Client) error {
+	all, err := c.Erasures(ctx)
+	if err != nil {
+		return err
+	}
+	t := a.NewTable("ID", "TIME", "EVENTS", "REASON")
+	t.Limit = 0
+	for _, e := range all {
+		t.Add(e, e.ID, e.Time.Local().Format(time.DateTime), strconv.Itoa(e.Events), e.Reason)
+	}
+	return t.End()
+}
+
+func erasureStatus(ctx context.Context, a *cli.App, c *client.Client, id string) error {
+	e, err := c.Erasure(ctx, id)
+	if err != nil {
+		return err
+	}
+	if !a.Text() {
+		return a.PrintJSON(e)
+	}
+	fmt.Fprintf(a.Stdout, "%s, erased %s\n", words.Counted(e.Events, "event"), e.Time.Local().Format(time.DateTime))
+	writeNodes(a.Stdout, &e)
+	if e.Gone {
+		_, err = fmt.Fprintln(a.Stdout, "no node has the data in any file")
+	}
+	return err
+}
+
+// writeNodes writes each node's progress on an erasure.
+func writeNodes(w io.Writer, e *client.Erasure) {
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	for _, n := range e.Nodes {
+		fmt.Fprintf(t, "%s\t%s\n", words.Printable(n.Node), erasureStep(&n))
+		if n.Archive != nil {
+			fmt.Fprintf(t, "\tarchive %s: %s\n", words.Printable(n.Archive.Place), archiveStep(n.Archive))
+			writeEarlier(t, n.Archive)
+		}
+	}
+	_ = t.Flush() // write errors are ignored, as they are for Fprintln
+}
+
+// writeEarlier writes an erasure's progress in the archives of ancestor logs, from which this log was restored or
+// recovered.
+func writeEarlier(w io.Writer, a *client.ErasureArchive) {
+	for _, e := range a.EarlierLogs() {
+		step := archiveStep(&client.ErasureArchive{Gone: e.Gone, KeptUntil: e.KeptUntil, Reason: e.Reason})
+		if e.Last > e.Common {
+			step += fmt.Sprintf("; not searched: events after position %s, which only this archive has", words.Thousands(e.Common))
+		}
+		fmt.Fprintf(w, "\tarchive %s, of another log: %s\n", words.Printable(e.Place), step)
+	}
+}
+
+func archiveStep(a *client.ErasureArchive) string {
+	switch {
+	case a.Gone:
+		return "gone from all files"
+	case !a.KeptUntil.IsZero():
+		return "a lock keeps old versions until " + a.KeptUntil.UTC().Format(time.RFC3339)
+	case a.Reason != "":
+		return "not yet: " + words.Printable(a.Reason)
+	}
+	return "not yet"
+}
+
+func erasureStep(n *client.ErasureNode) string {
+	switch {
+	case n.Error != "":
+		return "unknown: " + words.Printable(n.Error)
+	case n.Gone:
+		return "gone from all files"
+	case n.Segments:
+		return "overwritten in the log; older files of Raft, state and snapshots are being removed"
+	case n.Released:
+		return "hidden; being overwritten"
+	case n.Projections:
+		return "hidden; waiting until no node needs them"
+	case n.Hidden:
+		return "hidden; projections are being rebuilt without them"
+	}
+	return "has not applied the erasure yet"
+}
+
+// certificate writes the statement of erasure, including the list of copies that the erasure does not cover.
+func certificate(ctx context.Context, a *cli.App, c *client.Client, id string) error {
+	e, err := c.Erasure(ctx, id)
+	if err != nil {
+		return err
+	}
+	s, err := c.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	if a.Output == "json" {
+		return a.PrintJSON(struct {
+			Log     string         `json:"log"`
+			As      time.Time      `json:"as_of"`
+			Erasure client.Erasure `json:"erasure"`
+			Unseen  []string       `json:"unseen"`
+		}{s.Log, time.Now().UTC(), e, NotCovered})
+	}
+	w := a.Stdout
+	fmt.Fprintf(w, "STATEMENT OF ERASURE\n\nlog        %s\nerasure    %s\ndecided at position %d of the log, in stream $erasures\n", words.Printable(s.Log), words.Printable(e.ID), e.Position)
+	fmt.Fprintf(w, "time       %s\nreason     %s\nby         %s\n", e.Time.UTC().Format(time.RFC3339), words.Printable(e.Reason), words.Printable(cmp.Or(e.By, "not specified")))
+	if e.Caller != "" {
+		fmt.Fprintf(w, "caller     %s, according to the token\n", words.Printable(e.Caller))
+	}
+	fmt.Fprintf(w, "events     %d%s", e.Events, selectionText(&e))
+	fmt.Fprintf(w, "\nas of      %s\n\nNodes\n", time.Now().UTC().Format(time.RFC3339))
+	writeNodes(w, &e)
+	if e.Gone {
+		fmt.Fprintln(w, "\nNo file of these nodes and archives contains data or meta of the events any more.")
+	} else {
+		fmt.Fprintln(w, "\nNOT COMPLETE: not all of these nodes and archives have removed data and meta of the events.")
+	}
+	fmt.Fprintln(w, "\nWhat this does not cover")
+	for _, what := range NotCovered {
+		fmt.Fprintln(w, "- "+what)
+	}
+	// The signed note is verified byte for byte, so it must not be escaped with printable. It contains only printable
+	// text.
+	_, err = fmt.Fprintf(w, "\nSigned by the responding node, with a key listed by GET /v1/keys\n\n%s", e.Statement)
+	return err
+}
+
+// selectionText describes how an erasure's events were selected. It returns "" if no tag or stream was used.
+func selectionText(e *client.Erasure) string {
+	var by []string
+	for _, tag := range append([]string{e.Tag}, e.Tags...) {
+		if tag != "" {
+			by = append(by, "tag "+words.Printable(tag))
+		}
+	}
+	for _, stream := range append([]string{e.Stream}, e.Streams...) {
+		if stream != "" {
+			by = append(by, "stream "+words.Printable(stream))
+		}
+	}
+	if len(by) == 0 {
+		return ""
+	}
+	return ", selected by " + strings.Join(by, " and ")
+}
+
+// NotCovered lists the copies that are outside the nodes' control and the fields that an erasure retains.
+var NotCovered = []string{
+	"backups that were not updated since, and copies of backups and data directories",
+	"archives in places that these nodes don't use, and clusters that were made of this log's backups",
+	"events that were not selected, also in the same streams, and events that were appended later",
+	"exports, receipts, and data that programs have read and stored",
+	"disks of nodes that were lost or removed, and blocks that a disk or file system has remapped",
+	"what stays in the log by design: position, time, stream, type, id, tags, the length of the data, and a salted digest that does not reveal them",
+}

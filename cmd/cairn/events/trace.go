@@ -1,0 +1,197 @@
+package events
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/client"
+	"cairn/cmd/cairn/cli"
+	"cairn/event"
+)
+
+func NewTrace(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "trace CORRELATION-ID",
+		Short: "Show the causation tree for a correlation ID",
+		Long: `Show the events that share a correlation ID as a tree. An event's children are the events
+whose causation ID is its ID. AFTER is the time since the first event.
+
+Compensating events are marked with the event that they compensate. If an event's cause has
+a different correlation ID or none, the event starts a new tree and is marked with its cause.
+If several events match a causation ID, the latest one before the effect is used.
+
+In a pipe, the events are printed in tree order, each with "depth" (from 0) and, if the cause
+is in the tree, "cause_position".`,
+		Example: `  cairn trace order-7
+  cairn trace 0198c5b2-7f3a-7c11-9d0e-2f4b6a8c1e35 --full
+  cairn trace order-7 --output json | jq 'select(.depth == 1)'`,
+		Args: cli.RangeArgs(1, 1, "one correlation id"),
+		RunE: func(cmd *cobra.Command, args []string) error { return trace(cmd.Context(), a, args[0]) },
+	}
+	a.FullFlag(cmd)
+	return cmd
+}
+
+func trace(ctx context.Context, a *cli.App, id string) error {
+	c, _, err := a.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	var events []event.Event
+	for e, err := range c.AllEvents(ctx, event.Filter{CorrelationID: id}, client.ReadOptions{}) {
+		if err != nil {
+			return err
+		}
+		events = append(events, e)
+	}
+	if len(events) == 0 {
+		return fmt.Errorf("no event has the correlation id %q", id)
+	}
+	lines := traced(events)
+	if a.Text() {
+		return drawTrace(a, lines)
+	}
+	w := bufio.NewWriter(a.Stdout)
+	for i := range lines {
+		if err := lines[i].writeJSON(w); err != nil {
+			return err
+		}
+	}
+	return w.Flush()
+}
+
+// traceLine is an event and its place in the tree.
+type traceLine struct {
+	event   *event.Event
+	parent  *traceLine   // the causing event, or nil if it is not in the tree
+	effects []*traceLine // events caused by this one, in log order
+	depth   int
+	last    bool // true if this is the last child of its parent
+}
+
+// traced builds the causation tree from events in log order and returns it in depth-first order. Only an earlier event
+// is accepted as a cause, so there are no cycles.
+func traced(events []event.Event) []*traceLine {
+	latest := make(map[string]*traceLine) // most recent event with each ID
+	var roots []*traceLine
+	for i := range events {
+		line := &traceLine{event: &events[i]}
+		if line.parent = latest[line.event.CausationID]; line.parent != nil {
+			line.parent.effects = append(line.parent.effects, line)
+			line.depth = line.parent.depth + 1
+		} else {
+			roots = append(roots, line)
+		}
+		latest[line.event.ID] = line
+		if id := cloudEventID(line.event); id != "" { // other CloudEvents refer to their cause by this ID
+			latest[id] = line
+		}
+	}
+	return appendTree(make([]*traceLine, 0, len(events)), roots)
+}
+
+// appendTree appends events, each followed by its effects.
+func appendTree(ordered, lines []*traceLine) []*traceLine {
+	for i, line := range lines {
+		line.last = i == len(lines)-1
+		ordered = appendTree(append(ordered, line), line.effects)
+	}
+	return ordered
+}
+
+// cloudEventID returns an event's original CloudEvent ID, or "" if it was not a CloudEvent. Its ID in the log differs,
+// because that also covers the source.
+func cloudEventID(e *event.Event) string {
+	var meta struct {
+		CloudEvent struct {
+			ID string `json:"id"`
+		} `json:"cloudevent"`
+	}
+	if len(e.Meta) == 0 || json.Unmarshal(e.Meta, &meta) != nil {
+		return ""
+	}
+	return meta.CloudEvent.ID
+}
+
+func drawTrace(a *cli.App, lines []*traceLine) error {
+	t := a.NewTable("EVENT", "STREAM", "VERSION", "POSITION", "TIME", "AFTER", "DATA")
+	start := lines[0].event.Time // the first root is the first event
+	for _, line := range lines {
+		e := line.event
+		t.Row(cli.Styled(line.branch()+e.Type+line.note(), cli.Bold), cli.Styled(e.Stream, cli.Cyan), e.Version,
+			cli.Styled(e.Position, cli.Dim), cli.Styled(event.FormatTime(e.Time), cli.Dim),
+			cli.Amount("+"+elapsed(time.Duration(e.Time-start))), conversationText(e))
+	}
+	return t.Flush()
+}
+
+// elapsed formats a duration with about three digits.
+func elapsed(d time.Duration) string {
+	switch {
+	case d < time.Millisecond:
+		return d.Round(time.Microsecond).String()
+	case d < time.Second:
+		return d.Round(100 * time.Microsecond).String()
+	}
+	return d.Round(time.Millisecond).String()
+}
+
+// branchLevels is the depth to which branches are drawn. Deeper lines show their depth as a number.
+const branchLevels = 24
+
+// branch returns the tree-drawing prefix of an event's line.
+func (l *traceLine) branch() string {
+	if l.depth == 0 {
+		return ""
+	}
+	if l.depth > branchLevels {
+		return strings.Repeat("  ", branchLevels) + fmt.Sprintf("(%d) ", l.depth)
+	}
+	parts := make([]string, l.depth)
+	parts[l.depth-1] = "├─ "
+	if l.last {
+		parts[l.depth-1] = "└─ "
+	}
+	for above := l.parent; above.depth > 0; above = above.parent {
+		parts[above.depth-1] = "│  "
+		if above.last {
+			parts[above.depth-1] = "   "
+		}
+	}
+	return strings.Join(parts, "")
+}
+
+// note returns an event's annotations: the event that it compensates, its cause if that is not in the tree, and its
+// author.
+func (l *traceLine) note() string {
+	var note string
+	if l.event.Compensates != "" {
+		note = fmt.Sprintf(" (compensates %s)", l.event.Compensates)
+	}
+	if l.parent == nil && l.event.CausationID != "" {
+		note += fmt.Sprintf(" (caused by %s, not found before it)", l.event.CausationID)
+	}
+	note += cli.ByText(l.event.By)
+	return note
+}
+
+func (l *traceLine) writeJSON(w *bufio.Writer) error {
+	b := strconv.AppendInt([]byte(`{"depth":`), int64(l.depth), 10)
+	if l.parent != nil {
+		b = strconv.AppendUint(append(b, `,"cause_position":`...), l.parent.event.Position, 10)
+	}
+	_, err := w.Write(append(b, ','))
+	if err == nil {
+		// Drop the opening brace so that the event's fields continue the same object.
+		_, err = w.Write(append(event.AppendJSON(nil, l.event)[1:], '\n'))
+	}
+	return err
+}

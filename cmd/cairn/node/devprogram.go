@@ -1,0 +1,52 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"os/signal"
+	"syscall"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/server"
+)
+
+// devProgram runs a program against a dedicated single node. The node stops only after the program exits, so that tests
+// can still read and append after Ctrl-C, which the terminal sends to both.
+func devProgram(ctx context.Context, a *cli.App, dir string, args []string) error {
+	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGHUP) // forward these, because they may be sent to this process only
+	defer signal.Stop(signals)
+	var ended error
+	err := server.DevSingle(ctx, a.Version, dir, a.Stderr, func(url string) {
+		defer stop()
+		cmd := exec.Command(args[0], args[1:]...)
+		cmd.Env = append(os.Environ(), "CAIRN_NODE="+url)
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, a.Stdout, a.Stderr
+		ended = runSignalled(cmd, signals)
+	})
+	if exit, ok := errors.AsType[*exec.ExitError](ended); ok {
+		ended = &cli.ReportedError{Err: cli.ExitCodeError(max(1, exit.ExitCode()))} // ExitCode is -1 if a signal killed the program
+	}
+	return errors.Join(ended, err)
+}
+
+// runSignalled runs a program and passes signals on to it.
+func runSignalled(cmd *exec.Cmd, signals <-chan os.Signal) error {
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	done := make(chan error, 1)
+	go func() { done <- cmd.Wait() }()
+	for {
+		select {
+		case err := <-done:
+			return err
+		case s := <-signals:
+			_ = cmd.Process.Signal(s) // an error means that the program has already exited
+		}
+	}
+}

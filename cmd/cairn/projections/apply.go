@@ -1,0 +1,187 @@
+package projections
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/client"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/definitions"
+	"cairn/cmd/cairn/jsondiff"
+	"cairn/cmd/cairn/release"
+	"cairn/cmd/cairn/words"
+)
+
+// ExitChanges is the exit code of `cairn apply --exit-code` if the cluster differs from the folder.
+const ExitChanges = 4
+
+// releaseFlags are the flags of `cairn apply`.
+type releaseFlags struct {
+	dir                   string
+	dryRun, exitCode, yes bool
+}
+
+func NewApply(a *cli.App) *cobra.Command {
+	var f releaseFlags
+	cmd := &cobra.Command{
+		Use:   "apply -f DIR",
+		Short: "Release a folder of schemas, projections, groups and processes",
+		Long: `Compare a folder of YAML or JSON definitions with the cluster, print a plan, and apply it
+after confirmation. Hidden files and *.test.yaml are ignored.
+
+  schemas/TYPE/NUMBER.yaml  as for 'cairn schema put'
+  projections/*.yaml        as for 'cairn projection apply'
+  groups/*.yaml             as for 'cairn group put'; omitted settings keep their values
+  processes/*.yaml          name, key, begins and hears, as for 'cairn process define'
+
+Existing projections are updated first, so they must handle both the current and the new
+schema versions. Schemas, new projections, processes and groups follow. The command waits
+until all are active, indefinitely unless you set --timeout.
+
+Nothing is written if the plan refuses a step. The steps are not atomic: after a failure or
+an interruption, run the command again to resume. Definitions that exist only in the cluster
+are listed as unmanaged, and are never deleted.`,
+		Example: `  cairn apply -f definitions --dry-run --exit-code
+  cairn apply -f definitions --context prod --yes`,
+		Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return applyFolder(a, cmd, &f) },
+	}
+	flags := cmd.Flags()
+	flags.StringVarP(&f.dir, "file", "f", "", "folder with the definitions")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan and change nothing")
+	flags.BoolVar(&f.exitCode, "exit-code", false, "with --dry-run, exit with 4 if there are changes")
+	flags.BoolVar(&f.yes, "yes", false, "don't ask for confirmation")
+	cli.RequireValues(flags, "file")
+	return cmd
+}
+
+func applyFolder(a *cli.App, cmd *cobra.Command, f *releaseFlags) error {
+	if info, err := os.Stat(f.dir); f.dir == "" || err == nil && !info.IsDir() {
+		return cli.Usagef(cmd, "name a folder with --file")
+	}
+	if f.exitCode && !f.dryRun {
+		return cli.Usagef(cmd, "--exit-code requires --dry-run")
+	}
+	set, err := definitions.Load(a.ReadDocuments, f.dir)
+	if err != nil {
+		return err
+	}
+	for _, file := range set.Ignored {
+		a.PrintWarnings(file, []string{"ignored, because its name does not end with .yaml, .yml or .json"})
+	}
+	ctx := cmd.Context()
+	c, cluster, err := a.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	plan, err := release.NewPlan(ctx, c, cluster.ClusterVersion, set)
+	if err != nil {
+		return err
+	}
+	if f.dryRun || plan.Err() != nil || plan.Pending() == 0 {
+		return printReleasePlan(a, plan, f.exitCode)
+	}
+	fmt.Fprint(a.Stderr, releaseText(a.Resolved.Label(), plan))
+	if !f.yes {
+		if err := a.Confirm(a.Resolved.Label(), "apply "+words.Counted(plan.Pending(), "step")+"?"); err != nil {
+			return err
+		}
+	}
+	if cmd.Flags().Changed("timeout") {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, a.Timeout)
+		defer cancel()
+	}
+	return runRelease(ctx, a, c, plan, f.yes)
+}
+
+// releaseForm is the JSON output of `cairn apply`.
+type releaseForm struct {
+	Steps []*release.Step `json:"steps"`
+}
+
+// printReleasePlan prints a plan that will not be applied, and returns the error that determines the exit code.
+func printReleasePlan(a *cli.App, plan *release.Plan, exitCode bool) error {
+	if err := errors.Join(plan.Err(), a.Print(releaseForm{plan.Steps}, "%s", releaseText(a.Resolved.Label(), plan))); err != nil {
+		return err
+	}
+	if exitCode && plan.Pending() > 0 {
+		return &cli.ReportedError{Err: cli.ExitCodeError(ExitChanges)}
+	}
+	return nil
+}
+
+func runRelease(ctx context.Context, a *cli.App, c *client.Client, plan *release.Plan, yes bool) error {
+	total, stopProgress := plan.Pending(), func() {}
+	err := plan.Apply(ctx, func(s *release.Step, unseen bool) error {
+		stopProgress()
+		stopProgress = func() {}
+		fmt.Fprintf(a.Stderr, "applying %s\n", words.Printable(s.String()))
+		if unseen {
+			fmt.Fprint(a.Stderr, releaseDetails(s))
+			if !yes && a.Confirm(a.Resolved.Label(), "continue despite these findings?") != nil {
+				return errors.New("not confirmed")
+			}
+		}
+		stopProgress = cli.NewProgress(a.Stderr).Poll(time.Second, func() cli.ProgressState { return slowestBuild(ctx, c) })
+		return nil
+	})
+	stopProgress()
+	if err == nil {
+		return a.PrintDone(releaseForm{plan.Steps}, "applied %s; the cluster is up to date\n", words.Counted(total, "step"))
+	}
+	done := 0
+	for _, s := range plan.Steps {
+		if s.Done {
+			done++
+		}
+	}
+	err = errors.Join(err, a.Print(releaseForm{plan.Steps}, ""))
+	return fmt.Errorf("applied %d of %s (%s); run the command again to resume", done, words.Counted(total, "step"), cli.Explain(err))
+}
+
+func releaseText(cluster string, plan *release.Plan) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "On %s:\n", cluster)
+	for _, s := range plan.Steps {
+		fmt.Fprintf(&b, "%-9s  %s\n%s", s.Action, words.Printable(s.String()), releaseDetails(s))
+	}
+	if plan.Err() == nil {
+		fmt.Fprintf(&b, "%s to apply\n", words.Counted(plan.Pending(), "step"))
+	}
+	return b.String()
+}
+
+// releaseDetails returns the differences and findings of a step as indented lines.
+func releaseDetails(s *release.Step) string {
+	var b, indented strings.Builder
+	for i := range s.Changes {
+		fmt.Fprintln(&b, jsondiff.Text(s.Changes[i:i+1]))
+	}
+	if s.Reason != "" {
+		fmt.Fprintln(&b, s.Reason)
+	}
+	for _, note := range s.Notes {
+		fmt.Fprintln(&b, note)
+	}
+	if s.Trial != nil {
+		printTrial(&b, s.Name, s.Trial)
+	}
+	if s.SchemaTrial != nil {
+		printSchemaTrial(&b, s.SchemaTrial)
+	}
+	if s.Provisional {
+		fmt.Fprintln(&b, "depends on earlier steps, and is checked again after them")
+	}
+	for line := range strings.Lines(words.PrintableLines(b.String())) {
+		fmt.Fprintf(&indented, "%13s%s", "", line)
+	}
+	return indented.String()
+}

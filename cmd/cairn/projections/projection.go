@@ -1,0 +1,338 @@
+package projections
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/go-json-experiment/json/jsontext"
+	"github.com/spf13/cobra"
+
+	"cairn/client"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/mirror"
+	"cairn/cmd/cairn/words"
+	"cairn/fsm/projection/expr"
+)
+
+func NewProjection(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "projection",
+		Short: "Define projections (read models) and read their rows",
+		Long: `Define projections (read models) and read their rows.
+
+A projection computes rows, each a JSON object, from events. One event can update several
+rows, such as one per order line. A rule can remove a row, so that a list of open orders
+contains only open ones. A projection can also have guards: invariants that are enforced at
+append time by rejecting events that would violate them. See docs/projections.md.
+
+Expressions support CEL's operators, has() and cel.bind(), and these functions:
+
+  any value  type dyn string int double bool size
+  numbers    math.abs math.round math.floor math.ceil math.trunc math.sign math.greatest
+             math.least
+  strings    contains startsWith endsWith matches indexOf lastIndexOf charAt substring
+             replace split trim lowerAscii upperAscii reverse format
+  lists      all exists exists_one map filter transformList transformMap sum sort sortBy
+             distinct slice reverse join first last
+  times      timestamp duration getFullYear getMonth getDate getDayOfMonth getDayOfWeek
+             getDayOfYear getHours getMinutes getSeconds getMilliseconds
+  optionals  hasValue value orValue or optMap optFlatMap optional.of optional.none
+
+math.round rounds half away from zero. matches takes a literal RE2 pattern. format is
+used as '%s owes %.2f'.format([state.name, state.balance]). first, last, state.?name and
+list[?0] are optionals. getMonth and getDayOf… count from 0. A time zone is an offset, as in
+event.time.getHours('+02:00'). In YAML, quote strings that look like numbers: '007'.`,
+		Example: `  cairn projection apply -f account.yaml
+  cairn projection status account
+  cairn projection rows account --prefix account-4`,
+	}
+	cli.AsParent(cmd)
+	cmd.AddCommand(newProjectionApply(a), newProjectionTry(a), newProjectionTest(a), newProjectionList(a), newProjectionStatus(a), newProjectionDelete(a), newProjectionRows(a))
+	return cmd
+}
+
+func newProjectionList(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List projections and their progress",
+		Long:  "List all projections with their progress on the node that responds.",
+		Example: `  cairn projection list
+  cairn projection list --output json | jq -r .name`,
+		Args: cli.NoArgs,
+		RunE: a.Handler(projectionList),
+	}
+}
+
+func projectionList(ctx context.Context, a *cli.App, c *client.Client, _ []string) error {
+	list, err := c.Projections(ctx)
+	if err != nil {
+		return err
+	}
+	t := a.NewTable("PROJECTION", "STATE", "GUARDS", "SINCE", "POSITION", "HEAD", "FAILED", "GENERATION", "NEXT")
+	for i := range list {
+		p := &list[i]
+		next := ""
+		if p.Next != nil {
+			next = stateText(p.Next)
+		} else if p.Withdrawn != nil {
+			next = fmt.Sprintf("withdrawn, blocked by the event at position %d", p.Withdrawn.BlockedBy)
+		}
+		t.Add(p, cli.Styled(p.Name, cli.Cyan), cli.Styled(stateText(p), stateStyle(p)), words.YesNo(p.Guarding), cli.OrDash(p.Since), p.Position, cli.Styled(p.Head, cli.Dim),
+			failedCell(p.Rows.Failed), cli.Styled(p.Generation, cli.Dim), cli.Styled(next, cli.Yellow))
+	}
+	err = t.End()
+	for i := range list {
+		warnOfProjection(a, &list[i])
+	}
+	return err
+}
+
+// warnOfProjection prints the warnings of a projection's current and next generation (build).
+func warnOfProjection(a *cli.App, p *client.Projection) {
+	a.PrintWarnings(p.Name, p.Warnings)
+	if p.Next != nil {
+		a.PrintWarnings(p.Name+", next generation", p.Next.Warnings)
+	}
+}
+
+// stateText describes the state and build progress of a projection generation.
+func stateText(p *client.Projection) string {
+	switch {
+	case p.State == client.StateLive:
+		return p.State
+	case p.Blocked != nil:
+		return fmt.Sprintf("blocked by the event at position %d", p.Blocked.Position)
+	}
+	return fmt.Sprintf("%s %.0f %%", p.State, 100*p.Progress)
+}
+
+func stateStyle(p *client.Projection) string {
+	if p.State == client.StateLive {
+		return cli.Green
+	}
+	return cli.Yellow
+}
+
+func failedCell(n uint64) cli.Cell {
+	if n > 0 {
+		return cli.Styled(n, cli.Red)
+	}
+	return cli.Styled(n, cli.Plain)
+}
+
+func newProjectionStatus(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "status NAME",
+		Short: "Show a projection's progress, failed rows and definition",
+		Long: `Show a projection as seen by the node that responds: the position at which it went live or
+began guarding appends, the last position applied, the rows that stopped and why, its
+definition, and any new generation (build) that will replace it.`,
+		Example: `  cairn projection status account
+  cairn projection status account --output json | jq .definition`,
+		Args: oneProjection,
+		RunE: a.Request(func(ctx context.Context, c *client.Client, args []string) error {
+			p, err := c.Projection(ctx, args[0])
+			if err != nil {
+				return cli.ExplainProjection(args[0], err)
+			}
+			defer warnOfProjection(a, &p)
+			if !a.Text() {
+				return a.PrintJSON(&p)
+			}
+			return showProjection(a, &p)
+		}),
+	}
+}
+
+var oneProjection = cli.ExactArgs(1, "the name of one projection; 'cairn projection list' lists them")
+
+func showProjection(a *cli.App, p *client.Projection) error {
+	fmt.Fprintf(a.Stdout, "%s, %s\n", words.Printable(p.Name), generationText(p))
+	if p.Next != nil {
+		fmt.Fprintf(a.Stdout, "to be replaced by %s\n", generationText(p.Next))
+	}
+	showBlocked(a, p)
+	if p.Engine == inDoubles && p.Next == nil {
+		fmt.Fprintln(a.Stdout, "it calculates with floating-point numbers; apply the same definition again to switch to decimals")
+	}
+	definition := p.Definition.Clone()
+	if err := definition.Indent(jsontext.WithIndent("  ")); err != nil {
+		return fmt.Errorf("definition: %w", err)
+	}
+	if _, err := fmt.Fprintf(a.Stdout, "\n%s\n", words.PrintableLines(string(definition))); err != nil || p.Rows.Failed == 0 {
+		return err
+	}
+	fmt.Fprintf(a.Stdout, "\n%s:\n", failedText(p.Rows))
+	t := cli.NewTable(a.Stdout, "ROW", "POSITION", "REASON")
+	t.Limit = 0
+	lost := false
+	for _, f := range p.Failures {
+		lost = lost || f.Key == ""
+		t.Row(cli.Styled(f.Key, cli.Cyan), f.Position, cli.Styled(expr.Way(f.Reason), cli.Red))
+	}
+	if err := t.Flush(); err != nil || !lost || !p.Guarding || p.Engine == inDoubles {
+		return err
+	}
+	_, err := fmt.Fprintln(a.Stdout, "\nfor some events the row is unknown, and they could belong to any: all appends that need a guard of this projection are refused")
+	return err
+}
+
+// failedText describes how many rows have stopped and how many events have no computable row key.
+func failedText(n client.RowCounts) string {
+	stopped := words.Counted(n.Failed-n.Unkeyed, "row") + " stopped, each at an event that could not be applied"
+	lost := words.Plural(n.Unkeyed, "event has", "events have") + " no known row"
+	switch n.Unkeyed {
+	case 0:
+		return stopped
+	case n.Failed:
+		return lost
+	}
+	return stopped + ", and " + lost
+}
+
+// showBlocked prints why the latest generation of a projection cannot go live, if it is blocked or was withdrawn.
+func showBlocked(a *cli.App, p *client.Projection) {
+	if p.Next != nil {
+		p = p.Next
+	}
+	if b := p.Blocked; b != nil {
+		fmt.Fprintf(a.Stdout, "generation %d does not go live: the event at position %d may belong to any row, so its guards would refuse every append:\n  %s\n"+
+			"change the definition so that the event has a key, or null if it belongs to no row\n", p.Generation, b.Position, words.Printable(b.Reason))
+	}
+	if w := p.Withdrawn; w != nil {
+		fmt.Fprintf(a.Stdout, "the definition at position %d of $projections is not active: the event at position %d may belong to any row, so its guards would refuse every append.\n"+
+			"it was withdrawn to unblock an erasure or a schema change. Change it so that the event has a key, or null, and apply it; or reapply the current definition to keep that one\n", w.Generation, w.BlockedBy)
+	}
+}
+
+// generationText describes a generation and its progress.
+func generationText(p *client.Projection) string {
+	s := fmt.Sprintf("generation %d: %s", p.Generation, stateText(p))
+	if p.Since > 0 {
+		s += fmt.Sprintf(" since position %d", p.Since)
+	}
+	if p.Guarding && p.State == client.StateLive {
+		s += ", guarding appends since then"
+	} else if p.Guarding {
+		s += ", not guarding appends yet"
+	}
+	return s + fmt.Sprintf("; applied up to %d of %d", p.Position, p.Head)
+}
+
+func newProjectionDelete(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "delete NAME",
+		Short: "Delete a projection, with its rows and guards",
+		Long: `Delete a projection with its rows. Its guards no longer apply. You can define it again
+at any time, but its new rows don't include deleted events.`,
+		Example: `  cairn projection delete account`,
+		Args:    oneProjection,
+		RunE: a.Request(func(ctx context.Context, c *client.Client, args []string) error {
+			undo := ""
+			if p, err := c.Projection(ctx, args[0]); err == nil { // skip the undo hint if the token may delete the projection but not read it
+				undo = undoDeleteProjection(&p)
+			}
+			if err := c.DeleteProjection(ctx, args[0]); err != nil {
+				return cli.ExplainProjection(args[0], err)
+			}
+			return a.PrintDone(map[string]string{"deleted": args[0]}, "deleted %s with its rows; its guards no longer apply\n%s", words.Printable(args[0]), undo)
+		}),
+	}
+}
+
+// rowsFlags are the flags of `cairn projection rows`.
+type rowsFlags struct {
+	prefix, after, where string
+	limit                int
+	moment               asOfFlags
+}
+
+func newProjectionRows(a *cli.App) *cobra.Command {
+	var f rowsFlags
+	cmd := &cobra.Command{
+		Use:   "rows NAME",
+		Short: "Read the rows of a projection, now or at an earlier time",
+		Long: `Read the rows of a projection in key order, as a consistent snapshot: now, or as of the given
+time or position.
+
+Dates are in your local time zone. Historical rows are computed with the current definition,
+and omit streams that have since been deleted. Removed rows are not listed, but 'cairn why'
+still shows their history.`,
+		Example: `  cairn projection rows account
+  cairn projection rows account --prefix account-4 --limit 10
+  cairn projection rows account --where 'state.balance < 0'
+  cairn projection rows account --at 2025-12-31 --output json`,
+		Args: oneProjection,
+		RunE: func(cmd *cobra.Command, args []string) error { return projectionRows(a, cmd, args[0], &f) },
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.prefix, "prefix", "", "only rows whose keys have this prefix")
+	flags.StringVar(&f.after, "after", "", "start after this key")
+	flags.StringVar(&f.where, "where", "", "only rows for which this expression over key and state is true")
+	flags.IntVarP(&f.limit, "limit", "n", 0, "maximum number of results; 0 means no limit")
+	f.moment.register(cmd, false)
+	a.FullFlag(cmd)
+	return cmd
+}
+
+func projectionRows(a *cli.App, cmd *cobra.Command, name string, f *rowsFlags) error {
+	if f.limit < 0 {
+		return cli.Usagef(cmd, "--limit must be 0 or more")
+	}
+	var failed client.FailedRows
+	var gone client.DeletedRows
+	o := client.RowsOptions{Prefix: f.prefix, After: f.after, Limit: f.limit, Where: f.where, Failed: &failed, Deleted: &gone}
+	var err error
+	if o.StateOptions, err = f.moment.options(cmd); err != nil {
+		return err
+	}
+	c, _, err := a.Connect(cmd.Context())
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	t := newRowsTable(a)
+	err = cli.AddAll(t, c.Rows(cmd.Context(), name, o), func(row client.Row) { addRow(t, &row) })
+	if failed.Rows > 0 {
+		fmt.Fprintf(a.Stderr, "cairn: --where fails for %s, such as %s: %s\n", words.Counted(failed.Rows, "row"), words.Printable(failed.Key), words.Printable(failed.Reason))
+	}
+	if gone.Streams > 0 {
+		fmt.Fprintf(a.Stderr, "cairn: %s\n", words.Printable(mirror.MissingRows(gone)))
+	}
+	return cli.ExplainProjection(name, err)
+}
+
+func newRowsTable(a *cli.App) *cli.Table {
+	return a.NewTable("ROW", "EVENTS", "POSITION", "STATE")
+}
+
+func addRow(t *cli.Table, row *client.Row) {
+	state := cli.Styled(string(row.State), cli.Plain)
+	if row.Failed != nil {
+		state = cli.Styled(fmt.Sprintf("stopped at %d (%s): %s", row.Failed.Position, row.Failed.Reason, row.State), cli.Red)
+	}
+	t.Add(formOf(row), cli.Styled(row.Key, cli.Cyan), row.Events, cli.Styled(row.Position, cli.Dim), state)
+}
+
+// rowForm is the JSON output for a projection row. Replayed and Final are omitted in listings.
+type rowForm struct {
+	Key        string             `json:"key"`
+	State      jsontext.Value     `json:"state"`
+	Events     uint64             `json:"events"`
+	Position   uint64             `json:"position"`
+	Failed     *client.RowFailure `json:"failed,omitzero"`
+	AsOf       uint64             `json:"as_of"`
+	Generation uint64             `json:"generation,omitzero"` // zero for rows from 'cairn projection try'
+	Replayed   *uint64            `json:"replayed,omitzero"`
+	Final      *bool              `json:"final,omitzero"`
+}
+
+func formOf(r *client.Row) rowForm {
+	return rowForm{r.Key, r.State, r.Events, r.Position, r.Failed, r.AsOf, r.Generation, nil, nil}
+}
+
+// undoDeleteProjection returns instructions for recreating a deleted projection. The definition is a single line, so it
+// cannot end the here-document early.
+func undoDeleteProjection(p *client.Projection) string {
+	return fmt.Sprintf("to recreate it, without deleted events:\n\n  cairn projection apply -f - <<'END'\n%s\nEND\n", words.Printable(string(p.Definition)))
+}

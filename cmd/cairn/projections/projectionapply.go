@@ -1,0 +1,173 @@
+package projections
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"cairn/client"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/words"
+	"cairn/feature/offline"
+	"cairn/fsm/projection/expr"
+)
+
+// applyFlags are the flags of `cairn projection apply`.
+type applyFlags struct {
+	files  []string
+	noWait bool
+	force  bool
+}
+
+func newProjectionApply(a *cli.App) *cobra.Command {
+	var f applyFlags
+	cmd := &cobra.Command{
+		Use:   "apply -f FILE",
+		Short: "Create or update projections",
+		Long: `Define projections from a YAML or JSON file of one or more documents, each with a "name".
+Unchanged definitions are left alone. A changed definition is built as a new generation, and
+the old generation stays live until the new one is ready.
+
+New and changed definitions are tested against existing events, and failures are shown. If
+every event fails, the definition is rejected unless you use --force.
+
+The command waits until all projections are live. Ctrl-C stops waiting; the build continues.`,
+		Example: `  cairn projection apply -f account.yaml
+  cairn projection apply -f account.yaml -f cart.json --no-wait
+  cairn projection apply -f - < account.yaml`,
+		Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return projectionApply(a, cmd, &f) },
+	}
+	flags := cmd.Flags()
+	flags.StringArrayVarP(&f.files, "file", "f", nil, "file with definitions, '-' is stdin; repeatable")
+	flags.BoolVar(&f.noWait, "no-wait", false, "don't wait until the projections are live")
+	flags.BoolVar(&f.force, "force", false, "accept a definition that fails for every existing event")
+	return cmd
+}
+
+func projectionApply(a *cli.App, cmd *cobra.Command, f *applyFlags) error {
+	if len(f.files) == 0 {
+		return cli.Usagef(cmd, "name a file with --file")
+	}
+	// Parse all files first, so that a syntax error leaves every projection unchanged.
+	var all []definition
+	for _, file := range f.files {
+		list, err := readDefinitions(a, file)
+		if err != nil {
+			return err
+		}
+		all = append(all, list...)
+	}
+	ctx := cmd.Context()
+	c, _, err := a.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for i := range all {
+		d := &all[i]
+		before := newestOf(ctx, c, d.name).Engine
+		if d.defined, d.trial, err = c.ApplyProjection(ctx, d.name, d.json, f.force); err != nil {
+			return fmt.Errorf("%s: %w", d.source, err)
+		}
+		printTrial(a.Stderr, d.name, &d.trial)
+		now := newestOf(ctx, c, d.name)
+		a.PrintWarnings(d.name, now.Warnings)
+		if d.defined.Changed && before == inDoubles && now.Engine > before {
+			fmt.Fprintf(a.Stderr, "%s: switches from floating-point numbers to decimals; all rows are rebuilt in a new generation\n", words.Printable(d.name))
+		}
+	}
+	for i := range all {
+		d := &all[i]
+		if !f.noWait && d.defined.State != client.StateLive {
+			if err := waitLive(ctx, a, c, d); err != nil {
+				return err
+			}
+			d.defined.State = client.StateLive
+		}
+		if err := printApplied(a, d); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// inDoubles is the expression engine up to cluster version 2, which calculates with floating-point
+// numbers.
+const inDoubles = 1
+
+// newestOf returns the newest generation of a projection, or the zero value if there is none or the
+// node does not report it.
+func newestOf(ctx context.Context, c *client.Client, name string) client.Projection {
+	p, err := c.Projection(ctx, name)
+	if err != nil {
+		return client.Projection{} // applying the definition reports the error
+	}
+	if p.Next != nil {
+		return *p.Next
+	}
+	return p
+}
+
+// printTrial prints the events that a definition failed to apply in its trial run, and the number of deleted events
+// that its rows will not include.
+func printTrial(w io.Writer, name string, t *client.Trial) {
+	for _, example := range t.Examples {
+		fmt.Fprintf(w, "%s: can't apply events such as this example: %s\n", words.Printable(name), words.Printable(example))
+	}
+	if t.Deleted > 0 {
+		fmt.Fprintf(w, "%s: its rows don't include %s\n", words.Printable(name), words.Counted(t.Deleted, "deleted event"))
+	}
+	if t.Failed == 0 {
+		return
+	}
+	fmt.Fprintf(w, "%s: %s of %s in a trial failed:\n", words.Printable(name), words.Thousands(t.Failed), words.Counted(t.Tried, "event"))
+	for _, f := range t.Failures {
+		fmt.Fprintf(w, "  row %q at position %d: %s\n", f.Key, f.Position, words.Printable(expr.Way(f.Reason)))
+	}
+}
+
+// waitLive waits until a definition is live and shows the progress.
+func waitLive(ctx context.Context, a *cli.App, c *client.Client, d *definition) error {
+	bar := cli.NewProgress(a.Stderr)
+	defer bar.Clear()
+	return c.WaitLive(ctx, d.name, d.defined.Generation, func(p *client.Projection) {
+		bar.Stage(offline.Progress{Stage: "building " + words.Printable(d.name), Done: p.Position, Total: p.Head, Unit: "events"})
+	})
+}
+
+func printApplied(a *cli.App, d *definition) error {
+	what := "is unchanged"
+	if d.defined.Changed {
+		what = "is defined"
+	}
+	return a.PrintDone(struct {
+		Name       string       `json:"name"`
+		Generation uint64       `json:"generation"`
+		State      string       `json:"state"`
+		Changed    bool         `json:"changed"`
+		Trial      client.Trial `json:"trial,omitzero"`
+	}{d.name, d.defined.Generation, d.defined.State, d.defined.Changed, d.trial},
+		"%s %s: generation %d, %s\n", words.Printable(d.name), what, d.defined.Generation, d.defined.State)
+}
+
+// definition is one named document from a definitions file, with the result of applying it.
+type definition struct {
+	source  string // file name and document number, for error messages
+	name    string
+	json    []byte
+	defined client.Defined
+	trial   client.Trial
+}
+
+// readDefinitions reads the documents of a file.
+func readDefinitions(a *cli.App, file string) ([]definition, error) {
+	named, err := a.ReadDefinitions(file)
+	list := make([]definition, len(named))
+	for i, d := range named {
+		list[i] = definition{source: d.Source, name: d.Name, json: d.JSON}
+	}
+	return list, err
+}

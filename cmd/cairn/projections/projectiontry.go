@@ -1,0 +1,113 @@
+package projections
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/client"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/words"
+)
+
+// tryFlags are the flags of `cairn projection try`.
+type tryFlags struct {
+	file  string
+	after cli.Position
+	client.TryOptions
+}
+
+func newProjectionTry(a *cli.App) *cobra.Command {
+	var f tryFlags
+	cmd := &cobra.Command{
+		Use:   "try -f FILE",
+		Short: "Preview the rows that a definition would produce",
+		Long: `Apply existing events to a definition without storing anything. Show the resulting rows, the
+events that fail, and the events that its guards would reject. The trial starts at the oldest
+event and runs for at most the time given by --for.
+
+The exit code is 1 if 'cairn projection apply' would reject the definition.`,
+		Example: `  cairn projection try -f account.yaml
+  cairn projection try -f account.yaml --for 5s --prefix account-4
+  cairn projection try -f account.yaml --after 48000`,
+		Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return projectionTry(a, cmd, &f) },
+	}
+	flags := cmd.Flags()
+	flags.StringVarP(&f.file, "file", "f", "", "file with one definition, '-' is stdin")
+	flags.Var(&f.after, "after", "start after this position; rows then omit earlier events")
+	cli.DurationVar(flags, &f.For, "for", 500*time.Millisecond, "time limit for the trial, up to 10s")
+	flags.StringVar(&f.Prefix, "prefix", "", "only rows whose keys have this prefix")
+	flags.IntVarP(&f.Limit, "limit", "n", 20, "maximum number of rows, up to 1000")
+	a.FullFlag(cmd)
+	return cmd
+}
+
+func projectionTry(a *cli.App, cmd *cobra.Command, f *tryFlags) error {
+	if f.file == "" {
+		return cli.Usagef(cmd, "name a file with --file")
+	}
+	list, err := readDefinitions(a, f.file)
+	if err != nil {
+		return err
+	}
+	if len(list) > 1 {
+		return cli.Usagef(cmd, "%s has %d definitions; try one at a time", f.file, len(list))
+	}
+	c, cluster, err := a.Connect(cmd.Context())
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if err := f.after.CheckWithin(&cluster); err != nil {
+		return err
+	}
+	f.After = f.after.Position
+	rows, tried, err := c.TryProjection(cmd.Context(), list[0].json, f.TryOptions)
+	if err != nil {
+		return fmt.Errorf("%s: %w", list[0].source, err)
+	}
+	if err := printTriedRows(a, &list[0], rows, &tried); err != nil || tried.Refusal == "" {
+		return err
+	}
+	return fmt.Errorf("%s: 'cairn projection apply' would refuse the definition: %s", list[0].source, tried.Refusal)
+}
+
+// printTriedRows prints the rows that a definition would have.
+func printTriedRows(a *cli.App, d *definition, rows []client.Row, tried *client.Attempt) error {
+	if !a.Text() {
+		forms := make([]rowForm, len(rows))
+		for i := range rows {
+			forms[i] = formOf(&rows[i])
+		}
+		return a.PrintJSON(struct {
+			Rows []rowForm `json:"rows"`
+			client.Attempt
+		}{forms, *tried})
+	}
+	t := newRowsTable(a)
+	for i := range rows {
+		addRow(t, &rows[i])
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	printAttempt(a, d, tried)
+	return nil
+}
+
+// printAttempt prints the failures of a trial run and, if it stopped early, the position that it reached.
+func printAttempt(a *cli.App, d *definition, tried *client.Attempt) {
+	if tried.More {
+		fmt.Fprintln(a.Stderr, "there are more rows: see --limit and --prefix")
+	}
+	printTrial(a.Stderr, d.name, &tried.Trial)
+	for _, e := range tried.Refusals {
+		fmt.Fprintf(a.Stderr, "%s: a guard would refuse the event at position %d of %s: %s\n", words.Printable(d.name), e.Position, words.Printable(e.Stream), words.Printable(e.Reason))
+	}
+	if !tried.Complete {
+		fmt.Fprintf(a.Stderr, "%s: tried up to position %s, not to the end of the log: see --for\n", words.Printable(d.name), strconv.FormatUint(tried.Through, 10))
+	}
+}

@@ -1,0 +1,130 @@
+package projections
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"cairn/client"
+	"cairn/client/api"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/words"
+)
+
+// previewSchema runs a trial of a schema and returns the result, or nil if it found no problems. In text mode it prints
+// the findings and, on a terminal, asks for confirmation. It ignores a failed trial, because older nodes can register
+// schemas but not try them, and the registration reports any real error.
+func previewSchema(ctx context.Context, a *cli.App, c *client.Client, typ string, number uint32, body []byte, yes, stopRows bool) (*client.SchemaTrial, error) {
+	t, err := c.TrySchema(ctx, typ, number, body)
+	if err != nil {
+		return nil, nil
+	}
+	if a.Text() && (t.Found() || t.Unnamed != nil) {
+		printSchemaTrial(a.Stderr, &t)
+	}
+	if !t.Found() {
+		return nil, nil
+	}
+	if yes || !cli.IsTerminal(a.Stdin) || !a.Text() || t.Refusal != "" && !stopRows {
+		return &t, nil
+	}
+	return &t, a.Confirm(a.Resolved.Label(), "permanently register this schema?")
+}
+
+// printSchemaTrial prints what a schema would change.
+func printSchemaTrial(w io.Writer, t *client.SchemaTrial) {
+	cli.PrintEach(w, "these events can't be upcast to the new schema:", t.Unreadable, func(e api.UnreadEvent) string {
+		return fmt.Sprintf("position %s, stream %s: %s", words.Thousands(e.Position), e.Stream, e.Reason)
+	})
+	cli.PrintEach(w, "these projections would fail on or reject events of the new schema; update them to accept both versions:", t.Examples,
+		func(p api.FailedExample) string { return p.Projection + ": " + p.Reason })
+	cli.PrintEach(w, "these rows would stop:", t.Stops, cli.StoppedRowText)
+	cli.PrintEach(w, "guards would refuse these events if they were sent again:", t.Refused, func(e api.RefusedEvent) string {
+		return fmt.Sprintf("position %s, stream %s, by projection %s: %s", words.Thousands(e.Position), e.Stream, e.Projection, e.Reason)
+	})
+	cli.PrintEach(w, "these projections would compute different values; if that is unintended, update them to handle both versions:", t.Changed, func(p api.ChangedValues) string {
+		return fmt.Sprintf("%s, from position %s on: %s", p.Projection, words.Thousands(p.Position), p.Reason)
+	})
+	if t.Unnamed != nil {
+		printUnnamed(w, t)
+	}
+	cli.PrintEach(w, "these callers read events of the type in the last day, as far as the node knows:", t.Readers, func(p api.SchemaReader) string {
+		form := "without a schema version"
+		if p.Schema > 0 {
+			form = fmt.Sprintf("using schema %d", p.Schema)
+		}
+		if p.AllTypes {
+			form = "all types, " + form
+		}
+		return fmt.Sprintf("%s, %s, last at %s", cmp.Or(p.By, "callers without a token"), form, p.Last.Format(time.RFC3339))
+	})
+	cli.PrintEach(w, "these callers appended the newest events; if they sent them again without a schema number, this would happen:", t.Writers, func(p api.SchemaWriter) string {
+		fate := "no change"
+		if p.Refused+p.Changed > 0 {
+			fate = fmt.Sprintf("%s refused, %s with another meaning: %s", words.Thousands(p.Refused), words.Thousands(p.Changed), p.Reason)
+		}
+		form := "without a schema"
+		if p.Schema > 0 {
+			form = fmt.Sprintf("schema %d", p.Schema)
+		}
+		return fmt.Sprintf("%s, %s: %s, the newest at position %s: %s",
+			cmp.Or(p.By, "callers without a token"), form, words.Counted(p.Events, "event"), words.Thousands(p.Last), fate)
+	})
+}
+
+// printUnnamed prints how a schema would change the data read by clients that do not specify a schema version.
+func printUnnamed(w io.Writer, t *client.SchemaTrial) {
+	u := t.Unnamed
+	before, after := differing(u.Before, u.After)
+	switch {
+	case u.Reason != "":
+		after = "their reads fail: " + u.Reason
+	case u.Type != t.Type:
+		before, after = t.Type+" "+before, u.Type+" "+after
+	case before == "{}":
+		before = "the same data without these fields"
+	}
+	fmt.Fprintf(w, "clients that specify no schema version will read different data, for example at position %s, stream %s:\n", words.Thousands(u.Position), words.Printable(u.Stream))
+	fmt.Fprintf(w, "  now:  %s\n  then: %s\n", words.Printable(before), words.Printable(after))
+	if t.Number > 1 && t.DisturbsUnnamed() {
+		fmt.Fprintf(w, "  if clients expect the current format, give the schema a \"downcast\" and \"unnamed\": %d, or have them request schema %d\n", t.Number-1, t.Number-1)
+	}
+}
+
+// differing formats two JSON values, omitting the top-level fields that are equal in both.
+func differing(before, after jsontext.Value) (string, string) {
+	var old, now map[string]jsontext.Value
+	if json.Unmarshal(before, &old) == nil && json.Unmarshal(after, &now) == nil {
+		if maps.EqualFunc(old, now, slices.Equal) { // only the event type differs, so show all fields
+			return clipText(string(before)), clipText(string(after))
+		}
+		for name, v := range old {
+			if other, ok := now[name]; ok && slices.Equal(other, v) {
+				delete(old, name)
+				delete(now, name)
+			}
+		}
+		a, errA := json.Marshal(old, json.Deterministic(true))
+		b, errB := json.Marshal(now, json.Deterministic(true))
+		if errA == nil && errB == nil {
+			before, after = a, b
+		}
+	}
+	return clipText(string(before)), clipText(string(after))
+}
+
+func clipText(s string) string {
+	const most = 300
+	if len(s) <= most {
+		return s
+	}
+	return strings.ToValidUTF8(s[:most], "") + "…"
+}

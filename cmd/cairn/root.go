@@ -1,0 +1,87 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"cairn/cmd/cairn/cli"
+)
+
+// execute runs one command line.
+func execute(ctx context.Context, a *cli.App, args []string, in io.Reader, stdout, stderr io.Writer) error {
+	a.SetStreams(ctx, in, stdout, stderr)
+	root := newRoot(a)
+	root.SetArgs(args)
+	root.SetIn(a.Stdin)
+	root.SetOut(stdout)
+	root.SetErr(stderr)
+	return root.ExecuteContext(ctx)
+}
+
+func newRoot(a *cli.App) *cobra.Command {
+	a.Version = version
+	root := &cobra.Command{
+		Use:   "cairn",
+		Short: "Append, read and subscribe to events in a Cairn cluster",
+		Long: `cairn is the command-line client for Cairn, an event store replicated with Raft.
+
+It prints tables on a terminal and NDJSON (one JSON document per line) in a pipe. The exit
+code is 0 on success, 1 on an error, 2 on a usage error, and 3 if an append was rejected
+because it conflicts with events in the log.
+
+Some commands have a short name, which the manual uses: 'cairn erase' is 'cairn log erase'.
+Others are apply, delete, expire, export, find, import, mirror, recover, verify, why and work.`,
+		Example: `  cairn dev                # start a cluster on this machine
+  cairn append account-42 --type FundsDeposited --data '{"amount":100}'
+  cairn read account-42
+  cairn cluster status`,
+		Version:       version,
+		SilenceErrors: true,
+		SilenceUsage:  true,
+	}
+	root.SetVersionTemplate("cairn {{.Version}}\n")
+	cli.AsParent(root)
+	a.AddGlobalFlags(root)
+	root.SetFlagErrorFunc(badFlag)
+	addCommands(a, root)
+	root.SetHelpCommandGroupID("Help:")
+	root.InitDefaultHelpCmd()
+	if help, _, err := root.Find([]string{"help"}); err == nil {
+		help.PreRunE = func(_ *cobra.Command, args []string) error { // reject unknown commands, for which cobra would show the root help
+			about, rest, err := root.Find(args)
+			if err == nil && len(rest) > 0 && about.HasSubCommands() {
+				err = about.Args(about, rest)
+			}
+			return err
+		}
+	}
+	root.SetCompletionCommandGroupID("Help:")
+	cli.RejectRepeatedFlags(root)
+	return root
+}
+
+// badFlag explains why the flags of a command can't be parsed.
+func badFlag(cmd *cobra.Command, err error) error {
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	if !ok {
+		return cli.Usagef(cmd, "%v", err)
+	}
+	word := cmp.Or(unknown.GetSpecifiedShortnames(), unknown.GetSpecifiedName())
+	word, _, _ = strings.Cut(word, "=")
+	var like []string
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if len(word) > 1 && !f.Hidden && strings.HasPrefix(f.Name, word) {
+			like = append(like, "--"+f.Name)
+		}
+	})
+	if len(like) == 0 {
+		return cli.Usagef(cmd, "%v", err)
+	}
+	return cli.Usagef(cmd, "%v (did you mean %s?)", err, strings.Join(like, " or "))
+}

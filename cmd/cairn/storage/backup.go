@@ -1,0 +1,211 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/client"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/words"
+	"cairn/feature/archive"
+	"cairn/feature/backup"
+	"cairn/feature/offline"
+	"cairn/internal/parallel"
+	eventlog "cairn/log"
+	"cairn/snapshot"
+)
+
+func NewBackup(a *cli.App) *cobra.Command {
+	var data string
+	cmd := &cobra.Command{
+		Use:   "backup DIRECTORY",
+		Short: "Back up the cluster's log to a directory",
+		Long: `Copy all events that are committed when the command starts into a directory. The cluster
+keeps running. Later backups into the same directory are incremental: they verify every
+segment and copy only what is new or corrupt. The command rejects a directory whose history
+has diverged from the cluster's, which happens if a disk was rolled back.
+
+An interrupted backup leaves the previous one intact, and the next backup resumes it.
+'cairn restore' creates a node from a backup.
+
+--data backs up all events that a stopped node had applied. This omits events that the node
+had received but did not know to be committed and, after a power failure, the most recent
+events. 'cairn recover' keeps both.`,
+		Example: `  cairn backup /backup/orders
+  cairn backup /backup/orders --node 10.0.0.2:7070
+  cairn backup /backup/orders --data /var/lib/cairn/node-1`,
+		Args: cli.ExactArgs(1, "a directory"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if archive.IsBucket(args[0]) {
+				return cli.Usagef(cmd, "backup writes into a directory; nodes that run with -archive %s keep a copy there", args[0])
+			}
+			if archive.IsRemote(args[0]) {
+				return cli.Usagef(cmd, "backup writes into a local directory: mount %s and specify the mount point", words.Printable(args[0]))
+			}
+			return runBackup(cmd.Context(), a, args[0], data)
+		},
+	}
+	cli.OfflineDataFlag(cmd, &data)
+	return cmd
+}
+
+// BackupResult is the result of a backup.
+type BackupResult struct {
+	Dir         string  `json:"folder"`
+	Log         string  `json:"log"`
+	Position    uint64  `json:"position"`
+	New         uint64  `json:"new_events"`
+	Segments    int     `json:"segments"`
+	Copied      int     `json:"segments_copied"`
+	CopiedBytes int64   `json:"bytes_copied"`
+	Seconds     float64 `json:"seconds"`
+}
+
+func runBackup(ctx context.Context, a *cli.App, dir, data string) error {
+	if err := archive.CheckMounted(dir); err != nil {
+		return err
+	}
+	defer keepOwner(a, dir) // even a failed backup leaves files that the next one must be able to write
+	if data == "" {
+		nodes, err := fileNodes(ctx, a)
+		if err != nil {
+			return err
+		}
+		return backupFrom(ctx, a, dir, nodes, a.Timeout)
+	}
+	log, err := offline.OpenLog(eventlog.Disk, data)
+	if err != nil {
+		return err
+	}
+	return errors.Join(backupFrom(ctx, a, dir, []backup.Node{log}, 0), log.Close())
+}
+
+// keepOwner changes the owner of backup files written by root to the user who created the backup. Otherwise that user's
+// next backup would fail.
+func keepOwner(a *cli.App, dir string) {
+	lock, written := backup.Paths(dir)
+	if _, err := os.Stat(lock); err != nil {
+		return
+	}
+	own := cli.ChownFunc(lock)
+	if own == nil {
+		return
+	}
+	for _, path := range written {
+		if err := own(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+			fmt.Fprintf(a.Stderr, "cairn: warning: the next backup may fail unless you chown %s to the owner of %s: %v\n", words.Printable(path), words.Printable(lock), err)
+		}
+	}
+}
+
+func backupFrom(ctx context.Context, a *cli.App, dir string, nodes []backup.Node, retryFor time.Duration) error {
+	begun := time.Now()
+	var copied snapshot.Progress
+	bar := cli.NewProgress(a.Stderr)
+	stop := bar.Poll(100*time.Millisecond, func() cli.ProgressState {
+		return cli.ProgressState{Progress: offline.Progress{Stage: "copying", Done: uint64(copied.Fetched.Load()), Total: uint64(copied.Total.Load()), Unit: "bytes"}}
+	})
+	s, err := backup.Run(ctx, backup.Options{FS: eventlog.Disk, Dir: dir, Nodes: nodes, Now: time.Now, Stopped: retryFor == 0, Patience: retryFor, Final: cli.IsForbidden, Progress: &copied})
+	stop()
+	if err != nil {
+		return err
+	}
+	if retryFor > 0 { // the source is a running cluster, not a stopped node
+		if err := storeHead(ctx, a, dir, s.Position); err != nil {
+			return fmt.Errorf("the backup is complete, but has no signed tree head: %w", err)
+		}
+	}
+	done := BackupResult{
+		Dir: dir, Log: s.Log, Position: s.Position, New: s.Position - s.EventsBefore, Segments: len(s.Segments),
+		Copied: s.Copied, CopiedBytes: s.CopiedBytes, Seconds: math.Round(time.Since(begun).Seconds()*1000) / 1000,
+	}
+	if err := noteBackup(ctx, nodes); err != nil {
+		fmt.Fprintf(a.Stderr, "the backup is complete, but no node could record that, so alerts may report it as stale: %v\n", err)
+	}
+	return a.PrintDone(done, "%s holds log %s up to position %s: %s new, %s copied in %.1f s\nrestore it with 'cairn restore %s --data DIRECTORY'\n",
+		words.Printable(dir), words.Printable(s.Log), words.Thousands(s.Position), words.Counted(done.New, "event"), words.Bytes(s.CopiedBytes), done.Seconds, words.Printable(words.ShellQuote(dir)))
+}
+
+// noteBackup reports a completed backup to one of the nodes, for monitoring. It ignores the 404 from older nodes that
+// lack the route.
+func noteBackup(ctx context.Context, nodes []backup.Node) error {
+	var errs error
+	for _, node := range nodes {
+		running, ok := node.(interface{ NoteBackup(context.Context) error })
+		if !ok {
+			continue
+		}
+		err := running.NoteBackup(ctx)
+		if err == nil || client.IsNotFound(err) {
+			return nil
+		}
+		errs = errors.Join(errs, err)
+	}
+	return errs
+}
+
+// fileNodes returns the nodes to copy files from.
+func fileNodes(ctx context.Context, a *cli.App) ([]backup.Node, error) {
+	c, cluster, err := a.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	t, err := a.Target()
+	if err != nil {
+		return nil, err
+	}
+	var addresses []string
+	if !a.Pin {
+		addresses = reachable(ctx, a, t, &cluster)
+	}
+	if len(addresses) == 0 { // the members can't be reached at the addresses that they advertise
+		addresses = t.Nodes
+	}
+	var nodes []backup.Node
+	for _, address := range addresses {
+		files, err := c.Files(address)
+		if err != nil {
+			return nil, err
+		}
+		nodes = append(nodes, files)
+	}
+	return nodes, nil
+}
+
+// memberTimeout is how long a backup waits for a member to respond before skipping it.
+const memberTimeout = 2 * time.Second
+
+// reachable returns the advertised addresses of the live members that respond. The leader is last, because it is the
+// busiest.
+func reachable(ctx context.Context, a *cli.App, t *cli.Target, cluster *client.Cluster) (addresses []string) {
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
+	defer cancel()
+	responds := parallel.Map(cluster.Members, func(m client.Member) bool {
+		if !m.Alive || m.HTTP == "" {
+			return false
+		}
+		c, err := a.MemberClient(t, m.HTTP, -1)
+		if err != nil {
+			return false
+		}
+		defer c.Close()
+		return cli.CheckLog(ctx, c, cluster.Log) == nil
+	})
+	for i, m := range cluster.Members {
+		if responds[i] && m.ID != cluster.Leader {
+			addresses = append(addresses, m.HTTP)
+		}
+	}
+	if i := slices.IndexFunc(cluster.Members, func(m client.Member) bool { return m.ID == cluster.Leader }); i >= 0 && responds[i] {
+		addresses = append(addresses, cluster.Members[i].HTTP)
+	}
+	return addresses
+}

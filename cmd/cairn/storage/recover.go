@@ -1,0 +1,153 @@
+package storage
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cluster/storage"
+	"cairn/cluster/wire"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/words"
+	"cairn/feature/offline"
+	"cairn/internal/nodeid"
+	eventlog "cairn/log"
+)
+
+// recoverFlags are the flags of `cairn recover`.
+type recoverFlags struct {
+	dir, secretFile string
+	archive         string   // archive location, noArchive, or "" for the location that the node recorded
+	service         bool     // dir is the data directory of the systemd service
+	lost            []string // IDs of the nodes declared lost with --lost
+	yes             bool
+}
+
+func NewRecover(a *cli.App) *cobra.Command {
+	var f recoverFlags
+	cmd := &cobra.Command{
+		Use:   "recover",
+		Short: "Start a new cluster from one node after quorum is permanently lost",
+		Long: `Recover from one node's data after the disks of at least half of the voters are permanently
+lost. The stopped node becomes the only member of a new cluster. Other nodes join it with
+empty data directories.
+
+The node keeps everything in its directory, including events that it had received but did not
+know to be committed. If it ran with -archive, missing events are read from the archive.
+Events that are in neither place are lost. If several data directories survive, recover the
+one with the most events and empty the others.
+
+If the archive has diverged from the node because disks were rolled back, nothing is changed.
+The command shows both histories and the commands to continue with either.
+
+The log gets a new ID, and an event records the position up to which it is known to match the
+old log. Returning nodes of the old cluster are rejected. Tokens remain valid. Consumer groups
+and timers are paused until 'cairn resume'. If you recover several nodes, they reject appends
+as soon as they discover each other, until only one is left.
+
+This command also promotes a standby when the voters' region is lost. Remove -standby from its
+settings before you restart it.
+
+The command changes nothing while another node of the old cluster is alive. If the cluster has
+a secret, provide it so that the other nodes can be probed. For the systemd service's data
+directory, the secret and archive credentials are read from /etc/cairn/node.env.`,
+		Example: `  cairn recover --data /var/lib/cairn
+  cairn recover --data ./data --secret-file ./secret --yes
+  cairn recover --data ./data --archive s3://backups/orders
+  cairn recover --data ./data --lost node-2  # another program uses its address now`,
+		Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return runRecover(a, cmd, &f) },
+	}
+	dataFlag(cmd, &f.dir)
+	cmd.Flags().BoolVar(&f.yes, "yes", false, "don't ask for confirmation")
+	cmd.Flags().StringVar(&f.secretFile, "secret-file", "", "file with the cluster's secret (env CAIRN_SECRET_FILE)")
+	cmd.Flags().StringSliceVar(&f.lost, "lost", nil, "ID of a node to treat as lost even if something responds at its address; repeatable")
+	cmd.Flags().StringVar(&f.archive, "archive", "", "archive or backup to read missing events from, or none (default: the node's archive)")
+	cli.RequireValues(cmd.Flags(), "secret-file", "lost", "archive")
+	cli.MarkSettings(cmd.Flags(), "secret-file")
+	return cmd
+}
+
+func runRecover(a *cli.App, cmd *cobra.Command, f *recoverFlags) error {
+	ctx := cmd.Context()
+	var err error
+	if f.service, err = asService(a, f.dir); err != nil {
+		return err
+	}
+	var secret []byte
+	if file := cmp.Or(f.secretFile, os.Getenv("CAIRN_SECRET_FILE")); file != "" {
+		if secret, err = wire.ReadSecret(file); err != nil {
+			return cli.Usagef(cmd, "--secret-file: %v", err)
+		}
+	}
+	if err := cli.ActAsOwner(f.dir); err != nil { // drop privileges only after reading the secret, which root may own
+		return err
+	}
+	others, err := newProber(secret, f.lost)
+	if err != nil {
+		return err
+	}
+	defer others.close()
+	bar := cli.NewProgress(a.Stderr)
+	r, err := offline.BeginRecovery(ctx, offline.RecoverOptions{
+		FS: eventlog.Disk, Dir: f.dir, Now: time.Now, Progress: bar.Stage, VerifyEntry: storage.VerifyEntry, Ask: others.ask,
+	})
+	bar.Clear()
+	if alone, ok := errors.AsType[*offline.AloneError](err); ok { // the node has already been recovered
+		return a.Print(map[string]string{"node": alone.NodeID, "log": alone.LogID}, "%s\n", words.Printable(alone.Error()))
+	}
+	if err != nil {
+		return err
+	}
+	err = extend(ctx, a, r, f)
+	if bar.Clear(); err == nil {
+		where := "data directory " + words.Printable(f.dir)
+		fmt.Fprintf(a.Stderr, "On %s:\n", where)
+		printRecovery(a, r)
+		if !f.yes {
+			err = a.Confirm(where, "make this node a new cluster, with a new log?")
+		}
+	}
+	var done offline.Recovered
+	if err == nil {
+		done, err = r.Finish(ctx)
+		bar.Clear()
+	}
+	if err = errors.Join(err, r.Close()); err != nil {
+		return err
+	}
+	start := "as before"
+	if f.service {
+		start = "with 'sudo systemctl start cairn-node'"
+	}
+	if r.NonVoter {
+		start = strings.TrimPrefix(start+", but without -standby if it had that", "as before, but ")
+	}
+	return a.PrintDone(done, "node %s is now a new cluster with the new log %s\n"+
+		"start it %s, then others with empty directories\nconsumer groups and timers are paused until 'cairn resume'\n",
+		words.Printable(done.NodeID), words.Printable(done.LogID), start)
+}
+
+// printRecovery prints which events the new cluster will have, and which may be missing.
+func printRecovery(a *cli.App, r *offline.Recovery) {
+	fmt.Fprintf(a.Stderr, "node %s has log %s up to position %s, from %s\n", words.Printable(r.NodeID), words.Printable(r.LogID), words.Thousands(r.Position-r.Archived), r.NodeTime)
+	if r.Archived > 0 {
+		fmt.Fprintf(a.Stderr, "the archive adds %s, up to position %s, from %s\n", words.Counted(r.Archived, "event"), words.Thousands(r.Position), r.LastTime)
+	}
+	if n := r.Position - r.Applied; n > 0 {
+		fmt.Fprintf(a.Stderr, "the last %s may never have been committed; they are kept\n", words.Counted(n, "event"))
+	}
+	if r.NonVoter {
+		fmt.Fprintln(a.Stderr, "this node was a non-voter, so appends did not wait for it: the voters probably had more events")
+	}
+	var others []string
+	for _, s := range r.Others {
+		others = append(others, fmt.Sprintf("%s (%s)", nodeid.Of(string(s.ID)), s.Address))
+	}
+	fmt.Fprintf(a.Stderr, "not reachable: %s\npermanently lost: events that these nodes may have acknowledged after %s\n", words.Printable(strings.Join(others, ", ")), r.LastTime)
+}

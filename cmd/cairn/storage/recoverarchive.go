@@ -1,0 +1,156 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/words"
+	"cairn/event"
+	"cairn/feature/archive"
+	"cairn/feature/backup"
+	"cairn/feature/offline"
+	eventlog "cairn/log"
+	"cairn/snapshot"
+)
+
+// noArchive is the --archive value that disables use of an archive.
+const noArchive = "none"
+
+// archivedLog is an archive or a backup of the node's log.
+type archivedLog struct {
+	offline.Archived
+	*backup.Manifest
+	location string
+}
+
+// extend adds to the recovery any archived events that the node is missing.
+func extend(ctx context.Context, a *cli.App, r *offline.Recovery, f *recoverFlags) error {
+	location := cmp.Or(f.archive, r.Archive.Place, os.Getenv("CAIRN_ARCHIVE"))
+	if location == "" {
+		fmt.Fprintln(a.Stderr, "no archive is known: if the cluster has one, or a backup, name it with --archive, because it may have events that this node lacks")
+	}
+	if location == "" || location == noArchive {
+		return nil
+	}
+	if err := setMissing(r.Archive.Settings); err != nil {
+		return err
+	}
+	found, err := findArchived(ctx, a, location, r.LogID)
+	if err != nil {
+		return fmt.Errorf("nothing was changed, because the archive may have events that this node lacks: %w; specify another location with --archive, or recover without one: --archive none", err)
+	}
+	var archives []offline.Archived
+	for _, one := range found {
+		archives = append(archives, one.Archived)
+	}
+	err = r.Extend(ctx, archives...)
+	if parted, ok := errors.AsType[*offline.PartedError](err); ok && parted.Several {
+		return printCopies(a, found)
+	} else if ok {
+		printDiverged(a, r, parted, &found[0], f)
+		return errors.New("nothing was changed: choose one of the two")
+	}
+	if damage, ok := errors.AsType[*eventlog.CorruptError](err); ok && f.yes { // with --yes the run may be unattended, so fail instead of warning
+		return fmt.Errorf("nothing was changed, because the archive is corrupt, and its later events can't be read: %w; to continue with the readable events, run the command without --yes; to continue without the archive, add --archive none", damage)
+	} else if ok {
+		fmt.Fprintf(a.Stderr, "the archive is corrupt, and its later events can't be read: %s\n", words.Printable(damage.Error()))
+		return nil
+	}
+	return err
+}
+
+// findArchived opens the archives or the backup of a log at location. There are several archives if a cloned machine
+// has written to the same location. It also warns about descendant logs, which mean that the cluster was already
+// restored or recovered without this node.
+func findArchived(ctx context.Context, a *cli.App, location, log string) (found []archivedLog, err error) {
+	logs, err := archive.Logs(ctx, location)
+	if errors.Is(err, archive.ErrNone) { // the location is not an archive, so treat it as a backup
+		logs, err = []archive.Summary{{History: event.History{Log: log}, Place: location}}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, one := range logs {
+		if slices.ContainsFunc(one.Ancestors, func(a event.Ancestor) bool { return a.Log == log }) {
+			fmt.Fprintf(a.Stderr, "the cluster was restored or recovered before, as %s, with events up to position %s, from %s: to keep those events, restore that log instead of recovering this node\n",
+				words.Printable(one.Place), words.Thousands(one.Position), event.FormatTime(one.Time.UnixNano()))
+		}
+		if one.Log != log {
+			continue
+		}
+		opened, err := openArchived(ctx, one.Place, one.Name)
+		if err != nil && !errors.Is(err, backup.ErrNone) && !errors.Is(err, archive.ErrNone) {
+			return nil, err
+		}
+		if err == nil && opened.Log == log {
+			found = append(found, opened)
+		}
+	}
+	if len(found) == 0 {
+		return nil, fmt.Errorf("%s has no events of log %s", location, log)
+	}
+	return found, nil
+}
+
+func openArchived(ctx context.Context, location, name string) (one archivedLog, err error) {
+	var o backup.RestoreOptions
+	if err := o.Find(ctx, location, name); err != nil {
+		return one, err
+	}
+	one.location, one.FS, one.Dir = location, o.FromFS, o.From
+	if one.Manifest, err = backup.Read(one.FS, one.Dir); err != nil {
+		return one, err
+	}
+	one.Dir = one.FS.PathJoin(one.Dir, backup.LogDir)
+	for _, s := range one.Manifest.Segments {
+		one.Archived.Segments = append(one.Archived.Segments, snapshot.Segment(s))
+	}
+	return one, nil
+}
+
+// printCopies lists archives that hold diverging histories of the node's log, and returns an error asking the user to
+// choose one.
+func printCopies(a *cli.App, found []archivedLog) error {
+	t := archiveTable(a.Stderr)
+	for _, one := range found {
+		t.Row(one.Taken, cli.Amount(words.Thousands(one.Position)), one.location)
+	}
+	return errors.Join(t.Flush(), errors.New("nothing was changed: these archives have different events of the same log, because a copy of a machine used the same -archive; name the right one with --archive"))
+}
+
+// printDiverged describes how a node and its archive have diverged, and prints the commands to continue with either.
+func printDiverged(a *cli.App, r *offline.Recovery, parted *offline.PartedError, other *archivedLog, f *recoverFlags) {
+	dir, flags, location := words.Printable(words.ShellQuote(f.dir)), "", words.Printable(words.ShellQuote(other.location))
+	if f.secretFile != "" {
+		flags = " --secret-file " + words.Printable(words.ShellQuote(f.secretFile))
+	}
+	if len(f.lost) > 0 {
+		flags += " --lost " + words.Printable(strings.Join(f.lost, ","))
+	}
+	old := dir + "." + time.Now().Format("2006-01-02-150405")
+	apply := "" // entries that are only in the Raft log must be applied before they can be exported
+	if r.Position > r.Applied {
+		apply = fmt.Sprintf("%scairn recover --data %s%s --archive none --yes && ", sudo(), old, flags)
+	}
+	fmt.Fprintf(a.Stderr, `the node and its archive have different events after position %s. Either the other nodes continued without this one, a disk was rolled back, or a cloned machine used the same archive.
+  %s: up to position %s, from %s
+  %s: up to position %s, from %s
+`, words.Thousands(parted.Common), words.Printable(r.NodeID), words.Thousands(r.Position), r.LastTime, location, words.Thousands(other.Position), other.Taken)
+	if parted.Common >= r.Applied {
+		fmt.Fprint(a.Stderr, "the node's events may never have been committed; the archive's events were\n")
+	}
+	fmt.Fprintf(a.Stderr, `to continue with the node's events:
+  %[1]scairn recover --data %[2]s%[3]s --archive none
+to continue with the archive's events:
+  %[1]smv -T %[2]s %[4]s && %[1]scairn restore %[5]s --data %[2]s --id %[6]s --keep-tokens
+then you can start this node, and add the events that exist only in the old directory:
+  %[8]s%[1]scairn export --data %[4]s --after %[7]d > rest.ndjson && cairn import rest.ndjson
+`, sudo(), dir, flags, old, location, words.Printable(r.NodeID), parted.Common, apply)
+}

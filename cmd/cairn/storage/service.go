@@ -1,0 +1,75 @@
+package storage
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/words"
+)
+
+// asService reports whether dir is the systemd service's data directory. If so, it copies the service's settings, such
+// as CAIRN_ARCHIVE and object store credentials, into any unset environment variables, because an operator's shell does
+// not have them.
+func asService(a *cli.App, dir string) (bool, error) {
+	file := cmp.Or(a.SettingsFile, cli.ServiceSettings)
+	b, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	settings := cli.ReadSettings(b)
+	at, aerr := filepath.Abs(dir)
+	if aerr != nil || at != filepath.Clean(cmp.Or(settings["CAIRN_DATA"], cli.ServiceData)) {
+		return false, aerr
+	}
+	if err != nil {
+		return false, fmt.Errorf("read the settings of the service: %w; use sudo", err)
+	}
+	home := filepath.Join(at, ".aws") // the service's home is its data directory
+	for name, file := range map[string]string{"AWS_SHARED_CREDENTIALS_FILE": "credentials", "AWS_CONFIG_FILE": "config"} {
+		if _, err := os.Stat(filepath.Join(home, file)); err == nil && settings[name] == "" {
+			settings[name] = filepath.Join(home, file)
+		}
+	}
+	return true, setMissing(settings)
+}
+
+// setMissing sets each environment variable in settings that is not already set.
+func setMissing(settings map[string]string) error {
+	for name, value := range settings {
+		if _, set := os.LookupEnv(name); !set {
+			if err := os.Setenv(name, value); err != nil {
+				return fmt.Errorf("set %s: %w", name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// startCommand returns the shell command that starts a node on a data directory.
+func startCommand(service bool, dir string) string {
+	if service {
+		return "sudo systemctl start cairn-node"
+	}
+	return "cairn-node -data " + words.Printable(dir)
+}
+
+// sudo returns "sudo " if this command runs under sudo, because suggested follow-up commands then need it too.
+func sudo() string {
+	if os.Getenv("SUDO_USER") == "" {
+		return ""
+	}
+	return "sudo "
+}
+
+// dataFlag registers the flag for the data directory of an offline command.
+func dataFlag(cmd *cobra.Command, dir *string) {
+	cmd.Flags().StringVar(dir, "data", "./data", "the node's data directory")
+	cli.RequireValues(cmd.Flags(), "data")
+}

@@ -1,0 +1,2 @@
+// Package work defines the commands for consumer groups, webhooks, workflows (processes) and timers.
+package work

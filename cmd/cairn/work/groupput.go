@@ -1,0 +1,186 @@
+package work
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+	"github.com/spf13/cobra"
+
+	"cairn/client"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/words"
+)
+
+// putFlags are the flags of `cairn group put`.
+type putFlags struct {
+	files []string
+	match struct {
+		Types        []string `json:"types,omitempty"`
+		Tags         []string `json:"tags,omitempty"`
+		Category     string   `json:"category,omitzero"`
+		StreamPrefix string   `json:"stream_prefix,omitzero"`
+		Streams      []string `json:"streams,omitempty"`
+		Within       []string `json:"within,omitempty"`
+	}
+	def client.GroupDefinition
+}
+
+func newGroupPut(a *cli.App) *cobra.Command {
+	var f putFlags
+	cmd := &cobra.Command{
+		Use:   "put [NAME]",
+		Short: "Create or update a consumer group",
+		Long: `Define a consumer group with flags or from a YAML or JSON file of one or more documents,
+each with a "name". An event must match all of --type, --tag, --category, --prefix, --stream
+and --within. A changed filter applies to events that the group has not delivered yet.
+
+If the group exists, omitted settings are unchanged. The filter counts as one setting:
+specify all of it or none of it.
+
+Events with the same ordering key are delivered one at a time, in order. The key is the
+stream, the correlation ID (correlation_id), or a tag with a given prefix (tag:customer for
+tags that begin with customer:). It cannot be changed: define a new group with --start.`,
+		Example: `  cairn group put mailer --type OrderPlaced --type OrderShipped
+  cairn group put billing --category order --key tag:customer --start beginning --lease 5m
+  cairn group put -f mailer.yaml`,
+		Args: cli.RangeArgs(0, 1, "the name of a group, or --file"),
+		RunE: func(cmd *cobra.Command, args []string) error { return groupPut(a, cmd, args, &f) },
+	}
+	flags := cmd.Flags()
+	flags.StringArrayVarP(&f.files, "file", "f", nil, "file with definitions, '-' is stdin; repeatable")
+	flags.StringArrayVar(&f.match.Types, "type", nil, "only events of one of these types; repeatable")
+	flags.StringArrayVar(&f.match.Tags, "tag", nil, "only events with all these tags; repeatable")
+	flags.StringVar(&f.match.Category, "category", "", "only streams of this category, the part before the first '-'")
+	flags.StringVar(&f.match.StreamPrefix, "prefix", "", "only streams whose names have this prefix")
+	flags.StringArrayVar(&f.match.Streams, "stream", nil, "only these streams; repeatable")
+	flags.StringArrayVar(&f.match.Within, "within", nil, "only streams that match one of these patterns, such as 'order-*'; repeatable")
+	flags.StringVar(&f.def.Key, "key", "", "ordering key: stream, correlation_id or tag:NAME (default stream)")
+	flags.StringVar(&f.def.Start, "start", "", "where a new group begins: beginning, now, or after a position (default now)")
+	flags.StringVar(&f.def.Lease, "lease", "", "time a worker has to handle an event unless it extends the lease (default 30s)")
+	flags.Uint32Var(&f.def.Attempts, "attempts", 0, "number of delivery attempts before an event is parked (default 20)")
+	flags.StringVar(&f.def.OnFailure, "on-failure", "", "whether a parked event blocks later events with its key: hold or skip (default hold)")
+	cli.RequireValues(flags, "file", "type", "tag", "category", "prefix", "stream", "within", "key", "start", "lease", "on-failure")
+	cli.MarkSettings(flags, "lease", "on-failure")
+	return cmd
+}
+
+// optionsText returns a human-readable description of a consumer group's options.
+func optionsText(d *client.GroupDefinition) string {
+	return fmt.Sprintf("ordered by %s; lease %s; an event is parked after %s, and later events with its key %s\n", words.Printable(d.Key), d.Lease,
+		words.Counted(uint64(d.Attempts), "attempt"), map[string]string{"hold": "wait", "skip": "continue"}[d.OnFailure])
+}
+
+// undoDeleteGroup returns the command line that recreates a deleted consumer group, starting at its first
+// unacknowledged event.
+func undoDeleteGroup(g *client.Group) string {
+	var f putFlags
+	if err := json.Unmarshal(g.Match, &f.match); err != nil { // a newer node may return a filter that this release cannot decode
+		return "cairn group put " + g.Name + " …: it matched " + words.Printable(string(g.Match))
+	}
+	after := g.Cursor
+	if g.First > 0 {
+		after = g.First - 1
+	}
+	command := []string{"cairn group put", g.Name}
+	add := func(flag string, values ...string) {
+		for _, value := range values {
+			if value != "" {
+				command = append(command, "--"+flag, words.ShellQuote(value))
+			}
+		}
+	}
+	add("type", f.match.Types...)
+	add("tag", f.match.Tags...)
+	add("category", f.match.Category)
+	add("prefix", f.match.StreamPrefix)
+	add("stream", f.match.Streams...)
+	add("within", f.match.Within...)
+	add("key", g.Key)
+	add("lease", g.Lease)
+	add("attempts", strconv.FormatUint(uint64(g.Attempts), 10))
+	add("on-failure", g.OnFailure)
+	add("start", strconv.FormatUint(after, 10))
+	return strings.Join(command, " ")
+}
+
+// defineGroup creates a consumer group or, if it exists, updates the fields that are set in d.
+func defineGroup(ctx context.Context, c *client.Client, name string, d client.GroupDefinition) (client.Group, error) {
+	now, err := c.Group(ctx, name)
+	if client.IsNotFound(err) {
+		return c.DefineGroup(ctx, name, d)
+	}
+	if err != nil {
+		return now, err
+	}
+	if d.Replaces = &now.Defined; d.Match == nil { // older nodes would treat a missing filter as matching all events
+		d.Match = now.Match
+	}
+	d.Key, d.Lease, d.OnFailure = cmp.Or(d.Key, now.Key), cmp.Or(d.Lease, now.Lease), cmp.Or(d.OnFailure, now.OnFailure)
+	d.Attempts = cmp.Or(d.Attempts, now.Attempts)
+	return c.DefineGroup(ctx, name, d)
+}
+
+// groupDocument is a consumer group definition in a file. Start is raw JSON because it can be a number (a position) or
+// a string.
+type groupDocument struct {
+	Name  string         `json:"name"`
+	Start jsontext.Value `json:"start"`
+	client.GroupDefinition
+}
+
+func groupPut(a *cli.App, cmd *cobra.Command, args []string, f *putFlags) error {
+	byFlags := cli.CountChanged(cmd, "type", "tag", "category", "prefix", "stream", "within", "key", "start", "lease", "attempts", "on-failure") > 0
+	var all []groupDocument
+	switch {
+	case len(f.files) > 0 && (len(args) > 0 || byFlags):
+		return cli.Usagef(cmd, "--file supplies the whole definition, including the name: omit NAME and the other flags")
+	case len(f.files)+len(args) == 0:
+		return cli.Usagef(cmd, "name a group, or a file with --file")
+	case len(args) > 0:
+		if cli.CountChanged(cmd, "type", "tag", "category", "prefix", "stream", "within") > 0 {
+			match, err := json.Marshal(&f.match)
+			if err != nil {
+				return err
+			}
+			f.def.Match = match
+		}
+		all = append(all, groupDocument{Name: args[0], GroupDefinition: f.def})
+	}
+	for _, file := range f.files {
+		documents, err := a.ReadDefinitions(file)
+		if err != nil {
+			return err
+		}
+		for _, d := range documents {
+			var g groupDocument
+			if err := json.Unmarshal(d.JSON, &g, json.RejectUnknownMembers(true)); err != nil {
+				return fmt.Errorf("%s: %w", d.Source, err)
+			}
+			g.GroupDefinition.Start = string(g.Start)
+			if strings.HasPrefix(string(g.Start), `"`) {
+				if err := json.Unmarshal(g.Start, &g.GroupDefinition.Start); err != nil {
+					return fmt.Errorf("%s: %w", d.Source, err)
+				}
+			}
+			all = append(all, g)
+		}
+	}
+	return a.WithClient(cmd.Context(), func(ctx context.Context, c *client.Client) error {
+		for i := range all {
+			g, err := defineGroup(ctx, c, all[i].Name, all[i].GroupDefinition)
+			if err != nil {
+				return fmt.Errorf("group %s: %w", all[i].Name, err)
+			}
+			if err := a.PrintDone(&g, "%s", groupText(&g)); err != nil {
+				return err
+			}
+			a.PrintWarnings(g.Name, g.Warnings)
+		}
+		return nil
+	})
+}

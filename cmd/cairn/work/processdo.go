@@ -1,0 +1,120 @@
+package work
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"cairn/client"
+	"cairn/client/api"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/words"
+)
+
+// onProcess sets Args and RunE so that cmd sends command to one workflow instance. The flags of cmd fill in command.
+func onProcess(a *cli.App, cmd *cobra.Command, command *api.ProcessCommand) *cobra.Command {
+	cmd.Args = cli.ExactArgs(2, "a process name and an instance tag, such as fulfil order:71; 'cairn process list' lists them")
+	cmd.RunE = a.Request(func(ctx context.Context, c *client.Client, args []string) error {
+		command.Process = args[1]
+		answer, err := c.TellProcess(ctx, args[0], cmd.Name(), *command)
+		if client.IsNotFound(err) { // the node predates the route, or the group is missing; tellEarlier handles both
+			answer.Process = command.Process
+			answer.Done, err = tellEarlier(ctx, c, args[0], cmd.Name(), command)
+		}
+		if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeConditionFailed {
+			return errors.New(words.OneLine(p.Detail)) // drop the problem type to avoid the exit code and advice for append conflicts
+		}
+		if err != nil {
+			return err
+		}
+		done := map[string]string{"process": answer.Process, "done": answer.Done}
+		if answer.State != "" {
+			done["state"] = answer.State
+		}
+		return a.PrintDone(done, "%s %s\n", words.Printable(answer.Process), words.OneLine(answer.Done))
+	})
+	return cmd
+}
+
+func newProcessWake(a *cli.App) *cobra.Command {
+	return onProcess(a, &cobra.Command{
+		Use:   "wake NAME PROCESS",
+		Short: "Wake a waiting process as if its deadline had passed",
+		Long: `Wake a waiting process. If the wait has a deadline, it times out now. If the process waits
+for an event without a deadline, its function is replayed up to that wait, which lets a new
+version of the application take a different path.`,
+		Example: `  cairn process wake fulfil order:71`,
+	}, &api.ProcessCommand{})
+}
+
+func newProcessCancel(a *cli.App) *cobra.Command {
+	var command api.ProcessCommand
+	cmd := onProcess(a, &cobra.Command{
+		Use:   "cancel NAME PROCESS",
+		Short: "Cancel a process and compensate its completed steps",
+		Long: `Fail a process with the given reason, so that its steps are compensated (undone). No new
+step starts. A step in progress finishes and is also compensated, but if it was the last
+step, the process completes normally. Workers older than release 0.4 ignore cancellations.
+
+A parked process stays parked, and compensation does not start until 'cairn process retry'.
+'cairn process end' terminates it immediately, without compensation.`,
+		Example: `  cairn process cancel fulfil order:71 --reason 'the customer has called'`,
+		PreRunE: func(cmd *cobra.Command, _ []string) error {
+			if command.Reason == "" {
+				return cli.Usagef(cmd, "--reason is required; it becomes the process's failure message")
+			}
+			return nil
+		},
+	}, &command)
+	cmd.Flags().StringVar(&command.Reason, "reason", "", "reason, used as the process's failure message")
+	return cmd
+}
+
+func newProcessEnd(a *cli.App) *cobra.Command {
+	var command api.ProcessCommand
+	cmd := onProcess(a, &cobra.Command{
+		Use:   "end NAME PROCESS",
+		Short: "Terminate a process without compensation",
+		Long: `Permanently terminate a process in any state. Its completed steps are not compensated. A step
+in progress runs to completion, but its result is not stored.`,
+		Example: `  cairn process end fulfil order:71 --reason 'the customer has called'`,
+	}, &command)
+	cmd.Flags().StringVar(&command.Reason, "reason", "", "reason, recorded in the process's stream")
+	return cmd
+}
+
+func newProcessRetry(a *cli.App) *cobra.Command {
+	var command api.ProcessCommand
+	result := ""
+	cmd := onProcess(a, &cobra.Command{
+		Use:   "retry NAME PROCESS",
+		Short: "Resume a process that is parked or waiting for a retry",
+		Long: `Immediately resume a process that is parked or waiting for a retry. If the outcome of a
+non-repeatable step is unknown, first find out whether it ran. If it did, pass its result with
+--result; the events that the step would append to other streams are then omitted. If it did
+not, pass --not-done to run it again.
+
+A repeatable step needs neither flag, for example if its event was rejected and you have
+since fixed the application. If a deployment added a step that was flagged as a likely
+mistake, --not-done runs the step and --result skips it.`,
+		Example: `  cairn process retry fulfil order:71
+  cairn process retry book flight:7 --result '"14A"'
+  cairn process retry book flight:7 --not-done`,
+		PreRunE: func(*cobra.Command, []string) error {
+			switch command.Result = []byte(result); {
+			case result == "":
+				command.Result = nil
+			case command.NotDone:
+				return errors.New("specify --result or --not-done, not both")
+			case !command.Result.IsValid():
+				return fmt.Errorf("--result must be JSON, such as '\"14A\"' for a string, not %s", words.Printable(result))
+			}
+			return nil
+		},
+	}, &command)
+	cmd.Flags().StringVar(&result, "result", "", "record that the step ran, with this JSON result")
+	cmd.Flags().BoolVar(&command.NotDone, "not-done", false, "record that the step did not run, so that it is retried")
+	return cmd
+}

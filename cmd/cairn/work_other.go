@@ -1,8 +1,0 @@
-//go:build !unix
-
-package main
-
-import "os/exec"
-
-// setProcessGroup does nothing: only Unix has groups of processes.
-func setProcessGroup(*exec.Cmd) {}
