@@ -150,7 +150,7 @@ jepsen: ## break five real nodes for two minutes and check the result (JEPSENFLA
 
 sim: ## simulate failures in virtual time: SEEDS clusters, from seed SEED on
 	go test -vet=off -c -o bin/sim.test ./jepsen-lite/sim
-	cd jepsen-lite/sim && GOGC=400 GOMEMLIMIT=2GiB ../../bin/sim.test -test.run '^TestSim$$' -test.timeout $$((10 + $(SEEDS) / 4))m -seed $(SEED) -seeds $(SEEDS) $(SIMFLAGS)
+	cd jepsen-lite/sim && GOGC=400 GOMEMLIMIT=2GiB ../../bin/sim.test -test.run '^Test(Sim|Liveness)$$' -test.timeout $$((10 + $(SEEDS) / 4))m -seed $(SEED) -seeds $(SEEDS) $(SIMFLAGS)
 
 check: lint test race ## lint, test and race: what CI runs
 

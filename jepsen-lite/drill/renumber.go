@@ -116,8 +116,7 @@ func fill(events []history.Event, last uint64) (log []history.Event) {
 func allowRetries(h *history.History) {
 	for _, op := range h.Ops {
 		if a := op.Append; a != nil && a.Duplicate {
-			op.Outcome, op.Append = history.Unknown, &history.Append{Events: a.Events, Conditions: a.Conditions}
-			h.Ops = append(h.Ops, op)
+			h.Ops = append(h.Ops, op.EarlierAttempt())
 		}
 	}
 	slices.SortStableFunc(h.Ops, func(a, b history.Op) int { return cmp.Compare(a.Start, b.Start) })

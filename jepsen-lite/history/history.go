@@ -47,6 +47,12 @@ type Op struct {
 	Process *Process   `json:"process,omitempty"`
 }
 
+// EarlierAttempt returns the attempt of unknown outcome that explains why a retrying client's append was a duplicate.
+func (op Op) EarlierAttempt() Op {
+	op.Outcome, op.Append = Unknown, &Append{Events: op.Append.Events, Conditions: op.Append.Conditions}
+	return op
+}
+
 // Process is a command to a process and, if its outcome is OK, the answer. Or it is a step that a worker has begun at Start.
 type Process struct {
 	Tag     string `json:"tag"`
@@ -233,6 +239,7 @@ type History struct {
 	Deliveries []Delivery `json:"-"`
 	Faults     []Fault    `json:"-"`
 	Nodes      []Node     `json:"-"`
+	Episodes   []Episode  `json:"episodes,omitempty"`
 	Heads      []Head     `json:"heads,omitempty"`
 	// Restored is the log of a node that was restored to an earlier moment of the run, after workers went on there until
 	// nothing was left; nil = there was no such restore.

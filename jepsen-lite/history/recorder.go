@@ -73,6 +73,13 @@ func (r *Recorder) Fault(f Fault) {
 	r.writeLocked(line{Fault: &f})
 }
 
+// Episode adds an episode that has ended. It is not written before Finish.
+func (r *Recorder) Episode(e Episode) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.h.Episodes = append(r.h.Episodes, e)
+}
+
 func (r *Recorder) writeLocked(l line) {
 	if r.file == nil || r.err != nil {
 		return
@@ -91,7 +98,7 @@ func (r *Recorder) writeLocked(l line) {
 func (r *Recorder) Finish(h History) (*History, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	h.Ops, h.Deliveries, h.Faults = r.h.Ops, r.h.Deliveries, r.h.Faults
+	h.Ops, h.Deliveries, h.Faults, h.Episodes = r.h.Ops, r.h.Deliveries, r.h.Faults, r.h.Episodes
 	h.order()
 	if r.dir == "" {
 		return &h, nil

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
@@ -33,12 +32,12 @@ const walSegment = 32 << 10
 // event log's segments.
 type disk struct {
 	vfs.FS
-	delay func() time.Duration
+	delay func()       // blocks for the duration of a sync
 	fuse  atomic.Int64 // number of changes until burn is called; 0 = never
 	burn  func()
 }
 
-func newDisk(fs vfs.FS, delay func() time.Duration, burn func()) *disk {
+func newDisk(fs vfs.FS, delay, burn func()) *disk {
 	d := &disk{delay: delay, burn: burn}
 	d.FS = errorfs.Wrap(fs, errorfs.InjectorFunc(d.before))
 	return d
@@ -56,7 +55,7 @@ func (d *disk) before(op errorfs.Op) error {
 		d.burn()
 	}
 	if op.Kind == errorfs.OpFileSyncData && strings.HasSuffix(op.Path, ".seg") {
-		time.Sleep(d.delay())
+		d.delay()
 	}
 	return nil
 }
@@ -106,7 +105,7 @@ type slowLog struct {
 func (l *slowLog) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
 
 func (l *slowLog) StoreLogs(entries []*raft.Log) error {
-	time.Sleep(l.disk.delay())
+	l.disk.delay()
 	return l.WAL.StoreLogs(entries)
 }
 
@@ -117,12 +116,12 @@ type slowStable struct {
 }
 
 func (s *slowStable) Set(key, value []byte) error {
-	time.Sleep(s.disk.delay())
+	s.disk.delay()
 	return s.stableFile.Set(key, value)
 }
 
 func (s *slowStable) SetUint64(key []byte, value uint64) error {
-	time.Sleep(s.disk.delay())
+	s.disk.delay()
 	return s.stableFile.SetUint64(key, value)
 }
 

@@ -14,7 +14,7 @@ import (
 // Everything that the stores have accepted survives a loss of power at any time.
 func TestDisk_StoresSurvive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		noDelay := func() time.Duration { return time.Microsecond }
+		noDelay := func() { time.Sleep(time.Microsecond) }
 		for fuse := int64(1); fuse < 400; fuse += 3 {
 			mem := vfs.NewCrashableMem()
 			var crashed *vfs.MemFS
@@ -72,7 +72,7 @@ func TestDisk_StoresSurvive(t *testing.T) {
 // are deleted, as after a snapshot was installed.
 func TestDisk_CompactionSurvives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		noDelay := func() time.Duration { return time.Microsecond }
+		noDelay := func() { time.Sleep(time.Microsecond) }
 		data := func(i uint64) string { return fmt.Sprintf("%300d", i) }
 		compactions := 0
 		for round := int64(3); ; round++ {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cairn/jepsen-lite/history"
+	"cairn/jepsen-lite/partial"
 )
 
 // fault breaks a part of the cluster for a while and heals it. It returns a description, the hosts,
@@ -65,7 +66,7 @@ func Faults() (names []string) {
 	for _, f := range faults {
 		names = append(names, f.name)
 	}
-	return names
+	return append(names, partial.Names()...)
 }
 
 // work causes faults until the context ends, and heals the last one.

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"cairn/jepsen-lite/partial"
 )
 
 // packet is a UDP packet of the gossip.
@@ -24,11 +26,11 @@ type gossip struct {
 var _ memberlist.NodeAwareTransport = (*gossip)(nil)
 
 func gossipAddress(address string) string {
-	return net.JoinHostPort(address, strconv.Itoa(gossipPort))
+	return net.JoinHostPort(address, strconv.Itoa(partial.GossipPort))
 }
 
 func (g *gossip) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
-	return net.ParseIP(g.end.address), gossipPort, nil
+	return net.ParseIP(g.end.address), partial.GossipPort, nil
 }
 
 func (g *gossip) PacketCh() <-chan *packet  { return g.end.packets }
@@ -47,11 +49,12 @@ func (g *gossip) WriteToAddress(b []byte, a memberlist.Address) (time.Time, erro
 	w := way{e.address, host}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if q := n.links[w]; q.cut || n.ends[host] == nil || q.loss > 0 && n.rng.IntN(100) < q.loss {
+	blocked := n.blocksLocked(w, message{gossip: true, size: len(b)})
+	if q := n.links[w]; blocked || n.ends[host] == nil || q.loss > 0 && n.rng.IntN(100) < q.loss {
 		n.lost.Add(1)
 		return now, nil
 	}
-	p := &packet{Buf: append([]byte(nil), b...), From: &net.UDPAddr{IP: net.ParseIP(e.address), Port: gossipPort}}
+	p := &packet{Buf: append([]byte(nil), b...), From: &net.UDPAddr{IP: net.ParseIP(e.address), Port: partial.GossipPort}}
 	time.AfterFunc(n.delayLocked(w), func() { n.deliver(host, p) })
 	return now, nil
 }
@@ -83,7 +86,7 @@ func (g *gossip) DialAddressTimeout(a memberlist.Address, timeout time.Duration)
 	}
 	done, stop := after(timeout)
 	defer stop()
-	peer, err := g.end.send(done, g.end.shut, host)
+	peer, err := g.end.send(done, g.end.shut, host, message{caller: g.end, gossip: true})
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", a.Addr, err)
 	}

@@ -24,10 +24,12 @@ const dataDir = "data"
 // host is a machine with an address and a disk. A node runs on it repeatedly.
 type host struct {
 	world   *world
+	number  int    // from 1 on
 	name    string // also the node's id
 	address string
 	skew    atomic.Int64 // of its clock, nanoseconds
 	stall   atomic.Int64 // at most so much is added to each sync of its disk, nanoseconds
+	latency atomic.Int64 // minimum duration of each sync, nanoseconds
 	stalled atomic.Int64 // number of syncs that took longer because of stall
 
 	mu   sync.Mutex
@@ -51,7 +53,7 @@ type run struct {
 }
 
 func newHost(w *world, i int) *host {
-	return &host{world: w, name: fmt.Sprintf("n%d", i+1), address: fmt.Sprintf("10.0.0.%d", i+1), fs: vfs.NewCrashableMem()}
+	return &host{world: w, number: i + 1, name: fmt.Sprintf("n%d", i+1), address: fmt.Sprintf("10.0.0.%d", i+1), fs: vfs.NewCrashableMem()}
 }
 
 // current returns the run whose node is up, nil if there is none.
@@ -87,7 +89,7 @@ func (h *host) start(fuse int64) {
 		host: h, fs: h.fs, end: h.world.net.listen(h.address),
 		up: make(chan struct{}), over: make(chan struct{}), quit: make(chan struct{}), web: newWeb(),
 	}
-	r.disk = newDisk(h.fs, h.syncTime, func() {
+	r.disk = newDisk(h.fs, h.awaitSync, func() {
 		if !r.end.killed() { // otherwise another run has the host by now
 			h.world.powerLoss(h)
 		}
@@ -177,14 +179,17 @@ func (r *run) fatal(err error) {
 	go r.host.kill(100, rand.New(rand.NewPCG(1, 1))) // the node waits for fatal to return
 }
 
-// syncTime returns how long the next sync of the disk takes.
-func (h *host) syncTime() time.Duration {
+// awaitSync blocks for as long as a sync of the disk takes. A hung sync ends when the disk is healed.
+func (h *host) awaitSync() {
+	for began := time.Now(); time.Since(began) < time.Duration(h.latency.Load()); {
+		time.Sleep(100 * time.Millisecond)
+	}
 	d := 50*time.Microsecond + time.Duration(h.world.random(int64(time.Millisecond)))
 	if stall := h.stall.Load(); stall > 0 {
 		h.stalled.Add(1)
 		d += time.Duration(h.world.random(stall))
 	}
-	return d
+	time.Sleep(d)
 }
 
 // options returns the options with which cairn-node builds a node, but with small sizes.
@@ -208,6 +213,7 @@ func (r *run) options() node.Options {
 			TrailingBytes:    w.sizes.trailing,
 			CacheBytes:       64 << 10,
 			CommitTimeout:    w.sizes.commitTimeout,
+			StallTimeout:     w.sizes.stallTimeout,
 			HeartbeatTimeout: h.lease(),
 			LeaseTimeout:     h.lease(),
 			Network: func(o wire.Options) (wire.Network, error) {

@@ -12,12 +12,7 @@ import (
 	"time"
 
 	"cairn/cluster/wire"
-)
-
-// Ports of a node, with the defaults of cairn-node.
-const (
-	raftPort   = "7071"
-	gossipPort = 7072
+	"cairn/jepsen-lite/partial"
 )
 
 var (
@@ -29,11 +24,12 @@ var (
 // network carries the messages between nodes. While a link is cut, messages of connections (Raft,
 // calls, HTTP) wait, as with TCP, until their sender gives up. Packets of the gossip are lost.
 type network struct {
-	mu      sync.Mutex
-	rng     *rand.Rand           // under mu
-	ends    map[string]*endpoint // by address; under mu
-	links   map[way]quality      // under mu
-	changed chan struct{}        // closed and replaced when links change; under mu
+	mu       sync.Mutex
+	rng      *rand.Rand           // under mu
+	ends     map[string]*endpoint // by address; under mu
+	links    map[way]quality      // under mu
+	firewall partial.Fault        // under mu
+	changed  chan struct{}        // closed and replaced when links or firewall change; under mu
 
 	held, lost, slowed atomic.Int64 // messages that waited, packets that were lost, messages that were delayed
 }
@@ -60,6 +56,41 @@ func (n *network) set(links map[way]quality) {
 	close(n.changed)
 	n.changed = make(chan struct{})
 }
+
+// setFirewall replaces the rules that drop packets, and heals all links.
+func (n *network) setFirewall(f partial.Fault) {
+	n.mu.Lock()
+	n.firewall = f
+	n.mu.Unlock()
+	n.set(nil)
+}
+
+// message is what a firewall knows about a message. It travels as a single packet.
+type message struct {
+	caller *endpoint // opened the connection; nil for UDP
+	gossip bool      // it uses the gossip port instead of the Raft port
+	size   int       // of the payload, in bytes
+}
+
+// headerSize approximates the bytes that all protocol layers add to a payload.
+const headerSize = 150
+
+// blocksLocked reports whether a cut link or the firewall stops a message.
+func (n *network) blocksLocked(w way, m message) bool {
+	p := partial.Packet{From: numberAt(w.from), To: numberAt(w.to), Port: partial.RaftPort, Size: headerSize + m.size}
+	if m.gossip {
+		p.Port = partial.GossipPort
+	}
+	if m.caller == nil {
+		return n.links[w].cut || n.firewall.Drops(p)
+	}
+	p.Caller = numberAt(m.caller.address)
+	ack := partial.Packet{From: p.To, To: p.From, Caller: p.Caller, Port: p.Port, Size: headerSize} // TCP needs both directions
+	return n.links[w].cut || n.firewall.Drops(p) || n.firewall.Drops(ack)
+}
+
+// numberAt returns the number of the host at an address, which is the last digit.
+func numberAt(address string) int { return int(address[len(address)-1] - '0') }
 
 // endpoint is one run of a node in the network. After kill nothing arrives that its node sends.
 type endpoint struct {
@@ -114,16 +145,16 @@ func (e *endpoint) killed() bool {
 
 // send sends a message to an address, as over a connection, and returns the endpoint at which it
 // arrives. The sender gives up when done is closed, and has ended when shut is.
-func (e *endpoint) send(done, shut <-chan struct{}, to string) (*endpoint, error) {
+func (e *endpoint) send(done, shut <-chan struct{}, to string, m message) (*endpoint, error) {
 	n := e.net
 	for first := true; ; first = false {
 		n.mu.Lock()
-		q, changed, delay := n.links[way{e.address, to}], n.changed, n.delayLocked(way{e.address, to})
+		blocked, changed, delay := n.blocksLocked(way{e.address, to}, m), n.changed, n.delayLocked(way{e.address, to})
 		n.mu.Unlock()
 		switch {
 		case e.killed():
 			return nil, errReset
-		case q.cut:
+		case blocked:
 			if first {
 				n.held.Add(1)
 			}
@@ -167,11 +198,11 @@ func (n *network) delayLocked(w way) time.Duration {
 }
 
 // respond sends a response over the connection of the request.
-func (e *endpoint) respond(done <-chan struct{}, to *endpoint) error {
+func (e *endpoint) respond(done <-chan struct{}, to *endpoint, size int) error {
 	if e.killed() {
 		return errReset
 	}
-	back, err := e.send(done, to.shut, to.address)
+	back, err := e.send(done, to.shut, to.address, message{caller: to, size: size})
 	if err == nil && back != to {
 		err = errReset
 	}
@@ -227,7 +258,7 @@ func (e *endpoint) Call(ctx context.Context, addr, name string, body []byte) ([]
 	if err != nil {
 		return nil, wire.NotSent(err)
 	}
-	peer, err := e.send(ctx.Done(), e.shut, host)
+	peer, err := e.send(ctx.Done(), e.shut, host, message{caller: e, size: len(body)})
 	if err != nil {
 		return nil, wire.NotSent(fmt.Errorf("dial %s: %w", addr, err))
 	}
@@ -253,7 +284,7 @@ func (e *endpoint) Call(ctx context.Context, addr, name string, body []byte) ([]
 	}()
 	select {
 	case r := <-got:
-		if err := peer.respond(ctx.Done(), e); err != nil {
+		if err := peer.respond(ctx.Done(), e, len(r.body)); err != nil {
 			return nil, fmt.Errorf("call %s at %s: %w", name, addr, err)
 		}
 		if r.err != nil {

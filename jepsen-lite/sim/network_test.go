@@ -33,15 +33,15 @@ func TestNetwork_CutHoldsUntilHealed(t *testing.T) {
 			n.set(map[way]quality{})
 		}()
 		began := time.Now()
-		if got, err := from.send(nil, nil, b); err != nil || got != to || time.Since(began) < 3*time.Second {
+		if got, err := from.send(nil, nil, b, message{}); err != nil || got != to || time.Since(began) < 3*time.Second {
 			t.Errorf("arrived at %v after %s, %v", got, time.Since(began), err)
 		}
 		n.set(map[way]quality{{a, b}: {cut: true}})
 		done, _ := after(time.Second)
-		if _, err := from.send(done, nil, b); !errors.Is(err, errTimeout) {
+		if _, err := from.send(done, nil, b, message{}); !errors.Is(err, errTimeout) {
 			t.Errorf("a sender that gives up: %v", err)
 		}
-		if _, err := to.send(nil, nil, a); err != nil {
+		if _, err := to.send(nil, nil, a, message{}); err != nil {
 			t.Errorf("the other way: %v", err)
 		}
 	})
@@ -59,11 +59,11 @@ func TestNetwork_TheDeadAreSilent(t *testing.T) {
 		if answer, err := from.Call(t.Context(), string(raftAddress(b)), "x", nil); err == nil {
 			t.Errorf("the dead answer %q", answer)
 		}
-		if _, err := to.send(nil, nil, a); !errors.Is(err, errReset) {
+		if _, err := to.send(nil, nil, a, message{}); !errors.Is(err, errReset) {
 			t.Errorf("the dead send: %v", err)
 		}
 		next := n.listen(b)
-		if got, err := from.send(nil, nil, b); err != nil || got != next {
+		if got, err := from.send(nil, nil, b, message{}); err != nil || got != next {
 			t.Errorf("the next run is not found: %v", err)
 		}
 	})

@@ -19,6 +19,7 @@ import (
 	"cairn/feature/removal"
 	"cairn/jepsen-lite/check"
 	"cairn/jepsen-lite/history"
+	"cairn/jepsen-lite/partial"
 	"cairn/jepsen-lite/workload"
 	eventlog "cairn/log"
 )
@@ -35,10 +36,16 @@ const (
 // Options of Run.
 type Options struct {
 	Seed   uint64        // every third run has five nodes, the others have three
-	Length time.Duration // of the part with faults; 0 = 55 s
+	Length time.Duration // of the part with faults; 0 = 55 s, or 25 s for a partial fault
 	Level  slog.Level    // minimum level of the log lines that are stored
-	Fault  string        // the only one of Faults that happens; "" = all
+	Fault  string        // the only one of Faults that happens; "" = all but the partial ones
 }
+
+// lasting reports whether the run has one partial fault instead of many short faults.
+func (o Options) lasting() bool { return slices.Contains(partial.Names(), o.Fault) }
+
+// idle reports whether the cluster has no traffic when the partial fault begins.
+func (o Options) idle() bool { return o.lasting() && o.Seed%2 == 0 }
 
 // Result is the result of a run.
 type Result struct {
@@ -63,6 +70,9 @@ func (r *Result) WriteLog(w io.Writer) error {
 // Run simulates one cluster. Call it in a bubble of synctest. It leaves no goroutine behind, unless
 // a node had a fatal error.
 func Run(o Options) *Result {
+	if o.lasting() {
+		o.Length = cmp.Or(o.Length, 25*time.Second)
+	}
 	o.Length = cmp.Or(o.Length, 55*time.Second)
 	nodes := 3
 	if o.Seed%3 == 0 {
@@ -96,6 +106,15 @@ func (w *world) live(o Options) *history.History {
 	if o.Fault == overstay {
 		w.slow = w.hosts[0]
 	}
+	load := workload.Options{Names: w.workloads(), Rate: rate, Seed: o.Seed, Recorder: w.rec, Dial: w.dial}
+	if o.lasting() {
+		// Liveness is promised for the default sizes. A simulated node cannot exit, so it outlasts a hung disk.
+		w.sizes = sizes{segment: 1 << 20, commitTimeout: w.sizes.commitTimeout, stallTimeout: time.Hour}
+		load.Names, load.Rate = []string{"append", "retry"}, rate/4
+	}
+	if o.idle() {
+		load.Names = nil
+	}
 	for _, host := range w.hosts {
 		host.start(0)
 	}
@@ -103,7 +122,6 @@ func (w *world) live(o Options) *history.History {
 		w.fail("the cluster did not form: %v", err)
 		return h
 	}
-	load := workload.Options{Names: w.workloads(), Rate: rate, Seed: o.Seed, Recorder: w.rec, Dial: w.dial}
 	for _, host := range w.hosts {
 		load.Nodes = append(load.Nodes, host.node())
 	}
@@ -112,17 +130,12 @@ func (w *world) live(o Options) *history.History {
 		w.fail("%v", err)
 		return h
 	}
-	breaking, heal := context.WithCancel(context.Background())
-	defer heal()
-	var nemeses sync.WaitGroup
-	for _, groups := range []string{"process network", "other", "process", "network other"}[2*(o.Seed/2%2):][:2] {
-		n := &nemesis{w: w, rng: w.fork(), groups: groups, only: o.Fault}
-		nemeses.Go(func() { n.work(breaking) })
+	h.Length = w.rec.Now() + o.Length
+	if o.lasting() {
+		w.lasting(o, work)
+	} else {
+		w.breakThings(o)
 	}
-	time.Sleep(o.Length)
-	h.Length = w.rec.Now()
-	heal()
-	nemeses.Wait()
 	w.log.note("all is healed")
 	h.Healed = w.rec.Now()
 	time.Sleep(quietTime)
@@ -133,6 +146,19 @@ func (w *world) live(o Options) *history.History {
 	}
 	w.readBack(h, work)
 	return h
+}
+
+// breakThings runs two nemeses for the length of the run, and returns when they have healed their faults.
+func (w *world) breakThings(o Options) {
+	ctx, cancel := context.WithTimeout(context.Background(), o.Length)
+	defer cancel()
+	var nemeses sync.WaitGroup
+	for _, groups := range []string{"process network", "other", "process", "network other"}[2*(o.Seed/2%2):][:2] {
+		n := &nemesis{w: w, rng: w.fork(), groups: groups, only: o.Fault}
+		nemeses.Go(func() { n.work(ctx) })
+	}
+	nemeses.Wait()
+	<-ctx.Done()
 }
 
 // workloads chooses about half of the workloads, so that each has enough operations. Reuse needs a leader that does not

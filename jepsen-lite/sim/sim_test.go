@@ -1,10 +1,13 @@
 package sim
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -13,56 +16,99 @@ import (
 	"time"
 
 	"cairn/internal/sample"
+	"cairn/jepsen-lite/partial"
 )
 
 var (
 	seeds     = flag.Int("seeds", sample.Size(3, 12), "how many clusters to simulate")
 	firstSeed = flag.Uint64("seed", 0, "seed of the first one; 0 = TEST_SEED")
-	length    = flag.Duration("length", 0, "virtual time with faults; 0 = 55s")
+	length    = flag.Duration("length", 0, "virtual time with faults; 0 = 55s, or 25s for a partial fault")
 	only      = flag.String("fault", "", "the only fault that happens, such as usurp; \"\" = all")
 	debug     = flag.Bool("debug", false, "keep the nodes' debug lines, for the log of a run that fails")
 )
 
-// TestSim simulates clusters, each in its own bubble. -parallel limits how many run at the same
-// time.
+// TestSim simulates clusters with many short faults, or with the one that -fault names.
 func TestSim(t *testing.T) {
-	if *firstSeed == 0 {
-		*firstSeed = sample.Seed(t)
-	}
-	if testing.Short() {
-		*seeds = min(*seeds, 2)
-	}
 	if *only != "" && !slices.Contains(Faults(), *only) {
 		t.Fatalf("-fault must be one of %s", strings.Join(Faults(), ", "))
 	}
+	var runs []Options
+	for _, seed := range chosenSeeds(t) {
+		runs = append(runs, options(seed, *only))
+	}
+	simulate(t, runs)
+}
+
+// TestLiveness simulates clusters with one lasting partial fault each. It uses half of the seeds, a third of which draw a
+// random fault. The exhaustive tier also runs every named fault.
+func TestLiveness(t *testing.T) {
+	if *only != "" {
+		t.Skip("TestSim runs the fault that -fault names")
+	}
+	named, seeds := slices.DeleteFunc(partial.Names(), func(name string) bool { return name == partial.Random }), chosenSeeds(t)
+	var runs []Options
+	for _, seed := range seeds[:(len(seeds)+1)/2] {
+		// The seed's remainders select the cluster size and the load, so the fault must not depend on them.
+		fault, rng := partial.Random, rand.New(rand.NewPCG(seed, 0))
+		if rng.IntN(3) > 0 {
+			fault = named[rng.IntN(len(named))]
+		}
+		runs = append(runs, options(seed, fault))
+	}
+	for _, fault := range named {
+		if sample.Full() && !testing.Short() {
+			o := options(seeds[0], fault)
+			o.Length = cmp.Or(o.Length, 90*time.Second) // long enough for leadership to return to the faulty node
+			runs = append(runs, o)
+		}
+	}
+	simulate(t, runs)
+}
+
+func chosenSeeds(t *testing.T) (chosen []uint64) {
+	first, count := *firstSeed, *seeds
+	if first == 0 {
+		first = sample.Seed(t)
+	}
+	if testing.Short() {
+		count = min(count, 2)
+	}
+	for i := range count {
+		chosen = append(chosen, first+uint64(i))
+	}
+	return chosen
+}
+
+// simulate runs each cluster in its own bubble. -parallel limits how many run at the same time.
+func simulate(t *testing.T, runs []Options) {
 	var mu sync.Mutex
 	var totals Totals
-	began := time.Now()
+	began, started := time.Now(), 0
 	t.Cleanup(func() {
 		fmt.Printf("%sreal time %s\n", &totals, time.Since(began).Round(time.Second))
-		if totals.Runs != *seeds {
-			t.Errorf("%d of %d runs came to an end", totals.Runs, *seeds)
+		if totals.Runs != started {
+			t.Errorf("%d of %d runs came to an end", totals.Runs, started)
 		}
 	})
-	for i := range *seeds {
-		seed := *firstSeed + uint64(i)
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+	for _, o := range runs {
+		t.Run(path.Join(o.Fault, fmt.Sprint(o.Seed)), func(t *testing.T) {
+			started++ // -run may select fewer than all
 			t.Parallel()
 			var r *Result
-			synctest.Test(t, func(*testing.T) { r = Run(options(seed)) })
+			synctest.Test(t, func(*testing.T) { r = Run(o) })
 			reportInvalid(t, r)
 			mu.Lock()
 			defer mu.Unlock()
 			totals.Add(r)
 			if totals.Runs%100 == 0 {
-				fmt.Printf("%d of %d seeds, %s\n", totals.Runs, *seeds, time.Since(began).Round(time.Second))
+				fmt.Printf("%d of %d seeds, %s\n", totals.Runs, len(runs), time.Since(began).Round(time.Second))
 			}
 		})
 	}
 }
 
-func options(seed uint64) Options {
-	o := Options{Seed: seed, Length: *length, Level: slog.LevelInfo, Fault: *only}
+func options(seed uint64, fault string) Options {
+	o := Options{Seed: seed, Length: *length, Level: slog.LevelInfo, Fault: fault}
 	if *debug {
 		o.Level = slog.LevelDebug
 	}
@@ -80,8 +126,8 @@ func reportInvalid(t *testing.T, r *Result) {
 	}
 	for _, v := range r.Verdicts {
 		if !v.Valid {
-			t.Errorf("%s: %s %q", v.Checker, v.Detail, v.Problems)
+			t.Errorf("%s: %s\n%s", v.Checker, v.Detail, strings.Join(v.Problems, "\n"))
 		}
 	}
-	t.Errorf("run it again: make sim SEED=%d SEEDS=1 SIMFLAGS='-debug -fault=%s'", r.Options.Seed, r.Options.Fault)
+	t.Errorf("run it again: make sim SEED=%d SEEDS=1 SIMFLAGS='-debug -fault=%s -length=%s'", r.Options.Seed, r.Options.Fault, r.Options.Length)
 }

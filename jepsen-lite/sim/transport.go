@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"strconv"
 	"sync"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 
 	"cairn/cluster/wire"
 	"cairn/jepsen-lite/mistakes"
+	"cairn/jepsen-lite/partial"
 )
 
 // Timeouts of Raft's messages, as in the transport over TCP.
@@ -55,7 +57,7 @@ func (t *transport) DecodePeer(b []byte) raft.ServerAddress                  { r
 func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
 func raftAddress(address string) raft.ServerAddress {
-	return raft.ServerAddress(net.JoinHostPort(address, raftPort))
+	return raft.ServerAddress(net.JoinHostPort(address, strconv.Itoa(partial.RaftPort)))
 }
 
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
@@ -122,7 +124,13 @@ func call[T any](t *transport, id raft.ServerID, target raft.ServerAddress, args
 	if err != nil {
 		return err
 	}
-	peer, err := t.end.send(done, t.end.shut, host)
+	m := message{caller: t.end}
+	if request, ok := args.(*raft.AppendEntriesRequest); ok {
+		for _, e := range request.Entries {
+			m.size += len(e.Data)
+		}
+	}
+	peer, err := t.end.send(done, t.end.shut, host, m)
 	if err != nil {
 		return fmt.Errorf("dial %s: %w", target, err)
 	}
@@ -146,7 +154,7 @@ func call[T any](t *transport, id raft.ServerID, target raft.ServerAddress, args
 	}
 	select {
 	case r := <-answer:
-		if err := peer.respond(done, t.end); err != nil {
+		if err := peer.respond(done, t.end, 0); err != nil {
 			return err
 		}
 		if r.Error != nil {
@@ -186,7 +194,7 @@ func (s *stream) close() {
 func (s *stream) Read(p []byte) (int, error) {
 	n := s.end.net
 	n.mu.Lock()
-	broken := n.links[way{s.end.address, s.to.address}].cut || n.links[way{s.to.address, s.end.address}].cut
+	broken := n.blocksLocked(way{s.end.address, s.to.address}, message{caller: s.end, size: len(p)}) || n.links[way{s.to.address, s.end.address}].cut
 	n.mu.Unlock()
 	if broken || s.end.killed() {
 		return 0, errReset

@@ -85,7 +85,7 @@ func (e *endpoint) Dial(ctx context.Context, addr, server string) (net.Conn, err
 	if err != nil {
 		return nil, err
 	}
-	peer, err := e.send(ctx.Done(), e.shut, host)
+	peer, err := e.send(ctx.Done(), e.shut, host, message{caller: e})
 	if err == nil {
 		err = e.greet(peer, server)
 	}
@@ -93,24 +93,24 @@ func (e *endpoint) Dial(ctx context.Context, addr, server string) (net.Conn, err
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
 	}
 	ours, theirs := net.Pipe()
-	return peer.web.connect(newLink(ours, e, peer), newLink(theirs, peer, e))
+	return peer.web.connect(newLink(ours, e, peer, e), newLink(theirs, peer, e, e))
 }
 
 // link is one end of a connection between nodes. What is written to it travels like a message, so
 // that it waits while the nodes can't reach each other.
 type link struct {
 	net.Conn
-	from, to *endpoint
-	closed   chan struct{}
-	once     sync.Once // closes closed
+	from, to, caller *endpoint
+	closed           chan struct{}
+	once             sync.Once // closes closed
 }
 
-func newLink(c net.Conn, from, to *endpoint) *link {
-	return &link{Conn: c, from: from, to: to, closed: make(chan struct{})}
+func newLink(c net.Conn, from, to, caller *endpoint) *link {
+	return &link{Conn: c, from: from, to: to, caller: caller, closed: make(chan struct{})}
 }
 
 func (l *link) Write(b []byte) (int, error) {
-	if peer, err := l.from.send(l.closed, l.from.shut, l.to.address); err != nil || peer != l.to {
+	if peer, err := l.from.send(l.closed, l.from.shut, l.to.address, message{caller: l.caller, size: len(b)}); err != nil || peer != l.to {
 		return 0, errors.Join(errReset, err)
 	}
 	return l.Conn.Write(b)

@@ -35,7 +35,7 @@ type world struct {
 // minute.
 type sizes struct {
 	segment, savepoint, snapshot, trailing int64
-	commitTimeout                          time.Duration
+	commitTimeout, stallTimeout            time.Duration
 }
 
 func newWorld(seed uint64, nodes int, log *journal) (*world, error) {

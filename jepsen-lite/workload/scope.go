@@ -70,7 +70,7 @@ func (r *Run) Steady(ctx context.Context, c *client.Client, pause time.Duration,
 		defer cancel()
 		defer context.AfterFunc(ctx, func() { time.AfterFunc(attempt, cancel) })()
 		e := a.event(a.name("steady-%d", a.made/steadyAppends), "Noted", 0, ballast)
-		_, op := a.appendWith(operation, c, "any node", event.Append{Events: []event.Event{e}})
+		_, op := a.appendWith(operation, c, history.AnyNode, event.Append{Events: []event.Event{e}})
 		ended(op)
 	})
 }

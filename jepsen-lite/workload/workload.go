@@ -46,6 +46,10 @@ type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 // Client returns a client of one node.
 func (d Dial) Client(n Node, c client.Config) (*client.Client, error) {
 	c.Nodes, c.Token, c.Fixed = []string{n.URL}, n.Token, true
+	return d.client(c)
+}
+
+func (d Dial) client(c client.Config) (*client.Client, error) {
 	if d != nil {
 		streaming := &http.Transport{DialContext: d, Protocols: new(http.Protocols)}
 		streaming.Protocols.SetUnencryptedHTTP2(true)
@@ -115,6 +119,7 @@ type Run struct {
 	stop      context.CancelFunc
 	loads     sync.WaitGroup
 	followers []*follower
+	actors    int           // number of clients so far; owned by the caller of Start and Observe
 	runs      atomic.Int64  // number of workflow function invocations
 	hidden    atomic.Uint64 // log position that covers all acknowledged erasures and deletions
 }
@@ -152,13 +157,12 @@ func Start(ctx context.Context, o Options) (*Run, error) {
 	}
 	running, stop := context.WithCancel(ctx)
 	r.stop = stop
-	number := 0
 	for _, l := range chosen {
 		group := &group{}
 		pause := time.Duration(float64(time.Second) * float64(l.clients) * total / (l.share * o.Rate))
 		for i := range l.clients {
-			number++
-			a := r.newActor(number, l.name, group)
+			r.actors++
+			a := r.newActor(r.actors, l.name, group)
 			if i == 0 && l.begin != nil {
 				if err := l.begin(a, ctx); err != nil {
 					r.Stop()

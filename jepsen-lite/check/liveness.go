@@ -1,0 +1,136 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"cairn/jepsen-lite/history"
+)
+
+var liveness = checker{
+	"liveness",
+	"From 10 s into a partial fault, some node serves, every ready node serves within 1 s, every status names the fault, and the leader does not change. Equally slow nodes stay ready and keep their leader.",
+	checkLiveness,
+}
+
+const (
+	serveTime = time.Second
+	// maxElections is how often the leader may change during the grace period. The first successor may be faulty too.
+	maxElections = 2
+)
+
+func checkLiveness(v *evidence, _ Options, verdict *Verdict) {
+	probes := 0
+	for i := range v.h.Episodes {
+		e := &episode{Episode: &v.h.Episodes[i], evidence: v, verdict: verdict, reported: map[string]bool{}}
+		e.checkService()
+		e.checkStatuses()
+		e.checkLeaders()
+		probes += len(e.Probes)
+	}
+	verdict.Detail = fmt.Sprintf("%s in %s", count(probes, "probe"), count(len(v.h.Episodes), "episode"))
+}
+
+// episode checks one history.Episode.
+type episode struct {
+	*history.Episode
+	evidence *evidence
+	verdict  *Verdict
+	reported map[string]bool // by node and message format
+}
+
+// due reports whether the grace period was over at a time.
+func (e *episode) due(at time.Duration) bool {
+	return e.evidence.given(e.Start, at) >= e.Expect.Grace()
+}
+
+// problem reports only the first violation of each kind at each node, because every later probe would repeat it.
+func (e *episode) problem(node string, at time.Duration, format string, args ...any) {
+	if !e.reported[node+format] {
+		e.reported[node+format] = true
+		e.verdict.problem("%s, after %.1fs (at %.3fs): %s: %s", e.Fault, (at - e.Start).Seconds(), at.Seconds(), node, fmt.Sprintf(format, args...))
+	}
+}
+
+func (e *episode) checkService() {
+	lapsed := map[string]bool{} // for each probed node, whether it ever failed to serve
+	for _, p := range e.Probes {
+		if !e.due(p.At) {
+			continue
+		}
+		if !p.Ready && e.Expect != history.Degraded {
+			e.problem(p.Node, p.At, "not ready")
+		}
+		serves := p.Failed == "" && e.evidence.given(p.At, p.At+p.Slowest) <= serveTime
+		switch {
+		case e.Expect == history.Overloaded: // any latency is acceptable
+			lapsed[p.Node] = false
+		case p.Node != history.AnyNode:
+			lapsed[p.Node] = lapsed[p.Node] || !p.Ready || !serves
+			if p.Ready && !serves {
+				e.problem(p.Node, p.At, "ready, but does not serve: %s", cmp.Or(p.Failed, "a request took "+p.Slowest.String()))
+			}
+		case p.Failed != "":
+			e.problem(p.Node, p.At, "the client does not find a node that serves: %s", p.Failed)
+		}
+	}
+	for _, failed := range lapsed {
+		if !failed {
+			return
+		}
+	}
+	if len(lapsed) == 0 {
+		e.verdict.undecided("%s: no node was probed after the grace period", e.Fault)
+		return
+	}
+	e.verdict.problem("%s: no node was ready and served throughout", e.Fault)
+}
+
+func (e *episode) checkStatuses() {
+	suspected := func(node string) bool { return slices.Contains(e.Suspects, node) }
+	for _, s := range e.Statuses {
+		// A faulty node cannot always tell whether it or its peers are at fault.
+		named := slices.ContainsFunc(s.Suspects, suspected) || suspected(s.Node) && len(s.Suspects) > 0
+		switch {
+		case !e.due(s.At) || s.Error != "" && e.exited(s):
+		case s.Error != "":
+			e.problem(s.Node, s.At, "no status: %s", s.Error)
+		case e.Expect == history.Healed && (s.Alert || len(s.Suspects) > 0):
+			e.problem(s.Node, s.At, "still reports a problem, and suspects %v", s.Suspects)
+		case len(e.Suspects) == 0:
+		case !named:
+			e.problem(s.Node, s.At, "the status suspects %v instead of one of %v", s.Suspects, e.Suspects)
+		case !s.Alert:
+			e.problem(s.Node, s.At, "the metrics raise no alert")
+		case e.Fragile && s.Survives > 0:
+			e.problem(s.Node, s.At, "the status claims that the cluster survives another failure")
+		}
+	}
+}
+
+// exited reports whether the node had exited or was exiting, as it does when its disk hangs. The processes checker decides
+// whether the exit was justified.
+func (e *episode) exited(s history.Status) bool {
+	return slices.ContainsFunc(e.evidence.h.Exits, func(x history.Exit) bool {
+		return x.Node == s.Node && e.Start <= x.At && x.At <= s.At+excuse
+	})
+}
+
+func (e *episode) checkLeaders() {
+	term, elections := uint64(0), 0
+	for _, s := range e.Statuses {
+		if s.Leader == "" || s.Term <= term {
+			continue
+		}
+		if term > 0 {
+			elections++
+			// An election at the end of the grace period only shows in the next status.
+			if e.due(max(e.Start, s.At-serveTime)) || elections > maxElections {
+				e.problem(s.Leader, s.At, "leadership is not stable: won election %d of the episode, in term %d", elections, s.Term)
+			}
+		}
+		term = s.Term
+	}
+}

@@ -1,0 +1,164 @@
+// Package partial describes lasting partial faults: firewall rules, packet-size limits and slow disks that leave a healthy,
+// mutually connected majority. It only describes them. Package sim injects them into simulated nodes, and package nemesis
+// into real ones. Nodes are identified by their numbers, from 1 on.
+package partial
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"cairn/jepsen-lite/history"
+)
+
+// The ports on which nodes listen for each other.
+const (
+	RaftPort   = 7071
+	GossipPort = 7072
+)
+
+// The fsync latencies of faulty disks.
+const (
+	slow = 1500 * time.Millisecond
+	hung = time.Hour
+)
+
+// Packet is what a firewall knows about a packet between two nodes.
+type Packet struct {
+	From, To int
+	Caller   int // the node that opened the TCP connection; 0 for UDP
+	Port     int // the listening port, in either direction
+	Size     int // in bytes
+}
+
+// Rule drops the packets that match all its nonzero fields.
+type Rule struct {
+	From, To, Caller, Port int
+	Over                   int // matches packets of more than this many bytes
+}
+
+// Fault is a set of firewall rules and slow disks.
+type Fault struct {
+	Name  string
+	Rules []Rule
+	Disks map[int]time.Duration // fsync latency by node
+	// Suspects are the faulty nodes, or both ends of a faulty link. The status must name one of them, if there are any.
+	Suspects []int
+}
+
+// Drops reports whether a rule matches the packet.
+func (f Fault) Drops(p Packet) bool {
+	is := func(want, got int) bool { return want == 0 || want == got }
+	return slices.ContainsFunc(f.Rules, func(r Rule) bool {
+		onLink := is(r.From, p.From) && is(r.To, p.To)
+		return onLink && is(r.Caller, p.Caller) && is(r.Port, p.Port) && p.Size > r.Over
+	})
+}
+
+// Episode returns what the liveness checker expects during the fault, in a cluster with this many voters.
+func (f Fault) Episode(voters int, start time.Duration) history.Episode {
+	e := history.Episode{Fault: f.Name, Expect: history.Degraded, Start: start}
+	if len(f.Disks) >= voters {
+		e.Expect = history.Overloaded
+		return e
+	}
+	for _, n := range f.Suspects {
+		e.Suspects = append(e.Suspects, fmt.Sprintf("n%d", n))
+	}
+	hitsRaft := len(f.Disks) > 0 || slices.ContainsFunc(f.Rules, func(r Rule) bool { return r.Port != GossipPort })
+	e.Fragile = voters == 3 && hitsRaft
+	return e
+}
+
+// Random is the name for which New draws a fault.
+const Random = "random-partial"
+
+// Names returns the names of all faults. The last one is Random.
+func Names() (names []string) {
+	for _, f := range catalogue([]int{1, 2, 3}) {
+		names = append(names, f.Name)
+	}
+	return append(names, Random)
+}
+
+// New returns the fault with one of Names for at least three nodes, of which the first is the leader.
+func New(name string, nodes []int, rng *rand.Rand) Fault {
+	for _, f := range catalogue(nodes) {
+		if f.Name == name {
+			return f
+		}
+	}
+	return draw(nodes, rng)
+}
+
+func catalogue(nodes []int) []Fault {
+	leader, follower, other := nodes[0], nodes[1], nodes[2]
+	network := func(name string, node int, rules ...Rule) Fault {
+		return Fault{Name: name, Rules: rules, Suspects: []int{node}}
+	}
+	disk := func(name string, latency time.Duration, nodes ...int) Fault {
+		f := Fault{Name: name, Disks: map[int]time.Duration{}, Suspects: nodes}
+		for _, n := range nodes {
+			f.Disks[n] = latency
+		}
+		return f
+	}
+	cut := func(name string, a, b int) Fault {
+		return Fault{Name: name, Rules: []Rule{{From: a, To: b}, {From: b, To: a}}, Suspects: []int{a, b}}
+	}
+	callsTo := func(node, port int) (rules []Rule) {
+		for _, n := range nodes {
+			rules = append(rules, Rule{From: n, To: node, Caller: n, Port: port})
+		}
+		return rules
+	}
+	return []Fault{
+		disk("leader-slow-disk", slow, leader),
+		disk("leader-hung-disk", hung, leader),
+		network("leader-mtu-4000", leader, Rule{From: leader, Over: 4000}, Rule{To: leader, Over: 4000}),
+		network("leader-mtu-1400", leader, Rule{From: leader, Over: 1400}, Rule{To: leader, Over: 1400}),
+		network("leader-uncallable", leader, callsTo(leader, 0)...),
+		network("follower-cannot-call", follower, Rule{Caller: follower}),
+		network("follower-mtu-4000", follower, Rule{From: follower, Over: 4000}, Rule{To: follower, Over: 4000}),
+		disk("follower-slow-disk", slow, follower),
+		disk("follower-hung-disk", hung, follower),
+		network("follower-raft-port", follower, callsTo(follower, RaftPort)...),
+		cut("leader-follower-link", leader, follower),
+		cut("follower-follower-link", follower, other),
+		network("leader-gossip-port", leader, Rule{To: leader, Port: GossipPort}),
+		network("leader-isolated", leader, Rule{From: leader}, Rule{To: leader}),
+		network("leader-mute", leader, Rule{From: leader}),
+		disk("all-disks-slow", slow, nodes...), // a control: no node is better than another, so nothing may change
+	}
+}
+
+// draw returns up to five random defects. Each affects the disk or a link of a node from a fixed minority, so the other
+// nodes remain healthy and connected.
+func draw(nodes []int, rng *rand.Rand) Fault {
+	f := Fault{Disks: map[int]time.Duration{}}
+	minority := rng.Perm(len(nodes))[:(len(nodes)-1)/2]
+	for range 1 + rng.IntN(5) {
+		i := minority[rng.IntN(len(minority))]
+		sick, peer := nodes[i], nodes[(i+1+rng.IntN(len(nodes)-1))%len(nodes)]
+		r := []Rule{{From: sick, To: peer}, {From: peer, To: sick}}[rng.IntN(2)]
+		switch rng.IntN(5) { // in the fifth case, the link drops everything
+		case 0:
+			f.Disks[sick] = []time.Duration{slow, 3 * slow, hung}[rng.IntN(3)]
+			f.Suspects = append(f.Suspects, sick)
+			continue
+		case 1:
+			r.Caller = r.From
+		case 2:
+			r.Port = []int{RaftPort, GossipPort}[rng.IntN(2)]
+		case 3:
+			r.Over = 1400 + rng.IntN(7000)
+		}
+		f.Rules = append(f.Rules, r)
+		if r.Port != GossipPort { // gossip routes around a single link, so there is nothing to report
+			f.Suspects = append(f.Suspects, sick)
+		}
+	}
+	f.Name = fmt.Sprintf("%s (drop %+v, fsync %v)", Random, f.Rules, f.Disks)
+	return f
+}

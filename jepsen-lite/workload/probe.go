@@ -1,0 +1,160 @@
+package workload
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"cairn/client"
+	"cairn/event"
+	"cairn/internal/sleep"
+	"cairn/jepsen-lite/history"
+)
+
+const (
+	probeEvery = time.Second
+	// failover is how long a client with default settings may take to find a node that serves. It allows for one attempt
+	// that times out.
+	failover = 5 * time.Second
+)
+
+// Observe probes every node until ctx is done, and records the episode. It sends no appends or reads during the initial idle
+// period, so that the cluster has to detect a fault without traffic. Calls must not overlap.
+func (r *Run) Observe(ctx context.Context, e history.Episode, idle time.Duration) error {
+	// Like an application, this client has default settings and discovers the other nodes.
+	roaming, err := r.opts.Dial.client(client.Config{Nodes: r.urls(), Token: r.opts.Nodes[0].Token})
+	if err != nil {
+		return err
+	}
+	defer roaming.Close()
+	web := &http.Client{Transport: &http.Transport{DialContext: r.opts.Dial, DisableCompression: true}, Timeout: failover}
+	defer web.CloseIdleConnections()
+
+	var mu sync.Mutex // guards e
+	var probers sync.WaitGroup
+	repeat := func(after time.Duration, step func(*actor, context.Context)) {
+		r.actors++
+		a := r.newActor(r.actors, "probe", &group{})
+		probers.Go(func() {
+			if sleep.For(ctx, after) == nil {
+				a.run(ctx, probeEvery, step)
+			}
+		})
+	}
+	probe := func(c *client.Client, node string) {
+		repeat(idle, func(a *actor, ctx context.Context) {
+			p := a.probe(ctx, c, node)
+			mu.Lock()
+			defer mu.Unlock()
+			e.Probes = append(e.Probes, p)
+		})
+	}
+	probe(roaming, history.AnyNode)
+	for i, n := range r.opts.Nodes {
+		probe(r.clients[i], n.Name)
+		repeat(0, func(*actor, context.Context) {
+			s := history.Status{Node: n.Name, At: r.opts.Recorder.Now()}
+			if err := n.status(web, &s); err != nil {
+				s.Error = err.Error()
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			e.Statuses = append(e.Statuses, s)
+		})
+	}
+	probers.Wait()
+	r.opts.Recorder.Episode(e)
+	return nil
+}
+
+func (r *Run) urls() (urls []string) {
+	for _, n := range r.opts.Nodes {
+		urls = append(urls, n.URL)
+	}
+	return urls
+}
+
+// probe checks whether a node is ready and whether it serves. The safety checkers also see its appends.
+func (a *actor) probe(ctx context.Context, c *client.Client, node string) history.Probe {
+	ctx, cancel := context.WithTimeout(ctx, failover)
+	defer cancel()
+	p := history.Probe{Node: node, At: a.of.opts.Recorder.Now()}
+	p.Ready = node == history.AnyNode || c.Ready(ctx) == nil
+	stream := a.name("probe-%d", a.number)
+	for _, size := range []int{10, 20_000} {
+		_, op := a.appendWith(ctx, c, node, event.Append{Events: []event.Event{a.event(stream, "Noted", 0, size)}})
+		if node == history.AnyNode && op.Append.Duplicate {
+			a.of.opts.Recorder.Op(op.EarlierAttempt())
+		}
+		p.Slowest = max(p.Slowest, op.End-op.Start)
+		if op.Outcome != history.OK {
+			p.Failed = fmt.Sprintf("append of %d bytes: %s", size, op.Detail)
+			return p
+		}
+	}
+	began := time.Now()
+	if _, err := c.ReadStream(ctx, stream, client.ReadOptions{Limit: 1}); err != nil {
+		p.Failed = "read: " + err.Error()
+	}
+	p.Slowest = max(p.Slowest, time.Since(began))
+	return p
+}
+
+// alerting matches a sample for which the alert CairnDegraded fires.
+var alerting = regexp.MustCompile(`\ncairn_cluster_problems\{.*\} [1-9]`)
+
+// status fills s from the node's cluster status and metrics.
+func (n Node) status(web *http.Client, s *history.Status) error {
+	body, err := n.get(web, "/v1/cluster")
+	if err != nil {
+		return err
+	}
+	var cluster struct {
+		client.Cluster
+		Problems []struct {
+			Kind  string
+			Nodes []string
+		} `json:"problems"`
+	}
+	if err := json.Unmarshal(body, &cluster); err != nil {
+		return err
+	}
+	s.Leader, s.Term, s.Survives = cluster.Leader, cluster.Term, cluster.Survives
+	for _, p := range cluster.Problems {
+		if p.Kind == "leader-critical" { // names the node on which the cluster depends, not a faulty one
+			continue
+		}
+		for _, id := range p.Nodes {
+			name, _, _ := strings.Cut(id, "-") // the replacement of n1 has the ID n1-2
+			s.Suspects = append(s.Suspects, name)
+		}
+	}
+	body, err = n.get(web, "/metrics")
+	s.Alert = alerting.Match(body)
+	return err
+}
+
+func (n Node) get(web *http.Client, path string) ([]byte, error) {
+	request, err := http.NewRequest(http.MethodGet, n.URL+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	if n.Token != "" {
+		request.Header.Set("Authorization", "Bearer "+n.Token)
+	}
+	response, err := web.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("GET %s: %s", path, response.Status)
+	}
+	return io.ReadAll(response.Body)
+}
