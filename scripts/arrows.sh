@@ -34,6 +34,7 @@ allowed() {
     feature/task) echo "$core" cluster ;;
     feature/rows | feature/work | feature/subscription) echo "$core" cluster feature/task ;;
     feature/removal) echo "$core" cluster feature/task feature/process feature/rows feature/work ;; # a plan says what becomes of each
+    feature/process/nodelog | feature/process/waker) echo "$core" feature/{task,rows,work,removal,process,process/nodelog} ;;
     feature/integrity) echo "$core" cluster feature/task proof client ;; # client: the files of other nodes
     feature/archive/archiver) echo "$core" cluster feature/task feature/archive snapshot/datadir ;;
     feature/offline) echo "$core" snapshot/datadir ;;
@@ -81,7 +82,7 @@ cli_allows() {
 # owner PACKAGE: the entry of the table above that it falls under.
 owner() {
   case $1 in
-    feature/archive/archiver) echo "$1" ;;
+    feature/archive/archiver | feature/process/nodelog | feature/process/waker) echo "$1" ;;
     client/api | client/process | snapshot/datadir | fsm/access | fsm/index* | fsm/projection* | server/node* | jepsen-lite/sim* | clients/cases* | \
       cluster/* | feature/* | httpapi/*) echo "$1" | cut -d / -f 1,2 ;;
     *) echo "${1%%/*}" ;;

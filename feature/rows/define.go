@@ -6,6 +6,7 @@ import (
 
 	"cairn/event"
 	"cairn/fsm"
+	"cairn/fsm/access"
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
 	"cairn/fsm/projection/schema"
@@ -88,4 +89,16 @@ func PrepareSchema(m fsm.Reader, r *schema.Registration) error {
 	used, err := v.HasType(r.Renamed)
 	r.Continues = !used
 	return err
+}
+
+// MayRead reports whether c may read the named projection as it is defined in catalog.
+func MayRead(catalog *projection.Catalog, c *access.Caller, name string) bool {
+	if c.MayReadProjection(name) {
+		return true
+	}
+	live, next := catalog.Find(name)
+	isBeyond := func(g *projection.Generation) bool {
+		return g != nil && c.MissingToRead(g.Definition().Match.Reach()) != ""
+	}
+	return c.MayDefine(name) && (live != nil || next != nil) && !isBeyond(live) && !isBeyond(next)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cairn/client/api"
+	"cairn/feature/rows"
 	"cairn/feature/work/dispatch"
 	"cairn/fsm/group"
 	"cairn/fsm/projection"
@@ -55,7 +56,7 @@ func (s *Service) readAttention(x *request.Exchange) error {
 	}
 	all.Entries = slices.DeleteFunc(slices.Clone(all.Entries), func(e api.AttentionEntry) bool {
 		if e.Projection != "" {
-			return !request.MayReadIn(all.catalogs[0], x.Caller, e.Projection) || !request.MayReadIn(all.catalogs[1], x.Caller, e.Projection)
+			return !rows.MayRead(all.catalogs[0], x.Caller, e.Projection) || !rows.MayRead(all.catalogs[1], x.Caller, e.Projection)
 		}
 		isOwn := request.OwnsGroup(x.Caller, all.groups[0].Find(e.Group)) && request.OwnsGroup(x.Caller, all.groups[1].Find(e.Group))
 		// The reason for parking an event may quote event data, so only callers who may list parked events see it.

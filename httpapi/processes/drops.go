@@ -1,15 +1,12 @@
 package processes
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"slices"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/event"
 	"cairn/feature/process"
+	"cairn/feature/process/nodelog"
 	"cairn/feature/removal"
 	"cairn/fsm"
 	"cairn/fsm/group"
@@ -57,12 +54,12 @@ func (w *dropWatch) find(ctx context.Context) (wakes []event.Event, through uint
 	}
 	needs := removal.NeedsOfProcesses(v)
 	for _, of := range w.Reads.Groups().All() {
-		g := w.processesOf(of)
+		g := w.workflows.Of(of)
 		if g == nil || through == w.through {
 			continue
 		}
 		err := v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: event.StreamGroupPrefix + g.Name}, After: w.through}, func(e *event.Event) (bool, error) {
-			for i, dropped := range resultsOf(e, event.ResultDrop) {
+			for i, dropped := range nodelog.ResultsOf(e, event.ResultDrop) {
 				lives, err := needs.Lives(ctx, g, dropped.Key)
 				if err != nil {
 					return false, err
@@ -88,7 +85,7 @@ func lostAt(records group.Source, of *group.Group, g *process.Group, e *event.Ev
 	if of.OnFailure != group.OnFailureHold { // without hold, each notice would be delivered immediately, could crash another worker, and cause another notice
 		return nil, nil
 	}
-	for i, expired := range resultsOf(e, event.ResultExpired) {
+	for i, expired := range nodelog.ResultsOf(e, event.ResultExpired) {
 		row, err := group.RowOf(records, of, group.ID{Key: expired.Key})
 		if err != nil {
 			return nil, err
@@ -98,13 +95,4 @@ func lostAt(records group.Source, of *group.Group, g *process.Group, e *event.Ev
 		}
 	}
 	return lost, nil
-}
-
-// resultsOf returns the results of the given kind in e, if e is a consumer group's settlement event.
-func resultsOf(e *event.Event, kind string) []event.Result {
-	var settled event.Settled
-	if e.Type != event.TypeSettled || !bytes.Contains(e.Data, []byte(kind)) || json.Unmarshal(e.Data, &settled) != nil {
-		return nil
-	}
-	return slices.DeleteFunc(settled.Results, func(r event.Result) bool { return r.Result != kind })
 }

@@ -1,7 +1,6 @@
 package processes
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"net/http"
@@ -11,9 +10,9 @@ import (
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/process"
+	"cairn/feature/process/nodelog"
 	"cairn/feature/rows"
 	"cairn/feature/work"
-	"cairn/fsm"
 	"cairn/fsm/group"
 	"cairn/httpapi/request"
 	"cairn/httpapi/timers"
@@ -24,90 +23,27 @@ import (
 // versions.
 type nodeLog struct {
 	*Service
-	x     *request.Exchange
-	group *group.Group
-	form  request.Converter
+	nodelog.Log
+	x    *request.Exchange
+	form request.Converter
 }
 
-func (l *nodeLog) Time() (log, clock time.Time) {
-	return time.Unix(0, l.Reads.Time()).UTC(), l.ClusterTime().UTC()
-}
-
-// kept returns a deep copy of e, converted to the caller's schema version.
-func (l *nodeLog) kept(e *event.Event) (event.Event, error) {
-	sent, err := l.form.Convert(e)
-	if err != nil {
-		return event.Event{}, err
-	}
-	own := *sent.Event
-	own.Data, own.Meta, own.Tags, own.Settles = bytes.Clone(own.Data), bytes.Clone(own.Meta), slices.Clone(own.Tags), slices.Clone(own.Settles)
-	return own, nil
-}
-
-// query returns a query for the events that have the group's types and all of tags.
-func (l *nodeLog) query(tags ...string) event.Query {
-	return l.form.Widen(event.Query{Items: []event.QueryItem{{Types: l.group.Match.Types, Tags: tags}}})
-}
-
-func (l *nodeLog) hearsIn(stream string) bool {
-	all := process.Group{Within: l.group.Match.Within}
-	return all.HearsIn(stream)
-}
-
-func (l *nodeLog) Event(_ context.Context, position uint64) (*event.Event, bool, error) {
-	v := l.Reads.View(0)
-	defer v.Close()
-	e, err := v.Event(position)
-	deleted := errors.Is(err, fsm.ErrDeleted)
-	if deleted {
-		e, err = v.WithDeleted().Event(position)
-		e.Data, e.Meta, e.Erased = nil, nil, true
-	}
-	if request.IsNotFound(err) {
-		return nil, false, nil
-	}
-	if q := l.query(); err != nil || !q.Matches(&e) || !l.hearsIn(e.Stream) {
-		return nil, false, err
-	}
-	e, err = l.kept(&e)
-	return &e, deleted, err
+func (s *Service) logOf(ctx context.Context, x *request.Exchange, g *group.Group) (l *nodeLog, err error) {
+	l = &nodeLog{Service: s, x: x}
+	l.Log = s.workflows.Open(g, &l.form)
+	l.form, err = s.Converter(ctx, request.ReadOptions{Schemas: x.Schemas})
+	return l, err
 }
 
 func (l *nodeLog) Stream(ctx context.Context, name string, visit func(event.Event) bool) error {
 	if !l.x.Caller.MayRead(name) {
 		return l.x.Access.Missing("read " + name)
 	}
-	v := l.Reads.View(0)
-	defer v.Close()
-	return v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: name}, Backward: true}, func(e *event.Event) (bool, error) {
-		own, err := l.kept(e)
-		return err == nil && visit(own), err
-	})
+	return l.Log.Stream(ctx, name, visit)
 }
 
-func (l *nodeLog) Heard(ctx context.Context, tag string, after uint64) (all []event.Event, err error) {
-	v := l.Reads.View(0).WithDeleted()
-	defer v.Close()
-	err = v.Each(ctx, fsm.Selection{Filter: event.Filter{Query: l.query(tag)}, After: after}, func(e *event.Event) (bool, error) {
-		if !l.hearsIn(e.Stream) {
-			return true, nil
-		}
-		if v.Deletions.Deleted(e.Position) {
-			if e.Type != l.group.Name+"."+process.TypeWoken {
-				return true, nil
-			}
-			gone := *e
-			gone.Data, gone.Meta, gone.Erased = nil, nil, true
-			e = &gone
-		}
-		own, err := l.kept(e)
-		all = append(all, own)
-		return true, err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return all, nil
+func (l *nodeLog) Time() (log, clock time.Time) {
+	return time.Unix(0, l.Reads.Time()).UTC(), l.ClusterTime().UTC()
 }
 
 func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow, from, through uint64) (state []byte, err error) {
@@ -115,7 +51,8 @@ func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow, from, through ui
 		return nil, &process.Refusal{Reason: l.x.Access.Missing("projection " + row.Projection).Detail}
 	}
 	err = l.Confirmed(ctx, func() (err error) { // the projection may have been defined after the delivery
-		state, _, err = l.fulfilling(ctx, row, l.rows.skip(l.Reads.LogID(), rowSince{*row, from}, through), through)
+		unchecked := l.workflows.Checked.Skip(l.Reads.LogID(), nodelog.RowSince{Row: *row, From: from}, through)
+		state, _, err = l.workflows.Fulfilling(ctx, row, unchecked, through)
 		return err
 	})
 	isThere := state != nil || l.Reads.Catalog().Newest(row.Projection) != nil
@@ -126,12 +63,6 @@ func (l *nodeLog) Row(ctx context.Context, row *api.ProcessRow, from, through ui
 		return nil, nil
 	}
 	return state, err
-}
-
-func (l *nodeLog) IsOpen(e *event.Event) (bool, error) {
-	v := l.Reads.View(0)
-	defer v.Close()
-	return group.IsOpen(v.State(), l.group, l.group.IDOf(e), e.Position)
 }
 
 func (l *nodeLog) Append(ctx context.Context, a *event.Append) (event.Outcome, error) {
@@ -189,11 +120,11 @@ func (l *nodeLog) SetTimer(ctx context.Context, key string, at time.Time, e even
 
 func (l *nodeLog) CancelTimer(ctx context.Context, key string) {
 	t, err := work.TimerByID(l.Reads, idempotency.ID(key, 0))
-	woken := func(e event.Event) bool { return e.Stream == l.group.Name && e.ID == key }
+	woken := func(e event.Event) bool { return e.Stream == l.Group.Name && e.ID == key }
 	if err == nil && t.Result == "" && t.Append != nil && slices.ContainsFunc(t.Append.Events, woken) { // a worker may cancel only the timer that wakes this workflow
 		err = l.timers.Cancel(ctx, t.Position)
 	}
 	if err != nil {
-		l.Logger.Debug("could not cancel a workflow's timer", "group", l.group.Name, "error", err)
+		l.Logger.Debug("could not cancel a workflow's timer", "group", l.Group.Name, "error", err)
 	}
 }

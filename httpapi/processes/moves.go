@@ -41,7 +41,7 @@ func (w *moveWatch) find() (moved bool) {
 	}
 	sweeps := map[string]*sweep{}
 	for _, g := range w.Reads.Groups().All() {
-		if w.processesOf(g) == nil {
+		if w.workflows.Of(g) == nil {
 			continue
 		}
 		s, changed := w.sweeps[g.Name], max(g.Begin, g.Matched)
@@ -65,7 +65,7 @@ func (w *moveWatch) find() (moved bool) {
 func (w *moveWatch) look(ctx context.Context) (faults error) {
 	for name, s := range w.sweeps {
 		g := w.Reads.Groups().Find(name)
-		if all := w.processesOf(g); all != nil && !s.isDone() {
+		if all := w.workflows.Of(g); all != nil && !s.isDone() {
 			faults = cmp.Or(w.advance(ctx, g, all, s), faults)
 		}
 	}

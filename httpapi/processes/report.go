@@ -1,12 +1,9 @@
 package processes
 
 import (
-	"fmt"
 	"net/http"
 	"reflect"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/go-json-experiment/json"
 
@@ -59,7 +56,7 @@ func (s *Service) report(x *request.Exchange, name string) error {
 	var all *process.Group
 	err = s.Confirmed(ctx, func() error {
 		g = s.Reads.Groups().Find(name)
-		if all = s.processesOf(g); all == nil {
+		if all = s.workflows.Of(g); all == nil {
 			return request.Problemf(api.CodeInvalidRequest, "group %s runs no processes: define them with PUT /v1/processes/%[1]s", name)
 		}
 		return nil
@@ -70,65 +67,18 @@ func (s *Service) report(x *request.Exchange, name string) error {
 	if err := groups.CheckWork(x, name); err != nil { // check again, because the group may have been defined while the body was being read
 		return err
 	}
-	cache, err := s.cacheFor(x.Schemas) // get the cache before reading, so that data from before an erasure cannot enter a cache created after it
+	cache, err := s.workflows.CacheFor(x.Schemas.String()) // get the cache before reading, so that data from before an erasure cannot enter a cache created after it
 	if err != nil {
 		return err
 	}
-	form, err := s.Converter(ctx, request.ReadOptions{Schemas: x.Schemas})
+	log, err := s.logOf(ctx, x, g)
 	if err != nil {
 		return err
 	}
-	reply, err := process.Report(ctx, &nodeLog{Service: s, x: x, group: g, form: form}, all, &r, cache)
+	reply, err := process.Report(ctx, log, all, &r, cache)
 	if err != nil {
 		return s.ChangeError(err)
 	}
 	x.SetPosition(max(s.Applied(), reply.Last))
 	return x.AnswerJSON(http.StatusOK, &reply)
-}
-
-const (
-	cacheTime = time.Minute // lifetime of the workflow history caches
-	maxCaches = 8           // limit on caches; each distinct set of client schema versions needs one
-)
-
-// caches holds recently read workflow histories, with one cache per set of client schema versions.
-type caches struct {
-	mu    sync.Mutex
-	state string // log ID and versions of the erasure, deletion and schema streams; a change invalidates the caches
-	since time.Time
-	of    map[string]*process.Cache
-}
-
-// cacheFor returns the workflow history cache for schemas. It contains nothing from before the latest erasure, deletion
-// or schema change.
-func (s *Service) cacheFor(schemas request.SchemaNumbers) (*process.Cache, error) {
-	v := s.Reads.View(0)
-	defer v.Close()
-	state := v.LogID()
-	for _, stream := range [...]string{event.StreamErasures, event.StreamDeletions, event.StreamTypes} {
-		version, err := v.Version(stream)
-		if err != nil {
-			return nil, err
-		}
-		state += fmt.Sprint(" ", version)
-	}
-	c, key := &s.caches, schemas.String()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.of == nil || c.state != state || len(c.of) > maxCaches {
-		c.state, c.since, c.of = state, time.Now(), map[string]*process.Cache{}
-	}
-	if c.of[key] == nil {
-		c.of[key] = &process.Cache{}
-	}
-	return c.of[key], nil
-}
-
-// dropOld discards caches older than cacheTime, so that erased data does not linger in memory.
-func (c *caches) dropOld() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if time.Since(c.since) > cacheTime {
-		c.of = nil
-	}
 }

@@ -1,123 +1,18 @@
 package processes
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"sync"
 	"time"
 
-	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/process"
-	"cairn/feature/rows"
+	"cairn/feature/process/nodelog"
 	"cairn/fsm"
 	"cairn/fsm/access"
-	"cairn/fsm/projection"
 	"cairn/internal/sleep"
 )
-
-// fulfilling returns the first state of a read model row between from and through that satisfies row.Where, as
-// [process.Reader] requires. No state up to the returned position checked satisfies the condition, even if err is not
-// nil.
-func (s *Service) fulfilling(ctx context.Context, row *api.ProcessRow, from, through uint64) (found []byte, checked uint64, err error) {
-	condition, err := projection.CompileCondition(row.Where)
-	if err != nil {
-		return nil, 0, &process.Refusal{Reason: err.Error()}
-	}
-	var fault error // error from evaluating the condition on the most recent state
-	err = s.eachState(ctx, row, from, through, func(position uint64, state []byte) bool {
-		holds := false
-		if fault = nil; state != nil {
-			holds, _, fault = condition.Holds(row.Key, state)
-		}
-		if holds {
-			found = bytes.Clone(state)
-		} else {
-			checked = position
-		}
-		return !holds
-	})
-	switch {
-	case errors.Is(err, rows.ErrNoProjection):
-		return nil, 0, &process.Refusal{Reason: "there is no such projection"}
-	case err == nil && fault != nil:
-		return nil, checked, &process.Refusal{Reason: fmt.Sprintf("the condition %s can't be evaluated: %v", row.Where, fault)}
-	}
-	return found, checked, err
-}
-
-// checkedRows records how far the background watcher has scanned the history of each read model row that a workflow
-// waits for, so that a worker's report scans only the remainder.
-type checkedRows struct {
-	mu      sync.Mutex
-	log     string
-	through map[rowSince]uint64 // guarded by mu
-}
-
-// skip returns the position from which the row's history still has to be scanned. through is the end of the scan; 0
-// means the current position.
-func (c *checkedRows) skip(log string, wait rowSince, through uint64) uint64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	checked := c.through[wait]
-	if through > 0 {
-		checked = min(checked, through)
-	}
-	if log != c.log {
-		return wait.from
-	}
-	return max(wait.from, checked)
-}
-
-func (c *checkedRows) set(log string, waits map[string]*rowWait) {
-	through := make(map[rowSince]uint64, len(waits))
-	for _, w := range waits {
-		through[rowSince{w.row, w.since}] = w.from
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.log, c.through = log, through
-}
-
-// Page size limits for reading a row's history.
-const (
-	pageStates = 1000
-	pageBytes  = 1 << 20
-)
-
-// eachState calls visit with each state of a row between two positions, until visit returns false. Position 0 means the
-// current position. A nil state means that the row did not exist.
-func (s *Service) eachState(ctx context.Context, row *api.ProcessRow, from, through uint64, visit func(position uint64, state []byte) bool) error {
-	applied := s.Applied()
-	first, err := s.Rows.Row(ctx, row.Projection, row.Key, rows.Moment{Position: from}, applied)
-	if err != nil && !isNoRow(err) {
-		return err
-	}
-	if !visit(from, first.Row.State) || from == 0 {
-		return nil
-	}
-	through = cmp.Or(through, applied)
-	for more := true; more; {
-		page, err := s.Rows.History(ctx, row.Projection, row.Key, from, pageStates, pageBytes, applied)
-		if err != nil && !isNoRow(err) {
-			return err
-		}
-		for _, e := range page.Entries {
-			if from = e.Position; from > through || !visit(from, e.State) {
-				return nil
-			}
-		}
-		more = page.More
-	}
-	return nil
-}
-
-func isNoRow(err error) bool {
-	return errors.Is(err, rows.ErrNoRow) || errors.Is(err, rows.ErrDeletedPast)
-}
 
 const (
 	// rowsEvery is the polling interval for the read model rows that workflows wait for.
@@ -126,15 +21,9 @@ const (
 	tidyEvery = 120
 )
 
-// rowSince is a condition on a read model row, with the position before which it is known to be false.
-type rowSince struct {
-	row  api.ProcessRow
-	from uint64
-}
-
 // rowWait is a workflow that sleeps until a read model row satisfies a condition.
 type rowWait struct {
-	rowSince
+	nodelog.RowSince
 	since   uint64 // position of the workflow's Waiting event
 	woke    bool   // the wake-up was appended; the entry is kept so that the worker's report can reuse the scan position
 	version uint64 // version of the Waiting event; the wait is over once the stream's version differs
@@ -156,7 +45,7 @@ type rowWatch struct {
 func (s *Service) watch() {
 	w, drops, moves := &rowWatch{Service: s}, &dropWatch{Service: s}, &moveWatch{Service: s}
 	for sleep.For(s.Ending, rowsEvery) == nil {
-		s.caches.dropOld()
+		s.workflows.DropOldCaches()
 		if !s.Reads.Loaded() || len(s.Reads.Groups().All()) == 0 {
 			continue
 		}
@@ -189,17 +78,17 @@ func (w *rowWatch) look(ctx context.Context) error {
 		return err
 	}
 	w.rounds++
-	verdicts := map[rowSince]verdict{}
+	verdicts := map[nodelog.RowSince]verdict{}
 	var faults error
 	for stream, wait := range w.waits {
 		wakes := false
 		if !wait.woke {
-			v, known := verdicts[wait.rowSince]
+			v, known := verdicts[wait.RowSince]
 			if !known {
-				v = w.judge(ctx, wait.rowSince, applied)
-				verdicts[wait.rowSince] = v
+				v = w.judge(ctx, wait.RowSince, applied)
+				verdicts[wait.RowSince] = v
 			}
-			wakes, wait.from, faults = v.wakes, max(wait.from, v.checked), cmp.Or(v.err, faults)
+			wakes, wait.From, faults = v.wakes, max(wait.From, v.checked), cmp.Or(v.err, faults)
 		}
 		if !wakes && w.rounds%tidyEvery != 0 {
 			continue
@@ -215,7 +104,11 @@ func (w *rowWatch) look(ctx context.Context) error {
 			delete(w.waits, stream)
 		}
 	}
-	w.rows.set(w.log, w.waits)
+	through := make(map[nodelog.RowSince]uint64, len(w.waits))
+	for _, wait := range w.waits {
+		through[nodelog.RowSince{Row: wait.Row, From: wait.since}] = wait.From
+	}
+	w.workflows.Checked.Set(w.log, through)
 	if faults == nil {
 		w.checked = applied
 	}
@@ -231,8 +124,8 @@ type verdict struct {
 
 // judge checks whether the awaited row has satisfied its condition. applied is the node's applied position before the
 // check.
-func (w *rowWatch) judge(ctx context.Context, wait rowSince, applied uint64) verdict {
-	state, checked, err := w.fulfilling(ctx, &wait.row, wait.from, 0)
+func (w *rowWatch) judge(ctx context.Context, wait nodelog.RowSince, applied uint64) verdict {
+	state, checked, err := w.workflows.Fulfilling(ctx, &wait.Row, wait.From, 0)
 	switch {
 	case state != nil || errors.As(err, new(*process.Refusal)): // also wake on a permanent error, so that the workflow surfaces it to an operator
 		return verdict{wakes: true, checked: checked}
@@ -248,13 +141,13 @@ func (w *rowWatch) find(ctx context.Context) error {
 	defer v.Close()
 	tagged := event.Filter{Query: event.Query{Items: []event.QueryItem{{Tags: []string{process.RowTag}}}}}
 	return v.Each(ctx, fsm.Selection{Filter: tagged, After: w.through}, func(e *event.Event) (bool, error) {
-		if g := w.processesOf(w.Reads.Groups().Find(event.Category(e.Stream))); g != nil {
+		if g := w.workflows.Of(w.Reads.Groups().Find(event.Category(e.Stream))); g != nil {
 			version, err := v.Version(e.Stream)
 			if err != nil {
 				return false, err
 			}
 			if row, woken := process.RowWait(g, e); row != nil && version == e.Version {
-				w.waits[e.Stream] = &rowWait{rowSince: rowSince{*row, e.Position}, since: e.Position, version: e.Version, by: e.ByNumber, woken: woken}
+				w.waits[e.Stream] = &rowWait{RowSince: nodelog.RowSince{Row: *row, From: e.Position}, since: e.Position, version: e.Version, by: e.ByNumber, woken: woken}
 			}
 		}
 		w.through = e.Position
@@ -277,7 +170,7 @@ func (w *rowWatch) wake(ctx context.Context, wait *rowWait) error {
 	case !w.RequiresTokens():
 	case worker == nil:
 		a.ByNumber = event.ByOperator
-	case w.MayReadProjection(worker, wait.row.Projection), w.isOwnAndGone(worker, wait.row.Projection):
+	case w.MayReadProjection(worker, wait.Row.Projection), w.isOwnAndGone(worker, wait.Row.Projection):
 		a.ByNumber = wait.by
 	default:
 		return nil // the worker may not read the projection, and a wake-up would leak information about the row

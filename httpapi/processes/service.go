@@ -9,8 +9,7 @@ package processes
 import (
 	"sync"
 
-	"cairn/feature/process"
-	"cairn/fsm/group"
+	"cairn/feature/process/nodelog"
 	"cairn/httpapi/appends"
 	"cairn/httpapi/groups"
 	"cairn/httpapi/projections"
@@ -25,33 +24,16 @@ type Service struct {
 	appends     *appends.Service
 	timers      *timers.Service
 	projections *projections.Service
-
-	caches   caches
-	rows     checkedRows
-	watching sync.WaitGroup
+	workflows   *nodelog.Workflows
+	watching    sync.WaitGroup
 }
 
 // New returns a Service and starts the background goroutine that wakes workflows.
-func New(n *request.Node, g *groups.Service, a *appends.Service, t *timers.Service, p *projections.Service) *Service {
-	s := &Service{Node: n, groups: g, appends: a, timers: t, projections: p}
+func New(n *request.Node, w *nodelog.Workflows, g *groups.Service, a *appends.Service, t *timers.Service, p *projections.Service) *Service {
+	s := &Service{Node: n, workflows: w, groups: g, appends: a, timers: t, projections: p}
 	s.watching.Go(s.watch)
 	return s
 }
 
 // Close waits for the background goroutine, which exits once Node.End has been called.
 func (s *Service) Close() { s.watching.Wait() }
-
-// processesOf returns the workflow that consumer group g drives, or nil if g is nil or an ordinary group.
-func (s *Service) processesOf(g *group.Group) *process.Group {
-	if g == nil {
-		return nil
-	}
-	all := process.GroupOf(g.Name, g.Key, g.Match.Types)
-	if all != nil {
-		all.Within, all.Names = g.Match.Within, s.Reads.Catalog().Types().Names
-		all.IgnoredStart = func(position uint64) {
-			s.Logger.Warn("workflow start ignored because its tag was already used", "group", g.Name, "position", position)
-		}
-	}
-	return all
-}

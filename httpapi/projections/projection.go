@@ -140,7 +140,7 @@ func (s *Service) listProjections(x *request.Exchange) error {
 	catalog := s.Reads.Catalog() // use one catalog snapshot, so that a concurrent deletion cannot fail the listing
 	list := []ProjectionStatus{}
 	for _, name := range catalog.Names() {
-		if !request.MayReadIn(catalog, x.Caller, name) {
+		if !rows.MayRead(catalog, x.Caller, name) {
 			continue
 		}
 		status, err := s.StatusOf(catalog, name, shownFailures)

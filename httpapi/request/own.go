@@ -14,6 +14,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/feature/process"
+	"cairn/feature/rows"
 	"cairn/fsm/access"
 	"cairn/fsm/group"
 	"cairn/fsm/projection"
@@ -27,19 +28,7 @@ import (
 
 // MayReadProjection reports whether c may read a projection's rows, either by explicit permission or as its owner.
 func (n *Node) MayReadProjection(c *access.Caller, name string) bool {
-	return MayReadIn(n.Reads.Catalog(), c, name)
-}
-
-// MayReadIn reports whether c may read the named projection as it is defined in catalog.
-func MayReadIn(catalog *projection.Catalog, c *access.Caller, name string) bool {
-	if c.MayReadProjection(name) {
-		return true
-	}
-	live, next := catalog.Find(name)
-	isBeyond := func(g *projection.Generation) bool {
-		return g != nil && c.MissingToRead(g.Definition().Match.Reach()) != ""
-	}
-	return c.MayDefine(name) && (live != nil || next != nil) && !isBeyond(live) && !isBeyond(next)
+	return rows.MayRead(n.Reads.Catalog(), c, name)
 }
 
 // MayWork reports whether c may lease and acknowledge a consumer group's events, either by explicit permission or as

@@ -156,6 +156,12 @@ func (f *Converter) Convert(e *event.Event) (SentEvent, error) {
 	return SentEvent{Event: &f.copy, Upcast: a.Upcast, short: true}, nil
 }
 
+// Converted is like Convert, but returns only the event.
+func (f *Converter) Converted(e *event.Event) (*event.Event, error) {
+	sent, err := f.Convert(e)
+	return sent.Event, err
+}
+
 // upcast converts e to the requested schema version.
 func (f *Converter) upcast(e *event.Event) (SentEvent, error) {
 	if f.Upcasts == nil || e.Erased && !f.Stops || !f.Upcasts.NeedsUpcast(e.Type, e.Schema) {
