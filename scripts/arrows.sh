@@ -44,7 +44,7 @@ allowed() {
     httpapi/ui | httpapi/form | httpapi/apipage | httpapi/openapi) echo event internal client/api ;;
     httpapi/memnode) echo "$core" proof cluster feature ;;
     httpapi/listener) echo httpapi/request ;; # it answers a request without TLS itself
-    httpapi/memserver) echo httpapi httpapi/memnode ;;
+    httpapi/memserver) echo httpapi httpapi/memnode feature/process/waker feature/task ;;
     httpapi/request | httpapi/reads | httpapi/removals | httpapi/groups | httpapi/projections | httpapi/proofs | httpapi/tokens) # one resource knows no other
       echo "$core" proof cluster feature httpapi/request httpapi/form ;;
     httpapi/timers) echo "$core" feature httpapi/request httpapi/form httpapi/groups ;; # timers are in force when groups are
@@ -60,7 +60,7 @@ allowed() {
     jepsen-lite) echo event internal log client client/api client/process proof fsm/access fsm/projection feature/archive feature/backup feature/offline ;; # the checkers fold the log themselves
     bench) echo client event internal fsm/access ;; # how nodes are started, and how the first token is made
     clients) ;;
-    clients/cases) echo event httpapi ;; # it serves a node in memory
+    clients/cases) echo event httpapi feature/process/waker feature/task ;; # it serves a node in memory
     examples) echo event client client/process internal ;; # internal: addresses for the node that their tests start
   esac
 }
@@ -148,6 +148,14 @@ in_handlers() { grep -rnE --include='*.go' --exclude='*_test.go' --exclude-dir={
 while read -r line; do
   complain "a handler must use fsm.Reader instead of the state machine: $line"
 done < <(in_handlers 'fsm\.Machine\b|opts\.Machine\b' | grep -v '^httpapi/server.go:')
+
+# server/node starts the background tasks. The API runs only three goroutines outside requests, and they only read.
+while read -r line; do
+  complain "the API must not start a background task: $line"
+done < <(
+  in_handlers '\.Start[A-Za-z]*\(|task\.(Loop|Runner|NewRunner)\b' | grep -vE 'subscription\.StartHub\(|(pprof|trace)\.Start'
+  in_handlers '\.Go\(|^\s*go ' | grep -E '^[^:]*(service|server|node)\.go:' | grep -vE '\(n\.watch\)|leader\.Run\('
+)
 
 # log/ holds package eventlog; its import says so.
 while read -r line; do

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"cairn/feature/process/waker"
+	"cairn/feature/task"
 	"cairn/httpapi"
 	"cairn/httpapi/memnode"
 	"cairn/httpapi/projections"
@@ -129,9 +131,11 @@ func ServeOn(t testing.TB, store *Node, s *httpapi.Server, l net.Listener, dial 
 		}
 		return s.RequestNode().NewestUpcasts()
 	}
+	waking := waker.Start(task.NewRunner(discard), s.Workflows, s.RequestNode().Cluster, s.RequestNode().Auth)
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()
 	t.Cleanup(func() {
+		waking.Close()
 		plain.CloseIdleConnections()
 		h2c.CloseIdleConnections() // otherwise Shutdown waits a second for HTTP/2 connections
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

@@ -15,6 +15,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"cairn/feature/process/waker"
+	"cairn/feature/task"
 	"cairn/httpapi"
 	"cairn/httpapi/memnode"
 )
@@ -94,7 +96,9 @@ func (s *Server) use(node *memnode.Node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.Node, s.API = node, api
+	waking := waker.Start(task.NewRunner(o.Logger), api.Workflows, o.Cluster, o.Auth)
 	s.t.Cleanup(func() {
+		waking.Close()
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if err := api.Shutdown(ctx); err != nil {

@@ -29,6 +29,7 @@ import (
 	"cairn/feature/archive"
 	"cairn/feature/archive/archiver"
 	"cairn/feature/integrity"
+	"cairn/feature/process/waker"
 	"cairn/feature/removal"
 	"cairn/feature/rows"
 	"cairn/feature/task"
@@ -358,6 +359,7 @@ func (n *Node) startHTTP(context.Context) error {
 		return err
 	}
 	n.server = server
+	n.background = append(n.background, waker.Start(n.tasks, server.Workflows, n.cluster, n.options.API.Auth))
 	n.answers.Store(server)
 	n.serving.Go(func() {
 		if err := server.Serve(n.options.Listener); err != nil {

@@ -23,6 +23,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event"
+	"cairn/feature/process/waker"
+	"cairn/feature/task"
 	"cairn/httpapi"
 	"cairn/httpapi/memnode"
 )
@@ -39,6 +41,7 @@ type cluster struct {
 	mu     sync.Mutex
 	node   *memnode.Node
 	api    *httpapi.Server
+	waker  *task.Loop
 	leader string // URL of the leader; "" = the node does not say
 	faults []*fault
 }
@@ -98,8 +101,10 @@ func (c *cluster) use(n *memnode.Node) error {
 		return errors.Join(err, n.Close())
 	}
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.node, c.api = n, api
+	old := c.waker
+	c.node, c.api, c.waker = n, api, waker.Start(task.NewRunner(api.Workflows.Logger), api.Workflows, n, c.secure)
+	c.mu.Unlock()
+	old.Close()
 	return nil
 }
 
@@ -149,6 +154,7 @@ func (c *cluster) close() error {
 			f.close()
 		}
 	}
+	c.waker.Close()
 	if c.api != nil {
 		errs = append(errs, stop(c.api, c.node))
 	}

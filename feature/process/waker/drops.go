@@ -1,4 +1,4 @@
-package processes
+package waker
 
 import (
 	"context"
@@ -17,10 +17,9 @@ const dropsBack = 100_000
 
 // dropWatch wakes workflows whose parked events an operator has dropped, since nothing else would run them again. If
 // the cause persists, they are parked again. It also records in the log when an event is parked because its leases
-// expired, since the group forgets that once the event is retried or dropped. Every node runs it; deterministic event
-// IDs deduplicate the appends.
+// expired, since the group forgets that once the event is retried or dropped.
 type dropWatch struct {
-	*Service
+	*waker
 	log     string
 	through uint64 // last log position scanned
 }
@@ -36,15 +35,6 @@ func (w *dropWatch) look(ctx context.Context) error {
 	return err
 }
 
-// wakeAsOperator appends a workflow wake-up event as the operator. It is deduplicated if other nodes append it too.
-func (s *Service) wakeAsOperator(ctx context.Context, woken event.Event) error {
-	a := event.Append{Events: []event.Event{woken}}
-	if s.RequiresTokens() {
-		a.ByNumber = event.ByOperator
-	}
-	return s.appendOnce(ctx, &a)
-}
-
 // find scans for new drops and expired leases. It returns the wake-up events to append and the last position scanned.
 func (w *dropWatch) find(ctx context.Context) (wakes []event.Event, through uint64, err error) {
 	v := w.Reads.View(0)
@@ -54,7 +44,7 @@ func (w *dropWatch) find(ctx context.Context) (wakes []event.Event, through uint
 	}
 	needs := removal.NeedsOfProcesses(v)
 	for _, of := range w.Reads.Groups().All() {
-		g := w.workflows.Of(of)
+		g := w.Of(of)
 		if g == nil || through == w.through {
 			continue
 		}

@@ -1,4 +1,4 @@
-package processes
+package waker
 
 import (
 	"cmp"
@@ -9,9 +9,9 @@ import (
 	"cairn/event"
 	"cairn/feature/process"
 	"cairn/feature/process/nodelog"
+	"cairn/feature/rows"
 	"cairn/fsm"
 	"cairn/fsm/access"
-	"cairn/internal/sleep"
 )
 
 const (
@@ -31,10 +31,9 @@ type rowWait struct {
 	woken   event.Event
 }
 
-// rowWatch wakes workflows whose row conditions have become true. Every node runs it; deterministic event IDs
-// deduplicate the appends.
+// rowWatch wakes workflows whose row conditions have become true.
 type rowWatch struct {
-	*Service
+	*waker
 	log     string
 	through uint64              // last log position scanned for new waits
 	checked uint64              // applied position at which all awaited rows were last checked
@@ -42,35 +41,11 @@ type rowWatch struct {
 	rounds  int
 }
 
-func (s *Service) watch() {
-	w, drops, moves := &rowWatch{Service: s}, &dropWatch{Service: s}, &moveWatch{Service: s}
-	for sleep.For(s.Ending, rowsEvery) == nil {
-		s.workflows.DropOldCaches()
-		if !s.Reads.Loaded() || len(s.Reads.Groups().All()) == 0 {
-			continue
-		}
-		ctx, cancel := context.WithTimeout(s.Ending, time.Minute)
-		if moves.find() { // rescan all waits, because those of a temporarily deleted group were skipped
-			w.waits = nil
-		}
-		if err := w.look(ctx); err != nil && s.Ending.Err() == nil {
-			s.Logger.Debug("could not check the rows that workflows wait for", "error", err)
-		}
-		if err := drops.look(ctx); err != nil && s.Ending.Err() == nil {
-			s.Logger.Debug("could not check for dropped workflow events", "error", err)
-		}
-		if err := moves.look(ctx); err != nil && s.Ending.Err() == nil {
-			s.Logger.Debug("could not check for workflows skipped by their group", "error", err)
-		}
-		cancel()
-	}
-}
-
 func (w *rowWatch) look(ctx context.Context) error {
 	if log := w.Reads.LogID(); log != w.log || w.waits == nil {
-		*w = rowWatch{Service: w.Service, log: log, waits: map[string]*rowWait{}}
+		*w = rowWatch{waker: w.waker, log: log, waits: map[string]*rowWait{}}
 	}
-	applied := w.Applied()
+	_, applied := w.Reads.Applied()
 	if applied == w.checked {
 		return nil
 	}
@@ -80,6 +55,7 @@ func (w *rowWatch) look(ctx context.Context) error {
 	w.rounds++
 	verdicts := map[nodelog.RowSince]verdict{}
 	var faults error
+	building := false
 	for stream, wait := range w.waits {
 		wakes := false
 		if !wait.woke {
@@ -87,6 +63,7 @@ func (w *rowWatch) look(ctx context.Context) error {
 			if !known {
 				v = w.judge(ctx, wait.RowSince, applied)
 				verdicts[wait.RowSince] = v
+				building = building || v.building
 			}
 			wakes, wait.From, faults = v.wakes, max(wait.From, v.checked), cmp.Or(v.err, faults)
 		}
@@ -108,8 +85,8 @@ func (w *rowWatch) look(ctx context.Context) error {
 	for _, wait := range w.waits {
 		through[nodelog.RowSince{Row: wait.Row, From: wait.since}] = wait.From
 	}
-	w.workflows.Checked.Set(w.log, through)
-	if faults == nil {
+	w.Checked.Set(w.log, through)
+	if faults == nil && !building {
 		w.checked = applied
 	}
 	return faults
@@ -117,18 +94,21 @@ func (w *rowWatch) look(ctx context.Context) error {
 
 // verdict is the result of checking a row's history against a wait condition.
 type verdict struct {
-	wakes   bool
-	checked uint64 // no state up to this position satisfies the condition
-	err     error
+	wakes    bool
+	building bool   // the row cannot be read until its projection is built, which is not a failure
+	checked  uint64 // no state up to this position satisfies the condition
+	err      error
 }
 
 // judge checks whether the awaited row has satisfied its condition. applied is the node's applied position before the
 // check.
 func (w *rowWatch) judge(ctx context.Context, wait nodelog.RowSince, applied uint64) verdict {
-	state, checked, err := w.workflows.Fulfilling(ctx, &wait.Row, wait.From, 0)
+	state, checked, err := w.Fulfilling(ctx, &wait.Row, wait.From, 0)
 	switch {
 	case state != nil || errors.As(err, new(*process.Refusal)): // also wake on a permanent error, so that the workflow surfaces it to an operator
 		return verdict{wakes: true, checked: checked}
+	case errors.As(err, new(*rows.BuildingError)), errors.Is(err, rows.ErrErasedRow), errors.Is(err, rows.ErrRowsReplaced):
+		return verdict{checked: checked, building: true}
 	case err != nil:
 		return verdict{checked: checked, err: err}
 	}
@@ -141,7 +121,7 @@ func (w *rowWatch) find(ctx context.Context) error {
 	defer v.Close()
 	tagged := event.Filter{Query: event.Query{Items: []event.QueryItem{{Tags: []string{process.RowTag}}}}}
 	return v.Each(ctx, fsm.Selection{Filter: tagged, After: w.through}, func(e *event.Event) (bool, error) {
-		if g := w.workflows.Of(w.Reads.Groups().Find(event.Category(e.Stream))); g != nil {
+		if g := w.Of(w.Reads.Groups().Find(event.Category(e.Stream))); g != nil {
 			version, err := v.Version(e.Stream)
 			if err != nil {
 				return false, err
@@ -167,10 +147,10 @@ func (w *rowWatch) sleeps(stream string, version uint64) (bool, error) {
 func (w *rowWatch) wake(ctx context.Context, wait *rowWait) error {
 	a := event.Append{Events: []event.Event{wait.woken}}
 	switch worker := w.Reads.Access().Numbered(wait.by); {
-	case !w.RequiresTokens():
+	case !w.Reads.AsksCallers(w.auth):
 	case worker == nil:
 		a.ByNumber = event.ByOperator
-	case w.MayReadProjection(worker, wait.Row.Projection), w.isOwnAndGone(worker, wait.Row.Projection):
+	case rows.MayRead(w.Reads.Catalog(), worker, wait.Row.Projection), w.isOwnAndGone(worker, wait.Row.Projection):
 		a.ByNumber = wait.by
 	default:
 		return nil // the worker may not read the projection, and a wake-up would leak information about the row
@@ -181,13 +161,4 @@ func (w *rowWatch) wake(ctx context.Context, wait *rowWait) error {
 // isOwnAndGone reports whether c may define the named projection and no such projection exists.
 func (w *rowWatch) isOwnAndGone(c *access.Caller, name string) bool {
 	return c.MayDefine(name) && w.Reads.Catalog().Newest(name) == nil
-}
-
-// appendOnce proposes an append that other nodes may also propose. An already used event ID counts as success.
-func (s *Service) appendOnce(ctx context.Context, a *event.Append) error {
-	o, err := s.Cluster.Propose(ctx, a)
-	if err == nil && !o.OK() && o.Code != event.IDReused {
-		err = fsm.Refusal(&o)
-	}
-	return err
 }

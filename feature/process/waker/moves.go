@@ -1,4 +1,4 @@
-package processes
+package waker
 
 import (
 	"cmp"
@@ -16,10 +16,9 @@ import (
 const sweptAtOnce = 5_000
 
 // moveWatch wakes workflows after their consumer group was moved (seek), recreated or given different event types,
-// because the group may have lost or skipped their events. Every node runs it; deterministic event IDs deduplicate the
-// appends.
+// because the group may have lost or skipped their events.
 type moveWatch struct {
-	*Service
+	*waker
 	log    string
 	sweeps map[string]*sweep // keyed by consumer group name
 }
@@ -36,12 +35,13 @@ func (s *sweep) isDone() bool { return s.through >= s.changed }
 // find starts a scan for each consumer group that has changed. It reports whether any group was moved or recreated.
 func (w *moveWatch) find() (moved bool) {
 	old := uint64(0) // group changes up to this position long predate this node's first scan and are ignored
-	if log, applied := w.Reads.LogID(), w.Applied(); log != w.log {
+	if log := w.Reads.LogID(); log != w.log {
+		_, applied := w.Reads.Applied()
 		w.log, w.sweeps, old = log, nil, applied-min(applied, dropsBack)
 	}
 	sweeps := map[string]*sweep{}
 	for _, g := range w.Reads.Groups().All() {
-		if w.workflows.Of(g) == nil {
+		if w.Of(g) == nil {
 			continue
 		}
 		s, changed := w.sweeps[g.Name], max(g.Begin, g.Matched)
@@ -65,7 +65,7 @@ func (w *moveWatch) find() (moved bool) {
 func (w *moveWatch) look(ctx context.Context) (faults error) {
 	for name, s := range w.sweeps {
 		g := w.Reads.Groups().Find(name)
-		if all := w.workflows.Of(g); all != nil && !s.isDone() {
+		if all := w.Of(g); all != nil && !s.isDone() {
 			faults = cmp.Or(w.advance(ctx, g, all, s), faults)
 		}
 	}
