@@ -2,26 +2,17 @@ package removals
 
 import (
 	"cmp"
-	"context"
-	"errors"
-	"maps"
 	"net/http"
-	"slices"
 	"time"
 
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/removal"
 	"cairn/fsm"
-	"cairn/fsm/removed"
 	"cairn/httpapi/request"
 )
 
 const pathExpiry = "/v1/expiry/{category}"
-
-// countingTime limits how long a request spends counting expired streams, and how long it searches for projections that
-// prevent disk space from being reclaimed.
-const countingTime = 3 * time.Second
 
 // setExpiry handles PUT /v1/expiry/{category}.
 func (s *Service) setExpiry(x *request.Exchange) error {
@@ -63,7 +54,7 @@ func (s *Service) setExpiry(x *request.Exchange) error {
 		rule.Category, rule.After = category, cmp.Or(rule.After, after)
 	}
 	x.SetPosition(s.Applied())
-	answer, err := s.expiryRule(ctx, rule, countingTime)
+	answer, err := s.remover.ExpiryRule(ctx, rule, removal.CountingTime)
 	if err != nil {
 		return err
 	}
@@ -98,53 +89,15 @@ func (s *Service) listExpiry(x *request.Exchange) error {
 	answer := api.Expiry{Rules: make([]api.ExpiryRule, len(rules)), Held: expiry.StoppedByRestore()}
 	for i := range rules {
 		var err error
-		if answer.Rules[i], err = s.expiryRule(ctx, rules[i], countingTime/time.Duration(len(rules))); err != nil {
+		if answer.Rules[i], err = s.remover.ExpiryRule(ctx, rules[i], removal.CountingTime/time.Duration(len(rules))); err != nil {
 			return err
 		}
 	}
 	var err error
-	if answer.Space, err = s.heldSpace(ctx); err != nil {
+	if answer.Space, err = s.remover.HeldSpace(ctx); err != nil {
 		return err
 	}
 	return x.AnswerJSON(http.StatusOK, &answer)
-}
-
-// expiryRule returns the API representation of rule, with the number of streams that are due for deletion. Counting
-// stops after patience.
-func (s *Service) expiryRule(ctx context.Context, rule removed.ExpiryRule, patience time.Duration) (api.ExpiryRule, error) {
-	search := removal.ExpirySearch{Machine: s.Reads, Rule: rule}
-	now := cmp.Or(s.Now(), s.LogTime())
-	if rule.Set > 0 {
-		now = s.Reads.Expiry().SteadyTimeNow(now) // use the same clock as the leader does when it expires streams
-	}
-	found, err := search.CountExpiring(ctx, now, patience)
-	answer := api.ExpiryRule{
-		Category: rule.Category, After: event.FormatExpiry(rule.After), By: s.Reads.Access().Name(rule.ByNumber),
-		Streams: found.Streams, More: found.More,
-	}
-	if rule.Set > 0 {
-		answer.Set = time.Unix(0, rule.Set).UTC()
-	}
-	for _, reason := range slices.Sorted(maps.Keys(found.Waits)) {
-		answer.Waiting = append(answer.Waiting, api.ExpiryWaiting{Group: reason, Streams: found.Waits[reason]})
-	}
-	return answer, err
-}
-
-// heldSpace returns the projections that prevent payloads of deleted events from being reclaimed. It returns a partial
-// result after countingTime.
-func (s *Service) heldSpace(ctx context.Context) ([]api.ExpirySpace, error) {
-	hurried, cancel := context.WithTimeout(ctx, countingTime)
-	defer cancel()
-	found, err := removal.FindUnreleased(hurried, s.Reads, 0, s.Applied(), countingTime)
-	if err != nil && (ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded)) {
-		return nil, err
-	}
-	all := []api.ExpirySpace{}
-	for _, name := range slices.Sorted(maps.Keys(found.Held)) {
-		all = append(all, api.ExpirySpace{Projection: name, Deletions: found.Held[name]})
-	}
-	return all, nil
 }
 
 // pathCategory returns the validated stream category from the URL path.

@@ -7,16 +7,9 @@ import (
 	"context"
 
 	"cairn/client/api"
+	"cairn/feature/removal"
 	"cairn/httpapi/request"
 )
-
-// Eraser removes erased payloads from the files of all nodes.
-type Eraser interface {
-	// Progress returns this node's progress on the erasures up to position.
-	Progress(position uint64) api.ErasureNode
-	// Others returns the other nodes' progress on the erasure with the given ID.
-	Others(ctx context.Context, id string) []api.ErasureNode
-}
 
 // Processes ends workflows.
 type Processes interface {
@@ -28,12 +21,14 @@ type Processes interface {
 // Service handles erasure, deletion and expiry requests.
 type Service struct {
 	*request.Node
-	signer    request.Signer
-	eraser    Eraser
+	remover   *removal.Remover
 	processes Processes
 }
 
 // New returns a Service for n.
-func New(n *request.Node, signer request.Signer, eraser Eraser, processes Processes) *Service {
-	return &Service{n, signer, eraser, processes}
+func New(n *request.Node, signer request.Signer, eraser removal.Progress, processes Processes) *Service {
+	return &Service{Node: n, processes: processes, remover: &removal.Remover{
+		Requests: n, Reads: n.Reads, Planner: removal.NewPlanner(n.Reads, n.Rows), Eraser: eraser,
+		Propose: n.Cluster.Propose, Attest: signer.Attest, Now: n.Now, LogTime: n.LogTime, Logger: n.Logger,
+	}}
 }

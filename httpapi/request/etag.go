@@ -47,15 +47,5 @@ func (x *Exchange) Tags(name string) (t Tags, err error) {
 
 func (t *Tags) Match(version uint64) bool { return t.Any || slices.Contains(t.Versions, version) }
 
-// Below returns the largest of t.Versions that is less than version, or 0 if there is none.
-func (t *Tags) Below(version uint64) (largest uint64) {
-	for _, v := range t.Versions {
-		if v < version {
-			largest = max(largest, v)
-		}
-	}
-	return largest
-}
-
 // Given reports whether the request has the header.
 func (t *Tags) Given() bool { return t.Any || len(t.Versions) > 0 }

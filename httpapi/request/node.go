@@ -17,7 +17,6 @@ import (
 	"cairn/client/api"
 	"cairn/cluster"
 	"cairn/event"
-	"cairn/feature/removal"
 	"cairn/feature/rows"
 	"cairn/feature/usage"
 	"cairn/fsm"
@@ -149,7 +148,6 @@ type Node struct {
 	Options
 	id []string // value of the Cairn-Node response header
 
-	Planner *removal.Planner
 	Metrics *Metrics
 	Usage   *usage.Book
 	Budget  *Budget
@@ -183,7 +181,6 @@ func NewNode(o Options) *Node {
 	n.Usage = usage.NewBook(func() *access.Registry { return n.Reads.Access() })
 	n.slow.lines = rate.NewLimiter(rate.Every(slowEvery), slowBurst)
 	n.Upcasts = n.NewestUpcasts
-	n.Planner = removal.NewPlanner(o.Reads, n.Rows)
 	n.Turns = newTurns(max(1, runtime.GOMAXPROCS(0)/2), n.Applied) // half of the processors are left for other work
 	n.background.Go(n.watch)
 	return n

@@ -12,17 +12,13 @@ import (
 	"cairn/cluster"
 	"cairn/event"
 	"cairn/feature/rows"
+	"cairn/feature/task"
 	"cairn/fsm"
 	"cairn/fsm/index"
 	"cairn/fsm/projection"
 	"cairn/fsm/projection/schema"
 	eventlog "cairn/log"
 	"cairn/proof"
-)
-
-var (
-	ErrNoErasure = errors.New("no such erasure")
-	ErrNoEvent   = errors.New("there is nothing to erase: no event matches that tag, stream or row")
 )
 
 // NodeProblem maps every known error from the lower layers to a problem. It returns nil for any other error, in which
@@ -39,6 +35,7 @@ func NodeProblem(err error) *Problem {
 	var beyond *schema.BeyondError
 	var missing *schema.MissingError
 	var deleted *fsm.DeletedError
+	var rejected *task.RejectedError
 	is := func(code Code) *Problem { return Problemf(code, "%v", err) }
 	switch {
 	case errors.As(err, new(*cluster.UnknownError)):
@@ -55,10 +52,11 @@ func NodeProblem(err error) *Problem {
 		return Problemf(api.CodeCorrupt, "%v", changed)
 	case errors.Is(err, projection.ErrRow):
 		return is(api.CodeCorrupt)
+	case errors.As(err, &rejected):
+		return is(Code(rejected.Code))
 	case errors.As(err, &deleted):
 		return deletedProblem(deleted)
-	case isAny(err, eventlog.ErrNotFound, cluster.ErrUnknownMember, ErrNoErasure, ErrNoEvent,
-		rows.ErrNoProjection, rows.ErrNoRow, rows.ErrDeletedPast):
+	case isAny(err, eventlog.ErrNotFound, cluster.ErrUnknownMember, rows.ErrNoProjection, rows.ErrNoRow, rows.ErrDeletedPast):
 		return is(api.CodeNotFound)
 	case isAny(err, rows.ErrNotByStream, rows.ErrByStream, rows.ErrTooManyEvents):
 		return is(api.CodeInvalidRequest)

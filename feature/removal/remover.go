@@ -1,28 +1,53 @@
-package removals
+package removal
 
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
+	"time"
 
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/process"
-	"cairn/feature/removal"
+	"cairn/feature/task"
 	"cairn/feature/work"
+	"cairn/fsm"
 	"cairn/fsm/access"
-	"cairn/httpapi/request"
 )
+
+// Progress reports the removal of erased payloads from the files of all nodes.
+type Progress interface {
+	// Progress returns this node's progress on the erasures up to position.
+	Progress(position uint64) api.ErasureNode
+	// Others returns the other nodes' progress on the erasure with the given ID.
+	Others(ctx context.Context, id string) []api.ErasureNode
+}
+
+// Remover plans, commits and reports the removals that clients request. It does not check permissions. It is safe for
+// concurrent use.
+type Remover struct {
+	task.Requests
+	Reads        fsm.Reader
+	Planner      *Planner
+	Eraser       Progress
+	Propose      func(context.Context, *event.Append) (event.Outcome, error)
+	Attest       func(text string) (string, error) // adds this node's signature
+	Now, LogTime func() int64                      // the cluster's clock, and the timestamp that a new event would get
+	Logger       *slog.Logger
+}
 
 const (
 	// namedProcesses is the maximum number of affected workflows that a dry run lists.
 	namedProcesses = 20
 	// wokenAtOnce is the maximum number of workflow wake-up events in one append.
 	wokenAtOnce = 1_000
+	// wakeTimeout limits all wake-ups after one removal.
+	wakeTimeout = 100 * time.Second
 )
 
 // named converts the workflows affected by a removal for a dry-run response. It returns nil if there are none.
-func named(all []removal.NeedingProcess) *api.NeedingProcesses {
+func named(all []NeedingProcess) *api.NeedingProcesses {
 	if len(all) == 0 {
 		return nil
 	}
@@ -34,7 +59,7 @@ func named(all []removal.NeedingProcess) *api.NeedingProcesses {
 }
 
 // namedStarted summarizes workflows for a response.
-func namedStarted(all []removal.StartedProcess) *api.StartedProcesses {
+func namedStarted(all []StartedProcess) *api.StartedProcesses {
 	started := &api.StartedProcesses{Count: len(all)}
 	for _, p := range all[:min(len(all), namedProcesses)] {
 		started.First = append(started.First, api.StartedProcess{Name: p.Group.Name, Process: p.Tag})
@@ -42,27 +67,20 @@ func namedStarted(all []removal.StartedProcess) *api.StartedProcesses {
 	return started
 }
 
-// ender returns a function that ends workflows for the erasure with this ID, on behalf of x's caller.
-func (s *Service) ender(x *request.Exchange, id string) removal.EndProcess {
-	return func(ctx context.Context, name, tag string) (bool, error) {
-		return s.processes.End(ctx, x, name, &api.ProcessCommand{Process: tag, ID: id, Reason: "ended by erasure " + id})
-	}
-}
-
 // wake wakes the workflows whose events were just removed. A workflow that cannot continue without them is then parked,
 // which makes it visible to operators; otherwise it might sleep forever. Failures are only logged, because the removal
 // has already committed.
-func (s *Service) wake(ctx context.Context, all []removal.NeedingProcess) {
+func (s *Remover) wake(ctx context.Context, all []NeedingProcess) {
 	var events []event.Event
 	for _, p := range all {
 		if p.Events {
 			events = append(events, event.Event{Stream: p.Name, Type: p.Name + "." + process.TypeWoken, Data: []byte("null"), Tags: []string{p.Tag}})
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), request.RemovalTimeout) // continue even if the client has disconnected
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), wakeTimeout) // continue even if the client has disconnected
 	defer cancel()
 	for part := range slices.Chunk(events, wokenAtOnce) {
-		o, err := s.Cluster.Propose(ctx, &event.Append{Events: part, ByNumber: access.Of(ctx).Number})
+		o, err := s.Propose(ctx, &event.Append{Events: part, ByNumber: access.Of(ctx).Number})
 		if err == nil && o.Code != event.Accepted {
 			reason, _ := work.FinalRefusal(&o)
 			err = fmt.Errorf("the append was refused: %s", reason)

@@ -1,4 +1,4 @@
-package removals
+package removal
 
 import (
 	"regexp"

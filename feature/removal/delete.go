@@ -1,0 +1,204 @@
+package removal
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"cairn/client/api"
+	"cairn/event"
+	"cairn/feature/task"
+	"cairn/feature/work/dispatch"
+	"cairn/fsm"
+)
+
+// Deletion is a request to delete a stream, or its first versions.
+type Deletion struct {
+	Target   DeleteTarget
+	Versions []uint64 // expected stream versions; empty means any
+	ID       string   // ID of the deletion's final event, derived from the idempotency key; empty without a key
+	By       string   // the requester, as supplied by the client
+	begun    bool     // part of the deletion has already committed
+}
+
+// below returns the largest of r.Versions that is less than version, or 0 if there is none.
+func (r *Deletion) below(version uint64) (largest uint64) {
+	for _, v := range r.Versions {
+		if v < version {
+			largest = max(largest, v)
+		}
+	}
+	return largest
+}
+
+// VersionError reports that a stream is not at a version that a Deletion expects.
+type VersionError struct{ event.Conflict }
+
+func (e *VersionError) Error() string { return e.String() }
+
+// planDeletion finds the committed events that r would delete. version is the stream's current version, or 0 if the
+// stream is already fully deleted.
+func (s *Remover) planDeletion(ctx context.Context, r *Deletion) (plan DeletePlan, version uint64, err error) {
+	if err := s.AwaitCurrent(ctx); err != nil {
+		return plan, 0, err
+	}
+	if version := s.Reads.ClusterVersion(); version < event.ClusterVersionDeletions {
+		return plan, 0, &fsm.RefusedError{Reason: fsm.TooOldToDelete(version)}
+	}
+	if plan, err = PlanDeletion(ctx, s.Reads, r.Target); err != nil {
+		if invalid, ok := errors.AsType[*event.InvalidError](err); ok {
+			err = task.Reject(api.CodeInvalidRequest, "%v", invalid)
+		}
+		return plan, 0, err
+	}
+	// Read the version after planning. A concurrent append then fails the version check, instead of being deleted
+	// without the client's consent.
+	v := s.Reads.View(0)
+	defer v.Close()
+	if version, err = v.Version(r.Target.Stream); err != nil {
+		return plan, 0, err
+	}
+	if version > 0 && len(r.Versions) > 0 && !slices.Contains(r.Versions, version) {
+		earlier, err := s.isDeletion(r.firstID())
+		if err != nil {
+			return plan, 0, err
+		}
+		if r.begun || earlier { // a partly committed deletion must finish, so limit it to the expected version and keep newer events
+			r.Target.Before, r.Versions = cmp.Or(r.Target.Before, r.below(version)+1), nil
+			return s.planDeletion(ctx, r)
+		}
+		return plan, 0, &VersionError{event.Conflict{Kind: event.StreamAtVersion, Stream: r.Target.Stream, Expected: r.Versions[0], Actual: version}}
+	}
+	if version == 0 {
+		had, err := v.WithDeleted().Version(r.Target.Stream)
+		if err == nil && had == 0 {
+			err = task.Reject(api.CodeNotFound, "stream %q does not exist", r.Target.Stream)
+		}
+		return plan, 0, err
+	}
+	return plan, version, nil
+}
+
+// PreviewDeletion performs a dry run of a deletion.
+func (s *Remover) PreviewDeletion(ctx context.Context, r *Deletion) (api.DeletionPlan, error) {
+	p, version, err := s.planDeletion(ctx, r)
+	if err == nil {
+		err = DescribeDeletion(ctx, s.Reads, &p)
+	}
+	if err != nil {
+		return api.DeletionPlan{}, err
+	}
+	positions, err := p.Positions()
+	if err != nil {
+		return api.DeletionPlan{}, err
+	}
+	needing, err := NeedingDeleted(ctx, s.Reads, r.Target)
+	if err != nil {
+		return api.DeletionPlan{}, err
+	}
+	groups, err := dispatch.GroupsWith(ctx, s.Reads, positions)
+	return api.DeletionPlan{
+		Stream: r.Target.Stream, Version: version, Events: p.Events, Bytes: p.Bytes, Keeping: p.Keeping, Ending: p.Ending, Groups: groups,
+		Processes: named(needing),
+	}, err
+}
+
+// deletionTries is the maximum number of attempts for a deletion that conflicts with concurrent appends.
+const deletionTries = 20
+
+// Delete commits a deletion and waits until this node hides the events. It can be retried after any error. A retry with
+// the same idempotency key does not delete events appended since the first deletion.
+func (s *Remover) Delete(ctx context.Context, r *Deletion) (api.Deletion, error) {
+	done := api.Deletion{Stream: r.Target.Stream}
+	for tries := 1; ; tries++ {
+		plan, _, err := s.planDeletion(ctx, r)
+		// Check for a duplicate after planning. If an earlier attempt commits later than this check, Apply rejects the
+		// stale plan.
+		if repeated, lost := s.isDeletion(r.ID); repeated || lost != nil {
+			plan, err = DeletePlan{}, lost
+		}
+		if err != nil {
+			return done, err
+		}
+		var needing []NeedingProcess
+		if plan.Events > 0 {
+			if needing, err = NeedingDeleted(ctx, s.Reads, r.Target); err != nil {
+				return done, err
+			}
+		}
+		before := done.Events
+		err = s.commitDeletion(ctx, &plan, r, &done)
+		if done.Events > before || err != nil && !errors.As(err, new(*fsm.RefusedError)) { // wake workflows now, because a retry may find nothing left to delete
+			s.wake(ctx, needing)
+		}
+		if refused, ok := errors.AsType[*fsm.RefusedError](err); ok && refused.Transient && tries < deletionTries {
+			r.begun = done.Events > 0
+			continue // something was appended to the stream
+		}
+		if err != nil {
+			return done, err
+		}
+		v := s.Reads.View(0)
+		defer v.Close()
+		done.First, err = v.First(r.Target.Stream)
+		return done, err
+	}
+}
+
+// firstID returns the ID of the first event of a multi-part deletion, or "" if there is no idempotency key.
+func (r *Deletion) firstID() string {
+	if r.ID == "" {
+		return ""
+	}
+	return r.ID + "-first"
+}
+
+// isDeletion reports whether the $deletions stream contains an event with the given ID.
+func (s *Remover) isDeletion(id string) (bool, error) {
+	if id == "" {
+		return false, nil
+	}
+	v := s.Reads.View(0)
+	defer v.Close()
+	_, known, err := v.Lookup(id, event.StreamDeletions)
+	return known, err
+}
+
+// commitDeletion commits the plan's commands and counts the deleted events in done. With an idempotency key, the first
+// and last commands get deterministic event IDs.
+func (s *Remover) commitDeletion(ctx context.Context, plan *DeletePlan, r *Deletion, done *api.Deletion) error {
+	commands, err := plan.Commands(event.History{Log: s.Reads.LogID(), Ancestors: s.Reads.Ancestors()}, r.By, "")
+	if err != nil {
+		return err
+	}
+	begun, err := s.isDeletion(r.firstID())
+	if err != nil {
+		return err
+	}
+	for i, c := range commands {
+		e := &c.Append.Events[0]
+		switch {
+		case r.ID == "":
+		case i == len(commands)-1:
+			e.ID, e.IDChosen = r.ID, true
+		case i == 0 && !begun:
+			e.ID, e.IDChosen = r.firstID(), true
+		}
+		body, err := event.DecodeDeletion(e)
+		if err != nil {
+			return err
+		}
+		if _, err := s.Commit(ctx, c); err != nil {
+			return err
+		}
+		for i := range body.Streams {
+			positions, err := body.Streams[i].Events()
+			if err != nil {
+				return err
+			}
+			done.Events += uint64(len(positions))
+		}
+	}
+	return nil
+}

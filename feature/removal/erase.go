@@ -1,0 +1,195 @@
+package removal
+
+import (
+	"context"
+
+	"cairn/client/api"
+	"cairn/event"
+	"cairn/feature/task"
+	"cairn/feature/work/dispatch"
+	"cairn/fsm"
+)
+
+// planErasure finds the committed events whose payloads an erasure would remove.
+func (s *Remover) planErasure(ctx context.Context, r api.ErasureRequest) (ErasePlan, error) {
+	if err := s.AwaitCurrent(ctx); err != nil {
+		return ErasePlan{}, err
+	}
+	if version := s.Reads.ClusterVersion(); version < event.ClusterVersionErasure {
+		return ErasePlan{}, &fsm.RefusedError{Reason: fsm.TooOldToErase(version)}
+	}
+	return s.Planner.PlanErasure(ctx, targetOf(&r))
+}
+
+func targetOf(r *api.ErasureRequest) EraseTarget {
+	return EraseTarget{
+		Positions: r.Positions, Streams: AskedFor(r.Stream, r.Streams), Tags: AskedFor(r.Tag, r.Tags), Projection: r.Projection, Row: r.Row,
+		WholeStreams: r.WholeStreams, Processes: r.EndProcesses,
+	}
+}
+
+// AskedFor merges a singular request field, such as "tag", with its plural counterpart.
+func AskedFor(one string, more []string) []string {
+	if one == "" {
+		return more
+	}
+	return append([]string{one}, more...)
+}
+
+// PreviewErasure performs a dry run of an erasure.
+func (s *Remover) PreviewErasure(ctx context.Context, r api.ErasureRequest) (api.ErasurePlan, error) {
+	p, err := s.planErasure(ctx, r)
+	if err != nil {
+		return api.ErasurePlan{}, err
+	}
+	plan := api.ErasurePlan{
+		Log:    s.Reads.LogID(),
+		Events: len(p.Positions), Erased: p.Erased, Bytes: p.Bytes, Streams: len(p.Streams), Projections: p.Projections,
+		Identifying: identifying(p.Streams, p.Tags, p.IDs), Whole: p.Whole, Started: namedStarted(p.Unfinished()),
+	}
+	if n := len(p.Positions); n > 0 {
+		plan.First, plan.Last = p.Positions[0], p.Positions[n-1]
+	}
+	if plan.Groups, err = dispatch.GroupsWith(ctx, s.Reads, p.Positions); err != nil {
+		return plan, err
+	}
+	needing, err := NeedingErased(ctx, s.Reads, p.Positions)
+	if err != nil {
+		return plan, err
+	}
+	plan.Processes = named(p.Continuing(needing))
+	tried, err := s.Planner.TryErasure(ctx, &p)
+	plan.Mixed, plan.Related, plan.Tagged, plan.MoreLeft = tried.Mixed, tried.Related, tried.Tagged, tried.More
+	if row := tried.Changed; row != nil {
+		plan.Changed = &api.ChangedRow{Projection: row.Projection, Key: row.Key, Before: row.Before, After: row.After}
+	}
+	for _, row := range tried.Stops {
+		plan.Stops = append(plan.Stops, api.StoppedRow{
+			Projection: row.Projection, Guarding: row.Guarding, FailedRow: api.FailedRow(row.FailedRow),
+		})
+	}
+	return plan, err
+}
+
+// Erase commits an erasure and waits until this node hides the payloads. done is false if nothing was left to
+// erase. It can be retried after any error.
+func (s *Remover) Erase(ctx context.Context, r api.ErasureRequest, id string, end EndProcess) (e api.Erasure, done bool, err error) {
+	p, err := s.planErasure(ctx, r)
+	if err == nil && len(p.Started) > 0 { // an invalid request must not end any workflow
+		_, err = s.erasurePart(&r, &p, id, []uint64{p.Through})
+	}
+	if err != nil {
+		return api.Erasure{}, false, err
+	}
+	earlier, err := s.resumed(id, r.Reason, &p)
+	if err != nil {
+		return api.Erasure{}, false, err
+	}
+	ended, err := s.Planner.EndProcesses(ctx, &p, end)
+	if err != nil {
+		return api.Erasure{}, false, err
+	}
+	if len(p.Positions) == 0 {
+		if e, err = s.Erasure(ctx, id, true); err != nil { // not a retry of an erasure with this ID, so report the one that already covers the events
+			e, err = s.erasureAt(p.Last)
+		}
+		if err == nil {
+			e.Whole, e.Processes = p.WholeStreams(), named(p.Continuing(nil))
+			err = s.addRemaining(ctx, &e, &r, &p, earlier)
+		}
+		return e, false, err
+	}
+	needing, err := NeedingErased(ctx, s.Reads, p.Positions)
+	if err != nil {
+		return api.Erasure{}, false, err
+	}
+	defer s.wake(ctx, needing) // even after an error, because a retry would not find the events that were already erased
+	at, err := s.eraseAll(ctx, &r, &p, id)
+	if err != nil {
+		return api.Erasure{}, false, err
+	}
+	// Matching events may have been appended during planning, for example by an agent that repeats earlier data. Erase
+	// those too.
+	meanwhile, err := s.Planner.PlanErasure(ctx, p.Meanwhile(at))
+	if err != nil {
+		return api.Erasure{}, false, err
+	}
+	endedMeanwhile, err := s.Planner.EndProcesses(ctx, &meanwhile, end)
+	if err == nil && len(meanwhile.Positions) > 0 {
+		_, err = s.eraseAll(ctx, &r, &meanwhile, id)
+	}
+	if err != nil {
+		return api.Erasure{}, false, err
+	}
+	if e, err = s.Erasure(ctx, id, true); err != nil {
+		return api.Erasure{}, false, err
+	}
+	e.Identifying = identifying(p.Streams, p.Tags, p.IDs)
+	e.Whole, e.Processes = meanwhile.WholeStreams(), named(meanwhile.Continuing(p.Continuing(needing)))
+	if r.EndProcesses {
+		e.Ended = namedStarted(append(ended, endedMeanwhile...))
+	}
+	err = s.addRemaining(ctx, &e, &r, &p, earlier)
+	return e, true, err
+}
+
+// eraseAll commits the planned erasure as one or more system events and returns the position of the last one.
+func (s *Remover) eraseAll(ctx context.Context, r *api.ErasureRequest, p *ErasePlan, id string) (at uint64, err error) {
+	for _, positions := range p.Parts() {
+		body, err := s.erasurePart(r, p, id, positions)
+		if err != nil {
+			return 0, err
+		}
+		o, err := s.Change(ctx, event.StreamErasures, event.TypePayloadsErased, body)
+		if err != nil {
+			return 0, err
+		}
+		at = o.Last
+	}
+	return at, nil
+}
+
+// erasurePart builds and validates the system event that erases positions.
+func (s *Remover) erasurePart(r *api.ErasureRequest, p *ErasePlan, id string, positions []uint64) (event.PayloadsErased, error) {
+	body := event.PayloadsErased{
+		Erasure: id, Reason: r.Reason, By: r.By, Stream: r.Stream, Tag: r.Tag, Streams: r.Streams, Tags: r.Tags,
+		Positions: positions, Projections: p.Projections, Through: p.Through,
+	}
+	if s.Reads.ClusterVersion() >= event.ClusterVersionNamedErasures {
+		body.History = event.History{Log: s.Reads.LogID(), Ancestors: s.Reads.Ancestors()}
+	}
+	return body, body.Check()
+}
+
+// resumed returns the erasure that a request with this ID resumes, or nil if the ID is new. It rejects a request that
+// reuses the idempotency key of another one.
+func (s *Remover) resumed(id, reason string, p *ErasePlan) (*RecordedErasure, error) {
+	earlier, err := s.Planner.Recorded(id)
+	if earlier != nil && !earlier.IsResumedBy(p, reason) {
+		return nil, task.Reject(api.CodeIDReused,
+			"this Idempotency-Key belongs to erasure %s, which selected other events or had another reason: this request erased nothing; use a new key", id)
+	}
+	return earlier, err
+}
+
+// addRemaining records in e the unfinished workflows and the related data that remain after p. earlier is the erasure
+// that r resumed, or nil.
+func (s *Remover) addRemaining(ctx context.Context, e *api.Erasure, r *api.ErasureRequest, p *ErasePlan, earlier *RecordedErasure) error {
+	if earlier != nil && r.Row != "" {
+		again, whole, err := s.Planner.PlanAgain(ctx, earlier, p)
+		if err != nil {
+			return err
+		}
+		p, e.Whole = &again, whole
+		if e.Processes == nil {
+			e.Processes = named(p.Continuing(nil))
+		}
+	}
+	// Clients verify an erasure by row from this response, so a count of zero distinguishes it from an older node's.
+	if unfinished := p.Unfinished(); len(unfinished) > 0 || r.Row != "" {
+		e.Started = namedStarted(unfinished)
+	}
+	left, err := s.Planner.FindLeft(ctx, p) // the lists are only advice, so an error just marks them as incomplete
+	e.Mixed, e.Related, e.Tagged, e.MoreLeft = left.Mixed, left.Related, left.Tagged, left.More || err != nil
+	return nil
+}

@@ -1,0 +1,57 @@
+package removal
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"cairn/client/api"
+	"cairn/event"
+	"cairn/fsm/removed"
+)
+
+// CountingTime limits how long a request spends counting expired streams, and how long it searches for projections that
+// prevent disk space from being reclaimed.
+const CountingTime = 3 * time.Second
+
+// ExpiryRule returns the API representation of rule, with the number of streams that are due for deletion. Counting
+// stops after patience.
+func (s *Remover) ExpiryRule(ctx context.Context, rule removed.ExpiryRule, patience time.Duration) (api.ExpiryRule, error) {
+	search := ExpirySearch{Machine: s.Reads, Rule: rule}
+	now := cmp.Or(s.Now(), s.LogTime())
+	if rule.Set > 0 {
+		now = s.Reads.Expiry().SteadyTimeNow(now) // use the same clock as the leader does when it expires streams
+	}
+	found, err := search.CountExpiring(ctx, now, patience)
+	answer := api.ExpiryRule{
+		Category: rule.Category, After: event.FormatExpiry(rule.After), By: s.Reads.Access().Name(rule.ByNumber),
+		Streams: found.Streams, More: found.More,
+	}
+	if rule.Set > 0 {
+		answer.Set = time.Unix(0, rule.Set).UTC()
+	}
+	for _, reason := range slices.Sorted(maps.Keys(found.Waits)) {
+		answer.Waiting = append(answer.Waiting, api.ExpiryWaiting{Group: reason, Streams: found.Waits[reason]})
+	}
+	return answer, err
+}
+
+// HeldSpace returns the projections that prevent payloads of deleted events from being reclaimed. It returns a partial
+// result after CountingTime.
+func (s *Remover) HeldSpace(ctx context.Context) ([]api.ExpirySpace, error) {
+	hurried, cancel := context.WithTimeout(ctx, CountingTime)
+	defer cancel()
+	_, applied := s.Reads.Applied()
+	found, err := FindUnreleased(hurried, s.Reads, 0, applied, CountingTime)
+	if err != nil && (ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded)) {
+		return nil, err
+	}
+	all := []api.ExpirySpace{}
+	for _, name := range slices.Sorted(maps.Keys(found.Held)) {
+		all = append(all, api.ExpirySpace{Projection: name, Deletions: found.Held[name]})
+	}
+	return all, nil
+}
