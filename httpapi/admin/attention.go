@@ -102,14 +102,14 @@ func (s *Service) addGroups(ctx context.Context, a *api.Attention) error {
 	for after, more := "", true; more; {
 		var groups []dispatch.Counted
 		err := s.Turns.Run(ctx, func() (err error) {
-			groups, more, err = dispatch.States(ctx, s.Reads, after, request.MaxRows, s.LogTime())
+			groups, more, err = dispatch.States(ctx, s.Reads, after, request.MaxRows, s.LogTime(), nil)
 			return err
 		}, func() error { return nil })
 		if err != nil {
 			return err
 		}
 		for i := range groups {
-			g, err := s.groups.FormOf(ctx, &groups[i])
+			g, err := s.groups.Describe(ctx, &groups[i])
 			if err != nil {
 				return err
 			}

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
+	"cairn/feature/work"
 	"cairn/fsm"
-	"cairn/httpapi/groups"
 	"cairn/httpapi/projections"
 	"cairn/httpapi/request"
 	"cairn/snapshot"
@@ -41,7 +41,7 @@ type Options struct {
 type Service struct {
 	*request.Node
 	options     Options
-	groups      *groups.Service      // supplies consumer group status for GET /v1/attention
+	groups      *work.Groups         // supplies consumer group status for GET /v1/attention
 	projections *projections.Service // supplies projection status for GET /v1/attention
 
 	allMetrics http.Handler // serves Options.Metrics plus the per-token metrics
@@ -53,7 +53,7 @@ type Service struct {
 }
 
 // New returns a Service for n.
-func New(n *request.Node, o Options, groups *groups.Service, projections *projections.Service) *Service {
+func New(n *request.Node, o Options, groups *work.Groups, projections *projections.Service) *Service {
 	return &Service{
 		Node: n, options: o, groups: groups, projections: projections, fileRate: newRate(o.FileRate), snapshots: semaphore.NewWeighted(1),
 		allMetrics: withTokens(n, o.Metrics),

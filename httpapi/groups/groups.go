@@ -9,9 +9,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/client/api"
 	"cairn/event"
@@ -225,13 +222,15 @@ func (s *Service) listGroups(x *request.Exchange) error {
 		return err
 	}
 	ctx := x.Within(request.MaxTimeout)
-	groups, more, err := s.visibleStates(ctx, x, after, limit)
+	groups, more, err := dispatch.States(ctx, s.Reads, after, limit, s.LogTime(), func(g *group.Group) bool {
+		return seesAllGroups(x) || x.Caller.MayWork(g.Name) || request.OwnsGroup(x.Caller, g)
+	})
 	if err != nil {
 		return err
 	}
 	page := api.Groups{Groups: make([]api.Group, len(groups)), Held: s.Reads.Groups().StoppedByRestore()}
 	for i := range groups {
-		if page.Groups[i], err = s.FormOf(ctx, &groups[i]); err != nil {
+		if page.Groups[i], err = s.work.Describe(ctx, &groups[i]); err != nil {
 			return err
 		}
 	}
@@ -252,12 +251,12 @@ func (s *Service) answerGroup(ctx context.Context, x *request.Exchange, status i
 	if err != nil {
 		return err
 	}
-	form, err := s.FormOf(ctx, &dispatch.Counted{Group: g, State: state})
+	form, err := s.work.Describe(ctx, &dispatch.Counted{Group: g, State: state})
 	if err != nil {
 		return err
 	}
 	if state.Delayed > 0 {
-		if form.Delays, err = s.delays(ctx, g, s.LogTime(), maxDelays); err != nil {
+		if form.Delays, err = s.work.Delays(ctx, g, s.LogTime(), maxDelays); err != nil {
 			return err
 		}
 		for i := range form.Delays {
@@ -267,26 +266,4 @@ func (s *Service) answerGroup(ctx context.Context, x *request.Exchange, status i
 		}
 	}
 	return x.AnswerJSON(status, &form)
-}
-
-// FormOf converts a consumer group and its state to the API representation.
-func (s *Service) FormOf(ctx context.Context, g *dispatch.Counted) (api.Group, error) {
-	state := &g.State
-	a := api.Group{
-		Name: g.Name, Defined: g.Defined, After: g.After, Cursor: state.Cursor, Paused: g.Paused(s.LogTime()), Held: s.Reads.Groups().StoppedByRestore(),
-		UnderWay: state.UnderWay, Waiting: state.Waiting, Parked: state.Parked, Delayed: state.Delayed, First: state.First,
-		Warnings: g.Warnings(),
-	}
-	if err := json.Unmarshal(g.Canonical(), &a.GroupDefinition); err != nil {
-		return a, err
-	}
-	if state.Oldest > 0 {
-		a.Oldest = time.Unix(0, state.Oldest).UTC()
-	}
-	attendance, err := dispatch.AttendanceOf(ctx, s.Reads, g.Group, s.LogTime())
-	if attendance.Worker != "" {
-		a.LastWorker = &api.LastWorker{Name: attendance.Worker, Time: time.Unix(0, attendance.At).UTC()}
-	}
-	a.Unattended = attendance.Missing && state.UnderWay == 0
-	return a, err
 }

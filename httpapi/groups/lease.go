@@ -9,15 +9,13 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/feature/work"
 	"cairn/feature/work/dispatch"
 	"cairn/fsm"
 	"cairn/fsm/group"
 	"cairn/httpapi/request"
 	"cairn/internal/idempotency"
-	"cairn/internal/sleep"
 )
-
-const maxWork = 1_000 // maximum number of events per lease, and of results per settle request
 
 // lease handles POST /v1/groups/{name}/lease.
 func (s *Service) lease(x *request.Exchange, name string) error {
@@ -70,36 +68,17 @@ func (s *Service) take(x *request.Exchange, name string, want dispatch.Request, 
 	polling, stop := context.WithCancelCause(x.Within(wait + request.AppendTimeout))
 	defer stop(nil)
 	defer context.AfterFunc(x.Ending, func() { stop(nil) })()
-	switch key := (waitKey{name, want.ID}); {
-	case want.ID == "":
-	case wait == 0:
-		s.waits.withdraw(polling, key)
-	default:
-		r, overtaken := s.waits.begin(key, stop)
-		defer s.waits.end(r)
-		if overtaken { // the worker may have stopped, or may just be reusing the key after an empty response
-			pause := min(wait, overtakenPause)
-			if wait -= pause; sleep.For(polling, pause) != nil {
-				return nil, endReason(x)
-			}
-		}
-	}
-	l, err := s.queue.Lease(polling, name, want, wait)
+	l, err := s.work.Lease(polling, stop, name, want, wait)
 	if l != nil {
 		return l, nil
 	}
-	if x.EndReason() != nil || x.Ending.Err() != nil || errors.Is(context.Cause(polling), errWithdrawn) {
-		return nil, endReason(x)
+	if p := x.EndReason(); p != nil {
+		return nil, p
+	}
+	if x.Ending.Err() != nil {
+		return nil, nil
 	}
 	return nil, err
-}
-
-// endReason returns x.EndReason as an error, avoiding a non-nil interface that holds a nil pointer.
-func endReason(x *request.Exchange) error {
-	if p := x.EndReason(); p != nil {
-		return p
-	}
-	return nil
 }
 
 // LeaseMember decodes one JSON field of a lease request into want or wait.
@@ -126,14 +105,14 @@ func decodeWorker(d *event.Decoder, to *string) error {
 	return err
 }
 
-// decodeCount decodes a number of events between 1 and maxWork.
+// decodeCount decodes a number of events between 1 and work.MaxEvents.
 func decodeCount(d *event.Decoder, to *int) error {
 	var n uint32
 	if err := d.Uint32(&n); err != nil {
 		return err
 	}
-	if n < 1 || n > maxWork {
-		return errors.New("must be 1 to " + strconv.Itoa(maxWork))
+	if n < 1 || n > work.MaxEvents {
+		return errors.New("must be 1 to " + strconv.Itoa(work.MaxEvents))
 	}
 	*to = int(n)
 	return nil
@@ -172,7 +151,7 @@ func (s *Service) deliver(x *request.Exchange, g *group.Group, l *dispatch.Lease
 	if err != nil {
 		d.returned = d.all
 	}
-	s.returnEvents(ctx, g, d.returned)
+	s.work.Release(ctx, g, d.returned)
 	if err != nil {
 		return err
 	}

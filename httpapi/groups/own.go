@@ -4,8 +4,6 @@ import (
 	"context"
 
 	"cairn/client/api"
-	"cairn/feature/work/dispatch"
-	"cairn/fsm"
 	"cairn/fsm/group"
 	"cairn/httpapi/request"
 	"cairn/internal/pattern"
@@ -121,28 +119,6 @@ func (s *Service) checkDefinition(x *request.Exchange, name string, old *group.G
 		names = append(names, g.Name)
 	}
 	return x.Access.CheckShare("groups", name, names, groupsShare)
-}
-
-// visibleStates is like dispatch.States, but returns only the groups that the caller may see.
-func (s *Service) visibleStates(ctx context.Context, x *request.Exchange, after string, limit int) (all []dispatch.Counted, more bool, err error) {
-	if seesAllGroups(x) {
-		return dispatch.States(ctx, s.Reads, after, limit, s.LogTime())
-	}
-	due := fsm.PageEnd(ctx)
-	for _, g := range s.Reads.Groups().All() {
-		if g.Name <= after || !x.Caller.MayWork(g.Name) && !request.OwnsGroup(x.Caller, g) {
-			continue
-		}
-		if len(all) == limit || len(all) > 0 && due() {
-			return all, true, nil
-		}
-		state, err := dispatch.StateOf(ctx, s.Reads, g, s.LogTime())
-		if err != nil {
-			return nil, false, err
-		}
-		all = append(all, dispatch.Counted{Group: g, State: state})
-	}
-	return all, false, nil
 }
 
 func errNoGroup(name string) error {

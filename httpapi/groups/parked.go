@@ -3,7 +3,6 @@ package groups
 import (
 	"context"
 	"net/http"
-	"slices"
 	"strconv"
 	"time"
 
@@ -81,60 +80,30 @@ func (s *Service) decideParked(x *request.Exchange, name string) error {
 		return err
 	}
 	decided := api.ParkedDecided{}
-	next := chunks(positions)
-	if all {
-		next = s.allParked(ctx, g, result == event.ResultRedo)
-	}
-	for {
-		chunk, err := next()
-		if err != nil {
-			return err
-		}
-		if len(chunk) == 0 {
-			break
-		}
-		n, err := s.decideChunk(ctx, g, chunk, result)
+	decide := func(positions []uint64) error {
+		n, err := s.Decide(ctx, g, positions, result)
 		if err != nil {
 			return s.ChangeError(err)
 		}
 		decided.Events += n
+		return nil
+	}
+	if all {
+		err = s.work.EachParked(ctx, g, result == event.ResultRedo, decide)
+	} else {
+		err = decide(positions)
+	}
+	if err != nil {
+		return err
 	}
 	x.SetPosition(s.Applied())
 	return x.AnswerJSON(http.StatusOK, &decided)
 }
 
-// chunks returns an iterator over positions in batches that each fit in one append.
-func chunks(positions []uint64) func() ([]uint64, error) {
-	return func() ([]uint64, error) {
-		chunk := positions[:min(maxWork, len(positions))]
-		positions = positions[len(chunk):]
-		return chunk, nil
-	}
-}
-
-// allParked returns an iterator over batches of the positions of g's parked events, followed by its delayed events if
-// delayed is true. An event that is parked again during the iteration is not repeated.
-func (s *Service) allParked(ctx context.Context, g *group.Group, delayed bool) func() ([]uint64, error) {
-	after := uint64(0)
-	ended := map[uint64]bool{} // delayed events already returned, in case a worker delays them again
-	return func() (chunk []uint64, err error) {
-		v := s.Reads.View(0)
-		defer v.Close()
-		err = group.EachParked(v.State(), g, after, func(p group.Parked) (bool, error) {
-			chunk, after = append(chunk, p.Position), p.Position
-			return len(chunk) < maxWork, nil
-		})
-		if len(chunk) > 0 || err != nil || !delayed {
-			return chunk, err
-		}
-		all, err := dispatch.Delayed(ctx, s.Reads, g, s.LogTime(), maxWork+len(ended))
-		for i := range all {
-			if at := all[i].Event.Position; !ended[at] && len(chunk) < maxWork {
-				chunk, ended[at] = append(chunk, at), true
-			}
-		}
-		return chunk, err
-	}
+// Decide calls [work.Groups.Decide] and invalidates cached status, even if the outcome is unknown.
+func (s *Service) Decide(ctx context.Context, g *group.Group, positions []uint64, result string) (int, error) {
+	defer s.Decisions.Add(1)
+	return s.work.Decide(ctx, g, positions, result)
 }
 
 // listDelayed handles GET /v1/groups/{name}/delayed.
@@ -152,7 +121,7 @@ func (s *Service) listDelayed(x *request.Exchange, name string) error {
 	}
 	page := api.DelayedEvents{}
 	more := false
-	if page.Delayed, more, err = s.delayedPage(ctx, g, after, limit); err != nil {
+	if page.Delayed, more, err = s.work.DelayedPage(ctx, g, after, limit); err != nil {
 		return err
 	}
 	if more {
@@ -161,70 +130,5 @@ func (s *Service) listDelayed(x *request.Exchange, name string) error {
 	return x.AnswerJSON(http.StatusOK, &page)
 }
 
-// delayedPage returns a page of the events whose redelivery time is later than after, and whether there are more.
-// Events with the same redelivery time are never split across pages, even if that exceeds limit.
-func (s *Service) delayedPage(ctx context.Context, g *group.Group, after int64, limit int) (page []api.DelayedEvent, more bool, err error) {
-	for most := limit + 1; ; most *= 2 {
-		page, err = s.delays(ctx, g, max(after, s.LogTime()), most)
-		if err != nil || len(page) < most {
-			return page, false, err
-		}
-		last := page[most-1].Until
-		if end := slices.IndexFunc(page, func(e api.DelayedEvent) bool { return e.Until.Equal(last) }); end > 0 {
-			return page[:end], true, nil
-		}
-	}
-}
-
 // maxDelays is the maximum number of delayed events listed in a consumer group's status.
 const maxDelays = 100
-
-// delays returns the API representation of g's events whose redelivery time is later than after.
-func (s *Service) delays(ctx context.Context, g *group.Group, after int64, limit int) ([]api.DelayedEvent, error) {
-	all, err := dispatch.Delayed(ctx, s.Reads, g, after, limit)
-	forms := make([]api.DelayedEvent, len(all))
-	for i := range all {
-		e := &all[i]
-		forms[i] = api.DelayedEvent{
-			Position: e.Event.Position, Stream: e.Event.Stream, Type: e.Event.Type, Key: e.ID.Key,
-			Attempts: e.Attempts, Until: time.Unix(0, e.Until).UTC(), Reason: e.Reason,
-		}
-	}
-	return forms, err
-}
-
-// setParkedKeys fills in each result's ordering key, which is needed to locate a delayed event.
-func (s *Service) setParkedKeys(g *group.Group, results []event.Result) error {
-	v := s.Reads.View(0).WithDeleted()
-	defer v.Close()
-	for i := range results {
-		if results[i].Position == 0 || results[i].Position > v.Position() {
-			continue // an event that does not exist cannot be parked or delayed
-		}
-		e, err := v.Event(results[i].Position)
-		if err != nil {
-			return err
-		}
-		results[i].Key = g.IDOf(&e).Key
-	}
-	return nil
-}
-
-// decideChunk retries or drops the events at positions in one command, and returns how many were affected.
-func (s *Service) decideChunk(ctx context.Context, g *group.Group, positions []uint64, result string) (n int, err error) {
-	results := make([]event.Result, len(positions))
-	for i, position := range positions {
-		results[i] = event.Result{Position: position, Result: result}
-	}
-	if err := s.setParkedKeys(g, results); err != nil {
-		return 0, err
-	}
-	defer s.Decisions.Add(1) // invalidate cached status even if the outcome is unknown
-	statuses, err := s.settleResults(ctx, g, "", results, nil)
-	for _, status := range statuses {
-		if status == event.SettleOK {
-			n++
-		}
-	}
-	return n, err
-}

@@ -5,27 +5,16 @@
 package groups
 
 import (
-	"context"
-	"time"
-
-	"cairn/feature/work/dispatch"
+	"cairn/feature/work"
 	"cairn/httpapi/request"
 )
-
-// LeaseQueue leases the events of consumer groups to workers.
-type LeaseQueue interface {
-	// Lease leases events from a group. If none are available, it blocks for up to wait and then returns nil. After an
-	// error, events may or may not have been leased; a request with the same ID returns any that were.
-	Lease(ctx context.Context, group string, want dispatch.Request, wait time.Duration) (*dispatch.Lease, error)
-}
 
 // Service handles consumer group requests.
 type Service struct {
 	*request.Node
-	queue    LeaseQueue
-	waits    waits
+	work     *work.Groups
 	definers request.Definers
 }
 
-// New returns a Service that leases events from queue.
-func New(n *request.Node, queue LeaseQueue) *Service { return &Service{Node: n, queue: queue} }
+// New returns a Service for n.
+func New(n *request.Node, w *work.Groups) *Service { return &Service{Node: n, work: w} }

@@ -3,7 +3,6 @@ package groups
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -12,8 +11,7 @@ import (
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/event/appendjson"
-	"cairn/fsm/access"
-	"cairn/fsm/group"
+	"cairn/feature/work"
 	"cairn/httpapi/request"
 )
 
@@ -33,7 +31,7 @@ func (s *Service) settleWork(x *request.Exchange, name string) error {
 		case "results":
 			raw, err := d.Raw()
 			if err == nil {
-				given, fault = appendjson.DecodeArray(member, raw, maxWork, decodeResult)
+				given, fault = appendjson.DecodeArray(member, raw, work.MaxEvents, decodeResult)
 			}
 			return err
 		}
@@ -63,11 +61,11 @@ func (s *Service) settleWork(x *request.Exchange, name string) error {
 	if err != nil {
 		return err
 	}
-	failed, err := s.setResultKeys(g, results, given)
+	failed, err := s.work.SetKeys(g, results, func(i int) string { return given[i].reason })
 	if err != nil {
 		return err
 	}
-	statuses, err := s.settleResults(ctx, g, who, results, failed)
+	statuses, err := s.work.Settle(ctx, g, who, results, failed)
 	if err != nil {
 		return s.ChangeError(err)
 	}
@@ -157,64 +155,6 @@ func (s *Service) HasFence(ctx context.Context, fence uint64, log string) error 
 		p.Detail = "the fence does not belong to this log, so lease the events again: " + p.Detail
 	}
 	return err
-}
-
-// setResultKeys fills in each result's ordering key, and returns system events that record the failure reasons.
-func (s *Service) setResultKeys(g *group.Group, results []event.Result, given []givenResult) (failed []event.Event, err error) {
-	v := s.Reads.View(0).WithDeleted()
-	defer v.Close()
-	for i := range results {
-		e, err := v.Event(results[i].Position)
-		if err != nil {
-			return nil, err
-		}
-		results[i].Key = g.IDOf(&e).Key
-		if reason := given[i].reason; reason != "" {
-			f, err := event.SystemCommand(event.StreamGroupPrefix+g.Name, event.TypeFailed, event.Failed{Position: e.Position, Reason: reason})
-			if err != nil {
-				return nil, err
-			}
-			f.Append.Events[0].CausationID, f.Append.Events[0].CorrelationID = e.ID, e.CorrelationID
-			failed = append(failed, f.Append.Events[0])
-		}
-	}
-	return failed, nil
-}
-
-// settleResults commits a worker's results and returns the status of each.
-func (s *Service) settleResults(ctx context.Context, g *group.Group, worker string, results []event.Result, failed []event.Event) ([]event.SettleStatus, error) {
-	if s.Reads.ClusterVersion() < event.ClusterVersionRedelivered {
-		for i := range results {
-			results[i].Begun = nil // older nodes do not support this field
-		}
-	}
-	c, err := event.SystemCommand(event.StreamGroupPrefix+g.Name, event.TypeSettled, event.Settled{Begin: g.Begin, Worker: worker, Results: results})
-	if err != nil {
-		return nil, err
-	}
-	c.Append.Events = append(c.Append.Events, failed...)
-	o, err := s.Commit(ctx, c)
-	if o.Code == event.NotOpen {
-		err = nil
-	}
-	if err == nil && len(o.Settled()) != len(results) {
-		err = fmt.Errorf("%d results were decided, not %d", len(o.Settled()), len(results))
-	}
-	return o.Settled(), err
-}
-
-// returnEvents releases leased events that did not reach their worker, so that they are redelivered without waiting for
-// the lease to expire.
-func (s *Service) returnEvents(ctx context.Context, g *group.Group, results []event.Result) {
-	if len(results) == 0 {
-		return
-	}
-	ctx = access.With(context.WithoutCancel(ctx), access.Anybody) // act as the server, because the caller's token may no longer be valid
-	ctx, cancel := context.WithTimeout(ctx, request.AppendTimeout)
-	defer cancel()
-	if _, err := s.settleResults(ctx, g, "", results, nil); err != nil {
-		s.Logger.Debug("could not release leased events", "group", g.Name, "error", err)
-	}
 }
 
 // settleCode returns the problem code for a rejected result, or "" for an accepted one.

@@ -84,10 +84,3 @@ func (s *Service) open(ctx context.Context, x *request.Exchange, name string) (*
 	log, err := s.logOf(ctx, x, g)
 	return log, all, err
 }
-
-func (l *nodeLog) Release(ctx context.Context, positions []uint64, drop bool) error {
-	if drop {
-		return l.groups.Decide(ctx, l.Group, positions, event.ResultDrop)
-	}
-	return l.groups.Decide(ctx, l.Group, positions, event.ResultRedo)
-}

@@ -128,3 +128,12 @@ func (l *nodeLog) CancelTimer(ctx context.Context, key string) {
 		l.Logger.Debug("could not cancel a workflow's timer", "group", l.Group.Name, "error", err)
 	}
 }
+
+func (l *nodeLog) Release(ctx context.Context, positions []uint64, drop bool) error {
+	result := event.ResultRedo
+	if drop {
+		result = event.ResultDrop
+	}
+	_, err := l.groups.Decide(ctx, l.Group, positions, result)
+	return err
+}

@@ -30,12 +30,12 @@ type Counted struct {
 }
 
 // States returns up to limit consumer groups whose names sort after the given one, in name order. If it runs out of
-// time it returns fewer, but at least one. more is true if further groups exist.
-func States(ctx context.Context, m fsm.Reader, after string, limit int, now int64) (all []Counted, more bool, err error) {
+// time it returns fewer, but at least one. more is true if further groups exist. A nil visible selects all groups.
+func States(ctx context.Context, m fsm.Reader, after string, limit int, now int64, visible func(*group.Group) bool) (all []Counted, more bool, err error) {
 	due := fsm.PageEnd(ctx)
 	for _, g := range m.Groups().All() {
 		switch {
-		case g.Name <= after:
+		case g.Name <= after, visible != nil && !visible(g):
 			continue
 		case len(all) == limit, len(all) > 0 && due():
 			return all, true, nil

@@ -54,7 +54,7 @@ func TestStates_EndWhenTimeIsShort(t *testing.T) {
 	w.define("b", `{}`)
 	pages, after := 0, ""
 	for more := true; more; pages++ {
-		groups, rest, err := dispatch.States(hurried{t.Context()}, w.m, after, 100, 0)
+		groups, rest, err := dispatch.States(hurried{t.Context()}, w.m, after, 100, 0, nil)
 		if err != nil || len(groups) != 1 {
 			t.Fatalf("%+v, %v", groups, err)
 		}

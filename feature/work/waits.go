@@ -1,4 +1,4 @@
-package groups
+package work
 
 import (
 	"context"
@@ -6,6 +6,9 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"cairn/feature/work/dispatch"
+	"cairn/internal/sleep"
 )
 
 // A worker that shuts down aborts its long poll and repeats the request with the same idempotency key and no wait. That
@@ -26,11 +29,34 @@ const (
 	overtakenPause = time.Second
 )
 
+// Lease is like [Leaser.Lease], but also returns nil if the worker withdraws the request. stop must cancel ctx.
+func (s *Groups) Lease(ctx context.Context, stop context.CancelCauseFunc, name string, want dispatch.Request, wait time.Duration) (*dispatch.Lease, error) {
+	switch key := (waitKey{name, want.ID}); {
+	case want.ID == "":
+	case wait == 0:
+		s.waits.withdraw(ctx, key)
+	default:
+		r, overtaken := s.waits.begin(key, stop)
+		defer s.waits.end(r)
+		if overtaken { // the worker may have stopped, or may just be reusing the key after an empty response
+			pause := min(wait, overtakenPause)
+			if wait -= pause; sleep.For(ctx, pause) != nil {
+				return nil, nil
+			}
+		}
+	}
+	l, err := s.Queue.Lease(ctx, name, want, wait)
+	if l != nil || errors.Is(context.Cause(ctx), errWithdrawn) {
+		return l, nil
+	}
+	return nil, err
+}
+
 // waitKey identifies lease requests by consumer group and idempotency key.
 type waitKey struct{ group, id string }
 
-// waiting is a lease request that is long-polling for events.
-type waiting struct {
+// longPoll is a lease request that is long-polling for events.
+type longPoll struct {
 	key   waitKey
 	stop  context.CancelCauseFunc
 	ended chan struct{} // closed once the request can no longer lease events
@@ -39,32 +65,32 @@ type waiting struct {
 // waits tracks this node's long-polling lease requests by idempotency key. The zero value is ready to use.
 type waits struct {
 	mu        sync.Mutex
-	open      map[waitKey][]*waiting
+	open      map[waitKey][]*longPoll
 	withdrawn [2]map[waitKey]bool // keys of recent non-blocking requests that found no long poll to cancel; [0] is the newer set
 }
 
 // begin registers a long poll and reports whether a non-blocking request with the same key arrived first. The caller
 // must call end.
-func (w *waits) begin(key waitKey, stop context.CancelCauseFunc) (r *waiting, overtaken bool) {
+func (w *waits) begin(key waitKey, stop context.CancelCauseFunc) (r *longPoll, overtaken bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	overtaken = w.withdrawn[0][key] || w.withdrawn[1][key]
 	delete(w.withdrawn[0], key)
 	delete(w.withdrawn[1], key)
 	if w.open == nil {
-		w.open = map[waitKey][]*waiting{}
+		w.open = map[waitKey][]*longPoll{}
 	}
-	r = &waiting{key, stop, make(chan struct{})}
+	r = &longPoll{key, stop, make(chan struct{})}
 	w.open[key] = append(w.open[key], r)
 	return r, overtaken
 }
 
 // end unregisters a long poll that can no longer lease events.
-func (w *waits) end(r *waiting) {
+func (w *waits) end(r *longPoll) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	close(r.ended)
-	w.open[r.key] = slices.DeleteFunc(w.open[r.key], func(other *waiting) bool { return other == r })
+	w.open[r.key] = slices.DeleteFunc(w.open[r.key], func(other *longPoll) bool { return other == r })
 	if len(w.open[r.key]) == 0 {
 		delete(w.open, r.key)
 	}
