@@ -65,7 +65,7 @@ func (s *Remover) PreviewErasure(ctx context.Context, r api.ErasureRequest) (api
 	}
 	for _, row := range tried.Stops {
 		plan.Stops = append(plan.Stops, api.StoppedRow{
-			Projection: row.Projection, Guarding: row.Guarding, FailedRow: api.FailedRow(row.FailedRow),
+			Projection: row.Projection, Guarding: row.Guarding, FailedRow: row.FailedRow,
 		})
 	}
 	return plan, err

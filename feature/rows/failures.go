@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/fsm"
 	"cairn/fsm/fold"
@@ -11,17 +12,9 @@ import (
 	"cairn/fsm/projection"
 )
 
-// FailedRow describes an event that a projection failed to apply, and the row that stopped updating as a result. Key is
-// empty if the event could not be assigned to a row.
-type FailedRow struct {
-	Key      string
-	Position uint64
-	Reason   string
-}
-
 // Failures returns the first failures of a generation, at most limit, and their total number,
 // counted up to 1,000. unkeyed is how many of them are events without a row.
-func Failures(m fsm.Reader, g *projection.Generation, limit int) (first []FailedRow, total, unkeyed int, err error) {
+func Failures(m fsm.Reader, g *projection.Generation, limit int) (first []api.FailedRow, total, unkeyed int, err error) {
 	v := m.View(0)
 	defer v.Close()
 	prefix := fold.KeysOf(g).Prefix(fold.FailurePrefix)
@@ -32,7 +25,7 @@ func Failures(m fsm.Reader, g *projection.Generation, limit int) (first []Failed
 	erasures := m.Erasures() // omit failures of erased events, because the reason may quote the payload
 	pairs = slices.DeleteFunc(pairs, func(p index.Pair) bool { return erasures.Erased(fold.PositionAfterKind(p.Key)) })
 	for i, p := range pairs {
-		f := FailedRow{Position: fold.PositionAfterKind(p.Key)}
+		f := api.FailedRow{Position: fold.PositionAfterKind(p.Key)}
 		if f.Key, f.Reason, err = fold.DecodeFailed(p.Value); err != nil {
 			return nil, 0, 0, err
 		}
@@ -48,7 +41,7 @@ func Failures(m fsm.Reader, g *projection.Generation, limit int) (first []Failed
 
 // HasFailed reports whether a generation has already recorded a failure. For a row, that means that the row has stopped. For an
 // event without a row, it means that the event has a failure record.
-func HasFailed(v *fsm.View, g *projection.Generation, f *FailedRow) (bool, error) {
+func HasFailed(v *fsm.View, g *projection.Generation, f *api.FailedRow) (bool, error) {
 	if f.Key == "" {
 		value, _, err := v.State().Row(fold.KeysOf(g).Failure(f.Position, ""))
 		return value != nil, err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
@@ -15,7 +16,7 @@ import (
 type StoppedRow struct {
 	Projection string
 	Guarding   bool // the projection has guards, so no more events can be appended for the row
-	FailedRow
+	api.FailedRow
 }
 
 // ChangedRow is a row before and after an erasure.
@@ -103,7 +104,7 @@ func (r *generationReader) tryRow(ctx context.Context, key string, t *Without) e
 		return err
 	}
 	if f := row.Failed; f != nil {
-		failed := FailedRow{Key: key, Position: f.Position, Reason: f.Reason}
+		failed := api.FailedRow{Key: key, Position: f.Position, Reason: f.Reason}
 		t.Stops = append(t.Stops, StoppedRow{r.gen.Name, r.gen.Guarding(), failed})
 	} else if t.Changed == nil && fold.Exists(&now.Row) && r.isExample(key, &now.Row, &row) {
 		t.Changed = &ChangedRow{r.gen.Name, key, now.Row.State, row.State}

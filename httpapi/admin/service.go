@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
+	"cairn/feature/attention"
 	"cairn/feature/work"
 	"cairn/fsm"
-	"cairn/httpapi/projections"
 	"cairn/httpapi/request"
 	"cairn/snapshot"
 )
@@ -40,12 +40,10 @@ type Options struct {
 // Service handles cluster administration requests.
 type Service struct {
 	*request.Node
-	options     Options
-	groups      *work.Groups         // supplies consumer group status for GET /v1/attention
-	projections *projections.Service // supplies projection status for GET /v1/attention
+	options Options
 
 	allMetrics http.Handler // serves Options.Metrics plus the per-token metrics
-	attention  attention
+	attention  attention.Scanner
 	status     atomic.Pointer[cachedStatus]
 	fileRate   *rate.Limiter       // bandwidth limit shared by all file downloads
 	snapshots  *semaphore.Weighted // serializes snapshot requests
@@ -53,10 +51,11 @@ type Service struct {
 }
 
 // New returns a Service for n.
-func New(n *request.Node, o Options, groups *work.Groups, projections *projections.Service) *Service {
+func New(n *request.Node, o Options, groups *work.Groups) *Service {
 	return &Service{
-		Node: n, options: o, groups: groups, projections: projections, fileRate: newRate(o.FileRate), snapshots: semaphore.NewWeighted(1),
+		Node: n, options: o, fileRate: newRate(o.FileRate), snapshots: semaphore.NewWeighted(1),
 		allMetrics: withTokens(n, o.Metrics),
+		attention:  attention.Scanner{Reads: n.Reads, Groups: groups, Decisions: &n.Decisions, InTurn: n.Turns.Read},
 	}
 }
 

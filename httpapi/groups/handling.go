@@ -21,11 +21,11 @@ func (s *Service) readHandling(x *request.Exchange) error {
 	ctx := x.Within(p.ReadOptions().Timeout)
 	var found []dispatch.Handling
 	answer := api.Handlings{Groups: []api.Handling{}}
-	err = s.Turns.Run(ctx, func() (err error) {
+	err = s.Turns.Read(ctx, func() (err error) {
 		may := func(name string) bool { return x.Caller.MayReadAll() || s.MayWork(x.Caller, name) }
 		found, answer.More, err = dispatch.HandlingOf(ctx, s.Reads, position, s.LogTime(), brief, may)
 		return err
-	}, func() error { return nil })
+	})
 	if err != nil {
 		return err
 	}

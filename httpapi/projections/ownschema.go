@@ -135,12 +135,12 @@ func (o *ownSchema) sift(ctx context.Context, faults *trial.SchemaFaults) error 
 		if !owns(o.x, c, name) || c.Newest(name) == nil {
 			return foreign
 		}
-		if slices.ContainsFunc(stops, func(row rows.FailedRow) bool { return row.Key == "" }) {
+		if slices.ContainsFunc(stops, func(row api.FailedRow) bool { return row.Key == "" }) {
 			return o.x.Access.Lacks("admin", "Projection %s would have an event without a key. That would block this schema and all later ones. Fix the projection or the "+
 				"upcast first", name)
 		}
 	}
-	var own []rows.FailedRow
+	var own []api.FailedRow
 	for _, f := range faults.Examples {
 		switch g := c.Newest(f.Key); {
 		case g == nil:

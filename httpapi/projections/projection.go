@@ -13,6 +13,7 @@ import (
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/rows"
+	"cairn/feature/rows/trial"
 	"cairn/fsm"
 	"cairn/fsm/projection"
 	"cairn/httpapi/request"
@@ -143,7 +144,7 @@ func (s *Service) listProjections(x *request.Exchange) error {
 		if !rows.MayRead(catalog, x.Caller, name) {
 			continue
 		}
-		status, err := s.StatusOf(catalog, name, shownFailures)
+		status, err := s.statusOf(catalog, name, trial.ShownFailures)
 		if err != nil {
 			return err
 		}
@@ -159,14 +160,14 @@ func (s *Service) listProjections(x *request.Exchange) error {
 func (s *Service) projection(x *request.Exchange, name string) error {
 	p := x.Params()
 	isYAML := wantsYAML(x, p)
-	failures := map[string]int{"true": shownFailures, "all": request.MaxRows}[p.Choice("failures", "true", "false", "all")]
+	failures := map[string]int{"true": trial.ShownFailures, "all": request.MaxRows}[p.Choice("failures", "true", "false", "all")]
 	if isYAML {
 		failures = 0
 	}
 	if _, err := x.AwaitRead(p); err != nil {
 		return err
 	}
-	status, err := s.StatusOf(s.Reads.Catalog(), name, failures)
+	status, err := s.statusOf(s.Reads.Catalog(), name, failures)
 	if err != nil {
 		return s.projectionError(err, name)
 	}
@@ -199,7 +200,7 @@ type ProjectionStatus struct {
 	Warnings  []string                 `json:"warnings,omitempty"`
 }
 
-func (s *Service) StatusOf(c *projection.Catalog, name string, failures int) (ProjectionStatus, error) {
+func (s *Service) statusOf(c *projection.Catalog, name string, failures int) (ProjectionStatus, error) {
 	live, next := c.Find(name)
 	if live == nil {
 		live, next = next, nil
@@ -241,7 +242,7 @@ func (s *Service) generationStatus(g *projection.Generation, failures int) (Proj
 	if err != nil {
 		return status, err
 	}
-	status.Rows, status.Failures = &api.RowCounts{Failed: uint64(total), Unkeyed: uint64(unkeyed)}, failedRows(failed)
+	status.Rows, status.Failures = &api.RowCounts{Failed: uint64(total), Unkeyed: uint64(unkeyed)}, failed
 	if blocked, err := rows.Blocked(s.Reads, g); err != nil {
 		return status, err
 	} else if blocked != nil {

@@ -65,14 +65,14 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 		return err
 	}
 	attempt.Unseen = tried.Unseen
-	_, refusal := refusalOfDefinition(&tried)
+	_, refusal := tried.Refusal()
 	return s.answerAttempt(x, attempt, refusal, prefix, limit)
 }
 
 func (s *Service) answerAttempt(x *request.Exchange, a *trial.Attempt, refusal, prefix string, limit int) error {
 	rows, more := a.Rows(prefix, limit, request.PageBytes)
 	rest, err := json.Marshal(api.Attempt{
-		Trial: trialOf(&a.Result), More: more, Refusal: refusal, Refusals: refusalsOf(&a.Result), Through: a.Through, Complete: a.Complete(),
+		Trial: a.Summary(), More: more, Refusal: refusal, Refusals: a.GuardRefusals(), Through: a.Through, Complete: a.Complete(),
 	})
 	if err != nil {
 		return fmt.Errorf("encode response: %w", err)
@@ -90,14 +90,6 @@ func (s *Service) answerAttempt(x *request.Exchange, a *trial.Attempt, refusal, 
 	return x.Answer(http.StatusOK, append(append(body.B, ']'), rest...))
 }
 
-// refusalsOf returns the newest existing events that the tested definition's guards would have rejected.
-func refusalsOf(t *trial.Result) (list []api.GuardRefusal) {
-	for _, e := range t.Refused[max(0, len(t.Refused)-shownFailures):] {
-		list = append(list, api.GuardRefusal{Stream: e.Stream, Position: e.Position, Reason: e.Reason})
-	}
-	return list
-}
-
 // foldAttempt advances a dry run for about the given duration, sharing CPU time with other large reads.
 func (s *Service) foldAttempt(ctx context.Context, a *trial.Attempt, most time.Duration) error {
 	end := time.Now().Add(most)
@@ -106,10 +98,10 @@ func (s *Service) foldAttempt(ctx context.Context, a *trial.Attempt, most time.D
 		if left <= 0 {
 			return nil
 		}
-		err := s.Turns.Run(ctx, func() (err error) {
+		err := s.Turns.Read(ctx, func() (err error) {
 			more, err = a.Fold(ctx, min(left, attemptTurn))
 			return err
-		}, func() error { return nil })
+		})
 		if err != nil {
 			return err
 		}
@@ -127,42 +119,12 @@ func (s *Service) tryDefinition(ctx context.Context, x *request.Exchange, name s
 	if err != nil || t.Tried == 0 && len(t.Examples) == 0 && t.Unseen == 0 {
 		return nil, err
 	}
-	if path, why := refusalOfDefinition(&t); why != "" && !force {
+	if path, why := t.Refusal(); why != "" && !force {
 		return nil, &schema.Error{Path: path, Message: why}
 	}
 	if t.Lost != nil && !x.Caller.Rights.Admin {
 		return nil, x.Access.Lacks("admin", "The event at position %d has no key, so the guards could never go live, and schemas and deletions of others "+
 			"would wait for them. Give it a key, or null if it belongs to no row", t.Lost.Position)
 	}
-	return new(trialOf(&t)), nil
-}
-
-// refusalOfDefinition returns the field of a definition that is at fault and the reason, or empty strings if the dry
-// run passed.
-func refusalOfDefinition(t *trial.Result) (path, why string) {
-	switch {
-	case t.Failed < t.Tried && t.Lost != nil:
-		return "key", fmt.Sprintf("the event at position %d has no key that could be computed, so it may belong to any row, "+
-			"and the guards would refuse every append that they check: %s. "+
-			"Give it a key, or null if it belongs to no row", t.Lost.Position, t.Lost.Reason)
-	case t.Guarding && len(t.Examples) > 0:
-		return "definition", fmt.Sprintf("it has guards and can't fold this example, so it would refuse all such events: %s. "+
-			"With force it is defined anyway", trialOf(t).Examples[0])
-	case t.Failed < t.Tried || t.Tried == 0:
-		return "", ""
-	}
-	var texts []string
-	for _, f := range trialOf(t).Failures {
-		texts = append(texts, rowText(f))
-	}
-	return "definition", fmt.Sprintf("it fails for every event that it was tried with, %d of them: %s. With force it is defined anyway",
-		t.Tried, someOf(texts))
-}
-
-func trialOf(t *trial.Result) api.Trial {
-	trial := api.Trial{Tried: t.Tried, Failed: t.Failed, Deleted: t.Unseen, Failures: failedRows(t.Stops[:min(shownFailures, len(t.Stops))])}
-	for _, f := range t.Examples {
-		trial.Examples = append(trial.Examples, "type "+f.Key+", "+f.Reason)
-	}
-	return trial
+	return new(t.Summary()), nil
 }

@@ -61,6 +61,11 @@ func (t *Turns) Run(ctx context.Context, read, send func() error) error {
 	return send()
 }
 
+// Read is like Run for a read that sends nothing.
+func (t *Turns) Read(ctx context.Context, read func() error) error {
+	return t.Run(ctx, read, func() error { return nil })
+}
+
 // end releases a read slot that was held for took, after a pause if appends need the CPU.
 func (t *Turns) end(took time.Duration) {
 	if pause := t.pause(time.Now(), took); pause > 0 {

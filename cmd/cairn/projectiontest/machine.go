@@ -13,6 +13,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/hashicorp/raft"
 
+	"cairn/client/api"
 	"cairn/cmd/cairn/definitions"
 	"cairn/event"
 	"cairn/feature/rows"
@@ -155,7 +156,7 @@ func reasonOf(o *event.Outcome) string {
 }
 
 // failures returns the stopped rows of a projection once it has processed all events.
-func (m *machine) failures(ctx context.Context, name string) ([]rows.FailedRow, error) {
+func (m *machine) failures(ctx context.Context, name string) ([]api.FailedRow, error) {
 	g := m.Catalog().Newest(name)
 	if err := m.WaitFolded(ctx, g, m.head()); err != nil {
 		return nil, err

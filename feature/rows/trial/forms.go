@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/rows"
 	"cairn/fsm"
@@ -74,14 +75,14 @@ func (t *trial) compare(e *event.Event, now, then folded) {
 	if now.key == then.key && now.state != nil && then.state != nil {
 		reason = fmt.Sprintf("%s now, and would be %s", now.told("is"), clipData(then.state))
 	}
-	t.Changed = &rows.FailedRow{Key: t.gen.Name, Position: e.Position, Reason: reason}
+	t.Changed = &api.FailedRow{Key: t.gen.Name, Position: e.Position, Reason: reason}
 }
 
 // SchemaFaults lists reasons to reject a schema. They all concern projections with guards, because an event that such a
 // projection cannot apply can no longer be appended.
 type SchemaFaults struct {
-	Stops    map[string][]rows.FailedRow // rows that would newly fail, by projection
-	Examples []rows.FailedRow            // projections (Key) that can't fold an example of the schema: all such events would be refused
+	Stops    map[string][]api.FailedRow // rows that would newly fail, by projection
+	Examples []api.FailedRow            // projections (Key) that can't fold an example of the schema: all such events would be refused
 }
 
 // Schema returns the reasons to reject a schema. registration is the event that would register it.
@@ -96,7 +97,7 @@ func Schema(ctx context.Context, m fsm.Reader, registration *event.Event, r *sch
 }
 
 func schemaFaults(m fsm.Reader, c, next *projection.Catalog, r *schema.Registration, tried map[string]Result) SchemaFaults {
-	stops := map[string][]rows.FailedRow{}
+	stops := map[string][]api.FailedRow{}
 	for name, t := range tried {
 		if c.Newest(name).Guarding() && len(t.Stops) > 0 {
 			stops[name] = t.Stops
@@ -156,7 +157,7 @@ func (t *trial) beside(now *trial) {
 }
 
 // newStops returns the failures that g has not already recorded.
-func newStops(m fsm.Reader, g *projection.Generation, failed []rows.FailedRow) (stops []rows.FailedRow, err error) {
+func newStops(m fsm.Reader, g *projection.Generation, failed []api.FailedRow) (stops []api.FailedRow, err error) {
 	v := m.View(0)
 	defer v.Close()
 	for i := range failed {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/rows"
 	"cairn/fsm"
@@ -19,11 +20,11 @@ import (
 // SchemaPreview is what a schema would change if it were registered now.
 type SchemaPreview struct {
 	Tried      int               // number of recent events of the type that were sampled
-	Unreadable []rows.FailedRow  // first sampled events that cannot be read with the new schema
+	Unreadable []api.FailedRow   // first sampled events that cannot be read with the new schema
 	Stops      []rows.StoppedRow // rows that would fail, including those of projections without guards
-	Examples   []rows.FailedRow  // projections (Key) that can't fold an example of the schema: all such events would fail
+	Examples   []api.FailedRow   // projections (Key) that can't fold an example of the schema: all such events would fail
 	Refused    []RefusedEvent    // some events that guards would refuse if they were sent again, the newest first
-	Changed    []rows.FailedRow  // projections (Key) whose rows would change, each with the first differing event
+	Changed    []api.FailedRow   // projections (Key) whose rows would change, each with the first differing event
 	Writers    []SchemaWrite     // callers that appended the sampled events, most recent first
 	Unnamed    *UnnamedRead      // a recent event that would change for clients that specify no schema version, or nil
 	Faults     SchemaFaults      // why the schema should be refused
@@ -95,7 +96,7 @@ func PreviewSchema(ctx context.Context, m fsm.Reader, registration *event.Event,
 func (t *SchemaPreview) keepsForm(ctx context.Context, m fsm.Reader, g *projection.Generation, types []string) error {
 	position, err := rows.FirstExtract(ctx, m, g, types)
 	if position > 0 {
-		t.Changed = append(t.Changed, rows.FailedRow{Key: g.Name, Position: position, Reason: "this event was deleted, and still counts with its current values"})
+		t.Changed = append(t.Changed, api.FailedRow{Key: g.Name, Position: position, Reason: "this event was deleted, and still counts with its current values"})
 	}
 	return err
 }
@@ -115,7 +116,7 @@ func tryWriters(ctx context.Context, m fsm.Reader, now, next *schema.Registry, t
 		}
 		t.Tried++
 		if err := next.Check(e); err != nil && len(t.Unreadable) < maxSchemaFindings {
-			t.Unreadable = append(t.Unreadable, rows.FailedRow{Key: e.Stream, Position: e.Position, Reason: err.Error()})
+			t.Unreadable = append(t.Unreadable, api.FailedRow{Key: e.Stream, Position: e.Position, Reason: err.Error()})
 		}
 		t.readUnnamed(now, next, e)
 		key := SchemaWrite{By: names.Name(e.ByNumber), Schema: e.Schema}
@@ -232,7 +233,7 @@ func clipData(data []byte) string {
 // failedExamples returns the projections that would fail on one of the schema's examples, or whose guards would reject
 // it, each with the first reason. Problems that also occur with the old data are ignored. If guards is true, it reports
 // only evaluation failures, and only for guarded projections that are certain to receive such events.
-func failedExamples(m fsm.Reader, c, next *projection.Catalog, r *schema.Registration, guards bool) (failed []rows.FailedRow) {
+func failedExamples(m fsm.Reader, c, next *projection.Catalog, r *schema.Registration, guards bool) (failed []api.FailedRow) {
 	for _, name := range c.Names() {
 		g := c.Newest(name)
 		if guards && !g.Guarding() {
@@ -261,7 +262,7 @@ func failedExamples(m fsm.Reader, c, next *projection.Catalog, r *schema.Registr
 				err = fmt.Errorf("a guard refuses it, and not the old data: %s", cmp.Or(refused.Message, refused.Rule))
 			}
 			if err != nil {
-				failed = append(failed, rows.FailedRow{Key: name, Reason: fmt.Sprintf("examples[%d].new: %v", i, err)})
+				failed = append(failed, api.FailedRow{Key: name, Reason: fmt.Sprintf("examples[%d].new: %v", i, err)})
 				break
 			}
 		}
@@ -334,7 +335,7 @@ func foldsAlone(c *projection.Catalog, g *projection.Generation, e *event.Event)
 
 // tryExamples applies the examples of each type's latest schema to g, and returns the failures by type. It ignores
 // errors that may depend on the row's state, which is unknown here.
-func tryExamples(m fsm.Reader, c *projection.Catalog, g *projection.Generation) (failed []rows.FailedRow) {
+func tryExamples(m fsm.Reader, c *projection.Catalog, g *projection.Generation) (failed []api.FailedRow) {
 	types := c.Coming()
 	for _, typ := range types.Types() {
 		r := types.Registration(typ, types.Newest(typ))
@@ -344,7 +345,7 @@ func tryExamples(m fsm.Reader, c *projection.Catalog, g *projection.Generation) 
 				continue
 			}
 			if _, err := foldsAlone(c, g, e); err != nil && (!g.ReadsState(e.Type) || strings.Contains(err.Error(), ": event.")) {
-				failed = append(failed, rows.FailedRow{Key: e.Type, Reason: fmt.Sprintf("examples[%d].new of schema %d: %v", i, r.Number, err)})
+				failed = append(failed, api.FailedRow{Key: e.Type, Reason: fmt.Sprintf("examples[%d].new of schema %d: %v", i, r.Number, err)})
 				break
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/removal"
 	"cairn/feature/rows"
@@ -63,7 +64,7 @@ func TestPreviewSchema_TriesExamplesOnProjections(t *testing.T) {
 	m.define("most", `{"when":{"*":"{}"},"guards":{"Withdrawn":[{"rule":"event.data.amount >= 100"}]}}`)
 	e, r = schemaEvent(t, m, "Withdrawn", 2, `{"schema":{},"upcast":"{'amount': data.amount / 100}","examples":[{"old":{"amount":500},"new":{"amount":5}}]}`)
 	got, err = PreviewSchema(t.Context(), m.Machine, e, r)
-	if err != nil || len(got.Examples) != 1 || got.Examples[0] != (rows.FailedRow{Key: "most", Reason: "examples[0].new: a guard refuses it, and not the old data: this does not hold: event.data.amount >= 100"}) {
+	if err != nil || len(got.Examples) != 1 || got.Examples[0] != (api.FailedRow{Key: "most", Reason: "examples[0].new: a guard refuses it, and not the old data: this does not hold: event.data.amount >= 100"}) {
 		t.Errorf("a guard that refuses the new form: %+v, %v", got.Examples, err)
 	}
 	if len(got.Faults.Examples) != 0 {
@@ -111,7 +112,7 @@ func TestPreviewSchema_ComparesProjections(t *testing.T) {
 	if w := got.Writers[0]; w.Events != 2 || w.Refused != 1 || w.Changed != 0 || !strings.HasPrefix(w.Reason, "projection pay: ") {
 		t.Errorf("writer: %+v", w)
 	}
-	want := []rows.FailedRow{
+	want := []api.FailedRow{
 		{Key: "by-amount", Position: newest - 1, Reason: `row "5" is {} now; row "500" would be {}`},
 		{Key: "pay", Position: newest - 1, Reason: `row "a-0" is {"sum":5} now, and would be {"sum":500}`},
 	}

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"time"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/rows"
 	"cairn/fsm"
@@ -28,18 +29,18 @@ const (
 
 // Result is the result of testing a definition with existing events.
 type Result struct {
-	Tried    int              // number of tested events that the definition has rules for
-	Guarding bool             // the definition has guards
-	Failed   int              // number of tested events on which a rule or guard failed
-	Unseen   uint64           // matching events that are skipped because they were deleted; see fsm.View.CountUnseen
-	Stops    []rows.FailedRow // the first failed event of each row; Key is "" if the event has no row
+	Tried    int             // number of tested events that the definition has rules for
+	Guarding bool            // the definition has guards
+	Failed   int             // number of tested events on which a rule or guard failed
+	Unseen   uint64          // matching events that are skipped because they were deleted; see fsm.View.CountUnseen
+	Stops    []api.FailedRow // the first failed event of each row; Key is "" if the event has no row
 	// Examples lists the event types (in Key) whose latest schema has an example that the definition fails on.
-	Examples []rows.FailedRow
+	Examples []api.FailedRow
 	// Refused lists the latest events that guards would reject, and Changed is the first event that produces a
 	// different row. In a schema dry run, both cover only differences from the active schema.
 	Refused []RefusedEvent
-	Changed *rows.FailedRow
-	Lost    *rows.FailedRow // first failed event without a row key, which would make the guards reject all appends; nil without guards
+	Changed *api.FailedRow
+	Lost    *api.FailedRow // first failed event without a row key, which would make the guards reject all appends; nil without guards
 }
 
 // trial holds the state of one dry run. It is not safe for concurrent use.
@@ -276,10 +277,10 @@ func (t *trial) fail(key string, e *event.Event, why error) {
 		row.reported = true
 	}
 	if key == "" && t.Lost == nil && t.gen.Guarding() {
-		t.Lost = &rows.FailedRow{Position: e.Position, Reason: why.Error()}
+		t.Lost = &api.FailedRow{Position: e.Position, Reason: why.Error()}
 	}
 	if len(t.Stops) < trialStops {
-		t.Stops = append(t.Stops, rows.FailedRow{Key: key, Position: e.Position, Reason: why.Error()})
+		t.Stops = append(t.Stops, api.FailedRow{Key: key, Position: e.Position, Reason: why.Error()})
 	}
 }
 

@@ -1,0 +1,111 @@
+package trial
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"cairn/client/api"
+)
+
+// ShownFailures is the default maximum number of failed rows listed in a response.
+const ShownFailures = 10
+
+// Refusal returns the field of a schema registration that is at fault and the reason, or empty strings if the dry run
+// passed.
+func (faults *SchemaFaults) Refusal() (path, why string) {
+	if len(faults.Stops) > 0 {
+		var texts []string
+		for _, name := range slices.Sorted(maps.Keys(faults.Stops)) {
+			for _, row := range faults.Stops[name] {
+				texts = append(texts, "projection "+name+", "+rowText(row))
+			}
+		}
+		return "upcast", fmt.Sprintf("it would stop rows of projections with guards, which then accept no more events: %s. Define the projections so that they "+
+			"fold both schema versions, or fix the upcast; with stop_rows it is registered anyway", someOf(texts))
+	}
+	if failed := faults.Examples; len(failed) > 0 {
+		return "examples", fmt.Sprintf("projection %s has guards and can't fold the new schema version, so it would refuse every such event: %s. Define the "+
+			"projection so that it folds both versions; with stop_rows the schema is registered anyway", failed[0].Key, failed[0].Reason)
+	}
+	return "", ""
+}
+
+// Refusal returns the field of a definition that is at fault and the reason, or empty strings if the dry
+// run passed.
+func (t *Result) Refusal() (path, why string) {
+	switch {
+	case t.Failed < t.Tried && t.Lost != nil:
+		return "key", fmt.Sprintf("the event at position %d has no key that could be computed, so it may belong to any row, "+
+			"and the guards would refuse every append that they check: %s. "+
+			"Give it a key, or null if it belongs to no row", t.Lost.Position, t.Lost.Reason)
+	case t.Guarding && len(t.Examples) > 0:
+		return "definition", fmt.Sprintf("it has guards and can't fold this example, so it would refuse all such events: %s. "+
+			"With force it is defined anyway", t.Summary().Examples[0])
+	case t.Failed < t.Tried || t.Tried == 0:
+		return "", ""
+	}
+	var texts []string
+	for _, f := range t.Summary().Failures {
+		texts = append(texts, rowText(f))
+	}
+	return "definition", fmt.Sprintf("it fails for every event that it was tried with, %d of them: %s. With force it is defined anyway",
+		t.Tried, someOf(texts))
+}
+
+// Summary returns the API representation of t.
+func (t *Result) Summary() api.Trial {
+	trial := api.Trial{Tried: t.Tried, Failed: t.Failed, Deleted: t.Unseen, Failures: t.Stops[:min(ShownFailures, len(t.Stops))]}
+	for _, f := range t.Examples {
+		trial.Examples = append(trial.Examples, "type "+f.Key+", "+f.Reason)
+	}
+	return trial
+}
+
+// GuardRefusals returns the newest existing events that the tested definition's guards would have rejected.
+func (t *Result) GuardRefusals() (list []api.GuardRefusal) {
+	for _, e := range t.Refused[max(0, len(t.Refused)-ShownFailures):] {
+		list = append(list, api.GuardRefusal{Stream: e.Stream, Position: e.Position, Reason: e.Reason})
+	}
+	return list
+}
+
+// Describe adds the findings of the dry run to answer.
+func (t *SchemaPreview) Describe(answer *api.SchemaTrial) {
+	_, answer.Refusal = t.Faults.Refusal()
+	for _, e := range t.Unreadable {
+		answer.Unreadable = append(answer.Unreadable, api.UnreadEvent{Stream: e.Key, Position: e.Position, Reason: e.Reason})
+	}
+	for _, row := range t.Stops {
+		answer.Stops = append(answer.Stops, api.StoppedRow{Projection: row.Projection, Guarding: row.Guarding, FailedRow: row.FailedRow})
+	}
+	for _, f := range t.Examples {
+		answer.Examples = append(answer.Examples, api.FailedExample{Projection: f.Key, Reason: f.Reason})
+	}
+	for _, e := range t.Refused {
+		answer.Refused = append(answer.Refused, api.RefusedEvent(e))
+	}
+	for _, p := range t.Changed {
+		answer.Changed = append(answer.Changed, api.ChangedValues{Projection: p.Key, Position: p.Position, Reason: p.Reason})
+	}
+	for _, w := range t.Writers {
+		answer.Writers = append(answer.Writers, api.SchemaWriter(w))
+	}
+	if u := t.Unnamed; u != nil {
+		answer.Unnamed = &api.UnnamedRead{Stream: u.Stream, Position: u.Position, Type: u.Type, Before: u.Before, After: u.After, Reason: u.Reason}
+	}
+}
+
+func rowText(f api.FailedRow) string {
+	return fmt.Sprintf("row %q at position %d: %s", f.Key, f.Position, f.Reason)
+}
+
+// someOf joins the first five texts and adds a count of the rest.
+func someOf(texts []string) string {
+	const most = 5
+	if len(texts) <= most {
+		return strings.Join(texts, "; ")
+	}
+	return fmt.Sprintf("%s; and %d more", strings.Join(texts[:most], "; "), len(texts)-most)
+}
