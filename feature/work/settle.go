@@ -76,7 +76,7 @@ func (s *Groups) Release(ctx context.Context, g *group.Group, results []event.Re
 	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
 	defer cancel()
 	if _, err := s.Settle(ctx, g, "", results, nil); err != nil {
-		s.Logger.Debug("could not release leased events", "group", g.Name, "error", err)
+		s.Logger.Info("could not release leased events", "group", g.Name, "error", err)
 	}
 }
 

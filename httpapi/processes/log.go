@@ -124,8 +124,8 @@ func (l *nodeLog) CancelTimer(ctx context.Context, key string) {
 	if err == nil && t.Result == "" && t.Append != nil && slices.ContainsFunc(t.Append.Events, woken) { // a worker may cancel only the timer that wakes this workflow
 		err = l.timers.Cancel(ctx, t.Position)
 	}
-	if err != nil {
-		l.Logger.Debug("could not cancel a workflow's timer", "group", l.Group.Name, "error", err)
+	if err != nil && !request.IsNotFound(err) {
+		l.Logger.Info("could not cancel a workflow's timer", "group", l.Group.Name, "error", err)
 	}
 }
 
