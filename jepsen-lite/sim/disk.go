@@ -90,7 +90,7 @@ func (s raftStores) Open(dir string) (*cluster.Stores, func() error, error) {
 		return nil, nil, fmt.Errorf("open Raft's log: %w", err)
 	}
 	stores := &cluster.Stores{
-		Log: &slowLog{wal, d}, Stable: &slowStable{stable, d},
+		Log: &slowLog{wal, d}, Stable: &slowStable{stable, d}, Probe: d.delay,
 		Promise: cluster.PromiseFile{FS: d.FS, Path: d.PathJoin(dir, "raft", "pledge.json")},
 	}
 	return stores, wal.Close, nil
