@@ -234,6 +234,19 @@ func certificateText(s *client.Cluster) string {
 	return text
 }
 
+// problemText lists the faults that health probes have found, and the background tasks that keep failing.
+func problemText(s *client.Cluster) string {
+	text := ""
+	for _, p := range s.Problems {
+		text += words.Printable(fmt.Sprintf("problem (%s): %s", p.Kind, p.Detail)) + "\n"
+	}
+	for _, f := range s.FailingTasks {
+		text += words.Printable(fmt.Sprintf("the %s task of %s has been failing since %s: %s",
+			f.Task, f.Node, f.Since.Local().Format(time.DateTime), cmp.Or(f.Error, "see the node's log output"))) + "\n"
+	}
+	return text
+}
+
 // silentText lists the errors of unresponsive members. It returns "" if all members respond or no cause is known.
 func silentText(s *client.Cluster) string {
 	text := ""
@@ -293,7 +306,7 @@ func clusterStatus(ctx context.Context, a *cli.App) error {
 		return a.PrintJSON(s)
 	}
 	fmt.Fprintf(a.Stdout, "log %s, term %d, leader %s\n%s\n%s%s%s%s%s%s%s%s%s\n", words.Printable(cmp.Or(s.Log, "none")), s.Term, words.Printable(cmp.Or(s.Leader, "none")), healthText(&s),
-		originText(&s)+silentText(&s), standbyText(&s), certificateText(&s), cli.PausedNotice(&s), upgradeText(&s), secretText(&s), clockText(&s), diskText(&s), archiveText(&s))
+		problemText(&s)+originText(&s)+silentText(&s), standbyText(&s), certificateText(&s), cli.PausedNotice(&s), upgradeText(&s), secretText(&s), clockText(&s), diskText(&s), archiveText(&s))
 	t := cli.NewTable(a.Stdout, "NODE", "ROLE", "ALIVE", "APPLIED", "LAG", "VERSION", "HTTP")
 	for _, m := range s.Members {
 		alive, role := cli.Styled("yes", cli.Green), cli.Styled(m.Role, cli.Plain)
@@ -340,11 +353,17 @@ func healthText(s *client.Cluster) string {
 		text += fmt.Sprintf(", %d with free disk space", able)
 	}
 	text += ": "
-	switch survives := able - voters/2 - 1; {
+	survives := able - voters/2 - 1
+	if len(s.Problems) > 0 { // the node also accounts for slow disks and broken links
+		survives = min(survives, s.Survives)
+	}
+	switch {
 	case s.Reason != "" && (survives < 0 || s.Leader != ""): // a reason despite a leader means that a restored node is waiting for the others
 		return text + words.Printable(s.Reason)
 	case survives < 0:
 		text += "too few to write"
+	case s.Leader == "" && s.Term > 0:
+		text += "this node has no leader"
 	case survives == 0:
 		text += "one more failure stops the cluster"
 	default:
@@ -379,7 +398,8 @@ func clusterTransfer(ctx context.Context, a *cli.App, c *client.Client, args []s
 	if err != nil {
 		return err
 	}
-	return a.PrintDone(map[string]string{"leader": s.Leader}, "%s is the leader\n", words.Printable(s.Leader))
+	leader := cmp.Or(s.Leader, to) // an impaired node may not follow the new leader
+	return a.PrintDone(map[string]string{"leader": leader}, "%s is the leader\n", words.Printable(cmp.Or(leader, "another node")))
 }
 
 func clusterRemove(ctx context.Context, a *cli.App, c *client.Client, args []string) error {

@@ -133,3 +133,23 @@ func TestCluster_Rising(t *testing.T) {
 		}
 	}
 }
+
+func TestCluster_Problems(t *testing.T) {
+	voter := client.Member{Role: "voter", Alive: true}
+	s := client.Cluster{
+		Leader: "n1", Term: 2, Members: []client.Member{voter, voter, voter},
+		Problems:     []client.ClusterProblem{{Kind: "link", Detail: "calls from n2 to n3 fail"}},
+		FailingTasks: []api.FailingTask{{Node: "n2", Task: "timers", Since: time.Date(2026, 1, 2, 3, 4, 5, 0, time.Local)}},
+	}
+	want := `3 of 3 voters alive: one more failure stops the cluster
+problem (link): calls from n2 to n3 fail
+the timers task of n2 has been failing since 2026-01-02 03:04:05: see the node's log output
+`
+	if got := healthText(&s) + "\n" + problemText(&s); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	s.Leader = ""
+	if got := healthText(&s); got != "3 of 3 voters alive: this node has no leader" {
+		t.Errorf("without a leader: %s", got)
+	}
+}
