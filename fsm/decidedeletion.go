@@ -38,6 +38,9 @@ func (m *Machine) decideDeletion(c *event.Command, now int64) (event.Outcome, er
 	if err := m.state.withDeletion(e); err != nil {
 		return event.Outcome{}, err
 	}
+	for i := range check.body.Streams {
+		m.streams.Deleted(check.body.Streams[i].Stream, e.Position)
+	}
 	rows := &m.guarded
 	rows.Reset(m.state.catalog, m.image.index, e.Position)
 	if err := rows.EndGuardedRows(check.body, e.Position, false); err != nil {

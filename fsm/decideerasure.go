@@ -19,6 +19,9 @@ func (m *Machine) decideErasure(c *event.Command, now int64) (event.Outcome, err
 	if last, known := m.alreadyErased(e); known {
 		return event.Outcome{Code: event.Duplicate, First: last, Last: last}, nil
 	}
+	if err := m.evictErased(e); err != nil {
+		return event.Outcome{}, err
+	}
 	if err := m.state.withErasure(e); err != nil {
 		return event.Outcome{}, err
 	}

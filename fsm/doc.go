@@ -40,6 +40,7 @@
 //	index/                        the event index
 //	projection/, fold/            definitions, expressions and schemas; applying events to rows
 //	group/                        consumer group leases and timers
+//	streamcache/, rewritten.go    recently read streams, and the changes that invalidate them
 //	removed/                      the sets of erased and deleted events
 //	access/                       tokens and permissions
 //	fsmtest/                      the test harness

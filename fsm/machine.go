@@ -16,6 +16,7 @@ import (
 	"cairn/fsm/fold"
 	"cairn/fsm/group"
 	"cairn/fsm/index"
+	"cairn/fsm/streamcache"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 )
@@ -39,6 +40,8 @@ type Options struct {
 	ConditionSteps int
 	// CacheBytes limits the memory of the index's block cache. 0 means 128 MiB.
 	CacheBytes int64
+	// StreamCacheBytes limits the memory of the stream cache. 0 or less disables it.
+	StreamCacheBytes int64
 	// OpenFiles limits how many tables of the index are open at the same time. 0 means 500.
 	OpenFiles int
 	// OpenSegments is the number of idle segment files that are kept open. 0 means 256.
@@ -96,6 +99,7 @@ type Machine struct {
 	work    group.Rules // owned by the Apply goroutine
 
 	published  published
+	streams    *streamcache.Cache
 	rowSums    rowSums
 	savepoint  *savepointer
 	folds      *folds
@@ -118,7 +122,7 @@ type Machine struct {
 // which the caller must truncate with Cut before starting Raft.
 func Open(o Options) (*Machine, error) {
 	o.setDefaults()
-	m := &Machine{opts: o, logger: o.Logger}
+	m := &Machine{opts: o, logger: o.Logger, streams: streamcache.New(int(o.StreamCacheBytes))}
 	m.published.init()
 	img, st, saved, err := m.openImage()
 	if err != nil {

@@ -58,6 +58,13 @@ func (m *Machine) Collectors() []prometheus.Collector {
 			}
 			return 0
 		}),
+		counter("cairn_stream_cache_hits_total", "Stream reads served from the stream cache, in whole or in part.",
+			func() float64 { return float64(m.streams.Stats().Hits) }),
+		counter("cairn_stream_cache_misses_total", "Stream reads that found nothing in the stream cache.",
+			func() float64 { return float64(m.streams.Stats().Misses) }),
+		counter("cairn_stream_cache_evictions_total", "Streams removed from the stream cache to make room.",
+			func() float64 { return float64(m.streams.Stats().Evictions) }),
+		gauge("cairn_stream_cache_bytes", "Size of the streams in the stream cache.", func() float64 { return float64(m.streams.Stats().Bytes) }),
 		indexCollector{m, indexFigures()},
 	}
 }

@@ -32,6 +32,7 @@ type progress struct {
 	expiry   *removed.Expiry
 	lineage  lineage
 	removed.Removals
+	systemVersions SystemVersions
 }
 
 // membership is the cluster configuration recorded in the system streams.
@@ -51,7 +52,7 @@ func (p *published) advance(s *state) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.now = progress{
-		index: s.index, position: s.position, time: s.time, member: p.now.member,
+		index: s.index, position: s.position, time: s.time, member: p.now.member, systemVersions: s.systemVersions,
 		catalog: s.catalog, access: s.access, groups: s.groups, Removals: s.Removals, expiry: s.expiry, lineage: lineage{s.logID, s.ancestors},
 	}
 	if p.waited && !p.closed {

@@ -8,6 +8,7 @@ import (
 	"cairn/fsm/group"
 	"cairn/fsm/projection"
 	"cairn/fsm/removed"
+	"cairn/fsm/streamcache"
 )
 
 // Reader is the part of a Machine that queries use. It cannot change replicated state, touch files or stop the machine,
@@ -34,8 +35,10 @@ type Reader interface {
 	Erasures() *removed.Erasures
 	Deletions() *removed.Deletions
 	Expiry() *removed.Expiry
+	SystemVersions() SystemVersions
 
 	// Progress and caches that are local to this node.
+	StreamCache() *streamcache.Cache
 	Folded(generation uint64) FoldStatus
 	ProjectionCosts() []ProjectionCost
 	Idle(g *group.Group) Idle

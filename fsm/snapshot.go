@@ -169,6 +169,7 @@ func (m *Machine) install(manifest *snapshot.Manifest) error {
 	born := m.state.logID == "" && st.logID != ""
 	old := m.image
 	m.noteReplaced(img)
+	m.streams.Clear(st.position)
 	m.imageMu.Lock()
 	m.image = img
 	m.imageMu.Unlock()

@@ -32,6 +32,8 @@ type state struct {
 	removed.Removals
 	expiry    *removed.Expiry
 	ancestors []event.Ancestor // not stored, but read when the image is opened; no entry changes it
+
+	systemVersions SystemVersions // not stored; set by load
 }
 
 // savedState is the stored form of a state. Only this node reads it.
@@ -96,6 +98,7 @@ func (s *state) load(x *index.Index, log *eventlog.Log) error {
 		if e.Stream == event.StreamLog {
 			own = append(own, *e)
 		}
+		s.systemVersions.note(e)
 		return replayed.applyFrom(log, e)
 	}, event.StreamLog, event.StreamAccess, event.StreamProjections, event.StreamTypes, event.StreamErasures, event.StreamDeletions, event.StreamGroups)
 	if err != nil {

@@ -77,25 +77,6 @@ func (v *View) First(stream string) (uint64, error) {
 	return low, nil
 }
 
-// Rewritten returns the position of the newest event that may have changed how a stream's earlier events are read: an
-// erasure, a schema activation, or a deletion in that stream. An empty name stands for all streams. The result is 0 if
-// there is no such event, and may be after the view's position.
-func (v *View) Rewritten(stream string) (uint64, error) {
-	everywhere := max(v.Erasures.Newest(), v.schemas)
-	if stream == "" {
-		return max(everywhere, v.Deletions.Newest()), nil
-	}
-	deletion := v.Deletions.NewestOf(stream)
-	if deletion <= everywhere {
-		return everywhere, nil
-	}
-	first, _, err := v.index.PositionOf(stream, 1)
-	if !v.Deletions.Deleted(first) { // deletions start at the first version, so this one belongs to another stream
-		return everywhere, err
-	}
-	return deletion, nil
-}
-
 // Deleted reports whether the view leaves an event out because it is deleted.
 func (v *View) Deleted(position uint64) bool { return v.index.Hidden().Has(position) }
 

@@ -61,6 +61,8 @@ done <<'TRIES'
 early-ack -nodes 5 -workload append,retry,streams -nemesis partition -time 45s
 skip-fsync -nodes 3 -nemesis power -time 30s
 stale-reads -nodes 3 -workload append -nemesis slow -time 15s
+stale-cache -nodes 3 -workload append -nemesis none -time 10s
+erased-cache -nodes 3 -workload erasure -nemesis none -time 15s
 no-conditions -nodes 3 -nemesis none -time 10s
 double-retry -nodes 3 -nemesis none -time 10s
 skip-at-segment -nodes 3 -workload append,streams,follow -nemesis none -time 15s

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -39,13 +40,24 @@ func run(ctx context.Context, version string, args []string, stdout, stderr io.W
 		return check(ctx, &cmd.config)
 	}
 	cmd.config.Version = buildVersion(version)
-	tuneRuntime(os.Getenv, memoryLimit+3*cmd.config.SavepointBytes) // two savepoints may be in memory
+	tuneRuntime(os.Getenv, memoryLimit+3*cmd.config.SavepointBytes+cmd.config.sizeStreamCache(os.Getenv, 1)) // two savepoints may be in memory
 	return serve(ctx, &cmd.config, stderr)
 }
 
-// memoryLimit is the garbage collector's soft limit in bytes. Savepoints and large responses need
-// memory in bursts; without a limit the heap grows to twice the highest burst.
+// memoryLimit is the garbage collector's soft limit in bytes, excluding the stream cache. Savepoints and large responses
+// need memory in bursts; without a limit the heap grows to twice the highest burst.
 const memoryLimit = 472 << 20
+
+// sizeStreamCache applies the default size of the stream cache, and returns the memory that the cache needs. nodes is the
+// number of nodes that share this process's memory limit.
+func (c *Config) sizeStreamCache(getenv func(string) string, nodes int) int64 {
+	size := int64(128 << 20)
+	if limit := getenv("GOMEMLIMIT"); limit != "" && limit != "off" {
+		size = min(debug.SetMemoryLimit(-1)/5/int64(nodes), maxStreamCache)
+	}
+	c.StreamCache = cmp.Or(c.StreamCache, size)
+	return max(c.StreamCache, 0)
+}
 
 // tuneRuntime sets the memory limit and doubles GOMAXPROCS, unless the environment sets them. With one thread per core,
 // an append must wait for the Go scheduler to preempt a savepoint or a compaction. With two, the kernel schedules the

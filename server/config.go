@@ -91,6 +91,9 @@ const (
 	maxSize = 1 << 30
 )
 
+// maxStreamCache is the largest allowed -stream-cache. Apply searches the whole cache for each erasure.
+const maxStreamCache = 4 << 30
+
 // minReserve is the smallest allowed -disk-reserve, enough for two Raft log files.
 const minReserve = 64 << 20
 
@@ -134,6 +137,9 @@ func (c *Config) Validate() error {
 		if s.size > 0 && (s.size < minSize || s.size > maxSize) {
 			fault(s.name, "%d bytes is not between 4KiB and 1GiB", s.size)
 		}
+	}
+	if c.StreamCache > 0 && (c.StreamCache < minSize || c.StreamCache > maxStreamCache) {
+		fault("stream-cache", "%d bytes is not between 4KiB and 4GiB", c.StreamCache)
 	}
 	if c.DiskReserve > 0 && c.DiskReserve < minReserve {
 		fault("disk-reserve", "%d bytes is less than the 64MiB that a node needs to keep running; 0 reserves what a start needs", c.DiskReserve)

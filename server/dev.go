@@ -35,7 +35,7 @@ func Dev(ctx context.Context, version, dir string, stderr io.Writer, up func(url
 }
 
 func dev(ctx context.Context, version string, all []launch.Node, stderr io.Writer, up func(urls []string)) error {
-	tuneRuntime(os.Getenv, int64(len(all))*memoryLimit)
+	var memory int64
 	var configs []*Config
 	for _, n := range all {
 		c, err := devConfig(n, all)
@@ -44,7 +44,9 @@ func dev(ctx context.Context, version string, all []launch.Node, stderr io.Write
 		}
 		c.Version = buildVersion(version)
 		configs = append(configs, c)
+		memory += memoryLimit + c.sizeStreamCache(os.Getenv, len(all))
 	}
+	tuneRuntime(os.Getenv, memory)
 	var nodes []*node.Node
 	stop := func() error {
 		var stopping errgroup.Group

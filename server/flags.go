@@ -69,6 +69,7 @@ func (c *Config) settings() []setting {
 		{"segment-size", "SIZE", "size of event log segments, fixed when the log is created (default 64MiB)",
 			size(&c.Cluster.SegmentSize, 0)},
 		{"savepoint-bytes", "SIZE", "changes held in memory before a savepoint (local checkpoint) is written (default 40MiB)", size(&c.SavepointBytes, 0)},
+		{"stream-cache", "SIZE", "memory for recently read streams (default 128MiB, or a fifth of GOMEMLIMIT; 0 = off)", size(&c.StreamCache, off)},
 		{"snapshot-bytes", "SIZE", "maximum Raft log written between two snapshots (default 96MiB)",
 			size(&c.Cluster.SnapshotBytes, 0)},
 		{"trailing-bytes", "SIZE", "maximum Raft log kept after a snapshot for slow nodes (default 64MiB, 0 = almost none)",

@@ -74,6 +74,13 @@ func (r *Registry) Name(number uint64) string {
 	return "#" + strconv.FormatUint(number, 10)
 }
 
+// IsNamed reports whether number is that of a token or user whose name has not been erased.
+func (r *Registry) IsNamed(number uint64) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.names[number] != ""
+}
+
 // IsValid reports whether a token is valid: it exists and was not revoked.
 func (r *Registry) IsValid(number uint64) bool {
 	if number == event.ByOperator {

@@ -76,12 +76,19 @@ func NewNodeAt(version uint32) *Node {
 	if err != nil {
 		panic(err)
 	}
-	f := &Node{Node: n, Segments: segments, changed: make(chan struct{}), LeaderURL: "http://leader:7070"}
-	n.Now = func() int64 { return 1_800_000_000_000_000_000 }
-	n.Applied = func() { f.Set(func() {}) }
+	f := Wrap(n)
+	f.Segments = segments
 	if err := n.GiveBirthAt(LogID, version); err != nil {
 		panic(err)
 	}
+	return f
+}
+
+// Wrap returns a Node for n that can't inject faults into segment reads.
+func Wrap(n *memnode.Node) *Node {
+	f := &Node{Node: n, changed: make(chan struct{}), LeaderURL: "http://leader:7070"}
+	n.Now = func() int64 { return 1_800_000_000_000_000_000 }
+	n.Applied = func() { f.Set(func() {}) }
 	return f
 }
 

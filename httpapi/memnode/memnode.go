@@ -95,7 +95,7 @@ func reopen(fs vfs.FS) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.Machine, err = fsm.Open(fsm.Options{FS: fs, Images: images, Logger: logger})
+	n.Machine, err = fsm.Open(fsm.Options{FS: fs, Images: images, Logger: logger, StreamCacheBytes: 8 << 20})
 	if err == nil {
 		n.index, _ = n.Machine.Applied()
 		err = n.Machine.Cut()

@@ -10,7 +10,7 @@ import (
 
 // batch writes the events as a CloudEvents batch. It buffers the whole page, because the link to the next page goes in
 // a header.
-func (l *listing) batch(version uint64) error {
+func (l *listing) batch() error {
 	l.part = math.MaxInt
 	l.out.B = append(l.out.B, '[')
 	done, err := l.run(func(a request.SentEvent) {
@@ -30,7 +30,7 @@ func (l *listing) batch(version uint64) error {
 		h["Link"] = []string{"<" + l.next() + `>; rel="next"`}
 	}
 	if l.span.stream != "" {
-		h["Etag"] = []string{request.ETag(version)}
+		h["Etag"] = []string{request.ETag(l.version)}
 	}
 	return l.x.AnswerAs(request.MediaBatch, http.StatusOK, append(l.out.B, ']'))
 }

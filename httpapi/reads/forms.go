@@ -66,11 +66,12 @@ type ReadAnswer struct {
 		Request uint64 `json:"request"`
 		// The HTTP status of the read. 303 means that the client must send a separate GET, because the page may exceed
 		// 256 events or 64 KiB, or 256 reads are already in flight.
-		Status    int            `json:"status"`
-		Position  uint64         `json:"position,omitzero"`  // Same as the `Cairn-Position` header.
-		Log       string         `json:"log,omitzero"`       // Same as the `Cairn-Log` header.
-		Rewritten uint64         `json:"rewritten,omitzero"` // Same as the `Cairn-Rewritten` header.
-		Body      map[string]any `json:"body,omitzero"`      // The page or problem document. This is always the last field.
+		Status         int            `json:"status"`
+		Position       uint64         `json:"position,omitzero"`        // Same as the `Cairn-Position` header.
+		Log            string         `json:"log,omitzero"`             // Same as the `Cairn-Log` header.
+		Rewritten      uint64         `json:"rewritten,omitzero"`       // Same as the `Cairn-Rewritten` header.
+		SystemVersions string         `json:"system_versions,omitzero"` // Same as the `Cairn-System-Versions` header.
+		Body           map[string]any `json:"body,omitzero"`            // The page or problem document. This is always the last field.
 	}
 	Kind2 form.Problem
 }

@@ -36,6 +36,12 @@ func inLine(x *request.Exchange) bool {
 	return is
 }
 
+// exceedsLine reports whether l is a read within POST /v1/reads whose page may be too large for a line. size is a lower
+// bound for the page, in bytes.
+func (l *listing) exceedsLine(size int) bool {
+	return inLine(l.x) && (size >= chunkBytes || min(uint64(l.limit), l.span.left(l.version)) > maxLineEvents)
+}
+
 // serve executes r as an internal GET request and builds its response line.
 func (l *lineReads) serve(r *lineRead) {
 	asked := &r.asked
@@ -96,6 +102,9 @@ func (r *lineRead) WriteHeader(status int) {
 	}
 	if rewritten := r.header["Cairn-Rewritten"]; len(rewritten) > 0 {
 		b = append(append(b, `,"rewritten":`...), rewritten[0]...)
+	}
+	if versions := r.header["Cairn-System-Versions"]; len(versions) > 0 {
+		b = request.AppendText(append(b, `,"system_versions":`...), versions[0])
 	}
 	r.line.B, r.hasBody = b, false
 }

@@ -3,6 +3,7 @@ package reads
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"math"
 	"net/http"
 	"net/url"
@@ -12,7 +13,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
-	"cairn/fsm"
+	"cairn/fsm/streamcache"
 	"cairn/httpapi/request"
 )
 
@@ -30,6 +31,10 @@ type listing struct {
 	search  *textSearch // optional full-text filter
 	limit   int         // maximum number of events; 0 means unlimited
 	maxSize int         // approximate page size limit in bytes, which the first event may exceed; 0 means unlimited
+
+	version uint64 // version of the stream, if one is read; known after the first step at the latest
+	// first replaces the first step of span in a read that uses the stream cache.
+	first func(take func(*event.Event) stepAction) (done bool, err error)
 
 	out      *request.Buffer
 	part     int   // flush threshold for out, in bytes; 0 means chunkBytes
@@ -162,6 +167,10 @@ func (l *listing) bounds(p *request.Params, as request.Format, limit uint64) {
 
 // list reads the events of l as of position at and writes them in the given format.
 func (s *Service) list(l *listing, q request.ReadOptions, at uint64, as request.Format) error {
+	if q.Local { // taken first, so that the events reflect at least these versions
+		v := s.Reads.SystemVersions()
+		l.x.Header()["Cairn-System-Versions"] = []string{fmt.Sprintf("%d,%d,%d", v[0], v[1], v[2])}
+	}
 	var err error
 	if l.form, err = s.Converter(l.x.Request.Context(), q); err != nil {
 		return err
@@ -172,66 +181,29 @@ func (s *Service) list(l *listing, q request.ReadOptions, at uint64, as request.
 	l.span.filter.Query = l.form.Widen(l.span.filter.Query)
 	l.span.at = at
 	l.x.SetPosition(at)
-	version, err := l.begin(s.Reads)
-	if err != nil {
+	l.x.LiftDeadline() // a large read may outlast the server's write timeout
+	if cache := s.Reads.StreamCache(); cache.Enabled() && l.isLoad(q, as) {
+		form := streamcache.Form{Schemas: l.form.Source, Named: q.Schemas.String()}
+		l.first = func(take func(*event.Event) stepAction) (bool, error) { return l.load(cache, form, take) }
+	} else if err := l.locate(s.Reads); err != nil {
 		return err
-	}
-	if l.span.stream != "" {
-		if l.span.version == 0 {
-			l.span.version = 1
-			if l.span.backward {
-				l.span.version = version
-			}
-		} else if l.span.backward {
-			l.span.version = min(l.span.version, version)
-		}
-		if err := l.span.choose(s.Reads, version); err != nil {
-			return err
-		}
 	}
 	l.out = s.Budget.NewBuffer()
 	defer func() { l.out.Release() }()
-	l.x.LiftDeadline() // a large read may outlast the server's write timeout
 	defer func() { l.x.Meter.CountRead(l.count) }()
 	switch as {
 	case request.AsPage:
-		return l.page(version)
+		return l.page()
 	case request.AsBatch:
-		return l.batch(version)
+		return l.batch()
 	}
 	return l.lines()
 }
 
-// begin sets the Cairn-Rewritten header. For a stream, it also checks that the read can start at the requested version,
-// and returns the stream's version.
-func (l *listing) begin(reads fsm.Reader) (version uint64, err error) {
-	sp := &l.span
-	v := reads.View(sp.at)
-	defer v.Close()
-	rewritten, err := v.Rewritten(sp.stream)
-	if err != nil {
-		return 0, err
-	}
-	l.x.Header()["Cairn-Rewritten"] = []string{strconv.FormatUint(rewritten, 10)}
-	if sp.stream == "" {
-		return 0, nil
-	}
-	if !sp.backward {
-		if err := v.Continue(sp.stream, sp.version); err != nil {
-			return 0, err
-		}
-	}
-	return versionIn(v, sp.stream)
-}
-
 // page writes the events as one JSON document.
-func (l *listing) page(version uint64) error {
+func (l *listing) page() error {
 	l.x.Header()["Content-Type"] = request.MediaJSON
-	if inLine(l.x) {
-		if min(uint64(l.limit), l.span.left(version)) > maxLineEvents {
-			return errNoLine
-		}
-	} else if l.form.Stops || l.x.NeedsLength() {
+	if !inLine(l.x) && (l.form.Stops || l.x.NeedsLength()) {
 		l.part = math.MaxInt // buffer the whole page, so that a schema error can set the status and the length is known
 	}
 	l.out.B = append(l.out.B, `{"events":[`...)
@@ -254,7 +226,7 @@ func (l *listing) page(version uint64) error {
 	l.out.B = append(l.out.B, ']')
 	switch {
 	case l.span.stream != "":
-		l.out.B = strconv.AppendUint(append(l.out.B, `,"version":`...), version, 10)
+		l.out.B = strconv.AppendUint(append(l.out.B, `,"version":`...), l.version, 10)
 	case done && !l.skipped():
 		l.out.B = strconv.AppendUint(append(l.out.B, `,"head":`...), l.span.at, 10)
 	}
@@ -325,9 +297,15 @@ func (l *listing) run(put func(request.SentEvent)) (done bool, err error) {
 			err = cmp.Or(err, l.pump.close())
 		}
 	}()
+	take := func(e *event.Event) stepAction { return l.add(e, put) }
 	for !done && !l.full {
 		read := func() (err error) {
-			done, err = l.span.step(l.x.Node.Reads, func(e *event.Event) stepAction { return l.add(e, put) })
+			if l.first != nil {
+				done, err = l.first(take)
+				l.first = nil
+			} else {
+				done, err = l.span.step(l.x.Node.Reads, take)
+			}
 			return err
 		}
 		if l.search != nil {

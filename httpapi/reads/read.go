@@ -10,6 +10,7 @@ import (
 	"cairn/event/cloudevent"
 	"cairn/feature/rows"
 	"cairn/fsm"
+	"cairn/fsm/index"
 	"cairn/httpapi/request"
 )
 
@@ -109,15 +110,16 @@ func (s *Service) headStream(x *request.Exchange, name string) error {
 func (s *Service) version(stream string, at uint64) (uint64, error) {
 	v := s.Reads.View(at)
 	defer v.Close()
-	return versionIn(v, stream)
+	head, err := headOf(v, stream)
+	return head.Version, err
 }
 
-func versionIn(v *fsm.View, stream string) (uint64, error) {
-	version, err := v.Version(stream)
-	if err == nil && version == 0 {
+func headOf(v *fsm.View, stream string) (index.Head, error) {
+	head, err := v.Head(stream)
+	if err == nil && head.Version == 0 {
 		err = request.Problemf(api.CodeNotFound, "stream %q does not exist", stream)
 	}
-	return version, err
+	return head, err
 }
 
 // listStreams handles GET /v1/streams.

@@ -28,7 +28,7 @@ func (s *Service) Routes() []request.Route {
 				{Name: "tag", Form: "[]string", Text: "Match events with this tag. If repeated, all tags are required."},
 			},
 			Answers: []request.Given{{Status: 200, Form: "StreamEventPage application/x-ndjson=FollowLine application/cloudevents-batch+json=CloudEvents " +
-				"text/event-stream=ReadStreamEventStream", Text: "The events. If the stream does not exist, a subscription waits for its first event and a plain read returns 404.", Headers: "Cairn-Rewritten Link ETag"}},
+				"text/event-stream=ReadStreamEventStream", Text: "The events. If the stream does not exist, a subscription waits for its first event and a plain read returns 404.", Headers: "Cairn-Rewritten Cairn-System-Versions Link ETag"}},
 		},
 		{
 			Method: "GET", Path: "/v1/events", Handle: s.readEvents, May: mayReadChosen, Traits: request.TakesParams,
@@ -66,7 +66,7 @@ func (s *Service) Routes() []request.Route {
 				{Name: "row", Form: "string", Text: "Key of the row."},
 			},
 			Answers: []request.Given{{Status: 200, Form: "EventPage application/x-ndjson=FollowLine application/cloudevents-batch+json=CloudEvents " +
-				"text/event-stream=ReadEventsEventStream", Text: "Events.", Headers: "Cairn-Rewritten Link"}},
+				"text/event-stream=ReadEventsEventStream", Text: "Events.", Headers: "Cairn-Rewritten Cairn-System-Versions Link"}},
 		},
 		{
 			Method: "GET", Path: "/v1/events/{position}", Handle: s.readEvent, May: request.MayReadSomething, Traits: request.TakesParams,
@@ -101,7 +101,7 @@ func (s *Service) Routes() []request.Route {
 			Params:   []request.Param{request.ParamAfter, request.ParamBefore, request.ParamLimit, request.ParamOrder, request.ParamAtPosition, request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamRaw, request.ParamSchemas, request.ParamAccept, request.ParamPreview, request.ParamFollow, request.ParamLastEventId},
 			Body:     "QueryJson",
 			BodyText: "The query. `after` and `limit` in the URL override those in the body.",
-			Answers:  []request.Given{{Status: 200, Form: "EventPage application/x-ndjson=FollowLine application/cloudevents-batch+json=CloudEvents text/event-stream=QueryEventStream", Text: "Events.", Headers: "Cairn-Rewritten Link"}},
+			Answers:  []request.Given{{Status: 200, Form: "EventPage application/x-ndjson=FollowLine application/cloudevents-batch+json=CloudEvents text/event-stream=QueryEventStream", Text: "Events.", Headers: "Cairn-Rewritten Cairn-System-Versions Link"}},
 		},
 		{
 			Method: "POST", Path: "/v1/reads", Handle: s.readLines, // permissions are checked separately for each line

@@ -7,6 +7,7 @@
 //
 //	read.go, query.go, counts.go      single events, queries and counts
 //	page.go, span.go, pump.go         paged and streamed reads
+//	load.go                           the start of a read, and the stream cache
 //	readlines.go, line.go             multiplexed reads (POST /v1/reads)
 //	cloudeventbatch.go                pages as CloudEvents
 //	textsearch.go                     full-text search in payloads

@@ -124,7 +124,7 @@ func (sp *span) left(newest uint64) uint64 {
 
 // choose prepares a filtered read of one stream by translating the starting version to a log position. newest is the
 // stream's current version.
-func (sp *span) choose(reads fsm.Reader, newest uint64) error {
+func (sp *span) choose(v *fsm.View, newest uint64) error {
 	if len(sp.filter.Query.Items) == 0 {
 		return nil
 	}
@@ -133,8 +133,6 @@ func (sp *span) choose(reads fsm.Reader, newest uint64) error {
 		sp.after = sp.at
 		return nil
 	}
-	v := reads.View(sp.at)
-	defer v.Close()
 	begin, err := v.First(sp.stream)
 	if err != nil {
 		return err
@@ -195,6 +193,11 @@ func (sp *span) stepStream(reads fsm.Reader, take func(*event.Event) stepAction)
 		return false, err
 	}
 	defer v.Close()
+	return sp.readStream(v, take)
+}
+
+// readStream is one step of an unfiltered stream read in an open view.
+func (sp *span) readStream(v *fsm.View, take func(*event.Event) stepAction) (done bool, err error) {
 	cur, err := v.Stream(sp.stream, sp.version, sp.backward)
 	if err != nil {
 		return false, err

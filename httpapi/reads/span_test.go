@@ -88,7 +88,9 @@ func TestDelete_DuringRead(t *testing.T) {
 			if types != nil {
 				sp.filter.Query.Items = []event.QueryItem{{Types: types}}
 			}
-			if err := sp.choose(ts.store.reads(), 9); err != nil {
+			v := ts.store.reads().View(sp.at)
+			defer v.Close()
+			if err := sp.choose(v, 9); err != nil {
 				t.Fatal(err)
 			}
 			var got []uint64

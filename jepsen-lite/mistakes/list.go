@@ -26,6 +26,14 @@ var all = []Mistake{
 		old: `return n.readIndex(ctx) })`,
 		new: `if WRONG { return nil }; OLD`,
 	}}},
+	{"stale-cache", "the stream cache does not notice appends", []patch{{
+		old: `c.appended[slot].Store(position)`,
+		new: `if !WRONG { OLD }`,
+	}}},
+	{"erased-cache", "the stream cache keeps erased data", []patch{{
+		old: `e.hasAny(erased)`,
+		new: `OLD && !WRONG`,
+	}}},
 	{"no-conditions", "version conditions of appends are not checked", []patch{{
 		old: `case c.Kind == event.StreamAtVersion && version ==`,
 		new: `case WRONG: return nil, nil; OLD`,

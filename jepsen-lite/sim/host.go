@@ -197,7 +197,7 @@ func (r *run) options() node.Options {
 	h, w := r.host, r.host.world
 	return node.Options{
 		Dir: dataDir, FS: r.disk, ID: h.name, Version: "sim", Stores: raftStores{r.disk},
-		SavepointBytes: w.sizes.savepoint, CacheBytes: 1 << 20,
+		SavepointBytes: w.sizes.savepoint, CacheBytes: 1 << 20, StreamCache: 256 << 10,
 		Cluster: cluster.Config{
 			Members: cluster.Members{
 				HTTP:        "http://" + h.address,

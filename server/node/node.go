@@ -58,6 +58,7 @@ type Options struct {
 	Version        string        // release version of this binary
 	SavepointBytes int64         // bytes of in-memory changes that trigger a savepoint; 0 = 40 MiB
 	CacheBytes     int64         // size of the index's block cache; 0 = 128 MiB
+	StreamCache    int64         // size of the stream cache in bytes; 0 or less = off
 	DiskReserve    int64         // disk bytes that appends must leave free; 0 = only enough to start
 	ScrubRate      int64         // bytes of sealed segments checked for corruption per second; 0 = 2 MiB, < 0 = off
 	Archive        string        // location of the continuous backup: a directory or s3://BUCKET/PREFIX; "" = none
@@ -175,7 +176,7 @@ func (n *Node) openMachine(context.Context) error {
 	// Open the event log and the state as of the last savepoint. cluster.Start later truncates the log to that point.
 	// The data directory records its log ID (OnBirth) and rejects a different one.
 	n.machine, err = fsm.Open(fsm.Options{
-		FS: o.FS, Images: images, SavepointBytes: o.SavepointBytes, CacheBytes: o.CacheBytes, Logger: o.Logger, OnFatal: o.OnFatal,
+		FS: o.FS, Images: images, SavepointBytes: o.SavepointBytes, CacheBytes: o.CacheBytes, StreamCacheBytes: o.StreamCache, Logger: o.Logger, OnFatal: o.OnFatal,
 		OpenFiles: tables(openFiles()), OpenSegments: segments(openFiles()), OnBirth: n.dir.SetLogID, RaiseVersion: n.dir.RaiseMinVersion,
 	})
 	if err != nil {

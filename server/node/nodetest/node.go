@@ -38,7 +38,7 @@ func Start(t *testing.T, id string, change func(*node.Options), join ...string) 
 	w := &Node{T: t, Log: NewMessages(t, id), Gossip: freeport.Loopback(t)}
 	w.Options = node.Options{
 		Dir: filepath.Join(t.TempDir(), "data"), ID: id, Version: "test", Logger: slog.New(w.Log), Stores: newMemStores(),
-		SavepointBytes: 32 << 10, CacheBytes: 1 << 20,
+		SavepointBytes: 32 << 10, CacheBytes: 1 << 20, StreamCache: 1 << 20,
 		Cluster: cluster.Config{
 			Members: cluster.Members{
 				Raft:   cluster.Endpoint{Bind: freeport.Loopback(t)},

@@ -1,0 +1,83 @@
+package fsm
+
+import (
+	"slices"
+
+	"cairn/event"
+	"cairn/fsm/streamcache"
+)
+
+// Erasures, schemas and deletions change how earlier events are read. This file reports such changes to the node's
+// stream cache, and to clients that cache what they have read.
+
+// rewriting lists the system streams that record those changes.
+var rewriting = [...]string{event.StreamErasures, event.StreamTypes, event.StreamDeletions}
+
+// SystemVersions holds the versions of '$erasures', '$types' and '$deletions', in that order.
+type SystemVersions [len(rewriting)]uint64
+
+func (s *SystemVersions) note(e *event.Event) {
+	if i := slices.Index(rewriting[:], e.Stream); i >= 0 {
+		s[i] = e.Version
+	}
+}
+
+// SystemVersions returns the versions as of the last applied entry. Reads that begin later reflect at least these.
+func (m *Machine) SystemVersions() SystemVersions { return m.published.get().systemVersions }
+
+// StreamCache returns the node's cache of encoded streams.
+func (m *Machine) StreamCache() *streamcache.Cache { return m.streams }
+
+// noteAccepted records an accepted event before readers can see it.
+func (m *Machine) noteAccepted(e *event.Event) {
+	if !event.IsSystem(e.Stream) {
+		m.streams.Appended(e.Stream, e.Position)
+		return
+	}
+	m.state.systemVersions.note(e)
+	if m.state.catalog.Changed() == e.Position { // no later read uses the entries of the previous schemas
+		m.streams.Clear(e.Position)
+	}
+}
+
+// evictErased removes what an erasure erases from the stream cache. It must be called before the erasure is applied to
+// the state, which forgets the names of erased tokens.
+func (m *Machine) evictErased(e *event.Event) error {
+	if !event.IsErasure(e) {
+		return nil
+	}
+	body, err := event.DecodeErasure(e)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(body.Positions, m.state.access.IsNamed) { // the name may appear in any stream
+		m.streams.Clear(e.Position)
+	} else {
+		m.streams.Erased(body.Positions, e.Position)
+	}
+	return nil
+}
+
+// Rewritten returns the position of the newest event that may have changed how a stream's earlier events are read: an
+// erasure, a schema activation, or a deletion in that stream. An empty name stands for all streams. The result is 0 if
+// there is no such event, and may be after the view's position.
+func (v *View) Rewritten(stream string) (uint64, error) {
+	everywhere := v.RewrittenIf(stream, false)
+	if stream == "" {
+		return max(everywhere, v.Deletions.Newest()), nil
+	}
+	if v.Deletions.NewestOf(stream) <= everywhere {
+		return everywhere, nil
+	}
+	first, _, err := v.index.PositionOf(stream, 1) // deletions start at the first version
+	return v.RewrittenIf(stream, v.Deletions.Deleted(first)), err
+}
+
+// RewrittenIf is like Rewritten for a caller that knows whether the stream has deleted events. It does not read the index.
+func (v *View) RewrittenIf(stream string, truncated bool) uint64 {
+	everywhere := max(v.Erasures.Newest(), v.schemas)
+	if truncated {
+		return max(everywhere, v.Deletions.NewestOf(stream))
+	}
+	return everywhere
+}

@@ -1,0 +1,133 @@
+package reads
+
+import (
+	"cmp"
+	"math"
+	"strconv"
+
+	"cairn/event"
+	"cairn/fsm"
+	"cairn/fsm/index"
+	"cairn/fsm/streamcache"
+	"cairn/httpapi/request"
+)
+
+// locate prepares a read that does not use the stream cache. For a stream, it determines where the read starts.
+func (l *listing) locate(reads fsm.Reader) error {
+	sp := &l.span
+	v := reads.View(sp.at)
+	defer v.Close()
+	head, err := l.begin(v)
+	if err != nil || sp.stream == "" {
+		return err
+	}
+	if l.version = head.Version; sp.backward {
+		sp.version = min(cmp.Or(sp.version, l.version), l.version)
+	} else {
+		sp.version = max(sp.version, 1)
+	}
+	if err := sp.choose(v, l.version); err != nil {
+		return err
+	}
+	if l.exceedsLine(0) {
+		return errNoLine
+	}
+	return nil
+}
+
+// begin sets the Cairn-Rewritten header. For a stream, it also checks that the read can start at the requested version,
+// and returns the stream's head.
+func (l *listing) begin(v *fsm.View) (index.Head, error) {
+	sp := &l.span
+	rewritten, err := v.Rewritten(sp.stream)
+	if err != nil {
+		return index.Head{}, err
+	}
+	if l.setRewritten(rewritten); sp.stream == "" {
+		return index.Head{}, nil
+	}
+	if !sp.backward {
+		if err := v.Continue(sp.stream, sp.version); err != nil {
+			return index.Head{}, err
+		}
+	}
+	return headOf(v, sp.stream)
+}
+
+func (l *listing) setRewritten(position uint64) {
+	l.x.Header()["Cairn-Rewritten"] = []string{strconv.FormatUint(position, 10)}
+}
+
+// isLoad reports whether a read can use the stream cache: it is an ascending JSON page with all events of a stream.
+func (l *listing) isLoad(q request.ReadOptions, as request.Format) bool {
+	sp := &l.span
+	ofStream := sp.stream != "" && !event.IsSystem(sp.stream) && sp.at > 0
+	whole := len(sp.filter.Query.Items) == 0 && q.Preview == 0
+	return as == request.AsPage && ofStream && whole && !sp.backward
+}
+
+// load is the first step of a read that uses the stream cache. It takes what the cache has, continues in the log, and
+// offers the new events to the cache. A step reads one chunk, so a long stream enters the cache over several reads.
+//
+// The view is opened first, so a cached prefix reflects every deletion that the view does.
+func (l *listing) load(cache *streamcache.Cache, form streamcache.Form, take func(*event.Event) stepAction) (done bool, err error) {
+	sp := &l.span
+	v := l.x.Node.Reads.View(sp.at)
+	defer v.Close()
+	read := streamcache.Read{Stream: sp.stream, Form: form, From: sp.version, At: v.Position()}
+	prefix, hit := cache.Get(read, l.limit)
+	head := index.Head{Version: prefix.Version}
+	if !hit {
+		head, err = l.begin(v)
+	} else if l.setRewritten(v.RewrittenIf(sp.stream, prefix.Truncated)); head.Version == 0 {
+		head, err = v.Head(sp.stream)
+	}
+	if err != nil {
+		return false, err
+	}
+	l.version, sp.version = head.Version, max(sp.version, 1)
+	if l.exceedsLine(len(prefix.JSON)) {
+		return false, errNoLine
+	}
+	if hit && l.out.Add(prefix.JSON) == nil { // without memory for the prefix, the log is read in chunks
+		l.count, l.dataRead, sp.version = prefix.Count, prefix.Payload, prefix.Next
+		read.From = prefix.Next
+		if l.part < math.MaxInt && !inLine(l.x) {
+			l.part += len(prefix.JSON)
+		}
+	}
+	events := make([]streamcache.Event, 0, min(sp.left(head.Version), maxLineEvents))
+	done, err = l.loadRest(v, head, func(e *event.Event) stepAction {
+		begin := len(l.out.B) + min(l.count, 1) // after the comma
+		action := take(e)
+		if action != stopBefore {
+			events = append(events, streamcache.Event{Position: e.Position, Version: e.Version, Begin: begin, End: len(l.out.B), Payload: len(e.Data)})
+		}
+		return action
+	})
+	redirected := inLine(l.x) && len(l.out.B) >= l.part // the client repeats the read, which must not count twice
+	if err == nil && prefix.Version == 0 && !redirected {
+		cache.Put(read, l.out.B, events, head.Version)
+	}
+	return done, err
+}
+
+// loadRest reads the events after the cached prefix. Usually there is at most one, which needs no further index lookup.
+func (l *listing) loadRest(v *fsm.View, head index.Head, take func(*event.Event) stepAction) (done bool, err error) {
+	sp := &l.span
+	switch {
+	case sp.version > head.Version:
+		return true, nil
+	case l.count == l.limit:
+		l.full = true
+		return false, nil
+	case sp.version < head.Version || head.Last == 0:
+		return sp.readStream(v, take)
+	}
+	e, err := v.Event(head.Last)
+	if err != nil || take(&e) == stopBefore {
+		return false, err
+	}
+	sp.advance(&e)
+	return true, nil
+}
