@@ -77,12 +77,12 @@ func withoutOrigin(export string) string {
 func TestImport_DataTimes(t *testing.T) {
 	f := newTestNode(t)
 	next := time.Now().AddDate(1, 0, 0).Format("2006-01-02")
-	file := writeFile(t, "file.csv", "No,Day\n1,2023-05-02\n2,2023-05-01\n3,"+next+"\n4,2023-05-03\n")
+	file := writeFile(t, "file.csv", "No,Day\n1,2023-05-02\n2,1969-05-01\n3,"+next+"\n4,2023-05-03\n")
 	data := filepath.Join(t.TempDir(), "data")
 	for _, more := range [][]string{nil, {"--dry-run", "--data", data}} {
 		args := append([]string{"import", file, "--type", "T", "--map", "stream=s-{No}", "--map", "time={Day}", "--zone", "UTC", "--data", data}, more...)
 		code, out, errs := f.run(t, "", args...)
-		if code != 1 || !strings.Contains(errs, "line 3: its time 2023-05-01T00:00:00.000000000Z is before that of the previous event, 2023-05-02T") {
+		if code != 1 || !strings.Contains(errs, "line 3: its time 1969-05-01T00:00:00.000000000Z is before 1970") {
 			t.Errorf("exit %d, %s%s", code, out, errs)
 		}
 		if more == nil && (!strings.Contains(errs, "line 4: its time "+next+"T00:00:00.000000000Z lies in the future") || strings.Contains(errs, "line 5")) {

@@ -41,13 +41,13 @@ func TestImport_SeveralFiles(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 
-	wrong := writeFile(t, "wrong.ndjson", `{"stream":"a","type":"T","time":"2023-05-01T00:00:00Z"}`+"\n"+`{"stream":"a","type":"T","time":"2023-04-01T00:00:00Z"}`+"\n")
+	wrong := writeFile(t, "wrong.ndjson", `{"stream":"a","type":"T","time":"2023-05-01T00:00:00Z"}`+"\n"+`{"stream":"a","type":"T","time":"2200-04-01T00:00:00Z"}`+"\n")
 	reused := writeFile(t, "reused.ndjson", `{"stream":"a","type":"T","id":"1","time":"2023-05-01T00:00:00Z"}`+"\n"+`{"stream":"a","type":"U","id":"1","time":"2023-05-02T00:00:00Z"}`+"\n")
 	for _, test := range []struct {
 		args []string
 		want string
 	}{
-		{[]string{first, wrong}, "wrong.ndjson line 2: its time 2023-04-01T"},
+		{[]string{first, wrong}, "wrong.ndjson line 2: its time 2200-04-01T"},
 		{[]string{first, reused}, "reused.ndjson line 2: an earlier, different event in its stream has the same id"},
 		{[]string{first, "/does/not/exist"}, "no such file"},
 		{[]string{first, second, "--type", "T"}, "each file needs flags of its own"},

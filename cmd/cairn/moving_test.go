@@ -14,8 +14,6 @@ var movedLines = []struct{ tool, lines, want string }{
 		`{"type":"OrderPlaced","stream":"order-17","id":"17","data":{"id":17,"total":12.50}}`},
 	{"kcat", `{"topic":"orders","partition":2,"offset":0,"tstype":"create","ts":1797859479576,"broker":1,"key":"17","payload":"{\"total\":12.50,\"who\":\"Zoë\"}"}`,
 		`{"type":"OrderPlaced","stream":"order-17","id":"orders/2/0","data":{"total":12.50,"who":"Zoë"}}`},
-	{"curl", `{"eventId":"fbf4a1a1-b4a3-4dfe-a01f-ec52c34e16e4","eventType":"Paid","eventNumber":0,"data":"{\n  \"a\": \"1\"\n}","metaData":"","streamId":"order-17","isJson":true,"title":"0@order-17"}`,
-		`{"type":"Paid","stream":"order-17","id":"fbf4a1a1-b4a3-4dfe-a01f-ec52c34e16e4","data":{"a":"1"}}`},
 	{"esdbcat", `{"data": {"a": "1"}, "metadata": {"id": "e1", "type": "Paid", "stream": "order-17"}}`,
 		`{"type":"Paid","stream":"order-17","id":"e1","data":{"a":"1"}}`},
 }
@@ -26,6 +24,9 @@ func TestMoving(t *testing.T) {
 	command := regexp.MustCompile(`(?s)\n\x60\x60\x60sh\n(\w+)[^\x60]*?\| ?\n? *cairn import ([^\n]*)\n`)
 	flags := map[string][]string{}
 	for _, m := range command.FindAllStringSubmatch(page, -1) {
+		if strings.HasPrefix(m[2], "--from ") {
+			continue // TestImport_Postgres runs these
+		}
 		for _, arg := range regexp.MustCompile(`'[^']*'|\S+`).FindAllString(m[2], -1) {
 			flags[m[1]] = append(flags[m[1]], strings.Trim(arg, "'"))
 		}

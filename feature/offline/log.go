@@ -15,6 +15,7 @@ import (
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/fsm"
+	"cairn/fsm/access"
 	"cairn/fsm/removed"
 	eventlog "cairn/log"
 	"cairn/snapshot"
@@ -139,8 +140,14 @@ func (l *Log) Events(filter event.Filter) iter.Seq2[event.Event, error] {
 	return func(yield func(event.Event, error) bool) {
 		s := l.log.Scan(1)
 		defer s.Close()
+		names := access.NewRegistry()
 		for s.Next() {
-			if filter.Matches(s.Event()) && !l.deleted.Deleted(s.Event().Position) && !yield(*s.Event(), nil) {
+			e := *s.Event()
+			if e.Stream == event.StreamAccess {
+				_ = names.Apply(&e) // on error, the token's name is omitted, so that the events can still be rescued
+			}
+			e.By = names.Name(e.ByNumber)
+			if filter.Matches(&e) && !l.deleted.Deleted(e.Position) && !yield(e, nil) {
 				return
 			}
 		}

@@ -18,14 +18,15 @@ import (
 	"cairn/cmd/cairn/release"
 	"cairn/cmd/cairn/words"
 	"cairn/event"
+	"cairn/event/appendjson"
+	"cairn/feature/backup"
 	"cairn/feature/offline"
 	eventlog "cairn/log"
 )
 
 func NewExport(a *cli.App) *cobra.Command {
-	var prefix, data string
-	var after cli.Position
-	var follow, newIDs bool
+	x := &exporter{a: a}
+	var data string
 	cmd := &cobra.Command{
 		Use:   "export [STREAM]",
 		Short: "Write events to stdout as NDJSON, for 'cairn import'",
@@ -38,6 +39,11 @@ Events are written as stored, with their schema version, or with "before_schemas
 predate the first schema. Register the schemas at the destination first. System streams,
 whose names begin with '$', are omitted.
 
+--full adds "time", "position", "version" and the author, "by". For a whole log it includes
+the schema registrations, so that 'cairn import --data' can create a log with the same events
+and times. Unlike the default lines, these are not valid appends for the HTTP API.
+--definitions also writes the current definitions to a new folder for 'cairn apply'.
+
 --follow keeps writing new events until Ctrl-C. Pipe it into an import to keep another
 cluster up to date until your clients switch over.
 
@@ -47,6 +53,7 @@ export of the same log produces the same IDs. "causation_id" is not changed.
 
 --data reads a stopped node, like 'cairn backup --data'.`,
 		Example: `  cairn export > all.ndjson
+  cairn export --full --definitions definitions > all.ndjson
   cairn export account-42 > account-42.ndjson
   cairn export --prefix account- | gzip > accounts.ndjson.gz
   cairn export --follow --node 10.0.0.1:7070 | cairn import --node 10.0.1.1:7070
@@ -56,53 +63,59 @@ export of the same log produces the same IDs. "causation_id" is not changed.
 			if err != nil {
 				return err
 			}
-			if stream != "" && prefix != "" {
+			switch x.filter.Stream = stream; {
+			case stream != "" && x.filter.StreamPrefix != "":
 				return cli.Usagef(cmd, "specify a stream or --prefix, not both")
-			}
-			filter := event.Filter{StreamPrefix: prefix}
-			if data != "" && follow {
+			case data == "":
+				return x.fromCluster(cmd.Context())
+			case x.follows:
 				return cli.Usagef(cmd, "--follow needs a running node, and --data reads a stopped one")
+			case x.definitions != "":
+				return cli.Usagef(cmd, "--definitions needs a running node, and --data reads a stopped one")
 			}
-			if data != "" {
-				return exportStopped(cmd.Context(), a, data, stream, filter, after, newIDs)
-			}
-			return export(cmd.Context(), a, stream, filter, after, follow, newIDs)
+			return x.fromStopped(cmd.Context(), data)
 		},
 	}
-	cmd.Flags().StringVar(&prefix, "prefix", "", "only streams whose names have this prefix")
-	cmd.Flags().Var(&after, "after", "start after this position: 812, or 812@LOG with the id of its log")
-	cmd.Flags().BoolVar(&follow, "follow", false, "continue with new events as they are appended")
-	cmd.Flags().BoolVar(&newIDs, "new-ids", false, "replace the event IDs, to import into a log that has deleted these events")
+	cmd.Flags().StringVar(&x.filter.StreamPrefix, "prefix", "", "only streams whose names have this prefix")
+	cmd.Flags().Var(&x.after, "after", "start after this position: 812, or 812@LOG with the id of its log")
+	cmd.Flags().BoolVar(&x.follows, "follow", false, "continue with new events as they are appended")
+	cmd.Flags().BoolVar(&x.newIDs, "new-ids", false, "replace the event IDs, to import into a log that has deleted these events")
+	cmd.Flags().BoolVar(&x.full, "full", false, "include times, positions, versions, authors and schemas")
+	cmd.Flags().StringVar(&x.definitions, "definitions", "", "also write the definitions to this new folder, for 'cairn apply'")
 	cli.OfflineDataFlag(cmd, &data)
 	return cmd
 }
 
-func export(ctx context.Context, a *cli.App, stream string, filter event.Filter, after cli.Position, follow, newIDs bool) error {
-	c, cluster, err := a.Connect(ctx)
+// fromCluster exports from a running cluster.
+func (x *exporter) fromCluster(ctx context.Context) error {
+	c, cluster, err := x.a.Connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+	if x.definitions != "" {
+		if err := release.Export(ctx, c, x.definitions); err != nil {
+			return err
+		}
+	}
 	stored := client.ReadOptions{Raw: true} // export events as they were appended
 	listed, err := c.Types(ctx)             // unlike reading '$types', this needs no permission for that stream
 	if err != nil {
 		return err
 	}
-	types := map[string]bool{}
+	x.start(cluster.Log)
 	for _, t := range listed {
-		types[t.Type] = true
+		x.types[t.Type] = true
 	}
-	x := newExporter(a, cluster.Log, after.Position, types)
-	x.head, x.newIDs = x.bar.HeadOf(ctx, c), newIDs
-	if follow {
-		filter.Stream, after.Log = stream, cmp.Or(after.Log, cluster.Log)
-		return x.follow(ctx, c, client.FollowOptions{Filter: filter, After: after.Position, Log: after.Log, Raw: true})
+	x.head = x.bar.HeadOf(ctx, c)
+	if x.follows {
+		return x.follow(ctx, c, client.FollowOptions{Filter: x.filter, After: x.after.Position, Log: cmp.Or(x.after.Log, cluster.Log), Raw: true})
 	}
-	if stream != "" {
-		return x.write(c.AllOfStream(ctx, stream, stored))
+	if x.filter.Stream != "" {
+		return x.write(c.AllOfStream(ctx, x.filter.Stream, stored))
 	}
-	stored.After, stored.Log = after.Position, after.Log
-	return x.write(c.AllEvents(ctx, filter, stored))
+	stored.After, stored.Log = x.after.Position, x.after.Log
+	return x.write(c.AllEvents(ctx, x.filter, stored))
 }
 
 // follow subscribes to events and writes them. Output is buffered while catching up, and flushed after each event once
@@ -128,8 +141,8 @@ func (x *exporter) follow(ctx context.Context, c *client.Client, o client.Follow
 	return errors.Join(err, flushErr)
 }
 
-// exportStopped exports the events of a stopped node.
-func exportStopped(ctx context.Context, a *cli.App, dir, stream string, filter event.Filter, after cli.Position, newIDs bool) (err error) {
+// fromStopped exports the events of a stopped node.
+func (x *exporter) fromStopped(ctx context.Context, dir string) (err error) {
 	log, err := offline.OpenLog(eventlog.Disk, dir)
 	if err != nil {
 		return err
@@ -139,20 +152,18 @@ func exportStopped(ctx context.Context, a *cli.App, dir, stream string, filter e
 	if err != nil {
 		return err
 	}
-	types := map[string]bool{}
+	x.start(files.Log)
 	err = release.EachSchema(log.Events(event.Filter{Stream: event.StreamTypes}), func(s *event.SchemaRegistered) error {
-		types[s.Type] = true
+		x.types[s.Type] = true
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	filter.Stream = stream
-	found := stream == ""
-	x := newExporter(a, files.Log, after.Position, types)
-	x.head, x.newIDs = files.Position, newIDs
+	found := x.filter.Stream == ""
+	x.head = files.Position
 	err = x.write(func(yield func(event.Event, error) bool) {
-		for e, err := range log.Events(filter) {
+		for e, err := range log.Events(x.filter) {
 			found = true
 			if err == nil {
 				err = ctx.Err()
@@ -163,7 +174,7 @@ func exportStopped(ctx context.Context, a *cli.App, dir, stream string, filter e
 		}
 	})
 	if err == nil && !found {
-		err = fmt.Errorf("there is no stream %q in %s", stream, dir)
+		err = fmt.Errorf("there is no stream %q in %s", x.filter.Stream, dir)
 	}
 	return err
 }
@@ -172,20 +183,24 @@ func exportStopped(ctx context.Context, a *cli.App, dir, stream string, filter e
 type exporter struct {
 	a     *cli.App
 	log   string          // ID of the source log
-	after uint64          // start after this position
 	types map[string]bool // event types that have a schema; their unversioned events predate the first schema
 	head  uint64          // approximate last position, for the progress bar; zero if unknown
 	bar   *cli.Progress
 	w     *bufio.Writer // buffers stdout
 	live  bool          // the subscription has caught up, so flush after each event
 
-	newIDs bool // replace event IDs using otherID
+	// The remaining fields hold the arguments and flags.
+	filter                event.Filter
+	after                 cli.Position
+	definitions           string
+	follows, newIDs, full bool
 }
 
-func newExporter(a *cli.App, log string, after uint64, types map[string]bool) *exporter {
-	x := &exporter{a: a, log: log, after: after, types: types, bar: cli.NewProgress(a.Stderr), w: bufio.NewWriterSize(a.Stdout, 64<<10)}
-	x.bar.Shown = x.bar.Shown && !cli.IsTerminal(a.Stdout)
-	return x
+// start prepares the export of a log.
+func (x *exporter) start(log string) {
+	x.log, x.types = log, map[string]bool{}
+	x.bar, x.w = cli.NewProgress(x.a.Stderr), bufio.NewWriterSize(x.a.Stdout, 64<<10)
+	x.bar.Shown = x.bar.Shown && !cli.IsTerminal(x.a.Stdout)
 }
 
 // otherID returns the replacement ID for --new-ids. It depends on the log ID, so if a reimported stream is deleted
@@ -198,14 +213,38 @@ func (x *exporter) otherID(id string) string {
 	return importer.OtherIDPrefix + hex.EncodeToString(sum[:16])
 }
 
-// write writes one line per event, skipping system events.
+// encode appends the line of an event to buf.
+func (x *exporter) encode(buf []byte, e *event.Event, origin cli.Position) ([]byte, error) {
+	if e.Schema == 0 && x.types[e.Type] {
+		e.Schema = event.BeforeSchemas
+	}
+	if x.newIDs {
+		e.ID, e.Compensates = x.otherID(e.ID), x.otherID(e.Compensates)
+	}
+	w := appendjson.Encoder{B: buf, MarksErased: true}
+	w.Event(e, true)
+	w.B = w.B[:len(w.B)-1] // reopen the object
+	w.Member("origin", origin.String())
+	if x.full {
+		w.B = fmt.Appendf(w.B, `,"position":%d,"version":%d,"time":%q`, e.Position, e.Version, event.FormatTime(e.Time))
+		w.Member("by", e.By)
+	}
+	return append(w.B, "}\n"...), w.Err
+}
+
+// write writes one line per event. It skips system events, except for the schemas of a full export.
 func (x *exporter) write(events iter.Seq2[event.Event, error]) error {
 	defer x.bar.Clear()
 	var buf []byte
-	n := 0
+	n, warned := 0, false
 	last := cli.Position{Log: x.log}
 	for e, err := range events {
-		if err == nil && (event.IsSystem(e.Stream) || e.Position <= x.after) {
+		if x.full && !warned && event.IsDeletion(&e) {
+			warned = true
+			x.bar.Printf("the log has deleted events, which are not exported; rows rebuilt from this export will not count them")
+		}
+		isWanted := !event.IsSystem(e.Stream) || x.full && backup.IsSchema(&e)
+		if err == nil && (!isWanted || e.Position <= x.after.Position) {
 			continue
 		}
 		if err != nil {
@@ -214,17 +253,10 @@ func (x *exporter) write(events iter.Seq2[event.Event, error]) error {
 			}
 			return &cli.PartialError{Done: "export ended after " + words.Counted(n, "event"), Err: err, Next: fmt.Sprintf("continue with --after %s, and append the output to this one", last)}
 		}
-		if e.Schema == 0 && x.types[e.Type] {
-			e.Schema = event.BeforeSchemas
-		}
-		if x.newIDs {
-			e.ID, e.Compensates = x.otherID(e.ID), x.otherID(e.Compensates)
-		}
-		if buf, err = client.EncodeEvent(buf[:0], &e); err != nil {
+		last.Position = e.Position
+		if buf, err = x.encode(buf[:0], &e, last); err != nil {
 			return err
 		}
-		last.Position = e.Position
-		buf = append(cli.AppendQuoted(append(buf[:len(buf)-1], `,"origin":`...), last.String()), "}\n"...)
 		if _, err := x.w.Write(buf); err != nil {
 			return err
 		}
@@ -234,7 +266,7 @@ func (x *exporter) write(events iter.Seq2[event.Event, error]) error {
 			}
 		}
 		n++
-		x.bar.Report(cli.ProgressState{Progress: offline.Progress{Done: uint64(n), Unit: "events"}, Fraction: cli.FractionOf(e.Position-x.after, x.head-min(x.after, x.head))})
+		x.bar.Report(cli.ProgressState{Progress: offline.Progress{Done: uint64(n), Unit: "events"}, Fraction: cli.FractionOf(e.Position-x.after.Position, x.head-min(x.after.Position, x.head))})
 	}
 	if x.bar.Shown {
 		x.bar.Printf("%s exported", words.Counted(n, "event"))

@@ -26,6 +26,9 @@ those fields, and all other columns become the data.
 {Order No} or {customer.name}, fill in the stream, type, ID, time, tags and data. Unless you
 map 'data' or 'data.NAME', all fields become the data.
 
+--from reads the events of Message DB, Marten or KurrentDB in their own layout, oldest first.
+--format reads the text format of Postgres COPY or of MySQL INTO OUTFILE.
+
 Titles above the header and totals below the rows are skipped. The separator, decimal mark
 and date order are detected from the file. If a value is ambiguous, the import stops and
 names the flag that resolves it. Run with --dry-run first: it shows the detected format and
@@ -53,8 +56,10 @@ data. Use the same tag on every run. --erased-anew then appends the rows again, 
 
 --data instead creates the data directory of a new node whose log starts with these events.
 They keep their original times, from {"time":…} or --map 'time={Date}', so point-in-time
-queries work. Each file must be sorted by time. Multiple files are merged by time, and ties go
-to the earlier file. Use --print to convert tables that need different flags into such files.
+queries work. The order of a file wins: an event whose time steps back gets the time of its
+predecessor, and keeps its own in meta.original_time. Multiple files are merged by time, and
+ties go to the earlier file. Use --print to convert tables that need different flags
+into such files.
 
 The import stops at the first line that fails. With --continue-on-error it reports such
 lines and continues. The exit code is 1 if any line failed.`,
@@ -102,7 +107,10 @@ func tableFlags(cmd *cobra.Command, f *importer.TableOptions) {
 	f.Values = new(sheet.Values)
 	flags := cmd.Flags()
 	flags.StringVar(&f.Type, "type", "", "type of all events, for tables and with --map")
-	flags.StringArrayVar(&f.Maps, "map", nil, "build stream, type, id, time, tag, data or data.NAME from fields, such as 'stream=order-{Order No}'; repeatable")
+	flags.StringArrayVar(&f.Maps, "map", nil, "build stream, type, id, time, tag, meta, data or data.NAME from fields, such as 'stream=order-{Order No}'; repeatable")
+	flags.StringVar(&f.Store, "from", "", "event store that the records come from: message-db, marten or kurrentdb")
+	flags.StringVar(&f.Format, "format", "", "format of the table: csv, or postgres or mysql for text with backslash escapes")
+	flags.StringSliceVar(&f.Columns, "columns", nil, "with --format postgres or mysql: comma-separated column names")
 	flags.StringArrayVar(&f.Numbers, "number", nil, "column of the table that contains numbers, not strings; repeatable")
 	flags.StringArrayVar(&f.Dates, "date", nil, "column of the table that contains dates; repeatable")
 	flags.StringArrayVar(&f.FillDown, "fill-down", nil, "column whose empty cells inherit the value above, like merged cells; repeatable")

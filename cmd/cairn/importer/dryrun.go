@@ -2,12 +2,10 @@ package importer
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strings"
-	"time"
 
 	"cairn/client"
 	"cairn/cmd/cairn/words"
@@ -24,7 +22,7 @@ type dryRun struct {
 	c          *client.Client // nil until connected, or if no node responds
 	askErr     error          // error that prevented the comparison with the log
 
-	events, last, faults, conflicts, withoutID int
+	events, last, conflicts, withoutID int
 }
 
 // try performs a dry run: it prints the first events and validates the rest. From stdin, which may be endless, it reads
@@ -49,8 +47,8 @@ func (im *importer) try(ctx context.Context, in io.Reader, regular *os.File, std
 	if err := t.read(ctx, stdin); err != nil {
 		return err
 	}
-	if t.faults > 0 && !file.flags.ContinueOnError {
-		return &ReportedError{errors.New(words.Counted(t.faults, "line") + " failed")}
+	if t.failed > 0 && !file.flags.ContinueOnError {
+		return linesFailed(t.failed)
 	}
 	if file.flags.Data == "" {
 		t.ask(ctx)
@@ -59,58 +57,33 @@ func (im *importer) try(ctx context.Context, in io.Reader, regular *os.File, std
 	if t.c != nil && t.askErr == nil {
 		t.comparison.unseen.warn(ctx, t.c, t.flags)
 	}
-	if failed := t.faults + t.conflicts; failed > 0 {
-		return &ReportedError{errors.New(words.Counted(failed, "line") + " failed")}
-	}
-	return nil
+	return linesFailed(t.failed + t.conflicts)
 }
 
 func (t *dryRun) read(ctx context.Context, stdin bool) error {
-	f, at, now := t.file.flags, int64(0), time.Now()
-	for !stdin || t.events < shownEvents {
-		p := t.file.read()
-		if p.err == io.EOF {
-			break
-		}
+	for p := range t.file.events(t.reject) {
 		t.last = p.line
-		if p.err == nil && f.Data != "" {
-			p.err = checkTime(&p, at, now)
-			at = max(at, p.time)
-		}
-		if p.err != nil {
-			t.faults++
-			f.printf("line %d: %s", p.line, f.explain(p.err))
-			if p.fatal || !f.ContinueOnError {
-				break
-			}
-			continue
-		}
 		if p.newID {
 			t.withoutID++
 		}
 		if t.events++; t.events <= shownEvents {
-			if err := t.show(&p); err != nil {
+			if err := writeEvent(t.command.Stdout, p); err != nil {
 				return err
 			}
 		}
-		if f.Data == "" {
-			if p.former != nil && t.connect(ctx) {
-				t.askErr = t.findFormer(ctx, t.c, &p)
+		if t.flags.Data == "" {
+			if (p.former != nil || p.isDangling) && t.connect(ctx) {
+				_, t.askErr = t.lookUp(ctx, p)
 			}
-			if t.comparison.add(&p); t.comparison.full() {
+			if t.comparison.add(p); t.comparison.full() {
 				t.ask(ctx)
 			}
 		}
+		if stdin && t.events == shownEvents {
+			break
+		}
 	}
 	return nil
-}
-
-func (t *dryRun) show(p *parsed) error {
-	text, err := encodePast(p)
-	if err == nil {
-		_, err = t.command.Stdout.Write(text)
-	}
-	return err
 }
 
 // conflict reports an event that would be refused.
@@ -123,7 +96,8 @@ func (t *dryRun) conflict(line int, err error) {
 // connect connects on first use and reports whether the cluster is usable.
 func (t *dryRun) connect(ctx context.Context) bool {
 	if t.c == nil && t.askErr == nil {
-		t.c, _, t.askErr = t.command.Connect(ctx)
+		t.c, t.existing.cluster, t.askErr = t.command.Connect(ctx)
+		t.existing.c = t.c
 	}
 	return t.askErr == nil
 }
@@ -148,7 +122,7 @@ func (t *dryRun) summary() {
 		say("warning: %s no id. Such events count as new, and each import appends them again. With --map, rows are recognized",
 			words.Plural(t.withoutID, "event has", "events have"))
 	}
-	what := fmt.Sprintf("%s up to line %d", words.Counted(t.events, "event"), t.last)
+	what := fmt.Sprintf("%s up to line %d", words.Counted(t.events, "event"), max(t.last, t.lastFailed))
 	switch {
 	case t.file.flags.Data != "":
 		say("%s; nothing was appended", what)

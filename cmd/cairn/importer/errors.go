@@ -3,6 +3,8 @@ package importer
 import (
 	"errors"
 	"fmt"
+
+	"cairn/cmd/cairn/words"
 )
 
 // errStopped ends an import at a refused line, which was reported already.
@@ -19,6 +21,14 @@ func usagef(format string, args ...any) error { return UsageError(fmt.Sprintf(fo
 type ReportedError struct{ error }
 
 func (e *ReportedError) Unwrap() error { return e.error }
+
+// linesFailed returns the error for n reported lines, or nil if n is zero.
+func linesFailed(n int) error {
+	if n == 0 {
+		return nil
+	}
+	return &ReportedError{errors.New(words.Counted(n, "line") + " failed")}
+}
 
 // PartialError says that an import has ended before the end of its file.
 type PartialError struct {

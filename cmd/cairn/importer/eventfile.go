@@ -21,18 +21,20 @@ import (
 
 // parsed is one event of a file, or the error in it.
 type parsed struct {
-	line     int // on which it begins, from 1
-	event    event.Event
-	origin   logPosition       // its position in the log that it was exported from
-	row      [sha256.Size]byte // of the row or object, if --map made the event of it
-	unmapped []string          // fields of the row that are not in the event
-	former   *event.Event      // what release 0.4 made of the row, if that was another event
-	repeats  bool              // the log has the event, from another spelling of the row
-	time     int64             // at which it happened, nanoseconds; 0 = not known
-	rowID    bool              // the id was made from row
-	newID    bool              // the id was made here
-	err      error
-	fatal    bool // the rest of the file can't be read
+	line       int // on which it begins, from 1
+	event      event.Event
+	origin     logPosition       // its position in the log that it was exported from
+	row        [sha256.Size]byte // of the row or object, if --map made the event of it
+	unmapped   []string          // fields of the row that are not in the event
+	former     *event.Event      // what release 0.4 made of the row, if that was another event
+	repeats    bool              // the log has the event, from another spelling of the row
+	time       int64             // at which it happened, nanoseconds; 0 = not known
+	version    int               // sequence number in its stream at the source, for --from and full exports
+	isDangling bool              // it compensates an event that is not in the file
+	rowID      bool              // the id was made from row
+	newID      bool              // the id was made here
+	err        error
+	fatal      bool // the rest of the file can't be read
 }
 
 // logPosition is a position, with the id of its log; "" = the cluster's log.
@@ -49,6 +51,10 @@ func ended(line int, err error) parsed { return parsed{line: line, err: err, fat
 // openEvents detects the format of a file: one JSON object per line, JSON objects over several
 // lines or in arrays, or a table with a header.
 func openEvents(text *bufio.Reader, table *TableOptions) eventFile {
+	if table.IsDump() {
+		t, err := sheet.OpenDump(text, table.Options)
+		return table.rows(t, 1, err)
+	}
 	lines := &lineReader{r: text}
 	first, err := lines.next()
 	if name := separatorLine.FindSubmatch(lines.raw); err == nil && name != nil {
@@ -139,18 +145,17 @@ func parseLine(number int, text []byte, m *mapping) parsed {
 	switch {
 	case p.err != nil:
 	case m == nil:
-		at := int64(0)
-		if text, at, p.err = cutTime(text); p.err == nil {
+		if text, p.err = p.cutHistory(text); p.err == nil {
 			p.event, p.origin, p.err = parseEvent(text)
 		}
-		p.time, p.event.Time = max(at, p.event.Time), 0
+		p.time, p.event.Time = cmp.Or(p.time, p.event.Time), 0
 	case !isObject(text):
 		p.err = whyNoObject(text)
 	default:
 		r := jsonRecord{text}
 		p.row, p.unmapped = r.digest(), m.unmapped(r)
-		p.event, p.time, p.err = m.event(r, number)
-		if p.err != nil || string(p.event.Data) == "{}" {
+		p.err = m.fill(&p, r)
+		if m.store == nil && (p.err != nil || string(p.event.Data) == "{}") {
 			p.err = cmp.Or(m.checkWrapped(r), p.err)
 		}
 	}

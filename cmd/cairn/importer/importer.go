@@ -10,6 +10,7 @@ package importer
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"sync"
@@ -154,10 +155,17 @@ func (im *importer) several(ctx context.Context, names []string) error {
 	case hasFlagsForOneFile:
 		return usagef("each file needs flags of its own: convert each with --print first, and import the results with --data")
 	}
-	files, closeAll, err := openPast(names)
-	if err != nil {
-		return err
+	var files []pastFile
+	for _, name := range names {
+		file, err := os.Open(name)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() {
+			return fmt.Errorf("%s is not a regular file, which is required because multiple files are read twice", name)
+		}
+		files = append(files, pastFile{name + " ", file, file})
 	}
-	defer closeAll()
 	return im.beginLog(ctx, files...)
 }

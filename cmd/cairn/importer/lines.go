@@ -3,9 +3,8 @@ package importer
 import (
 	"bufio"
 	"bytes"
-	"errors"
-	"fmt"
-	"io"
+
+	"cairn/cmd/cairn/textfile"
 )
 
 // line is a line of a text.
@@ -27,19 +26,9 @@ const maxLine = 16 << 20
 // next returns the next line, whose text the caller may keep, or io.EOF.
 func (r *lineReader) next() (line, error) {
 	for {
-		var text []byte
-		for {
-			part, err := r.r.ReadSlice('\n')
-			text = append(text, part...)
-			if len(text) > maxLine {
-				return line{}, fmt.Errorf("it is longer than %d bytes; the file may not be NDJSON", maxLine)
-			}
-			if err == nil || errors.Is(err, io.EOF) && len(text) > 0 {
-				break
-			}
-			if !errors.Is(err, bufio.ErrBufferFull) {
-				return line{}, err
-			}
+		text, err := textfile.ReadLine(r.r, maxLine, "NDJSON")
+		if err != nil {
+			return line{}, err
 		}
 		r.number++
 		if trimmed := bytes.TrimSpace(text); len(trimmed) > 0 {

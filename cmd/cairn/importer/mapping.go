@@ -19,6 +19,8 @@ type mapping struct {
 	correlationID, causation template
 	tags                     []template
 	data                     template // source of the whole payload; if empty, members or else all fields are used
+	meta                     template // source of the metadata
+	store                    *store   // nil without --from
 	members                  []dataMember
 	flags                    []string // the original --map values
 	values                   *sheet.Values
@@ -42,7 +44,7 @@ type piece struct {
 func parseMapping(flags []string, typ string) (*mapping, error) {
 	m := &mapping{flags: flags}
 	single := map[string]*template{"stream": &m.stream, "type": &m.typ, "id": &m.id, "time": &m.time, "data": &m.data,
-		"correlation_id": &m.correlationID, "causation_id": &m.causation}
+		"meta": &m.meta, "correlation_id": &m.correlationID, "causation_id": &m.causation}
 	if typ != "" {
 		m.typ = template{{text: typ}}
 	}
@@ -63,7 +65,7 @@ func parseMapping(flags []string, typ string) (*mapping, error) {
 		case isMember && inData != "":
 			m.members = append(m.members, dataMember{inData, t})
 		default:
-			return nil, fmt.Errorf("%q is not one of stream, type, id, time, tag, correlation_id, causation_id, data and data.NAME", name)
+			return nil, fmt.Errorf("%q is not one of stream, type, id, time, tag, correlation_id, causation_id, meta, data and data.NAME", name)
 		}
 	}
 	if m.data != nil && m.members != nil {
@@ -71,6 +73,9 @@ func parseMapping(flags []string, typ string) (*mapping, error) {
 	}
 	if m.data != nil && m.data.single() == "" {
 		return nil, errors.New("data must be one field, such as data={payload}")
+	}
+	if m.meta != nil && m.meta.single() == "" {
+		return nil, errors.New("meta must be one field, such as meta={metadata}")
 	}
 	return m, nil
 }
@@ -119,6 +124,9 @@ func (m *mapping) commonTag() string {
 // fields returns the names of all fields that are used.
 func (m *mapping) fields() (names []string) {
 	all := slices.Concat([]template{m.stream, m.typ, m.id, m.time, m.correlationID, m.causation, m.data}, m.tags)
+	if m.store == nil { // a store may lack its metadata column
+		all = append(all, m.meta)
+	}
 	for _, member := range m.members {
 		all = append(all, member.value)
 	}
@@ -140,12 +148,20 @@ type record interface {
 	filled() []string
 }
 
-// event builds an event from a record and returns it with its time, which is 0 if no time is mapped.
-func (m *mapping) event(r record, line int) (e event.Event, at int64, err error) {
-	if e, err = m.timeless(r); err == nil {
-		at, err = m.timeOf(r, line)
+// fill builds the event of p from a record. The time stays 0 if none is mapped.
+func (m *mapping) fill(p *parsed, r record) (err error) {
+	if m.store != nil {
+		if err := m.store.check(r); err != nil {
+			return err
+		}
 	}
-	return e, at, err
+	if p.event, err = m.timeless(r); err != nil {
+		return err
+	}
+	if p.time, err = m.timeOf(r, p.line); err != nil || m.store == nil {
+		return err
+	}
+	return m.store.complete(p, r, m)
 }
 
 // timeless builds an event from a record, ignoring the time mapping.
@@ -169,6 +185,13 @@ func (m *mapping) timeless(r record) (e event.Event, err error) {
 			return e, err
 		}
 		e.Tags = append(e.Tags, tag)
+	}
+	if name := m.meta.single(); name != "" {
+		if text := textOf(r, name); text != "" && text != "null" {
+			if e.Meta = []byte(text); !isObject(e.Meta) {
+				return e, fmt.Errorf("%s is not a JSON object, but is needed for the metadata", name)
+			}
+		}
 	}
 	e.Data, err = m.payload(r)
 	return e, err
@@ -252,7 +275,12 @@ func (t template) name(r record, what string) (string, error) {
 func (m *mapping) payload(r record) (jsontext.Value, error) {
 	if m.data != nil {
 		text, value, err := r.field(m.data.single())
-		if inner := jsontext.Value(text); err == nil && isObject(inner) { // Kafka tools embed the JSON payload in a string
+		inner := jsontext.Value(text)
+		isEmbedded := isObject(inner) // Kafka tools embed the JSON payload in a string
+		if _, isCell := r.(tableRow); m.store != nil {
+			isEmbedded = (isCell || m.store.quotesData) && inner.IsValid()
+		}
+		if isEmbedded {
 			value = inner
 		}
 		return value, err

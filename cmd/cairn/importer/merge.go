@@ -1,7 +1,6 @@
 package importer
 
 import (
-	"fmt"
 	"io"
 	"iter"
 	"os"
@@ -14,28 +13,6 @@ type pastFile struct {
 	name    string // message prefix: the file name and a space, or empty for a single file
 	in      io.Reader
 	regular *os.File // nil if the input is not seekable
-}
-
-// openPast opens the input files for a new log. They must be regular files.
-func openPast(names []string) (files []pastFile, closeAll func(), err error) {
-	closeAll = func() {
-		for _, f := range files {
-			_ = f.regular.Close() // the file was only read, so a close error is harmless
-		}
-	}
-	for _, name := range names {
-		file, err := os.Open(name)
-		if err != nil {
-			closeAll()
-			return nil, nil, err
-		}
-		files = append(files, pastFile{name + " ", file, file})
-		if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() {
-			closeAll()
-			return nil, nil, fmt.Errorf("%s is not a regular file, which is required because multiple files are read twice", name)
-		}
-	}
-	return files, closeAll, nil
 }
 
 // mergePast merges the events of several files by time. Ties go to the earlier file.

@@ -12,53 +12,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/cmd/cairn/words"
-	"cairn/event"
 	"cairn/feature/backup"
 	"cairn/feature/offline"
 )
 
 // maxFaults is how many faults of a file are reported before a new log is begun.
 const maxFaults = 10
-
-// checkTime returns an error for an event that can't be the next one of a new log.
-func checkTime(p *parsed, last int64, now time.Time) error {
-	switch {
-	case p.time == 0:
-		return errors.New(`it has no time: add "time" to it, or make it of a field with --map 'time={…}'`)
-	case p.time > now.UnixNano():
-		return fmt.Errorf("its time %s lies in the future", event.FormatTime(p.time))
-	case p.time < last:
-		return fmt.Errorf("its time %s is before that of the previous event, %s; sort the file by time", event.FormatTime(p.time), event.FormatTime(last))
-	}
-	return nil
-}
-
-// past yields the events of a file with their times. Faults in lines go to failed, which may end it.
-func past(file *importFile, failed func(line int, err error) error) iter.Seq2[backup.Past, error] {
-	return func(yield func(backup.Past, error) bool) {
-		last, now := int64(0), time.Now()
-		for {
-			p := file.read()
-			if p.err == io.EOF {
-				return
-			}
-			if p.err == nil {
-				p.err = checkTime(&p, last, now)
-			}
-			if p.err != nil {
-				if err := failed(p.line, p.err); err != nil || p.fatal {
-					yield(backup.Past{}, errors.Join(err, errStopped))
-					return
-				}
-				continue
-			}
-			last = p.time
-			if !yield(backup.Past{Event: p.event, Time: p.time, Line: p.line}, nil) {
-				return
-			}
-		}
-	}
-}
 
 // beginning is a new log that begins with files.
 type beginning struct {
@@ -67,12 +26,13 @@ type beginning struct {
 	faults int
 }
 
-func (b *beginning) report(file, line int, err error) error {
-	b.bar.Printf("%sline %d: %s", b.files[file].name, line, b.flags.explain(err))
-	if b.faults++; b.faults == maxFaults {
-		return errStopped
+// reporter returns a function that reports an invalid line of a file, and returns false after limit such lines.
+func (b *beginning) reporter(file, limit int) func(*parsed) bool {
+	return func(p *parsed) bool {
+		b.bar.Printf("%sline %d: %s", b.files[file].name, p.line, b.flags.explain(p.err))
+		b.faults++
+		return b.faults < limit
 	}
-	return nil
 }
 
 // check reports the faults of the files that can be read twice.
@@ -86,7 +46,7 @@ func (b *beginning) check() error {
 		if err != nil {
 			return err
 		}
-		for range past(first, func(line int, err error) error { return b.report(i, line, err) }) {
+		for range first.events(b.reporter(i, maxFaults)) {
 			n++
 			b.bar.Report(offline.Progress{Stage: "checking", Done: uint64(n), Unit: "events"}, 0, 0)
 		}
@@ -100,9 +60,8 @@ func (b *beginning) check() error {
 	b.flags.quiet = b.files[0].regular != nil // the first reading has reported everything; several files are all regular
 	if b.faults > 0 {
 		b.bar.Printf("nothing was made of %s", words.Plural(len(b.files), "the file", "the files"))
-		return &ReportedError{errors.New(words.Counted(b.faults, "line") + " failed")}
 	}
-	return nil
+	return linesFailed(b.faults)
 }
 
 // events yields the events of all files, and closes them.
@@ -116,11 +75,14 @@ func (b *beginning) events(yield func(backup.Past, error) bool) {
 		}
 		defer func() { _ = file.close() }() // only temporary files
 		all = append(all, func(yield func(backup.Past, error) bool) {
-			for e, err := range past(file, func(line int, err error) error { return errors.Join(b.report(i, line, err), errStopped) }) {
-				e.Line = e.Line*len(b.files) + i // so that refused can tell the file
-				if !yield(e, err) {
+			for p := range file.events(b.reporter(i, 1)) {
+				line := p.line*len(b.files) + i // so that refused can tell the file
+				if !yield(backup.Past{Event: p.event, Time: p.time, Line: line}, nil) {
 					return
 				}
+			}
+			if b.faults > 0 {
+				yield(backup.Past{}, errStopped)
 			}
 		})
 	}

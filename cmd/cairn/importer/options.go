@@ -59,7 +59,7 @@ func (f *Options) check(stdin bool) error {
 	switch {
 	case f.Print && (f.Data != "" || f.DryRun || f.ErasedAnew):
 		return usagef("--print only writes events, without --data, --dry-run and --erased-anew")
-	case m != nil && m.time != nil && f.goesToCluster():
+	case m != nil && m.time != nil && m.store == nil && f.goesToCluster():
 		return usagef("--map: the log gives each event the time of its append; keep the file's in the data, such as data.at={Date}, or begin a new log with --data")
 	case f.Alike != "" && (!f.hasRowIDs() || !f.goesToCluster()):
 		return usagef("--alike compares rows without an id with a log, so it requires --map and cannot be used with id=…, --data or --print")

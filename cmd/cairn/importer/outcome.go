@@ -74,6 +74,12 @@ func (im *importer) duplicateLocked(line *importLine, r client.Result) {
 	}
 }
 
+// reject reports a line that is not a valid event, and returns whether the import continues.
+func (im *importer) reject(p *parsed) bool {
+	im.report(p.line, p.err)
+	return im.flags.ContinueOnError
+}
+
 // report prints which line failed, and why.
 func (im *importer) report(line int, err error) {
 	im.mu.Lock()

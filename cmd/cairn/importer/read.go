@@ -6,12 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"sync/atomic"
+	"time"
 
 	"cairn/client"
 	"cairn/cmd/cairn/importer/sheet"
 	"cairn/cmd/cairn/textfile"
+	"cairn/cmd/cairn/words"
 	"cairn/event"
 	"cairn/feature/backup"
 	"cairn/feature/offline"
@@ -24,6 +27,12 @@ type importFile struct {
 	ids     rowIDs
 	anew    map[eventKey]string // replacement IDs for reimporting erased events
 	earlier *earlierImports     // nil if rows are deduplicated by ID only
+
+	lastTime    int64    // time of the previous event of a new log
+	steppedBack lineList // events whose time was raised to lastTime
+	largestStep time.Duration
+	internal    lineList // skipped records of another store
+	timesNoted  bool     // the user was told that a running cluster assigns new times
 }
 
 // close removes the temporary files.
@@ -108,11 +117,21 @@ func (i *importFile) read() parsed {
 	for {
 		p := i.next()
 		if last := i.flags.Table.Last; last > 0 && p.line > last {
-			return ended(p.line, io.EOF)
+			p = ended(p.line, io.EOF)
 		}
-		if i.flags.Data != "" && p.err == nil && p.origin.position > 0 { // printed by 'cairn read --all'
+		switch {
+		case p.err == io.EOF:
+			i.noteChanges()
+		case errors.Is(p.err, errInternal):
+			i.internal.add(p.line)
+			continue
+		case p.version > 0 && i.flags.Data == "" && backup.IsSchema(&p.event):
+			continue // a running cluster gets its schemas from 'cairn apply'
+		}
+		if i.flags.Data != "" && p.err == nil && p.origin.position > 0 { // from 'cairn export --full' or 'cairn read --all'
 			switch {
 			case backup.IsSchema(&p.event):
+				p.event.IDChosen, p.err = false, i.fitNewLog(&p)
 				return p
 			case event.IsSystem(p.event.Stream):
 				continue // the new log writes its own system events
@@ -132,11 +151,41 @@ func (i *importFile) read() parsed {
 	}
 }
 
+// noteChanges reports the records that were skipped or got another time.
+func (i *importFile) noteChanges() {
+	if l := i.internal; l.n > 0 {
+		i.flags.Table.Note(fmt.Sprintf("skipped %s with system events, links or tombstones: %s", words.Counted(l.n, "line"), l.names))
+	}
+	if l := i.steppedBack; l.n > 0 {
+		i.flags.Table.Note(fmt.Sprintf("warning: the time steps back by up to %s in %s: %s. These events keep their order and get the time of their predecessor; meta.%s has their own",
+			i.largestStep, words.Counted(l.n, "line"), l.names, originalTime))
+	}
+}
+
+// events yields the valid events, and passes the other lines to failed. It ends if failed returns false.
+func (i *importFile) events(failed func(p *parsed) bool) iter.Seq[*parsed] {
+	return func(yield func(*parsed) bool) {
+		for more := true; more; {
+			if p := i.read(); p.err == nil {
+				more = yield(&p)
+			} else {
+				more = p.err != io.EOF && failed(&p) && !p.fatal
+			}
+		}
+	}
+}
+
 // complete fills in what a line may leave out, and validates the event as the server would.
 func (i *importFile) complete(p *parsed) (err error) {
 	e := &p.event
-	if p.time > 0 && i.flags.goesToCluster() && p.origin == (logPosition{}) {
-		return errTimeLost
+	if p.time > 0 && i.flags.goesToCluster() && i.flags.Table.Store == "" {
+		if p.origin == (logPosition{}) {
+			return errTimeLost
+		}
+		if p.version > 0 && !i.timesNoted {
+			i.timesNoted = true
+			i.flags.Table.Note("a running cluster gives the events new times; --data keeps the exported ones")
+		}
 	}
 	if e.Erased { // an event marked as erased has no payload, even if the file contains one
 		e.Data, e.Meta = nil, nil
@@ -158,7 +207,10 @@ func (i *importFile) complete(p *parsed) (err error) {
 		former.Stream, former.ID = cmp.Or(former.Stream, i.flags.Stream), cmp.Or(former.ID, e.ID)
 	}
 	e.ID = cmp.Or(i.anew[eventKey{e.Stream, e.ID}], e.ID)
-	return (&event.Append{Events: []event.Event{*e}}).Check()
+	if err = i.checkVersion(p); err == nil && i.flags.Data != "" {
+		err = i.fitNewLog(p)
+	}
+	return cmp.Or(err, (&event.Append{Events: []event.Event{*e}}).Check())
 }
 
 // ReadEvents returns all events of a text, for a single append to a stream. It refuses events of other streams.

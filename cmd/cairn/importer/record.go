@@ -21,8 +21,11 @@ type tableRow struct {
 }
 
 func (r tableRow) field(name string) (string, jsontext.Value, error) {
-	cell := &r.cells[sheet.Find(r.columns, name)] // the header has all fields of the mapping
-	return cell.Text, cellValue(cell), nil
+	i := sheet.Find(r.columns, name)
+	if i < 0 { // an optional field of a store
+		return "", nil, nil
+	}
+	return r.cells[i].Text, cellValue(&r.cells[i]), nil
 }
 
 // cellValue returns a cell as JSON. It is a string even if it looks like a number, because it may be a

@@ -115,6 +115,27 @@ func (im *importer) parse(ctx context.Context, file *importFile, to chan<- parse
 	}
 }
 
+// lookUp adapts p to the log, and returns the stored event if the cluster would not deduplicate p itself.
+func (im *importer) lookUp(ctx context.Context, p *parsed) (*event.Event, error) {
+	if err := im.findFormer(ctx, im.existing.c, p); err != nil {
+		return nil, err
+	}
+	if p.repeats {
+		p.rowID = false // alikeNotes has the words for it
+		return &p.event, nil
+	}
+	there, err := im.existing.find(ctx, &p.event, p.origin)
+	isStoredIntact := there != nil && there.Compensates != ""
+	if err != nil || !p.isDangling || isStoredIntact {
+		return there, err
+	}
+	target, err := im.existing.byID(ctx, &event.Event{Stream: p.event.Stream, ID: p.event.Compensates})
+	if target == nil { // no earlier import has appended it either
+		im.flags.detach(p)
+	}
+	return there, err
+}
+
 // appends yields the events to send until enough is closed. With --continue-on-error it reports
 // invalid lines. Otherwise an invalid line ends the input, and is reported after all lines before
 // it have their responses.
@@ -141,11 +162,8 @@ func (im *importer) appends(ctx context.Context, input <-chan parsed, enough <-c
 			}
 			var there *event.Event
 			if p.err == nil && !p.newID {
-				if err := im.findFormer(ctx, im.existing.c, &p); err != nil {
-					p = parsed{err: err, fatal: true}
-				} else if p.repeats {
-					there, p.rowID = &p.event, false // alikeNotes has the words for it
-				} else if there, err = im.existing.find(ctx, &p.event, p.origin); err != nil {
+				var err error
+				if there, err = im.lookUp(ctx, &p); err != nil {
 					p = parsed{err: err, fatal: true}
 				} else if there != nil && !event.SameContent(there, &p.event) {
 					p.err = conflict(there, &p.event, false)

@@ -27,9 +27,8 @@ func (im *importer) end(err error) error {
 		return im.ended(err)
 	case im.failed > 0:
 		im.warnOfRepeating()
-		return &ReportedError{fmt.Errorf("%s failed", words.Counted(im.failed, "line"))}
 	}
-	return nil
+	return linesFailed(im.failed)
 }
 
 // summary prints the totals.

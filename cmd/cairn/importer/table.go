@@ -25,6 +25,7 @@ type TableOptions struct {
 	sheet.Options
 	Type  string   // of all events; "" = there is a column for it
 	Maps  []string // values of --map
+	Store string   // value of --from; "" = none
 	Sheet string   // of a spreadsheet; "" = the only one
 
 	DecimalMark, ZoneName, SeparatorName string // as the user has typed them; "" = not given
@@ -34,8 +35,26 @@ type TableOptions struct {
 
 // parse checks the options, and reads those that are texts.
 func (f *TableOptions) parse() (err error) {
+	from := stores[f.Store]
+	if from != nil { // Message DB stores times in UTC without an offset
+		f.Maps, f.ZoneName = from.withDefaults(f.Maps), cmp.Or(f.ZoneName, "UTC")
+	}
+	if f.IsDump() {
+		f.DecimalMark = cmp.Or(f.DecimalMark, ".")
+	}
 	f.Values.Points = len(f.Maps) == 0
+	hasColumnNames := f.Header == 1 && f.Columns == nil || f.Header == 0 && f.Columns != nil
 	switch {
+	case from == nil && f.Store != "":
+		return usagef("--from must be message-db, marten or kurrentdb")
+	case !f.IsDump() && f.Format != "" && f.Format != "csv":
+		return usagef("--format must be csv, postgres or mysql")
+	case f.IsDump() && !hasColumnNames:
+		return usagef("--format %s needs either --columns, or --header 1 if the first line has the column names", f.Format)
+	case !f.IsDump() && f.Columns != nil:
+		return usagef("--columns needs --format postgres or --format mysql")
+	case f.IsDump() && f.SeparatorName == `\`:
+		return usagef("--separator: the backslash is the escape character")
 	case !slices.Contains([]string{"", ".", ","}, f.DecimalMark):
 		return usagef("--decimal must be . or ,")
 	case !slices.Contains([]string{"", "dmy", "mdy", "ymd"}, f.Values.Order):
@@ -59,7 +78,7 @@ func (f *TableOptions) parse() (err error) {
 		if f.mapping, err = parseMapping(f.Maps, f.Type); err != nil {
 			return usagef("--map: %s", err)
 		}
-		f.mapping.values = f.Values
+		f.mapping.values, f.mapping.store = f.Values, from
 		f.Strict, f.Wanted = true, f.mapping.fields()
 	}
 	return nil
@@ -147,7 +166,7 @@ func (f *TableOptions) rows(t *sheet.Table, line int, err error) eventFile {
 		case p.err != nil:
 		case f.mapping != nil:
 			p.row, p.unmapped = tableRow{t.RawColumns, row.Cells}.digest(), f.mapping.unmapped(r)
-			p.event, p.time, p.err = f.mapping.event(r, row.Line)
+			p.err = f.mapping.fill(&p, r)
 			if !whole && strings.HasSuffix(p.event.Stream, ".0") && f.Note != nil {
 				whole = true
 				f.Note(fmt.Sprintf("line %d: the stream is called %s: programs write 7.0 for 7 where a column also has empty cells. Then save whole numbers", row.Line, p.event.Stream))

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"cairn/cmd/cairn/textfile"
 )
 
 // maxRow is the maximum length of a CSV row in bytes. It exceeds the size of any valid event.
@@ -22,7 +24,7 @@ func OpenCSV(r *bufio.Reader, line int, o Options) (*Table, error) {
 		o.Separator = separatorOf(r, &o)
 	}
 	rows := csvRows{r: r, line: line, separator: o.Separator, plainQuotes: o.PlainQuotes}
-	t, err := tableOf(rows.next, o, true)
+	t, err := tableOf(func() sourceRow { return o.checkNoDump(rows.next()) }, o, true)
 	if err != nil {
 		return nil, err
 	}
@@ -107,20 +109,10 @@ func (c *csvRows) nextLine() (line []byte, err error) {
 		c.line++
 		return line, nil
 	}
-	for err == nil && !bytes.HasSuffix(line, []byte("\n")) {
-		var part []byte
-		if part, err = c.r.ReadSlice('\n'); errors.Is(err, bufio.ErrBufferFull) {
-			err = nil
-		}
-		if line = append(line, part...); len(line) > maxRow {
-			return nil, fmt.Errorf("it is longer than %d bytes; the file may not be a table", maxRow)
-		}
+	if line, err = textfile.ReadLine(c.r, maxRow, "a table"); err == nil {
+		c.line++
 	}
-	if len(line) == 0 {
-		return nil, err
-	}
-	c.line++
-	return line, nil
+	return line, err
 }
 
 // parse returns the cells of a row, and which of them are written as "". With lazy, a quotation mark within a cell is a part of it.

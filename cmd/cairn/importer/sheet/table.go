@@ -10,51 +10,6 @@ import (
 	"strings"
 )
 
-// Options controls how a table is parsed.
-type Options struct {
-	Wanted  []string // columns that the header must have
-	Numbers []string // columns of numbers
-	Dates   []string // columns of dates
-	// FillDown lists the columns whose empty cells inherit the value above, like merged cells.
-	FillDown []string
-	Header   int // line number of the header; zero to detect it
-	Last     int // line number of the last row; zero to detect it
-	// Strict rejects lines that are unlikely to be data, such as a footnote below the table. It is optional because
-	// files that were always imported without it may contain such rows.
-	Strict bool
-	// Separator is the CSV field separator. Zero means that it is detected.
-	Separator rune
-	// PlainQuotes treats quotation marks as literal characters.
-	PlainQuotes bool
-	// KeepApostrophes keeps the formula-escaping apostrophes that Guard adds, instead of removing them.
-	KeepApostrophes bool
-	// QuotedEmpty treats a cell written as "" as an empty string instead of a missing value.
-	QuotedEmpty bool
-	// Empty lists strings that represent a missing value, such as - or NULL.
-	Empty []string
-	// StoredResults uses cached formula results even if the workbook requests recalculation.
-	StoredResults bool
-	Values        *Values // parses numbers and dates; nil means the defaults
-	// LeftOut, if set, is called for each row that is left out, with the reason.
-	LeftOut func(line int, why string)
-	// Note, if set, receives warnings about input that may have been misinterpreted. If Tell is set, it also receives
-	// the formats that were detected unambiguously.
-	Note func(text string)
-	Tell bool
-}
-
-func (o *Options) setDefaults() {
-	if o.Values == nil {
-		o.Values = new(Values)
-	}
-	if o.LeftOut == nil {
-		o.LeftOut = func(int, string) {}
-	}
-	if o.Note == nil {
-		o.Note = func(string) {}
-	}
-}
-
 // Cell is one cell of a row.
 type Cell struct {
 	Raw    string // the cell's original text, without surrounding spaces
@@ -234,6 +189,12 @@ func (t *Table) Next() (Row, error) {
 			}
 			return Row{Line: r.line}, r.err
 		}
+		if t.o.IsDump() { // a database writes no titles, totals or repeated headers
+			if err := cmp.Or(r.err, t.fillDown(&r, true)); err != nil {
+				return Row{Line: r.line, Err: err}, nil
+			}
+			return t.row(r), nil
+		}
 		if !t.begun {
 			t.begun = true
 			if err := t.checkHeader(r.cells); err != nil {
@@ -315,7 +276,9 @@ func (t *Table) next() sourceRow {
 // readAhead buffers one more row and uses it to infer the file's number and date formats.
 func (t *Table) readAhead() {
 	r := t.read()
-	trimmed(r.cells)
+	if !t.o.IsDump() {
+		trimmed(r.cells)
+	}
 	for i, cell := range r.cells {
 		if slices.Contains(t.o.Empty, cell) || !t.o.KeepApostrophes && slices.Contains(t.o.Empty, unguard(cell)) {
 			r.oldRaw = append(r.oldRaw, make([]string, max(0, i+1-len(r.oldRaw)))...)
@@ -430,7 +393,7 @@ func (t *Table) isEmptyText(r *sourceRow, column int) bool {
 
 // shown returns a cell's text as a spreadsheet would display it.
 func (t *Table) shown(r *sourceRow, column int, raw string) string {
-	if t.typed {
+	if t.typed || t.o.IsDump() {
 		return cmp.Or(r.codes[column], raw)
 	}
 	if text, ok := textOfFormula(raw); ok {

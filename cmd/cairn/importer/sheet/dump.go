@@ -1,0 +1,131 @@
+package sheet
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"cairn/cmd/cairn/words"
+)
+
+// IsDump reports whether the input has the text format of Postgres COPY or of MySQL INTO OUTFILE.
+func (o *Options) IsDump() bool { return o.Format == "postgres" || o.Format == "mysql" }
+
+// OpenDump reads the text format of a database as a table. Every row is data, and cells keep their exact text.
+func OpenDump(r *bufio.Reader, o Options) (*Table, error) {
+	o.setDefaults()
+	o.QuotedEmpty, o.KeepApostrophes = true, true
+	rows := &dumpRows{lines: csvRows{r: r, line: 1}, o: &o, separator: "\t"}
+	if o.Separator != 0 {
+		rows.separator = string(o.Separator)
+	}
+	if o.Columns == nil {
+		header := rows.next()
+		if header.err != nil {
+			return nil, header.err
+		}
+		o.Columns = header.cells
+	}
+	return newTable(o.Columns, o.Header, rows.next, o)
+}
+
+// dumpEscapes maps the character after a backslash to its meaning. Postgres writes control characters as letters, whereas
+// MySQL puts a backslash before the character itself. Neither writes the octal and hexadecimal forms that COPY accepts.
+var dumpEscapes = map[string]map[byte]byte{
+	"postgres": {'\\': '\\', 'n': '\n', 't': '\t', 'r': '\r', 'b': '\b', 'f': '\f', 'v': '\v'},
+	"mysql":    {'\\': '\\', 'n': '\n', 't': '\t', '\n': '\n', '0': 0},
+}
+
+// dumpRows reads the rows of a dump.
+type dumpRows struct {
+	lines     csvRows
+	o         *Options
+	separator string
+}
+
+func (d *dumpRows) next() sourceRow {
+	row := sourceRow{line: d.lines.line}
+	text, err := d.text()
+	if row.err = err; err != nil {
+		return row
+	}
+	for rest := text + d.separator; rest != "" && err == nil; {
+		var cell string
+		var isNull bool
+		if rest, isNull = strings.CutPrefix(rest, `\N`+d.separator); !isNull {
+			cell, rest, err = d.cutCell(rest)
+		}
+		row.cells, row.quoted = append(row.cells, cell), append(row.quoted, !isNull)
+	}
+	switch {
+	case err != nil:
+		row.err = &rowError{err}
+	case d.o.Columns != nil && len(row.cells) != len(d.o.Columns):
+		row.err = &rowError{fmt.Errorf("it has %s for the %d columns %s", words.Counted(len(row.cells), "value"), len(d.o.Columns), strings.Join(d.o.Columns, ", "))}
+	case d.o.Format == "mysql" && !d.o.PlainQuotes && slices.ContainsFunc(row.cells, beginsQuoted):
+		row.err = &rowError{errors.New("a value is in quotation marks: export without ENCLOSED BY, or add --plain-quotes if the marks belong to the value")}
+	}
+	return row
+}
+
+// text returns the next row without its line ending. An escaped line ending does not end the row.
+func (d *dumpRows) text() (string, error) {
+	var row strings.Builder
+	for row.Len() < maxRow {
+		line, err := d.lines.nextLine()
+		if err != nil && (row.Len() == 0 || !errors.Is(err, io.EOF)) {
+			return "", err
+		}
+		text, isComplete := strings.CutSuffix(string(line), "\n")
+		if !isComplete {
+			return "", errors.New("the last row has no line ending, so the file may be truncated")
+		}
+		if d.o.Format == "postgres" { // Postgres escapes carriage returns, so this one belongs to the line ending
+			text = strings.TrimSuffix(text, "\r")
+		}
+		if backslashes := len(text) - len(strings.TrimRight(text, `\`)); backslashes%2 == 0 {
+			return row.String() + text, nil
+		}
+		row.Write(line)
+	}
+	return "", fmt.Errorf("it is longer than %d bytes", maxRow)
+}
+
+// cutCell decodes the first cell of text, which must end with an unescaped separator.
+func (d *dumpRows) cutCell(text string) (cell, rest string, err error) {
+	var b strings.Builder
+	for ; !strings.HasPrefix(text, d.separator); text = text[1:] {
+		c := text[0]
+		if c == '\\' {
+			text = text[1:]
+			var known bool
+			if c, known = dumpEscapes[d.o.Format][text[0]]; !known {
+				if c = text[0]; c != d.separator[0] {
+					return "", "", fmt.Errorf("it has a backslash before %q, which is not an escape of --format %s", c, d.o.Format)
+				}
+			}
+		}
+		b.WriteByte(c)
+	}
+	return b.String(), text[len(d.separator):], nil
+}
+
+// onlyEscapes matches a cell in which a database could have written every backslash.
+var onlyEscapes = regexp.MustCompile(`^(?:[^\\]|\\[\\bfnrtv0])*\\?$`)
+
+// checkNoDump rejects a CSV row that would have another meaning in a dump, unless the user has named the format.
+func (o *Options) checkNoDump(row sourceRow) sourceRow {
+	for _, cell := range row.cells {
+		if o.Format != "" || !strings.Contains(cell, `\`) || slices.Contains(o.Empty, cell) {
+			continue
+		}
+		if cell == `\N` || o.Separator == '\t' && onlyEscapes.MatchString(cell) {
+			row.err = &rowError{errors.New("it has backslash escapes as Postgres COPY and MySQL write them: add --format postgres or --format mysql, or --format csv to keep the backslashes")}
+		}
+	}
+	return row
+}

@@ -1,0 +1,91 @@
+package release
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"cairn/client"
+	"cairn/cmd/cairn/definitions"
+	"cairn/feature/process"
+)
+
+// Export writes the definitions that the token can see to a new folder, in the layout that definitions.Load reads.
+func Export(ctx context.Context, c *client.Client, dir string) error {
+	all, err := inventory(ctx, c)
+	if err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o755); err != nil { // an existing folder could hold outdated definitions
+		return err
+	}
+	for _, s := range unmanaged(all, nil) {
+		if err := export(ctx, c, dir, s); err != nil {
+			return fmt.Errorf("export %s: %w", s, err)
+		}
+	}
+	return nil
+}
+
+func export(ctx context.Context, c *client.Client, dir string, s *Step) error {
+	switch s.Kind {
+	case "schema":
+		typ, version := path.Split(s.Name)
+		number, _ := strconv.ParseUint(version, 10, 32) // inventory has formatted it
+		registration, err := c.Schema(ctx, strings.TrimSuffix(typ, "/"), uint32(number))
+		if err != nil {
+			return err
+		}
+		return writeDefinition(dir, "schemas/"+s.Name, registration)
+	case "projection":
+		p, err := c.Projection(ctx, s.Name)
+		if err != nil {
+			return err
+		}
+		return writeDefinition(dir, "projections/"+s.Name, cmp.Or(p.Next, &p).Definition)
+	}
+	g, _, err := (&planner{c: c}).currentGroup(ctx, s.Name)
+	if g == nil {
+		return err // nil if the group has been deleted since
+	}
+	settings := map[string]any{"name": s.Name, "lease": g.Lease, "attempts": g.Attempts, "on_failure": g.OnFailure}
+	if p := process.GroupOf(s.Name, g.Key, g.Match.Types); p != nil {
+		// Only workers know which type begins a process, and the cluster treats "begins" and "hears" alike.
+		types := p.Types
+		if len(types) > 1 {
+			types = slices.DeleteFunc(types, func(typ string) bool { return typ == p.Own(process.TypeWoken) })
+		}
+		err = writeDefinition(dir, "processes/"+s.Name, map[string]any{"name": s.Name, "key": p.Key, "begins": types[0], "hears": types[1:]})
+	} else {
+		settings["key"], settings["match"] = g.Key, jsontext.Value(g.MatchForm())
+	}
+	return errors.Join(err, writeDefinition(dir, "groups/"+s.Name, settings))
+}
+
+// writeDefinition creates a file. It rejects a name that leaves the folder or that definitions.Load would skip.
+func writeDefinition(dir, name string, definition any) error {
+	name += ".json"
+	local, err := filepath.Localize(name)
+	if err != nil || strings.Contains(name, "/.") || definitions.IsTest(name) {
+		return fmt.Errorf("a definition folder can't contain the file %q", name)
+	}
+	file := filepath.Join(dir, local)
+	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) // names may differ only in case
+	if err != nil {
+		return err
+	}
+	return errors.Join(json.MarshalEncode(jsontext.NewEncoder(f, jsontext.WithIndent("  ")), definition, json.Deterministic(true)), f.Close())
+}
