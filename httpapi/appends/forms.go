@@ -62,13 +62,8 @@ type AppendRequest struct {
 type AppendLine struct {
 	Request form.LineRequest `json:"request,omitzero"`
 	// The equivalent of the Idempotency-Key header for this line.
-	IdempotencyKey string                `json:"idempotency_key,omitzero" api:"min=1 max=240"`
-	Events         []form.NewStreamEvent `json:"events" api:"min=1 max=10000"`
-	Conditions     []Condition           `json:"conditions,omitzero" api:"max=64"`
-	// Consumer group deliveries to acknowledge atomically with the append. The worker must still hold each lease, or
-	// the append fails with 409 `already-settled` or `lease-lost`. A duplicate of an earlier append also acknowledges
-	// them. Requires the `work` permission.
-	Settles []Settlement `json:"settles,omitzero" api:"max=1000"`
+	IdempotencyKey string `json:"idempotency_key,omitzero" api:"min=1 max=240"`
+	AppendRequest  `api:"-at -in"`
 }
 
 // The result of an append. `version` is present if the append was to a single stream.
@@ -97,19 +92,9 @@ type LineAnswer struct {
 		Request form.LineRequest `json:"request,omitzero"`
 		// The leader's URL, if it has changed since it was last reported. Only in responses to lines that have a
 		// `request` ID.
-		Leader        string                  `json:"leader,omitzero"`
-		Status        uint                    `json:"status" api:"enum=200|201"`
-		FirstPosition form.Position           `json:"first_position"`
-		LastPosition  form.Position           `json:"last_position"`
-		Version       form.Version            `json:"version,omitzero"`
-		Versions      map[string]form.Version `json:"versions"` // The version of each stream after the append.
-		Time          form.Time               `json:"time"`
-		Duplicate     bool                    `json:"duplicate"` // The append had already been accepted. The other fields repeat the original result.
-		// Set with `duplicate` if at least one of the events has been erased, so its data could not be compared.
-		Erased bool `json:"erased,omitzero"`
-		// Set with `duplicate` if at least one of the events has since been deleted. It cannot be read, and was not
-		// written again.
-		Deleted bool `json:"deleted,omitzero"`
+		Leader   string `json:"leader,omitzero"`
+		Status   uint   `json:"status" api:"enum=200|201"`
+		Appended `api:"-receipts"`
 	}
 	Kind2 form.Problem
 }

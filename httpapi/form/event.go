@@ -39,36 +39,7 @@ type NewEvent struct {
 // An event to append, with the name of its stream.
 type NewStreamEvent struct {
 	Stream StreamName `json:"stream"`
-	Type   string     `json:"type" api:"min=1 max=256"` // The event type, such as `OrderPlaced`.
-	// Any JSON value, up to 1 MiB. It is stored as sent, except for insignificant whitespace. Defaults to `null`.
-	Data        any    `json:"data,omitzero"`
-	ContentType string `json:"content_type,omitzero" api:"max=256"` // Media type of `data_base64`, for content that is not JSON.
-	DataBase64  []byte `json:"data_base64,omitzero"`                // Content that is not JSON, up to 1 MiB, in base64.
-	// The event ID, unique within its stream. A retry with the same ID and equivalent content is deduplicated. If the
-	// client supplies no ID, the server generates a UUIDv7.
-	ID            string    `json:"id,omitzero" api:"min=1 max=256"`
-	Tags          []Text256 `json:"tags,omitzero" api:"max=32 unique"`     // Tags that queries and append conditions can match.
-	CorrelationID string    `json:"correlation_id,omitzero" api:"max=256"` // An ID shared by related events. Reads can filter by it.
-	CausationID   string    `json:"causation_id,omitzero" api:"max=256"`   // An ID shared by related events. Reads can filter by it.
-	// W3C trace context of the request that appended the event. Defaults to the `traceparent` header. It is ignored
-	// when detecting duplicates.
-	Traceparent string `json:"traceparent,omitzero"`
-	Tracestate  string `json:"tracestate,omitzero" api:"max=512"` // The `tracestate` part of the W3C trace context.
-	// The event's location in an exported log, as `<position>@<log id>`. It is not stored; `cairn import` uses it to
-	// skip events that already exist.
-	Origin      string         `json:"origin,omitzero" api:"max=512"`
-	Compensates string         `json:"compensates,omitzero" api:"max=256"` // The ID of an event in the same stream that this event compensates.
-	Meta        map[string]any `json:"meta,omitzero"`                      // Metadata: any JSON object, up to 64 KiB.
-	// The schema version of the data. If it is 0 or omitted, the `schema` query parameter applies. Without that, the
-	// server uses the latest schema's `unnamed` version, or the latest version, or else the latest version that accepts
-	// the data.
-	Schema uint64 `json:"schema,omitzero"`
-	// Marks an event that predates the first schema of its type, as written by `cairn export`. It is stored without a
-	// schema version or validation, and is upcast from that state when read. Cannot be combined with `schema`.
-	BeforeSchemas bool `json:"before_schemas,omitzero"`
-	// Marks a copy of an erased event, without data or metadata. It is stored as erased, and projections skip it. Below
-	// cluster version 4 it is stored as an ordinary event.
-	Erased bool `json:"erased,omitzero"`
+	NewEvent
 }
 
 // A stored event, as returned by reads.
@@ -87,7 +58,7 @@ type Event struct {
 	ID            string    `json:"id" api:"min=1 max=256"`
 	Tags          []Text256 `json:"tags,omitzero" api:"max=32 unique"`     // Tags that queries and append conditions can match.
 	CorrelationID string    `json:"correlation_id,omitzero" api:"max=256"` // An ID shared by related events. Reads can filter by it.
-	CausationID   string    `json:"causation_id,omitzero" api:"max=256"`   // An ID shared by related events. Reads can filter by it.
+	CausationID   string    `json:"causation_id,omitzero" api:"max=256"`   // The ID of the event or command that caused this event. Reads can filter by it.
 	// W3C trace context of the request that appended the event. Defaults to the `traceparent` header. It is ignored
 	// when detecting duplicates.
 	Traceparent string         `json:"traceparent,omitzero"`
@@ -165,4 +136,16 @@ type Query struct {
 type QueryItem struct {
 	Types []string `json:"types,omitzero"`
 	Tags  []string `json:"tags,omitzero"`
+}
+
+//api:inline
+type GroupDefinitionMatch struct {
+	Streams      []StreamName `json:"streams,omitzero"` // Matches events in any of these streams.
+	StreamPrefix string       `json:"stream_prefix,omitzero"`
+	Category     string       `json:"category,omitzero"` // The part of a stream name before the first `-`.
+	Types        []string     `json:"types,omitzero"`    // Matches events of any of these types.
+	Tags         []string     `json:"tags,omitzero"`     // Matches events that have all of these tags.
+	// Matches streams by any of these names or patterns, such as `order-*`, with the syntax of token permissions.
+	// Requires cluster version 7.
+	Within []string `json:"within,omitzero"`
 }

@@ -23,6 +23,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -266,8 +267,7 @@ func (all Types) members(t *ast.StructType) (members Object, required []string) 
 			continue
 		}
 		if f.Names == nil {
-			s := f.Type.(*ast.SelectorExpr)
-			inner, always := all.members(all.find(s.X.(*ast.Ident).Name + "." + s.Sel.Name).of.(*ast.StructType))
+			inner, always := all.members(all.find(types.ExprString(f.Type)).of.(*ast.StructType))
 			for _, m := range inner {
 				if r.has("-" + m.Name) {
 					continue

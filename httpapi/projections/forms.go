@@ -10,12 +10,7 @@ import (
 // The projection definition as a single YAML document.
 //
 //api:inline
-type TryProjectionYaml string
-
-// The projection definition as a single YAML document.
-//
-//api:inline
-type DefineProjectionYaml string
+type DefinitionYaml string
 
 // The key of a read model row, as computed by the projection's `key` expression.
 //
@@ -33,16 +28,7 @@ type Definition struct {
 	Name form.ProjectionName `json:"name,omitzero"`
 	// Selects the events that satisfy all given filters. `{}` matches every event. System events (`$` streams) never
 	// match.
-	Match struct {
-		Streams      []form.StreamName `json:"streams,omitzero"` // Matches events in any of these streams.
-		StreamPrefix string            `json:"stream_prefix,omitzero"`
-		Category     string            `json:"category,omitzero"` // The part of a stream name before the first `-`.
-		Types        []string          `json:"types,omitzero"`    // Matches events of any of these types.
-		Tags         []string          `json:"tags,omitzero"`     // Matches events that have all of these tags.
-		// Matches streams by any of these names or patterns, such as `order-*`, with the syntax of token permissions.
-		// Requires cluster version 7.
-		Within []string `json:"within,omitzero"`
-	} `json:"match,omitzero"`
+	Match form.GroupDefinitionMatch `json:"match,omitzero"`
 	// Maps an event type, or `*` for all others, to an expression that splits the event into a list of up to 1,000
 	// parts. `key`, `when`, `ends` and `guards` are evaluated for each part in order, and can read it as `part`. For
 	// types without an entry, `part` is `event.data`. Requires cluster version 4.
@@ -101,11 +87,7 @@ type Row struct {
 }
 
 type RowState struct {
-	Key        RowKey       `json:"key"`
-	State      any          `json:"state"`    // The row's state, as a JSON object in canonical form.
-	Events     uint64       `json:"events"`   // Number of events applied to the row.
-	Position   uint64       `json:"position"` // Position of the last event applied to the row.
-	Failed     Failure      `json:"failed,omitzero"`
+	Row
 	Replayed   uint64       `json:"replayed"` // Number of events replayed to compute this response.
 	Final      bool         `json:"final"`    // No future event can change the state at the requested point in time.
 	AsOf       AsOf         `json:"as_of"`

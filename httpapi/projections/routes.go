@@ -76,7 +76,7 @@ func (s *Service) Routes() []request.Route {
 				{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Maximum number of rows to return."},
 				{Name: "timeout", Form: "string default=500ms", Text: "How long to process events, up to 10s."},
 			},
-			Body:    "Definition application/yaml=TryProjectionYaml",
+			Body:    "Definition application/yaml=DefinitionYaml",
 			Answers: []request.Given{{Status: 200, Form: "Attempt", Text: "The rows and errors for the events processed in that time. Nothing is stored."}},
 		},
 		{
@@ -86,7 +86,7 @@ func (s *Service) Routes() []request.Route {
 				{Name: "force", Form: "Flag", Text: "If `true`, accept a definition that would otherwise get 422 because it fails for every tested event, or because it has " +
 					"guards and an event's row key cannot be computed. In the latter case it does not go live."},
 			},
-			Body:     "Definition application/yaml=DefineProjectionYaml",
+			Body:     "Definition application/yaml=DefinitionYaml",
 			BodyText: "The definition. A replacement is built in the background as a new generation, and the live one keeps serving until the switch.",
 			Answers: []request.Given{
 				{Status: 202, Form: "Defined", Text: "The definition is stored. The projection is live if the build took at most a second, and is otherwise still building.", Headers: "Location"},
