@@ -113,12 +113,7 @@ func (s *Scanner) addGroups(ctx context.Context, a *api.Attention) error {
 			if err != nil {
 				return err
 			}
-			for _, c := range causes {
-				a.Entries = append(a.Entries, api.AttentionEntry{
-					Kind: api.AttentionParked, Group: g.Name, Cause: c.Name, Reason: c.Reason, Events: c.Events,
-					First: time.Unix(0, c.First).UTC(), Last: time.Unix(0, c.Last).UTC(), Streams: c.Streams, Holding: c.Holding,
-				})
-			}
+			a.Entries = append(a.Entries, causes...)
 		}
 	}
 	return nil

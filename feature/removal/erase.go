@@ -60,14 +60,7 @@ func (s *Remover) PreviewErasure(ctx context.Context, r api.ErasureRequest) (api
 	plan.Processes = named(p.Continuing(needing))
 	tried, err := s.Planner.TryErasure(ctx, &p)
 	plan.Mixed, plan.Related, plan.Tagged, plan.MoreLeft = tried.Mixed, tried.Related, tried.Tagged, tried.More
-	if row := tried.Changed; row != nil {
-		plan.Changed = &api.ChangedRow{Projection: row.Projection, Key: row.Key, Before: row.Before, After: row.After}
-	}
-	for _, row := range tried.Stops {
-		plan.Stops = append(plan.Stops, api.StoppedRow{
-			Projection: row.Projection, Guarding: row.Guarding, FailedRow: row.FailedRow,
-		})
-	}
+	plan.Changed, plan.Stops = tried.Changed, tried.Stops
 	return plan, err
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"cairn/client/api"
 	"cairn/feature/removal"
 	"cairn/feature/rows"
 	. "cairn/fsm/fsmtest"
@@ -82,7 +83,7 @@ func TestTryErasure(t *testing.T) {
 	}
 	both, alone := opened("account-1"), opened("account-2")
 	payment := Decided(t, m, l.Add(Appended(Paid("account-1", "p")))).First
-	try := func(positions ...uint64) []rows.StoppedRow {
+	try := func(positions ...uint64) []api.StoppedRow {
 		t.Helper()
 		p, err := m.PlanErasure(t.Context(), removal.EraseTarget{Positions: positions})
 		if err != nil {
@@ -137,7 +138,7 @@ func TestTryErasure_Changed(t *testing.T) {
 		}
 		return string(s.Row.State)
 	}
-	try := func(positions ...uint64) *rows.ChangedRow {
+	try := func(positions ...uint64) *api.ChangedRow {
 		t.Helper()
 		p, err := m.PlanErasure(t.Context(), removal.EraseTarget{Positions: positions})
 		if err != nil {

@@ -12,26 +12,13 @@ import (
 	"cairn/fsm/projection"
 )
 
-// StoppedRow is a projection row that has stopped updating, or would stop, because an event fails to apply.
-type StoppedRow struct {
-	Projection string
-	Guarding   bool // the projection has guards, so no more events can be appended for the row
-	api.FailedRow
-}
-
-// ChangedRow is a row before and after an erasure.
-type ChangedRow struct {
-	Projection, Key string
-	Before, After   []byte // JSON states
-}
-
 // Without describes how an erasure would affect projection rows.
 type Without struct {
 	// Stops are rows that would stop, because a remaining event can't be folded without an erased
 	// one. The newest are first.
-	Stops []StoppedRow
+	Stops []api.StoppedRow
 	// Changed is an example of a row that would still exist, with another state. It is nil if none was found.
-	Changed *ChangedRow
+	Changed *api.ChangedRow
 }
 
 // These constants limit the size of a Without result.
@@ -105,9 +92,9 @@ func (r *generationReader) tryRow(ctx context.Context, key string, t *Without) e
 	}
 	if f := row.Failed; f != nil {
 		failed := api.FailedRow{Key: key, Position: f.Position, Reason: f.Reason}
-		t.Stops = append(t.Stops, StoppedRow{r.gen.Name, r.gen.Guarding(), failed})
+		t.Stops = append(t.Stops, api.StoppedRow{Projection: r.gen.Name, Guarding: r.gen.Guarding(), FailedRow: failed})
 	} else if t.Changed == nil && fold.Exists(&now.Row) && r.isExample(key, &now.Row, &row) {
-		t.Changed = &ChangedRow{r.gen.Name, key, now.Row.State, row.State}
+		t.Changed = &api.ChangedRow{Projection: r.gen.Name, Key: key, Before: now.Row.State, After: row.State}
 	}
 	return nil
 }

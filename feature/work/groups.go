@@ -60,7 +60,7 @@ func (s *Groups) Describe(ctx context.Context, g *dispatch.Counted) (api.Group, 
 // Events with the same redelivery time are never split across pages, even if that exceeds limit.
 func (s *Groups) DelayedPage(ctx context.Context, g *group.Group, after int64, limit int) (page []api.DelayedEvent, more bool, err error) {
 	for most := limit + 1; ; most *= 2 {
-		page, err = s.Delays(ctx, g, max(after, s.LogTime()), most)
+		page, err = dispatch.Delayed(ctx, s.Reads, g, max(after, s.LogTime()), most)
 		if err != nil || len(page) < most {
 			return page, false, err
 		}
@@ -69,18 +69,4 @@ func (s *Groups) DelayedPage(ctx context.Context, g *group.Group, after int64, l
 			return page[:end], true, nil
 		}
 	}
-}
-
-// Delays returns the API representation of g's events whose redelivery time is later than after.
-func (s *Groups) Delays(ctx context.Context, g *group.Group, after int64, limit int) ([]api.DelayedEvent, error) {
-	all, err := dispatch.Delayed(ctx, s.Reads, g, after, limit)
-	forms := make([]api.DelayedEvent, len(all))
-	for i := range all {
-		e := &all[i]
-		forms[i] = api.DelayedEvent{
-			Position: e.Event.Position, Stream: e.Event.Stream, Type: e.Event.Type, Key: e.ID.Key,
-			Attempts: e.Attempts, Until: time.Unix(0, e.Until).UTC(), Reason: e.Reason,
-		}
-	}
-	return forms, err
 }

@@ -121,7 +121,7 @@ func (s *Groups) EachParked(ctx context.Context, g *group.Group, delayed bool, v
 		}
 		all, err := dispatch.Delayed(ctx, s.Reads, g, s.LogTime(), MaxEvents+len(ended))
 		for i := range all {
-			if at := all[i].Event.Position; !ended[at] && len(chunk) < MaxEvents {
+			if at := all[i].Position; !ended[at] && len(chunk) < MaxEvents {
 				chunk, ended[at] = append(chunk, at), true
 			}
 		}

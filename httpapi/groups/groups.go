@@ -256,7 +256,7 @@ func (s *Service) answerGroup(ctx context.Context, x *request.Exchange, status i
 		return err
 	}
 	if state.Delayed > 0 {
-		if form.Delays, err = s.work.Delays(ctx, g, s.LogTime(), maxDelays); err != nil {
+		if form.Delays, err = dispatch.Delayed(ctx, s.Reads, g, s.LogTime(), maxDelays); err != nil {
 			return err
 		}
 		for i := range form.Delays {

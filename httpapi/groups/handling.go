@@ -2,7 +2,6 @@ package groups
 
 import (
 	"net/http"
-	"time"
 
 	"cairn/client/api"
 	"cairn/feature/work/dispatch"
@@ -19,7 +18,7 @@ func (s *Service) readHandling(x *request.Exchange) error {
 		return err
 	}
 	ctx := x.Within(p.ReadOptions().Timeout)
-	var found []dispatch.Handling
+	var found []api.Handling
 	answer := api.Handlings{Groups: []api.Handling{}}
 	err = s.Turns.Read(ctx, func() (err error) {
 		may := func(name string) bool { return x.Caller.MayReadAll() || s.MayWork(x.Caller, name) }
@@ -29,29 +28,11 @@ func (s *Service) readHandling(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
-	for i := range found {
-		form := handlingOf(&found[i])
+	for _, form := range found {
 		if !s.MayWork(x.Caller, form.Group) {
 			form.Reason = "" // the reason may quote event data, so it requires the work permission
 		}
 		answer.Groups = append(answer.Groups, form)
 	}
 	return x.AnswerJSON(http.StatusOK, &answer)
-}
-
-func handlingOf(h *dispatch.Handling) api.Handling {
-	form := api.Handling{
-		Group: h.Group, State: string(h.State), Worker: h.Worker, Attempts: h.Attempts, Reason: h.Reason, Answer: h.Answer,
-	}
-	switch at := time.Unix(0, h.At).UTC(); {
-	case h.At == 0:
-	case h.State == dispatch.HandlingDelayed:
-		form.Until = at
-	default:
-		form.Time = at
-	}
-	if h.Before != nil {
-		form.Before = new(handlingOf(h.Before))
-	}
-	return form
 }

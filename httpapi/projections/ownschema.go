@@ -140,11 +140,11 @@ func (o *ownSchema) sift(ctx context.Context, faults *trial.SchemaFaults) error 
 				"upcast first", name)
 		}
 	}
-	var own []api.FailedRow
+	var own []api.FailedExample
 	for _, f := range faults.Examples {
-		switch g := c.Newest(f.Key); {
+		switch g := c.Newest(f.Projection); {
 		case g == nil:
-		case owns(o.x, c, f.Key):
+		case owns(o.x, c, f.Projection):
 			own = append(own, f)
 		case o.x.Caller.MayAppendToSome(g.Definition().Match.Reach()): // the failure matters only if the caller can append events that this projection matches
 			return foreign

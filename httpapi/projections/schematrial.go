@@ -37,13 +37,12 @@ func (s *Service) previewSchema(ctx context.Context, own *ownSchema, typ string,
 	if err != nil {
 		return nil, err
 	}
-	answer := &api.SchemaTrial{Type: typ, Number: number}
 	exists, err := s.checkRegistration(r)
 	if err != nil {
 		return nil, err
 	}
 	if exists {
-		return answer, nil
+		return &api.SchemaTrial{Type: typ, Number: number}, nil
 	}
 	t, err := trial.PreviewSchema(ctx, s.Reads, &c.Append.Events[0], r)
 	if err == nil {
@@ -52,8 +51,8 @@ func (s *Service) previewSchema(ctx context.Context, own *ownSchema, typ string,
 	if err != nil {
 		return nil, err
 	}
-	answer.Tried, answer.Readers = t.Tried, s.Readers.Of(typ)
-	t.Describe(answer)
-	own.siftPreview(answer)
-	return answer, nil
+	t.Readers = s.Readers.Of(typ)
+	_, t.Refusal = t.Faults.Refusal()
+	own.siftPreview(&t.SchemaTrial)
+	return &t.SchemaTrial, nil
 }

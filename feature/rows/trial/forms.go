@@ -19,14 +19,6 @@ import (
 // A new schema version changes events that projections have already applied. To preview its effect, each projection is
 // run with both the active and the new version, and the results are compared.
 
-// RefusedEvent is an event that a guard would refuse.
-type RefusedEvent struct {
-	Projection string
-	Stream     string
-	Position   uint64
-	Reason     string
-}
-
 // folded is the result of folding an event, or a part of it.
 type folded struct {
 	key       string                // row key; empty if the event has no row
@@ -52,7 +44,7 @@ func (t *trial) refuse(e *event.Event, f *folded) {
 	if len(t.Refused) >= 2*trialStops {
 		t.Refused = append(t.Refused[:0], t.Refused[trialStops:]...)
 	}
-	t.Refused = append(t.Refused, RefusedEvent{t.gen.Name, e.Stream, e.Position, f.violation.Message})
+	t.Refused = append(t.Refused, api.RefusedEvent{Projection: t.gen.Name, Stream: e.Stream, Position: e.Position, Reason: f.violation.Message})
 }
 
 // compare records differences between e's results under the active schema (now) and the new one (then). Errors are
@@ -75,14 +67,14 @@ func (t *trial) compare(e *event.Event, now, then folded) {
 	if now.key == then.key && now.state != nil && then.state != nil {
 		reason = fmt.Sprintf("%s now, and would be %s", now.told("is"), clipData(then.state))
 	}
-	t.Changed = &api.FailedRow{Key: t.gen.Name, Position: e.Position, Reason: reason}
+	t.Changed = &api.ChangedValues{Projection: t.gen.Name, Position: e.Position, Reason: reason}
 }
 
 // SchemaFaults lists reasons to reject a schema. They all concern projections with guards, because an event that such a
 // projection cannot apply can no longer be appended.
 type SchemaFaults struct {
 	Stops    map[string][]api.FailedRow // rows that would newly fail, by projection
-	Examples []api.FailedRow            // projections (Key) that can't fold an example of the schema: all such events would be refused
+	Examples []api.FailedExample        // projections that can't fold an example of the schema: all such events would be refused
 }
 
 // Schema returns the reasons to reject a schema. registration is the event that would register it.

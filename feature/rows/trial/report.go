@@ -27,7 +27,7 @@ func (faults *SchemaFaults) Refusal() (path, why string) {
 	}
 	if failed := faults.Examples; len(failed) > 0 {
 		return "examples", fmt.Sprintf("projection %s has guards and can't fold the new schema version, so it would refuse every such event: %s. Define the "+
-			"projection so that it folds both versions; with stop_rows the schema is registered anyway", failed[0].Key, failed[0].Reason)
+			"projection so that it folds both versions; with stop_rows the schema is registered anyway", failed[0].Projection, failed[0].Reason)
 	}
 	return "", ""
 }
@@ -69,32 +69,6 @@ func (t *Result) GuardRefusals() (list []api.GuardRefusal) {
 		list = append(list, api.GuardRefusal{Stream: e.Stream, Position: e.Position, Reason: e.Reason})
 	}
 	return list
-}
-
-// Describe adds the findings of the dry run to answer.
-func (t *SchemaPreview) Describe(answer *api.SchemaTrial) {
-	_, answer.Refusal = t.Faults.Refusal()
-	for _, e := range t.Unreadable {
-		answer.Unreadable = append(answer.Unreadable, api.UnreadEvent{Stream: e.Key, Position: e.Position, Reason: e.Reason})
-	}
-	for _, row := range t.Stops {
-		answer.Stops = append(answer.Stops, api.StoppedRow{Projection: row.Projection, Guarding: row.Guarding, FailedRow: row.FailedRow})
-	}
-	for _, f := range t.Examples {
-		answer.Examples = append(answer.Examples, api.FailedExample{Projection: f.Key, Reason: f.Reason})
-	}
-	for _, e := range t.Refused {
-		answer.Refused = append(answer.Refused, api.RefusedEvent(e))
-	}
-	for _, p := range t.Changed {
-		answer.Changed = append(answer.Changed, api.ChangedValues{Projection: p.Key, Position: p.Position, Reason: p.Reason})
-	}
-	for _, w := range t.Writers {
-		answer.Writers = append(answer.Writers, api.SchemaWriter(w))
-	}
-	if u := t.Unnamed; u != nil {
-		answer.Unnamed = &api.UnnamedRead{Stream: u.Stream, Position: u.Position, Type: u.Type, Before: u.Before, After: u.After, Reason: u.Reason}
-	}
 }
 
 func rowText(f api.FailedRow) string {

@@ -19,36 +19,8 @@ import (
 
 // SchemaPreview is what a schema would change if it were registered now.
 type SchemaPreview struct {
-	Tried      int               // number of recent events of the type that were sampled
-	Unreadable []api.FailedRow   // first sampled events that cannot be read with the new schema
-	Stops      []rows.StoppedRow // rows that would fail, including those of projections without guards
-	Examples   []api.FailedRow   // projections (Key) that can't fold an example of the schema: all such events would fail
-	Refused    []RefusedEvent    // some events that guards would refuse if they were sent again, the newest first
-	Changed    []api.FailedRow   // projections (Key) whose rows would change, each with the first differing event
-	Writers    []SchemaWrite     // callers that appended the sampled events, most recent first
-	Unnamed    *UnnamedRead      // a recent event that would change for clients that specify no schema version, or nil
-	Faults     SchemaFaults      // why the schema should be refused
-}
-
-// SchemaWrite summarizes the sampled events that one caller appended with one schema version.
-type SchemaWrite struct {
-	By      string // caller name; empty if authentication was disabled
-	Schema  uint32 // schema version of the events
-	Events  int
-	Last    uint64 // position of the latest event
-	Refused int    // events that would be rejected if resent without a schema version
-	Changed int    // events that would be interpreted differently if resent without a schema version
-	Reason  string // explanation for the first rejected or reinterpreted event
-}
-
-// UnnamedRead shows how clients that specify no schema version would read an event before and after a schema
-// registration.
-type UnnamedRead struct {
-	Stream        string
-	Position      uint64
-	Type          string // event type after the registration
-	Before, After []byte // event data before and after the registration
-	Reason        string // why such clients could not read or get past the event; if set, After is nil
+	api.SchemaTrial
+	Faults SchemaFaults // why the schema should be refused
 }
 
 // maxSchemaFindings limits each list of a SchemaPreview.
@@ -57,6 +29,7 @@ const maxSchemaFindings = 20
 // PreviewSchema finds what a schema would change. registration is the event that would register it.
 // Its time is limited, so it may not find everything.
 func PreviewSchema(ctx context.Context, m fsm.Reader, registration *event.Event, r *schema.Registration) (t SchemaPreview, err error) {
+	t.Type, t.Number = r.Type, r.Number
 	c := m.Catalog()
 	next, err := c.With(registration)
 	if err != nil {
@@ -74,7 +47,7 @@ func PreviewSchema(ctx context.Context, m fsm.Reader, registration *event.Event,
 	for _, name := range slices.Sorted(maps.Keys(tried)) {
 		p := tried[name]
 		for _, row := range p.Stops[:min(maxSchemaFindings, len(p.Stops))] {
-			t.Stops = append(t.Stops, rows.StoppedRow{Projection: name, Guarding: c.Newest(name).Guarding(), FailedRow: row})
+			t.Stops = append(t.Stops, api.StoppedRow{Projection: name, Guarding: c.Newest(name).Guarding(), FailedRow: row})
 		}
 		if p.Changed != nil {
 			t.Changed = append(t.Changed, *p.Changed)
@@ -96,7 +69,7 @@ func PreviewSchema(ctx context.Context, m fsm.Reader, registration *event.Event,
 func (t *SchemaPreview) keepsForm(ctx context.Context, m fsm.Reader, g *projection.Generation, types []string) error {
 	position, err := rows.FirstExtract(ctx, m, g, types)
 	if position > 0 {
-		t.Changed = append(t.Changed, api.FailedRow{Key: g.Name, Position: position, Reason: "this event was deleted, and still counts with its current values"})
+		t.Changed = append(t.Changed, api.ChangedValues{Projection: g.Name, Position: position, Reason: "this event was deleted, and still counts with its current values"})
 	}
 	return err
 }
@@ -108,7 +81,7 @@ func tryWriters(ctx context.Context, m fsm.Reader, now, next *schema.Registry, t
 	defer cancel()
 	v := m.View(0)
 	defer v.Close()
-	names, writers := m.Access(), map[SchemaWrite]*SchemaWrite{}
+	names, writers := m.Access(), map[api.SchemaWriter]*api.SchemaWriter{}
 	filter := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: []string{typ}}}}}
 	err := v.Each(ctx, fsm.Selection{Filter: filter, Backward: true}, func(e *event.Event) (bool, error) {
 		if e.Erased || e.ContentType != "" {
@@ -116,17 +89,17 @@ func tryWriters(ctx context.Context, m fsm.Reader, now, next *schema.Registry, t
 		}
 		t.Tried++
 		if err := next.Check(e); err != nil && len(t.Unreadable) < maxSchemaFindings {
-			t.Unreadable = append(t.Unreadable, api.FailedRow{Key: e.Stream, Position: e.Position, Reason: err.Error()})
+			t.Unreadable = append(t.Unreadable, api.UnreadEvent{Stream: e.Stream, Position: e.Position, Reason: err.Error()})
 		}
 		t.readUnnamed(now, next, e)
-		key := SchemaWrite{By: names.Name(e.ByNumber), Schema: e.Schema}
+		key := api.SchemaWriter{By: names.Name(e.ByNumber), Schema: e.Schema}
 		w := writers[key]
 		if w == nil {
-			w = &SchemaWrite{By: key.By, Schema: key.Schema, Last: e.Position}
+			w = &api.SchemaWriter{By: key.By, Schema: key.Schema, Last: e.Position}
 			writers[key] = w
 		}
 		w.Events++
-		w.again(now, next, e, refused[e.Position])
+		again(w, now, next, e, refused[e.Position])
 		return t.Tried < trialNewest, nil
 	})
 	if ctx.Err() != nil {
@@ -135,7 +108,7 @@ func tryWriters(ctx context.Context, m fsm.Reader, now, next *schema.Registry, t
 	for _, w := range writers {
 		t.Writers = append(t.Writers, *w)
 	}
-	slices.SortFunc(t.Writers, func(a, b SchemaWrite) int { return cmp.Compare(b.Last, a.Last) })
+	slices.SortFunc(t.Writers, func(a, b api.SchemaWriter) int { return cmp.Compare(b.Last, a.Last) })
 	t.Writers = t.Writers[:min(maxSchemaFindings, len(t.Writers))]
 	return err
 }
@@ -157,7 +130,7 @@ func (t *SchemaPreview) readUnnamed(now, next *schema.Registry, e *event.Event) 
 	}
 	for _, stored := range []*event.Event{e, &new} {
 		after, err := asUnnamed(next, stored)
-		read := UnnamedRead{Stream: e.Stream, Position: e.Position, Type: after.Type, Before: before.Data, After: after.Data}
+		read := api.UnnamedRead{Stream: e.Stream, Position: e.Position, Type: after.Type, Before: before.Data, After: after.Data}
 		if err != nil {
 			read.After, read.Reason = nil, err.Error()
 		} else if after.Type == before.Type && event.SameContent(&after, &before) {
@@ -185,7 +158,7 @@ func asUnnamed(types *schema.Registry, e *event.Event) (event.Event, error) {
 
 // again records what would happen if e were appended again without a schema version. refused is the reason why a guard
 // would reject e with its current meaning, or "".
-func (w *SchemaWrite) again(now, next *schema.Registry, e *event.Event, refused string) {
+func again(w *api.SchemaWriter, now, next *schema.Registry, e *event.Event, refused string) {
 	if _, err := sent(now, e); err != nil {
 		return // the active schemas would also reject it
 	}
@@ -233,7 +206,7 @@ func clipData(data []byte) string {
 // failedExamples returns the projections that would fail on one of the schema's examples, or whose guards would reject
 // it, each with the first reason. Problems that also occur with the old data are ignored. If guards is true, it reports
 // only evaluation failures, and only for guarded projections that are certain to receive such events.
-func failedExamples(m fsm.Reader, c, next *projection.Catalog, r *schema.Registration, guards bool) (failed []api.FailedRow) {
+func failedExamples(m fsm.Reader, c, next *projection.Catalog, r *schema.Registration, guards bool) (failed []api.FailedExample) {
 	for _, name := range c.Names() {
 		g := c.Newest(name)
 		if guards && !g.Guarding() {
@@ -262,7 +235,7 @@ func failedExamples(m fsm.Reader, c, next *projection.Catalog, r *schema.Registr
 				err = fmt.Errorf("a guard refuses it, and not the old data: %s", cmp.Or(refused.Message, refused.Rule))
 			}
 			if err != nil {
-				failed = append(failed, api.FailedRow{Key: name, Reason: fmt.Sprintf("examples[%d].new: %v", i, err)})
+				failed = append(failed, api.FailedExample{Projection: name, Reason: fmt.Sprintf("examples[%d].new: %v", i, err)})
 				break
 			}
 		}

@@ -50,12 +50,12 @@ func TestPreviewSchema_TriesExamplesOnProjections(t *testing.T) {
 	m.define("never", `{"when":{"*":"{'n': event.data.none}"}}`)
 	e, r := schemaEvent(t, m, "Withdrawn", 2, moved)
 	got, err := PreviewSchema(t.Context(), m.Machine, e, r)
-	if err != nil || len(got.Examples) != 2 || got.Examples[0].Key != "account" || got.Examples[1].Key != "seen" ||
+	if err != nil || len(got.Examples) != 2 || got.Examples[0].Projection != "account" || got.Examples[1].Projection != "seen" ||
 		!strings.Contains(got.Examples[0].Reason, `event.data has no member "amount"`) {
 		t.Errorf("%+v, %v", got, err)
 	}
 	m.define("shop", `{"match":{"category":"shop"},"when":{"*":"{'n': event.data.amount}"},"guards":{"Sold":[{"rule":"true"}]}}`) // nobody withdraws there
-	if faults, err := Schema(t.Context(), m.Machine, e, r); err != nil || len(faults.Examples) != 1 || faults.Examples[0].Key != "account" || !reflect.DeepEqual(faults, got.Faults) {
+	if faults, err := Schema(t.Context(), m.Machine, e, r); err != nil || len(faults.Examples) != 1 || faults.Examples[0].Projection != "account" || !reflect.DeepEqual(faults, got.Faults) {
 		t.Errorf("with guards: %+v, %v; the preview has %+v", faults, err, got.Faults)
 	}
 
@@ -64,7 +64,7 @@ func TestPreviewSchema_TriesExamplesOnProjections(t *testing.T) {
 	m.define("most", `{"when":{"*":"{}"},"guards":{"Withdrawn":[{"rule":"event.data.amount >= 100"}]}}`)
 	e, r = schemaEvent(t, m, "Withdrawn", 2, `{"schema":{},"upcast":"{'amount': data.amount / 100}","examples":[{"old":{"amount":500},"new":{"amount":5}}]}`)
 	got, err = PreviewSchema(t.Context(), m.Machine, e, r)
-	if err != nil || len(got.Examples) != 1 || got.Examples[0] != (api.FailedRow{Key: "most", Reason: "examples[0].new: a guard refuses it, and not the old data: this does not hold: event.data.amount >= 100"}) {
+	if err != nil || len(got.Examples) != 1 || got.Examples[0] != (api.FailedExample{Projection: "most", Reason: "examples[0].new: a guard refuses it, and not the old data: this does not hold: event.data.amount >= 100"}) {
 		t.Errorf("a guard that refuses the new form: %+v, %v", got.Examples, err)
 	}
 	if len(got.Faults.Examples) != 0 {
@@ -106,15 +106,15 @@ func TestPreviewSchema_ComparesProjections(t *testing.T) {
 	if err != nil || len(got.Stops)+len(got.Examples) > 0 {
 		t.Fatalf("%+v, %v", got, err)
 	}
-	if want := []RefusedEvent{{"pay", "a-1", newest, "this does not hold: event.data.amount <= 1000"}}; !slices.Equal(got.Refused, want) {
+	if want := []api.RefusedEvent{{Projection: "pay", Stream: "a-1", Position: newest, Reason: "this does not hold: event.data.amount <= 1000"}}; !slices.Equal(got.Refused, want) {
 		t.Errorf("refused: %+v, want %+v", got.Refused, want)
 	}
 	if w := got.Writers[0]; w.Events != 2 || w.Refused != 1 || w.Changed != 0 || !strings.HasPrefix(w.Reason, "projection pay: ") {
 		t.Errorf("writer: %+v", w)
 	}
-	want := []api.FailedRow{
-		{Key: "by-amount", Position: newest - 1, Reason: `row "5" is {} now; row "500" would be {}`},
-		{Key: "pay", Position: newest - 1, Reason: `row "a-0" is {"sum":5} now, and would be {"sum":500}`},
+	want := []api.ChangedValues{
+		{Projection: "by-amount", Position: newest - 1, Reason: `row "5" is {} now; row "500" would be {}`},
+		{Projection: "pay", Position: newest - 1, Reason: `row "a-0" is {"sum":5} now, and would be {"sum":500}`},
 	}
 	if !slices.Equal(got.Changed, want) {
 		t.Errorf("changed: %+v, want %+v", got.Changed, want)

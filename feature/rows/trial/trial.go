@@ -38,8 +38,8 @@ type Result struct {
 	Examples []api.FailedRow
 	// Refused lists the latest events that guards would reject, and Changed is the first event that produces a
 	// different row. In a schema dry run, both cover only differences from the active schema.
-	Refused []RefusedEvent
-	Changed *api.FailedRow
+	Refused []api.RefusedEvent
+	Changed *api.ChangedValues
 	Lost    *api.FailedRow // first failed event without a row key, which would make the guards reject all appends; nil without guards
 }
 

@@ -8,19 +8,10 @@ import (
 	"regexp"
 	"slices"
 
+	"cairn/client/api"
 	"cairn/fsm"
 	"cairn/fsm/group"
 )
-
-// Cause summarizes the parked (dead-lettered) events of a consumer group that share a reason, ignoring numbers and IDs.
-type Cause struct {
-	Name        string // stable identifier returned by CauseOf
-	Reason      string // reason of the most recently parked event; empty if missing or erased
-	Events      int
-	First, Last int64    // earliest and latest time at which an event was parked
-	Streams     []string // up to three example streams
-	Holding     bool     // some of these events block later events with the same key
-}
 
 // identifying matches numbers, and ids such as 7f3a or customer1011.
 var identifying = regexp.MustCompile(`[\pL\pN]*\pN[\pL\pN]*`)
@@ -35,30 +26,32 @@ func CauseOf(reason string) string {
 // maxCauses is the maximum number of parked events that Causes examines.
 const maxCauses = 100_000
 
-// Causes groups the parked events of g by reason, most frequent first.
-func Causes(ctx context.Context, m fsm.Reader, g *group.Group) ([]Cause, error) {
+// Causes groups the parked events of g by reason, ignoring numbers and IDs, most frequent first.
+func Causes(ctx context.Context, m fsm.Reader, g *group.Group) ([]api.AttentionEntry, error) {
 	v := m.View(0)
 	defer v.Close()
-	var all []*Cause
-	known := map[string]*Cause{} // cache by exact reason, which many events share
-	named := map[string]*Cause{}
+	var all []*api.AttentionEntry
+	known := map[string]*api.AttentionEntry{} // cache by exact reason, which many events share
+	named := map[string]*api.AttentionEntry{}
 	seen := 0
 	err := eachParked(ctx, v, g, 0, func(p group.Parked, reason string) (bool, error) {
-		c := known[reason]
+		c, at := known[reason], utc(p.At)
 		if c == nil {
 			name := CauseOf(reason)
 			if c = named[name]; c == nil {
-				c = &Cause{Name: name, First: p.At}
+				c = &api.AttentionEntry{Kind: api.AttentionParked, Group: g.Name, Cause: name, First: at}
 				named[name], all = c, append(all, c)
 			}
 			if len(known) < maxReasons {
 				known[reason] = c
 			}
 		}
-		if c.Events++; p.At >= c.Last {
-			c.Reason, c.Last = reason, p.At
+		if c.Events++; !at.Before(c.Last) {
+			c.Reason, c.Last = reason, at
 		}
-		c.First = min(c.First, p.At)
+		if at.Before(c.First) {
+			c.First = at
+		}
 		c.Holding = c.Holding || p.Blocks && p.ID.Key != ""
 		if len(c.Streams) < 3 && c.Events <= lookedAt {
 			e, err := v.Event(p.Position)
@@ -72,8 +65,8 @@ func Causes(ctx context.Context, m fsm.Reader, g *group.Group) ([]Cause, error) 
 		seen++
 		return seen < maxCauses, nil
 	})
-	slices.SortStableFunc(all, func(a, b *Cause) int { return cmp.Compare(b.Events, a.Events) })
-	causes := make([]Cause, len(all))
+	slices.SortStableFunc(all, func(a, b *api.AttentionEntry) int { return cmp.Compare(b.Events, a.Events) })
+	causes := make([]api.AttentionEntry, len(all))
 	for i, c := range all {
 		causes[i] = *c
 	}

@@ -6,37 +6,30 @@ import (
 	"errors"
 	"math"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/fsm"
 	"cairn/fsm/group"
 )
 
-// DelayedEvent is an event that is waiting for its retry time.
-type DelayedEvent struct {
-	ID       group.ID
-	Event    event.Event // without its payload
-	Attempts uint32
-	Until    int64
-	Reason   string // latest reason given by a worker; empty if missing or erased
-}
-
 // Delayed returns up to limit events of a consumer group that await a retry, earliest first. now is the current log
 // time.
-func Delayed(ctx context.Context, m fsm.Reader, g *group.Group, now int64, limit int) (all []DelayedEvent, err error) {
+func Delayed(ctx context.Context, m fsm.Reader, g *group.Group, now int64, limit int) (all []api.DelayedEvent, err error) {
 	v := m.View(0)
 	defer v.Close()
+	all = []api.DelayedEvent{}
 	def := withNewNames(m, g)
 	err = group.EachDue(v.State(), g, group.Span{Since: now + 1, Until: math.MaxInt64}, func(d group.Due) (bool, error) {
 		row, err := group.RowOf(v.State(), g, d.ID)
 		if err != nil || row == nil || !row.Pauses(now) {
 			return true, err
 		}
-		one := DelayedEvent{ID: d.ID, Attempts: row.Attempts, Until: row.At}
-		if one.Event, err = firstOpen(ctx, v, def, d.ID, row.Done); err != nil || one.Event.Position == 0 {
+		e, err := firstOpen(ctx, v, def, d.ID, row.Done)
+		if err != nil || e.Position == 0 {
 			return true, err // the retry was scheduled after the view was opened
 		}
-		one.Event.Data, one.Event.Meta = nil, nil // save memory; callers do not need the payloads
-		one.Reason, err = reasonOf(ctx, v, g.Name, &one.Event)
+		one := api.DelayedEvent{Position: e.Position, Stream: e.Stream, Type: e.Type, Key: d.ID.Key, Attempts: row.Attempts, Until: utc(row.At)}
+		one.Reason, err = reasonOf(ctx, v, g.Name, &e)
 		all = append(all, one)
 		return len(all) < limit, err
 	})

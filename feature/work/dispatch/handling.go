@@ -7,42 +7,20 @@ import (
 	"math"
 	"slices"
 	"sort"
+	"time"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/fsm"
 	"cairn/fsm/group"
 )
 
-// Handling is the delivery status of one event in one consumer group.
-type Handling struct {
-	Group    string
-	State    HandlingState
-	Worker   string // current or last worker; empty if there is none or it is unnamed
-	At       int64  // when State was entered, or the retry time for HandlingDelayed; 0 if unknown
-	Attempts uint32 // number of delivery attempts; 0 if unknown
-	Reason   string // failure reason, for HandlingParked and HandlingDelayed
-	Answer   uint64 // position of the append that acknowledged this event, or 0
-	// Before is the event's outcome before the group was rewound. It is nil if there was no rewind or no earlier
-	// outcome.
-	Before *Handling
-}
-
-// HandlingState is the delivery state of an event.
-type HandlingState string
-
-const (
-	HandlingWaits    HandlingState = "waiting"   // awaiting delivery
-	HandlingUnderWay HandlingState = "under-way" // leased to a worker
-	HandlingDelayed  HandlingState = "delayed"   // awaiting its retry time
-	HandlingParked   HandlingState = "parked"    // dead-lettered until an operator intervenes
-	HandlingDone     HandlingState = "done"
-	HandlingDropped  HandlingState = "dropped" // discarded by an operator
-)
+func utc(ns int64) time.Time { return time.Unix(0, ns).UTC() }
 
 // HandlingOf returns an event's delivery status in each matching consumer group that may permits, ordered by name. It
 // omits groups that started after the event. If brief is true, it skips the slow search for the worker that settled the
 // event. more is true if it ran out of time.
-func HandlingOf(ctx context.Context, m fsm.Reader, position uint64, now int64, brief bool, may func(group string) bool) (all []Handling, more bool, err error) {
+func HandlingOf(ctx context.Context, m fsm.Reader, position uint64, now int64, brief bool, may func(group string) bool) (all []api.Handling, more bool, err error) {
 	v := m.View(0)
 	defer v.Close()
 	e, err := v.Event(position)
@@ -83,12 +61,12 @@ type handlingSearch struct {
 	due   func() bool // reports whether the time budget is spent (fsm.PageEnd)
 }
 
-func (s *handlingSearch) find() (*Handling, error) {
+func (s *handlingSearch) find() (*api.Handling, error) {
 	if s.brief && s.event.Position > s.group.After {
-		h := &Handling{Group: s.group.Name, State: HandlingWaits}
+		h := &api.Handling{Group: s.group.Name, State: api.HandlingWaiting}
 		open, err := s.open(h)
 		if !open {
-			h.State = HandlingDone
+			h.State = api.HandlingDone
 		}
 		return h, err
 	}
@@ -96,7 +74,7 @@ func (s *handlingSearch) find() (*Handling, error) {
 	if err != nil || len(eras) == 0 {
 		return nil, err
 	}
-	now := Handling{Group: s.group.Name, State: HandlingWaits}
+	now := api.Handling{Group: s.group.Name, State: api.HandlingWaiting}
 	if s.event.Position <= s.group.After {
 		return s.settled(eras)
 	}
@@ -114,7 +92,7 @@ func (s *handlingSearch) find() (*Handling, error) {
 }
 
 // open reports whether the event is still unacknowledged, and if so fills in h.
-func (s *handlingSearch) open(h *Handling) (bool, error) {
+func (s *handlingSearch) open(h *api.Handling) (bool, error) {
 	rows, position := s.view.State(), s.event.Position
 	cursor, err := group.Cursor(rows, s.group)
 	if err != nil || position > cursor {
@@ -136,14 +114,14 @@ func (s *handlingSearch) open(h *Handling) (bool, error) {
 		switch {
 		case row == nil:
 		case row.At > s.now && slices.Contains(row.Open, position):
-			h.State, h.Attempts = HandlingUnderWay, row.Attempts
+			h.State, h.Attempts = api.HandlingUnderWay, row.Attempts
 			return true, s.leased(h, row.Fence)
 		case row.Pauses(s.now) && position > row.Done:
 			first, err := firstOpen(s.ctx, s.view, s.def, id, row.Done)
 			if err != nil || first.Position != position {
 				return true, err
 			}
-			h.State, h.At, h.Attempts = HandlingDelayed, row.At, row.Attempts
+			h.State, h.Until, h.Attempts = api.HandlingDelayed, utc(row.At), row.Attempts
 			h.Reason, err = reasonOf(s.ctx, s.view, s.group.Name, s.event)
 			return true, err
 		}
@@ -152,12 +130,12 @@ func (s *handlingSearch) open(h *Handling) (bool, error) {
 }
 
 // parked reports whether the event is parked, and if so fills in h.
-func (s *handlingSearch) parked(h *Handling) (is bool, err error) {
+func (s *handlingSearch) parked(h *api.Handling) (is bool, err error) {
 	err = group.EachParked(s.view.State(), s.group, s.event.Position-1, func(p group.Parked) (bool, error) {
 		if is = p.Position == s.event.Position; !is || p.By > s.view.Position() {
 			return false, nil
 		}
-		h.State, h.At, h.Attempts = HandlingParked, p.At, p.Attempts
+		h.State, h.Time, h.Attempts = api.HandlingParked, utc(p.At), p.Attempts
 		reasons, err := reasonsOf(s.view, p.By)
 		h.Reason = reasons[p.Position]
 		return false, err
@@ -165,15 +143,15 @@ func (s *handlingSearch) parked(h *Handling) (is bool, err error) {
 	return is, err
 }
 
-// leased sets h.Worker and h.At from the lease with the given fencing token.
-func (s *handlingSearch) leased(h *Handling, fence uint64) error {
+// leased sets h.Worker and h.Time from the lease with the given fencing token.
+func (s *handlingSearch) leased(h *api.Handling, fence uint64) error {
 	e, err := s.view.Stored(fence)
 	if err != nil {
 		return err
 	}
 	var body event.Leased
 	err = json.Unmarshal(e.Data, &body)
-	h.Worker, h.At = body.Worker, e.Time
+	h.Worker, h.Time = body.Worker, utc(e.Time)
 	return err
 }
 
@@ -212,7 +190,7 @@ func (s *handlingSearch) eras() (all []era, err error) {
 }
 
 // settled returns the event's outcome in the latest of eras in which it was settled, or nil.
-func (s *handlingSearch) settled(eras []era) (*Handling, error) {
+func (s *handlingSearch) settled(eras []era) (*api.Handling, error) {
 	if found, err := s.answered(); found != nil || err != nil {
 		return found, err
 	}
@@ -223,7 +201,7 @@ func (s *handlingSearch) settled(eras []era) (*Handling, error) {
 			return found, err
 		}
 		isCurrentEra := e.begin == s.group.Begin
-		if found != nil && (found.At > 0 || isCurrentEra) {
+		if found != nil && (!found.Time.IsZero() || isCurrentEra) {
 			return found, nil
 		}
 		end = e.begin
@@ -232,14 +210,14 @@ func (s *handlingSearch) settled(eras []era) (*Handling, error) {
 }
 
 // answered searches by causation ID for an append that acknowledged the event.
-func (s *handlingSearch) answered() (found *Handling, err error) {
+func (s *handlingSearch) answered() (found *api.Handling, err error) {
 	f := event.Filter{CausationID: s.event.ID}
 	err = s.view.Each(s.ctx, fsm.Selection{Filter: f, After: s.event.Position, Backward: true}, func(e *event.Event) (bool, error) {
 		for _, settles := range e.Settles {
 			if settles.Group == s.group.Name && settles.Position == s.event.Position {
-				found = &Handling{Group: s.group.Name, State: HandlingDone, Answer: e.Position}
+				found = &api.Handling{Group: s.group.Name, State: api.HandlingDone, Answer: e.Position}
 				err := s.leased(found, settles.Fence)
-				found.At = e.Time
+				found.Time = utc(e.Time)
 				return false, err
 			}
 		}
@@ -250,7 +228,7 @@ func (s *handlingSearch) answered() (found *Handling, err error) {
 
 // settledIn scans the group's system stream for the event's outcome in one era, starting at its first lease. It returns
 // nil if the event was not delivered before position end.
-func (s *handlingSearch) settledIn(e era, end uint64) (found *Handling, err error) {
+func (s *handlingSearch) settledIn(e era, end uint64) (found *api.Handling, err error) {
 	from, err := s.firstLease(e, end)
 	if err != nil || from == 0 {
 		return nil, err
@@ -269,7 +247,7 @@ func (s *handlingSearch) settledIn(e era, end uint64) (found *Handling, err erro
 			}
 			for i := range body.Keys {
 				if slices.Contains(body.Keys[i].Positions, position) {
-					found = &Handling{Group: s.group.Name, State: HandlingDone, Worker: body.Worker, Attempts: body.Keys[i].Attempt}
+					found = &api.Handling{Group: s.group.Name, State: api.HandlingDone, Worker: body.Worker, Attempts: body.Keys[i].Attempt}
 				}
 			}
 		case event.TypeSettled:
@@ -281,9 +259,9 @@ func (s *handlingSearch) settledIn(e era, end uint64) (found *Handling, err erro
 				if r.Position != position || r.Result != event.ResultDone && r.Result != event.ResultDrop {
 					continue
 				}
-				found.At = e.Time
+				found.Time = utc(e.Time)
 				if r.Result == event.ResultDrop {
-					found.State, found.Worker = HandlingDropped, ""
+					found.State, found.Worker = api.HandlingDropped, ""
 				}
 				return false, nil
 			}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/work/dispatch"
 )
@@ -14,7 +15,7 @@ func TestHandling(t *testing.T) {
 	w := newWorkshop(t)
 	w.define("others", `{"match":{"category":"x"}}`)
 	event1 := w.apply(appended(one("k-1"))).First
-	ask := func(position uint64, brief bool) *dispatch.Handling {
+	ask := func(position uint64, brief bool) *api.Handling {
 		t.Helper()
 		all, more, err := dispatch.HandlingOf(t.Context(), w.m, position, int64(w.now), brief, func(string) bool { return true })
 		if err != nil || more || len(all) > 1 {
@@ -25,8 +26,8 @@ func TestHandling(t *testing.T) {
 		}
 		return &all[0]
 	}
-	of := func(position uint64) *dispatch.Handling { return ask(position, false) }
-	is := func(when string, position uint64, state dispatch.HandlingState, worker string) {
+	of := func(position uint64) *api.Handling { return ask(position, false) }
+	is := func(when string, position uint64, state string, worker string) {
 		t.Helper()
 		if h := of(position); h == nil || h.State != state || h.Worker != worker {
 			t.Errorf("%s: %+v", when, h)
@@ -40,20 +41,20 @@ func TestHandling(t *testing.T) {
 		l := w.dispatch(w.group(), dispatch.Request{ID: id, Worker: worker, Max: 1, Run: 1})
 		return event.Settlement{Group: "mailer", Key: l.Leased.Keys[0].Key, Position: l.Leased.Keys[0].Positions[0], Fence: l.Fence}
 	}
-	is("before it is handed out", event1, dispatch.HandlingWaits, "")
+	is("before it is handed out", event1, api.HandlingWaiting, "")
 	first := lease("r1", "ann")
 	later := w.apply(appended(one("k-1"))).First
-	is("while a worker has it", event1, dispatch.HandlingUnderWay, "ann")
-	is("behind it", later, dispatch.HandlingWaits, "")
+	is("while a worker has it", event1, api.HandlingUnderWay, "ann")
+	is("behind it", later, api.HandlingWaiting, "")
 	w.settle(first, event.ResultPark)
-	is("when it is parked", event1, dispatch.HandlingParked, "")
+	is("when it is parked", event1, api.HandlingParked, "")
 	w.apply(systemCommand(t, workStream, event.TypeSettled, event.Settled{Begin: w.group().Begin, Results: []event.Result{{Key: first.Key, Position: event1, Result: event.ResultRedo}}}))
 	w.now += time.Second
 	again := lease("r2", "bob")
 	w.settle(again, event.ResultDone)
-	is("when it is done", event1, dispatch.HandlingDone, "bob")
-	if h := of(event1); h.At != int64(w.now) {
-		t.Errorf("it was done at %d, not %d", h.At, w.now)
+	is("when it is done", event1, api.HandlingDone, "bob")
+	if h := of(event1); h.Time.UnixNano() != int64(w.now) {
+		t.Errorf("it was done at %d, not %d", h.Time.UnixNano(), w.now)
 	}
 
 	// An append may be the answer. It names the event as its cause.
@@ -67,7 +68,7 @@ func TestHandling(t *testing.T) {
 	answer := one("mail-1")
 	answer.Events[0].CausationID, answer.Settles = cause.ID, []event.Settlement{second}
 	at := w.apply(appended(answer)).First
-	is("when an append has settled it", later, dispatch.HandlingDone, "eve")
+	is("when an append has settled it", later, api.HandlingDone, "eve")
 	if h := of(later); h.Answer != at {
 		t.Errorf("the answer is at %d, not %d", h.Answer, at)
 	}
@@ -78,11 +79,11 @@ func TestHandling(t *testing.T) {
 		w.apply(appended(one("k-2")))
 		w.settle(lease("more"+string(rune('a'+i%26))+time.Duration(i).String(), "zoe"), event.ResultDone)
 	}
-	is("much later", event1, dispatch.HandlingDone, "bob")
+	is("much later", event1, api.HandlingDone, "bob")
 	paused := w.apply(systemCommand(t, event.StreamGroups, event.TypeGroupPaused, event.GroupPaused{Name: "mailer", Paused: true})).First
 	w.apply(systemCommand(t, event.StreamGroups, event.TypeGroupMoved, event.GroupMoved{Name: "mailer", After: 0, Paused: paused}))
-	is("after the group was moved back", event1, dispatch.HandlingWaits, "")
-	if h := of(event1); h.Before == nil || h.Before.State != dispatch.HandlingDone || h.Before.Worker != "bob" {
+	is("after the group was moved back", event1, api.HandlingWaiting, "")
+	if h := of(event1); h.Before == nil || h.Before.State != api.HandlingDone || h.Before.Worker != "bob" {
 		t.Errorf("before the move: %+v", h.Before)
 	}
 }
@@ -107,14 +108,14 @@ func TestCauses(t *testing.T) {
 	if err != nil || len(causes) != 2 {
 		t.Fatalf("%+v, %v", causes, err)
 	}
-	if c := causes[0]; c.Events != 2 || c.Reason != "no mailbox customer7@example.org (550)" || c.Last-c.First != int64(2*time.Second) || len(c.Streams) != 2 || !c.Holding {
+	if c := causes[0]; c.Events != 2 || c.Reason != "no mailbox customer7@example.org (550)" || int64(c.Last.Sub(c.First)) != int64(2*time.Second) || len(c.Streams) != 2 || !c.Holding {
 		t.Errorf("%+v", c)
 	}
-	of, more, err := dispatch.Parked(t.Context(), w.m, w.group(), causes[0].Name, 0, 1)
+	of, more, err := dispatch.Parked(t.Context(), w.m, w.group(), causes[0].Cause, 0, 1)
 	if err != nil || len(of) != 1 || !more || of[0].Event.Stream != "k-1" {
 		t.Errorf("the first event with the cause: %+v, more: %v, %v", of, more, err)
 	}
-	of, more, err = dispatch.Parked(t.Context(), w.m, w.group(), causes[0].Name, of[0].Position, 1)
+	of, more, err = dispatch.Parked(t.Context(), w.m, w.group(), causes[0].Cause, of[0].Position, 1)
 	if err != nil || len(of) != 1 || more || of[0].Event.Stream != "k-3" {
 		t.Errorf("the next one: %+v, more: %v, %v", of, more, err)
 	}
