@@ -21,7 +21,7 @@
 //
 //	server.go, routes.go, limits.go     the server, the route table and request limits
 //	listener/, cors.go, origin.go       connections, CORS and origin checks
-//	refusals*.go                        recently rejected appends
+//	refusals.go                         recently rejected appends
 //	request/                            routing, parameters, bodies, authorization and problem documents
 //	form/, forms.go in each folder      request and response schemas for openapi.json
 //	appends/, timers/                   appends and scheduled appends

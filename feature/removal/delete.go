@@ -185,20 +185,10 @@ func (s *Remover) commitDeletion(ctx context.Context, plan *DeletePlan, r *Delet
 		case i == 0 && !begun:
 			e.ID, e.IDChosen = r.firstID(), true
 		}
-		body, err := event.DecodeDeletion(e)
-		if err != nil {
-			return err
-		}
 		if _, err := s.Commit(ctx, c); err != nil {
 			return err
 		}
-		for i := range body.Streams {
-			positions, err := body.Streams[i].Events()
-			if err != nil {
-				return err
-			}
-			done.Events += uint64(len(positions))
-		}
+		done.Events += uint64(plan.parts[i].events)
 	}
 	return nil
 }

@@ -8,7 +8,6 @@ import (
 
 	"cairn/event"
 	"cairn/fsm"
-	"cairn/fsm/group"
 	"cairn/fsm/index"
 	"cairn/fsm/projection"
 )
@@ -202,30 +201,4 @@ func (p *DeletePlan) noteProjection(g *projection.Generation, whole bool) {
 	} else {
 		p.Keeping = addName(p.Keeping, g.Name)
 	}
-}
-
-// eachTimedStream calls visit for each stream that a pending timer will append to, earliest timer first, until visit
-// returns false. Streams may repeat. due is in Unix nanoseconds.
-func eachTimedStream(ctx context.Context, m fsm.Reader, visit func(stream string, due int64) (more bool)) error {
-	v := m.View(0)
-	defer v.Close()
-	return group.EachTimer(v.State(), 0, 0, func(position uint64, due int64) (bool, error) {
-		if position+1 > v.Position() { // the timer was set after the view was opened
-			return true, ctx.Err()
-		}
-		e, err := v.Event(position + 1)
-		if err != nil || e.Erased {
-			return err == nil, err
-		}
-		c, err := event.DecodeCommand(e.Data)
-		if err != nil {
-			return false, fmt.Errorf("the append of the timer at position %d: %w", position, err)
-		}
-		for i := range c.Append.Events {
-			if !visit(c.Append.Events[i].Stream, due) {
-				return false, nil
-			}
-		}
-		return true, ctx.Err()
-	})
 }

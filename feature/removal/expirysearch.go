@@ -1,14 +1,15 @@
 package removal
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"cairn/event"
 	"cairn/feature/work/dispatch"
 	"cairn/fsm"
+	"cairn/fsm/group"
 	"cairn/fsm/removed"
 )
 
@@ -226,35 +227,38 @@ func (t *timedStreams) update(ctx context.Context, m fsm.Reader, v *fsm.View, ca
 	if !m.Groups().Timers() || t.streams != nil && t.through >= v.Position() {
 		return nil
 	}
-	if t.streams == nil {
-		t.streams, t.through = map[string]bool{}, v.Position()
-		err := eachTimedStream(ctx, m, func(stream string, _ int64) bool {
-			if event.Category(stream) == category {
+	add := func(e *event.Event) (bool, error) {
+		if e.Type != event.TypeTimerAppend || e.Erased {
+			return true, nil
+		}
+		c, err := appendOfTimer(e)
+		for i := range c.Append.Events {
+			if stream := c.Append.Events[i].Stream; event.Category(stream) == category {
 				t.streams[stream] = true
 			}
-			return true
+		}
+		return true, cmp.Or(err, ctx.Err())
+	}
+	if t.streams == nil {
+		t.streams, t.through = map[string]bool{}, v.Position()
+		now := m.View(0)
+		defer now.Close()
+		err := group.EachTimer(now.State(), 0, 0, func(position uint64, _ int64) (bool, error) {
+			if position+1 > now.Position() { // the timer was set after the view was opened
+				return true, ctx.Err()
+			}
+			e, err := now.Event(position + 1)
+			if err != nil {
+				return false, err
+			}
+			return add(&e)
 		})
 		if err != nil {
 			t.streams = nil
 		}
 		return err
 	}
-	unread := fsm.Selection{Filter: event.Filter{Stream: event.StreamTimers}, After: t.through}
-	err := v.Each(ctx, unread, func(e *event.Event) (bool, error) {
-		if e.Type != event.TypeTimerAppend || e.Erased {
-			return true, nil
-		}
-		c, err := event.DecodeCommand(e.Data)
-		if err != nil {
-			return false, fmt.Errorf("the append of a timer at position %d: %w", e.Position, err)
-		}
-		for i := range c.Append.Events {
-			if stream := c.Append.Events[i].Stream; event.Category(stream) == category {
-				t.streams[stream] = true
-			}
-		}
-		return true, nil
-	})
+	err := v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: event.StreamTimers}, After: t.through}, add)
 	if err == nil {
 		t.through = v.Position()
 	}

@@ -23,8 +23,9 @@ const (
 
 // Peers are the other nodes of the cluster.
 type Peers interface {
-	// Ask sends a GET request to all other nodes and returns the response bodies by node ID. A body is nil if the node
-	// did not respond.
+	// Ask sends a GET request to all other nodes concurrently and returns the response bodies by node ID. A body is nil
+	// if the node did not respond or does not support the route. Peers treat the request as internal and apply no
+	// permission checks.
 	Ask(ctx context.Context, path string) map[string][]byte
 }
 

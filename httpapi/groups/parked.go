@@ -96,8 +96,7 @@ func (s *Service) decideParked(x *request.Exchange, name string) error {
 	if err != nil {
 		return err
 	}
-	x.SetPosition(s.Applied())
-	return x.AnswerJSON(http.StatusOK, &decided)
+	return x.AnswerApplied(http.StatusOK, &decided)
 }
 
 // Decide calls [work.Groups.Decide] and invalidates cached status, even if the outcome is unknown.
@@ -113,8 +112,7 @@ func (s *Service) listDelayed(x *request.Exchange, name string) error {
 	if _, err := x.AwaitRead(p); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(x.Request.Context(), request.MaxTimeout)
-	defer cancel()
+	ctx := x.Within(request.MaxTimeout)
 	g, err := s.Named(ctx, name)
 	if err != nil {
 		return err

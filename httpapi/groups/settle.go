@@ -76,8 +76,7 @@ func (s *Service) settleWork(x *request.Exchange, name string) error {
 			answer.Results[i].Status, answer.Results[i].Type = http.StatusConflict, api.CodePrefix+string(code)
 		}
 	}
-	x.SetPosition(s.Applied())
-	return x.AnswerJSON(http.StatusOK, &answer)
+	return x.AnswerApplied(http.StatusOK, &answer)
 }
 
 // mayExtendBy returns an error if a result extends a lease by an explicit duration and the cluster version does not
@@ -219,10 +218,9 @@ func (s *Service) SettleProblem(ctx context.Context, a *event.Append, o *event.O
 			continue
 		}
 		settles := &a.Settles[i]
-		var missing *request.Problem
 		why := "was redelivered or released since the delivery with fence %d: nothing was written, leave the event to its new worker"
 		switch _, err := s.Named(ctx, settles.Group); {
-		case errors.As(err, &missing) && missing.Code == api.CodeNotFound:
+		case request.HasCode(err, api.CodeNotFound):
 			return request.Problemf(api.CodeNotFound, "settles[%d]: there is no group %q", i, request.Clip(settles.Group)).Text("group", settles.Group)
 		case code == api.CodeAlreadySettled:
 			why = "is settled already, so the delivery with fence %d cannot settle it: nothing was written"

@@ -49,8 +49,7 @@ func (s *Service) command(to string) func(*request.Exchange) error {
 		if to == api.CommandCancel && s.Reads.ClusterVersion() < event.ClusterVersionCancellations {
 			answer.Done += ". But the cluster's upgrade is not complete, and older nodes let a process continue until its next wait"
 		}
-		x.SetPosition(s.Applied())
-		return x.AnswerJSON(http.StatusOK, &answer)
+		return x.AnswerApplied(http.StatusOK, &answer)
 	})
 }
 

@@ -3,7 +3,6 @@ package processes
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -36,14 +35,13 @@ func (s *Service) define(x *request.Exchange, name string) error {
 	}
 	for overtaken := true; overtaken; { // retry if another application version changed the group concurrently
 		err := s.defineGroup(ctx, x, name, &d)
-		p, _ := errors.AsType[*request.Problem](err)
-		if overtaken = p != nil && p.Code == api.CodeConditionFailed; err != nil && !overtaken {
+		if overtaken = request.HasCode(err, api.CodeConditionFailed); err != nil && !overtaken {
 			return s.ChangeError(err)
 		}
 	}
 	// The projection that lists the workflow's instances is optional, so skip it if the token may not define it.
 	if live, next := s.Reads.Catalog().Find(name); live == nil && next == nil && x.Caller.MayDefine(name) {
-		if _, err := s.projections.DefineFor(ctx, x, name, process.List(name)); err != nil && !isForbidden(err) {
+		if _, err := s.projections.DefineFor(ctx, x, name, process.List(name)); err != nil && !request.HasCode(err, api.CodeForbidden) {
 			return s.ChangeError(err)
 		}
 	}
@@ -88,7 +86,7 @@ func (s *Service) defineGroup(ctx context.Context, x *request.Exchange, name str
 		return p
 	}
 	err := s.putGroup(ctx, x, name, next, projection.Match{Types: types, Within: wider})
-	if isForbidden(err) && g != nil && !slices.Equal(wider, within) { // widening is not permitted, so keep the previous stream patterns
+	if request.HasCode(err, api.CodeForbidden) && g != nil && !slices.Equal(wider, within) { // widening is not permitted, so keep the previous stream patterns
 		err = s.putGroup(ctx, x, name, next, projection.Match{Types: types, Within: within})
 	}
 	return err
@@ -103,11 +101,6 @@ func (s *Service) putGroup(ctx context.Context, x *request.Exchange, name string
 		_, err = s.groups.Put(ctx, x, name, body)
 	}
 	return err
-}
-
-func isForbidden(err error) bool {
-	p, ok := errors.AsType[*request.Problem](err)
-	return ok && p.Code == api.CodeForbidden
 }
 
 // readableBy returns the stream patterns that a workflow defined by c may subscribe to, or nil for all streams.

@@ -2,7 +2,6 @@ package projections
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"strconv"
 	"time"
@@ -76,7 +75,7 @@ func (s *Service) knowsRows(ctx context.Context, at request.Position) (bool, err
 		return false, nil
 	}
 	err := s.CheckEnd(ctx, at.N)
-	if p, ok := errors.AsType[*request.Problem](err); ok && p.Code == api.CodeBeyondEnd {
+	if request.HasCode(err, api.CodeBeyondEnd) {
 		return false, nil
 	}
 	return true, err

@@ -153,8 +153,7 @@ func (s *Service) registerSchema(x *request.Exchange) error {
 		if err != nil {
 			return err
 		}
-		x.SetPosition(s.Applied())
-		return x.AnswerJSON(http.StatusOK, t)
+		return x.AnswerApplied(http.StatusOK, t)
 	}
 	if !stopRows || own != nil {
 		if err := s.trySchema(ctx, own, typ, number, body.B, stopRows); err != nil {

@@ -36,10 +36,7 @@ func (s *Service) treeRead(x *request.Exchange, names ...string) (map[string]uin
 			q.At = at
 		}
 	}
-	if p.Err != nil {
-		return nil, p.Err
-	}
-	at, err := s.AwaitRead(x.Request.Context(), q, p.Positions)
+	at, err := x.AwaitOptions(p, q)
 	if err != nil {
 		return nil, err
 	}

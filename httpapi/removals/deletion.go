@@ -49,15 +49,13 @@ func (s *Service) deleteStream(x *request.Exchange, name string) error {
 		if plan.Processes != nil && !x.Caller.MayRead(name) { // workflow instances are identified by event tags, which the caller may not read
 			plan.Processes.First = nil
 		}
-		x.SetPosition(s.Applied())
-		return x.AnswerJSON(http.StatusOK, &plan)
+		return x.AnswerApplied(http.StatusOK, &plan)
 	}
 	done, err := s.remover.Delete(ctx, &r)
 	if err != nil {
 		return s.ChangeError(deletionError(err))
 	}
-	x.SetPosition(s.Applied())
-	return x.AnswerJSON(http.StatusOK, &done)
+	return x.AnswerApplied(http.StatusOK, &done)
 }
 
 // deletionError converts a version conflict to the problem for a failed If-Match, and returns other errors unchanged.

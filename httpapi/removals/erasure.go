@@ -69,8 +69,7 @@ func (s *Service) erase(x *request.Exchange) error {
 		status = http.StatusAccepted
 	}
 	x.Header()["Location"] = []string{x.Prefixed("/v1/erasures/" + e.ID)}
-	x.SetPosition(s.Applied())
-	return x.AnswerJSON(status, e)
+	return x.AnswerApplied(status, e)
 }
 
 // erasureError converts a validation error to an invalid-request problem and returns other errors unchanged.

@@ -2,7 +2,6 @@ package request
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -45,8 +44,7 @@ func (a *Access) EndWithToken() {
 		cut, looks := end, 0
 		a.x.Ending, end = ending, func(err error) {
 			defer askAgain()
-			p, _ := errors.AsType[*Problem](err)
-			mayGoOn := p != nil && p.Code == api.CodeOverloaded // the client can continue with a new request
+			mayGoOn := HasCode(err, api.CodeOverloaded) // the client can continue with a new request
 			if looks++; !mayGoOn || looks > graceChecks {
 				cut(err)
 			}

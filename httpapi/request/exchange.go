@@ -287,6 +287,12 @@ func (x *Exchange) AnswerJSON(status int, v any) error {
 	return x.Answer(status, body)
 }
 
+// AnswerApplied is like AnswerJSON, and reports the last applied position, which covers the request's changes.
+func (x *Exchange) AnswerApplied(status int, v any) error {
+	x.SetPosition(x.Node.Applied())
+	return x.AnswerJSON(status, v)
+}
+
 // PathName returns the name of a projection or group in the path.
 func (x *Exchange) PathName() (string, error) {
 	name, err := x.PathText("name")

@@ -3,7 +3,6 @@ package request
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -173,7 +172,7 @@ func Rechecked(may func(x *Exchange, name string) error, handle func(x *Exchange
 			return w.refusal
 		}
 		if err != nil && x.Status == 0 { // an error message may also quote protected data
-			if refusal := w.check(); hasCode(refusal, api.CodeForbidden) {
+			if refusal := w.check(); HasCode(refusal, api.CodeForbidden) {
 				return refusal
 			}
 		}
@@ -201,17 +200,12 @@ func (w *checkedWriter) Write(b []byte) (int, error) {
 	return w.ResponseWriter.Write(b)
 }
 
-func hasCode(err error, code Code) bool {
-	p, ok := errors.AsType[*Problem](err)
-	return ok && p.Code == code
-}
-
 // MayUse adapts may for use as Route.May. It lets requests for nonexistent resources through, so the handler must call
 // may again.
 func MayUse(may func(x *Exchange, name string) error) func(*Exchange) error {
 	return WithName(func(x *Exchange, name string) error {
 		check := func() error {
-			if err := may(x, name); !hasCode(err, api.CodeNotFound) {
+			if err := may(x, name); !HasCode(err, api.CodeNotFound) {
 				return err
 			}
 			return nil

@@ -10,14 +10,16 @@ import (
 
 // limitToken handles POST /v1/tokens/{name}/limit.
 func (s *Service) limitToken(x *request.Exchange) error {
-	body, err := x.Body.ReadJSON(maxToken)
+	var change event.TokenLimited
+	err := readFields(x, map[string]any{
+		"rate":   func(d *event.Decoder) error { change.Rate = new(uint32); return d.Uint32(change.Rate) },
+		"paused": func(d *event.Decoder) error { change.Paused = new(bool); return d.Bool(change.Paused) },
+	})
 	if err != nil {
 		return err
 	}
-	defer body.Release()
-	change, err := decodeLimit(body.B)
-	if err != nil {
-		return request.RequestError(err)
+	if change.Rate == nil && change.Paused == nil {
+		return request.RequestError(&event.InvalidError{Field: "body", Reason: "changes nothing; set rate or paused"})
 	}
 	ctx := x.Within(request.AppendTimeout)
 	c, err := s.named(ctx, x)
@@ -35,24 +37,5 @@ func (s *Service) limitToken(x *request.Exchange) error {
 	if _, err := s.Change(ctx, event.StreamAccess, event.TypeTokenLimited, change); err != nil {
 		return s.ChangeError(err)
 	}
-	x.SetPosition(s.Applied())
-	return x.AnswerJSON(http.StatusOK, new(s.tokenOf(c)))
-}
-
-func decodeLimit(body []byte) (change event.TokenLimited, err error) {
-	err = event.DecodeObject(body, func(name string, d *event.Decoder) error {
-		switch name {
-		case "rate":
-			change.Rate = new(uint32)
-			return d.Uint32(change.Rate)
-		case "paused":
-			change.Paused = new(bool)
-			return d.Bool(change.Paused)
-		}
-		return event.ErrUnknownMember
-	})
-	if err == nil && change.Rate == nil && change.Paused == nil {
-		err = &event.InvalidError{Field: "body", Reason: "changes nothing; set rate or paused"}
-	}
-	return change, err
+	return x.AnswerApplied(http.StatusOK, new(s.tokenOf(c)))
 }

@@ -45,28 +45,6 @@ func (s *Service) setProvider(x *request.Exchange) error {
 	return s.AnswerChange(ctx, x, event.StreamAccess, event.TypeProviderSet, set)
 }
 
-// readFields decodes a JSON object body into fields, whose values are *string or *[]string.
-func readFields(x *request.Exchange, fields map[string]any) error {
-	body, err := x.Body.ReadJSON(maxToken)
-	if err != nil {
-		return err
-	}
-	defer body.Release()
-	err = event.DecodeObject(body.B, func(name string, d *event.Decoder) error {
-		switch to := fields[name].(type) {
-		case *string:
-			return d.Text(to)
-		case *[]string:
-			return d.Texts(to, 64)
-		}
-		return event.ErrUnknownMember
-	})
-	if err != nil {
-		return request.RequestError(err)
-	}
-	return nil
-}
-
 // removeProvider handles DELETE /v1/providers/{name}.
 func (s *Service) removeProvider(x *request.Exchange) error {
 	name, err := x.PathText("name")

@@ -1,6 +1,7 @@
 package tokens
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,14 +36,9 @@ func (s *Service) tokenOf(c *access.Caller) api.Token {
 
 // createToken handles POST /v1/tokens.
 func (s *Service) createToken(x *request.Exchange) error {
-	body, err := x.Body.ReadJSON(maxToken)
+	t, err := readToken(x)
 	if err != nil {
 		return err
-	}
-	defer body.Release()
-	t, err := decodeToken(body.B, s.ClusterTime())
-	if err != nil {
-		return request.RequestError(err)
 	}
 	ctx := x.Within(request.AppendTimeout)
 	if err := s.Confirmed(ctx, func() error { return s.checkVersion(&t) }); err != nil {
@@ -105,42 +101,41 @@ func (s *Service) makeToken(ctx context.Context, t api.Token) (api.Token, error)
 	return t, nil
 }
 
-func decodeToken(body []byte, now time.Time) (api.Token, error) {
-	var t api.Token
-	list := func(d *event.Decoder, to *[]string) error { return d.Texts(to, access.MaxPatterns) }
-	err := event.DecodeObject(body, func(name string, d *event.Decoder) error {
-		switch name {
-		case "name":
-			return d.Text(&t.Name)
-		case "read":
-			return list(d, &t.Read)
-		case "append":
-			return list(d, &t.Append)
-		case "projections":
-			return list(d, &t.Projections)
-		case "work":
-			return list(d, &t.Work)
-		case "delete":
-			return list(d, &t.Delete)
-		case "define":
-			return list(d, &t.Define)
-		case "metrics":
-			return d.Bool(&t.Metrics)
-		case "rate":
-			return d.Uint32(&t.Rate)
-		case "paused":
-			return d.Bool(&t.Paused)
-		case "provider":
-			return d.Text(&t.Provider)
-		case "claims":
-			return list(d, &t.Claims)
-		case "condition":
-			return d.Bool(&t.Condition)
-		case "backup":
-			return d.Bool(&t.Backup)
-		case "admin":
-			return d.Bool(&t.Admin)
-		case "expires":
+// readFields decodes a JSON object body into fields, whose values are pointers or decoding functions.
+func readFields(x *request.Exchange, fields map[string]any) error {
+	body, err := x.Body.ReadJSON(maxToken)
+	if err != nil {
+		return err
+	}
+	defer body.Release()
+	err = event.DecodeObject(body.B, func(name string, d *event.Decoder) error {
+		switch to := fields[name].(type) {
+		case *string:
+			return d.Text(to)
+		case *[]string:
+			return d.Texts(to, access.MaxPatterns)
+		case *bool:
+			return d.Bool(to)
+		case *uint32:
+			return d.Uint32(to)
+		case func(*event.Decoder) error:
+			return to(d)
+		}
+		return event.ErrUnknownMember
+	})
+	if err != nil {
+		return request.RequestError(err)
+	}
+	return nil
+}
+
+// readToken reads and validates the token in the request body.
+func readToken(x *request.Exchange) (t api.Token, err error) {
+	err = readFields(x, map[string]any{
+		"name": &t.Name, "rate": &t.Rate, "paused": &t.Paused, "provider": &t.Provider, "claims": &t.Claims,
+		"read": &t.Read, "append": &t.Append, "projections": &t.Projections, "work": &t.Work, "delete": &t.Delete, "define": &t.Define,
+		"metrics": &t.Metrics, "condition": &t.Condition, "backup": &t.Backup, "admin": &t.Admin,
+		"expires": func(d *event.Decoder) error {
 			var text string
 			if err := d.Text(&text); err != nil {
 				return err
@@ -149,23 +144,19 @@ func decodeToken(body []byte, now time.Time) (api.Token, error) {
 			if err != nil {
 				return err
 			}
-			if t.Expires = time.Unix(0, ns).UTC(); !t.Expires.After(now) {
+			if t.Expires = time.Unix(0, ns).UTC(); !t.Expires.After(x.Node.ClusterTime()) {
 				return errors.New("is in the past")
 			}
 			return nil
-		}
-		return event.ErrUnknownMember
+		},
 	})
-	if err == nil {
-		err = access.CheckName(t.Name)
+	if err != nil {
+		return t, err
 	}
-	if err == nil {
-		err = access.Check(&t.Rights)
+	if err := cmp.Or(access.CheckName(t.Name), access.Check(&t.Rights), signin.CheckRole(t.Role)); err != nil {
+		return t, request.RequestError(err)
 	}
-	if err == nil {
-		err = signin.CheckRole(t.Role)
-	}
-	return t, err
+	return t, nil
 }
 
 // listTokens handles GET /v1/tokens.
