@@ -268,7 +268,7 @@ func TestFollow_RefusedEventSource(t *testing.T) {
 	problem := func(a apitest.Answer, retry, part string) {
 		t.Helper()
 		a.Check(t, 200, part)
-		a.CheckHeader(t, "Content-Type", "text/event-stream", "Cairn-Log", apitest.Reads{Node: store}.LogID())
+		a.CheckHeader(t, "Content-Type", "text/event-stream", "Cairn-Log", apitest.Reads{Machine: store.Machine, Node: store}.LogID())
 		if lines := strings.Split(a.Body, "\n"); len(lines) != 5 || lines[0] != "retry: "+retry || lines[1] != "event: problem" ||
 			!strings.HasPrefix(lines[2], `data: {"type":"urn:cairn:error:`) || lines[3]+lines[4] != "" {
 			t.Errorf("got %q", a.Body)

@@ -20,7 +20,10 @@ import (
 // rules returns the rules for each field of a form, by its name in JSON.
 func rules[Form any]() map[string]string {
 	all := map[string]string{}
-	for field := range reflect.TypeFor[Form]().Fields() {
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[Form]()) {
+		if field.Anonymous {
+			continue
+		}
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		all[name] = field.Tag.Get("api")
 	}
