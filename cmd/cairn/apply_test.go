@@ -59,6 +59,7 @@ func (n *testNode) apply(t *testing.T, dir, flags string, wantCode int, wants ..
 }
 
 func TestApply_Releases(t *testing.T) {
+	t.Parallel()
 	n, dir := newTestNode(t), shopFolder(t)
 	n.apply(t, dir, "--dry-run", 0, "5 steps to apply")
 	n.apply(t, dir, "--dry-run --exit-code --yes", projections.ExitChanges)
@@ -89,6 +90,7 @@ func TestApply_Releases(t *testing.T) {
 }
 
 func TestApply_RenamedType(t *testing.T) {
+	t.Parallel()
 	n, dir := newTestNode(t), shopFolder(t)
 	n.apply(t, dir, "--yes", 0)
 	putFiles(t, dir, "schemas/Paid/2.yaml", paidInCents+"\nrenamed: Charged", "schemas/Charged/1.yaml", "schema: {type: object}",
@@ -97,6 +99,7 @@ func TestApply_RenamedType(t *testing.T) {
 }
 
 func TestApply_RefusesBeforeWriting(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	n.apply(t, shopFolder(t), "--yes", 0)
 	n.ok(t, "", "append", "till-1", "--type", "Paid", "--data", `{"amount":2}`)
@@ -139,6 +142,7 @@ func (n *testNode) onDefine(intercept func(w http.ResponseWriter, count int32) b
 
 // Whichever step fails, a second run produces the same log as an uninterrupted release.
 func TestApply_Resumes(t *testing.T) {
+	t.Parallel()
 	dir, want := shopFolder(t), ""
 	for failing := range int32(6) {
 		n := newTestNode(t)
@@ -165,6 +169,7 @@ func TestApply_Resumes(t *testing.T) {
 }
 
 func TestApply_WaitsForEarlierBuild(t *testing.T) {
+	t.Parallel()
 	n, dir := newTestNode(t), shopFolder(t)
 	n.Paused.Store(true)
 	n.ok(t, "", "projection", "apply", "--no-wait", "-f", dir+"/projections/till.yaml")
@@ -174,6 +179,7 @@ func TestApply_WaitsForEarlierBuild(t *testing.T) {
 }
 
 func TestApply_ConcurrentChange(t *testing.T) {
+	t.Parallel()
 	for step, want := range map[int32]string{1: "has changed since the plan", 5: "verify group mail"} {
 		n := newTestNode(t)
 		n.onDefine(func(_ http.ResponseWriter, count int32) bool {
@@ -187,6 +193,7 @@ func TestApply_ConcurrentChange(t *testing.T) {
 }
 
 func TestApply_NamesCluster(t *testing.T) {
+	t.Parallel()
 	n, dir := newTestNode(t), shopFolder(t)
 	n.apply(t, dir, "--dry-run", 0, "On "+n.url+":")
 	n.apply(t, dir, "--yes", 0, "On NODE:") // run replaces the address on standard error
@@ -194,6 +201,7 @@ func TestApply_NamesCluster(t *testing.T) {
 }
 
 func TestApply_UnmanagedProcess(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	apply := func(file, content string, code int, wants ...string) {
 		t.Helper()

@@ -8,6 +8,7 @@ import (
 )
 
 func TestApply_IgnoresFormatting(t *testing.T) {
+	t.Parallel()
 	const projection = `name: all
 match: {category: other}
 key: event.stream+'x'
@@ -37,6 +38,7 @@ guards: {A: [{rule: 1+1 == 2, message: 1-1}]}`
 }
 
 func TestApply_ReportsMistakes(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	n.apply(t, shopFolder(t), "--yes", 0)
 	for _, c := range []struct {
@@ -58,6 +60,7 @@ func TestApply_ReportsMistakes(t *testing.T) {
 }
 
 func TestDefinitionCommands_WarnOfMistakes(t *testing.T) {
+	t.Parallel()
 	const schema = "schema: {x-owner: a, default: {b: 1}, properties: {c: {anyOf: [{items: {minimun: 1}}]}}}"
 	n := newTestNode(t)
 	for _, c := range [][2]string{

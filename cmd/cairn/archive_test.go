@@ -37,6 +37,7 @@ func archiveOfNode(t *testing.T, place string) string {
 
 // If two logs could be meant, the commands show them with the flag that chooses.
 func TestRestore_AsksWhichLog(t *testing.T) {
+	t.Parallel()
 	dir, data := t.TempDir(), filepath.Join(t.TempDir(), "data")
 	one, other := archiveOfNode(t, dir), archiveOfNode(t, dir)
 	for _, command := range [][]string{{"check", dir, "-o", "text"}, {"restore", dir, "--data", data, "-o", "text"}} {
@@ -52,6 +53,7 @@ func TestRestore_AsksWhichLog(t *testing.T) {
 // After a rollback of disks the archive alone has the lost events. So the check of a damaged one
 // never asks to delete files, and names the condition under which the nodes store them again.
 func TestCheck_DamagedArchive(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	log := archiveOfNode(t, dir)
 	if code, out, errs := offlineRun(t.Context(), "check", dir, "-o", "text"); code != 0 || !strings.Contains(out, "a restore reaches position ") {

@@ -93,6 +93,7 @@ func (f *logFiles) segments(w http.ResponseWriter, r *http.Request) {
 // A backup is taken, and again; it becomes a node's data, whole or in part, that
 // stands every check.
 func TestBackup_AndRestore(t *testing.T) {
+	t.Parallel()
 	data, segment := nodeData(t)
 	f := serveFiles(t, filepath.Dir(segment))
 	dir := t.TempDir()
@@ -235,6 +236,7 @@ func TestBackup_AndRestore(t *testing.T) {
 // A damaged segment and a missing one come from the other node; check is content
 // then.
 func TestRepair(t *testing.T) {
+	t.Parallel()
 	data, segment := nodeData(t)
 	f := serveFiles(t, filepath.Join(t.TempDir(), "log"))
 	f.cluster.leaderless = true // it may be the last one that runs
@@ -299,6 +301,7 @@ func TestBackup_RemotePlace(t *testing.T) {
 }
 
 func TestBackup_QuotesCommands(t *testing.T) {
+	t.Parallel()
 	data, _ := nodeData(t)
 	dir := filepath.Join(t.TempDir(), "my disk")
 	if _, out, errs := offlineRun(t.Context(), "backup", dir, "--data", data, "-o", "text"); !strings.Contains(out, "cairn restore '"+dir+"' --data") {

@@ -79,6 +79,7 @@ func TestBench_GoClient(t *testing.T) {
 }
 
 func TestBench_NothingSucceeds(t *testing.T) {
+	t.Parallel()
 	var url string
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {

@@ -44,6 +44,7 @@ func mode(t *testing.T, path string) os.FileMode {
 
 // Two commands make what clients trust, for every name that was given, and take nothing away.
 func TestCert(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir())
 	in := func(name string) string { return filepath.Join(dir, name) }
 	if code, _, errs := try(t, "cert", "node", "a", "--dir", dir); code != cli.ExitError || !strings.Contains(errs, "make one with 'cairn cert ca'") {
@@ -104,6 +105,7 @@ func TestCert(t *testing.T) {
 // A cluster with certificates of 'cairn cert' is asked by its authority, and with a token that
 // stands in no list of processes. Who lacks the authority is told at once.
 func TestRun_HTTPS(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	must(t, "cert", "ca", "--dir", dir)
 	must(t, "cert", "node", "localhost", "--dir", dir)

@@ -62,6 +62,7 @@ func unzipped(t *testing.T, file string) map[string]string {
 
 // Everything that must not be in a report has the word MARKED.
 func TestClusterReport(t *testing.T) {
+	t.Parallel()
 	nodes := &reportedCluster{}
 	s := memserver.New(t, func(o *httpapi.Options) {
 		nodes.Node, o.Cluster = o.Cluster.(*memnode.Node), nodes

@@ -13,6 +13,7 @@ import (
 
 // The help lists about twenty commands. Each of the others is found below one of them.
 func TestCommands_AboutTwenty(t *testing.T) {
+	t.Parallel()
 	var out bytes.Buffer
 	if err := run(t.Context(), []string{"--help"}, strings.NewReader(""), &out, &out); err != nil {
 		t.Fatal(err)
@@ -36,6 +37,7 @@ func TestCommands_AboutTwenty(t *testing.T) {
 }
 
 func TestCommands_BothNames(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	n.ok(t, "", "append", "order-1", "--type", "Placed", "--data", `{"note":"ring twice"}`)
 	for short, long := range map[string]string{"streams -o csv": "stream list -o csv", "export": "log export", "find ring": "log find ring", "why order-1": "stream why order-1"} {

@@ -9,6 +9,7 @@ import (
 
 // A conversation of agents can be read in the table, whatever framework has written it.
 func TestRead_Conversation(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	var events []event.Event
 	for _, meta := range []string{
@@ -39,6 +40,7 @@ func TestRead_Conversation(t *testing.T) {
 
 // A message is found once, where it was said, also if the data are packed or later checkpoints repeat it.
 func TestFind_Conversation(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	f.Add(
 		event.Event{Stream: "langgraph-7", Type: "CheckpointSaved", Data: []byte(`{"bytes":"eAEr"}`), Meta: []byte(`{"said":[{"who":"user","text":"To Lisbon?"}]}`)},

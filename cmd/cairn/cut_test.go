@@ -16,6 +16,7 @@ import (
 
 // A request that is cut off ends no command: each goes on for as long as --timeout says.
 func TestCommands_GoOnAfterACut(t *testing.T) {
+	t.Parallel()
 	_, segment := nodeData(t)
 	for _, args := range [][]string{
 		{"append", "a", "--type", "T", "--id", "1"}, {"append", "a", "--type", "T", "--idempotency-key", "k"},
@@ -53,6 +54,7 @@ func TestCommands_GoOnAfterACut(t *testing.T) {
 
 // Who waits is told why, once, and long before --timeout is over.
 func TestConnect_SaysWhatItWaitsFor(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	node, err := url.Parse(f.url)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 )
 
 func TestDelete(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	for range 5 {
 		f.Add(event.Event{Stream: "session-7", Type: "Said", Data: []byte(`"hello"`)})
@@ -64,6 +65,7 @@ func TestDelete(t *testing.T) {
 
 // Deleted events don't come back, and the commands say so.
 func TestDelete_AppendedAgain(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	f.ok(t, "", "append", "session-7", "--type", "Said", "--id", "a")
 	if code, _, errs := f.run(t, "", "delete", "session-7", "--yes"); code != 0 {

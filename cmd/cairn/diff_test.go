@@ -12,6 +12,7 @@ import (
 // The version that diff asks for is appended just after the node has said that there is none. Its events
 // are not taken for erased ones.
 func TestDiff_VersionComesMeanwhile(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	f.append(event.Event{Stream: "a", Type: "T", Data: []byte(`{"color":"red"}`)})
 	asked := 0

@@ -27,6 +27,7 @@ var (
 // What the documents name within a text is there: commands and flags of cairn, flags of cairn-node, routes, and in
 // ARCHITECTURE.md files and directories. (What stands in blocks of its own is typed by a test of cmd/node.)
 func TestDocuments_NameWhatExists(t *testing.T) {
+	t.Parallel()
 	files, err := filepath.Glob("../../docs/*.md")
 	if err != nil {
 		t.Fatal(err)
@@ -34,11 +35,13 @@ func TestDocuments_NameWhatExists(t *testing.T) {
 	nodeFlags := map[string]bool{"help": true, "version": true, "check": true}
 	server.EachFlag(func(name, _, _, _ string) { nodeFlags[name] = true })
 	flags := map[string]bool{"help": true}
-	eachCommand(newRoot(&cli.App{}), func(c *cobra.Command) {
+	root := newRoot(&cli.App{})
+	eachCommand(root, func(c *cobra.Command) {
 		c.LocalFlags().VisitAll(func(f *pflag.Flag) { flags[f.Name] = true })
 	})
 	routes := readRoutes(t)
 	found := 0
+	root.InitDefaultCompletionCmd()
 	for _, file := range append(files, "../../README.md", "../../ARCHITECTURE.md", "../../deploy/README.md", "../../examples/cloudevents/README.md") {
 		text, err := os.ReadFile(file)
 		if err != nil {
@@ -48,7 +51,7 @@ func TestDocuments_NameWhatExists(t *testing.T) {
 			span := m[1]
 			if m := command.FindStringSubmatch(span); m != nil {
 				found++
-				if why := missing(strings.Fields(m[1])); why != "" {
+				if why := missing(root, strings.Fields(m[1])); why != "" {
 					t.Errorf("%s: `%s`: %s", file, span, why)
 				}
 			}
@@ -91,9 +94,7 @@ func eachCommand(c *cobra.Command, do func(*cobra.Command)) {
 }
 
 // missing says which command or flag of a line there is not.
-func missing(words []string) string {
-	root := newRoot(&cli.App{})
-	root.InitDefaultCompletionCmd()
+func missing(root *cobra.Command, words []string) string {
 	c, rest, err := root.Find(words)
 	if err != nil {
 		return err.Error()

@@ -25,6 +25,7 @@ var released = []string{
 
 // The pages that programs name are there: those of releases, and those of today's messages, settings and comments.
 func TestDocuments_NamedByPrograms(t *testing.T) {
+	t.Parallel()
 	for _, place := range released {
 		page, heading, _ := strings.Cut(place, "#")
 		checkPlace(t, "a release", "../../docs/"+page, heading)
@@ -42,7 +43,11 @@ func TestDocuments_NamedByPrograms(t *testing.T) {
 		if !entry.Type().IsRegular() || !slices.Contains(sources, filepath.Ext(path)) {
 			return nil
 		}
-		for _, m := range named.FindAllStringSubmatch(readText(t, path), -1) {
+		text := readText(t, path)
+		if !strings.Contains(text, "docs/") { // much faster than the regular expression
+			return nil
+		}
+		for _, m := range named.FindAllStringSubmatch(text, -1) {
 			found++
 			checkPlace(t, path, "../../docs/"+m[1], m[2]+anchorOf(m[3]))
 		}
@@ -80,6 +85,7 @@ func anchorOf(heading string) string {
 
 // Links between the documents lead to a file, and to a heading that is there.
 func TestDocuments_Links(t *testing.T) {
+	t.Parallel()
 	link := regexp.MustCompile(`\]\(([^):#]*)(?:#([^)]*))?\)`)
 	for _, pattern := range []string{"*.md", "*/*.md", "examples/*/*.md", "clients/*/*.md"} {
 		files, err := filepath.Glob("../../" + pattern)
@@ -104,6 +110,7 @@ func TestDocuments_Links(t *testing.T) {
 
 // The table of contents has every page.
 func TestDocuments_Contents(t *testing.T) {
+	t.Parallel()
 	pages, err := filepath.Glob("../../docs/*.md")
 	if err != nil {
 		t.Fatal(err)

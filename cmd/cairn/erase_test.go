@@ -38,6 +38,7 @@ func newErasures(t *testing.T) (f *testNode, asked *string) {
 }
 
 func TestErase(t *testing.T) {
+	t.Parallel()
 	f, asked := newErasures(t)
 	out := f.ok(t, "", "erase", "--tag", "x:1", "--dry-run", "-o", "text")
 	for _, want := range []string{"2 events", "positions 3 to 9", "1 event is erased already", "names", "ann@mail.test", "which stay: order-1", "stay as they are: agent-7",
@@ -134,6 +135,7 @@ func TestErase_NoLeader(t *testing.T) {
 }
 
 func TestErase_StatusAndCertificate(t *testing.T) {
+	t.Parallel()
 	f, _ := newErasures(t)
 	if out := f.ok(t, "", "erase", "--status", "e-1", "-o", "text"); !strings.Contains(out, "gone from all files") || !strings.Contains(out, "it is away") {
 		t.Errorf("status: %s", out)
@@ -153,6 +155,7 @@ func TestErase_StatusAndCertificate(t *testing.T) {
 // An erased event is moved as one: the stream keeps its versions, and what compensates the event is
 // accepted. What is erased at the destination is there already, whatever an older export says of it.
 func TestImport_Erased(t *testing.T) {
+	t.Parallel()
 	from, to := newTestNode(t), newTestNode(t)
 	old := importLines(1, 1) + `{"type":"Paid","stream":"s","id":"a","tags":["x"],"data":{"amount":1}}` + "\n" +
 		`{"type":"Refunded","stream":"s","id":"b","compensates":"a","data":{"amount":1}}` + "\n"
@@ -187,6 +190,7 @@ func TestImport_Erased(t *testing.T) {
 
 // Commands go on over erased events.
 func TestErased_GoOn(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	f.ok(t, `{"name":"accounts","match":{"category":"account"},"when":{"Opened":"{'n': event.data.n}"}}`, "projection", "apply", "-f", "-")
 	f.ok(t, `{"type":"Opened","stream":"account-1","id":"1","data":{"n":1}}`+"\n"+`{"type":"Opened","stream":"account-1","id":"2","data":{"n":2}}`, "import")
@@ -228,6 +232,7 @@ func (n *testNode) position(id string) string {
 
 // A position of the log before a restore is accepted if it is the same event in both.
 func TestReceipt_OfAnAncestor(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	f.ok(t, importLines(1, 3), "import")
 	f.Replace("GET /v1/cluster", func(w http.ResponseWriter, _ *http.Request) {
@@ -242,6 +247,7 @@ func TestReceipt_OfAnAncestor(t *testing.T) {
 
 // The result says what stays, and --whole-streams leaves nothing.
 func TestErase_WholeStreams(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	n.ok(t, "", "append", "user-7", "--type", "Registered", "--tag", "user:7", "--data", "{}")
 	n.ok(t, "", "append", "user-7", "--type", "Moved", "--data", `{"street":"Storgata"}`)

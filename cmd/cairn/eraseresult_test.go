@@ -32,6 +32,7 @@ func (n *testNode) eraseFails(t *testing.T, flags, want string) {
 }
 
 func TestErase_WaitForProcesses(t *testing.T) {
+	t.Parallel()
 	n := newProcessNode(t)
 	n.goneAfter(func() {})
 	stop := n.work(n.fulfil())
@@ -47,6 +48,7 @@ func TestErase_WaitForProcesses(t *testing.T) {
 }
 
 func TestErase_WaitFindsDataWrittenBack(t *testing.T) {
+	t.Parallel()
 	for _, selection := range []string{"--tag customer:1", "--projection mail --row ann"} {
 		n := newProcessNode(t)
 		n.ok(t, "", "append", "user-1", "--type", "Registered", "--tag", "customer:1", "--data", `{"mail":"ann"}`)
@@ -61,6 +63,7 @@ func TestErase_WaitFindsDataWrittenBack(t *testing.T) {
 }
 
 func TestErase_WaitGivesUp(t *testing.T) {
+	t.Parallel()
 	locked := fakeErasure[:strings.Index(fakeErasure, `"archive"`)] + `"archive":{"place":"/b","gone":false,"kept_until":"2099-01-01T00:00:00Z"}}]}`
 	serve := func(status string) *processNode {
 		n := newProcessNode(t)
@@ -73,6 +76,7 @@ func TestErase_WaitGivesUp(t *testing.T) {
 }
 
 func TestErase_WaitByRow(t *testing.T) {
+	t.Parallel()
 	n := newProcessNode(t)
 	n.goneAfter(func() {})
 	stop := n.work(n.fulfil())
@@ -86,6 +90,7 @@ func TestErase_WaitByRow(t *testing.T) {
 }
 
 func TestErase_WaitQualifiesResult(t *testing.T) {
+	t.Parallel()
 	n := newProcessNode(t)
 	n.goneAfter(func() {})
 	n.ok(t, "", "append", "user-1", "--type", "Registered", "--tag", "customer:1", "--data", "1")
@@ -95,6 +100,7 @@ func TestErase_WaitQualifiesResult(t *testing.T) {
 }
 
 func TestErase_WaitCannotVerify(t *testing.T) {
+	t.Parallel()
 	none := &client.StartedProcesses{}
 	for name, test := range map[string]struct {
 		plan    string
@@ -115,6 +121,7 @@ func TestErase_WaitCannotVerify(t *testing.T) {
 }
 
 func TestErase_WaitRefusesOlderNode(t *testing.T) {
+	t.Parallel()
 	n, asked := newErasures(t)
 	n.eraseFails(t, "--tag x:1 --yes --wait", "upgrade all nodes")
 	if *asked != "" {

@@ -8,6 +8,7 @@ import (
 )
 
 func TestExpire(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	if out := f.ok(t, "", "expire", "-o", "text"); !strings.Contains(out, "there are no expiry rules") {
 		t.Errorf("without a rule: %s", out)

@@ -13,6 +13,7 @@ import (
 // Whoever gives a flag twice gets both values, or an error: `erase --stream a --stream b` must not leave a
 // as it is. This holds for every flag that names something.
 func TestFlags_Twice(t *testing.T) {
+	t.Parallel()
 	samples := map[string][2]string{"position": {"3", "4"}, "uint16": {"3", "4"}, "uint64": {"3", "4"}, "intSlice": {"3", "4"}, "TYPE:NUMBER": {"A:1", "B:2"}}
 	refused, added := 0, 0
 	eachCommand(newRoot(&cli.App{}), func(c *cobra.Command) {
@@ -51,6 +52,7 @@ func TestFlags_Twice(t *testing.T) {
 }
 
 func TestFlags_Alias(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	n.ok(t, importLines(1, 3), "import")
 	if out := n.ok(t, "", "read", "--all", "-o", "text", "-n", "1", "-n", "2", "-o", "json"); strings.Count(out, "\n") != 2 {

@@ -10,6 +10,7 @@ import (
 )
 
 func TestGroup(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	ok := func(want string, args ...string) {
 		t.Helper()
@@ -69,6 +70,7 @@ func TestGroup(t *testing.T) {
 }
 
 func TestTimer(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	n.ok(t, "", "append", "order-7", "--type", "PaymentTimedOut", "--at", "2h", "--idempotency-key", "k")
 	for _, args := range [][]string{{"timer", "list"}, {"timer", "show", "k/0"}, {"timer", "cancel", "k/0"}} {
@@ -80,6 +82,7 @@ func TestTimer(t *testing.T) {
 
 // An event that a worker gave back is shown with the time until which it waits. A person can end that.
 func TestGroup_Delayed(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	n.append(event.Event{Stream: "order-a", Type: "OrderPlaced", ID: "a"})
 	n.ok(t, "", "group", "put", "mailer", "--start", "beginning")
@@ -99,6 +102,7 @@ func TestGroup_Delayed(t *testing.T) {
 
 // The command that takes a deletion back can be pasted. The group then goes on with the first event that was not done.
 func TestGroup_DeletedByMistake(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	for _, id := range []string{"a", "b", "c"} {
 		n.append(event.Event{Stream: "order-" + id, Type: "It's placed", ID: id, Tags: []string{"shop:1"}})

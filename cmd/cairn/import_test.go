@@ -38,6 +38,7 @@ func importLines(from, to int) string {
 }
 
 func TestImport(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	file := filepath.Join(t.TempDir(), "events.ndjson")
 	if err := os.WriteFile(file, []byte(importLines(1, 100)), 0o600); err != nil {
@@ -69,6 +70,7 @@ var faulty = importLines(1, 2) + "nonsense\n" + `{"type":"T"}` + "\n" + importLi
 var takenSix = event.Event{Stream: "s-0", Type: "T", ID: "id-6", Data: []byte(`"taken"`)}
 
 func TestImport_ContinueOnError(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	f.append(takenSix)
 	code, out, errs := f.imported(t, faulty, "--continue-on-error")
@@ -94,6 +96,7 @@ func TestImport_ContinueOnError(t *testing.T) {
 }
 
 func TestImport_StopsAtError(t *testing.T) {
+	t.Parallel()
 	tests := []struct {
 		name, stdin string
 		args        []string
@@ -143,6 +146,7 @@ func (w *cutWriter) Write(b []byte) (n int, err error) {
 
 // A broken connection costs nothing but time.
 func TestImport_Reconnects(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	f.Replace("POST /v1/append", func(w http.ResponseWriter, r *http.Request) {
 		cut := &cutWriter{w, 40}
@@ -161,6 +165,7 @@ func TestImport_Reconnects(t *testing.T) {
 
 // An import whose input stands still can be interrupted, and says where it is.
 func TestImport_Interrupted(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	in, feed := io.Pipe()
@@ -186,6 +191,7 @@ func TestImport_Interrupted(t *testing.T) {
 
 // What export writes import takes, and gives the same streams.
 func TestExport(t *testing.T) {
+	t.Parallel()
 	from, to := account(t), newTestNode(t)
 	exported := from.ok(t, "", "export")
 	want := `{"type":"FundsDeposited","stream":"account-42","id":"d","tags":["customer:9"],"data":{"amount":100},"origin":"2@` + memserver.LogID + `"}` + "\n" +
@@ -216,6 +222,7 @@ func TestExport(t *testing.T) {
 // server that does not know them any more. It counts what stands at a place, not the place:
 // events that were lost there are added.
 func TestImport_WhatIsThere(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	for i := range 50 {
 		f.Add(event.Event{Stream: fmt.Sprint("s-", i%3), Type: "T", ID: event.NewID(), Data: fmt.Appendf(nil, `{"a":%d,"b":"é"}`, i)})
@@ -252,6 +259,7 @@ func TestImport_WhatIsThere(t *testing.T) {
 // A cluster knows the ids that it made, but for those from before a cluster version: only
 // where there may be such ones is an event looked for before it is sent.
 func TestImport_LooksOnlyForOldIDs(t *testing.T) {
+	t.Parallel()
 	for version, want := range map[uint32]int{event.ClusterVersionPlaceIDs - 1: 2, event.ClusterVersionPlaceIDs: 0} {
 		f := newTestNode(t)
 		f.bornAs(version)
@@ -275,6 +283,7 @@ func TestImport_LooksOnlyForOldIDs(t *testing.T) {
 // Of an append of several events each is exported by itself, and by itself it is no
 // repeat of that append.
 func TestImport_PartOfAnAppend(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	f.ok(t, "{\"type\":\"T\",\"data\":1}\n{\"type\":\"T\",\"data\":2}", "append", "a", "--idempotency-key", "k")
 	for data, want := range map[string]string{"2.0": `{"appended":0,"duplicate":1,"failed":0,`, "3": `{"appended":0,"duplicate":0,"failed":1,`} {
@@ -309,6 +318,7 @@ func (u *unanswered) Write(b []byte) (int, error) {
 
 // The order of the file is that of the log, also with nodes that don't know how to keep it.
 func TestImport_Order(t *testing.T) {
+	t.Parallel()
 	for _, old := range []bool{false, true} {
 		for _, args := range [][]string{nil, {"--continue-on-error"}} {
 			f := newTestNode(t)
@@ -345,6 +355,7 @@ func TestImport_Order(t *testing.T) {
 // in the order of the file. A line that is only refused because it is existed already, as part
 // of another append, is no end.
 func TestImport_NothingBehindARefusal(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	f.ok(t, `{"type":"T","id":"id-30","data":30}`+"\n"+`{"type":"T","id":"id-33","data":33}`, "append", "s-0")
 	f.append(event.Event{Stream: "s-2", Type: "T", ID: "id-20", Data: []byte(`"taken"`)})
@@ -409,6 +420,7 @@ func TestImport_Rights(t *testing.T) {
 // Of an event from before the first schema of its type export says so, and import
 // passes it on: else it would be taken for one of the newest.
 func TestExport_BeforeSchemas(t *testing.T) {
+	t.Parallel()
 	from, to := newTestNode(t), newTestNode(t)
 	from.Add(event.Event{Stream: "a", Type: "Paid", ID: "1", Data: []byte(`{"euros":5}`)}, event.Event{Stream: "a", Type: "Other", ID: "2", Data: []byte(`1`)})
 	for _, n := range []*testNode{from, to} {
@@ -433,6 +445,7 @@ func TestExport_BeforeSchemas(t *testing.T) {
 // An export that follows gives each event at once, and an import takes it at once. Both end when they are
 // interrupted.
 func TestExport_Follow(t *testing.T) {
+	t.Parallel()
 	from, to := newTestNode(t), newTestNode(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	soon, stop := context.WithTimeout(ctx, time.Minute)

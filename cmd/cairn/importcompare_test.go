@@ -15,6 +15,7 @@ var ownIDs = []string{"--type", "OrderPlaced", "--map", "stream=order-{No}", "--
 // A dry run says which rows a log has, and which ones it would refuse, whether it reads the events of the
 // streams or asks for each event.
 func TestImport_DryRunCounts(t *testing.T) {
+	t.Parallel()
 	const table = "No,Total\n1,10\n2,20\n3,30\n4,40\n4,41\n5,50\n5,50\n"
 	for _, others := range []int{0, 2 * importer.ScanLimit(0)} {
 		f := newTestNode(t)
@@ -52,6 +53,7 @@ cairn: 7 events up to line 8: 2 new, 2 in the log already, 1 erased (--erased-an
 // The whole way of a correction: the log refuses the corrected row, so the import is erased by its tag, and
 // appended anew when somebody asks for it.
 func TestImport_ErasedAnew(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	first, second := writeFile(t, "a.csv", "No,Total\n1,10\n2,20\n"), writeFile(t, "b.csv", "No,Total\n1,10\n2,22\n3,30\n")
 	for _, step := range []struct {
@@ -94,6 +96,7 @@ func TestImport_ErasedAnew(t *testing.T) {
 
 // Where there is a way back, the command names it: before an import that has no tag, and after one that has.
 func TestImport_WayBack(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	file := writeFile(t, "a.csv", "No,Total\n1,10\n")
 	if _, _, errs := f.run(t, "", "import", file, "--dry-run", "--type", "T", "--map", "stream=o-{No}", "--map", "tag=no:{No}"); !strings.Contains(errs, "with a tag for all events, such as --map tag=import:orders") {
@@ -109,6 +112,7 @@ func TestImport_WayBack(t *testing.T) {
 
 // The same row with another tag is refused by the log. That is no silent repetition of an erased event either.
 func TestImport_OtherTags(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	f.append(event.Event{Stream: "order-1", Type: "OrderPlaced", ID: "1", Tags: []string{"import:2023"}, Data: []byte(`{"No":"1","Total":10}`)})
 	args := append([]string{writeFile(t, "a.csv", "No,Total\n1,10\n")}, ownIDs...)

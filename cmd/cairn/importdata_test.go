@@ -11,6 +11,7 @@ import (
 
 // A new log begins with a file, whose events keep their times.
 func TestImport_Data(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	file := writeFile(t, "orders.csv", orders)
 	args := append([]string{"import", file, "--map", "time={Date}"}, placed...)
@@ -33,6 +34,7 @@ func TestImport_Data(t *testing.T) {
 
 // What 'cairn read' prints has the times that events had.
 func TestImport_DataOfALog(t *testing.T) {
+	t.Parallel()
 	f := account(t)
 	data := filepath.Join(t.TempDir(), "data")
 	read := f.ok(t, "", "read", "--all", "-o", "json")
@@ -43,6 +45,7 @@ func TestImport_DataOfALog(t *testing.T) {
 
 // The schemas of another log come with its events. Data that they forbid are refused, as a cluster does.
 func TestImport_DataWithSchemas(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	f.ok(t, "", "append", "paid-1", "--type", "Paid", "--data", `{"sum":1}`)
 	f.ok(t, `{"schema":{"type":"object","required":["amount"]}}`, "schema", "put", "Paid", "1", "-f", "-")
@@ -75,6 +78,7 @@ func withoutOrigin(export string) string {
 
 // Wrong times are reported before anything is made.
 func TestImport_DataTimes(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	next := time.Now().AddDate(1, 0, 0).Format("2006-01-02")
 	file := writeFile(t, "file.csv", "No,Day\n1,2023-05-02\n2,1969-05-01\n3,"+next+"\n4,2023-05-03\n")

@@ -45,6 +45,7 @@ func exportOf(r *rand.Rand, payments []payment, more bool) string {
 
 // However each export of a growing table is spelled, the log has each row once.
 func TestImport_NextExport(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	for seed := range uint64(8) {
 		r, prefix := rand.New(rand.NewPCG(seed, 0)), fmt.Sprintf("bank%d-", seed)
@@ -81,6 +82,7 @@ func TestImport_NextExport(t *testing.T) {
 
 // Rows that may be others are never skipped without a word, nor appended without one.
 func TestImport_AlikeRows(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	const skipped, doubtful = "skipped, because an earlier import has the same events", "warning: 1 line is treated as new, but an earlier import has very similar events: 2."
 	const reworded, rent = "the same dates and numbers, and different text: 2.", "No,Day,Text,Amount\n7,2024-03-01,RENT MAY,-700\n"
@@ -133,6 +135,7 @@ func TestImport_AlikeRows(t *testing.T) {
 
 // The events are those that release 0.4 made of these files. Their rows are not appended again.
 func TestImport_RowsOfRelease04(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	for _, test := range []struct {
 		file, events string
@@ -163,6 +166,7 @@ func TestImport_RowsOfRelease04(t *testing.T) {
 
 // What Cairn writes as CSV, it reads back. Only spaces around a cell are lost.
 func TestImport_OwnCSV(t *testing.T) {
+	t.Parallel()
 	r, letters := rand.New(rand.NewPCG(1, 0)), []rune("''==+-@＝;,\"\t\n a1ä#")
 	titles, want := []string{"key", "@at", "text"}, []map[string]string(nil)
 	var file bytes.Buffer
@@ -202,6 +206,7 @@ func TestImport_OwnCSV(t *testing.T) {
 
 // A first line that is no JSON costs no other one.
 func TestImport_BelowOtherLine(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	code, out, errs := f.imported(t, "Here they are\n"+importLines(1, 3), "--continue-on-error")
 	if code != 1 || !strings.HasPrefix(out, `{"appended":3,"duplicate":0,"failed":1,`) || !strings.Contains(errs, "line 1: JSON begins in line 2") {
@@ -211,6 +216,7 @@ func TestImport_BelowOtherLine(t *testing.T) {
 
 // --date-order also holds for the times of JSON objects.
 func TestImport_DateOrderOfJSON(t *testing.T) {
+	t.Parallel()
 	file := writeFile(t, "a.json", `{"at":"03/04/2024"}`)
 	code, out, errs := runAt(t, "127.0.0.1:1", "", "import", file, "--print", "--type", "T", "--stream", "s", "--map", "time={at}", "--zone", "UTC", "--date-order", "mdy")
 	if code != 0 || !strings.Contains(out, `"time":"2024-03-04T`) {
@@ -220,6 +226,7 @@ func TestImport_DateOrderOfJSON(t *testing.T) {
 
 // An empty text and no value stay apart with --quoted-empty. Without it, a file that tells them apart gets a note.
 func TestImport_QuotedEmpty(t *testing.T) {
+	t.Parallel()
 	const both = "id,a,b,n,\r\n\"\",\"x\r\ny\",\"\",\"\",\"\"\r\n2,\"z\",,,\r\n"
 	for _, test := range []struct {
 		file, flag, first, second string
@@ -239,6 +246,7 @@ func TestImport_QuotedEmpty(t *testing.T) {
 
 // The flags that the warning names bring the data back as they were.
 func TestImport_DataColumn(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	file := writeFile(t, "a.csv", "stream,type,data\na-1,T,\"{\"\"n\"\":[1]}\"\n")
 	const advice = "add --map 'stream={stream}' --map 'type={type}' --map 'data={data}'"
@@ -253,6 +261,7 @@ func TestImport_DataColumn(t *testing.T) {
 
 // Release 0.4 took the apostrophe for a part of the name. A new row of that customer must not begin another stream silently.
 func TestImport_StreamOfRelease04(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	args := []string{writeFile(t, "a.csv", "Phone,Sum\n'+49,2\n'+49,3\n"), "--type", "T", "--map", "stream=c-{Phone}"}
 	f.ok(t, `{"type":"T","stream":"c-'+49","data":{"Sum":"1"}}`, "import")

@@ -14,6 +14,7 @@ import (
 
 // A fault in JSON is reported with its line and its cause. The other objects are read if their beginning can be found.
 func TestImport_JSONFaults(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	const wrapped = "line 1: the fields of --map are not in this object, but in the objects inside of it: unpack them first, as with jq -c "
 	for i, test := range []struct {
@@ -47,6 +48,7 @@ func TestImport_JSONFaults(t *testing.T) {
 
 // A user who corrects a line and follows the advice gets each row once, even though the rows have no ids.
 func TestImport_CorrectedLine(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	const rows = "who,n\na,1\na,1\nb,%s\nc,4\n"
 	args := []string{"--type", "T", "--stream", "s", "--number", "n"}
@@ -118,6 +120,7 @@ func trickyEvent(r *rand.Rand, n int) event.Event {
 
 // Whichever way Cairn writes events as JSON, another log gets the same events from it, byte for byte, and only once.
 func TestImport_OwnJSON(t *testing.T) {
+	t.Parallel()
 	content := func(f *testNode) []event.Event {
 		all := slices.Clone(f.events())
 		for i := range all {

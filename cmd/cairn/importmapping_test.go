@@ -19,6 +19,7 @@ const orders = "Orders 2023;;;\n;;;\nOrder No;Date;Customer;Total\n1001;03.11.20
 var placed = []string{"--type", "OrderPlaced", "--map", "stream=order-{Order No}", "--number", "Total", "--date", "Date"}
 
 func TestImport_Map(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		name, file string
 		args       []string
@@ -65,6 +66,7 @@ func TestImport_Map(t *testing.T) {
 // A file that has grown adds its new rows, wherever they stand. The same row with other flags is a
 // conflict, and no second event.
 func TestImport_MapAgain(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	file := writeFile(t, "file", orders)
 	args := append([]string{file}, placed...)
@@ -86,6 +88,7 @@ func TestImport_MapAgain(t *testing.T) {
 }
 
 func TestImport_MapFaults(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	for _, test := range []struct {
 		file, want string
@@ -140,6 +143,7 @@ func spreadsheet(t *testing.T, no, who string) string {
 
 // The rows of a spreadsheet are imported like those of a table. From a pipe they can't be read.
 func TestImport_Spreadsheet(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	file := spreadsheet(t, "7", "Zoë")
 	args := []string{"import", writeFile(t, "a.xlsx", file), "--type", "T", "--map", "stream=c-{No}"}
@@ -158,6 +162,7 @@ func TestImport_Spreadsheet(t *testing.T) {
 
 // pandas writes 7.0 for 7 if another cell of the column is empty. The stream would be a new one.
 func TestImport_WholeNumbers(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	args := []string{"--type", "T", "--map", "stream=c-{No}"}
 	_, _, errs := f.imported(t, "", append([]string{writeFile(t, "a.csv", "No,Who\n7.0,a\n8.0,b\n")}, args...)...)
@@ -168,6 +173,7 @@ func TestImport_WholeNumbers(t *testing.T) {
 
 // An older version read _x000D_ as it stands. The same row is no second event after an upgrade.
 func TestImport_ReadInAnotherWayBefore(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	args := []string{"--type", "T", "--map", "stream=c-{No}"}
 	f.ok(t, "", append([]string{"import", writeFile(t, "a.csv", "No,Who\n7,Zoë_x000D_\n")}, args...)...)

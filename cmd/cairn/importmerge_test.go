@@ -8,6 +8,7 @@ import (
 
 // Each table becomes lines by its own flags, and together they are one history.
 func TestImport_SeveralFiles(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	ordered := writeFile(t, "orders.csv", "No,Day\n1,2023-05-01\n2,2023-05-03\n")
 	packed := writeFile(t, "lines.csv", "Order;Sku;Pieces;Packed\n1;a;2;03.05.2023\n;b;1;03.05.2023\n2;a;5;04.05.2023\nTotal;;8;\n")

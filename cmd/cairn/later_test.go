@@ -13,6 +13,7 @@ import (
 
 // The clocks of the cluster are an hour ahead of this machine's. A duration begins now by the clocks of the cluster.
 func TestDurations_OfTheCluster(t *testing.T) {
+	t.Parallel()
 	ahead := func() time.Time { return time.Now().Add(time.Hour) }
 	n := &testNode{Server: memserver.New(t, func(o *httpapi.Options) { o.Now = func() int64 { return ahead().UnixNano() } })}
 	n.url = n.URL

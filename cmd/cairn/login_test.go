@@ -217,6 +217,7 @@ func TestContext_FileOfAJWT(t *testing.T) {
 
 // A flag for a list takes a second value only if its help ends in the right words.
 func TestListFlags_TakeSeveralValues(t *testing.T) {
+	t.Parallel()
 	eachCommand(newRoot(new(cli.App)), func(cmd *cobra.Command) {
 		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 			if kind := f.Value.Type(); kind != "stringArray" && kind != "stringSlice" {

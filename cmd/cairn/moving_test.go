@@ -20,6 +20,7 @@ var movedLines = []struct{ tool, lines, want string }{
 
 // The pages about moving have the right flags for the lines of each tool.
 func TestMoving(t *testing.T) {
+	t.Parallel()
 	page := readText(t, "../../docs/import.md") + readText(t, "../../examples/kurrentdb/README.md")
 	command := regexp.MustCompile(`(?s)\n\x60\x60\x60sh\n(\w+)[^\x60]*?\| ?\n? *cairn import ([^\n]*)\n`)
 	flags := map[string][]string{}

@@ -63,6 +63,7 @@ func offlineRun(ctx context.Context, args ...string) (code int, out, errs string
 // A whole node is checked, its state is lost and rebuilt, and it is whole again;
 // a damaged segment is found, shown and not rebuilt from.
 func TestOffline_CheckRebuildDump(t *testing.T) {
+	t.Parallel()
 	dir, segment := nodeData(t)
 	code, out, errs := offlineRun(t.Context(), "check", "--data", dir, "-o", "text")
 	if code != 0 || !strings.HasPrefix(out, "node n1 is intact: log ") || !strings.Contains(out, " up to position 31, ") || errs != "" {
@@ -150,6 +151,7 @@ func setHead(t *testing.T, path string, b []byte) {
 
 // Raft's own files are checked too, and left as they are.
 func TestOffline_CheckRaftLog(t *testing.T) {
+	t.Parallel()
 	dir, _ := nodeData(t)
 	wal, err := filepath.Glob(filepath.Join(dir, "raft", "wal", "*.wal"))
 	if err != nil || len(wal) != 1 {
@@ -194,6 +196,7 @@ func TestOffline_CheckRaftLog(t *testing.T) {
 }
 
 func TestOffline_CannotLook(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	code, _, errs := offlineRun(t.Context(), "check", "--data", filepath.Join(dir, "none"))
 	if code != 2 || !strings.Contains(errs, "does not exist") {

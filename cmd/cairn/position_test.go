@@ -11,6 +11,7 @@ import (
 // After a restore, a position of the old log is the same event up to the last common one, and another event
 // after it. Every command that takes a position takes its log, too.
 func TestPlaces(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	n.ok(t, "", "group", "put", "mailer", "--type", "OrderPlaced", "--lease", "1s") // a worker that has left may get an event
 	for _, id := range []string{"a", "b", "c"} {

@@ -16,6 +16,7 @@ import (
 )
 
 func TestProcess(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	n.Now = func() int64 { return time.Now().UnixNano() }
 	ok := func(want string, args ...string) {
@@ -145,6 +146,7 @@ func TestProcess(t *testing.T) {
 
 // During a deploy, events wait for a newer worker. Those of no process, and of one that has ended, are no processes.
 func TestProcessList_Deploy(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	n.Now = func() int64 { return time.Now().UnixNano() }
 	c, err := client.New(client.Config{Nodes: []string{n.url}, Fixed: true})

@@ -150,6 +150,7 @@ func (n *processNode) timer(tag string) string {
 }
 
 func TestProcessCancel(t *testing.T) {
+	t.Parallel()
 	n := newProcessNode(t)
 	n.work(n.fulfil())
 	n.place(7)
@@ -176,6 +177,7 @@ func TestProcessCancel(t *testing.T) {
 }
 
 func TestProcessList_Everywhere(t *testing.T) {
+	t.Parallel()
 	n := newProcessNode(t)
 	n.expect(n.says("process list"), "nothing was found")
 	n.says("group put mailer --type OrderPlaced")
@@ -197,6 +199,7 @@ func TestProcessList_Everywhere(t *testing.T) {
 
 // A step whose event was refused may be done again without a word about its result.
 func TestProcessRetry_Repeatable(t *testing.T) {
+	t.Parallel()
 	n := newProcessNode(t)
 	var charged atomic.Int32
 	n.work(process.Definition{Name: "fulfil", Key: "order", Begins: "OrderPlaced", Run: func(p *process.Process) error {
@@ -217,6 +220,7 @@ func TestProcessRetry_Repeatable(t *testing.T) {
 }
 
 func TestProcessList_Row(t *testing.T) {
+	t.Parallel()
 	n := newProcessNode(t)
 	n.ok(t, `{"name":"stock","match":{"category":"stock"},"when":{"*":"{'left': 0}"}}`, "projection", "apply", "-f", "-")
 	n.work(process.Definition{Name: "fulfil", Key: "order", Begins: "OrderPlaced", Run: func(p *process.Process) error {
@@ -229,6 +233,7 @@ func TestProcessList_Row(t *testing.T) {
 }
 
 func TestResume_Processes(t *testing.T) {
+	t.Parallel()
 	n := newProcessNode(t)
 	n.says("process define fulfil --key order --begins OrderPlaced")
 	n.Enforce()
@@ -258,6 +263,7 @@ func TestResume_Processes(t *testing.T) {
 
 // What a process needs is named before it goes, and the process is shown afterwards.
 func TestRemovals_Processes(t *testing.T) {
+	t.Parallel()
 	n := newProcessNode(t)
 	n.work(n.fulfil())
 	for order := 1; order <= 5; order++ {
@@ -288,6 +294,7 @@ func TestRemovals_Processes(t *testing.T) {
 }
 
 func TestTimerCancel_WakesProcess(t *testing.T) {
+	t.Parallel()
 	n := newProcessNode(t)
 	stop := n.work(n.fulfil())
 	for order := 7; order <= 9; order++ {

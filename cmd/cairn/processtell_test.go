@@ -19,6 +19,7 @@ import (
 )
 
 func TestProcessTell_BeforeAnyWorker(t *testing.T) {
+	t.Parallel()
 	n := newProcessNode(t)
 	n.says("process define fulfil --key order --begins OrderPlaced --hears Paid")
 	n.add("order-7", "OrderPlaced", "order:7", "customer:7")
@@ -37,6 +38,7 @@ func TestProcessTell_BeforeAnyWorker(t *testing.T) {
 
 // The process doesn't wait for its next attempt.
 func TestProcessTell_WhileRetrying(t *testing.T) {
+	t.Parallel()
 	n := newProcessNode(t)
 	var tried atomic.Int32
 	n.work(process.Definition{Name: "fulfil", Key: "order", Begins: "OrderPlaced", Run: func(p *process.Process) error {
@@ -61,6 +63,7 @@ func TestProcessTell_WhileRetrying(t *testing.T) {
 }
 
 func TestProcess_DroppedEvent(t *testing.T) {
+	t.Parallel()
 	n := newProcessNode(t)
 	n.broken.Store(true)
 	n.work(n.fulfil())
@@ -74,6 +77,7 @@ func TestProcess_DroppedEvent(t *testing.T) {
 
 // While no worker runs, one row is fulfilled for a moment and another one too late. The condition of a third one is misspelt.
 func TestProcess_RowsFollowTheLog(t *testing.T) {
+	t.Parallel()
 	n := newProcessNode(t)
 	n.ok(t, `{"name":"stock","match":{"category":"stock"},"when":{"Come":"{'left': 1}","Gone":"{'left': 0}"}}`, "projection", "apply", "-f", "-")
 	d := process.Definition{Name: "fulfil", Key: "order", Begins: "OrderPlaced", Run: func(p *process.Process) error {
@@ -107,6 +111,7 @@ func TestProcess_RowsFollowTheLog(t *testing.T) {
 
 // Nodes up to release 0.4 have no routes for commands.
 func TestProcessTell_EarlierNode(t *testing.T) {
+	t.Parallel()
 	n := newProcessNode(t)
 	target, err := url.Parse(n.url)
 	if err != nil {
@@ -136,6 +141,7 @@ func TestProcessTell_EarlierNode(t *testing.T) {
 
 // One process is paid, one is parked and one sleeps when their group passes all events. Later the group loses a type, and is deleted.
 func TestProcess_GroupChanges(t *testing.T) {
+	t.Parallel()
 	n := newProcessNode(t)
 	n.broken.Store(true)
 	stop := n.work(n.fulfil())
@@ -167,6 +173,7 @@ func TestProcess_GroupChanges(t *testing.T) {
 }
 
 func TestProcessList_Cancelled(t *testing.T) {
+	t.Parallel()
 	n := newProcessNode(t)
 	n.broken.Store(true)
 	stop := n.work(n.fulfil())
@@ -190,6 +197,7 @@ func TestProcessList_Cancelled(t *testing.T) {
 
 // A worker from before release 0.4 has had another process wait. Nothing else shows that it runs.
 func TestProcessTell_EarlierWorker(t *testing.T) {
+	t.Parallel()
 	n := newProcessNode(t)
 	n.says("process define fulfil --key order --begins OrderPlaced")
 	n.add("order-7", "OrderPlaced", "order:7")
@@ -202,6 +210,7 @@ func TestProcessTell_EarlierWorker(t *testing.T) {
 
 // The workers of two processes end without a word, perhaps in a step. The group forgets that when a person decides about the parked events.
 func TestProcess_ExpiredLeasesAreNotForgotten(t *testing.T) {
+	t.Parallel()
 	n := newProcessNode(t)
 	var ahead atomic.Int64
 	n.Now = func() int64 { return time.Now().UnixNano() + ahead.Load() }

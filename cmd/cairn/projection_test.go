@@ -45,6 +45,7 @@ func writeFile(t *testing.T, name, text string) string {
 }
 
 func TestProjection_Apply(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	sent := f.bodies("PUT /v1/projections/{name}")
 	file := writeFile(t, "account.yaml", definitionYAML)
@@ -75,6 +76,7 @@ func TestProjection_Apply(t *testing.T) {
 
 // What is defined again without a change may calculate in another way from then on.
 func TestProjection_ApplySaysWhatChanges(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	d, err := projection.ParseDefinition("a", []byte(`{"name":"a"}`))
 	if err != nil {
@@ -96,6 +98,7 @@ func TestProjection_ApplySaysWhatChanges(t *testing.T) {
 
 // The definitions of the documentation are valid.
 func TestProjection_Docs(t *testing.T) {
+	t.Parallel()
 	text, err := os.ReadFile("../../docs/projections.md")
 	if err != nil {
 		t.Fatal(err)
@@ -131,6 +134,7 @@ func TestProjection_Docs(t *testing.T) {
 // Nothing is sent while a file holds a fault, and a fault that the server finds
 // is told with its place.
 func TestProjection_ApplyErrors(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	for text, want := range map[string]string{
 		"":                          `stdin: contains no definition`,
@@ -160,6 +164,7 @@ func TestProjection_ApplyErrors(t *testing.T) {
 
 // Who tries a definition in a script learns that it would be refused.
 func TestProjection_TryRefused(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	n.append(event.Event{Stream: "order-a", Type: "OrderPlaced", ID: "a"})
 	for definition, want := range map[string]int{`{"name":"p"}`: 0, `{"name":"p","when":{"*":"{'n': event.data.no}"}}`: cli.ExitError} {
@@ -174,6 +179,7 @@ func TestProjection_TryRefused(t *testing.T) {
 }
 
 func TestProjection_Show(t *testing.T) {
+	t.Parallel()
 	f := accounts(t)
 	f.run(t, definitionYAML+"---\nname: next\n", "projection", "apply", "-f", "-")
 	f.Paused.Store(true)
@@ -262,6 +268,7 @@ func accounts(t *testing.T) *testNode {
 }
 
 func TestProjection_Rows(t *testing.T) {
+	t.Parallel()
 	f := accounts(t)
 	for args, want := range map[string]string{
 		"projection rows account -o text": "ROW         EVENTS  POSITION  STATE\n" +
@@ -290,6 +297,7 @@ func TestProjection_Rows(t *testing.T) {
 }
 
 func TestState(t *testing.T) {
+	t.Parallel()
 	f := accounts(t)
 	for args, want := range map[string]string{
 		"state account-42": `{"stream":"account-42","state":{"amount":12345678901234567890,"owner":{"name":"Bob","tags":["x"]},"why":"` + "\u009b" + `31m"},` +
@@ -320,6 +328,7 @@ func TestState(t *testing.T) {
 }
 
 func TestDiff(t *testing.T) {
+	t.Parallel()
 	f := accounts(t)
 	for args, want := range map[string]string{
 		"diff account-42 -p account --from v1 -o text": "MEMBER    OLD  NEW\n/balance  100  70\n",
@@ -360,6 +369,7 @@ func TestDiff(t *testing.T) {
 }
 
 func TestChanges(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ old, new, want string }{
 		{`{"a":1,"b":{"c":[1,2,3]}}`, `{"b":{"c":[1,5]},"d":null}`, `/a removed, /b/c/1 2 -> 5, /b/c/2 removed, /d = null`},
 		{`{"a":1}`, `{"a":{"b":1}}`, `/a 1 -> {"b":1}`},
@@ -380,6 +390,7 @@ func TestChanges(t *testing.T) {
 }
 
 func TestWhy(t *testing.T) {
+	t.Parallel()
 	f := accounts(t)
 	for args, want := range map[string]string{
 		"why account-42 -p account -o text": "POSITION  STREAM      VERSION  TIME                            TYPE            CHANGED\n" +
@@ -426,6 +437,7 @@ func TestWhy(t *testing.T) {
 
 // Wrong usage is told before any node is asked.
 func TestProjection_Usage(t *testing.T) {
+	t.Parallel()
 	for args, want := range map[string]string{
 		"projection aply":                     `there is no command "aply" (did you mean apply?); see 'cairn projection --help'`,
 		"projection apply":                    `name a file with --file; see 'cairn projection apply --help'`,

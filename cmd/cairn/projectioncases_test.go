@@ -10,6 +10,7 @@ import (
 )
 
 func TestProjectionTest_Cases(t *testing.T) {
+	t.Parallel()
 	n, dir := newTestNode(t), shopFolder(t)
 	putFiles(t, dir, "schemas/Paid/2.yaml", paidInCents, "projections/till.yaml", tillOfBoth,
 		"projections/seen.yaml", `{"name":"seen","match":{"types":["Seen"]},"parts":{"Seen":"event.data.ids"},"key":"part","when":{"Seen":"{'at': event.time, 'n': event.data.n * 1.50}"}}`)
@@ -57,6 +58,7 @@ func TestProjectionTest_Cases(t *testing.T) {
 
 // Random payments fill more than one page of rows, whose sums must match a map.
 func TestProjectionTest_Model(t *testing.T) {
+	t.Parallel()
 	random, sums := rand.New(rand.NewPCG(sample.Seed(t), 0)), map[int]int{}
 	text := "definitions: [projections/till.yaml, schemas/Paid/1.yml]\ntests:\n- given:\n"
 	for range 300 {

@@ -13,6 +13,7 @@ import (
 
 // The help of projections lists the functions that expressions can call.
 func TestProjection_HelpHasFunctions(t *testing.T) {
+	t.Parallel()
 	files, err := filepath.Glob("../../fsm/projection/expr/*.go")
 	if err != nil {
 		t.Fatal(err)

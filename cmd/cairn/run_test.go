@@ -24,6 +24,7 @@ import (
 
 // Every command explains itself, with examples.
 func TestRun_Help(t *testing.T) {
+	t.Parallel()
 	var walk func(cmd *cobra.Command)
 	walk = func(cmd *cobra.Command) {
 		if cmd.Name() == "help" || cmd.Name() == "completion" || cmd.Name() == "serve" { // which has cairn-node's
@@ -49,6 +50,7 @@ func TestRun_Help(t *testing.T) {
 // Wrong usage is told in one line that says where to look, before any node is
 // asked.
 func TestRun_Usage(t *testing.T) {
+	t.Parallel()
 	tests := []struct {
 		args, want string
 	}{
@@ -119,6 +121,7 @@ func TestRun_Usage(t *testing.T) {
 
 // Arguments that a command doesn't take are wrong usage, and so is an empty text: it is probably a variable that was not set.
 func TestRun_Arguments(t *testing.T) {
+	t.Parallel()
 	var check func(cmd *cobra.Command)
 	check = func(cmd *cobra.Command) {
 		for _, sub := range cmd.Commands() {
@@ -146,6 +149,7 @@ func (noSpace) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
 // A change that has happened is no failure, even if the result can't be written: whoever repeats an
 // append doubles its event.
 func TestRun_ResultNotWritten(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	n.Replace("DELETE /v1/", func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Has("made") { // a revocation answers with the tokens that the revoked one has made
@@ -196,6 +200,7 @@ func TestRun_EmptyPlace(t *testing.T) {
 }
 
 func TestRun_NobodyAnswers(t *testing.T) {
+	t.Parallel()
 	var errs bytes.Buffer
 	code := cli.Report(run(t.Context(), []string{"read", "a", "--node", "127.0.0.1:1"}, strings.NewReader(""), &errs, &errs), &errs)
 	if code != cli.ExitError || !strings.HasPrefix(errs.String(), "cairn: no node responds at 127.0.0.1:1 (") || strings.Count(errs.String(), "\n") != 1 {
@@ -228,6 +233,7 @@ const (
 )
 
 func TestRead(t *testing.T) {
+	t.Parallel()
 	f := account(t)
 	tests := []struct {
 		args, want string
@@ -271,6 +277,7 @@ func TestRead(t *testing.T) {
 }
 
 func TestAppend(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	file := filepath.Join(t.TempDir(), "data.json")
 	if err := os.WriteFile(file, []byte(" {\"from\":\"file\"}\n"), 0o600); err != nil {
@@ -354,6 +361,7 @@ func TestAwait(t *testing.T) {
 
 // Whoever waits for stdin ends with the command.
 func TestStdin_Interrupted(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	for _, args := range []string{"append a", "append a --type T --data -", "import", "projection apply -f -", "schema put T 1 -f -"} {
 		in, feed := io.Pipe()
@@ -375,6 +383,7 @@ func TestStdin_Interrupted(t *testing.T) {
 }
 
 func TestTail(t *testing.T) {
+	t.Parallel()
 	f := account(t)
 	for args, want := range map[string]string{
 		"tail account-42 --from-start --limit 2":      lineDeposited + lineWithdrawn,
@@ -392,6 +401,7 @@ func TestTail(t *testing.T) {
 // Events that are appended while it runs are printed at once; Ctrl-C is no
 // error.
 func TestTail_Live(t *testing.T) {
+	t.Parallel()
 	f := account(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -438,6 +448,7 @@ func (f writerFunc) Write(b []byte) (int, error) {
 }
 
 func TestStreams(t *testing.T) {
+	t.Parallel()
 	f := account(t)
 	for args, want := range map[string]string{
 		"streams":                           `{"stream":"$log","version":1}` + "\n" + `{"stream":"account-42","version":2}` + "\n" + `{"stream":"photo-7","version":1}` + "\n",
@@ -453,6 +464,7 @@ func TestStreams(t *testing.T) {
 }
 
 func TestCluster(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	for args, want := range map[string]string{
 		"cluster status -o text": "log " + memserver.LogID + ", term 3, leader node-1\n" +
@@ -505,6 +517,7 @@ func TestRun_NoLeader(t *testing.T) {
 // Nodes of a program that can't do something yet must be upgraded before, whoever else
 // is away. One that can is enough to hold an upgrade.
 func TestCluster_OldNodes(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	old := true
 	for _, route := range []string{"PUT /v1/cluster/size", "POST /v1/cluster/upgrade"} {

@@ -69,6 +69,7 @@ func TestSchema_PutPending(t *testing.T) {
 }
 
 func TestSchema_PutListGet(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	file := files(t, itemFile1, itemFile2, itemFile3)
 	if code, _, errs := f.run(t, "", "schema", "get", "ItemAdded"); code != 1 || !strings.Contains(errs, `type "ItemAdded" has no schema`) {
@@ -113,6 +114,7 @@ func TestSchema_PutListGet(t *testing.T) {
 }
 
 func TestSchema_Check(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	file := files(t, itemFile1, itemFile2, itemFile3)
 	if code, _, errs := f.run(t, "", "schema", "check"); code != 1 || !strings.Contains(errs, "no type has a schema") {
@@ -153,6 +155,7 @@ func TestSchema_Check(t *testing.T) {
 
 // Programs that name no schema would read another form of the events. Both commands show it with a real one.
 func TestSchema_ShowsUnnamedReads(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	f.ok(t, "", "schema", "put", "Paid", "1", "-f", files(t, `{"schema":{"required":["total"]}}`)[0])
 	f.ok(t, "", "append", "order-1", "--type", "Paid", "--data", `{"total":5,"by":"Ann"}`)
@@ -186,6 +189,7 @@ func TestSchema_ShowsUnnamedReads(t *testing.T) {
 
 // Every event matches the schema, but a projection with guards could not fold it. So put refuses it, and check says so.
 func TestSchema_CheckAgreesWithPut(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	f.Add(event.Event{Stream: "a-1", Type: "Paid", ID: "1", Data: []byte(`{"amount":1}`)})
 	f.ok(t, `{"name":"account","when":{"Paid":"{'n': event.data.amount}"},"guards":{"Paid":[{"rule":"event.data.amount > 0"}]}}`, "projection", "apply", "-f", "-")
@@ -204,6 +208,7 @@ func TestSchema_CheckAgreesWithPut(t *testing.T) {
 }
 
 func TestRaw(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	f.Add(event.Event{Stream: "a", Type: "T", ID: "1"}, event.Event{Stream: "a", Type: "T", ID: "2"})
 	for _, args := range [][]string{{"read", "a", "--raw"}, {"read", "--all", "--raw"}, {"read", "--position", "2", "--raw"}, {"export"}, {"export", "a"}} {
@@ -222,6 +227,7 @@ func TestRaw(t *testing.T) {
 
 // The registrations of the documentation can be registered, one after the other.
 func TestSchema_Docs(t *testing.T) {
+	t.Parallel()
 	rest, err := os.ReadFile("../../docs/schemas.md")
 	if err != nil {
 		t.Fatal(err)

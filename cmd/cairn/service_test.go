@@ -60,6 +60,7 @@ func TestRestore_OfTheService(t *testing.T) {
 
 // Two clusters share an archive: a restore can't know which one is meant, and lists both with their last times.
 func TestRestore_SeveralLogs(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for i, id := range []string{archivetest.ID, "0190a5b6-7c00-7000-8000-0000000000b2"} {
 		n := archivetest.New(t)

@@ -18,6 +18,7 @@ func operatorToken(t *testing.T, n *testNode) string {
 }
 
 func TestTokenRevoke_ListsWhatItMade(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	admin := operatorToken(t, n)
 	create := func(name, by string) string {
@@ -37,6 +38,7 @@ func TestTokenRevoke_ListsWhatItMade(t *testing.T) {
 }
 
 func TestTokenRevoke_OlderNode(t *testing.T) {
+	t.Parallel()
 	revoked := make(chan string, 1)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {

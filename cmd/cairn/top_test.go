@@ -9,6 +9,7 @@ import (
 )
 
 func TestTop(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	n.ok(t, `{"name":"plain"}`, "projection", "apply", "-f", "-")
 	n.ok(t, `{"name":"guarded","guards":{"*":[{"rule":"true"}]}}`, "projection", "apply", "-f", "-")

@@ -14,6 +14,7 @@ func caused(stream, typ, id, cause string) event.Event {
 }
 
 func TestTrace(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	other := caused("b", "Other", "z", "")
 	other.CorrelationID = "order-8"
@@ -51,6 +52,7 @@ Seen (caused by z, not found before it)  audit            1         7  2026-01-0
 }
 
 func TestTrace_Compensates(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	reversed := caused("payment-7", "Reversed", "b", "a")
 	reversed.Compensates = "a"
@@ -63,6 +65,7 @@ func TestTrace_Compensates(t *testing.T) {
 // Ids that name each other, or themselves, make no circle: a cause stands
 // before its effect. One id in several streams means the nearest before it.
 func TestTrace_Circles(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	f.Add(caused("a", "Self", "a", "a"), caused("b", "Later", "b", "c"), caused("c", "Earlier", "c", "b"),
 		caused("d", "Same", "c", "c"), caused("e", "Effect", "e", "c"))
@@ -78,6 +81,7 @@ func TestTrace_Circles(t *testing.T) {
 }
 
 func TestTrace_Errors(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	tests := []struct {
 		args string
@@ -120,6 +124,7 @@ func TestTrace_By(t *testing.T) {
 
 // CloudEvents name their cause as its sender does. In the log it has another id.
 func TestTrace_CloudEvents(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	for _, e := range []string{
 		`{"specversion":"1.0","type":"Asked","source":"/shop","id":"1","correlationid":"c"}`,

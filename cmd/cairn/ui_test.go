@@ -16,6 +16,7 @@ import (
 // The browser gets the page and the API with the user's token, by the address alone. Nobody else gets
 // anything: neither without the path, nor under another name, nor from a page of another origin.
 func TestUI(t *testing.T) {
+	t.Parallel()
 	s := memserver.New(t, nil)
 	var shown string
 	s.Replace("GET /v1/whoami", func(w http.ResponseWriter, r *http.Request) {

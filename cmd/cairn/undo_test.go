@@ -19,6 +19,7 @@ func bringBack(t *testing.T, f *testNode, printed string) {
 
 // What was deleted comes back by the command that is printed.
 func TestWayBack(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	f.ok(t, "", "projection", "apply", "-f", writeFile(t, "account.yaml", definitionYAML))
 	definition := func() string { return f.ok(t, "", "projection", "status", "account", "-o", "json") }

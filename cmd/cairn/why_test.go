@@ -7,6 +7,7 @@ import (
 
 // A row that has ended is in no list, but its history can be read.
 func TestWhy_EndedRow(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	f.ok(t, "name: open\nwhen: {Placed: event.data}\nends: {Shipped: true}\n", "projection", "apply", "-f", "-")
 	for _, typ := range []string{"Placed", "Shipped"} {
@@ -29,6 +30,7 @@ func TestWhy_EndedRow(t *testing.T) {
 
 // A row keeps what it has counted of deleted events. No other event gets their share.
 func TestWhy_DeletedEvents(t *testing.T) {
+	t.Parallel()
 	f := newTestNode(t)
 	f.ok(t, "name: sum\nkey: \"'all'\"\ninit: {n: 0}\nwhen: {Paid: \"{'n': state.n + event.data.n}\"}\n", "projection", "apply", "-f", "-")
 	for _, stream := range []string{"a-1", "a-2", "a-3", "a-4"} {

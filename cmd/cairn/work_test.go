@@ -63,6 +63,7 @@ func (n *testNode) isDone(t *testing.T) func() bool {
 
 // A program gets each event with what it needs to know, and decides by its exit code.
 func TestWork_Program(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	for _, id := range []string{"a", "b", "c"} {
 		n.append(event.Event{Stream: "order-" + id, Type: "OrderPlaced", ID: id, Data: []byte(`{"to":"` + id + `"}`)})
@@ -84,6 +85,7 @@ func TestWork_Program(t *testing.T) {
 
 // When the command is interrupted, the program that runs can finish.
 func TestWork_Interrupted(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	n.append(event.Event{Stream: "order-a", Type: "OrderPlaced", ID: "a"})
 	n.ok(t, "", "group", "put", "mailer", "--category", "order", "--start", "beginning", "--lease", "24h")
@@ -140,6 +142,7 @@ func TestWork_Settles(t *testing.T) {
 }
 
 func TestWork_Usage(t *testing.T) {
+	t.Parallel()
 	n := newTestNode(t)
 	for want, args := range map[string][]string{
 		"after -- the program":       {"work", "mailer", "true"},
