@@ -22,14 +22,11 @@ const shortName = "short name"
 
 // addCommands adds all commands to root. The root help lists about twenty, and the rest appear as their subcommands.
 func addCommands(a *cli.App, root *cobra.Command) {
-	stream := &cobra.Command{Use: "stream", Short: "List, explain and delete streams", Example: `  cairn stream list
-  cairn stream why account-42`}
-	log := &cobra.Command{Use: "log", Short: "Search, import, export, erase and verify events", Example: `  cairn log find 'ring twice'
-  cairn log export > events.ndjson`}
-	nodeTopic := &cobra.Command{Use: "node", Short: "Run a node, or check, repair and recover a stopped one", Example: `  cairn node check --data /var/lib/cairn`}
-	for _, topic := range []*cobra.Command{stream, log, nodeTopic} {
-		cli.AsParent(topic)
-	}
+	stream := cli.AsParent(&cobra.Command{Use: "stream", Short: "List, explain and delete streams", Example: `  cairn stream list
+  cairn stream why account-42`})
+	log := cli.AsParent(&cobra.Command{Use: "log", Short: "Search, import, export, erase and verify events", Example: `  cairn log find 'ring twice'
+  cairn log export > events.ndjson`})
+	nodeTopic := cli.AsParent(&cobra.Command{Use: "node", Short: "Run a node, or check, repair and recover a stopped one", Example: `  cairn node check --data /var/lib/cairn`})
 	projection, groups, clusterTopic := projections.NewProjection(a), work.NewGroup(a), cluster.NewCluster(a)
 	for _, g := range []struct {
 		title    string

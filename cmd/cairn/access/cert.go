@@ -25,7 +25,6 @@ and switch clients to the https:// addresses before you restart the last node.`,
 		Example: `  cairn cert ca
   cairn cert node node-1.example 10.0.0.1`,
 	}
-	cli.AsParent(cmd)
 	cmd.PersistentFlags().StringVar(&dir, "dir", ".", "directory for the files")
 	cli.RequireValues(cmd.PersistentFlags(), "dir")
 	cli.MarkSettings(cmd.PersistentFlags(), "dir")
@@ -53,7 +52,7 @@ automatically.`,
 		},
 	}
 	node.Flags().BoolVar(&renew, "renew", false, "replace the existing certificate")
-	cmd.AddCommand(&cobra.Command{
+	return cli.AsParent(cmd, &cobra.Command{
 		Use:   "ca",
 		Short: "Create a certificate authority (CA)",
 		Long: `Create a certificate authority: ca.crt, which clients use to verify nodes, and ca.key,
@@ -62,7 +61,6 @@ which signs node certificates. It is valid for ten years.`,
 		Args:    cli.NoArgs,
 		RunE:    func(*cobra.Command, []string) error { return certCA(a, dir) },
 	}, node)
-	return cmd
 }
 
 func certCA(a *cli.App, dir string) error {

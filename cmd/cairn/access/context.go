@@ -29,7 +29,6 @@ A context's token is never sent to a node that you specify explicitly.`,
   cairn context use prod
   cairn cluster status --context test`,
 	}
-	cli.AsParent(cmd)
 	var none bool
 	use := &cobra.Command{
 		Use:     "use NAME",
@@ -53,7 +52,7 @@ A context's token is never sent to a node that you specify explicitly.`,
 		Args: cli.ExactArgs(1, "the name of a context"), ValidArgsFunction: cli.CompleteContext,
 		RunE: func(_ *cobra.Command, args []string) error { return removeContext(a, args[0]) },
 	}
-	cmd.AddCommand(
+	return cli.AsParent(cmd,
 		&cobra.Command{
 			Use:   "add NAME",
 			Short: "Create or update a context",
@@ -73,7 +72,6 @@ every use, because JWTs are rotated before they expire.`,
 			RunE: func(*cobra.Command, []string) error { return listContexts(a) },
 		},
 		use, remove)
-	return cmd
 }
 
 func addContext(a *cli.App, cmd *cobra.Command, name string) error {

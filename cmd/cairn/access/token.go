@@ -243,9 +243,7 @@ func whoAmI(ctx context.Context, a *cli.App, c *client.Client, _ []string) error
 	if who.Number != 0 {
 		fmt.Fprintf(a.Stdout, "%s, permissions: %s; expires: %s\n", words.Printable(who.Name), words.Printable(rightsText(&who.Rights)), expiry(&who.Token))
 	}
-	if len(who.Roles) > 0 {
-		fmt.Fprintf(a.Stdout, "roles: %s\n", words.Printable(strings.Join(who.Roles, ", ")))
-	}
+	cli.PrintList(a.Stdout, "roles", who.Roles)
 	if who.Limit != (event.Limit{}) {
 		fmt.Fprintf(a.Stdout, "limit: %s\n", limitText(who.Limit))
 	}

@@ -23,8 +23,7 @@ Their users get permissions from roles, which 'cairn token create --provider' cr
 		Example: `  cairn token provider set company --issuer https://login.example --client-id cairn
   cairn token provider list`,
 	}
-	cli.AsParent(cmd)
-	cmd.AddCommand(newProviderSet(a), &cobra.Command{
+	return cli.AsParent(cmd, newProviderSet(a), &cobra.Command{
 		Use: "list", Short: "List the providers", Example: `  cairn token provider list`, Args: cli.NoArgs,
 		RunE: a.Handler(providerList),
 	}, &cobra.Command{
@@ -37,7 +36,6 @@ Their users get permissions from roles, which 'cairn token create --provider' cr
 			return a.PrintDone(map[string]string{"removed": args[0]}, "removed the provider %s\n", words.Printable(args[0]))
 		}),
 	})
-	return cmd
 }
 
 func newProviderSet(a *cli.App) *cobra.Command {

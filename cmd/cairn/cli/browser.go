@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"html"
 	"os"
@@ -17,10 +18,7 @@ func OpenBrowser(address string) (remove func(), err error) {
 	}
 	remove = func() { _ = os.Remove(file.Name()) }
 	_, err = fmt.Fprintf(file, `<!doctype html><meta http-equiv="refresh" content="0;url=%s">`, html.EscapeString(address))
-	if closed := file.Close(); err == nil {
-		err = closed
-	}
-	if err != nil {
+	if err = cmp.Or(err, file.Close()); err != nil {
 		return remove, err
 	}
 	opener := "xdg-open"

@@ -77,6 +77,18 @@ func (a *App) Request(f func(ctx context.Context, c *client.Client, args []strin
 	}
 }
 
+// Connected is like Request, but --timeout limits only each request, so f can run for any length of time.
+func (a *App) Connected(f func(ctx context.Context, c *client.Client, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		c, _, err := a.Connect(cmd.Context())
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		return f(cmd.Context(), c, args)
+	}
+}
+
 // Handler is like Request, for a function that also takes the App.
 func (a *App) Handler(f func(context.Context, *App, *client.Client, []string) error) func(*cobra.Command, []string) error {
 	return a.Request(func(ctx context.Context, c *client.Client, args []string) error { return f(ctx, a, c, args) })

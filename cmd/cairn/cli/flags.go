@@ -16,13 +16,7 @@ const mustHaveValue = "place"
 
 // RequireValues marks flags that select what a command operates on. They must not be empty, because an empty value is
 // probably an unset shell variable, and the default could select the wrong target.
-func RequireValues(flags *pflag.FlagSet, names ...string) {
-	for _, name := range names {
-		if err := flags.SetAnnotation(name, mustHaveValue, nil); err != nil {
-			panic(err) // there is no such flag
-		}
-	}
-}
+func RequireValues(flags *pflag.FlagSet, names ...string) { annotate(flags, mustHaveValue, names) }
 
 // repeatable is the help suffix that marks a flag as accepting multiple values.
 const repeatable = "; repeatable"
@@ -32,9 +26,11 @@ const SettingAnnotation = "setting"
 
 // MarkSettings marks string flags that control how a command runs, rather than what it operates on. If such a flag is
 // repeated, the last value wins, so a script can override a shell alias.
-func MarkSettings(flags *pflag.FlagSet, names ...string) {
+func MarkSettings(flags *pflag.FlagSet, names ...string) { annotate(flags, SettingAnnotation, names) }
+
+func annotate(flags *pflag.FlagSet, key string, names []string) {
 	for _, name := range names {
-		if err := flags.SetAnnotation(name, SettingAnnotation, nil); err != nil {
+		if err := flags.SetAnnotation(name, key, nil); err != nil {
 			panic(err) // there is no such flag
 		}
 	}

@@ -60,17 +60,10 @@ func (a *App) ReadFile(name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := checkUTF8(b); err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+	if !utf8.Valid(b) {
+		return nil, fmt.Errorf("%s: it is not UTF-8; if a spreadsheet or a legacy application wrote it, convert it first: iconv -f WINDOWS-1252 -t UTF-8", name)
 	}
 	return b, nil
-}
-
-func checkUTF8(text []byte) error {
-	if utf8.Valid(text) {
-		return nil
-	}
-	return errors.New("it is not UTF-8; if a spreadsheet or a legacy application wrote it, convert it first: iconv -f WINDOWS-1252 -t UTF-8")
 }
 
 // Confirm asks the user whether to continue.

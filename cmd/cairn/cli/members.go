@@ -8,9 +8,9 @@ import (
 	"cairn/client"
 )
 
-// MemberClient returns a client that uses only one address.
-func (a *App) MemberClient(t *Target, address string, retryFor time.Duration) (*client.Client, error) {
-	return client.New(t.WithTLS(client.Config{Nodes: []string{address}, Fixed: true, RetryFor: retryFor, Token: t.Token}))
+// MemberClient returns a client that uses only one address. Call it after Connect.
+func (a *App) MemberClient(address string, retryFor time.Duration) (*client.Client, error) {
+	return client.New(a.Resolved.WithTLS(client.Config{Nodes: []string{address}, Fixed: true, RetryFor: retryFor, Token: a.Resolved.Token}))
 }
 
 // CheckLog returns an error if c's node has a different log ID. From this host, a member's advertised address may reach

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os/signal"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"github.com/go-json-experiment/json"
@@ -93,4 +94,16 @@ func StoppedRowText(r client.StoppedRow) string {
 		then = "; no further event is accepted for it"
 	}
 	return fmt.Sprintf("%s of %s, at position %s: %s%s", r.Key, r.Projection, words.Thousands(r.Position), r.Reason, then)
+}
+
+// PrintList prints a title and a comma-separated list on one line, followed by lines of advice. It prints nothing if
+// names is empty.
+func PrintList(w io.Writer, title string, names []string, advice ...string) {
+	if len(names) == 0 {
+		return
+	}
+	fmt.Fprintf(w, "%s: %s\n", title, words.Printable(strings.Join(names, ", ")))
+	for _, line := range advice {
+		fmt.Fprintln(w, line)
+	}
 }

@@ -71,6 +71,11 @@ func FractionOf(done, n uint64) float64 {
 // Stage shows the progress of an offline command.
 func (p *Progress) Stage(now offline.Progress) { p.Report(ProgressState{Progress: now}) }
 
+// Events shows the progress of a stage that is measured in events.
+func (p *Progress) Events(stage string, done, total uint64) {
+	p.Stage(offline.Progress{Stage: stage, Done: done, Total: total, Unit: "events"})
+}
+
 // Report shows progress. Rate and time left are those of the current stage.
 func (p *Progress) Report(w ProgressState) {
 	if !p.Shown && p.LineInterval == 0 {

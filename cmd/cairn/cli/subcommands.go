@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// AsParent configures cmd as a parent of subcommands. Run without a subcommand, it prints its help.
-func AsParent(cmd *cobra.Command) {
+// AsParent configures cmd as a parent of subcommands, and returns it. Run without a subcommand, it prints its help.
+func AsParent(cmd *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return nil
@@ -21,6 +21,8 @@ func AsParent(cmd *cobra.Command) {
 	}
 	cmd.DisableFlagsInUseLine = true
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+	cmd.AddCommand(subcommands...)
+	return cmd
 }
 
 // otherWords maps command names that users often guess to the commands to suggest instead.

@@ -105,11 +105,7 @@ func bench(a *cli.App, cmd *cobra.Command, f *benchFlags) error {
 		return err
 	}
 	defer c.Close()
-	t, err := a.Target()
-	if err != nil {
-		return err
-	}
-	servers, err := f.servers(&s, t)
+	servers, err := f.servers(&s, a.Resolved)
 	if err != nil {
 		return err
 	}
@@ -145,7 +141,7 @@ func bench(a *cli.App, cmd *cobra.Command, f *benchFlags) error {
 			return err
 		}
 		if s, err := c.Discover(ctx); err == nil { // the leader may have changed
-			if now, err := f.servers(&s, t); err == nil {
+			if now, err := f.servers(&s, a.Resolved); err == nil {
 				servers = now
 			}
 		}

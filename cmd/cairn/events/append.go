@@ -47,7 +47,7 @@ The cluster deduplicates the retry.`,
   cairn append photo-7 --type PhotoTaken --content-type image/png --data @photo.png
   cairn append account-43 --missing < opening-events.ndjson
   cairn append order-7 --type PaymentTimedOut --at 15m`,
-		Args: func(cmd *cobra.Command, args []string) error { return oneStream(cmd, args) },
+		Args: oneStream,
 		RunE: func(cmd *cobra.Command, args []string) error { return runAppend(a, cmd, args[0], &f) },
 	}
 	flags := cmd.Flags()

@@ -97,16 +97,10 @@ func printDeletion(w io.Writer, p *client.DeletionPlan) bool {
 		return false
 	}
 	fmt.Fprintf(w, "%s of stream %s, with %s of data\n", words.Counted(p.Events, "event"), words.Printable(p.Stream), words.Bytes(p.Bytes))
-	if len(p.Ending) > 0 {
-		fmt.Fprintf(w, "projections that lose the stream's row: %s\n", words.Printable(strings.Join(p.Ending, ", ")))
-	}
-	if len(p.Keeping) > 0 {
-		fmt.Fprintf(w, "projections that keep their totals: %s\n", words.Printable(strings.Join(p.Keeping, ", ")))
-	}
-	if len(p.Groups) > 0 {
-		fmt.Fprintf(w, "consumer groups that have not handled all of these events: %s\n", words.Printable(strings.Join(p.Groups, ", ")))
-		fmt.Fprintln(w, "  these events will not be delivered; to avoid that, let the groups finish first: see 'cairn group show'")
-	}
+	cli.PrintList(w, "projections that lose the stream's row", p.Ending)
+	cli.PrintList(w, "projections that keep their totals", p.Keeping)
+	cli.PrintList(w, "consumer groups that have not handled all of these events", p.Groups,
+		"  these events will not be delivered; to avoid that, let the groups finish first: see 'cairn group show'")
 	printNeeding(w, p.Processes)
 	return true
 }

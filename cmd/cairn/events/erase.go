@@ -213,18 +213,12 @@ func printPlan(w io.Writer, p *client.ErasurePlan, whole bool) bool {
 	if p.Erased > 0 {
 		fmt.Fprintf(w, "%s erased already\n", words.Plural(p.Erased, "event is", "events are"))
 	}
-	if len(p.Whole) > 0 {
-		fmt.Fprintf(w, "this includes all events of these streams: %s\n", words.Printable(strings.Join(p.Whole, ", ")))
-	}
+	cli.PrintList(w, "this includes all events of these streams", p.Whole)
 	fmt.Fprint(w, leftText(p, whole))
-	if len(p.Projections) > 0 {
-		fmt.Fprintf(w, "projections that are rebuilt without them: %s\n", words.Printable(strings.Join(p.Projections, ", ")))
-		fmt.Fprintln(w, "their rows will no longer reflect these events: sums and other values change")
-	}
-	if len(p.Groups) > 0 {
-		fmt.Fprintf(w, "consumer groups that have not handled all of these events: %s\n", words.Printable(strings.Join(p.Groups, ", ")))
-		fmt.Fprintln(w, "  their workers will skip these events or get them without data; to avoid that, let them finish first: see 'cairn group show'")
-	}
+	cli.PrintList(w, "projections that are rebuilt without them", p.Projections,
+		"their rows will no longer reflect these events: sums and other values change")
+	cli.PrintList(w, "consumer groups that have not handled all of these events", p.Groups,
+		"  their workers will skip these events or get them without data; to avoid that, let them finish first: see 'cairn group show'")
 	if row := p.Changed; row != nil {
 		fmt.Fprintf(w, "  for example %s of %s: now %s, afterwards %s\n", words.Printable(row.Key), words.Printable(row.Projection), words.Printable(string(row.Before)), words.Printable(string(row.After)))
 	}
@@ -237,31 +231,25 @@ func printPlan(w io.Writer, p *client.ErasurePlan, whole bool) bool {
 
 // leftText describes related data that an erasure does not cover, and how to erase it too. whole is the value of
 // --whole-streams.
-func leftText(p *client.ErasurePlan, whole bool) (text string) {
-	add := func(names []string, what, advice string) {
-		if len(names) > 0 {
-			text += fmt.Sprintf("%s: %s\n  %s\n", what, words.Printable(strings.Join(names, ", ")), advice)
-		}
-	}
+func leftText(p *client.ErasurePlan, whole bool) string {
+	var b strings.Builder
 	advice := "--whole-streams or --stream erases them, too"
 	if whole {
 		advice = "they appear to be shared with other people; 'cairn read' shows them, and --stream erases them anyway"
 	}
-	add(p.Mixed, "these streams also have other events or timers, which stay", advice)
-	add(p.Related, "these streams have other events with the same correlation id, and stay as they are",
-		"they may repeat the erased data, as AI agents often do; 'cairn read' shows them, and --stream erases them, too")
-	add(p.Tagged, "other events with these tags stay", "if a tag identifies the same person, --tag erases them, too")
+	cli.PrintList(&b, "these streams also have other events or timers, which stay", p.Mixed, "  "+advice)
+	cli.PrintList(&b, "these streams have other events with the same correlation id, and stay as they are", p.Related,
+		"  they may repeat the erased data, as AI agents often do; 'cairn read' shows them, and --stream erases them, too")
+	cli.PrintList(&b, "other events with these tags stay", p.Tagged, "  if a tag identifies the same person, --tag erases them, too")
 	if p.MoreLeft {
-		text += "more related data may remain: the search was cut short\n"
+		b.WriteString("more related data may remain: the search was cut short\n")
 	}
-	return text
+	return b.String()
 }
 
 // printIdentifying warns of remaining names that may identify a person.
 func printIdentifying(w io.Writer, names []string) {
-	if len(names) > 0 {
-		fmt.Fprintf(w, "names of streams, tags and ids stay, and these may identify a person: %s\n", words.Printable(strings.Join(names, ", ")))
-	}
+	cli.PrintList(w, "names of streams, tags and ids stay, and these may identify a person", names)
 }
 
 func listErasures(ctx context.Context, a *cli.App, c *client.Client) error {

@@ -33,18 +33,13 @@ is in the tree, "cause_position".`,
   cairn trace 0198c5b2-7f3a-7c11-9d0e-2f4b6a8c1e35 --full
   cairn trace order-7 --output json | jq 'select(.depth == 1)'`,
 		Args: cli.RangeArgs(1, 1, "one correlation id"),
-		RunE: func(cmd *cobra.Command, args []string) error { return trace(cmd.Context(), a, args[0]) },
+		RunE: a.Connected(func(ctx context.Context, c *client.Client, args []string) error { return trace(ctx, a, c, args[0]) }),
 	}
 	a.FullFlag(cmd)
 	return cmd
 }
 
-func trace(ctx context.Context, a *cli.App, id string) error {
-	c, _, err := a.Connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func trace(ctx context.Context, a *cli.App, c *client.Client, id string) error {
 	var events []event.Event
 	for e, err := range c.AllEvents(ctx, event.Filter{CorrelationID: id}, client.ReadOptions{}) {
 		if err != nil {
@@ -188,10 +183,7 @@ func (l *traceLine) writeJSON(w *bufio.Writer) error {
 	if l.parent != nil {
 		b = strconv.AppendUint(append(b, `,"cause_position":`...), l.parent.event.Position, 10)
 	}
-	_, err := w.Write(append(b, ','))
-	if err == nil {
-		// Drop the opening brace so that the event's fields continue the same object.
-		_, err = w.Write(append(event.AppendJSON(nil, l.event)[1:], '\n'))
-	}
+	b = append(append(b, ','), event.AppendJSON(nil, l.event)[1:]...) // the event's members, without its opening brace
+	_, err := w.Write(append(b, '\n'))
 	return err
 }

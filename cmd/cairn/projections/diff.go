@@ -30,10 +30,8 @@ By default, --from is before the first event and --to is now.`,
 		Example: `  cairn diff account-42 --from 2026-01-01
   cairn diff account-42 --from v3 --to v7
   cairn diff account-42 --projection account --from p812 --output json`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := s.parseArgs(cmd, args); err != nil {
-				return err
-			}
+		PreRunE: s.parseArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			var moments [2]client.StateOptions
 			for i, text := range []string{from, to} {
 				var err error

@@ -46,9 +46,7 @@ event.time.getHours('+02:00'). In YAML, quote strings that look like numbers: '0
   cairn projection status account
   cairn projection rows account --prefix account-4`,
 	}
-	cli.AsParent(cmd)
-	cmd.AddCommand(newProjectionApply(a), newProjectionTry(a), newProjectionTest(a), newProjectionList(a), newProjectionStatus(a), newProjectionDelete(a), newProjectionRows(a))
-	return cmd
+	return cli.AsParent(cmd, newProjectionApply(a), newProjectionTry(a), newProjectionTest(a), newProjectionList(a), newProjectionStatus(a), newProjectionDelete(a), newProjectionRows(a))
 }
 
 func newProjectionList(a *cli.App) *cobra.Command {

@@ -9,8 +9,8 @@ import (
 
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/definitions"
 	"cairn/cmd/cairn/words"
-	"cairn/feature/offline"
 	"cairn/fsm/projection/expr"
 )
 
@@ -54,11 +54,13 @@ func projectionApply(a *cli.App, cmd *cobra.Command, f *applyFlags) error {
 	// Parse all files first, so that a syntax error leaves every projection unchanged.
 	var all []definition
 	for _, file := range f.files {
-		list, err := readDefinitions(a, file)
+		list, err := a.ReadDefinitions(file)
 		if err != nil {
 			return err
 		}
-		all = append(all, list...)
+		for _, d := range list {
+			all = append(all, definition{Document: d})
+		}
 	}
 	ctx := cmd.Context()
 	c, _, err := a.Connect(ctx)
@@ -68,15 +70,15 @@ func projectionApply(a *cli.App, cmd *cobra.Command, f *applyFlags) error {
 	defer c.Close()
 	for i := range all {
 		d := &all[i]
-		before := newestOf(ctx, c, d.name).Engine
-		if d.defined, d.trial, err = c.ApplyProjection(ctx, d.name, d.json, f.force); err != nil {
-			return fmt.Errorf("%s: %w", d.source, err)
+		before := newestOf(ctx, c, d.Name).Engine
+		if d.defined, d.trial, err = c.ApplyProjection(ctx, d.Name, d.JSON, f.force); err != nil {
+			return fmt.Errorf("%s: %w", d.Source, err)
 		}
-		printTrial(a.Stderr, d.name, &d.trial)
-		now := newestOf(ctx, c, d.name)
-		a.PrintWarnings(d.name, now.Warnings)
+		printTrial(a.Stderr, d.Name, &d.trial)
+		now := newestOf(ctx, c, d.Name)
+		a.PrintWarnings(d.Name, now.Warnings)
 		if d.defined.Changed && before == inDoubles && now.Engine > before {
-			fmt.Fprintf(a.Stderr, "%s: switches from floating-point numbers to decimals; all rows are rebuilt in a new generation\n", words.Printable(d.name))
+			fmt.Fprintf(a.Stderr, "%s: switches from floating-point numbers to decimals; all rows are rebuilt in a new generation\n", words.Printable(d.Name))
 		}
 	}
 	for i := range all {
@@ -133,8 +135,8 @@ func printTrial(w io.Writer, name string, t *client.Trial) {
 func waitLive(ctx context.Context, a *cli.App, c *client.Client, d *definition) error {
 	bar := cli.NewProgress(a.Stderr)
 	defer bar.Clear()
-	return c.WaitLive(ctx, d.name, d.defined.Generation, func(p *client.Projection) {
-		bar.Stage(offline.Progress{Stage: "building " + words.Printable(d.name), Done: p.Position, Total: p.Head, Unit: "events"})
+	return c.WaitLive(ctx, d.Name, d.defined.Generation, func(p *client.Projection) {
+		bar.Events("building "+words.Printable(d.Name), p.Position, p.Head)
 	})
 }
 
@@ -149,25 +151,13 @@ func printApplied(a *cli.App, d *definition) error {
 		State      string       `json:"state"`
 		Changed    bool         `json:"changed"`
 		Trial      client.Trial `json:"trial,omitzero"`
-	}{d.name, d.defined.Generation, d.defined.State, d.defined.Changed, d.trial},
-		"%s %s: generation %d, %s\n", words.Printable(d.name), what, d.defined.Generation, d.defined.State)
+	}{d.Name, d.defined.Generation, d.defined.State, d.defined.Changed, d.trial},
+		"%s %s: generation %d, %s\n", words.Printable(d.Name), what, d.defined.Generation, d.defined.State)
 }
 
 // definition is one named document from a definitions file, with the result of applying it.
 type definition struct {
-	source  string // file name and document number, for error messages
-	name    string
-	json    []byte
+	definitions.Document
 	defined client.Defined
 	trial   client.Trial
-}
-
-// readDefinitions reads the documents of a file.
-func readDefinitions(a *cli.App, file string) ([]definition, error) {
-	named, err := a.ReadDefinitions(file)
-	list := make([]definition, len(named))
-	for i, d := range named {
-		list[i] = definition{source: d.Source, name: d.Name, json: d.JSON}
-	}
-	return list, err
 }

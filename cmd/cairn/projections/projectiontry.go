@@ -2,7 +2,6 @@ package projections
 
 import (
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -49,7 +48,7 @@ func projectionTry(a *cli.App, cmd *cobra.Command, f *tryFlags) error {
 	if f.file == "" {
 		return cli.Usagef(cmd, "name a file with --file")
 	}
-	list, err := readDefinitions(a, f.file)
+	list, err := a.ReadDefinitions(f.file)
 	if err != nil {
 		return err
 	}
@@ -65,18 +64,18 @@ func projectionTry(a *cli.App, cmd *cobra.Command, f *tryFlags) error {
 		return err
 	}
 	f.After = f.after.Position
-	rows, tried, err := c.TryProjection(cmd.Context(), list[0].json, f.TryOptions)
+	rows, tried, err := c.TryProjection(cmd.Context(), list[0].JSON, f.TryOptions)
 	if err != nil {
-		return fmt.Errorf("%s: %w", list[0].source, err)
+		return fmt.Errorf("%s: %w", list[0].Source, err)
 	}
-	if err := printTriedRows(a, &list[0], rows, &tried); err != nil || tried.Refusal == "" {
+	if err := printTriedRows(a, list[0].Name, rows, &tried); err != nil || tried.Refusal == "" {
 		return err
 	}
-	return fmt.Errorf("%s: 'cairn projection apply' would refuse the definition: %s", list[0].source, tried.Refusal)
+	return fmt.Errorf("%s: 'cairn projection apply' would refuse the definition: %s", list[0].Source, tried.Refusal)
 }
 
 // printTriedRows prints the rows that a definition would have.
-func printTriedRows(a *cli.App, d *definition, rows []client.Row, tried *client.Attempt) error {
+func printTriedRows(a *cli.App, name string, rows []client.Row, tried *client.Attempt) error {
 	if !a.Text() {
 		forms := make([]rowForm, len(rows))
 		for i := range rows {
@@ -94,20 +93,20 @@ func printTriedRows(a *cli.App, d *definition, rows []client.Row, tried *client.
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	printAttempt(a, d, tried)
+	printAttempt(a, name, tried)
 	return nil
 }
 
 // printAttempt prints the failures of a trial run and, if it stopped early, the position that it reached.
-func printAttempt(a *cli.App, d *definition, tried *client.Attempt) {
+func printAttempt(a *cli.App, name string, tried *client.Attempt) {
 	if tried.More {
 		fmt.Fprintln(a.Stderr, "there are more rows: see --limit and --prefix")
 	}
-	printTrial(a.Stderr, d.name, &tried.Trial)
+	printTrial(a.Stderr, name, &tried.Trial)
 	for _, e := range tried.Refusals {
-		fmt.Fprintf(a.Stderr, "%s: a guard would refuse the event at position %d of %s: %s\n", words.Printable(d.name), e.Position, words.Printable(e.Stream), words.Printable(e.Reason))
+		fmt.Fprintf(a.Stderr, "%s: a guard would refuse the event at position %d of %s: %s\n", words.Printable(name), e.Position, words.Printable(e.Stream), words.Printable(e.Reason))
 	}
 	if !tried.Complete {
-		fmt.Fprintf(a.Stderr, "%s: tried up to position %s, not to the end of the log: see --for\n", words.Printable(d.name), strconv.FormatUint(tried.Through, 10))
+		fmt.Fprintf(a.Stderr, "%s: tried up to position %d, not to the end of the log: see --for\n", words.Printable(name), tried.Through)
 	}
 }

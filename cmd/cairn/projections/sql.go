@@ -126,11 +126,7 @@ func ask(ctx context.Context, a *cli.App, q *sqlcache.Question, at cli.Position,
 	if err := at.CheckWithin(&q.Cluster); err != nil {
 		return err
 	}
-	to, err := a.Target()
-	if err != nil {
-		return err
-	}
-	if q.Token, err = lastingName(ctx, q.Client, to.Token); err != nil {
+	if q.Token, err = lastingName(ctx, q.Client, a.Resolved.Token); err != nil {
 		return err
 	}
 	slow := time.AfterFunc(2*time.Second, func() {

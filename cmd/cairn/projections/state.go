@@ -147,10 +147,8 @@ time is not final while new events could still receive that timestamp.`,
 		Example: `  cairn state account-42
   cairn state account-42 --at 2025-12-31
   cairn state account-42 --projection account --at-version 3`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := s.parseArgs(cmd, args); err != nil {
-				return err
-			}
+		PreRunE: s.parseArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			o, err := at.options(cmd)
 			if err != nil {
 				return err

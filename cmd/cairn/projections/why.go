@@ -30,24 +30,15 @@ Fields are identified by JSON pointers (RFC 6901).`,
 		Example: `  cairn why account-42
   cairn why account-42 --projection account
   cairn why account-42 --output json | jq 'select(.changes[].path == "/owner")'`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := s.parseArgs(cmd, args); err != nil {
-				return err
-			}
-			return why(cmd.Context(), a, &s)
-		},
+		PreRunE: s.parseArgs,
+		RunE:    a.Connected(func(ctx context.Context, c *client.Client, _ []string) error { return why(ctx, a, c, &s) }),
 	}
 	subjectFlag(cmd, &s)
 	a.FullFlag(cmd)
 	return cmd
 }
 
-func why(ctx context.Context, a *cli.App, s *subject) error {
-	c, _, err := a.Connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func why(ctx context.Context, a *cli.App, c *client.Client, s *subject) error {
 	// Read the current state first, because the history does not show whether the row exists or has stopped.
 	st, err := s.read(ctx, c, client.StateOptions{})
 	if s.projection != "" && client.IsNotFound(err) {

@@ -1,6 +1,7 @@
 package sqlcache
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"database/sql"
@@ -171,9 +172,7 @@ func removeUnused(ctx context.Context, path string) (done bool, err error) {
 	}
 	mode := ""
 	err = db.QueryRowContext(ctx, "PRAGMA journal_mode = DELETE").Scan(&mode)
-	if closed := db.Close(); err == nil {
-		err = closed
-	}
+	err = cmp.Or(err, db.Close())
 	if ctx.Err() != nil {
 		return false, ctx.Err()
 	}

@@ -125,17 +125,21 @@ func forgotten(ctx context.Context, path string) (through uint64) {
 
 // from applies the deletions and erasures to the named table.
 func (r *removals) from(ctx context.Context, tx *sql.Tx, name string) error {
-	err := eachPart(r.deleted, func(list string) error {
-		_, err := tx.ExecContext(ctx, "DELETE FROM "+name+" WHERE position IN ("+list+")")
-		return err
-	})
-	if err != nil {
+	if err := execAt(ctx, tx, "DELETE FROM "+name, r.deleted); err != nil {
 		return err
 	}
-	return eachPart(r.erased, func(list string) error {
-		_, err := tx.ExecContext(ctx, "UPDATE "+name+" SET data = NULL, meta = NULL, erased = 1 WHERE position IN ("+list+")")
-		return err
-	})
+	return execAt(ctx, tx, "UPDATE "+name+" SET data = NULL, meta = NULL, erased = 1", r.erased)
+}
+
+// execAt runs a statement for the events at the given positions, in batches that keep the statement short.
+func execAt(ctx context.Context, tx *sql.Tx, statement string, positions []uint64) error {
+	for part := range slices.Chunk(positions, 1000) {
+		list := strings.Trim(strings.ReplaceAll(fmt.Sprint(part), " ", ", "), "[]")
+		if _, err := tx.ExecContext(ctx, statement+" WHERE position IN ("+list+")"); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // noteForgotten records that all tables in the file have been purged through t.forgotten.
@@ -147,16 +151,6 @@ func (t *tables) noteForgotten(ctx context.Context) error {
 // namesOf returns the tables of events for which a condition holds.
 func namesOf(ctx context.Context, tx *sql.Tx, condition string, args ...any) ([]string, error) {
 	return mirror.QueryTexts(ctx, tx, "SELECT name FROM "+eventsKept+" WHERE "+condition, args...)
-}
-
-// eachPart calls f with batches of positions, each formatted as a SQL list.
-func eachPart(positions []uint64, f func(list string) error) error {
-	for part := range slices.Chunk(positions, 1000) {
-		if err := f(strings.Trim(strings.ReplaceAll(fmt.Sprint(part), " ", ", "), "[]")); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // removedSince returns the events erased or deleted between after and the query's position. For a new file, which has

@@ -13,11 +13,11 @@ type checker struct {
 	*program
 	conn     *sql.Conn
 	examples map[string]sql.NullString // cached example values, keyed by the query that searched for them
-	warnings []string
+	plan     *Plan                     // receives the warnings
 }
 
 func (c *checker) warn(format string, args ...any) {
-	c.warnings = append(c.warnings, fmt.Sprintf(format, args...))
+	c.plan.warn(fmt.Sprintf(format, args...))
 }
 
 func (c *checker) check(ctx context.Context, in *instruction) error {

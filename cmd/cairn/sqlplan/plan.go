@@ -60,14 +60,11 @@ func Make(ctx context.Context, conn *sql.Conn, query string, tables []Table) (Pl
 	if err != nil {
 		return Plan{}, err
 	}
-	c := checker{program: p, conn: conn, examples: make(map[string]sql.NullString)}
+	c := checker{program: p, conn: conn, plan: &plan, examples: make(map[string]sql.NullString)}
 	for _, in := range p.all {
 		if err := c.check(ctx, in); err != nil {
 			return Plan{}, err
 		}
-	}
-	for _, warning := range c.warnings {
-		plan.warn(warning)
 	}
 	times := collator{conn: conn, empty: empty, tables: copies, scanned: make(map[string]times)}
 	if err := times.collate(ctx, &plan); err != nil {

@@ -158,16 +158,12 @@ func fileNodes(ctx context.Context, a *cli.App) ([]backup.Node, error) {
 		return nil, err
 	}
 	defer c.Close()
-	t, err := a.Target()
-	if err != nil {
-		return nil, err
-	}
 	var addresses []string
 	if !a.Pin {
-		addresses = reachable(ctx, a, t, &cluster)
+		addresses = reachable(ctx, a, &cluster)
 	}
 	if len(addresses) == 0 { // the members can't be reached at the addresses that they advertise
-		addresses = t.Nodes
+		addresses = a.Resolved.Nodes
 	}
 	var nodes []backup.Node
 	for _, address := range addresses {
@@ -185,14 +181,14 @@ const memberTimeout = 2 * time.Second
 
 // reachable returns the advertised addresses of the live members that respond. The leader is last, because it is the
 // busiest.
-func reachable(ctx context.Context, a *cli.App, t *cli.Target, cluster *client.Cluster) (addresses []string) {
+func reachable(ctx context.Context, a *cli.App, cluster *client.Cluster) (addresses []string) {
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	responds := parallel.Map(cluster.Members, func(m client.Member) bool {
 		if !m.Alive || m.HTTP == "" {
 			return false
 		}
-		c, err := a.MemberClient(t, m.HTTP, -1)
+		c, err := a.MemberClient(m.HTTP, -1)
 		if err != nil {
 			return false
 		}

@@ -125,9 +125,7 @@ func rehearse(ctx context.Context, a *cli.App, o *backup.RestoreOptions, place, 
 	bar := cli.NewProgress(a.Stderr)
 	defer bar.Clear()
 	o.FS, o.Data, o.Now = eventlog.Disk, temp, time.Now
-	o.Progress = func(step string, position, last uint64) {
-		bar.Stage(offline.Progress{Stage: step, Done: position, Total: last, Unit: "events"})
-	}
+	o.Progress = bar.Events
 	return backup.Check(ctx, *o)
 }
 

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -39,21 +40,19 @@ The exit code is 1 if any part is corrupt.`,
 
 func dump(a *cli.App, path string, from uint64) error {
 	w := bufio.NewWriterSize(a.Stdout, 64<<10)
-	show := dumpJSON(a, w)
+	show := dumpJSON(w)
 	if a.Text() {
 		show = dumpText(a, w)
 	}
 	damaged, err := offline.Dump(eventlog.Disk, path, from, show)
-	if ferr := w.Flush(); err == nil {
-		err = ferr
-	}
+	err = cmp.Or(err, w.Flush())
 	if err == nil && damaged {
 		err = errors.New("the file is corrupt; 'cairn check' suggests a remedy")
 	}
 	return err
 }
 
-func dumpJSON(a *cli.App, w *bufio.Writer) func(*offline.Part) error {
+func dumpJSON(w *bufio.Writer) func(*offline.Part) error {
 	e := json.NewEncoder(w)
 	e.SetEscapeHTML(false)
 	return func(p *offline.Part) error { return e.Encode(p) }

@@ -118,7 +118,8 @@ func openArchived(ctx context.Context, location, name string) (one archivedLog, 
 // printCopies lists archives that hold diverging histories of the node's log, and returns an error asking the user to
 // choose one.
 func printCopies(a *cli.App, found []archivedLog) error {
-	t := archiveTable(a.Stderr)
+	t := cli.NewTable(a.Stderr, "LAST EVENT", "POSITION", "ARCHIVE")
+	t.Limit = 0
 	for _, one := range found {
 		t.Row(one.Taken, cli.Amount(words.Thousands(one.Position)), one.location)
 	}

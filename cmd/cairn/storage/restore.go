@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -19,7 +18,6 @@ import (
 	"cairn/event"
 	"cairn/feature/archive"
 	"cairn/feature/backup"
-	"cairn/feature/offline"
 	"cairn/internal/day"
 	eventlog "cairn/log"
 )
@@ -141,9 +139,7 @@ func restore(ctx context.Context, a *cli.App, o backup.RestoreOptions, log strin
 	bar := cli.NewProgress(a.Stderr)
 	o.FS, o.Now = eventlog.Disk, time.Now
 	bar.LineInterval = progressLines
-	o.Progress = func(step string, position, last uint64) {
-		bar.Stage(offline.Progress{Stage: step, Done: position, Total: last, Unit: "events"})
-	}
+	o.Progress = bar.Events
 	o.Announce = func(p backup.Plan) {
 		if text := planText(p); text != "" {
 			bar.Printf("%s", text)
@@ -228,13 +224,6 @@ func archiveNote(service bool, place string, o *backup.RestoreOptions) string {
 	return fmt.Sprintf("if this replaces the old cluster, give all nodes '-archive %s'\n", words.Printable(words.ShellQuote(place)))
 }
 
-// archiveTable returns a table of archives, from which the user must choose.
-func archiveTable(w io.Writer) *cli.Table {
-	t := cli.NewTable(w, "LAST EVENT", "POSITION", "ARCHIVE")
-	t.Limit = 0
-	return t
-}
-
 // printLogs lists the logs of an archive if err reports that the user must choose one. It returns other errors
 // unchanged.
 func printLogs(a *cli.App, err error) error {
@@ -249,17 +238,9 @@ func printLogs(a *cli.App, err error) error {
 		if n := len(log.Ancestors); n > 0 {
 			from = fmt.Sprintf("%d@%s", log.Ancestors[n-1].Position, log.Ancestors[n-1].Log)
 		}
-		t.Row(secondText(log.Began), secondText(log.Time), secondText(log.Alive), cli.Amount(words.Thousands(log.Position)), from, "--log "+log.Name)
+		t.Row(words.Time(log.Began), words.Time(log.Time), words.Time(log.Alive), cli.Amount(words.Thousands(log.Position)), from, "--log "+log.Name)
 	}
 	return errors.Join(t.Flush(), fmt.Errorf("%s: %s. Choose a log with --log", several.Place, several.Reason))
-}
-
-// secondText formats a time with second precision, or returns "-" for the zero time.
-func secondText(at time.Time) string {
-	if at.IsZero() {
-		return "-"
-	}
-	return at.UTC().Format(time.RFC3339)
 }
 
 // restoreNotes describes the caveats of a completed restore, such as missing events or erased data that has reappeared.

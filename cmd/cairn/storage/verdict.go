@@ -271,13 +271,7 @@ func listed(names []string) string { return words.Printable(strings.Join(names, 
 // printVerdict prints the verdict. The returned error sets the exit code.
 func printVerdict(a *cli.App, v *verdict) error {
 	v.Sound = len(v.Findings)+len(v.Unproved) == 0
-	var err error
-	if a.Text() {
-		_, err = a.Stdout.Write([]byte(v.text()))
-	} else {
-		err = a.PrintJSON(v)
-	}
-	switch {
+	switch err := a.Print(v, "%s", v.text()); {
 	case err != nil:
 		return err
 	case len(v.Findings) > 0:

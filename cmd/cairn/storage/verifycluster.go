@@ -19,7 +19,6 @@ import (
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/words"
 	"cairn/event"
-	"cairn/feature/offline"
 	"cairn/internal/parallel"
 	"cairn/proof"
 )
@@ -105,14 +104,10 @@ func verifyCluster(ctx context.Context, a *cli.App, v *verdict, f *verifyFlags) 
 // askNodes asks every live member for a signed tree head of the same size. With --pin it asks the given addresses
 // instead, and identifies the members by their signing keys.
 func askNodes(ctx context.Context, a *cli.App, cluster *client.Cluster, size uint64) ([]*nodeHead, error) {
-	t, err := a.Target()
-	if err != nil {
-		return nil, err
-	}
 	members := cluster.Members
 	if a.Pin {
 		members = nil
-		for _, node := range t.Nodes {
+		for _, node := range a.Resolved.Nodes {
 			members = append(members, client.Member{ID: node, HTTP: node, Alive: true})
 		}
 	}
@@ -122,7 +117,7 @@ func askNodes(ctx context.Context, a *cli.App, cluster *client.Cluster, size uin
 		if !m.Alive || address == "" {
 			continue
 		}
-		c, err := a.MemberClient(t, address, a.Timeout)
+		c, err := a.MemberClient(address, a.Timeout)
 		if err != nil {
 			return all, err
 		}
@@ -134,7 +129,7 @@ func askNodes(ctx context.Context, a *cli.App, cluster *client.Cluster, size uin
 	for i, err := range parallel.Map(all, func(w *nodeHead) error { return w.ask(ctx, cluster, size) }) {
 		all[i].err = err
 	}
-	if !t.Explicit && a.Pin { // not every default address has a node
+	if !a.Resolved.Explicit && a.Pin { // not every default address has a node
 		all = slices.DeleteFunc(all, func(w *nodeHead) bool { return errors.As(w.err, new(*client.UnavailableError)) })
 	}
 	return all, nil
@@ -315,7 +310,7 @@ func verifyHeaders(ctx context.Context, a *cli.App, v *verdict, w *nodeHead) err
 				return err
 			}
 		}
-		bar.Stage(offline.Progress{Stage: "reading events", Done: tree.Size(), Total: w.head.Size, Unit: "events"})
+		bar.Events("reading events", tree.Size(), w.head.Size)
 	}
 	got, err := tree.Head()
 	if err != nil {

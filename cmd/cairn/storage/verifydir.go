@@ -107,7 +107,7 @@ func verifyEvents(ctx context.Context, a *cli.App, v *verdict, logID string, las
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			bar.Stage(offline.Progress{Stage: "reading events", Done: tree.Size(), Total: last, Unit: "events"})
+			bar.Events("reading events", tree.Size(), last)
 		}
 	}
 	head, err := tree.Head()

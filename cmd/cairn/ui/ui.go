@@ -34,18 +34,13 @@ The URL contains a secret. Anyone on this machine who knows it has your token's 
   cairn ui --context prod
   cairn ui --no-browser    # only print the address`,
 		Args: cli.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return ui(cmd.Context(), a, noBrowser) },
+		RunE: a.Connected(func(ctx context.Context, c *client.Client, _ []string) error { return ui(ctx, a, c, noBrowser) }),
 	}
 	cmd.Flags().BoolVar(&noBrowser, "no-browser", false, "only print the address")
 	return cmd
 }
 
-func ui(ctx context.Context, a *cli.App, noBrowser bool) error {
-	c, _, err := a.Connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func ui(ctx context.Context, a *cli.App, c *client.Client, noBrowser bool) error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err

@@ -25,10 +25,8 @@ application that uses client.Work, or the command 'cairn work' or 'cairn group p
   cairn work mailer -- ./send.sh
   cairn group show mailer`,
 	}
-	cli.AsParent(cmd)
-	cmd.AddCommand(newGroupPut(a), newGroupList(a), newGroupShow(a), newGroupPause(a), newGroupResume(a), newGroupSeek(a), newGroupDelete(a),
+	return cli.AsParent(cmd, newGroupPut(a), newGroupList(a), newGroupShow(a), newGroupPause(a), newGroupResume(a), newGroupSeek(a), newGroupDelete(a),
 		newGroupParked(a), newGroupRetry(a), newGroupDrop(a), newGroupPush(a))
-	return cmd
 }
 
 var oneGroup = cli.ExactArgs(1, "the name of one group; 'cairn group list' lists them")
@@ -76,7 +74,7 @@ func groupList(ctx context.Context, a *cli.App, c *client.Client, _ []string) er
 		if g.Parked > 0 {
 			parked.Style = cli.Red
 		}
-		t.Add(&g, cli.Styled(g.Name, cli.Cyan), state, atMost(g.UnderWay), atMost(g.Waiting), parked, cli.Styled(oldestOf(&g), cli.Dim))
+		t.Add(&g, cli.Styled(g.Name, cli.Cyan), state, atMost(g.UnderWay), atMost(g.Waiting), parked, cli.Styled(words.Time(g.Oldest), cli.Dim))
 	})
 	for i := range warned {
 		a.PrintWarnings(warned[i].Name, warned[i].Warnings)
@@ -102,13 +100,6 @@ func atMost(n int) cli.Amount {
 		return cli.Amount(words.Thousands(countedTo) + "+")
 	}
 	return cli.Amount(words.Thousands(n))
-}
-
-func oldestOf(g *client.Group) string {
-	if g.Oldest.IsZero() {
-		return "-"
-	}
-	return g.Oldest.UTC().Format(time.RFC3339)
 }
 
 func newGroupShow(a *cli.App) *cobra.Command {
@@ -162,7 +153,7 @@ func groupText(g *client.Group) string {
 	}
 	s += fmt.Sprintf("%s in flight, %s waiting, %s parked", atMost(g.UnderWay), atMost(g.Waiting), atMost(g.Parked))
 	if !g.Oldest.IsZero() {
-		s += ", the oldest from " + oldestOf(g)
+		s += ", the oldest from " + words.Time(g.Oldest)
 	}
 	s += fmt.Sprintf("\nevents after position %d that match %s; delivered up to %d\n", g.After, words.Printable(string(g.Match)), g.Cursor)
 	return s + optionsText(&g.GroupDefinition)
@@ -259,11 +250,10 @@ func groupSeek(a *cli.App, cmd *cobra.Command, args []string, f *seekFlags) erro
 	}
 	var from time.Time
 	if f.time != "" {
-		at, err := cli.ParseTime(cmd, "from-time", f.time, day.Begin)
-		if err != nil {
+		var err error
+		if from, err = cli.ParseTime(cmd, "from-time", f.time, day.Begin); err != nil {
 			return err
 		}
-		from = at
 	}
 	c, _, err := a.Connect(cmd.Context()) // no overall deadline, because workers may need longer than --timeout
 	if err != nil {

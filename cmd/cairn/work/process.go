@@ -29,9 +29,7 @@ with package process of the Go client, or 'process' in the TypeScript and Python
 		Example: `  cairn process list fulfil
   cairn process retry fulfil order:71`,
 	}
-	cli.AsParent(cmd)
-	cmd.AddCommand(newProcessList(a), newProcessWake(a), newProcessCancel(a), newProcessEnd(a), newProcessRetry(a), newProcessDefine(a), newProcessTest())
-	return cmd
+	return cli.AsParent(cmd, newProcessList(a), newProcessWake(a), newProcessCancel(a), newProcessEnd(a), newProcessRetry(a), newProcessDefine(a), newProcessTest())
 }
 
 func newProcessDefine(a *cli.App) *cobra.Command {

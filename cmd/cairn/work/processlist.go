@@ -41,13 +41,7 @@ Without a name, list the processes that require manual intervention, across all 
 	}
 	cmd.Flags().BoolVar(&onlyParked, "parked", false, "only processes that require manual intervention")
 	a.FullFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		ctx := cmd.Context()
-		c, _, err := a.Connect(ctx) // no overall deadline, because the list may be very long
-		if err != nil {
-			return err
-		}
-		defer c.Close()
+	cmd.RunE = a.Connected(func(ctx context.Context, c *client.Client, args []string) error {
 		l, err := newProcessLister(ctx, c)
 		if err != nil {
 			return err
@@ -63,7 +57,7 @@ Without a name, list the processes that require manual intervention, across all 
 		}
 		t := a.NewTable(namedProcessTitles()[1:]...)
 		return cli.AddAll(t, all, func(f *processForm) { t.Add(f, f.cells()...) })
-	}
+	})
 	return cmd
 }
 
@@ -102,7 +96,7 @@ func newProcessLister(ctx context.Context, c *client.Client) (*processLister, er
 }
 
 func unlessForbidden(err error) error {
-	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeForbidden {
+	if cli.IsForbidden(err) {
 		return nil
 	}
 	return err

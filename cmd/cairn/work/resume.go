@@ -1,6 +1,7 @@
 package work
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -81,9 +82,7 @@ func listRepeating(ctx context.Context, c *client.Client, notes io.Writer, t *cl
 			others++
 		}
 	}
-	if flushed := t.Flush(); err == nil {
-		err = flushed
-	}
+	err = cmp.Or(err, t.Flush())
 	if held {
 		fmt.Fprintf(notes, "processes that resume immediately, because they are running or overdue: %s; others that have not ended: %s\n", words.Thousands(going), words.Thousands(others))
 		fmt.Fprint(notes, `the log has no record of what processes did after its end, so each repeats everything after its last recorded step:

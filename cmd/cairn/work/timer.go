@@ -27,9 +27,8 @@ finished timer is rejected with already-settled.`,
 		Example: `  cairn append order-7 --type PaymentTimedOut --at 15m
   cairn timer list`,
 	}
-	cli.AsParent(cmd)
 	one := cli.ExactArgs(1, "the id of one timer; 'cairn timer list' lists them")
-	cmd.AddCommand(&cobra.Command{
+	return cli.AsParent(cmd, &cobra.Command{
 		Use:     "list",
 		Short:   "List pending timers",
 		Long:    "List pending timers, earliest first.",
@@ -52,7 +51,6 @@ process instead wakes the process immediately, as if its deadline had passed.`,
 		Args:    one,
 		RunE:    onTimer(a, (*client.Client).CancelTimer),
 	})
-	return cmd
 }
 
 func timerList(ctx context.Context, a *cli.App, c *client.Client, _ []string) error {
