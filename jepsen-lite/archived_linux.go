@@ -2,19 +2,19 @@ package main
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"cairn/client"
 	"cairn/feature/archive"
 	"cairn/internal/sleep"
 	"cairn/jepsen-lite/history"
+	"cairn/jepsen-lite/workload"
 	eventlog "cairn/log"
 )
 
@@ -30,15 +30,10 @@ func (e *trial) archiveDir() string {
 }
 
 // awaitArchive waits until the nodes report that the archive has caught up, and returns the log ID.
-func (e *trial) awaitArchive(ctx context.Context) (log string, err error) {
+func (e *trial) awaitArchive(ctx context.Context, c *client.Client) (log string, err error) {
 	if e.archiveDir() == "" {
 		return "", nil
 	}
-	c, err := e.anybody()
-	if err != nil {
-		return "", err
-	}
-	defer c.Close()
 	ctx, cancel := e.others.patience(ctx, archiveTime)
 	defer cancel()
 	for begun := time.Now(); ; {
@@ -72,16 +67,11 @@ func (e *trial) archived(ctx context.Context, log string, node *history.Node) er
 	}
 	for i, base := range d.Finished {
 		name := eventlog.SegmentName(base)
-		f, err := d.Open(d.PathJoin(d.Path(), "log", name))
+		segment, err := workload.HashSegment(d, d.PathJoin(d.Path(), "log", name), math.MaxInt64)
 		if err != nil {
 			return err
 		}
-		hash := sha256.New()
-		size, err := io.Copy(hash, f)
-		if err != nil {
-			return err
-		}
-		if i >= len(node.Segments) || node.Segments[i].Name != name || i < len(node.Segments)-1 && (node.Segments[i].Size != size || node.Segments[i].Sum != hex.EncodeToString(hash.Sum(nil))) {
+		if i >= len(node.Segments) || node.Segments[i].Name != name || i < len(node.Segments)-1 && node.Segments[i] != segment {
 			return fmt.Errorf("archived segment %s differs from the copy on %s", name, node.Name)
 		}
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"maps"
 	"net/http"
@@ -10,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"cairn/internal/sleep"
 	"cairn/jepsen-lite/lab"
 )
 
@@ -27,8 +25,7 @@ func measured() map[string]string {
 // counters adds up the metrics of nodes over all their starts. What a process counted in its last
 // second is lost.
 type counters struct {
-	cancel context.CancelFunc
-	done   sync.WaitGroup
+	stop func()
 
 	mu    sync.Mutex
 	total map[int]map[string]int64 // by node and name; under mu
@@ -36,21 +33,15 @@ type counters struct {
 }
 
 func watchCounters(l *lab.Lab) *counters {
-	ctx, cancel := context.WithCancel(context.Background())
-	c := &counters{cancel: cancel, total: map[int]map[string]int64{}, seen: map[int]map[string]int64{}}
-	c.done.Go(func() {
-		for sleep.For(ctx, time.Second) == nil {
-			for _, n := range l.Nodes() {
-				c.look(ctx, n)
+	c := &counters{total: map[int]map[string]int64{}, seen: map[int]map[string]int64{}}
+	c.stop = repeat(time.Second, func(ctx context.Context) {
+		for _, n := range l.Nodes() {
+			if now, err := measure(ctx, n); err == nil { // the node may be down
+				c.add(n.Number(), now)
 			}
 		}
 	})
 	return c
-}
-
-func (c *counters) stop() {
-	c.cancel()
-	c.done.Wait()
 }
 
 // of returns the sums of a node.
@@ -60,32 +51,16 @@ func (c *counters) of(node int) map[string]int64 {
 	return maps.Clone(c.total[node])
 }
 
-// look reads the counters of a node, if it responds.
-func (c *counters) look(ctx context.Context, n *lab.Node) {
-	if now, err := measure(ctx, n); err == nil {
-		c.add(n.Number(), now)
-	}
-}
-
 // measure reads the counters of a node's present process.
 func measure(ctx context.Context, n *lab.Node) (map[string]int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, n.URL()+"/metrics", nil)
+	text, err := n.Endpoint().Get(ctx, &http.Client{Timeout: time.Second}, "/metrics")
 	if err != nil {
 		return nil, err
 	}
-	request.Header.Set("Authorization", "Bearer "+n.Token())
-	answer, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	defer answer.Body.Close()
 	now := map[string]int64{}
 	names := measured()
-	lines := bufio.NewScanner(answer.Body)
-	for lines.Scan() {
-		metric, value, _ := strings.Cut(lines.Text(), " ")
+	for line := range strings.SplitSeq(string(text), "\n") {
+		metric, value, _ := strings.Cut(line, " ")
 		if name, ok := names[metric]; ok {
 			v, err := strconv.ParseFloat(value, 64)
 			if err != nil {
@@ -94,7 +69,7 @@ func measure(ctx context.Context, n *lab.Node) (map[string]int64, error) {
 			now[name] = int64(v)
 		}
 	}
-	return now, lines.Err()
+	return now, nil
 }
 
 func (c *counters) add(node int, now map[string]int64) {

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"cairn/client"
 	"cairn/internal/sleep"
 	"cairn/jepsen-lite/lab"
 	"cairn/jepsen-lite/workload"
@@ -22,15 +23,10 @@ const looking = 5 * time.Second
 
 // awaitRemoved waits until a new leader finds no deletion to release, and all nodes have removed the data of those that are released. It
 // returns the position of the last release. From then on the files of all nodes are the same.
-func (e *trial) awaitRemoved(ctx context.Context) (released uint64, err error) {
+func (e *trial) awaitRemoved(ctx context.Context, c *client.Client) (released uint64, err error) {
 	if !slices.Contains(e.workloads, workload.Deletion) && !slices.Contains(e.workloads, workload.Reuse) {
 		return 0, nil
 	}
-	c, err := e.anybody()
-	if err != nil {
-		return 0, err
-	}
-	defer c.Close()
 	ctx, cancel := e.others.patience(ctx, eraseTime)
 	defer cancel()
 	var failed error
@@ -56,7 +52,7 @@ func (e *trial) removed(released uint64) error {
 	for _, n := range e.lab.Nodes() {
 		through, err := removedThrough(n)
 		if err == nil && through < released {
-			err = fmt.Errorf("%s has removed data up to position %d of %d", nodeName(n), through, released)
+			err = fmt.Errorf("%s has removed data up to position %d of %d", n.Name(), through, released)
 		}
 		if err != nil {
 			return err

@@ -3,15 +3,10 @@ package main
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -41,21 +36,23 @@ func (e *trial) conclude(ctx context.Context, length, healed time.Duration) (*hi
 		ctx, cancel = context.WithTimeout(ctx, lostTime)
 		defer cancel()
 	}
-	if err := e.awaitErased(ctx); err != nil {
-		e.found(fmt.Errorf("after healing all faults: %w", err))
-	}
-	released, err := e.awaitRemoved(ctx)
+	c, err := lab.Connect(client.Config{}, e.lab.Nodes()...)
 	if err != nil {
-		e.found(fmt.Errorf("after healing all faults: %w", err))
+		return nil, err
 	}
-	position, projections, workDone, err := e.awaitIdle(ctx)
-	if err != nil {
-		e.found(fmt.Errorf("after healing all faults: %w", err))
+	defer c.Close()
+	settled := func(err error) {
+		if err != nil {
+			e.found(fmt.Errorf("after healing all faults: %w", err))
+		}
 	}
-	archived, err := e.awaitArchive(ctx)
-	if err != nil {
-		e.found(fmt.Errorf("after healing all faults: %w", err))
-	}
+	settled(e.awaitErased(ctx, c))
+	released, err := e.awaitRemoved(ctx, c)
+	settled(err)
+	position, projections, workDone, err := e.awaitIdle(ctx, c)
+	settled(err)
+	archived, err := e.awaitArchive(ctx, c)
+	settled(err)
 	var restoring errgroup.Group // runs concurrently with the reads below
 	if archived != "" {
 		restoring.Go(func() error { return e.restoreAll(ctx, archived, position) })
@@ -74,18 +71,18 @@ func (e *trial) conclude(ctx context.Context, length, healed time.Duration) (*hi
 		last, err := readBack(ctx, n, projections, position)
 		if err != nil {
 			stop[n] = n.Dump // a goroutine dump may show where the node is blocked
-			e.found(fmt.Errorf("read everything back from %s: %w", nodeName(n), err))
+			e.found(fmt.Errorf("read everything back from %s: %w", n.Name(), err))
 		}
-		last.Name = nodeName(n)
+		last.Name = n.Name()
 		begun := time.Now()
 		looking, err := newLook(last.Events, released)
 		if err != nil {
 			return nil, errors.Join(err, restoring.Wait())
 		}
 		if err = looking.answers(ctx, n, projections); err != nil {
-			e.found(fmt.Errorf("search the responses of %s for erased data: %w", nodeName(n), err))
+			e.found(fmt.Errorf("search the responses of %s for erased data: %w", n.Name(), err))
 		}
-		e.logger.Info("searched all responses for erased data", "node", nodeName(n), "events", len(looking.erased), "took", time.Since(begun).Round(time.Millisecond))
+		e.logger.Info("searched all responses for erased data", "node", n.Name(), "events", len(looking.erased), "took", time.Since(begun).Round(time.Millisecond))
 		looks = append(looks, looking)
 		h.Nodes = append(h.Nodes, last)
 	}
@@ -102,7 +99,7 @@ func (e *trial) conclude(ctx context.Context, length, healed time.Duration) (*hi
 			e.found(err)
 		}
 		if err := looks[i].files(n.Command().Data); err != nil {
-			e.found(fmt.Errorf("search the files of %s for erased data: %w", nodeName(n), err))
+			e.found(fmt.Errorf("search the files of %s for erased data: %w", n.Name(), err))
 		}
 		h.Nodes[i].Traces = looks[i].found
 	}
@@ -132,27 +129,13 @@ func (e *trial) conclude(ctx context.Context, length, healed time.Duration) (*hi
 
 // awaitIdle waits until all projections are built and no event is waiting for a worker. It returns the last log
 // position and the projection names.
-func (e *trial) awaitIdle(ctx context.Context) (position uint64, projections []string, workDone bool, err error) {
-	c, err := e.anybody()
-	if err != nil {
-		return 0, nil, false, err
-	}
-	defer c.Close()
+func (e *trial) awaitIdle(ctx context.Context, c *client.Client) (position uint64, projections []string, workDone bool, err error) {
 	waiting, cancel := e.others.patience(ctx, buildTime)
 	projections, unbuilt := workload.AwaitLive(waiting, c)
 	workDone, unfinished := workload.FinishWork(waiting, c)
 	cancel()
 	position, _, err = c.Position(ctx)
 	return position, projections, workDone, errors.Join(unbuilt, unfinished, err)
-}
-
-// anybody returns a client that uses any node.
-func (e *trial) anybody() (*client.Client, error) {
-	var urls []string
-	for _, n := range e.lab.Nodes() {
-		urls = append(urls, n.URL())
-	}
-	return client.New(client.Config{Nodes: urls, Token: e.lab.Token(), Fixed: true, RetryFor: 30 * time.Second})
 }
 
 // readBack returns all of one node's data as of a position.
@@ -162,7 +145,7 @@ func readBack(ctx context.Context, n *lab.Node, projections []string, position u
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTime)
 	defer cancel()
-	c, err := client.New(client.Config{Nodes: []string{n.URL()}, Token: n.Token(), Fixed: true, AttemptTimeout: 20 * time.Second})
+	c, err := lab.Connect(client.Config{AttemptTimeout: 20 * time.Second}, n)
 	if err != nil {
 		return history.Node{}, err
 	}
@@ -172,63 +155,25 @@ func readBack(ctx context.Context, n *lab.Node, projections []string, position u
 
 // segments records each node's segment files and the deleted events in them. Nodes may have preallocated different
 // lengths for the last segment, so it is hashed only up to the shortest length.
-func (e *trial) segments(nodes []history.Node) error {
-	folders := make([]string, len(nodes))
-	shortest := map[string]int64{} // length of the last segment, by name
+func (e *trial) segments(nodes []history.Node) (err error) {
+	paths := make([]string, len(nodes)) // of the last segments
+	shortest := map[string]int64{}      // length of the last segment, by name
 	for i, n := range e.lab.Nodes() {
-		current, err := os.ReadFile(filepath.Join(n.Command().Data, "logs/main/CURRENT"))
-		if err != nil {
+		if paths[i], err = workload.ReadSegments(&nodes[i], eventlog.Disk, n.Command().Data); err != nil {
 			return err
 		}
-		generation, _, _ := strings.Cut(strings.TrimSpace(string(current)), " ")
-		folders[i] = filepath.Join(n.Command().Data, "logs/main", generation, "log")
-		names, err := filepath.Glob(filepath.Join(folders[i], "*.seg"))
-		if err != nil || len(names) == 0 {
-			return errors.Join(fmt.Errorf("%s has no segments", nodes[i].Name), err)
-		}
-		slices.Sort(names)
-		if err := workload.AddDeleted(&nodes[i], eventlog.Disk, names); err != nil {
-			return err
-		}
-		for _, name := range names {
-			stat, err := eventlog.Disk.Stat(name) // reports the uncompressed size
-			if err != nil {
-				return err
-			}
-			nodes[i].Segments = append(nodes[i].Segments, history.Segment{Name: filepath.Base(name), Size: stat.Size()})
-		}
-		last := nodes[i].Segments[len(names)-1]
+		last := nodes[i].Segments[len(nodes[i].Segments)-1]
 		if known, ok := shortest[last.Name]; !ok || last.Size < known {
 			shortest[last.Name] = last.Size
 		}
 	}
 	for i := range nodes {
-		for k := range nodes[i].Segments {
-			s := &nodes[i].Segments[k]
-			if size, ok := shortest[s.Name]; ok && k == len(nodes[i].Segments)-1 {
-				s.Size = size
-			}
-			var err error
-			if s.Sum, err = sum(filepath.Join(folders[i], s.Name), s.Size); err != nil {
-				return err
-			}
+		last := &nodes[i].Segments[len(nodes[i].Segments)-1]
+		if *last, err = workload.HashSegment(eventlog.Disk, paths[i], shortest[last.Name]); err != nil {
+			return err
 		}
 	}
 	return nil
-}
-
-// sum returns the SHA-256 of the first size bytes of a file.
-func sum(file string, size int64) (string, error) {
-	f, err := eventlog.Disk.Open(file)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	hash := sha256.New()
-	if _, err := io.CopyN(hash, f, size); err != nil {
-		return "", err
-	}
-	return hex.EncodeToString(hash.Sum(nil)), nil
 }
 
 // ends records how the node processes exited, and how many handler panics they logged.

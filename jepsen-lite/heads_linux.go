@@ -4,11 +4,9 @@ import (
 	"context"
 	"encoding/hex"
 	"slices"
-	"sync"
 	"time"
 
 	"cairn/client"
-	"cairn/internal/sleep"
 	"cairn/jepsen-lite/history"
 	"cairn/jepsen-lite/lab"
 	"cairn/proof"
@@ -16,29 +14,19 @@ import (
 
 // heads collects the signed tree heads of the nodes during the run.
 type heads struct {
-	cancel context.CancelFunc
-	done   sync.WaitGroup
-
+	stop func()
 	seen []history.Head // owned by the goroutine until it has ended
 }
 
 func watchHeads(l *lab.Lab) *heads {
-	ctx, cancel := context.WithCancel(context.Background())
-	h := &heads{cancel: cancel}
-	h.done.Go(func() {
-		for sleep.For(ctx, time.Second) == nil {
-			for _, n := range l.Nodes() {
-				signed, _ := signedHeads(ctx, n, 5*time.Second, 0) // the node may be down
-				h.seen = append(h.seen, signed...)
-			}
+	h := &heads{}
+	h.stop = repeat(time.Second, func(ctx context.Context) {
+		for _, n := range l.Nodes() {
+			signed, _ := signedHeads(ctx, n, 5*time.Second, 0) // the node may be down
+			h.seen = append(h.seen, signed...)
 		}
 	})
 	return h
-}
-
-func (h *heads) stop() {
-	h.cancel()
-	h.done.Wait()
 }
 
 // again returns all collected heads, and the heads that each node signs at the end for the same
@@ -65,7 +53,7 @@ func (h *heads) again(ctx context.Context, nodes []*lab.Node, last uint64) ([]hi
 func signedHeads(ctx context.Context, n *lab.Node, patience time.Duration, sizes ...uint64) (all []history.Head, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	c, err := client.New(client.Config{Nodes: []string{n.URL()}, Token: n.Token(), Fixed: true, AttemptTimeout: patience})
+	c, err := lab.Connect(client.Config{AttemptTimeout: patience}, n)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +67,7 @@ func signedHeads(ctx context.Context, n *lab.Node, patience time.Duration, sizes
 		if err != nil {
 			return all, err
 		}
-		all = append(all, history.Head{Node: nodeName(n), Log: head.Log, Size: head.Size, Root: hex.EncodeToString(head.Root[:])})
+		all = append(all, history.Head{Node: n.Name(), Log: head.Log, Size: head.Size, Root: hex.EncodeToString(head.Root[:])})
 	}
 	return all, nil
 }

@@ -19,9 +19,8 @@ import (
 // others measures how much of the processors other programs use. Timeouts mean little if the
 // cluster gets only a tenth of a processor.
 type others struct {
-	begun  time.Time
-	cancel context.CancelFunc
-	done   sync.WaitGroup
+	begun time.Time
+	stop  func()
 
 	mu   sync.Mutex
 	seen []history.Busy // At counts from begun; under mu
@@ -31,24 +30,15 @@ type others struct {
 const othersEvery = 500 * time.Millisecond
 
 func watchOthers() *others {
-	ctx, cancel := context.WithCancel(context.Background())
-	o := &others{begun: time.Now(), cancel: cancel}
-	before, err := readWork("/proc")
-	o.done.Go(func() {
-		for err == nil && sleep.For(ctx, othersEvery) == nil {
-			var w work
-			if w, err = readWork("/proc"); err == nil {
-				o.add(history.Busy{At: time.Since(o.begun), Others: w.others(&before)})
-				before = w
-			}
+	o := &others{begun: time.Now()}
+	before, unreadable := readWork("/proc")
+	o.stop = repeat(othersEvery, func(context.Context) {
+		if w, err := readWork("/proc"); err == nil && unreadable == nil {
+			o.add(history.Busy{At: time.Since(o.begun), Others: w.others(&before)})
+			before = w
 		}
 	})
 	return o
-}
-
-func (o *others) stop() {
-	o.cancel()
-	o.done.Wait()
 }
 
 func (o *others) add(b history.Busy) {

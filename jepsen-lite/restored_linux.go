@@ -139,10 +139,10 @@ func (e *trial) repeatProcesses(ctx context.Context, n *lab.Node, log []history.
 	defer func() { err = errors.Join(err, n.Stop(stopTime)) }()
 	ctx, cancel := e.others.patience(ctx, startTime+buildTime)
 	defer cancel()
-	if err := awaitReady(ctx, n); err != nil {
+	if err := n.AwaitReady(ctx); err != nil {
 		return nil, err
 	}
-	c, err := client.New(client.Config{Nodes: []string{n.URL()}, Token: n.Token(), Fixed: true, RetryFor: 30 * time.Second})
+	c, err := lab.Connect(client.Config{RetryFor: 30 * time.Second}, n)
 	if err != nil {
 		return nil, err
 	}

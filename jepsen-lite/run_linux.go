@@ -13,10 +13,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
-	"cairn/client"
 	"cairn/internal/sleep"
 	"cairn/jepsen-lite/disk"
 	"cairn/jepsen-lite/history"
@@ -142,7 +142,7 @@ func (e *trial) run(ctx context.Context) (h *history.History, err error) {
 	defer e.heads.stop()
 	options := workload.Options{Names: e.workloads, Rate: e.rate, Seed: e.seed, Recorder: e.recorder}
 	for _, n := range e.lab.Nodes() {
-		options.Nodes = append(options.Nodes, workload.Node{Name: nodeName(n), URL: n.URL(), Token: n.Token()})
+		options.Nodes = append(options.Nodes, n.Endpoint())
 	}
 	if e.load, err = workload.Start(ctx, options); err != nil {
 		return nil, err
@@ -182,7 +182,7 @@ func (e *trial) open() error {
 	if err != nil {
 		return err
 	}
-	fuse := slices.ContainsFunc(e.nemeses, func(n string) bool { return n == "power" || n == "disk" || n == "usurp" })
+	fuse := slices.ContainsFunc(e.nemeses, nemesis.NeedsDisks)
 	for _, n := range e.lab.Nodes() {
 		n.Change(func(c *lab.Command) {
 			if old := os.Getenv(builtOld); old != "" {
@@ -196,10 +196,10 @@ func (e *trial) open() error {
 		if !fuse {
 			continue
 		}
-		backing := filepath.Join(e.out, "lab", nodeName(n)+".disk")
-		mounted, err := disk.Mount(disk.Options{Dir: n.Command().Data, Backing: backing, Logger: slog.New(slog.DiscardHandler)})
+		backing := filepath.Join(e.out, "lab", n.Name()+".disk")
+		mounted, err := disk.Mount(disk.Options{Dir: n.Command().Data, Backing: backing})
 		if err != nil {
-			return fmt.Errorf("%w: FUSE for the disk of %s: %w", errRefused, nodeName(n), err)
+			return fmt.Errorf("%w: FUSE for the disk of %s: %w", errRefused, n.Name(), err)
 		}
 		e.disks[n.Number()] = mounted
 		n.Change(func(c *lab.Command) { c.Data = filepath.Join(c.Data, "data") }) // a node replaces its data directory, which must not be a mount point
@@ -228,25 +228,11 @@ func (e *trial) startNodes(ctx context.Context) error {
 	ctx, cancel := e.others.patience(ctx, startTime)
 	defer cancel()
 	for _, n := range e.lab.Nodes() {
-		if err := awaitReady(ctx, n); err != nil {
+		if err := n.AwaitReady(ctx); err != nil {
 			return err
 		}
 	}
 	return e.lab.Admit(ctx)
-}
-
-func awaitReady(ctx context.Context, n *lab.Node) error {
-	c, err := client.New(client.Config{Nodes: []string{n.URL()}, Fixed: true, AttemptTimeout: time.Second, RetryFor: -1})
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	for err = c.Ready(ctx); err != nil; err = c.Ready(ctx) {
-		if sleep.For(ctx, 50*time.Millisecond) != nil || !n.Alive() {
-			return fmt.Errorf("%s is not ready, see %s: %w", nodeName(n), n.LogFile(), err)
-		}
-	}
-	return nil
 }
 
 // breakThings runs the nemesis for the requested time and returns how long it took.
@@ -273,6 +259,21 @@ func (e *trial) breakThings(ctx context.Context) (time.Duration, error) {
 	return e.recorder.Now(), nil
 }
 
+// repeat calls do in the background after each pause. The function that it returns stops the calls and waits for the last.
+func repeat(pause time.Duration, do func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var done sync.WaitGroup
+	done.Go(func() {
+		for sleep.For(ctx, pause) == nil {
+			do(ctx)
+		}
+	})
+	return func() {
+		cancel()
+		done.Wait()
+	}
+}
+
 // errInterrupted ends a run without a result.
 var errInterrupted = errors.New("interrupted")
 
@@ -281,5 +282,3 @@ func (e *trial) found(err error) {
 	e.logger.Error("find", "what", err)
 	e.finds = append(e.finds, err.Error())
 }
-
-func nodeName(n *lab.Node) string { return fmt.Sprintf("n%d", n.Number()) }

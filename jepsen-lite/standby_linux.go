@@ -21,7 +21,7 @@ func (e *trial) addStandby() error {
 // checkStandby searches the membership changes in the nodes' logs for a promotion of the standby. Polling the status
 // could miss a brief promotion.
 func (e *trial) checkStandby() error {
-	standby := nodeName(e.lab.Node(e.nodes + 1)) // also a prefix of the node's later IDs
+	standby := e.lab.Node(e.nodes + 1).Name() // also a prefix of the node's later IDs
 	added := false
 	for _, n := range e.lab.Nodes() {
 		lines, err := os.ReadFile(n.LogFile())
@@ -29,7 +29,7 @@ func (e *trial) checkStandby() error {
 			return err
 		}
 		if bytes.Contains(lines, []byte("change=promote server="+standby)) {
-			return fmt.Errorf("%s promoted standby %s to voter", nodeName(n), standby)
+			return fmt.Errorf("%s promoted standby %s to voter", n.Name(), standby)
 		}
 		added = added || bytes.Contains(lines, []byte("change=add server="+standby))
 	}

@@ -5,13 +5,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"cairn/client"
@@ -29,19 +27,14 @@ const (
 )
 
 // awaitErased waits until no node has erased payloads any more.
-func (e *trial) awaitErased(ctx context.Context) error {
+func (e *trial) awaitErased(ctx context.Context, c *client.Client) error {
 	if !slices.Contains(e.workloads, workload.Erasure) {
 		return nil // an earlier program may not have erasures
 	}
-	c, err := e.anybody()
-	if err != nil {
-		return err
-	}
-	defer c.Close()
 	ctx, cancel := e.others.patience(ctx, eraseTime)
 	defer cancel()
 	begun := time.Now()
-	err = workload.AwaitErased(ctx, c)
+	err := workload.AwaitErased(ctx, c)
 	if client.IsNotFound(err) && os.Getenv(builtOld) != "" {
 		return nil // the nodes still run the earlier program, which has no erasures
 	}
@@ -202,22 +195,5 @@ func segmentPaths(ctx context.Context, n *lab.Node) ([]string, error) {
 // fetch returns the response of a node. It is empty if the document no longer exists because of an
 // erasure.
 func fetch(ctx context.Context, n *lab.Node, path string) ([]byte, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, n.URL()+path, nil)
-	if err != nil {
-		return nil, err
-	}
-	request.Header.Set("Authorization", "Bearer "+n.Token())
-	answer, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	defer answer.Body.Close()
-	b, err := io.ReadAll(answer.Body)
-	if err == nil && answer.StatusCode != http.StatusOK && answer.StatusCode != http.StatusNotFound {
-		err = fmt.Errorf("%s: %s", answer.Status, strings.TrimSpace(string(b[:min(len(b), 500)])))
-	}
-	if err != nil {
-		return nil, fmt.Errorf("GET %s: %w", path, err)
-	}
-	return b, nil
+	return n.Endpoint().Get(ctx, http.DefaultClient, path, http.StatusNotFound)
 }

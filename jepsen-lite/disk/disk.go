@@ -27,7 +27,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
@@ -48,8 +47,6 @@ type Options struct {
 	// files' contents without their names. Unmount puts all files into its subdirectory "tree", so
 	// that they can be examined after a run.
 	Backing string
-	// Logger logs power losses and faults. Required.
-	Logger *slog.Logger
 }
 
 // Disk is one mounted file system.
@@ -64,8 +61,8 @@ type Disk struct {
 // Mount mounts the file system at Options.Dir. It needs the right to mount: as root of the machine,
 // or as root of a user namespace that has its own mount namespace.
 func Mount(o Options) (*Disk, error) {
-	if o.Dir == "" || o.Backing == "" || o.Logger == nil {
-		return nil, errors.New("mount disk: Dir, Backing and Logger are required")
+	if o.Dir == "" || o.Backing == "" {
+		return nil, errors.New("mount disk: Dir and Backing are required")
 	}
 	v, err := openVolume(o.Backing)
 	if err != nil {

@@ -5,7 +5,6 @@ package disk
 import (
 	"bytes"
 	"errors"
-	"log/slog"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -64,7 +63,7 @@ func mount(t *testing.T) (*Disk, string) {
 func mountAt(t *testing.T, dir, backing string) (*Disk, string) {
 	t.Helper()
 	must(t, os.MkdirAll(dir, 0o755))
-	d, err := Mount(Options{Dir: dir, Backing: backing, Logger: slog.New(slog.DiscardHandler)})
+	d, err := Mount(Options{Dir: dir, Backing: backing})
 	if err != nil {
 		lacking := errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES) || errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ENODEV)
 		if lacking && !(os.Getenv("CI") == "true" && os.Getuid() == 0) {

@@ -4,7 +4,6 @@ package disk
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"slices"
 	"strconv"
@@ -74,13 +73,11 @@ func newFaults() *faults {
 func (d *Disk) Inject(f Fault) (release func()) {
 	a := &active{Fault: f, released: make(chan struct{})}
 	d.v.faults.change(func(now []*active) []*active { return append(now, a) })
-	d.o.Logger.Info("fault on", "dir", d.o.Dir, "fault", fmt.Sprintf("%+v", f))
 	return sync.OnceFunc(func() {
 		d.v.faults.change(func(now []*active) []*active {
 			return slices.DeleteFunc(now, func(o *active) bool { return o == a })
 		})
 		close(a.released)
-		d.o.Logger.Info("fault off", "dir", d.o.Dir, "fault", fmt.Sprintf("%+v", f))
 	})
 }
 

@@ -49,7 +49,6 @@ func (d *Disk) PowerLoss(rng *rand.Rand, keep float64) (Loss, error) {
 	if err != nil {
 		return loss, fmt.Errorf("power loss: %w", err)
 	}
-	d.o.Logger.Info("power lost", "dir", d.o.Dir, "keep", keep, "bytes", loss.Bytes, "files", loss.Files, "names", loss.Names)
 	return loss, nil
 }
 

@@ -10,7 +10,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"net/http"
 	"strings"
 	"sync"
 	"time"
@@ -99,8 +98,8 @@ func (d *Drill) Run(ctx context.Context, patience time.Duration) (*Result, error
 	var beside sync.WaitGroup
 	beside.Go(func() { run.Steady(ctx, d.client, steadyPause, d.feel.appended) })
 	beside.Go(func() { d.feel.watch(ctx) })
-	for _, address := range d.options.Addresses {
-		beside.Go(func() { d.watchLeader(ctx, &http.Client{Transport: d.logs}, address) })
+	for _, n := range o.Nodes {
+		beside.Go(func() { d.watchLeader(ctx, n) })
 	}
 	<-ctx.Done()
 	length := d.recorder.Now()

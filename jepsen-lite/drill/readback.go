@@ -65,17 +65,9 @@ func (d *Drill) readAt(ctx context.Context, address string, o client.ReadOptions
 		return n, 0, err
 	}
 	defer c.Close()
-	o.After, o.Limit, o.Raw = d.scope.After, 1000, true
-	page, err := c.Events(ctx, d.scope.Filter(), o)
-	for ; err == nil; page, err = c.NextPage(ctx, page) {
-		for i := range page.Events {
-			n.Events = append(n.Events, workload.Seen(&page.Events[i]))
-		}
-		if page.Next == "" {
-			d.logs.note(page.Log)
-			n.Name, n.LogID = address, page.Log
-			return n, page.Position, nil
-		}
-	}
-	return n, 0, err
+	o.After, o.Raw = d.scope.After, true
+	n, last, err = workload.ReadEvents(ctx, c, d.scope.Filter(), o)
+	n.Name = address
+	d.logs.note(n.LogID)
+	return n, last, err
 }

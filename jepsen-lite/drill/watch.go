@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"slices"
@@ -13,6 +12,7 @@ import (
 
 	"cairn/client"
 	"cairn/internal/sleep"
+	"cairn/jepsen-lite/workload"
 )
 
 const (
@@ -75,9 +75,10 @@ func (w *logWatch) seen() []string {
 }
 
 // watchLeader asks an address who leads, until ctx is done.
-func (d *Drill) watchLeader(ctx context.Context, c *http.Client, address string) {
+func (d *Drill) watchLeader(ctx context.Context, n workload.Node) {
+	web := &http.Client{Transport: d.logs, Timeout: 2 * responseTime}
 	for {
-		if s, ok := d.status(ctx, c, address); ok {
+		if s, err := n.Cluster(ctx, web); err == nil { // nodes are expected to fail
 			d.logs.note(s.Log)
 			d.feel.sawLeader(s.Leader, s.Term)
 		}
@@ -85,24 +86,4 @@ func (d *Drill) watchLeader(ctx context.Context, c *http.Client, address string)
 			return
 		}
 	}
-}
-
-// status reports no error, because nodes are expected to fail.
-func (d *Drill) status(ctx context.Context, c *http.Client, address string) (s client.Cluster, ok bool) {
-	ctx, cancel := context.WithTimeout(ctx, 2*responseTime)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address+"/v1/cluster", nil)
-	if err != nil {
-		return s, false
-	}
-	if token := d.options.Client.Token; token != "" {
-		request.Header.Set("Authorization", "Bearer "+token)
-	}
-	response, err := c.Do(request)
-	if err != nil {
-		return s, false
-	}
-	defer response.Body.Close()
-	ok = response.StatusCode == http.StatusOK && json.NewDecoder(response.Body).Decode(&s) == nil
-	return s, ok
 }

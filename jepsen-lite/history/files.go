@@ -40,24 +40,17 @@ type run struct {
 
 // Save writes the history into an existing directory and replaces an earlier one.
 func (h *History) Save(dir string) error {
-	err := saveLines(filepath.Join(dir, linesName), func(write func(any) error) error {
-		for i := range h.Ops {
-			if err := write(line{Op: &h.Ops[i]}); err != nil {
-				return err
-			}
-		}
-		for i := range h.Deliveries {
-			if err := write(line{Delivery: &h.Deliveries[i]}); err != nil {
-				return err
-			}
-		}
-		for i := range h.Faults {
-			if err := write(line{Fault: &h.Faults[i]}); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	var lines []line
+	for i := range h.Ops {
+		lines = append(lines, line{Op: &h.Ops[i]})
+	}
+	for i := range h.Deliveries {
+		lines = append(lines, line{Delivery: &h.Deliveries[i]})
+	}
+	for i := range h.Faults {
+		lines = append(lines, line{Fault: &h.Faults[i]})
+	}
+	err := saveLines(filepath.Join(dir, linesName), lines)
 	if err != nil {
 		return err
 	}
@@ -67,11 +60,11 @@ func (h *History) Save(dir string) error {
 		if err != nil {
 			return err
 		}
-		if err := saveEvents(filepath.Join(dir, name), n.Events); err != nil {
+		if err := saveLines(filepath.Join(dir, name), n.Events); err != nil {
 			return err
 		}
 	}
-	if err := saveEvents(filepath.Join(dir, restoredName), h.Restored); err != nil {
+	if err := saveLines(filepath.Join(dir, restoredName), h.Restored); err != nil {
 		return err
 	}
 	b, err := json.MarshalIndent(run{*h, h.Followers, h.Nodes}, "", "  ")
@@ -137,18 +130,7 @@ func logName(node string) (string, error) {
 	return name, nil
 }
 
-func saveEvents(path string, events []Event) error {
-	return saveLines(path, func(write func(any) error) error {
-		for i := range events {
-			if err := write(&events[i]); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-func saveLines(path string, lines func(write func(any) error) error) error {
+func saveLines[T any](path string, lines []T) error {
 	f, err := os.Create(path)
 	if err != nil {
 		return fmt.Errorf("history: %w", err)
@@ -157,7 +139,9 @@ func saveLines(path string, lines func(write func(any) error) error) error {
 	w := bufio.NewWriterSize(f, 1<<16)
 	enc := json.NewEncoder(w)
 	enc.SetEscapeHTML(false)
-	err = lines(enc.Encode)
+	for i := 0; i < len(lines) && err == nil; i++ {
+		err = enc.Encode(&lines[i])
+	}
 	if err == nil {
 		err = w.Flush()
 	}

@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -17,6 +18,9 @@ import (
 	"cairn/client"
 	"cairn/event"
 	"cairn/fsm/access"
+	"cairn/internal/launch"
+	"cairn/internal/sleep"
+	"cairn/jepsen-lite/workload"
 )
 
 func (l *Lab) certificateFile() string { return filepath.Join(l.opts.Dir, "clients.pem") }
@@ -67,11 +71,7 @@ func (l *Lab) Admit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var urls []string
-	for _, n := range l.Nodes() {
-		urls = append(urls, n.URL())
-	}
-	c, err := client.New(client.Config{Nodes: urls, Token: operator.Token(time.Now())})
+	c, err := Connect(client.Config{Token: operator.Token(time.Now())}, l.Nodes()...)
 	if err != nil {
 		return err
 	}
@@ -81,9 +81,7 @@ func (l *Lab) Admit(ctx context.Context) error {
 		if err == nil && who.Required {
 			break
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
+		if sleep.For(ctx, 100*time.Millisecond) != nil {
 			return fmt.Errorf("the cluster does not ask who calls: %w", ctx.Err())
 		}
 	}
@@ -101,5 +99,33 @@ func (l *Lab) Token() string {
 	return l.token
 }
 
-// Token returns the token of the node's lab.
-func (n *Node) Token() string { return n.lab.Token() }
+// Endpoint returns the node as clients know it.
+func (n *Node) Endpoint() workload.Node {
+	return workload.Node{Name: n.Name(), URL: n.URL(), Token: n.lab.Token()}
+}
+
+// Connect returns a client that uses only these nodes. Its token defaults to that of their lab.
+func Connect(c client.Config, nodes ...*Node) (*client.Client, error) {
+	c.Fixed = true
+	for _, n := range nodes {
+		c.Nodes, c.Token = append(c.Nodes, n.URL()), cmp.Or(c.Token, n.lab.Token())
+	}
+	return client.New(c)
+}
+
+// AwaitReady waits until the node is ready. It fails when ctx is done or the process has exited.
+func (n *Node) AwaitReady(ctx context.Context) error {
+	for {
+		err := launch.Ready(ctx, "tcp", address(n.number, httpPort), n.lab.opts.Guarded)
+		if err == nil {
+			return nil
+		}
+		if !n.Alive() {
+			exit, err := n.Wait(ctx)
+			return cmp.Or(err, fmt.Errorf("%s ended: %s: %s", n.Name(), exit, exit.LastLine))
+		}
+		if sleep.For(ctx, 50*time.Millisecond) != nil {
+			return fmt.Errorf("%s is not ready in time, see %s: %w", n.Name(), n.LogFile(), err)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package lab
 
 import (
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 )
@@ -16,6 +17,9 @@ type Quality struct {
 
 // maxQueue is how long a packet may wait on a link with a rate.
 const maxQueue = 200 * time.Millisecond
+
+// maxWaiting is the number of delayed packets that a link holds. More are lost.
+const maxWaiting = 1 << 14
 
 // Traffic counts packets. A large TCP segment counts as one, if the sender left it to its device to
 // divide it.
@@ -42,7 +46,7 @@ type link struct {
 	cut     bool
 	quality Quality
 	rng     *rand.Rand
-	waiting int       // number of delayed packets
+	waiting [][]byte  // the delayed packets, oldest first
 	last    time.Time // when the last of them is due
 	free    time.Time // when the link will have sent everything
 	traffic Traffic
@@ -81,27 +85,28 @@ func (l *link) carry(frame []byte) {
 	if l.quality.Jitter > 0 {
 		due = due.Add(time.Duration(l.rng.Int64N(int64(l.quality.Jitter))))
 	}
-	if l.waiting == 0 && !due.After(now) {
+	if len(l.waiting) == 0 && !due.After(now) {
 		l.deliverLocked(frame)
 		return
 	}
 	if due.Before(l.last) {
 		due = l.last // packets keep their order
 	}
-	if !l.net.delayed.hold(l, due, frame) {
+	if len(l.waiting) == maxWaiting {
 		l.traffic.Lost++
 		return
 	}
-	l.waiting++
-	l.last = due
+	l.waiting, l.last = append(l.waiting, slices.Clone(frame)), due
+	time.AfterFunc(due.Sub(now), l.arrive)
 }
 
-// arrive is called at the end of a packet's delay. A link that was cut meanwhile drops the packet,
-// so that nothing arrives after Cut has returned.
-func (l *link) arrive(frame []byte) {
+// arrive is called at the end of a packet's delay. It takes the oldest packet, because timers may run in any order.
+// A link that was cut meanwhile drops the packet, so that nothing arrives after Cut has returned.
+func (l *link) arrive() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.waiting--
+	frame := l.waiting[0]
+	l.waiting = l.waiting[1:]
 	if l.cut {
 		l.traffic.Cut++
 		return

@@ -116,7 +116,7 @@ func TestDegrade_Slow(t *testing.T) {
 	eventually.Succeeds(t, func() error { // what is under way keeps its time
 		link.mu.Lock()
 		defer link.mu.Unlock()
-		if link.waiting > 0 {
+		if len(link.waiting) > 0 {
 			return fmt.Errorf("%d packets are under way", link.waiting)
 		}
 		return nil
@@ -203,10 +203,7 @@ func wire(t *testing.T, q Quality) (l *link, arrived func() []byte) {
 	}
 	e := newSwitch(1)
 	e.ports[1].Store(&port{socket: device})
-	t.Cleanup(func() {
-		e.delayed.close()
-		_ = device.Close()
-	})
+	t.Cleanup(func() { _ = device.Close() })
 	l = e.links[Client][1]
 	l.change(func(_ *bool, quality *Quality) { *quality = q })
 	return l, func() (last []byte) {

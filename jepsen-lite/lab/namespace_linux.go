@@ -34,7 +34,7 @@ func newNamespace() (*namespace, error) {
 		if err = unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return fmt.Errorf("make a network namespace: %w", err)
 		}
-		n, err = openNamespace()
+		n, err = currentNamespace()
 		return err
 	})
 	if err != nil {
@@ -47,11 +47,8 @@ func newNamespace() (*namespace, error) {
 	return n, nil
 }
 
-// currentNamespace returns the namespace of the harness.
-func currentNamespace() (*namespace, error) { return openNamespace() }
-
-// openNamespace opens the namespace of the calling thread.
-func openNamespace() (*namespace, error) {
+// currentNamespace opens the namespace of the calling thread.
+func currentNamespace() (*namespace, error) {
 	ns, err := unix.Open("/proc/thread-self/ns/net", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open the network namespace: %w", err)

@@ -75,6 +75,9 @@ func address(machine, port int) string {
 // Number returns the node's number, from 1 on, which links use.
 func (n *Node) Number() int { return n.number }
 
+// Name returns the name of the node in the history.
+func (n *Node) Name() string { return "n" + strconv.Itoa(n.number) }
+
 // URL returns the address for clients.
 func (n *Node) URL() string {
 	if n.lab.opts.Guarded {

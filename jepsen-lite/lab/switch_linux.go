@@ -49,7 +49,6 @@ type port struct {
 type ethernet struct {
 	ports   [machines]atomic.Pointer[port] // nil until attached
 	links   [machines][machines]*link      // by sender and receiver
-	delayed *delayLine
 	readers sync.WaitGroup
 	spied   atomic.Bool // a frame had spyText in it
 }
@@ -60,7 +59,7 @@ var spyText = []byte("append-")
 // newSwitch returns an ethernet without machines. The seed determines which packets lossy links
 // lose.
 func newSwitch(seed uint64) *ethernet {
-	e := &ethernet{delayed: newDelayLine()}
+	e := &ethernet{}
 	for from := range e.links {
 		for to := range e.links[from] {
 			e.links[from][to] = newLink(e, from, to, seed)
@@ -215,7 +214,6 @@ func (e *ethernet) deliver(to int, frame []byte) bool {
 // close ends the goroutines and removes the devices. Nothing may be attached after that.
 func (e *ethernet) close() error {
 	var errs []error
-	e.delayed.close()
 	for i := range e.ports {
 		if p := e.ports[i].Load(); p != nil {
 			errs = append(errs, p.socket.Close(), deleteVeth(p.far))

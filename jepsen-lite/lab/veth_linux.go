@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net"
+	"slices"
 
 	"golang.org/x/sys/unix"
 )
@@ -40,26 +41,17 @@ func textAttribute(kind uint16, text string) []byte {
 	return attribute(kind, append([]byte(text), 0)...)
 }
 
-// concat joins its parts.
-func concat(parts ...[]byte) []byte {
-	var all []byte
-	for _, p := range parts {
-		all = append(all, p...)
-	}
-	return all
-}
-
 // newVeth creates a veth pair: far in the harness's namespace, and near in ns, with the given
 // hardware address. Both are inactive.
 func newVeth(far, near string, address [hardwareAddress]byte, ns *namespace) error {
 	fd := binary.NativeEndian.AppendUint32(nil, uint32(ns.ns))
-	peer := concat(make([]byte, unix.SizeofIfInfomsg),
+	peer := slices.Concat(make([]byte, unix.SizeofIfInfomsg),
 		textAttribute(unix.IFLA_IFNAME, near),
 		attribute(unix.IFLA_ADDRESS, address[:]...),
 		attribute(unix.IFLA_NET_NS_FD, fd...))
-	pair := concat(make([]byte, unix.SizeofIfInfomsg),
+	pair := slices.Concat(make([]byte, unix.SizeofIfInfomsg),
 		textAttribute(unix.IFLA_IFNAME, far),
-		attribute(unix.IFLA_LINKINFO, concat(
+		attribute(unix.IFLA_LINKINFO, slices.Concat(
 			textAttribute(unix.IFLA_INFO_KIND, "veth"),
 			attribute(unix.IFLA_INFO_DATA, attribute(vethInfoPeer, peer...)...))...))
 	if err := askKernel(unix.RTM_NEWLINK, unix.NLM_F_CREATE|unix.NLM_F_EXCL, pair); err != nil {

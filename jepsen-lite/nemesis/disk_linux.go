@@ -2,7 +2,6 @@ package nemesis
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -11,13 +10,11 @@ import (
 	"cairn/jepsen-lite/lab"
 )
 
-var errNoDisks = errors.New("disk faults require FUSE, but the nodes write to a real disk")
+// NeedsDisks reports whether a kind of fault requires World.Disks.
+func NeedsDisks(kind string) bool { return kind == "power" || kind == "disk" || kind == "usurp" }
 
 // power kills nodes, and their disks lose all or a part of the data that was not fsynced.
 func (w *World) power(ctx context.Context) (*fault, error) {
-	if len(w.Disks) == 0 {
-		return nil, errNoDisks
-	}
 	nodes, who := w.some(ctx, 5)
 	if len(nodes) == 0 {
 		return nil, nil
@@ -45,9 +42,6 @@ func (w *World) power(ctx context.Context) (*fault, error) {
 
 // failDisk makes the disk of one node fail in one way.
 func (w *World) failDisk(ctx context.Context) (*fault, error) {
-	if len(w.Disks) == 0 {
-		return nil, errNoDisks
-	}
 	nodes, who := w.some(ctx, 2)
 	if len(nodes) == 0 {
 		return nil, nil
@@ -69,7 +63,7 @@ func (w *World) failDisk(ctx context.Context) (*fault, error) {
 	before := d.Counters()
 	release := d.Inject(f)
 	return &fault{
-		what: fmt.Sprintf("the disk of %s (%s) %s", name(n), who, what), nodes: []*lab.Node{n},
+		what: fmt.Sprintf("the disk of %s (%s) %s", n.Name(), who, what), nodes: []*lab.Node{n},
 		heal: func(ctx context.Context) (map[string]int64, error) {
 			release()
 			after := d.Counters()
@@ -83,10 +77,10 @@ func (w *World) failDisk(ctx context.Context) (*fault, error) {
 				defer cancel()
 				exit, err := n.Wait(ended)
 				if err != nil {
-					return nil, found("%s did not exit although its disk %s: %v", name(n), what, err)
+					return nil, found("%s did not exit although its disk %s: %v", n.Name(), what, err)
 				}
 				bit["nodes ended"]++
-				w.Logger.Info("node exited", "node", name(n), "exit", exit.String(), "said", exit.LastLine)
+				w.Logger.Info("node exited", "node", n.Name(), "exit", exit.String(), "said", exit.LastLine)
 			}
 			return bit, w.start([]*lab.Node{n})
 		},
@@ -99,28 +93,19 @@ func (w *World) failDisk(ctx context.Context) (*fault, error) {
 // Disk writes are asynchronous, so the old leader still steps down before that election. The overstay fault of package
 // sim covers two simultaneous leaders.
 func (w *World) usurp(ctx context.Context) (*fault, error) {
-	if len(w.Disks) == 0 {
-		return nil, errNoDisks
-	}
 	l := w.leader(ctx)
 	if l == nil || w.busy[l.Number()] {
 		return nil, nil
-	}
-	var others []int
-	for _, n := range w.Lab.Nodes() {
-		if n.Number() != l.Number() {
-			others = append(others, n.Number())
-		}
 	}
 	d := w.Disks[l.Number()]
 	held := d.Counters().Stalled
 	release := d.Inject(disk.Fault{Kind: disk.Stall, Ops: disk.Write | disk.Sync})
 	_ = sleep.For(ctx, 200*time.Millisecond) // until the next append has reached the disk
-	links := lab.Between([]int{l.Number()}, others)
+	links := lab.Between([]int{l.Number()}, w.others(l.Number()))
 	before := w.Lab.Traffic(links...)
 	w.Lab.Cut(links...)
 	return &fault{
-		what: fmt.Sprintf("%s, the leader, hangs in a write and is cut off from the other nodes, not from clients", name(l)), nodes: []*lab.Node{l}, leader: true,
+		what: fmt.Sprintf("%s, the leader, hangs in a write and is cut off from the other nodes, not from clients", l.Name()), nodes: []*lab.Node{l}, leader: true,
 		lasts: w.between(2*time.Second, 6*time.Second),
 		heal: func(context.Context) (map[string]int64, error) {
 			release()

@@ -18,7 +18,7 @@ func (w *World) membership(ctx context.Context) (*fault, error) {
 	n := nodes[0]
 	if w.rng.IntN(2) == 0 { // a running node must exit when it is removed
 		return &fault{
-			what: fmt.Sprintf("%s is removed while it runs and comes back empty, under a new id", name(n)), nodes: []*lab.Node{n}, lasts: time.Millisecond, last: true,
+			what: fmt.Sprintf("%s is removed while it runs and comes back empty, under a new id", n.Name()), nodes: []*lab.Node{n}, lasts: time.Millisecond, last: true,
 			heal: func(ctx context.Context) (map[string]int64, error) {
 				before := n.Command().ID
 				if err := w.remove(ctx, before); err != nil {
@@ -27,7 +27,7 @@ func (w *World) membership(ctx context.Context) (*fault, error) {
 				ended, cancel := w.Patience(ctx, stopTime)
 				defer cancel()
 				if _, err := n.Wait(ended); err != nil {
-					return nil, found("%s was removed and did not exit: %v", name(n), err)
+					return nil, found("%s was removed and did not exit: %v", n.Name(), err)
 				}
 				return w.replaced(ctx, n, before)
 			},
@@ -37,7 +37,7 @@ func (w *World) membership(ctx context.Context) (*fault, error) {
 		return nil, err
 	}
 	return &fault{
-		what: fmt.Sprintf("the disk of %s is gone; an empty node takes its place", name(n)), nodes: []*lab.Node{n}, last: true,
+		what: fmt.Sprintf("the disk of %s is gone; an empty node takes its place", n.Name()), nodes: []*lab.Node{n}, last: true,
 		heal: func(ctx context.Context) (map[string]int64, error) {
 			return w.replaced(ctx, n, n.Command().ID)
 		},

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cairn/client"
 	"cairn/jepsen-lite/lab"
 )
 
@@ -112,6 +113,7 @@ func TestEmpty_EndsTheNodeFirst(t *testing.T) {
 }
 
 func TestView_Strange(t *testing.T) {
+	type member = client.Member
 	node := func(id, at, role string, alive bool) member {
 		return member{ID: id, Server: id, HTTP: at, Role: role, Alive: alive}
 	}
@@ -129,7 +131,7 @@ func TestView_Strange(t *testing.T) {
 		"a stranger votes":     {[]member{node("1", "a", "leader", true), node("2", "b", "voter", true), node("3", "c", "voter", true)}, false},
 		"an old disk votes":    {[]member{node("1", "a", "leader", true), node("2", "b", "voter", false), node("3", "b", "voter", true)}, false},
 	} {
-		if err := (&clusterState{Members: tt.members}).strange(urls); (err == nil) != tt.fine {
+		if err := strange(tt.members, urls); (err == nil) != tt.fine {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -3,7 +3,6 @@ package nemesis
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"cairn/jepsen-lite/lab"
@@ -20,13 +19,7 @@ func (w *World) partition(ctx context.Context) (*fault, error) {
 	if l := w.leader(ctx); l != nil {
 		one, who = l, ", the leader,"
 	}
-	var others []int
-	for _, n := range nodes {
-		if n.Number() != one.Number() {
-			others = append(others, n.Number())
-		}
-	}
-	self := []int{one.Number()}
+	self, others := []int{one.Number()}, w.others(one.Number())
 	var links []lab.Link
 	var what string
 	isolated := false
@@ -34,14 +27,14 @@ func (w *World) partition(ctx context.Context) (*fault, error) {
 	case 0:
 		links, what = lab.Between(half, all[len(half):]), fmt.Sprintf("halves: nodes %v cut off from the rest", half)
 	case 1:
-		links, what = lab.OneWay(self, others), fmt.Sprintf("one-way: what %s%s sends to the other nodes is lost", name(one), who)
+		links, what = lab.OneWay(self, others), fmt.Sprintf("one-way: what %s%s sends to the other nodes is lost", one.Name(), who)
 	case 2:
-		links, what = lab.OneWay(others, self), fmt.Sprintf("one-way: what the other nodes send to %s%s is lost", name(one), who)
+		links, what = lab.OneWay(others, self), fmt.Sprintf("one-way: what the other nodes send to %s%s is lost", one.Name(), who)
 	case 3:
-		links, what = lab.Between(self, others), fmt.Sprintf("%s%s cut off from the other nodes, not from clients", name(one), who)
+		links, what = lab.Between(self, others), fmt.Sprintf("%s%s cut off from the other nodes, not from clients", one.Name(), who)
 		isolated = who != ""
 	case 4:
-		links, what = lab.Between(self, []int{lab.Client}), fmt.Sprintf("%s%s cut off from clients, not from the other nodes", name(one), who)
+		links, what = lab.Between(self, []int{lab.Client}), fmt.Sprintf("%s%s cut off from clients, not from the other nodes", one.Name(), who)
 	default:
 		if links = lab.Ring(all); len(links) == 0 {
 			links = lab.Between(self, others)
@@ -63,14 +56,11 @@ func (w *World) partition(ctx context.Context) (*fault, error) {
 // slow makes links slow or lossy: those of one node, or all.
 func (w *World) slow(ctx context.Context) (*fault, error) {
 	nodes := numbers(w.Lab.Nodes())
-	links, where := lab.Between(nodes, []int{lab.Client}), "all links"
-	for i, one := range nodes {
-		links = append(links, lab.Between([]int{one}, nodes[i+1:])...)
-	}
+	machines := append([]int{lab.Client}, nodes...)
+	links, where := lab.OneWay(machines, machines), "all links"
 	if w.rng.IntN(2) == 0 {
 		one := nodes[w.rng.IntN(len(nodes))]
-		others := slices.DeleteFunc(slices.Clone(nodes), func(n int) bool { return n == one })
-		links, where = lab.Between([]int{one}, append(others, lab.Client)), fmt.Sprintf("the links of n%d", one)
+		links, where = lab.Between([]int{one}, append(w.others(one), lab.Client)), fmt.Sprintf("the links of n%d", one)
 	}
 	var q lab.Quality
 	var what string

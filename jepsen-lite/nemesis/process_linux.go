@@ -38,7 +38,7 @@ func (w *World) pause(ctx context.Context) (*fault, error) {
 	alive, leads := alive(nodes), w.includesLeader(ctx, nodes)
 	for _, n := range nodes {
 		if err := n.Pause(); err != nil {
-			w.Logger.Info("node is not fully paused yet", "node", name(n), "reason", err) // one of its threads waits for the disk
+			w.Logger.Info("node is not fully paused yet", "node", n.Name(), "reason", err) // one of its threads waits for the disk
 		}
 	}
 	return &fault{
@@ -114,7 +114,7 @@ func (w *World) absence(ctx context.Context) (*fault, error) {
 		return nil, err
 	}
 	return &fault{
-		what: fmt.Sprintf("%s is down until it needs a snapshot to catch up", name(n)), nodes: []*lab.Node{n}, lasts: time.Millisecond, last: true, leader: leads,
+		what: fmt.Sprintf("%s is down until it needs a snapshot to catch up", n.Name()), nodes: []*lab.Node{n}, lasts: time.Millisecond, last: true, leader: leads,
 		heal: func(ctx context.Context) (map[string]int64, error) {
 			w.awaitSnapshots(ctx, n)
 			all := w.Lab.Nodes()
@@ -140,7 +140,7 @@ func (w *World) awaitInstall(ctx context.Context, n *lab.Node) (installs int64, 
 	err = w.await(ctx, 10*time.Second, func() error {
 		counted, err := w.Count(ctx, n)
 		if err != nil {
-			return fmt.Errorf("the metrics of %s: %w", name(n), err)
+			return fmt.Errorf("the metrics of %s: %w", n.Name(), err)
 		}
 		if answered, installs = true, counted["installs"]; installs == 0 {
 			return errors.New("no snapshot is installed yet")

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"time"
 
@@ -51,7 +50,6 @@ func strikes() map[string]strike {
 func (w *World) Run(ctx context.Context, kinds []string, length time.Duration, seed uint64) error {
 	w.rng = rand.New(rand.NewPCG(seed, 0))
 	w.busy, w.active, w.renamed = map[int]bool{}, map[string]bool{}, map[int]int{}
-	w.http = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	deck := &deck{kinds: kinds, rng: w.rng}
 	for begun := time.Now(); ; {
 		if over := time.Since(begun); over >= 2*length || over >= length && deck.turns > 0 {
@@ -188,7 +186,7 @@ func (w *World) heal(ctx context.Context, s *struck) error {
 	}
 	record := history.Fault{Nemesis: s.kind, What: s.what, Start: s.start, End: w.Recorder.Now(), Bit: bit, Leader: s.leader}
 	for _, n := range s.nodes {
-		record.Nodes = append(record.Nodes, name(n))
+		record.Nodes = append(record.Nodes, n.Name())
 		delete(w.busy, n.Number())
 	}
 	delete(w.active, family(s.kind))
@@ -214,7 +212,7 @@ func (w *World) between(least, most time.Duration) time.Duration {
 func names(nodes []*lab.Node) string {
 	text := ""
 	for _, n := range nodes {
-		text += name(n) + ", "
+		text += n.Name() + ", "
 	}
 	return text[:max(0, len(text)-2)]
 }

@@ -2,14 +2,11 @@ package nemesis
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"net/http"
 	"os"
 	"slices"
-	"strconv"
 	"time"
 
 	"cairn/client"
@@ -34,7 +31,6 @@ type World struct {
 	busy     map[int]bool    // nodes with an active fault
 	active   map[string]bool // families with an active fault
 	renamed  map[int]int     // how often a node came back with a new id
-	http     *http.Client
 }
 
 // Find is a promise that Cairn has broken, as the nemesis itself noticed. All other errors are
@@ -44,9 +40,6 @@ type Find struct{ What string }
 func (f *Find) Error() string { return f.What }
 
 func found(format string, args ...any) error { return &Find{fmt.Sprintf(format, args...)} }
-
-// name returns the name of a node in the history.
-func name(n *lab.Node) string { return "n" + strconv.Itoa(n.Number()) }
 
 // free returns the nodes without an active fault, in random order.
 func (w *World) free() []*lab.Node {
@@ -58,6 +51,11 @@ func (w *World) free() []*lab.Node {
 	}
 	w.rng.Shuffle(len(found), func(i, j int) { found[i], found[j] = found[j], found[i] })
 	return found
+}
+
+// others returns the numbers of all nodes but one.
+func (w *World) others(one int) []int {
+	return slices.DeleteFunc(numbers(w.Lab.Nodes()), func(n int) bool { return n == one })
 }
 
 // some chooses the targets among the free nodes: one node, the leader, a minority, a majority or
@@ -98,8 +96,7 @@ func alive(nodes []*lab.Node) int64 {
 
 // includesLeader reports whether one of the nodes is the leader.
 func (w *World) includesLeader(ctx context.Context, nodes []*lab.Node) bool {
-	l := w.leader(ctx)
-	return l != nil && slices.ContainsFunc(nodes, func(n *lab.Node) bool { return n.Number() == l.Number() })
+	return slices.Contains(nodes, w.leader(ctx))
 }
 
 // leader returns the leader, nil if it is unknown.
@@ -129,16 +126,8 @@ func (w *World) cluster(ctx context.Context) (client.Cluster, error) {
 }
 
 func (w *World) client() (*client.Client, error) {
-	var urls []string
-	for _, n := range w.Lab.Nodes() {
-		if n.Alive() {
-			urls = append(urls, n.URL())
-		}
-	}
-	if len(urls) == 0 {
-		return nil, errors.New("no node runs")
-	}
-	return client.New(client.Config{Nodes: urls, Token: w.Lab.Token(), Fixed: true, AttemptTimeout: time.Second, RetryFor: 3 * time.Second})
+	running := slices.DeleteFunc(w.Lab.Nodes(), func(n *lab.Node) bool { return !n.Alive() })
+	return lab.Connect(client.Config{AttemptTimeout: time.Second, RetryFor: 3 * time.Second}, running...)
 }
 
 // start starts the nodes that do not run.
@@ -159,37 +148,11 @@ func (w *World) ready(ctx context.Context, patience time.Duration, nodes ...*lab
 	ctx, cancel := w.Patience(ctx, patience)
 	defer cancel()
 	for _, n := range nodes {
-		for !w.isReady(ctx, n) {
-			if !n.Alive() {
-				exit, err := n.Wait(ctx)
-				if err != nil {
-					return err
-				}
-				return found("%s ended: %s: %s", name(n), exit, exit.LastLine)
-			}
-			select {
-			case <-ctx.Done():
-				return found("%s is not ready after %s", name(n), patience)
-			case <-time.After(50 * time.Millisecond):
-			}
+		if err := n.AwaitReady(ctx); err != nil {
+			return found("%v", err)
 		}
 	}
 	return nil
-}
-
-func (w *World) isReady(ctx context.Context, n *lab.Node) bool {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, n.URL()+"/readyz", nil)
-	if err != nil {
-		return false
-	}
-	answer, err := w.http.Do(request)
-	if err != nil {
-		return false
-	}
-	_ = answer.Body.Close()
-	return answer.StatusCode == http.StatusOK
 }
 
 // machine has the methods of a node that empty needs.
@@ -228,9 +191,7 @@ func (w *World) replace(ctx context.Context, n *lab.Node) error {
 
 // remove removes a member. It is no error if it is no longer a member.
 func (w *World) remove(ctx context.Context, id string) error {
-	ctx, cancel := w.Patience(ctx, 30*time.Second)
-	defer cancel()
-	for {
+	return w.await(ctx, 30*time.Second, func() error {
 		c, err := w.client()
 		if err == nil {
 			err = c.Remove(ctx, id)
@@ -239,10 +200,6 @@ func (w *World) remove(ctx context.Context, id string) error {
 		if err == nil || client.IsNotFound(err) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
-			return found("%s could not be removed: %v", id, err)
-		case <-time.After(200 * time.Millisecond):
-		}
-	}
+		return fmt.Errorf("remove %s: %w", id, err)
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"cairn/internal/sleep"
 	"cairn/jepsen-lite/history"
 	"cairn/jepsen-lite/partial"
 )
@@ -116,12 +117,7 @@ func sum(bit map[string]int64) (all int64) {
 
 // wait sleeps for a random time between least and most, and returns false if ctx has ended.
 func (n *nemesis) wait(ctx context.Context, least, most time.Duration) bool {
-	select {
-	case <-time.After(least + time.Duration(n.rng.Int64N(int64(most-least)))):
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
+	return sleep.For(ctx, least+time.Duration(n.rng.Int64N(int64(most-least)))) == nil && ctx.Err() == nil
 }
 
 // some returns one host, a minority, a majority or all. One host is most likely.

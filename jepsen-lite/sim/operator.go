@@ -12,6 +12,7 @@ import (
 	"cairn/client"
 	"cairn/event"
 	"cairn/internal/nodeid"
+	"cairn/jepsen-lite/workload"
 )
 
 // What operators do to disks. They change one disk at a time, and wait until its node is a voter
@@ -61,7 +62,7 @@ func (n *nemesis) rolledBack(ctx context.Context) (string, []*host, map[string]i
 	}
 	server, old := r.node.Server(), r.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: n.w.fork()})
 	var runs struct{ Last int }
-	if b, err := readAll(old, "runs.json"); err != nil || json.Unmarshal(b, &runs) != nil {
+	if b, err := workload.ReadFile(old, dataDir, "runs.json"); err != nil || json.Unmarshal(b, &runs) != nil {
 		n.w.fail("%s has noted no runs: %v", h.name, err)
 	}
 	if !h.kill(100, n.w.fork()) {
@@ -102,7 +103,7 @@ func (n *nemesis) met(server string) (all []nodeid.Meeting) {
 			continue
 		}
 		on := map[string]nodeid.Meeting{}
-		if b, err := readAll(r.fs, "met.json"); err == nil && json.Unmarshal(b, &on) != nil {
+		if b, err := workload.ReadFile(r.fs, dataDir, "met.json"); err == nil && json.Unmarshal(b, &on) != nil {
 			n.w.fail("%s has noted %q", r.host.name, b)
 		}
 		all = append(all, on[server])

@@ -3,20 +3,16 @@ package sim
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"io"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"cairn/client"
 	"cairn/feature/removal"
+	"cairn/internal/sleep"
 	"cairn/jepsen-lite/check"
 	"cairn/jepsen-lite/history"
 	"cairn/jepsen-lite/partial"
@@ -235,9 +231,7 @@ func (w *world) removed(ctx context.Context, c *client.Client) (position uint64,
 		if position == before && left == 0 {
 			return position, nil
 		}
-		select {
-		case <-time.After(quietTime):
-		case <-ctx.Done():
+		if sleep.For(ctx, quietTime) != nil {
 			return 0, fmt.Errorf("the data of deleted events are still there: %w", context.Cause(ctx))
 		}
 	}
@@ -251,56 +245,13 @@ func (w *world) stopAll(h *history.History) {
 		}
 		// A node that was down is not in the history.
 		if i := slices.IndexFunc(h.Nodes, func(n history.Node) bool { return n.Name == host.name }); i >= 0 {
-			segments, err := host.segments(&h.Nodes[i])
-			if err != nil {
+			if _, err := workload.ReadSegments(&h.Nodes[i], eventlog.Unpacked(host.fs), dataDir); err != nil {
 				w.fail("segments of %s: %v", host.name, err)
 			}
-			h.Nodes[i].Segments = segments
 		}
 	}
 	for _, host := range w.hosts {
 		host.past.Wait()
 	}
 	time.Sleep(time.Minute) // for goroutines of Raft and the gossip that still wait
-}
-
-// segments returns the segments of a host that is down, and adds the deleted events from them to its log.
-func (h *host) segments(n *history.Node) ([]history.Segment, error) {
-	current, err := h.read("logs", "main", "CURRENT")
-	if err != nil {
-		return nil, err
-	}
-	generation, _, _ := strings.Cut(strings.TrimSpace(string(current)), " ")
-	names, err := h.fs.List(h.fs.PathJoin(dataDir, "logs", "main", generation, "log"))
-	if err != nil {
-		return nil, err
-	}
-	slices.Sort(names)
-	var all []history.Segment
-	var paths []string
-	for _, name := range names {
-		if !strings.HasSuffix(name, ".seg") {
-			continue
-		}
-		paths = append(paths, h.fs.PathJoin(dataDir, "logs", "main", generation, "log", name))
-		b, err := readAll(eventlog.Unpacked(h.fs), "logs", "main", generation, "log", name)
-		if err != nil {
-			return nil, err
-		}
-		sum := sha256.Sum256(b)
-		all = append(all, history.Segment{Name: name, Size: int64(len(b)), Sum: hex.EncodeToString(sum[:])})
-	}
-	return all, workload.AddDeleted(n, eventlog.Unpacked(h.fs), paths)
-}
-
-func (h *host) read(path ...string) ([]byte, error) { return readAll(h.fs, path...) }
-
-// readAll reads a file of a node's data.
-func readAll(fs vfs.FS, path ...string) ([]byte, error) {
-	f, err := fs.Open(fs.PathJoin(append([]string{dataDir}, path...)...))
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return io.ReadAll(f)
 }

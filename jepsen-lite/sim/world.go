@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"cairn/internal/sleep"
 	"cairn/jepsen-lite/history"
 	"cairn/server/node"
 )
@@ -169,9 +170,7 @@ func (w *world) awaitReady(within time.Duration) error {
 		if len(missing) == 0 {
 			return nil
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
+		if sleep.For(ctx, 50*time.Millisecond) != nil {
 			return fmt.Errorf("after %s %s", within, strings.Join(missing, "; "))
 		}
 	}

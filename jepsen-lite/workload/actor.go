@@ -13,6 +13,7 @@ import (
 
 	"cairn/client"
 	"cairn/event"
+	"cairn/internal/sleep"
 	"cairn/jepsen-lite/history"
 )
 
@@ -45,12 +46,7 @@ func (a *actor) run(ctx context.Context, pause time.Duration, step func(*actor, 
 	// Operations in flight at the end of the run still get their response, or time out.
 	operation := context.WithoutCancel(ctx)
 	wait := time.Duration(a.rng.Int64N(int64(pause)))
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(wait):
-		}
+	for sleep.For(ctx, wait) == nil && ctx.Err() == nil {
 		began := time.Now()
 		step(a, operation)
 		wait = max(0, pause-time.Since(began))
@@ -109,9 +105,8 @@ func (a *actor) appendWith(ctx context.Context, c *client.Client, node string, w
 // read reads from a node and records the result. Stream "" is the whole log, or all of the scope.
 func (a *actor) read(ctx context.Context, node int, what history.Read) (seen []history.Event, ok bool) {
 	c, o := a.of.clients[node], client.ReadOptions{Limit: what.Limit, Local: what.Local, MinPosition: what.MinPosition, Raw: what.Raw}
-	op := history.Op{
-		Client: a.number, Workload: a.workload, Node: a.of.opts.Nodes[node].Name, Read: &what, Start: a.of.opts.Recorder.Now(),
-	}
+	op := a.begin(node)
+	op.Read = &what
 	var page client.Page
 	var err error
 	if what.Stream == "" {

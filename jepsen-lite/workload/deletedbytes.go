@@ -88,19 +88,9 @@ func Releases(ctx context.Context, c *client.Client) (r Released, held bool, err
 	if err != nil {
 		return r, false, err
 	}
-	var log []history.Event
-	page, err := c.Events(ctx, event.Filter{Stream: event.StreamDeletions}, client.ReadOptions{Limit: 1000})
-	for err == nil {
-		for i := range page.Events {
-			log = append(log, Seen(&page.Events[i]))
-		}
-		if page.Next == "" {
-			break
-		}
-		page, err = c.NextPage(ctx, page)
-	}
+	log, _, err := ReadEvents(ctx, c, event.Filter{Stream: event.StreamDeletions}, client.ReadOptions{})
 	if err == nil {
-		r, err = ReadReleased(log, math.MaxUint64)
+		r, err = ReadReleased(log.Events, math.MaxUint64)
 	}
 	return r, len(rules.Space) > 0, err
 }

@@ -7,22 +7,14 @@ import (
 
 	"cairn/client"
 	"cairn/event"
+	"cairn/internal/sleep"
 	"cairn/jepsen-lite/history"
 )
 
 // ReadBack reads all events and rows that one node has, when it has applied the log up to position.
 // It reads rows as they are now, and as of a third and of two thirds of the log.
 func ReadBack(ctx context.Context, c *client.Client, projections []string, position uint64) (n history.Node, err error) {
-	page, err := c.Events(ctx, event.Filter{}, client.ReadOptions{Local: true, MinPosition: position, Limit: 1000, Raw: true})
-	for err == nil {
-		for i := range page.Events {
-			n.Events = append(n.Events, Seen(&page.Events[i]))
-		}
-		if n.LogID = page.Log; page.Next == "" {
-			break
-		}
-		page, err = c.NextPage(ctx, page)
-	}
+	n, _, err = ReadEvents(ctx, c, event.Filter{}, client.ReadOptions{Local: true, MinPosition: position, Raw: true})
 	if err != nil {
 		return n, fmt.Errorf("read all events: %w", err)
 	}
@@ -39,6 +31,21 @@ func ReadBack(ctx context.Context, c *client.Client, projections []string, posit
 		}
 	}
 	return n, nil
+}
+
+// ReadEvents reads all pages of events that match a filter. It also returns the position as of which the last page is.
+func ReadEvents(ctx context.Context, c *client.Client, filter event.Filter, o client.ReadOptions) (n history.Node, position uint64, err error) {
+	o.Limit = 1000
+	page, err := c.Events(ctx, filter, o)
+	for ; err == nil; page, err = c.NextPage(ctx, page) {
+		for i := range page.Events {
+			n.Events = append(n.Events, Seen(&page.Events[i]))
+		}
+		if n.LogID = page.Log; page.Next == "" {
+			return n, page.Position, nil
+		}
+	}
+	return n, 0, err
 }
 
 // table reads all rows of a projection, as of the position past if that is not 0.
@@ -69,9 +76,7 @@ func AwaitErased(ctx context.Context, c *client.Client) error {
 			i--
 			continue
 		}
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-ctx.Done():
+		if sleep.For(ctx, 200*time.Millisecond) != nil {
 			return fmt.Errorf("the payloads of the erasure at position %d are still there: %+v, %w", all[i].Position, now.Nodes, context.Cause(ctx))
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"cairn/event"
+	"cairn/internal/sleep"
 	"cairn/jepsen-lite/history"
 )
 
@@ -84,10 +85,7 @@ func (f *follower) finish(ctx context.Context, position uint64) history.Follower
 // between two connections.
 func (f *follower) run(ctx context.Context) {
 	defer close(f.ended)
-	for ctx.Err() == nil {
-		if f.done() {
-			return
-		}
+	for ctx.Err() == nil && !f.done() {
 		life := time.Second + time.Duration(f.rng.Int64N(int64(9*time.Second)))
 		if f.wanted.Load() > 0 {
 			life = 2 * time.Second
@@ -96,10 +94,7 @@ func (f *follower) run(ctx context.Context) {
 		f.hangUp.Store(&cancel)
 		f.note(f.connect(once))
 		cancel()
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Duration(f.rng.Int64N(int64(200 * time.Millisecond)))):
-		}
+		_ = sleep.For(ctx, time.Duration(f.rng.Int64N(int64(200*time.Millisecond)))) // the loop checks ctx
 	}
 }
 
@@ -132,12 +127,9 @@ func (f *follower) connect(ctx context.Context) error {
 		f.asOf = f.of.hidden.Load()
 		query.Set("min_position", strconv.FormatUint(f.asOf, 10))
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, node.URL+"/v1/events?"+query.Encode(), nil)
+	request, err := node.request(ctx, "/v1/events?"+query.Encode())
 	if err != nil {
 		return err
-	}
-	if node.Token != "" {
-		request.Header.Set("Authorization", "Bearer "+node.Token)
 	}
 	if sse {
 		request.Header.Set("Accept", "text/event-stream")

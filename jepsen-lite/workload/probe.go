@@ -2,9 +2,7 @@ package workload
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"regexp"
 	"strings"
@@ -27,8 +25,12 @@ const (
 // Observe probes every node until ctx is done, and records the episode. It sends no appends or reads during the initial idle
 // period, so that the cluster has to detect a fault without traffic. Calls must not overlap.
 func (r *Run) Observe(ctx context.Context, e history.Episode, idle time.Duration) error {
+	var urls []string
+	for _, n := range r.opts.Nodes {
+		urls = append(urls, n.URL)
+	}
 	// Like an application, this client has default settings and discovers the other nodes.
-	roaming, err := r.opts.Dial.client(client.Config{Nodes: r.urls(), Token: r.opts.Nodes[0].Token})
+	roaming, err := r.opts.Dial.client(client.Config{Nodes: urls, Token: r.opts.Nodes[0].Token})
 	if err != nil {
 		return err
 	}
@@ -58,9 +60,9 @@ func (r *Run) Observe(ctx context.Context, e history.Episode, idle time.Duration
 	probe(roaming, history.AnyNode)
 	for i, n := range r.opts.Nodes {
 		probe(r.clients[i], n.Name)
-		repeat(0, func(*actor, context.Context) {
+		repeat(0, func(_ *actor, ctx context.Context) {
 			s := history.Status{Node: n.Name, At: r.opts.Recorder.Now()}
-			if err := n.status(web, &s); err != nil {
+			if err := n.status(ctx, web, &s); err != nil {
 				s.Error = err.Error()
 			}
 			mu.Lock()
@@ -71,13 +73,6 @@ func (r *Run) Observe(ctx context.Context, e history.Episode, idle time.Duration
 	probers.Wait()
 	r.opts.Recorder.Episode(e)
 	return nil
-}
-
-func (r *Run) urls() (urls []string) {
-	for _, n := range r.opts.Nodes {
-		urls = append(urls, n.URL)
-	}
-	return urls
 }
 
 // probe checks whether a node is ready and whether it serves. The safety checkers also see its appends.
@@ -110,19 +105,9 @@ func (a *actor) probe(ctx context.Context, c *client.Client, node string) histor
 var alerting = regexp.MustCompile(`\ncairn_cluster_problems\{.*\} [1-9]`)
 
 // status fills s from the node's cluster status and metrics.
-func (n Node) status(web *http.Client, s *history.Status) error {
-	body, err := n.get(web, "/v1/cluster")
+func (n Node) status(ctx context.Context, web *http.Client, s *history.Status) error {
+	cluster, err := n.Cluster(ctx, web)
 	if err != nil {
-		return err
-	}
-	var cluster struct {
-		client.Cluster
-		Problems []struct {
-			Kind  string
-			Nodes []string
-		} `json:"problems"`
-	}
-	if err := json.Unmarshal(body, &cluster); err != nil {
 		return err
 	}
 	s.Leader, s.Term, s.Survives = cluster.Leader, cluster.Term, cluster.Survives
@@ -135,26 +120,7 @@ func (n Node) status(web *http.Client, s *history.Status) error {
 			s.Suspects = append(s.Suspects, name)
 		}
 	}
-	body, err = n.get(web, "/metrics")
+	body, err := n.Get(ctx, web, "/metrics")
 	s.Alert = alerting.Match(body)
 	return err
-}
-
-func (n Node) get(web *http.Client, path string) ([]byte, error) {
-	request, err := http.NewRequest(http.MethodGet, n.URL+path, nil)
-	if err != nil {
-		return nil, err
-	}
-	if n.Token != "" {
-		request.Header.Set("Authorization", "Bearer "+n.Token)
-	}
-	response, err := web.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("GET %s: %s", path, response.Status)
-	}
-	return io.ReadAll(response.Body)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cairn/client"
+	"cairn/internal/sleep"
 	"cairn/jepsen-lite/history"
 )
 
@@ -147,10 +148,8 @@ func AwaitLive(ctx context.Context, c *client.Client) ([]string, error) {
 		if building == "" {
 			return names, nil
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, 100*time.Millisecond) != nil {
 			return names, fmt.Errorf("projection %s is still being built: %w", building, ctx.Err())
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }

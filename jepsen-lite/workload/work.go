@@ -43,10 +43,8 @@ func (a *actor) stepWork(ctx context.Context) {
 
 // setTimer has an append wait for a while. Its outcome stays open: the log shows it.
 func (a *actor) setTimer(ctx context.Context, node int, what event.Append) {
-	op := history.Op{
-		Client: a.number, Workload: a.workload, Node: a.of.opts.Nodes[node].Name, Start: a.of.opts.Recorder.Now(),
-		Append: &history.Append{Events: []history.Event{Seen(&what.Events[0])}},
-	}
+	op := a.begin(node)
+	op.Append = &history.Append{Events: []history.Event{Seen(&what.Events[0])}}
 	_, err := a.of.clients[node].AppendAt(ctx, time.Now().Add(time.Duration(a.rng.IntN(5000))*time.Millisecond), what)
 	op.End = a.of.opts.Recorder.Now()
 	if op.Outcome, op.Code, op.Detail = outcome(err); err == nil {
@@ -102,9 +100,7 @@ func awaitTimers(ctx context.Context, c *client.Client) error {
 		if !soon {
 			return nil
 		}
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
+		if sleep.For(ctx, time.Second) != nil {
 			return ctx.Err()
 		}
 	}

@@ -26,9 +26,6 @@ import (
 // attempt is how long a client waits for a response.
 const attempt = 3 * time.Second
 
-// Node is what clients need to connect to a node.
-type Node struct{ Name, URL, Token string }
-
 // Options configures the workloads.
 type Options struct {
 	Names    []string // workloads to run; see All
