@@ -29,7 +29,7 @@ const (
 
 // conclude reads all data from every node, stops the nodes, inspects their files and completes the history. A node's
 // failure in any of these steps is recorded as a violation.
-func (e *trial) conclude(ctx context.Context, length, healed time.Duration) (*history.History, error) {
+func (e *trial) conclude(ctx context.Context, healed time.Duration) (*history.History, error) {
 	if nodes := e.lab.Nodes(); len(slices.DeleteFunc(nodes, (*lab.Node).Alive))*2 >= len(nodes) {
 		e.found(errors.New("after healing all faults: too few nodes are running for a quorum"))
 		var cancel context.CancelFunc
@@ -60,7 +60,7 @@ func (e *trial) conclude(ctx context.Context, length, healed time.Duration) (*hi
 	following, cancel := e.others.patience(ctx, followTime)
 	h := history.History{
 		WorkDone: workDone,
-		Seed:     e.seed, Command: e.command(), Length: length, Healed: healed, Workloads: e.workloads, Nemeses: append([]string{}, e.nemeses...),
+		Seed:     e.seed, Command: e.command(), Length: healed, Healed: healed, Workloads: e.workloads, Nemeses: append([]string{}, e.nemeses...),
 		NoOverdraft: slices.ContainsFunc(e.workloads, workload.Money), Followers: e.load.Finish(following, position),
 	}
 	cancel()

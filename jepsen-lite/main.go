@@ -17,6 +17,7 @@ import (
 	"cairn/jepsen-lite/check"
 	"cairn/jepsen-lite/history"
 	"cairn/jepsen-lite/nemesis"
+	"cairn/jepsen-lite/partial"
 	"cairn/jepsen-lite/workload"
 )
 
@@ -33,6 +34,7 @@ type settings struct {
 	standby   bool // add one more node, which never votes
 	workloads []string
 	nemeses   []string
+	partial   []string
 	length    time.Duration
 	rate      float64
 	seed      uint64
@@ -84,13 +86,14 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 
 func parse(args []string, stderr io.Writer) (*settings, error) {
 	s := &settings{}
-	var workloads, nemeses string
+	var workloads, nemeses, partials string
 	f := flag.NewFlagSet("jepsen-lite", flag.ContinueOnError)
 	f.SetOutput(stderr)
 	f.IntVar(&s.nodes, "nodes", 5, "number of nodes, 1 to 9")
 	f.BoolVar(&s.standby, "standby", false, "add a node with -standby, and check that it never votes")
 	f.StringVar(&workloads, "workload", "all", "comma-separated workloads; all excludes reuse")
 	f.StringVar(&nemeses, "nemesis", "kill,pause,partition", "comma-separated fault types, all or none")
+	f.StringVar(&partials, "partial", "none", "comma-separated partial faults that follow, for 20 s each (needs FUSE): all, none, "+strings.Join(partial.Names(), ", "))
 	f.DurationVar(&s.length, "time", time.Minute, "duration of the fault-injection phase")
 	f.Float64Var(&s.rate, "rate", 200, "operations per second")
 	f.Uint64Var(&s.seed, "seed", 0, "seed of all random choices; 0 = a random one, which is printed")
@@ -143,6 +146,9 @@ Flags:
 	if s.nemeses, err = choose("-nemesis", nemeses, all); err != nil {
 		return nil, err
 	}
+	if s.partial, err = choose("-partial", partials, partial.Names()); err != nil {
+		return nil, err
+	}
 	return s, s.validate()
 }
 
@@ -181,6 +187,8 @@ func (s *settings) validate() error {
 		return errors.New("-nemesis archive cannot be used with -upgrade-from because the older binary may not support archiving")
 	case s.bug != "" && s.binary != "":
 		return errors.New("-bug cannot be used with -binary because bugs are injected at build time")
+	case len(s.partial) > 0 && s.nodes < 3:
+		return errors.New("-partial needs at least three nodes")
 	case s.out == "":
 		return errors.New("-out: must name a directory")
 	case s.nodes == 1 && (slices.Contains(s.workloads, "readback") || len(s.nemeses) > 0):
@@ -193,6 +201,9 @@ func (s *settings) validate() error {
 func (s *settings) command() string {
 	text := fmt.Sprintf("go run ./jepsen-lite -nodes %d -workload %s -nemesis %s -time %s -rate %g -seed %d",
 		s.nodes, strings.Join(s.workloads, ","), cmp.Or(strings.Join(s.nemeses, ","), "none"), s.length, s.rate, s.seed)
+	if len(s.partial) > 0 {
+		text += " -partial " + strings.Join(s.partial, ",")
+	}
 	if s.standby {
 		text += " -standby"
 	}

@@ -26,6 +26,8 @@ func TestParse(t *testing.T) {
 		{"-nodes 3 -workload append,transfer -nemesis none -time 5s -rate 20 -seed 7", ""},
 		{"-nemesis all", ""},
 		{"-nemesis all -upgrade-from HEAD~1", ""},
+		{"-partial all", ""},
+		{"-partial leader-mute -nodes 2", "three nodes"},
 		{"-nemesis upgrade", "-upgrade-from"},
 		{"-nemesis kil", `"kil" is not one of kill, pause`},
 		{"-workload none", "at least one"},
@@ -59,7 +61,7 @@ func TestParse(t *testing.T) {
 
 // The command that is printed for a repetition means the same.
 func TestSettings_Command(t *testing.T) {
-	const line = "-nodes 4 -workload append,follow -nemesis kill,slow -time 1m30s -rate 150 -seed 9 -bug lost-tail"
+	const line = "-nodes 4 -workload append,follow -nemesis kill,slow -time 1m30s -rate 150 -seed 9 -partial leader-mute -bug lost-tail"
 	s, err := parse(strings.Fields(line), &bytes.Buffer{})
 	if err != nil {
 		t.Fatal(err)

@@ -148,17 +148,21 @@ func (e *trial) run(ctx context.Context) (h *history.History, err error) {
 		return nil, err
 	}
 	defer e.load.Stop()
-	length, err := e.breakThings(ctx)
-	if err != nil {
+	w := &nemesis.World{
+		Lab: e.lab, Disks: e.disks, Recorder: e.recorder, Logger: e.logger, Present: os.Getenv(builtBinary), Old: os.Getenv(builtOld),
+		Archive: e.archiveDir(), Count: measure, Patience: e.others.patience,
+	}
+	if err := e.triage(ctx, w.Run(ctx, e.nemeses, e.length, e.seed)); err != nil {
 		return nil, err
 	}
 	healed := e.recorder.Now()
 	_ = sleep.For(ctx, quiet)
 	e.load.Stop()
-	if ctx.Err() != nil {
-		return nil, errInterrupted
+	// The workloads can saturate a small machine, and the latency limit of partial faults does not apply under overload.
+	if err := e.triage(ctx, w.Partial(ctx, e.partial, e.nodes, e.load)); err != nil {
+		return nil, err
 	}
-	return e.conclude(ctx, length, healed)
+	return e.conclude(ctx, healed)
 }
 
 // open creates the lab, with disks that can fail if a nemesis needs them.
@@ -182,7 +186,7 @@ func (e *trial) open() error {
 	if err != nil {
 		return err
 	}
-	fuse := slices.ContainsFunc(e.nemeses, nemesis.NeedsDisks)
+	fuse := len(e.partial) > 0 || slices.ContainsFunc(e.nemeses, nemesis.NeedsDisks)
 	for _, n := range e.lab.Nodes() {
 		n.Change(func(c *lab.Command) {
 			if old := os.Getenv(builtOld); old != "" {
@@ -235,28 +239,16 @@ func (e *trial) startNodes(ctx context.Context) error {
 	return e.lab.Admit(ctx)
 }
 
-// breakThings runs the nemesis for the requested time and returns how long it took.
-func (e *trial) breakThings(ctx context.Context) (time.Duration, error) {
-	w := &nemesis.World{
-		Lab: e.lab, Disks: e.disks, Recorder: e.recorder, Logger: e.logger, Present: os.Getenv(builtBinary), Old: os.Getenv(builtOld),
-		Archive: e.archiveDir(), Count: measure, Patience: e.others.patience,
+// triage records a violation that the nemesis found. It returns other errors, which end the run.
+func (e *trial) triage(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return errors.New("interrupted")
 	}
-	var err error
-	if len(e.nemeses) == 0 {
-		_ = sleep.For(ctx, e.length)
-	} else {
-		err = w.Run(ctx, e.nemeses, e.length, e.seed)
-	}
-	var find *nemesis.Find
-	switch {
-	case ctx.Err() != nil:
-		return 0, errInterrupted
-	case errors.As(err, &find):
+	if _, ok := errors.AsType[*nemesis.Find](err); ok {
 		e.found(err)
-	case err != nil:
-		return 0, err
+		return nil
 	}
-	return e.recorder.Now(), nil
+	return err
 }
 
 // repeat calls do in the background after each pause. The function that it returns stops the calls and waits for the last.
@@ -273,9 +265,6 @@ func repeat(pause time.Duration, do func(context.Context)) (stop func()) {
 		done.Wait()
 	}
 }
-
-// errInterrupted ends a run without a result.
-var errInterrupted = errors.New("interrupted")
 
 // found records a violation that the harness itself detected. The checkers still run.
 func (e *trial) found(err error) {

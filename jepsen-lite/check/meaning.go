@@ -64,7 +64,7 @@ func checkStruck(v *evidence, verdict *Verdict) {
 	for i := range v.h.Faults {
 		f := &v.h.Faults[i]
 		struck[f.Nemesis]++
-		if bit(f) {
+		if f.TookEffect() {
 			showed[f.Nemesis]++
 		} else {
 			verdict.Counts["faults that did not show"]++
@@ -193,13 +193,3 @@ const (
 	erasureWorkload  = "erasure"
 	deletionWorkload = "deletion"
 )
-
-// bit reports whether a fault showed an effect.
-func bit(f *history.Fault) bool {
-	for _, n := range f.Bit {
-		if n != 0 {
-			return true
-		}
-	}
-	return false
-}

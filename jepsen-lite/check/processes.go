@@ -23,7 +23,7 @@ const excuse = 5 * time.Second
 var ended = []int{1, 10}
 
 // mayEnd returns the fault types that can make a node exit: disk failure and removal from the cluster.
-func mayEnd() []string { return []string{"disk", "membership"} }
+func mayEnd() []string { return []string{"disk", "partial", "membership"} }
 
 func checkProcesses(v *evidence, _ Options, verdict *Verdict) {
 	for _, find := range v.h.Finds {

@@ -43,6 +43,7 @@ const (
 type Fault struct {
 	Kind Kind
 	Ops  Ops
+	For  time.Duration // Stall delays each operation by at most about this long; 0 = no limit
 }
 
 // active is a fault that is switched on.
@@ -144,7 +145,7 @@ func (f *faults) hold(a *active, pid uint32) bool {
 	// short an operation on a real disk, so only SIGKILL counts here.
 	poll := time.NewTicker(50 * time.Millisecond)
 	defer poll.Stop()
-	for {
+	for began := time.Now(); a.For == 0 || time.Since(began) < a.For; {
 		select {
 		case <-a.released:
 			return true
@@ -156,6 +157,7 @@ func (f *faults) hold(a *active, pid uint32) bool {
 			}
 		}
 	}
+	return true
 }
 
 // killed reports whether a SIGKILL is pending for a thread.

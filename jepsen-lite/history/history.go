@@ -7,6 +7,8 @@ package history
 
 import (
 	"encoding/json"
+	"maps"
+	"slices"
 	"time"
 
 	"cairn/event"
@@ -184,6 +186,11 @@ type Fault struct {
 	// Bit counts the effects: processes ended, packets dropped, bytes lost, leaders changed. If all
 	// are 0, the fault had no effect.
 	Bit map[string]int64 `json:"bit,omitempty"`
+}
+
+// TookEffect reports whether the fault showed an effect.
+func (f *Fault) TookEffect() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(f.Bit)), func(n int64) bool { return n != 0 })
 }
 
 // Head is the log's size and Merkle root as a node has signed them.

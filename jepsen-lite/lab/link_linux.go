@@ -39,8 +39,8 @@ func (t *Traffic) add(o Traffic) {
 
 // link is the direction from one machine to another.
 type link struct {
-	net *ethernet
-	to  int
+	net      *ethernet
+	from, to int
 
 	mu      sync.Mutex
 	cut     bool
@@ -53,14 +53,14 @@ type link struct {
 }
 
 func newLink(net *ethernet, from, to int, seed uint64) *link {
-	return &link{net: net, to: to, rng: rand.New(rand.NewPCG(seed, uint64(from*machines+to)))}
+	return &link{net: net, from: from, to: to, rng: rand.New(rand.NewPCG(seed, uint64(from*machines+to)))}
 }
 
 // carry delivers, delays or drops one frame. It keeps no reference to it.
 func (l *link) carry(frame []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.cut {
+	if l.cut || l.net.blocks(l.from, l.to, frame) {
 		l.traffic.Cut++
 		return
 	}

@@ -16,14 +16,11 @@ import (
 	"time"
 
 	"cairn/internal/launch"
+	"cairn/jepsen-lite/partial"
 )
 
-// Ports of each node.
-const (
-	httpPort   = 7070
-	raftPort   = 7071
-	gossipPort = 7072
-)
+// httpPort is the port for clients.
+const httpPort = 7070
 
 // Command is what the next start of a node executes.
 type Command struct {
@@ -57,7 +54,7 @@ func newNode(l *Lab, number, known int, ns *namespace) *Node {
 	c.Data = filepath.Join(l.opts.Dir, c.ID)
 	for other := 1; other <= known; other++ {
 		if other != number {
-			c.Join = append(c.Join, address(other, gossipPort))
+			c.Join = append(c.Join, address(other, partial.GossipPort))
 		}
 	}
 	if l.opts.Args != nil {
@@ -87,7 +84,7 @@ func (n *Node) URL() string {
 }
 
 // Gossip returns the address at which other nodes join.
-func (n *Node) Gossip() string { return address(n.number, gossipPort) }
+func (n *Node) Gossip() string { return address(n.number, partial.GossipPort) }
 
 // LogFile returns the file with the output of all processes of the node.
 func (n *Node) LogFile() string {
@@ -138,7 +135,7 @@ func (n *Node) startLocked() (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	at := launch.Node{ID: c.ID, Data: c.Data, HTTP: address(n.number, httpPort), Raft: address(n.number, raftPort), Gossip: n.Gossip()}
+	at := launch.Node{ID: c.ID, Data: c.Data, HTTP: address(n.number, httpPort), Raft: address(n.number, partial.RaftPort), Gossip: n.Gossip()}
 	secret := []string{"-secret-file", n.lab.secretFile()}
 	cmd := exec.Command(c.Binary, slices.Concat(at.Args(c.Expect, c.Join), secret, n.guards(), c.Args)...)
 	cmd.Stdout, cmd.Stderr = log, log

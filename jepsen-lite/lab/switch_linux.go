@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
+
+	"cairn/jepsen-lite/partial"
 )
 
 const (
@@ -31,11 +33,12 @@ const (
 //	└──────────┴───────────────┴──────────┴──────┴─────────────────────────────
 //	                                             24          36       40
 const (
-	frameTo     = 10
-	frameIP     = frameTo + 2*hardwareAddress + 2
-	frameDest   = frameIP + 16
-	frameHeader = frameIP + 20
-	maxFrame    = frameIP + 1<<16
+	frameTo       = 10
+	frameIP       = frameTo + 2*hardwareAddress + 2
+	frameProtocol = frameIP + 9
+	frameDest     = frameIP + 16
+	frameHeader   = frameIP + 20
+	maxFrame      = frameIP + 1<<16
 )
 
 // port is the far end of a machine's device.
@@ -47,10 +50,11 @@ type port struct {
 // ethernet is the network between the machines. For each port one goroutine reads the packets of
 // its machine, and the link to the destination handles them.
 type ethernet struct {
-	ports   [machines]atomic.Pointer[port] // nil until attached
-	links   [machines][machines]*link      // by sender and receiver
-	readers sync.WaitGroup
-	spied   atomic.Bool // a frame had spyText in it
+	ports    [machines]atomic.Pointer[port] // nil until attached
+	links    [machines][machines]*link      // by sender and receiver
+	firewall atomic.Pointer[partial.Fault]  // nil until the first call of Lab.Firewall
+	readers  sync.WaitGroup
+	spied    atomic.Bool // a frame had spyText in it
 }
 
 // spyText is part of the names of most streams.

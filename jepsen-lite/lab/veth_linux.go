@@ -45,12 +45,13 @@ func textAttribute(kind uint16, text string) []byte {
 // hardware address. Both are inactive.
 func newVeth(far, near string, address [hardwareAddress]byte, ns *namespace) error {
 	fd := binary.NativeEndian.AppendUint32(nil, uint32(ns.ns))
+	size := attribute(unix.IFLA_MTU, binary.NativeEndian.AppendUint32(nil, mtu)...)
 	peer := slices.Concat(make([]byte, unix.SizeofIfInfomsg),
-		textAttribute(unix.IFLA_IFNAME, near),
+		textAttribute(unix.IFLA_IFNAME, near), size,
 		attribute(unix.IFLA_ADDRESS, address[:]...),
 		attribute(unix.IFLA_NET_NS_FD, fd...))
 	pair := slices.Concat(make([]byte, unix.SizeofIfInfomsg),
-		textAttribute(unix.IFLA_IFNAME, far),
+		textAttribute(unix.IFLA_IFNAME, far), size,
 		attribute(unix.IFLA_LINKINFO, slices.Concat(
 			textAttribute(unix.IFLA_INFO_KIND, "veth"),
 			attribute(unix.IFLA_INFO_DATA, attribute(vethInfoPeer, peer...)...))...))

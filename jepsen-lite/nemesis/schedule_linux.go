@@ -50,6 +50,9 @@ func strikes() map[string]strike {
 func (w *World) Run(ctx context.Context, kinds []string, length time.Duration, seed uint64) error {
 	w.rng = rand.New(rand.NewPCG(seed, 0))
 	w.busy, w.active, w.renamed = map[int]bool{}, map[string]bool{}, map[int]int{}
+	if len(kinds) == 0 {
+		return sleep.For(ctx, length)
+	}
 	deck := &deck{kinds: kinds, rng: w.rng}
 	for begun := time.Now(); ; {
 		if over := time.Since(begun); over >= 2*length || over >= length && deck.turns > 0 {

@@ -11,6 +11,7 @@ import (
 
 	"cairn/internal/sleep"
 	"cairn/jepsen-lite/history"
+	"cairn/jepsen-lite/lab"
 	"cairn/jepsen-lite/partial"
 )
 
@@ -72,23 +73,15 @@ func Faults() (names []string) {
 
 // work causes faults until the context ends, and heals the last one.
 func (n *nemesis) work(ctx context.Context) {
-	total := 0
-	for _, f := range faults {
+	var deck []int // indexes into faults, each as often as its weight
+	for i, f := range faults {
 		if n.causes(f.name, f.group) {
-			total += f.weight
+			deck = append(deck, slices.Repeat([]int{i}, f.weight)...)
 		}
 	}
-	for total > 0 && n.wait(ctx, 300*time.Millisecond, 4*time.Second) {
-		at := n.rng.IntN(total)
-		for _, f := range faults {
-			if !n.causes(f.name, f.group) {
-				continue
-			}
-			if at -= f.weight; at < 0 {
-				n.run(ctx, f.name, f.do)
-				break
-			}
-		}
+	for len(deck) > 0 && n.wait(ctx, 300*time.Millisecond, 4*time.Second) {
+		f := faults[deck[n.rng.IntN(len(deck))]]
+		n.run(ctx, f.name, f.do)
 	}
 }
 
@@ -96,23 +89,16 @@ func (n *nemesis) run(ctx context.Context, name string, do fault) {
 	start := n.w.rec.Now()
 	n.w.log.note("nemesis: %s", name)
 	what, hosts, bit := do(n, ctx)
-	if sum(bit) == 0 {
+	f := history.Fault{Nemesis: name, What: what, Start: start, End: n.w.rec.Now(), Bit: bit}
+	if !f.TookEffect() {
 		n.w.log.note("nemesis: %s came to nothing, because of another fault", name)
 		return
 	}
-	f := history.Fault{Nemesis: name, What: what, Start: start, End: n.w.rec.Now(), Bit: bit}
 	for _, h := range hosts {
 		f.Nodes = append(f.Nodes, h.name)
 	}
 	n.w.log.note("nemesis: healed %s: %s", name, what)
 	n.w.rec.Fault(f)
-}
-
-func sum(bit map[string]int64) (all int64) {
-	for _, n := range bit {
-		all += n
-	}
-	return all
 }
 
 // wait sleeps for a random time between least and most, and returns false if ctx has ended.
@@ -268,23 +254,28 @@ func (n *nemesis) disturb(ctx context.Context, links map[way]quality) map[string
 	return map[string]int64{"held": n.w.net.held.Load() - held, "lost": n.w.net.lost.Load() - lost, "slowed": n.w.net.slowed.Load() - slowed}
 }
 
-// between applies q to all ways for which separate returns true.
-func (n *nemesis) between(q quality, separate func(from, to *host) bool) map[way]quality {
-	links := map[way]quality{}
-	for _, a := range n.w.hosts {
-		for _, b := range n.w.hosts {
-			if a != b && separate(a, b) {
-				links[way{a.address, b.address}] = q
-			}
+// degraded gives links a quality.
+func (n *nemesis) degraded(q quality, links []lab.Link) map[way]quality {
+	ways := map[way]quality{}
+	for _, l := range links {
+		ways[way{n.w.hosts[l.From-1].address, n.w.hosts[l.To-1].address}] = q
+	}
+	return ways
+}
+
+// numbers returns the numbers of hosts, with some exceptions.
+func numbers(hosts []*host, except ...*host) (found []int) {
+	for _, h := range hosts {
+		if !slices.Contains(except, h) {
+			found = append(found, h.number)
 		}
 	}
-	return links
+	return found
 }
 
 // cutOff cuts all ways between some hosts and the others.
 func (n *nemesis) cutOff(part []*host) map[way]quality {
-	in := members(part)
-	return n.between(quality{cut: true}, func(a, b *host) bool { return in[a] != in[b] })
+	return n.degraded(quality{cut: true}, lab.Between(numbers(part), numbers(n.w.hosts, part...)))
 }
 
 // partition cuts the cluster into two parts.
@@ -296,27 +287,16 @@ func (n *nemesis) partition(ctx context.Context) (string, []*host, map[string]in
 // oneWay cuts all messages from some nodes to the others, or all in the other direction.
 func (n *nemesis) oneWay(ctx context.Context) (string, []*host, map[string]int64) {
 	part := n.pick(1 + n.rng.IntN(len(n.w.hosts)/2))
-	in, deaf := members(part), n.rng.IntN(2) == 0
-	bit := n.disturb(ctx, n.between(quality{cut: true}, func(a, b *host) bool { return in[a] != in[b] && in[b] == deaf }))
-	if deaf {
-		return "nothing reaches " + hostNames(part), part, bit
+	what, from, to := "nothing leaves ", numbers(part), numbers(n.w.hosts, part...)
+	if n.rng.IntN(2) == 0 {
+		what, from, to = "nothing reaches ", to, from
 	}
-	return "nothing leaves " + hostNames(part), part, bit
+	return what + hostNames(part), part, n.disturb(ctx, n.degraded(quality{cut: true}, lab.OneWay(from, to)))
 }
 
 // ring lets each node reach only two neighbours. With three nodes it cuts one link.
 func (n *nemesis) ring(ctx context.Context) (string, []*host, map[string]int64) {
-	place, size := map[*host]int{}, len(n.w.hosts)
-	for at, i := range n.rng.Perm(size) {
-		place[n.w.hosts[i]] = at
-	}
-	bit := n.disturb(ctx, n.between(quality{cut: true}, func(a, b *host) bool {
-		apart := (place[a] - place[b] + size) % size
-		if size == 3 {
-			return place[a]+place[b] == 2 && apart != 0
-		}
-		return apart != 1 && apart != size-1
-	}))
+	bit := n.disturb(ctx, n.degraded(quality{cut: true}, lab.Ring(numbers(n.pick(len(n.w.hosts))))))
 	return "a ring in which each node reaches only its neighbours", n.w.hosts, bit
 }
 
@@ -324,11 +304,10 @@ func (n *nemesis) ring(ctx context.Context) (string, []*host, map[string]int64) 
 // and their writes hang, so that Raft does not notice that time has passed.
 func (n *nemesis) pause(ctx context.Context) (string, []*host, map[string]int64) {
 	part := n.some()
-	in := members(part)
 	for _, h := range part {
 		h.stall.Store(int64(5 * time.Second))
 	}
-	bit := n.disturb(ctx, n.between(quality{cut: true}, func(a, b *host) bool { return in[a] || in[b] }))
+	bit := n.disturb(ctx, n.degraded(quality{cut: true}, lab.Between(numbers(part), numbers(n.w.hosts))))
 	for _, h := range part {
 		h.stall.Store(0)
 	}
@@ -338,17 +317,8 @@ func (n *nemesis) pause(ctx context.Context) (string, []*host, map[string]int64)
 // slowNet delays messages and loses some.
 func (n *nemesis) slowNet(ctx context.Context) (string, []*host, map[string]int64) {
 	q := quality{delay: time.Duration(1+n.rng.Int64N(200)) * time.Millisecond, loss: n.rng.IntN(30)}
-	in := members(n.some())
-	bit := n.disturb(ctx, n.between(q, func(a, b *host) bool { return in[a] || in[b] }))
+	bit := n.disturb(ctx, n.degraded(q, lab.Between(numbers(n.some()), numbers(n.w.hosts))))
 	return fmt.Sprintf("links take up to %s more and lose %d%%", q.delay, q.loss), n.w.hosts, bit
-}
-
-func members(hosts []*host) map[*host]bool {
-	in := map[*host]bool{}
-	for _, h := range hosts {
-		in[h] = true
-	}
-	return in
 }
 
 // slowDisk makes syncs of some disks slow.

@@ -18,12 +18,7 @@ func (w *world) lasting(o Options, work *workload.Run) {
 		w.fail("there is no leader before the fault")
 		return
 	}
-	nodes := []int{leader.host.number}
-	for _, i := range rng.Perm(len(w.hosts)) {
-		if w.hosts[i] != leader.host {
-			nodes = append(nodes, w.hosts[i].number)
-		}
-	}
+	nodes := append([]int{leader.host.number}, numbers(w.hosts, leader.host)...)
 	inject := func(f partial.Fault) (start time.Duration) {
 		w.net.setFirewall(f)
 		for _, h := range w.hosts {

@@ -1,0 +1,77 @@
+package nemesis
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"cairn/jepsen-lite/disk"
+	"cairn/jepsen-lite/history"
+	"cairn/jepsen-lite/partial"
+	"cairn/jepsen-lite/workload"
+)
+
+// partialTime is how long a partial fault lasts. It covers the exit of a node whose disk hangs.
+const partialTime = 20 * time.Second
+
+// Partial injects partial faults into the nodes 1 to voters, one fault at a time, while load probes every node. Call it after
+// Run. It first upgrades nodes that still run an earlier binary, which does not promise liveness.
+func (w *World) Partial(ctx context.Context, names []string, voters int, load *workload.Run) error {
+	observe := func(e history.Episode) error {
+		ctx, cancel := w.Patience(ctx, partialTime)
+		defer cancel()
+		return load.Observe(ctx, e, 0)
+	}
+	for i, name := range names {
+		var err error
+		if i > 0 {
+			err = observe(history.Episode{Fault: "healed " + names[i-1], Expect: history.Healed, Start: w.Recorder.Now()})
+		} else if w.Old != "" {
+			err = w.round(ctx, &deck{kinds: []string{"upgrade"}, rng: w.rng})
+		}
+		if err != nil {
+			return err
+		}
+		leader := w.leader(ctx)
+		if leader == nil {
+			return found("there is no leader before the fault %s", name)
+		}
+		followers := slices.DeleteFunc(numbers(w.free()), func(n int) bool { return n == leader.Number() || n > voters })
+		f := partial.New(name, append([]int{leader.Number()}, followers...), w.rng)
+		w.Logger.Info("fault", "nemesis", "partial", "what", f.Name, "leader", leader.Name(), "suspects", f.Suspects)
+		s := &struck{w.degrade(f), "partial", w.Recorder.Now()}
+		if err := errors.Join(observe(f.Episode(voters, s.start)), w.heal(ctx, s), w.whole(ctx)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// degrade begins a partial fault.
+func (w *World) degrade(f partial.Fault) *fault {
+	effects := func() int64 {
+		sum := int64(w.Lab.Traffic().Cut)
+		for _, d := range w.Disks {
+			sum += d.Counters().Stalled
+		}
+		return sum
+	}
+	active, before := &fault{what: f.Name}, effects()
+	w.Lab.Firewall(f)
+	var releases []func()
+	for n, latency := range f.Disks {
+		releases = append(releases, w.Disks[n].Inject(disk.Fault{Kind: disk.Stall, Ops: disk.Sync, For: latency}))
+		if latency > partialTime { // only a hung disk justifies an exit
+			active.nodes = append(active.nodes, w.Lab.Node(n))
+		}
+	}
+	active.heal = func(context.Context) (map[string]int64, error) {
+		w.Lab.Firewall(partial.Fault{})
+		for _, release := range releases {
+			release()
+		}
+		return map[string]int64{"packets dropped or syncs delayed": effects() - before}, w.start(active.nodes)
+	}
+	return active
+}
