@@ -14,6 +14,7 @@ export CAIRN_BIN=$test/cairn # ProcessTest starts it
 python=/usr/bin/python3 # Debian's
 cd clients/python
 mypy cairn_events tests make_types.py
+MYPYPATH=. mypy --strict ../../bench/faults
 npx --yes pyright@1.1.414
 "$python" -m unittest
 
@@ -51,7 +52,8 @@ adapter() {
 	cat > "$test/pyright-$name.json" <<-END
 		{"include": ["../../clients/python/cairn_events/*$name*"], "typeCheckingMode": "strict", "pythonVersion": "3.10"}
 	END
-	npx --yes pyright@1.1.414 --pythonpath "$environment/bin/python" --project "$test/pyright-$name.json"
+	MYPYPATH=. mypy --strict ../../bench/faults
+npx --yes pyright@1.1.414 --pythonpath "$environment/bin/python" --project "$test/pyright-$name.json"
 	PYTHONPATH=. "$environment/bin/python" -m unittest discover --start-directory tests/agents --pattern "test_$name*.py"
 }
 adapter langgraph langgraph=1.1.3 langgraph-checkpoint=4.0.1
