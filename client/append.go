@@ -44,10 +44,7 @@ func (o *appendOptions) require(c event.Condition) {
 // ExpectVersion makes the append conditional on the stream being at version n (optimistic concurrency). Version 0
 // requires that the stream does not exist.
 func ExpectVersion(n uint64) AppendOption {
-	if n == 0 {
-		return Missing()
-	}
-	return func(o *appendOptions) { o.require(event.Condition{Kind: event.StreamAtVersion, Version: n}) }
+	return func(o *appendOptions) { o.require(atVersion("", n)) }
 }
 
 // ReadIn specifies the ID of the log in which the expected version was read; pass [Page].Log. After a restore or

@@ -21,6 +21,8 @@ const (
 	headerLog            = "Cairn-Log"
 	headerIdempotencyKey = "Idempotency-Key"
 	headerNode           = "Cairn-Node"
+	headerRewritten      = "Cairn-Rewritten"
+	headerSystemVersions = "Cairn-System-Versions"
 	headerLeader         = "Cairn-Leader"
 
 	typeJSON   = "application/json"
@@ -51,6 +53,7 @@ type call struct {
 
 	redirects bool // follow HTTP redirects
 	shares    bool // the request reads the first page of a stream, so it may use a shared connection
+	resumes   bool // the request continues an earlier read, so its page is probably small
 	pooled    bool // read the response into a pooled buffer (pageMemory)
 }
 
@@ -90,11 +93,17 @@ func (a *response) decode(v any) error {
 // fetch sends r and decodes the response.
 func fetch[T any](ctx context.Context, c *Client, r *call) (T, error) {
 	var v T
+	_, err := c.fetchInto(ctx, r, &v)
+	return v, err
+}
+
+// fetchInto sends r and decodes the response into v.
+func (c *Client) fetchInto(ctx context.Context, r *call, v any) (*response, error) {
 	a, err := c.do(ctx, r)
 	if err == nil {
-		err = a.decode(&v)
+		err = a.decode(v)
 	}
-	return v, err
+	return a, err
 }
 
 // do retries r until a node serves or rejects it, ctx is done, or Config.RetryFor has elapsed. It returns a *Problem if

@@ -20,7 +20,7 @@
 //   - Append events with [Client.Append], or atomically across streams with [Client.AppendMany]. [ExpectVersion] adds
 //     optimistic concurrency control, and [Client.AppendStream] pipelines bulk loads.
 //   - Handle commands with [Decide], which loads an aggregate or a dynamic consistency boundary (DCB), appends the
-//     resulting events, and retries on conflicts.
+//     resulting events, and retries on conflicts. For long streams, use an [Aggregate] or decide from a row.
 //   - Read events with [Client.AllOfStream], [Client.AllEvents] and [Client.AllOfQuery].
 //   - Query the read models that server-side projections maintain with [Client.Row] and [Client.Rows].
 //   - Run a catch-up subscription with [Client.Follow], or with [Client.Subscribe], which also stores a checkpoint.
@@ -69,6 +69,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cairn/event"
@@ -182,6 +183,9 @@ type Client struct {
 	probes    sync.WaitGroup
 	open      context.Context // context of background probes; canceled by Close
 	close     context.CancelFunc
+
+	localAfter atomic.Int64 // decisions read linearizably until this time, in Unix nanoseconds
+	rowSources sync.Map     // *rowSource by projection name and log ID
 }
 
 // New returns a client for the cluster at cfg.Nodes, or an error if cfg is invalid. It does not connect; use

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"time"
 
@@ -25,9 +26,15 @@ type Decider[S any] struct {
 	// Begin returns the initial state. If it is nil, the initial state is the zero value of S.
 	Begin func() S
 	// Fold applies an event to the state. It is called once for each selected event, in log order, even across retries.
-	// The exception is a concurrent deletion of one of Streams, after which folding restarts from the initial state. An
-	// error aborts [Decide].
+	// Folding restarts from the initial state after a concurrent erasure, deletion or schema change, and after an error
+	// in a local read (see Linearizable). Any other error aborts [Decide].
 	Fold func(state *S, e *event.Event) error
+	// Aggregate replaces Begin and Fold, and caches the state between calls.
+	Aggregate *Aggregate[S]
+	// Row replaces all fields above. The state is a row of a projection that is keyed by stream, or the projection's init
+	// if there is no such row, decoded with encoding/json. That stream is the consistency boundary.
+	Row RowKey
+
 	// Decide returns the events to append, or no events if there is nothing to do. Return an error to reject the
 	// command; [Decide] passes it on unchanged. The function is called again after each conflict, so it must have no
 	// side effects and must not modify the state, into which a retry folds the new events.
@@ -45,6 +52,11 @@ type Decider[S any] struct {
 	// Tries is the maximum number of attempts when concurrent appends cause conflicts. Zero means at least 30 attempts,
 	// and more until Config.RetryFor has elapsed.
 	Tries int
+
+	// Linearizable makes every read linearizable. By default Decide saves a quorum round by first reading a node's local
+	// state, so the callbacks may first see a state that lacks recent writes of other clients, but nothing that this
+	// client has written or read. The outcome is never based on such a state. Row, Settles and a single try imply Linearizable.
+	Linearizable bool
 }
 
 const defaultTries = 30
@@ -83,6 +95,7 @@ type Decision[S any] struct {
 // Errors:
 //   - Errors from d.Fold and d.Decide are returned unchanged.
 //   - *[ErasedError]: see d.FailOnErased.
+//   - *[RowStoppedError]: d.Row is no longer updated.
 //   - [IsConflict]: all d.Tries attempts conflicted with concurrent appends, a guard rejected the events, or an event
 //     ID is already in use.
 //   - [IsUnknown]: ctx was done or Config.RetryFor elapsed before the outcome of an append was known.
@@ -91,16 +104,14 @@ type Decision[S any] struct {
 //
 // Decide is safe for concurrent use. Goroutines may share a Decider if its functions are safe for concurrent use too.
 func Decide[S any](ctx context.Context, c *Client, d Decider[S]) (Decision[S], error) {
-	if len(d.Streams) == 0 && d.Query.IsZero() {
-		return Decision[S]{}, errors.New("decide: nothing to read; name streams or a query")
-	}
-	r := &deciding[S]{Decider: d, c: c}
-	if d.Tries == 0 {
-		r.Tries, r.patience = defaultTries, time.Now().Add(c.cfg.RetryFor)
+	r, err := newDeciding(c, d)
+	if err != nil {
+		return Decision[S]{}, err
 	}
 	defer func() { c.turns.leave(r.places) }()
-	r.begin()
-	err := r.run(ctx)
+	linearizable := d.Linearizable || d.Row != RowKey{} || d.Settles != nil || d.Tries == 1
+	r.model.local = !linearizable && r.model.mayReadLocally()
+	err = r.run(ctx)
 	return r.made, err
 }
 
@@ -110,36 +121,57 @@ type deciding[S any] struct {
 	c        *Client
 	patience time.Time // until this time, conflicts are retried even beyond Tries
 	made     Decision[S]
-	model    *model
-	changed  bool   // the state has changed since the last call to Decider.Decide
-	restarts int    // number of restarts from the initial state, caused by stream deletions
-	places   places // this call's entries in the client's contention queues; empty if it has never queued
+	model    model
+	key      stateKey // key in the cache of Aggregate
+	changed  bool     // the state has changed since the last call to Decider.Decide
+	restarts int      // number of restarts from the initial state, caused by stream deletions
+	places   places   // this call's entries in the client's contention queues; empty if it has never queued
 }
 
-// begin resets the state, so that the next read starts from the first event.
-func (d *deciding[S]) begin() {
-	d.model = &model{c: d.c, query: d.Query}
-	for _, name := range d.Streams {
-		d.model.streams = append(d.model.streams, event.StreamVersion{Stream: name})
+func newDeciding[S any](c *Client, d Decider[S]) (*deciding[S], error) {
+	selects, folds := len(d.Streams) > 0 || !d.Query.IsZero(), d.Begin != nil || d.Fold != nil
+	switch hasRow := d.Row != (RowKey{}); {
+	case hasRow && (selects || folds || d.Aggregate != nil || d.FailOnErased):
+		return nil, errors.New("decide: Row cannot be combined with Streams, Query, Begin, Fold, Aggregate or FailOnErased")
+	case hasRow:
+		d.Streams = []string{d.Row.Key}
+	case !selects:
+		return nil, errors.New("decide: nothing to read; name streams or a query")
+	case folds && d.Aggregate != nil:
+		return nil, errors.New("decide: Aggregate cannot be combined with Begin or Fold")
 	}
-	d.made.State, d.changed = *new(S), true
-	if d.Begin != nil {
-		d.made.State = d.Begin()
+	r := &deciding[S]{Decider: d, c: c, model: model{c: c, query: d.Query}, changed: true}
+	if d.Tries == 0 {
+		r.Tries, r.patience = defaultTries, time.Now().Add(c.cfg.RetryFor)
 	}
+	r.resume()
+	return r, nil
 }
 
+// run decides and appends. Only the conditions of an append validate a local read, so any outcome for which the cluster
+// has not evaluated them is confirmed by a linearizable read, and decided again if that changes the state.
 func (d *deciding[S]) run(ctx context.Context) error {
 	var events []event.Event
+	var refusal error // why the command is rejected in the current state
 	for conflicts := 0; ; {
 		begun := time.Now()
 		err := d.read(ctx)
-		if err == nil && d.changed {
+		if err != nil {
+			return err
+		}
+		if d.changed {
 			d.made.Tries++
-			events, err = d.Decide(&d.made.State)
+			events, refusal = d.Decide(&d.made.State)
 			events, d.changed = withStream(events, d.Streams), false
 		}
-		if err != nil || len(events) == 0 {
-			return err
+		done := refusal != nil || len(events) == 0
+		// Events with the caller's IDs may duplicate an earlier append, which succeeds regardless of the conditions.
+		if d.model.local && (done || haveIDs(events)) {
+			d.model.local = false
+			continue
+		}
+		if done {
+			return refusal
 		}
 		if len(d.places) == 0 && d.mayTryAgain() {
 			if key := d.c.turns.contested(d.Streams, d.Query, events); key != "" { // queue behind calls that are already waiting
@@ -150,7 +182,23 @@ func (d *deciding[S]) run(ctx context.Context) error {
 			}
 		}
 		err = d.append(ctx, events)
-		if IsUnknown(err) || codeOf(err) != CodeConditionFailed {
+		if err == nil || IsUnknown(err) || IsUnavailable(err) {
+			return err
+		}
+		if d.model.local {
+			d.model.local = false
+			switch p, ok := errors.AsType[*Problem](err); {
+			case ok && (p.Code == CodeForbidden || slices.Contains(rewriting[:], p.Stream)):
+				// The conditions on system streams failed, as they often do while streams expire, or a node before
+				// release 0.6 does not permit them.
+				d.c.pauseLocalReads(time.Second)
+				continue
+			case !ok || p.Status != http.StatusConflict: // rejected before the conditions were evaluated
+				refusal = err
+				continue
+			}
+		}
+		if codeOf(err) != CodeConditionFailed {
 			return err
 		}
 		if !d.mayTryAgain() {
@@ -166,27 +214,6 @@ func (d *deciding[S]) run(ctx context.Context) error {
 
 func (d *deciding[S]) mayTryAgain() bool {
 	return d.made.Tries < d.Tries || time.Now().Before(d.patience)
-}
-
-// read folds the new events into the state.
-func (d *deciding[S]) read(ctx context.Context) error {
-	for {
-		err := d.model.read(ctx, func(e *event.Event) error {
-			if d.FailOnErased && e.Erased {
-				return &ErasedError{Stream: e.Stream, Version: e.Version, Position: e.Position}
-			}
-			d.changed = true
-			return d.Fold(&d.made.State, e)
-		})
-		if err == nil {
-			d.made.Position = d.model.position
-		}
-		if !IsDeleted(err) || d.restarts >= d.Tries {
-			return err
-		}
-		d.restarts++ // the state includes events that have since been deleted
-		d.begin()
-	}
 }
 
 // append appends the events of a decision, on the condition that no selected event has been appended since the last
@@ -217,6 +244,8 @@ func (d *deciding[S]) contend(ctx context.Context, conflict error, conflicts int
 	key := queryKey(d.Query)
 	if p, ok := errors.AsType[*Problem](conflict); ok && slices.Contains(d.Streams, p.Stream) {
 		key = p.Stream
+	} else if d.Query.IsZero() {
+		key = d.Streams[0]
 	}
 	if waited, err := d.c.turns.take(ctx, key, &d.places); err != nil || waited || conflicts == 1 {
 		return cmp.Or(err, ctx.Err())

@@ -37,7 +37,6 @@ func (p *eventParser) event(e *event.Event) {
 	if p.attributes == nil {
 		p.attributes = make([]string, len(event.Attributes))
 	}
-	begun := p.rest
 	p.literal(`{"position":`)
 	e.Position = p.number()
 	p.literal(`,"stream":`)
@@ -85,7 +84,6 @@ func (p *eventParser) event(e *event.Event) {
 	}
 	e.Erased = p.optional(`,"erased":true`)
 	p.literal(`}`)
-	p.failed = p.failed || event.CheckDepth(begun[:len(begun)-len(p.rest)]) != nil
 }
 
 // plain reads a string without escapes.
@@ -112,7 +110,7 @@ func (p *eventParser) value() []byte {
 	if p.failed {
 		return nil
 	}
-	if rest := afterValue(p.rest, 0); rest != nil {
+	if rest := afterValue(p.rest, 2); rest != nil { // the event is the first level of nesting
 		value := bytes.Clone(p.rest[:len(p.rest)-len(rest)])
 		p.rest = rest
 		return value
@@ -127,7 +125,7 @@ func (p *eventParser) value() []byte {
 			break
 		}
 	}
-	p.failed = err != nil
+	p.failed = err != nil || event.Depth(value) >= event.MaxDepth
 	return value
 }
 

@@ -24,6 +24,7 @@ import (
 type history struct {
 	mu        sync.Mutex
 	log       string                      // ID of the newest log; empty until one is known
+	rejected  uint64                      // highest position of the newest log at which a request was rejected
 	seen      map[string]uint64           // highest position returned to callers, by log ID
 	ancestors map[string][]event.Ancestor // ancestors by log ID; fetched on demand and immutable
 }
@@ -35,6 +36,22 @@ func (h *history) noteSeen(log string, position uint64) {
 	if seen, known := h.seen[log]; known {
 		h.seen[log] = max(seen, position)
 	}
+}
+
+// noteRejected records the position at which a request was rejected, for example because a stream did not exist.
+func (h *history) noteRejected(p *Problem) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if p.Log == h.log {
+		h.rejected = max(h.rejected, p.Position)
+	}
+}
+
+// readFloor returns the newest log and the position that a read must reach to reflect all earlier responses.
+func (h *history) readFloor() (log string, position uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.log, max(h.seen[h.log], h.rejected)
 }
 
 // newest returns the ID of the newest known log.
@@ -52,7 +69,9 @@ func (h *history) move(from, to string) bool {
 	if h.log != from {
 		return false
 	}
-	h.log = to
+	if from != to {
+		h.log, h.rejected = to, 0
+	}
 	if _, known := h.seen[to]; !known { // noteSeen ignores logs without an entry
 		h.seen[to] = 0
 	}

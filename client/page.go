@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"net/url"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -58,10 +59,7 @@ func eachPage[T any](limit int, yield func(T, error) bool, next func() (items []
 func eachLinked[P, T any](ctx context.Context, c *Client, r *call, limit int, yield func(T, error) bool, of func(*P) ([]T, string)) {
 	eachPage(limit, yield, func() ([]T, bool, error) {
 		var page P
-		a, err := c.do(ctx, r)
-		if err == nil {
-			err = a.decode(&page)
-		}
+		a, err := c.fetchInto(ctx, r, &page)
 		if err != nil {
 			return nil, false, err
 		}
@@ -190,6 +188,7 @@ func (a *response) page(r *call, buffer []event.Event) (Page, error) {
 	}
 	p := a.outline(r)
 	p.Events, p.Version, p.Next, p.Head = events, form.Version, localTarget(a.node, form.Next), form.Head
+	p.rewritten, p.system = a.header.Get(headerRewritten), a.header.Get(headerSystemVersions)
 	return p, nil
 }
 
@@ -215,15 +214,19 @@ func decodeUsualPage(b []byte, buffer []event.Event) (form pageForm, events []ev
 	p := eventParser{parser: parser{rest: b}}
 	p.literal(pageBegin)
 	if events = buffer[:0]; events == nil {
-		events = make([]event.Event, 0, min(bytes.Count(b, []byte(`Z","id":"`)), largePage)) // estimate the number of events
+		events = []event.Event{}
 	}
 	for more := !p.optional("]"); more && !p.failed; more = p.optional(",") {
-		events = append(events, event.Event{})
-		e, at := &events[len(events)-1], p.rest
-		if p.event(e); p.failed {
+		var e event.Event
+		at := p.rest
+		if p.event(&e); p.failed {
 			p.rest = at
-			p.anyEvent(e)
+			p.anyEvent(&e)
 		}
+		if len(events) == cap(events) && !p.failed { // assume that the remaining events are about as large as this one
+			events = slices.Grow(events, min(len(at)/(len(at)-len(p.rest)), largePage))
+		}
+		events = append(events, e)
 	}
 	if len(events) > 0 {
 		p.literal("]")

@@ -169,7 +169,7 @@ func (p *Problem) unknown() bool {
 // arbitrarily, and a token that is rejected now may have been valid for an earlier attempt.
 func (p *Problem) mayHoldLater() bool {
 	switch p.Code {
-	case CodeGuardFailed, CodeFoldFailed, CodeSchemaViolation, CodeDiskFull, CodeUnauthenticated:
+	case CodeGuardFailed, CodeFoldFailed, CodeSchemaViolation, CodeDiskFull, CodeUnauthenticated, CodeForbidden:
 		return true
 	}
 	if isQuery := p.ConflictingPosition != 0 || p.Stream == "" && p.Expected == nil; p.Code != CodeConditionFailed || isQuery {

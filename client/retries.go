@@ -68,6 +68,7 @@ func (t *retries) noteFailure(ctx context.Context, err error, write bool) {
 	t.unknown = t.unknown || isWrongLog(err)
 	if refused, ok := errors.AsType[*refusedError](err); ok {
 		t.problem = refused.Problem
+		t.c.history.noteRejected(refused.Problem)
 		if refused.Code == CodeRateLimited { // rate limiting is not a failure, so it does not count against RetryFor
 			t.start = time.Now()
 		}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -106,11 +107,15 @@ func (s *sharedConn) retire() bool {
 func (s *sharedConn) run() {
 	defer close(s.over)
 	defer s.close()
-	body, err := s.connect()
+	http1 := s.prefersHTTP1()
+	body, err := s.connect(http1)
 	if err != nil {
 		again := s.c.cfg.MaxBackoff
 		if errors.Is(err, errUnsupported) {
 			again = sharedAgain
+			if s.sharing.forReads {
+				s.c.reading.http2.Store(http1)
+			}
 		}
 		s.sharing.avoid(s.node, again)
 		return
@@ -125,6 +130,13 @@ func (s *sharedConn) run() {
 	// A node or proxy may close the connection at any time, and reads are safe to repeat. Pending reads therefore fail
 	// only on a timeout, and otherwise fall back to standalone requests.
 	s.failAll(causeOf(s.wire, errors.Join(errNotShared, s.receiveReads())))
+}
+
+// prefersHTTP1 reports whether to use full-duplex HTTP/1.1, which passes each read through fewer goroutines than HTTP/2.
+// TLS connections keep HTTP/2, because they often end at a proxy, and few proxies stream HTTP/1.1 in both directions.
+func (s *sharedConn) prefersHTTP1() bool {
+	ownTransports := s.c.cfg.Transport == nil && s.c.cfg.Streaming == nil
+	return s.sharing.forReads && ownTransports && !s.c.reading.http2.Load() && !strings.HasPrefix(s.node, "https:")
 }
 
 // errUnsupported reports that a node, or a proxy in front of it, does not support shared connections.
@@ -152,7 +164,7 @@ func (s *sharedConn) checkSupport() error {
 
 // connect opens the connection, which is usable once the response headers arrive. They never do behind a proxy that
 // buffers whole requests.
-func (s *sharedConn) connect() (io.ReadCloser, error) {
+func (s *sharedConn) connect(http1 bool) (io.ReadCloser, error) {
 	if err := s.checkSupport(); err != nil {
 		return nil, err
 	}
@@ -165,12 +177,16 @@ func (s *sharedConn) connect() (io.ReadCloser, error) {
 		return nil, err
 	}
 	req.Close = true // close the connection when the request ends, even if CloseIdleConnections has already run
-	resp, err := s.send(s.c.streaming, req)
+	transport := s.c.streaming
+	if http1 {
+		transport = s.c.plain
+	}
+	resp, err := s.send(transport, req)
 	if err != nil {
 		s.c.noteHTTP1Only(s.node, err)
 		return nil, errors.Join(errUnsupported, err)
 	}
-	if resp.StatusCode != http.StatusOK || resp.ProtoMajor < 2 {
+	if resp.StatusCode != http.StatusOK || resp.ProtoMajor < 2 && !http1 {
 		return nil, errors.Join(errUnsupported, resp.Body.Close())
 	}
 	is := resp.Header.Get(headerLog)

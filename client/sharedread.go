@@ -34,15 +34,14 @@ const (
 type readSharing struct {
 	sharing
 	redirected atomic.Int32 // number of upcoming reads that bypass the shared connection
+	http2      atomic.Bool  // the next connection uses HTTP/2, because one with HTTP/1.1 could not be opened
 }
 
 // sharedReads returns the open connection for reads to a node. If there is none it returns nil, and opens one in
 // the background if there are enough reads.
 func (c *Client) sharedReads(node string, r *call) *sharedConn {
 	h := &c.reading
-	// Reads that specify a position keep using the connection, because they usually fetch only a few new events,
-	// however long the stream is.
-	if n := h.redirected.Load(); n > 0 && r.position == 0 {
+	if n := h.redirected.Load(); n > 0 && !r.resumes {
 		h.redirected.CompareAndSwap(n, n-1) // losing this race only causes one extra standalone read
 		return nil
 	}
@@ -96,9 +95,10 @@ func (s *sharedConn) read(ctx context.Context, r *call) (*response, error) {
 	header := http.Header{headerLog: {answer.Log}, headerPosition: {strconv.FormatUint(answer.Position, 10)}}
 	switch answer.Status {
 	case http.StatusOK:
+		header[headerRewritten], header[headerSystemVersions] = []string{string(answer.Rewritten)}, []string{answer.System}
 		return &response{status: answer.Status, header: header, body: answer.Body, memory: answer.memory, node: s.node}, nil
 	case http.StatusSeeOther:
-		if r.position == 0 {
+		if !r.resumes {
 			s.c.reading.redirected.Add(aloneAfterRedirect)
 		}
 		return nil, errNotShared
@@ -140,11 +140,13 @@ func (s *sharedConn) receiveReads() error {
 
 // readAnswer is a node's response line for a multiplexed read.
 type readAnswer struct {
-	Request  uint64         `json:"request"`
-	Status   int            `json:"status"`
-	Position uint64         `json:"position"`
-	Log      string         `json:"log"`
-	Body     jsontext.Value `json:"body"`
+	Request   uint64         `json:"request"`
+	Status    int            `json:"status"`
+	Position  uint64         `json:"position"`
+	Log       string         `json:"log"`
+	Rewritten jsontext.Value `json:"rewritten"` // a number; nil if absent
+	System    string         `json:"system_versions"`
+	Body      jsontext.Value `json:"body"`
 
 	memory *pageMemory // pooled buffer that backs Body
 }
@@ -162,6 +164,12 @@ func decodeReadAnswer(line []byte) (a readAnswer, err error) {
 	a.Status, a.Position = http.StatusOK, p.number()
 	p.literal(`,"log":`)
 	a.Log = string(p.plain())
+	if p.optional(`,"rewritten":`) {
+		a.Rewritten = strconv.AppendUint(nil, p.number(), 10)
+	}
+	if p.optional(`,"system_versions":`) {
+		a.System = string(p.plain())
+	}
 	p.literal(`,"body":`)
 	if end := len(p.rest) - 1; !p.failed && end > 0 && p.rest[end] == '}' {
 		a.Body = p.rest[:end]

@@ -26,6 +26,8 @@ func readingNode(line func(w http.ResponseWriter) (goOn bool)) http.HandlerFunc 
 			return
 		}
 		w.(http.Flusher).Flush()
+		// As on a node, stop reading at the end. Otherwise an HTTP/1.1 server drains the body before it closes the connection.
+		defer func() { _ = http.NewResponseController(w).SetReadDeadline(time.Unix(1, 0)) }()
 		lines := bufio.NewScanner(r.Body)
 		lines.Scan()
 		fmt.Fprintln(w, `{"request":0,"status":400}`)
@@ -129,6 +131,7 @@ func FuzzDecodeReadAnswer(f *testing.F) {
 	for _, line := range []string{
 		`{"request":7,"status":200,"position":12,"log":"a","body":{"events":[],"version":1}}`, `{"request":0,"status":303}`,
 		`{"request":7,"status":404,"position":12,"log":"a\"","body":{"type":"x"}}`, `{"request":7,"status":200,"position":1,"log":"a","body":}`, `{"type":"x"}`,
+		`{"request":7,"status":200,"position":12,"log":"a","rewritten":0,"system_versions":"1,0,2","body":{}}`,
 	} {
 		f.Add([]byte(line))
 	}
@@ -140,7 +143,8 @@ func FuzzDecodeReadAnswer(f *testing.F) {
 		var fields map[string]json.RawMessage // names in a struct would match in any case
 		var want readAnswer
 		err = json.Unmarshal(line, &fields)
-		for name, to := range map[string]any{"request": &want.Request, "status": &want.Status, "position": &want.Position, "log": &want.Log} {
+		for name, to := range map[string]any{"request": &want.Request, "status": &want.Status, "position": &want.Position, "log": &want.Log,
+			"rewritten": &want.Rewritten, "system_versions": &want.System} {
 			if fields[name] != nil {
 				err = errors.Join(err, json.Unmarshal(fields[name], to))
 			}

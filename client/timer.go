@@ -21,7 +21,8 @@ import (
 // duplicate timer. Without a Key, each call creates a new timer.
 //
 // Reusing the Key of a pending timer with a different time returns a *[Problem] with [CodeIDReused]: use
-// [Client.RescheduleTimer].
+// [Client.RescheduleTimer]. A retry that computes now + delay again is an exception: if the new time is not earlier, and
+// the delay is within one minute of the first call's, AppendAt returns the existing timer with its original time.
 //
 // A Key cannot be reused after its timer has finished. Doing so returns a *[Problem] with [CodeAlreadySettled], unless
 // that timer had the same due time and has fired.

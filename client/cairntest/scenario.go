@@ -27,6 +27,12 @@ type Scenario[S any] struct {
 // Given starts a test of a decider. As in a cluster, the events get positions, versions and times, and Fold receives only
 // those that Streams or Query select, or all if neither is set. Each test runs twice to detect impure functions.
 func Given[S any](t testing.TB, d client.Decider[S], history ...event.Event) Scenario[S] {
+	if d.Row != (client.RowKey{}) {
+		t.Fatal("only a node can compute a row: call the Decide function with a state, or use cairntest.Start")
+	}
+	if a := d.Aggregate; a != nil {
+		d.Begin, d.Fold = a.Config().Begin, a.Config().Fold
+	}
 	return Scenario[S]{t, d, history}
 }
 

@@ -301,7 +301,7 @@ func (s *Service) recordOutcome(ctx context.Context, x *request.Exchange, a *eve
 	switch {
 	case p != nil:
 		s.Metrics.Appends.WithLabelValues(string(p.Code)).Inc()
-		if o.Conflict == nil || o.Conflict.Stream != event.StreamErasures { // a conflict on $erasures is routine: the client rereads and retries
+		if o.Conflict == nil || !rewritesEvents(o.Conflict.Stream) { // such a conflict is routine: the client rereads and retries
 			s.refused(ctx, a, o, p)
 		}
 	case o.Code == event.Duplicate:

@@ -10,6 +10,12 @@ func mayAppendHere(x *request.Exchange) error {
 	return x.Access.InStream("append", (*access.Caller).MayAppend)
 }
 
+// rewritesEvents reports whether a system stream changes how earlier events are read. Any caller may make an append
+// conditional on the version of such a stream, which is how clients validate a local read.
+func rewritesEvents(stream string) bool {
+	return stream == event.StreamErasures || stream == event.StreamTypes || stream == event.StreamDeletions
+}
+
 // authorizeAppend checks the caller's permissions for a's events, conditions and acknowledgements, and records the
 // caller in a.
 func authorizeAppend(x *request.Exchange, a *event.Append) error {
@@ -33,7 +39,7 @@ func authorizeAppend(x *request.Exchange, a *event.Append) error {
 			if err := x.Access.MayQuery(&on.Query, "condition"); err != nil {
 				return err
 			}
-		} else if !c.MayAppend(on.Stream) && !c.MayRead(on.Stream) && on.Stream != event.StreamErasures { // any caller may make an append conditional on no new erasures
+		} else if !c.MayAppend(on.Stream) && !c.MayRead(on.Stream) && !rewritesEvents(on.Stream) {
 			return x.Access.Missing("read " + on.Stream)
 		}
 	}

@@ -184,11 +184,14 @@ func TestAccess_ErasuresAsCondition(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(5))
 	agent := ts.Token(t, "agent", event.Rights{Append: []string{"a"}})
 	ts.Require()
-	body := func(version string) string {
-		return `{"events":[{"stream":"a","type":"T"}],"conditions":[{"stream":"$erasures","version":` + version + `}]}`
+	body := func(stream, version string) string {
+		return `{"events":[{"stream":"a","type":"T"}],"conditions":[{"stream":"` + stream + `","version":` + version + `}]}`
 	}
-	ts.Post("/v1/append", body("1"), agent).Check(t, 409, `"stream":"$erasures"`, `"actual":0`)
-	ts.Post("/v1/append", body("0"), agent).Check(t, 201)
+	for _, stream := range []string{"$erasures", "$types", "$deletions"} {
+		ts.Post("/v1/append", body(stream, "1"), agent).Check(t, 409, `"stream":"`+stream+`"`, `"actual":0`)
+		ts.Post("/v1/append", body(stream, "0"), agent).Check(t, 201)
+	}
+	ts.Post("/v1/append", body("$access", "0"), agent).Check(t, 403)
 	ts.Get("/v1/refusals", agent).Check(t, 200, `"refusals":[]`)
 }
 

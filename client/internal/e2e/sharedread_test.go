@@ -2,11 +2,13 @@ package e2e
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"reflect"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cairn/client"
@@ -123,4 +125,23 @@ func TestSharedReads_Opens(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestSharedReads_FallBackToHTTP2(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := memserver.Open(t, nil)
+		f.Replace("POST /v1/reads", func(w http.ResponseWriter, r *http.Request) {
+			if r.ProtoMajor == 1 { // a proxy that buffers the request
+				_, _ = io.Copy(io.Discard, r.Body)
+				return
+			}
+			f.API.ServeHTTP(w, r)
+		})
+		c, _ := bubble(t, f.ServeHTTP)
+		testhook.Of(c).ShareReads()
+		time.Sleep(time.Minute)
+		if clienttest.ShareReads(t, c); len(f.Requests("/v1/reads")) != 2 {
+			t.Errorf("requests: %q", f.Requests("/v1/reads"))
+		}
+	})
 }

@@ -1,0 +1,106 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"cairn/event"
+)
+
+// RowKey identifies a row of a projection that is keyed by stream.
+type RowKey struct{ Projection, Key string }
+
+// RowStoppedError reports that the row of a [Decider] is out of date, because an event could not be applied to it.
+// Nothing was written.
+type RowStoppedError struct {
+	RowKey
+	RowFailure
+}
+
+func (e *RowStoppedError) Error() string {
+	return fmt.Sprintf("row %q of projection %q stopped at position %d: %s; correct the projection's definition", e.Key, e.Projection, e.Position, e.Reason)
+}
+
+// rowSource is the part of a projection's definition that a decision depends on.
+type rowSource struct {
+	generation, since uint64
+
+	Key   string
+	Init  json.RawMessage
+	Match struct {
+		Category        string
+		Prefix          string `json:"stream_prefix"`
+		Streams, Within []string
+	}
+}
+
+// covers reports whether the projection folds a stream into a row of the same name.
+func (s *rowSource) covers(stream string) bool {
+	m := &s.Match
+	within := len(m.Within) == 0 || slices.ContainsFunc(m.Within, func(pattern string) bool {
+		prefix, isPrefix := strings.CutSuffix(pattern, "*")
+		return stream == pattern || isPrefix && strings.HasPrefix(stream, prefix)
+	})
+	named := event.Query{Category: m.Category, Streams: m.Streams}.Matches(&event.Event{Stream: stream})
+	return strings.TrimSpace(s.Key) == "event.stream" && within && named && strings.HasPrefix(stream, m.Prefix)
+}
+
+// rowSource returns the cached definition of a projection if it has the given generation, and otherwise fetches the live one.
+func (c *Client) rowSource(ctx context.Context, name, log string, generation uint64) (*rowSource, error) {
+	key := [2]string{name, log}
+	if s, ok := c.rowSources.Load(key); ok && s.(*rowSource).generation == generation {
+		return s.(*rowSource), nil
+	}
+	p, err := c.Projection(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	s := &rowSource{generation: p.Generation, since: p.Since}
+	if err := json.Unmarshal(p.Definition, s); err != nil {
+		return nil, fmt.Errorf("definition of projection %q: %w", name, err)
+	}
+	c.rowSources.Store(key, s)
+	return s, nil
+}
+
+// readRow replaces the state with that of the row.
+func (d *deciding[S]) readRow(ctx context.Context) error {
+	name, key := d.Row.Projection, d.Row.Key
+	var row rowForm
+	a, err := d.c.fetchInto(ctx, d.c.read(rowPath(name, key), &ReadOptions{}, nil), &row)
+	if p, ok := errors.AsType[*Problem](err); ok && p.Code == CodeNotFound && p.Position > 0 {
+		d.model.log, row.AsOf = p.Log, p.Position
+	} else if err != nil {
+		return err
+	} else {
+		d.model.log = a.header.Get(headerLog)
+	}
+	exists := row.Generation != 0
+	source, err := d.c.rowSource(ctx, name, d.model.log, row.Generation)
+	switch {
+	case err != nil:
+		return err
+	case exists && source.generation != row.Generation, !exists && (source.since == 0 || source.since > row.AsOf):
+		return d.readRow(ctx) // the projection was redefined between the two requests
+	case !source.covers(key):
+		return fmt.Errorf("decide: projection %q must be keyed by event.stream and match stream %q", name, key)
+	case row.Failed != nil:
+		return &RowStoppedError{d.Row, *row.Failed}
+	}
+	d.model.row = []event.Condition{{Kind: event.NoMatch, Query: event.Query{Streams: d.Streams}, After: row.AsOf}}
+	if exists { // a query condition does not detect the deletion of the stream
+		d.model.row = append(d.model.row, event.Condition{Kind: event.StreamExists, Stream: key})
+	} else {
+		row.State = []byte(source.Init)
+	}
+	d.model.position, d.made.Position = row.AsOf, row.AsOf
+	d.made.State, d.changed = *new(S), true
+	if err := json.Unmarshal(row.State, &d.made.State); err != nil {
+		return fmt.Errorf("decode row %q of projection %q: %w", key, name, err)
+	}
+	return nil
+}
