@@ -1,5 +1,6 @@
 """Client of Cairn, an event store that a cluster agrees on."""
 
+from ._aggregate import Aggregate
 from ._checkpoint import AsyncCheckpoint, Checkpoint, CheckpointFile
 from ._client import AsyncCairn, Cairn
 from ._decide import Decision
@@ -14,7 +15,7 @@ from ._verdicts import Park, RetryIn
 from .errors import CairnError, Closed, Conflict, OutcomeUnknown, Problem, Unavailable
 
 __all__ = [
-    "AsyncCairn", "AsyncCheckpoint", "AsyncProcess", "AsyncProcessTest", "Cairn", "CairnError", "Checkpoint", "CheckpointFile", "Closed", "Conflict",
-    "Decision", "Delivery", "Event", "Failure", "OutcomeUnknown", "Park", "Problem", "Process", "ProcessStatus", "ProcessTest", "RetryIn",
+    "Aggregate", "AsyncCairn", "AsyncCheckpoint", "AsyncProcess", "AsyncProcessTest", "Cairn", "CairnError", "Checkpoint", "CheckpointFile", "Closed",
+    "Conflict", "Decision", "Delivery", "Event", "Failure", "OutcomeUnknown", "Park", "Problem", "Process", "ProcessStatus", "ProcessTest", "RetryIn",
     "RowBatch", "Step", "Unavailable", "reaction_id",
 ]

@@ -43,6 +43,10 @@ class Caller:
         self.nodes = Nodes(options.nodes)
         self.history = History()
         self.turns = Turns(io)
+        self.local_after = 0.0
+        """Decisions read linearizably until this monotonic time, because a local read would probably be wasted."""
+        self.projections: dict[tuple[str, str], Any] = {}
+        """The projections that decisions have used, by name and log."""
         self.closed = False
         self._idle: dict[Address, list[Connection]] = {}
         self._long: set[Connection] = set()
@@ -344,6 +348,7 @@ class Retries:
             self._caller.nodes.failed(self._node)
             return
         self._problem = error.problem
+        self._caller.history.note_rejection(error.response.log, error.problem.as_of)
         self._unknown |= write and may_have_written(error.problem)
         can_serve = error.problem.status < 500 or isinstance(error.problem, (Overloaded, DiskFull, NoLeader))
         if can_serve and not error.other_log:

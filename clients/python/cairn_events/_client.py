@@ -11,10 +11,11 @@ from types import TracebackType
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from ._address import addresses
+from ._aggregate import Aggregate
 from ._aio import AsyncIO
 from ._blocking import BlockingIO, iterate, run
 from ._calls import Caller
-from ._decide import Decides, Decision, S
+from ._decide import OMITTED, Decides, Decision, S
 from ._deletions import Deletions
 from ._erase import Erases
 from ._event import Delivery, Event
@@ -189,14 +190,22 @@ class Cairn:
 
     # A type checker can't derive this one from the other, because it depends on the type of the state.
     def decide(
-        self, streams: str | Iterable[str] = (), *, begin: S, fold: Callable[[S, Event], S],
+        self, streams: str | Iterable[str] = (), *, begin: S = OMITTED, fold: Callable[[S, Event], S] | None = None,
         decide: Callable[[S], Event | Iterable[Event]], query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None,
         tries: int | None = None, fail_on_erased: bool = False,
+        aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, linearizable: bool = False,
     ) -> Decision[S]:
         return run(self._client.decide(streams, begin=begin, fold=fold, decide=decide, query=query, settles=settles, tries=tries,
-                                       fail_on_erased=fail_on_erased))
+                                       fail_on_erased=fail_on_erased, aggregate=aggregate, row=row, linearizable=linearizable))
 
     decide.__doc__ = Client.decide.__doc__
+
+    def load(
+        self, aggregate: Aggregate[S], streams: str | Iterable[str] = (), *, query: Iterable[QueryItem] | Query = (), fail_on_erased: bool = False,
+    ) -> tuple[S, int]:
+        return run(self._client.load(aggregate, streams, query=query, fail_on_erased=fail_on_erased))
+
+    load.__doc__ = Client.load.__doc__
 
     def work(
         self, group: str, handle: Callable[[Delivery], Answer], *, parallel: int = 1, worker: str = "", stop: Stop | None = None,

@@ -122,7 +122,7 @@ def may_have_written(problem: Problem) -> bool:
 def may_hold_later(problem: Problem) -> bool:
     """Tell whether an append that was refused could succeed later. A stream below the expected version can
     still reach it, but one above it can't. A token that is refused now may have been good for an earlier attempt."""
-    if problem.code in ("guard-failed", "fold-failed", "schema-violation", "disk-full", "unauthenticated"):
+    if problem.code in ("guard-failed", "fold-failed", "schema-violation", "disk-full", "unauthenticated", "forbidden"):
         return True
     if not isinstance(problem, ConditionFailed) or problem.conflicting_position or not problem.stream:
         return False

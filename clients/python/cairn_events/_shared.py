@@ -106,15 +106,15 @@ class Sharing:
         await line.waiter.wait(None)  # the way fails lines that nobody answers
         if line.error:
             raise FailedLine(way.node, line.error)
-        return self._result(line.answer, way.node)
+        return self._result(line.answer, way.node, log)
 
-    def _result(self, answer: dict[str, Any], node: Address) -> dict[str, Any]:
+    def _result(self, answer: dict[str, Any], node: Address, log: str) -> dict[str, Any]:
         if leader := answer.pop("leader", None):
             self._caller.nodes.answered(node, read_address(leader))
         status = answer.pop("status")
         answer.pop("request", None)
         if status >= 400:
-            response = Response(status, {}, node)
+            response = Response(status, {"cairn-log": log}, node)
             raise FailedLine(node, Refusal(Problem.of(answer | {"status": status}, node.text, answer.get("position", 0)), response))
         return answer
 

@@ -77,7 +77,7 @@ def protected_parts(begin: object) -> set[int] | None:
     try:
         copy.deepcopy(begin)
     except Exception as error:  # noqa: BLE001 - classes refuse copying with arbitrary exceptions
-        warnings.warn(f"begin cannot be copied ({error}): pass a new value to each decision if fold modifies it", stacklevel=3)
+        warnings.warn(f"begin cannot be copied ({error}): pass a new value to each decision if fold modifies it", stacklevel=4)
         return None
     finally:
         _release(loans)

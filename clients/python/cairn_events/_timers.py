@@ -44,7 +44,9 @@ class Timers(Appends):
         """Have an append wait until a time, or for a while. Its conditions are checked then. Return the timer.
 
         If the outcome is unknown, repeat it with the same key: then there is one timer. After it has ended,
-        the error is AlreadySettled. Reusing the key with a different date raises IdReused: see reschedule_timer."""
+        the error is AlreadySettled. Reusing the key with a different date raises IdReused: see reschedule_timer.
+        A retry that computes now + delay again is an exception: if the new date is not earlier, and the delay is within one
+        minute of the first call's, the result is the existing timer with its original date."""
         form: dict[str, Any] = {"events": [self._form(event, stream or event.stream) for event in as_list(events)]}
         if required := self._conditions(stream, version, exists, conditions):
             form["conditions"] = required

@@ -77,6 +77,19 @@ class Erased(CairnError):
         self.position = position
 
 
+class RowStopped(CairnError):
+    """The row of a decision is out of date, because the event at position could not be applied to it. Nothing was written."""
+
+    code = "row-stopped"
+
+    def __init__(self, projection: str, key: str, position: int, reason: str) -> None:
+        super().__init__(f"row {key} of projection {projection} stopped at position {position}: {reason}; correct the projection's definition")
+        self.projection = projection
+        self.key = key
+        self.position = position
+        self.reason = reason
+
+
 class NotLive(CairnError):
     """The awaited generation of a projection will never be live: it was replaced, or an event blocks it."""
 

@@ -1,0 +1,165 @@
+"""Where the state of a decision comes from: a fold of events, or a row."""
+
+from __future__ import annotations
+
+import inspect
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from typing import Any
+
+from ._aggregate import Aggregate
+from ._calls import Caller
+from ._event import Event
+from ._model import Model, Rewritten
+from ._objects import reachable, watch
+from ._requests import Request, path
+from ._state import preserving, protected_parts
+from .errors import Closed, Deleted, Erased, NotFound, RowStopped, Unavailable
+from .types import Condition
+
+# How often deletions may interrupt the reads of one decision.
+_RESTARTS = 30
+
+
+class Source(ABC):
+    """The state of one decision, and the append conditions that validate it."""
+
+    def __init__(self, model: Model) -> None:
+        self.model = model
+        self.state: Any = None
+        self.modified = False
+        """decide has modified the state, so it is no longer the fold of the events."""
+
+    @abstractmethod
+    async def refresh(self, needed: bool) -> bool:
+        """Bring the state up to date, and return whether it changed. needed means that decide runs in any case."""
+
+    def conditions(self) -> list[Condition]:
+        return self.model.conditions()
+
+    def shared(self) -> object:
+        """Return what must be protected while decide runs, if anything."""
+        return None
+
+
+class Folded(Source):
+    """A state that the client folds from events. With an aggregate, begin is None."""
+
+    def __init__(
+        self, model: Model, begin: object, fold: Callable[[Any, Event], Any], aggregate: Aggregate[Any] | None, *, fail_on_erased: bool, local: bool,
+    ) -> None:
+        super().__init__(model)
+        model.caller.io.check_callable("fold", fold)
+        self._begin, self._fold, self._aggregate, self._fail_on_erased = begin, fold, aggregate, fail_on_erased
+        self._key = (model.caller, tuple(model.streams), model.query_key, fail_on_erased) if aggregate else None
+        self._parts = protected_parts(begin)
+        self._begin_is_lost = watch(begin if self._parts is None else None)  # a protected begin is always restored
+        self._start(use_cache=True)
+        model.local = local and self._parts is not None and model.may_read_locally()
+
+    def _start(self, use_cache: bool) -> None:
+        cached = self._aggregate.cache.get(self._key) if self._aggregate and use_cache else None
+        self.state, cursor = cached or (self._aggregate.begin() if self._aggregate else self._begin, None)
+        self.model.reset(cursor)
+        self.modified = False
+
+    def shared(self) -> object:
+        # Protecting begin makes other threads wait, so skip it if the callback cannot reach begin.
+        parts = self._parts
+        return self._begin if parts and any(id(part) in parts for part in reachable(self.state)) else None
+
+    async def refresh(self, needed: bool) -> bool:
+        restarts = 0
+        while True:
+            stale = False
+            try:
+                events = await self.model.read()
+                if not self.modified:
+                    await self._apply(events)
+                    if self._aggregate and not self.model.unchecked:
+                        self._aggregate.cache.put(self._key, self.state, self.model.cursor())
+                    return bool(events or restarts)
+                if not events and not needed:
+                    return False
+            except (Unavailable, Closed):
+                raise
+            except Exception as error:
+                if self._aggregate:
+                    self._aggregate.cache.drop(self._key)
+                # Stale state may have caused the error. The next read is complete and linearizable.
+                deleted = isinstance(error, Deleted) and self._parts is not None and restarts < _RESTARTS
+                stale = deleted or self.model.provisional or isinstance(error, Rewritten)
+                if not stale:
+                    raise
+            if self._begin_is_lost():
+                why = "events were erased, deleted or upcast" if stale else "decide modified the state"
+                raise TypeError(f"cannot retry: {why}, and begin cannot be restored; leave the state unchanged or use an Aggregate")
+            self._start(use_cache=not stale)
+            restarts += 1
+
+    async def _apply(self, events: list[Event]) -> None:
+        state, fold, io = self.state, self._fold, self.model.caller.io
+        for event in events:
+            if self._fail_on_erased and event.erased:
+                raise Erased(event.stream, event.version, event.position)
+            if self._parts:
+                with preserving(self._begin) as outcome:
+                    returned = fold(state, event)
+                    outcome.awaited = inspect.isawaitable(returned)
+                    outcome.value = await io.result("fold", returned)
+                state = outcome.value
+                continue
+            before, state = state, fold(state, event)
+            if type(state) is not type(before) and inspect.isawaitable(state):  # the first test is much quicker
+                state = await io.result("fold", state)
+        self.state = state
+
+
+class RowSource(Source):
+    """A state that is read from a row of a projection that is keyed by stream."""
+
+    def __init__(self, caller: Caller, projection: str, key: str) -> None:
+        super().__init__(Model(caller, [key], {}))
+        self._name, self._key, self._exists = projection, key, False
+
+    async def refresh(self, needed: bool) -> bool:
+        model = self.model
+        row: dict[str, Any] = {}
+        try:
+            response = await model.caller.do(Request(path("projections", self._name, "rows", self._key)))
+            row = model.caller.decode(response.body)
+            model.log, model.position = response.log, row["as_of"]
+        except NotFound as missing:
+            if not missing.as_of:
+                raise
+            model.log, model.position = missing.log, missing.as_of
+        live = model.caller.projections.get((self._name, model.log))
+        if not live or live["generation"] != row.get("generation"):
+            live = model.caller.projections[self._name, model.log] = await model.caller.fetch(Request(path("projections", self._name)))
+        same_definition = live["generation"] == row["generation"] if row else 0 < live.get("since", 0) <= model.position
+        if not same_definition:
+            return await self.refresh(needed)
+        if not _covers(live["definition"], self._key):
+            raise ValueError(f"projection {self._name} must be keyed by event.stream and match stream {self._key}")
+        if failed := row.get("failed"):
+            raise RowStopped(self._name, self._key, failed["position"], failed["reason"])
+        self.state, self._exists = row["state"] if row else live["definition"]["init"], bool(row)
+        return True
+
+    def conditions(self) -> list[Condition]:
+        conditions: list[Condition] = [{"query": {"streams": [self._key]}, "after": self.model.position}]
+        if self._exists:  # a query condition does not detect the deletion of the stream
+            conditions.append({"stream": self._key, "exists": True})
+        return conditions
+
+
+def _covers(definition: dict[str, Any], stream: str) -> bool:
+    """Return whether a projection folds a stream into a row of the same name."""
+    match = definition["match"]
+    return (
+        definition["key"].strip() == "event.stream"
+        and match.get("category") in (None, stream.partition("-")[0])
+        and stream.startswith(match.get("stream_prefix", ""))
+        and stream in match.get("streams", [stream])
+        and any(stream.startswith(pattern[:-1]) if pattern.endswith("*") else stream == pattern for pattern in match.get("within", ["*"]))
+    )
