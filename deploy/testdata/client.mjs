@@ -8,7 +8,9 @@ const stream = "typescript-a/b c";
 const [rounds, each] = [8, 50];
 for (let round = 0; round < rounds; round++) {
   await Promise.all(Array.from({ length: each }, () => cairn.append(stream, { type: "Added", data: "x".repeat(1000) })));
-  await setTimeout(200); // after a second, the client knows how appends can go together
+  const reads = Array.from({ length: each }, () => cairn.read(stream, { descending: true, limit: 1 }).toArray());
+  for (const [last] of await Promise.all(reads)) assert.equal(last.version, (round + 1) * each);
+  await setTimeout(200); // after a second, the client knows whether it can share connections
 }
 const versions = (await cairn.read(stream).toArray()).map(({ version }) => version);
 assert.deepEqual(

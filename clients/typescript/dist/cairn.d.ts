@@ -1,6 +1,7 @@
+import type { Aggregate } from "./aggregate.js";
 import type * as api from "./api.js";
 import type { CheckpointStore } from "./checkpoint.js";
-import { type Decider, type Decision } from "./decide.js";
+import { type AnyDecider, type Decision, type LoadOptions } from "./decide.js";
 import { type CallOptions } from "./endpoints.js";
 import { type AnyEvent, type Filter, type NewEvent, type OfRow, type ReadOptions, type Recorded } from "./events.js";
 import { type FollowOptions } from "./follow.js";
@@ -97,7 +98,9 @@ export declare abstract class Client extends GroupEndpoints {
      * Has an append wait until a time, or for a duration such as `15m` or `2d`. The cluster appends the
      * events then, once, if the conditions hold, even if the program has ended. With the same key
      * there is one timer, however often this is called. Reusing the key with a different date throws `IdReused`
-     * (see `rescheduleTimer`), or `AlreadySettled` once the timer has finished.
+     * (see `rescheduleTimer`), or `AlreadySettled` once the timer has finished. A retry that computes `now + delay` again is
+     * an exception: if the new date is not earlier, and the delay is within one minute of the first call's, the result is
+     * the existing timer with its original date.
      */
     appendAt<E extends AnyEvent>(when: Date | string, stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.TimerSet>;
     appendAt<E extends AnyEvent>(when: Date | string, events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.TimerSet>;
@@ -171,7 +174,12 @@ export declare abstract class Client extends GroupEndpoints {
      * take turns in the order in which they came. If one takes longer than a second, the others go on
      * without it.
      */
-    decide<E extends AnyEvent, S>(decider: Decider<E, S>): Promise<Decision<S>>;
+    decide<E extends AnyEvent, S>(decider: AnyDecider<E, S>): Promise<Decision<S>>;
+    /** Returns the state of an aggregate, and the position at which it was read. The read is linearizable. */
+    load<E extends AnyEvent, S>(aggregate: Aggregate<E, S>, options: LoadOptions): Promise<{
+        state: S;
+        position: number;
+    }>;
     /**
      * Handles the events of a group, together with all its other workers. The events that the handler
      * returns are appended, exactly once, even if the same event is handled again after a crash. If

@@ -1,6 +1,6 @@
 import { Appends } from "./appends.js";
 import { Cluster } from "./cluster.js";
-import { decide } from "./decide.js";
+import { decide, load } from "./decide.js";
 import { apiPath, list, send, signalOf } from "./endpoints.js";
 import { eventsOf, filterNames, filterOf, queryOf, readCall, readOptionNames, rowOf, schemasOf, streamPath, } from "./events.js";
 import { follow } from "./follow.js";
@@ -198,6 +198,10 @@ export class Client extends GroupEndpoints {
     decide(decider) {
         return decide(this.#cluster, this.#appends, decider);
     }
+    /** Returns the state of an aggregate, and the position at which it was read. The read is linearizable. */
+    load(aggregate, options) {
+        return load(this.#cluster, aggregate, options);
+    }
     /**
      * Handles the events of a group, together with all its other workers. The events that the handler
      * returns are appended, exactly once, even if the same event is handled again after a crash. If
@@ -249,6 +253,7 @@ export class Client extends GroupEndpoints {
     /** Closes idle connections. Calls that still run are not disturbed. */
     close() {
         this.#appends.close();
+        this.#cluster.reads.close();
         this.#cluster.transport.close();
     }
     [Symbol.dispose]() {

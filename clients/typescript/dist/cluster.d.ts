@@ -1,6 +1,8 @@
+import type * as api from "./api.js";
 import { History, type Parted } from "./history.js";
 import { Nodes } from "./nodes.js";
 import { Refusal } from "./retries.js";
+import { SharedReads } from "./sharedreads.js";
 import type { Request, Response, Transport } from "./transport.js";
 import type { Turns } from "./turns.js";
 /** A request to the cluster, which is sent to one node after the other until one serves it. */
@@ -24,6 +26,8 @@ export interface Call {
     readonly ids?: readonly string[];
     /** How long a node may send nothing, in milliseconds. */
     readonly limit?: number | undefined;
+    /** It reads a stream from its start or from a later version, so it may use a shared connection. */
+    readonly shares?: "start" | "tail" | undefined;
     readonly signal?: AbortSignal | undefined;
 }
 /** A response that was read to its end. */
@@ -35,6 +39,11 @@ export interface Answer {
     readonly position: number;
     readonly leader: string | undefined;
     readonly refusal: Refusal | undefined;
+    /** The parsed body, which replaces `text` on a shared connection. */
+    readonly body?: unknown;
+    /** The headers Cairn-Rewritten and Cairn-System-Versions. */
+    readonly rewritten: number | undefined;
+    readonly systemVersions: string | undefined;
 }
 /** Settings of the client, complete. Times are in milliseconds. */
 export interface Settings {
@@ -53,6 +62,13 @@ export declare class Cluster {
     readonly history: History;
     readonly transport: Transport;
     readonly turns: Turns;
+    readonly reads: SharedReads;
+    /** Distinguishes clients in the cache of an aggregate. */
+    readonly id: string;
+    /** The projections that decisions have used, by name and log. */
+    readonly projections: Map<string, api.Projection>;
+    /** Decisions read linearizably until this time, because a local read would probably be wasted. */
+    localAfter: number;
     constructor(settings: Settings, transport: Transport);
     /**
      * Sends a request until a node serves it. It is a problem if a node refuses it. `first` is the

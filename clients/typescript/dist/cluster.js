@@ -5,6 +5,7 @@ import { parse } from "./json.js";
 import { checkedHeader, checkNames } from "./names.js";
 import { Nodes } from "./nodes.js";
 import { BadResponse, messageOf, OtherLog, Refusal, Retries } from "./retries.js";
+import { SharedReads } from "./sharedreads.js";
 /**
  * How many bytes of a request a healthy connection transfers in a millisecond. The time limit grows
  * by it.
@@ -17,6 +18,13 @@ export class Cluster {
     history = new History((node) => this.#state(node));
     transport;
     turns = new Map();
+    reads = new SharedReads(this);
+    /** Distinguishes clients in the cache of an aggregate. */
+    id = crypto.getRandomValues(new Uint32Array(3)).join();
+    /** The projections that decisions have used, by name and log. */
+    projections = new Map();
+    /** Decisions read linearizably until this time, because a local read would probably be wasted. */
+    localAfter = 0;
     constructor(settings, transport) {
         this.settings = settings;
         this.transport = transport;
@@ -49,7 +57,7 @@ export class Cluster {
     }
     /** Sends a request to one node, and checks which log its response is about. */
     async attempt(node, call, log) {
-        const answer = await this.#exchange(node, call, log);
+        const answer = (call.shares && (await this.reads.read(node, call, log))) || (await this.#exchange(node, call, log));
         const { refusal } = answer;
         await this.meet(node, answer.log || refusal?.problem.log, log, refusal === undefined && call.write);
         if (refusal)
@@ -91,11 +99,14 @@ export class Cluster {
             });
             const text = await textOf(response, () => attempt.expect(limit));
             attempt.done();
+            const rewritten = response.header("cairn-rewritten");
             return {
                 node,
                 text,
                 log: response.header("cairn-log") ?? "",
                 position: Number(response.header("cairn-position") ?? 0),
+                rewritten: rewritten === undefined ? undefined : Number(rewritten),
+                systemVersions: response.header("cairn-system-versions"),
                 leader: response.header("cairn-leader"),
                 refusal: response.status >= 300 ? refusalOf(node, response, text) : undefined,
             };

@@ -1,7 +1,9 @@
+import { Aggregate } from "./aggregate.js";
 import type * as api from "./api.js";
 import type { Appends } from "./appends.js";
 import type { Cluster } from "./cluster.js";
-import { type AnyEvent, type NewEvent, type Recorded } from "./events.js";
+import { type RowKey } from "./deciderow.js";
+import type { AnyEvent, NewEvent, Recorded } from "./events.js";
 import { type Delivery } from "./settling.js";
 /** A decision that depends on events. `S` is the state that they are folded into. */
 export interface Decider<E extends AnyEvent, S> {
@@ -40,8 +42,26 @@ export interface Decider<E extends AnyEvent, S> {
     tries?: number;
     /** Events of groups that the append answers. The handler of `work` gets what this needs. */
     settles?: readonly Delivery[];
+    /**
+     * Makes every read linearizable. By default the first read is local, which saves a quorum round, so the callbacks may
+     * first see a state that lacks recent writes of other clients, but nothing that this client has written or read. The
+     * outcome is never based on such a state. `row`, `settles` and `tries: 1` imply this option.
+     */
+    linearizable?: boolean;
     signal?: AbortSignal;
 }
+/** A decision whose state an aggregate folds and caches. */
+export interface AggregateDecider<E extends AnyEvent, S> extends Omit<Decider<E, S>, "begin" | "fold"> {
+    aggregate: Aggregate<E, S>;
+}
+/** A decision whose state is a row, or the projection's `init` if there is no such row. */
+export interface RowDecider<E extends AnyEvent, S> extends Omit<Decider<E, S>, keyof DecisionModel<E, S>> {
+    /** The projection must be keyed by stream. The decision depends on that stream, and throws `RowStopped` if the row has failed. */
+    row: RowKey;
+}
+export type AnyDecider<E extends AnyEvent, S> = Decider<E, S> | AggregateDecider<E, S> | RowDecider<E, S>;
+/** Selects the events that `load` folds. */
+export type LoadOptions = Pick<Decider<AnyEvent, unknown>, "streams" | "query" | "failOnErased" | "signal">;
 /** The part of a decider that selects events and folds them into a state. Several commands can share it. */
 export type DecisionModel<E extends AnyEvent, S> = Pick<Decider<E, S>, "streams" | "query" | "begin" | "fold" | "failOnErased">;
 /** What was decided. */
@@ -51,12 +71,15 @@ export interface Decision<S> {
     /** The response to the append; undefined = there was nothing to do. */
     appended: api.Appended | undefined;
 }
+/** Returns the current state of an aggregate, and the position at which it was read. */
+export declare function load<E extends AnyEvent, S>(cluster: Cluster, aggregate: Aggregate<E, S>, options: LoadOptions): Promise<{
+    state: S;
+    position: number;
+}>;
 /**
- * Reads, decides and appends. If another program was faster, it reads the new events and decides
- * again.
+ * Reads, decides and appends, and starts again after a conflict. Only the conditions of an append validate a local read,
+ * so any outcome for which the cluster has not evaluated them is confirmed by a linearizable read.
  */
-export declare function decide<E extends AnyEvent, S>(cluster: Cluster, appends: Appends, decider: Decider<E, S>): Promise<Decision<S>>;
-/** Returns the state after the events, without modifying `decider.begin`. */
-export declare function foldEvents<E extends AnyEvent, S>(decider: DecisionModel<E, S>, from: S, events: readonly Recorded[]): Promise<S>;
+export declare function decide<E extends AnyEvent, S>(cluster: Cluster, appends: Appends, decider: AnyDecider<E, S>): Promise<Decision<S>>;
 /** Returns the state after `decider.decide`, which may have modified it, and the new events. */
 export declare function runCommand<E extends AnyEvent, S>(decider: Pick<Decider<E, S>, "begin" | "decide">, state: S): Promise<[S, readonly NewEvent<E>[]]>;

@@ -28,6 +28,18 @@ export declare class Erased extends CairnError {
     readonly position: number;
     constructor({ stream, version, position }: Pick<api.Event, "stream" | "version" | "position">);
 }
+/** The row of a decision is out of date, because an event could not be applied to it. Nothing was written. */
+export declare class RowStopped extends CairnError {
+    readonly projection: string;
+    readonly key: string;
+    /** The position of the event, and why it failed. */
+    readonly position: number;
+    readonly reason: string;
+    constructor(projection: string, key: string, { position, reason }: {
+        position: number;
+        reason: string;
+    });
+}
 /** Where a response comes from. */
 export interface Source {
     node: string;

@@ -44,6 +44,21 @@ export class Erased extends CairnError {
         this.position = position;
     }
 }
+/** The row of a decision is out of date, because an event could not be applied to it. Nothing was written. */
+export class RowStopped extends CairnError {
+    projection;
+    key;
+    /** The position of the event, and why it failed. */
+    position;
+    reason;
+    constructor(projection, key, { position, reason }) {
+        super("row-stopped", `row ${key} of projection ${projection} stopped at position ${position}: ${reason}; correct the projection's definition`);
+        this.projection = projection;
+        this.key = key;
+        this.position = position;
+        this.reason = reason;
+    }
+}
 /**
  * A node refused the request. There is a class for each reason, such as {@link ConditionFailed}.
  */

@@ -52,7 +52,9 @@ export function streamPath(stream) {
 }
 /** Fetches pages of events. */
 export function eventPages(cluster, first) {
-    return pages(cluster, first, (page) => nextPageCall(first, page));
+    const shares = /[?&]from=(?!1\b)/.test(first.path) ? "tail" : "start";
+    const call = first.path.startsWith("/v1/streams/") ? { ...first, shares } : first;
+    return pages(cluster, call, (page) => nextPageCall(first, page));
 }
 /** Returns the call for the page that `next` links to, or undefined after the last page. */
 export function nextPageCall(first, { next, answer: { node, position, log } }) {

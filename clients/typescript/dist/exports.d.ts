@@ -1,7 +1,9 @@
+export { type Aggregate, type AggregateOptions, aggregate } from "./aggregate.js";
 export type { Appended, Cluster, Condition, Defined, Definition, DelayedEvent, Deletion, DeletionPlan, Erasure, ErasurePlan, ErasureRequest, ExpiryRule, Group, GroupDefinition, ParkedEvent, ProcessAnswer, Projection, Query, QueryItem, Registered, Registration, Row, RowState, SchemaTrial, StreamState, Timer, TimerSet, } from "./api.js";
 export type { AppendOptions, Options } from "./cairn.js";
 export type { CheckpointStore } from "./checkpoint.js";
-export type { Decider, Decision, DecisionModel } from "./decide.js";
+export type { AggregateDecider, Decider, Decision, DecisionModel, LoadOptions, RowDecider } from "./decide.js";
+export type { RowKey } from "./deciderow.js";
 export type { CallOptions } from "./endpoints.js";
 export * from "./errors.js";
 export type { AnyEvent, Erasable, Filter, NewEvent, OfRow, ReadOptions, Recorded } from "./events.js";

@@ -1,3 +1,5 @@
+// What programs may import, wherever they run.
+export { aggregate } from "./aggregate.js";
 export * from "./errors.js";
 export { reactionId } from "./ids.js";
 export { Failure } from "./processfailure.js";

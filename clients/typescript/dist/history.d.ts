@@ -30,6 +30,10 @@ export declare class History {
     }>);
     /** Notes that the program sees a position. */
     see(log: string | undefined, position: number): void;
+    /** Records the position at which a request was rejected, for example because a stream did not exist. */
+    seeRejection({ log, position }: Parted): void;
+    /** The position of the newest log that a read must reach to reflect all earlier responses. */
+    get floor(): number;
     /**
      * Returns the log that a request must name if its positions, and its versions, are of `log` and
      * not above `position`. A change always names the newest log, so that no node takes it that still

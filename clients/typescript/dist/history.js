@@ -26,6 +26,8 @@ export class History {
     #seen = new Map();
     /** By log, those that it continues. They never change. */
     #ancestors = new Map();
+    /** The highest position of the newest log at which a request was rejected. */
+    #rejected = 0;
     #ask;
     constructor(ask) {
         this.#ask = ask;
@@ -34,6 +36,15 @@ export class History {
     see(log, position) {
         if (log && position > (this.#seen.get(log) ?? 0))
             this.#seen.set(log, position);
+    }
+    /** Records the position at which a request was rejected, for example because a stream did not exist. */
+    seeRejection({ log, position }) {
+        if (log === this.newest)
+            this.#rejected = Math.max(this.#rejected, position);
+    }
+    /** The position of the newest log that a read must reach to reflect all earlier responses. */
+    get floor() {
+        return Math.max(this.#seen.get(this.newest) ?? 0, this.#rejected);
     }
     /**
      * Returns the log that a request must name if its positions, and its versions, are of `log` and
@@ -61,8 +72,10 @@ export class History {
             const before = known || named;
             if (before && before !== log)
                 await this.common(node, log, before);
-            if (this.newest === known)
-                this.newest = log; // else another call was faster
+            if (this.newest !== known)
+                continue; // another call was faster
+            this.newest = log;
+            this.#rejected = 0;
         }
     }
     /** Throws {@link LogChanged} if `log`, which a node has, lacks a place of another log. */

@@ -11,7 +11,7 @@ const idleFor = 10_000;
  */
 const beginsWithin = 1_000;
 /**
- * One endless request, whose lines are the appends of the whole program. The node answers each line
+ * One endless request, whose lines are the appends, or the reads, of the whole program. The node answers each line
  * as soon as it is decided, in any order. That costs both sides a fraction of what separate
  * requests do.
  */
@@ -23,6 +23,7 @@ export class Lines {
     usable = false;
     over = false;
     #cluster;
+    #reads;
     #attempt;
     #waiting = new Map();
     #exchange;
@@ -31,19 +32,21 @@ export class Lines {
     #heard = 0;
     #timer;
     #retired = false;
-    constructor(cluster, node) {
+    constructor(cluster, node, carries = "appends") {
+        this.#reads = carries === "reads";
         this.#cluster = cluster;
         this.node = node;
         this.log = cluster.history.newest;
         this.#attempt = new Attempt(node, 2 * cluster.settings.attemptTimeout);
     }
     /** Opens the connection, and reads answers until it ends. Throws if it could not be opened. */
-    async run() {
+    async run(onOpen) {
         try {
             const exchange = await this.#open();
             this.#exchange = exchange;
             this.usable = !this.#retired;
             this.#rest();
+            onOpen?.();
             await this.#receive(exchange);
             this.#end(new BadResponse(`${this.node} ended the connection`));
         }
@@ -57,12 +60,13 @@ export class Lines {
     async #open() {
         const { transport, settings } = this.#cluster;
         const limits = await this.#cluster.attempt(this.node, { path: "/v1/limits", limit: settings.attemptTimeout }, this.log);
-        if (!parse(limits.text).request || !transport.exchange)
+        const { request, read_line } = parse(limits.text);
+        if (!(this.#reads ? read_line : request) || !transport.exchange)
             throw new BadResponse(`${this.node} is too old`);
         const headers = await this.#cluster.headers(this.log, { signal: this.#attempt.signal });
         headers["content-type"] = "application/x-ndjson";
         this.#attempt.expect(beginsWithin);
-        const path = "/v1/append?on_error=continue";
+        const path = this.#reads ? "/v1/reads" : "/v1/append?on_error=continue";
         const exchange = await transport.exchange(this.node, {
             method: "POST",
             path,
@@ -77,14 +81,14 @@ export class Lines {
         return exchange;
     }
     /**
-     * Sends an append, and waits for the answer. `body` is the JSON object of a request of its own.
+     * Sends a JSON object as a line, and waits for the response. The process does not wait for a line in the `background`.
      */
-    send(body) {
+    send(body, background = false) {
         return new Promise((resolve, reject) => {
             const number = ++this.#last;
             this.#waiting.set(number, { since: Date.now(), resolve, reject });
             if (this.#waiting.size === 1) {
-                this.#exchange?.hold(true);
+                this.#exchange?.hold(!background);
                 this.#check(this.#cluster.settings.attemptTimeout);
             }
             if (!this.#out)
@@ -150,6 +154,8 @@ export class Lines {
                 reject(silent);
             }
         }, after);
+        if (this.#reads)
+            unref(this.#timer); // the connection keeps the process alive, except during a probe
     }
     /** Accepts no more appends, and ends when those that wait are answered. */
     retire() {
@@ -163,7 +169,7 @@ export class Lines {
         this.over = true;
         clearTimeout(this.#timer);
         this.#attempt.breakOff(error);
-        if (this.#waiting.size > 0)
+        if (this.#waiting.size > 0 && !this.#reads)
             this.#cluster.nodes.failed(this.node);
         for (const { reject } of this.#waiting.values())
             reject(new Broken(`${this.node}: the connection broke`, { cause: error }));

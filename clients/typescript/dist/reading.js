@@ -67,7 +67,7 @@ export async function* pages(cluster, first, next) {
     let pending = cluster.request(first);
     for (let second = false; pending; second = true) {
         const answer = await pending;
-        const page = { ...parse(answer.text), answer };
+        const page = { ...(answer.body ?? parse(answer.text)), answer };
         const call = next(page);
         pending = undefined;
         if (call && second) {

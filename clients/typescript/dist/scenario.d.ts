@@ -1,4 +1,5 @@
-import { type Decider, type DecisionModel } from "./decide.js";
+import { Aggregate } from "./aggregate.js";
+import { type AggregateDecider, type Decider, type DecisionModel } from "./decide.js";
 import { type AnyEvent, type NewEvent } from "./events.js";
 /** A decider with a history. */
 export interface Given<E extends AnyEvent, S> {
@@ -19,4 +20,4 @@ export declare function erased<const T extends AnyEvent>(event: T): T;
  * JSON, and `fold` receives only those that `streams` or `query` select. Each test runs twice to detect impure functions.
  * Without `streams` and `query`, `fold` receives all given events.
  */
-export declare function given<E extends AnyEvent, S>(decider: DecisionModel<E, S>, history: readonly NoInfer<NewEvent<E>>[]): Given<E, S>;
+export declare function given<E extends AnyEvent, S>(model: Aggregate<E, S> | DecisionModel<E, S> | Omit<AggregateDecider<E, S>, "decide">, history: readonly NoInfer<NewEvent<E>>[]): Given<E, S>;

@@ -1,7 +1,9 @@
 // Given/when/then tests of deciders, without a cluster.
 import assert from "node:assert/strict";
-import { foldEvents, runCommand } from "./decide.js";
+import { Aggregate } from "./aggregate.js";
+import { runCommand } from "./decide.js";
 import { queryOf } from "./events.js";
+import { foldEvents } from "./folded.js";
 import { parse, stringify } from "./json.js";
 import { checkStrictly } from "./options.js";
 /** Marks a given event as erased, so that `fold` receives it with `erased` set and null as its data. */
@@ -13,13 +15,17 @@ export function erased(event) {
  * JSON, and `fold` receives only those that `streams` or `query` select. Each test runs twice to detect impure functions.
  * Without `streams` and `query`, `fold` receives all given events.
  */
-export function given(decider, history) {
-    const { query = [] } = decider;
+export function given(model, history) {
+    if (model instanceof Aggregate)
+        return given({ aggregate: model }, history);
+    const withFold = () => "fold" in model ? model : { ...model, begin: model.aggregate.begin(), fold: model.aggregate.fold };
+    const { query = [] } = model;
     checkQuery(queryOf(query));
-    const stream = decider.streams?.[0] ?? ("length" in query && query.length === 0 ? "test" : undefined);
+    const stream = model.streams?.[0] ?? ("length" in query && query.length === 0 ? "test" : undefined);
     return {
         when(decide) {
             const run = async () => {
+                const decider = withFold();
                 const events = record(history, stream ?? "test").filter((event) => selects(decider, event));
                 const [, decided] = await runCommand({ begin: decider.begin, decide }, await foldEvents(decider, decider.begin, events));
                 return decided.map((event) => checkedEvent(throughJson(event), stream));

@@ -5,3 +5,5 @@ export declare function preserving<T>(begin: unknown, callback: () => T | Promis
  * instances, except for their private fields.
  */
 export declare function watch(root: unknown): () => boolean;
+/** Reports whether a value contains no class instances, other than arrays, maps, sets and dates. */
+export declare function isPlain(root: unknown): boolean;

@@ -34,6 +34,10 @@ export function watch(root) {
     const snapshots = [...reachable(root, isObject)];
     return () => snapshots.some(([owner, original]) => isModified({ owner, original }));
 }
+/** Reports whether a value contains no class instances, other than arrays, maps, sets and dates. */
+export function isPlain(root) {
+    return [...reachable(root, isObject).keys()].every(isTracked);
+}
 function borrow(begin) {
     const borrowed = [...reachable(begin)].map(([owner, original]) => loans.get(owner) ?? { owner, original, users: 0, spoiled: false });
     if (borrowed.some((loan) => loan.users > 0 && isModified(loan)))

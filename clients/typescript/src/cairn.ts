@@ -1,8 +1,9 @@
+import type { Aggregate } from "./aggregate.js";
 import type * as api from "./api.js";
 import { Appends } from "./appends.js";
 import type { CheckpointStore } from "./checkpoint.js";
 import { Cluster } from "./cluster.js";
-import { type Decider, type Decision, decide } from "./decide.js";
+import { type AnyDecider, type Decision, decide, type LoadOptions, load } from "./decide.js";
 import { apiPath, type CallOptions, list, send, signalOf } from "./endpoints.js";
 import {
   type AnyEvent,
@@ -184,7 +185,9 @@ export abstract class Client extends GroupEndpoints {
    * Has an append wait until a time, or for a duration such as `15m` or `2d`. The cluster appends the
    * events then, once, if the conditions hold, even if the program has ended. With the same key
    * there is one timer, however often this is called. Reusing the key with a different date throws `IdReused`
-   * (see `rescheduleTimer`), or `AlreadySettled` once the timer has finished.
+   * (see `rescheduleTimer`), or `AlreadySettled` once the timer has finished. A retry that computes `now + delay` again is
+   * an exception: if the new date is not earlier, and the delay is within one minute of the first call's, the result is
+   * the existing timer with its original date.
    */
   appendAt<E extends AnyEvent>(
     when: Date | string,
@@ -381,8 +384,16 @@ export abstract class Client extends GroupEndpoints {
    * take turns in the order in which they came. If one takes longer than a second, the others go on
    * without it.
    */
-  decide<E extends AnyEvent, S>(decider: Decider<E, S>): Promise<Decision<S>> {
+  decide<E extends AnyEvent, S>(decider: AnyDecider<E, S>): Promise<Decision<S>> {
     return decide(this.#cluster, this.#appends, decider);
+  }
+
+  /** Returns the state of an aggregate, and the position at which it was read. The read is linearizable. */
+  load<E extends AnyEvent, S>(
+    aggregate: Aggregate<E, S>,
+    options: LoadOptions,
+  ): Promise<{ state: S; position: number }> {
+    return load(this.#cluster, aggregate, options);
   }
 
   /**
@@ -458,6 +469,7 @@ export abstract class Client extends GroupEndpoints {
   /** Closes idle connections. Calls that still run are not disturbed. */
   close(): void {
     this.#appends.close();
+    this.#cluster.reads.close();
     this.#cluster.transport.close();
   }
 

@@ -6,6 +6,7 @@ import { parse } from "./json.js";
 import { checkedHeader, checkNames } from "./names.js";
 import { Nodes } from "./nodes.js";
 import { BadResponse, messageOf, OtherLog, Refusal, Retries } from "./retries.js";
+import { SharedReads } from "./sharedreads.js";
 import type { Request, Response, Transport } from "./transport.js";
 import type { Turns } from "./turns.js";
 
@@ -30,6 +31,8 @@ export interface Call {
   readonly ids?: readonly string[];
   /** How long a node may send nothing, in milliseconds. */
   readonly limit?: number | undefined;
+  /** It reads a stream from its start or from a later version, so it may use a shared connection. */
+  readonly shares?: "start" | "tail" | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -42,6 +45,11 @@ export interface Answer {
   readonly position: number;
   readonly leader: string | undefined;
   readonly refusal: Refusal | undefined;
+  /** The parsed body, which replaces `text` on a shared connection. */
+  readonly body?: unknown;
+  /** The headers Cairn-Rewritten and Cairn-System-Versions. */
+  readonly rewritten: number | undefined;
+  readonly systemVersions: string | undefined;
 }
 
 /** Settings of the client, complete. Times are in milliseconds. */
@@ -67,6 +75,13 @@ export class Cluster {
   readonly history: History = new History((node) => this.#state(node));
   readonly transport: Transport;
   readonly turns: Turns = new Map();
+  readonly reads: SharedReads = new SharedReads(this);
+  /** Distinguishes clients in the cache of an aggregate. */
+  readonly id: string = crypto.getRandomValues(new Uint32Array(3)).join();
+  /** The projections that decisions have used, by name and log. */
+  readonly projections: Map<string, api.Projection> = new Map();
+  /** Decisions read linearizably until this time, because a local read would probably be wasted. */
+  localAfter = 0;
 
   constructor(settings: Settings, transport: Transport) {
     this.settings = settings;
@@ -100,7 +115,7 @@ export class Cluster {
 
   /** Sends a request to one node, and checks which log its response is about. */
   async attempt(node: string, call: Call, log: string): Promise<Answer> {
-    const answer = await this.#exchange(node, call, log);
+    const answer = (call.shares && (await this.reads.read(node, call, log))) || (await this.#exchange(node, call, log));
     const { refusal } = answer;
     await this.meet(node, answer.log || refusal?.problem.log, log, refusal === undefined && call.write);
     if (refusal) throw refusal;
@@ -141,11 +156,14 @@ export class Cluster {
       });
       const text = await textOf(response, () => attempt.expect(limit));
       attempt.done();
+      const rewritten = response.header("cairn-rewritten");
       return {
         node,
         text,
         log: response.header("cairn-log") ?? "",
         position: Number(response.header("cairn-position") ?? 0),
+        rewritten: rewritten === undefined ? undefined : Number(rewritten),
+        systemVersions: response.header("cairn-system-versions"),
         leader: response.header("cairn-leader"),
         refusal: response.status >= 300 ? refusalOf(node, response, text) : undefined,
       };

@@ -55,6 +55,26 @@ export class Erased extends CairnError {
   }
 }
 
+/** The row of a decision is out of date, because an event could not be applied to it. Nothing was written. */
+export class RowStopped extends CairnError {
+  readonly projection: string;
+  readonly key: string;
+  /** The position of the event, and why it failed. */
+  readonly position: number;
+  readonly reason: string;
+
+  constructor(projection: string, key: string, { position, reason }: { position: number; reason: string }) {
+    super(
+      "row-stopped",
+      `row ${key} of projection ${projection} stopped at position ${position}: ${reason}; correct the projection's definition`,
+    );
+    this.projection = projection;
+    this.key = key;
+    this.position = position;
+    this.reason = reason;
+  }
+}
+
 /** Where a response comes from. */
 export interface Source {
   node: string;

@@ -138,7 +138,9 @@ export function streamPath(stream: string): string {
 
 /** Fetches pages of events. */
 export function eventPages(cluster: Cluster, first: Call): AsyncGenerator<Page<EventPage>, void, void> {
-  return pages<EventPage>(cluster, first, (page) => nextPageCall(first, page));
+  const shares = /[?&]from=(?!1\b)/.test(first.path) ? "tail" : "start";
+  const call: Call = first.path.startsWith("/v1/streams/") ? { ...first, shares } : first;
+  return pages<EventPage>(cluster, call, (page) => nextPageCall(first, page));
 }
 
 /** Returns the call for the page that `next` links to, or undefined after the last page. */

@@ -1,4 +1,6 @@
 // What programs may import, wherever they run.
+
+export { type Aggregate, type AggregateOptions, aggregate } from "./aggregate.js";
 export type {
   Appended,
   Cluster,
@@ -30,7 +32,8 @@ export type {
 } from "./api.js";
 export type { AppendOptions, Options } from "./cairn.js";
 export type { CheckpointStore } from "./checkpoint.js";
-export type { Decider, Decision, DecisionModel } from "./decide.js";
+export type { AggregateDecider, Decider, Decision, DecisionModel, LoadOptions, RowDecider } from "./decide.js";
+export type { RowKey } from "./deciderow.js";
 export type { CallOptions } from "./endpoints.js";
 export * from "./errors.js";
 export type { AnyEvent, Erasable, Filter, NewEvent, OfRow, ReadOptions, Recorded } from "./events.js";

@@ -41,6 +41,8 @@ export class History {
   readonly #seen = new Map<string, number>();
   /** By log, those that it continues. They never change. */
   readonly #ancestors = new Map<string, Ancestors>();
+  /** The highest position of the newest log at which a request was rejected. */
+  #rejected = 0;
   readonly #ask: (node: string) => Promise<{ log: string; ancestors: Ancestors }>;
 
   constructor(ask: (node: string) => Promise<{ log: string; ancestors: Ancestors }>) {
@@ -50,6 +52,16 @@ export class History {
   /** Notes that the program sees a position. */
   see(log: string | undefined, position: number): void {
     if (log && position > (this.#seen.get(log) ?? 0)) this.#seen.set(log, position);
+  }
+
+  /** Records the position at which a request was rejected, for example because a stream did not exist. */
+  seeRejection({ log, position }: Parted): void {
+    if (log === this.newest) this.#rejected = Math.max(this.#rejected, position);
+  }
+
+  /** The position of the newest log that a read must reach to reflect all earlier responses. */
+  get floor(): number {
+    return Math.max(this.#seen.get(this.newest) ?? 0, this.#rejected);
   }
 
   /**
@@ -77,7 +89,9 @@ export class History {
       const known = this.newest;
       const before = known || named;
       if (before && before !== log) await this.common(node, log, before);
-      if (this.newest === known) this.newest = log; // else another call was faster
+      if (this.newest !== known) continue; // another call was faster
+      this.newest = log;
+      this.#rejected = 0;
     }
   }
 

@@ -6,10 +6,10 @@ import { parse } from "./json.js";
 import { BadResponse, Broken, Refusal } from "./retries.js";
 import type { Exchange } from "./transport.js";
 
-/** An append that waits for its answer. */
-interface Waiting {
+/** A line that waits for its response. */
+interface Waiting<T> {
   readonly since: number;
-  readonly resolve: (appended: api.Appended) => void;
+  readonly resolve: (answer: T) => void;
   readonly reject: (error: unknown) => void;
 }
 
@@ -23,11 +23,11 @@ const idleFor = 10_000;
 const beginsWithin = 1_000;
 
 /**
- * One endless request, whose lines are the appends of the whole program. The node answers each line
+ * One endless request, whose lines are the appends, or the reads, of the whole program. The node answers each line
  * as soon as it is decided, in any order. That costs both sides a fraction of what separate
  * requests do.
  */
-export class Lines {
+export class Lines<T = api.Appended> {
   readonly node: string;
   /** The log of all versions and positions on this connection. */
   readonly log: string;
@@ -35,8 +35,9 @@ export class Lines {
   usable = false;
   over = false;
   readonly #cluster: Cluster;
+  readonly #reads: boolean;
   readonly #attempt: Attempt;
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #waiting = new Map<number, Waiting<T>>();
   #exchange: Exchange | undefined;
   #last = 0;
   #out = "";
@@ -44,7 +45,8 @@ export class Lines {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #retired = false;
 
-  constructor(cluster: Cluster, node: string) {
+  constructor(cluster: Cluster, node: string, carries: "appends" | "reads" = "appends") {
+    this.#reads = carries === "reads";
     this.#cluster = cluster;
     this.node = node;
     this.log = cluster.history.newest;
@@ -52,12 +54,13 @@ export class Lines {
   }
 
   /** Opens the connection, and reads answers until it ends. Throws if it could not be opened. */
-  async run(): Promise<void> {
+  async run(onOpen?: () => void): Promise<void> {
     try {
       const exchange = await this.#open();
       this.#exchange = exchange;
       this.usable = !this.#retired;
       this.#rest();
+      onOpen?.();
       await this.#receive(exchange);
       this.#end(new BadResponse(`${this.node} ended the connection`));
     } catch (error) {
@@ -74,12 +77,12 @@ export class Lines {
       { path: "/v1/limits", limit: settings.attemptTimeout },
       this.log,
     );
-    if (!(parse(limits.text) as { request?: number }).request || !transport.exchange)
-      throw new BadResponse(`${this.node} is too old`);
+    const { request, read_line } = parse(limits.text) as { request?: number; read_line?: number };
+    if (!(this.#reads ? read_line : request) || !transport.exchange) throw new BadResponse(`${this.node} is too old`);
     const headers = await this.#cluster.headers(this.log, { signal: this.#attempt.signal });
     headers["content-type"] = "application/x-ndjson";
     this.#attempt.expect(beginsWithin);
-    const path = "/v1/append?on_error=continue";
+    const path = this.#reads ? "/v1/reads" : "/v1/append?on_error=continue";
     const exchange = await transport.exchange(this.node, {
       method: "POST",
       path,
@@ -93,14 +96,14 @@ export class Lines {
   }
 
   /**
-   * Sends an append, and waits for the answer. `body` is the JSON object of a request of its own.
+   * Sends a JSON object as a line, and waits for the response. The process does not wait for a line in the `background`.
    */
-  send(body: string): Promise<api.Appended> {
+  send(body: string, background = false): Promise<T> {
     return new Promise((resolve, reject) => {
       const number = ++this.#last;
       this.#waiting.set(number, { since: Date.now(), resolve, reject });
       if (this.#waiting.size === 1) {
-        this.#exchange?.hold(true);
+        this.#exchange?.hold(!background);
         this.#check(this.#cluster.settings.attemptTimeout);
       }
       if (!this.#out) setImmediate(() => this.#flush()); // lines of callers that run now go together
@@ -129,11 +132,11 @@ export class Lines {
     if (answer.leader) this.#cluster.nodes.answered(this.node, answer.leader);
     const problem = problemOf(answer, { node: this.node, log: this.log, position: answer.position ?? 0 });
     if (problem) waiting?.reject(new Refusal(problem));
-    else waiting?.resolve(answer);
+    else waiting?.resolve(answer as T);
   }
 
   /** Removes an append from those that wait. */
-  #take(number: number): Waiting | undefined {
+  #take(number: number): Waiting<T> | undefined {
     const waiting = this.#waiting.get(number);
     if (this.#waiting.delete(number) && this.#waiting.size === 0) this.#rest();
     return waiting;
@@ -162,6 +165,7 @@ export class Lines {
         reject(silent);
       }
     }, after);
+    if (this.#reads) unref(this.#timer); // the connection keeps the process alive, except during a probe
   }
 
   /** Accepts no more appends, and ends when those that wait are answered. */
@@ -176,7 +180,7 @@ export class Lines {
     this.over = true;
     clearTimeout(this.#timer);
     this.#attempt.breakOff(error);
-    if (this.#waiting.size > 0) this.#cluster.nodes.failed(this.node);
+    if (this.#waiting.size > 0 && !this.#reads) this.#cluster.nodes.failed(this.node);
     for (const { reject } of this.#waiting.values())
       reject(new Broken(`${this.node}: the connection broke`, { cause: error }));
     this.#waiting.clear();

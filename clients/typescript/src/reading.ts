@@ -115,7 +115,7 @@ export async function* pages<T>(
   let pending: Promise<Answer> | undefined = cluster.request(first);
   for (let second = false; pending; second = true) {
     const answer: Answer = await pending;
-    const page: Page<T> = { ...(parse(answer.text) as T), answer };
+    const page: Page<T> = { ...((answer.body ?? parse(answer.text)) as T), answer };
     const call = next(page);
     pending = undefined;
     if (call && second) {

@@ -126,6 +126,7 @@ export class Retries {
     if (error instanceof Refusal) {
       const { status } = error.problem.document;
       this.#refusal = error.problem;
+      this.#cluster.history.seeRejection(error.problem);
       if (isLimit(error)) this.#start = Date.now(); // that is no failure, so a call waits for as long as it takes
       this.#unknown ||= write && status >= 500 && status !== 503 && error.problem.code !== "disk-full";
       if (status < 500 || ["overloaded", "disk-full", "no-leader"].includes(error.problem.code))
@@ -220,7 +221,8 @@ function isLimit({ problem }: Refusal): boolean {
  * A token that is refused now may have been good for an earlier attempt.
  */
 export function mayHoldLater({ code, document: { stream, expected, actual, conflicting_position } }: Problem): boolean {
-  if (["guard-failed", "fold-failed", "schema-violation", "disk-full", "unauthenticated"].includes(code)) return true;
+  if (["guard-failed", "fold-failed", "schema-violation", "disk-full", "unauthenticated", "forbidden"].includes(code))
+    return true;
   if (code !== "condition-failed" || conflicting_position || stream === undefined) return false;
   return expected === undefined ? !actual : (actual ?? 0) < expected;
 }

@@ -1,8 +1,10 @@
 // Given/when/then tests of deciders, without a cluster.
 import assert from "node:assert/strict";
+import { Aggregate } from "./aggregate.js";
 import type { Query } from "./api.js";
-import { type Decider, type DecisionModel, foldEvents, runCommand } from "./decide.js";
+import { type AggregateDecider, type Decider, type DecisionModel, runCommand } from "./decide.js";
 import { type AnyEvent, type NewEvent, queryOf, type Recorded } from "./events.js";
+import { foldEvents } from "./folded.js";
 import { parse, stringify } from "./json.js";
 import { checkStrictly } from "./options.js";
 
@@ -31,15 +33,19 @@ export function erased<const T extends AnyEvent>(event: T): T {
  * Without `streams` and `query`, `fold` receives all given events.
  */
 export function given<E extends AnyEvent, S>(
-  decider: DecisionModel<E, S>,
+  model: Aggregate<E, S> | DecisionModel<E, S> | Omit<AggregateDecider<E, S>, "decide">,
   history: readonly NoInfer<NewEvent<E>>[],
 ): Given<E, S> {
-  const { query = [] } = decider;
+  if (model instanceof Aggregate) return given<E, S>({ aggregate: model }, history);
+  const withFold = (): DecisionModel<E, S> =>
+    "fold" in model ? model : { ...model, begin: model.aggregate.begin(), fold: model.aggregate.fold };
+  const { query = [] } = model;
   checkQuery(queryOf(query));
-  const stream = decider.streams?.[0] ?? ("length" in query && query.length === 0 ? "test" : undefined);
+  const stream = model.streams?.[0] ?? ("length" in query && query.length === 0 ? "test" : undefined);
   return {
     when(decide) {
       const run = async () => {
+        const decider = withFold();
         const events = record(history, stream ?? "test").filter((event) => selects(decider, event));
         const [, decided] = await runCommand(
           { begin: decider.begin, decide },

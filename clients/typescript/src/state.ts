@@ -57,6 +57,11 @@ export function watch(root: unknown): () => boolean {
   return () => snapshots.some(([owner, original]) => isModified({ owner, original }));
 }
 
+/** Reports whether a value contains no class instances, other than arrays, maps, sets and dates. */
+export function isPlain(root: unknown): boolean {
+  return [...reachable(root, isObject).keys()].every(isTracked);
+}
+
 function borrow(begin: object): Loan[] {
   const borrowed = [...reachable(begin)].map(
     ([owner, original]) => loans.get(owner) ?? { owner, original, users: 0, spoiled: false },

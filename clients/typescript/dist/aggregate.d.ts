@@ -1,0 +1,37 @@
+import type { AnyEvent, Recorded } from "./events.js";
+import type { Cursor } from "./model.js";
+export interface AggregateOptions<E extends AnyEvent, S> {
+    /** Returns a new initial state. */
+    begin: () => S;
+    /** Returns the state after an event. It may modify the state, which must depend only on the events. */
+    fold: (state: S, event: Recorded<E>) => S | Promise<S>;
+    /** Returns a deep copy. The default is `structuredClone`, so a state with class instances requires this function. */
+    clone?: (state: S) => S;
+    cache?: {
+        /** The number of states to keep, 1,000 by default. The least recently used one is evicted first. */
+        entries?: number;
+        /** How long an unused state is kept, "10m" by default. This limits how long erased data remains in memory. */
+        maxAge?: string;
+    };
+}
+/**
+ * Returns a fold with an in-memory cache of its results, so that `decide` and `load` read only new events. They fold all
+ * events again after an erasure, a deletion, a schema change or a restore, and always with nodes before release 0.6.
+ */
+export declare function aggregate<E extends AnyEvent, S>(options: AggregateOptions<E, S>): Aggregate<E, S>;
+/** The result of {@link aggregate}. Create one per fold and share it. */
+export declare class Aggregate<E extends AnyEvent, S> {
+    #private;
+    readonly begin: () => S;
+    readonly fold: (state: S, event: Recorded<E>) => S | Promise<S>;
+    constructor(options: AggregateOptions<E, S>);
+    /** @internal */
+    get(key: string): {
+        state: S;
+        cursor: Cursor;
+    } | undefined;
+    /** @internal */
+    put(key: string, state: S, cursor: Cursor): void;
+    /** @internal */
+    drop(key: string): void;
+}

@@ -1,0 +1,75 @@
+import { apiPath } from "./endpoints.js";
+import { NotFound, RowStopped } from "./errors.js";
+import { readCall } from "./events.js";
+import { parse } from "./json.js";
+import { Model } from "./model.js";
+/** A state that is read from a row. */
+export class RowSource {
+    state = undefined;
+    modified = false;
+    model;
+    #cluster;
+    #row;
+    #exists = false;
+    constructor(cluster, row, signal) {
+        if (!row.projection || !row.key)
+            throw new TypeError("decide: row needs a projection and a key");
+        this.model = new Model(cluster, [row.key], undefined, signal);
+        this.#cluster = cluster;
+        this.#row = row;
+    }
+    async refresh() {
+        const { projection, key } = this.#row;
+        let row;
+        try {
+            const { text, log } = await this.#get("rows", key);
+            row = parse(text);
+            this.model.place = { position: row.as_of, log };
+        }
+        catch (error) {
+            if (!(error instanceof NotFound) || !error.position)
+                throw error;
+            this.model.place = { position: error.position, log: error.log };
+        }
+        const { generation, since, definition } = await this.#projection(row?.generation);
+        const redefined = row ? generation !== row.generation : !since || since > this.model.place.position;
+        if (redefined)
+            return this.refresh();
+        if (!covers(definition, key))
+            throw new TypeError(`decide: projection ${projection} must be keyed by event.stream and match stream ${key}`);
+        if (row?.failed)
+            throw new RowStopped(projection, key, row.failed);
+        this.#exists = row !== undefined;
+        this.state = (row ? row.state : definition.init);
+        return true;
+    }
+    conditions() {
+        const { key } = this.#row;
+        const unchanged = { query: { streams: [key] }, after: this.model.place.position };
+        // A query condition does not detect the deletion of the stream.
+        return this.#exists ? [unchanged, { stream: key, exists: true }] : [unchanged];
+    }
+    /** Returns the cached projection if it has this generation, and otherwise fetches the live one. */
+    async #projection(generation) {
+        const key = `${this.#row.projection}@${this.model.place.log}`;
+        let found = this.#cluster.projections.get(key);
+        if (!found || found.generation !== generation) {
+            found = parse((await this.#get()).text);
+            this.#cluster.projections.set(key, found);
+        }
+        return found;
+    }
+    #get(...parts) {
+        const path = apiPath("projections", this.#row.projection, ...parts);
+        return this.#cluster.request(readCall(this.#cluster, path, { signal: this.model.signal }, {}));
+    }
+}
+/** Reports whether a projection folds a stream into a row of the same name. */
+function covers({ key, match = {} }, stream) {
+    const { category, stream_prefix = "", streams = [stream], within = ["*"] } = match;
+    return (key?.trim() === "event.stream" &&
+        (!category || stream.split("-")[0] === category) &&
+        stream.startsWith(stream_prefix) &&
+        streams.includes(stream) &&
+        within.some((pattern) => (pattern.endsWith("*") ? stream.startsWith(pattern.slice(0, -1)) : stream === pattern)));
+}

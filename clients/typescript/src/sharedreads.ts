@@ -1,0 +1,120 @@
+import { abortable } from "./attempt.js";
+import type { Answer, Call, Cluster } from "./cluster.js";
+import { problemOf } from "./errors.js";
+import { Lines } from "./lines.js";
+import { BadResponse, Refusal } from "./retries.js";
+
+/** A response line of POST /v1/reads. */
+interface ReadLine {
+  status: number;
+  position?: number;
+  log?: string;
+  rewritten?: number;
+  system_versions?: string;
+  body?: unknown;
+}
+
+/** The number of separate reads after which a connection is opened. */
+const manyReads = 100;
+/** The longest path that shares the connection. */
+const longestPath = 2 << 10;
+/** The number of reads that bypass the connection after a page was too large for it. */
+const aloneAfterRedirect = 8;
+/** Milliseconds until a connection that did not work is tried again. */
+const tryAgain = 30_000;
+/** A probe must take fewer milliseconds than this. By default HAProxy delays each line over HTTP/1.1 by 200. */
+const probeDelay = 190;
+
+/** Multiplexes stream reads over one connection. Each read is as consistent as a separate request. */
+export class SharedReads {
+  readonly #cluster: Cluster;
+  #lines: Lines<ReadLine> | undefined;
+  /** The last connection that passed its probe. */
+  #probed: Lines<ReadLine> | undefined;
+  #alone = 0;
+  #redirected = 0;
+  /** By node, the time until which reads are not shared. */
+  readonly #unshared = new Map<string, number>();
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  /** Returns the response, or undefined if the read must be sent as a separate request. */
+  async read(node: string, { path, signal, shares }: Call, log: string): Promise<Answer | undefined> {
+    if (shares === "start" && this.#redirected > 0) {
+      this.#redirected--;
+      return undefined;
+    }
+    const lines = this.#connection(node, log);
+    if (!lines || path.length > longestPath) return undefined;
+    const begun = Date.now();
+    let line: ReadLine;
+    try {
+      line = await abortable(lines.send(JSON.stringify({ target: path })), signal);
+    } catch (cause) {
+      signal?.throwIfAborted();
+      // A node or a proxy may close the connection at any time, so only a timeout counts as a failed attempt.
+      if (Date.now() - begun < this.#cluster.settings.attemptTimeout) return undefined;
+      this.#avoid(lines);
+      throw new BadResponse(`${node} did not respond to a read in time`, { cause });
+    }
+    const { status, position = 0, body, rewritten, system_versions: systemVersions } = line;
+    if (status === 303 && shares === "start") this.#redirected += aloneAfterRedirect;
+    const problem = status === 200 ? undefined : problemOf(body, { node, log: line.log ?? "", position });
+    if (status !== 200 && (!problem || problem.code === "overloaded")) return undefined; // a line lacks Retry-After
+    const refusal = problem && new Refusal(problem);
+    return {
+      node,
+      text: "",
+      body,
+      log: line.log ?? "",
+      position,
+      leader: undefined,
+      refusal,
+      rewritten,
+      systemVersions,
+    };
+  }
+
+  /** Returns the open connection. If there is none and there are enough reads, it opens one in the background. */
+  #connection(node: string, log: string): Lines<ReadLine> | undefined {
+    const lines = this.#lines;
+    if (lines && !lines.over && lines.node === node && lines.log === log)
+      return lines.usable && lines === this.#probed ? lines : undefined;
+    const { transport, settings, history } = this.#cluster;
+    // A connection keeps its first token, but a callback may return another for each read.
+    if (!transport.exchange || typeof settings.token !== "string" || log !== history.newest) return undefined;
+    if (++this.#alone <= manyReads || Date.now() < (this.#unshared.get(node) ?? 0)) return undefined;
+    this.close();
+    const next = new Lines<ReadLine>(this.#cluster, node, "reads");
+    this.#lines = next;
+    const avoid = () => this.#avoid(next);
+    next.run(() => void this.#probe(next).catch(avoid)).catch(avoid);
+    return undefined;
+  }
+
+  /** Receiving headers is not enough, because nginx passes them on and then stops forwarding the request. */
+  async #probe(lines: Lines<ReadLine>): Promise<void> {
+    for (let tries = 0; tries < 3 && lines.usable; tries++) {
+      const begun = Date.now();
+      await lines.send('{"target":""}', true);
+      if (Date.now() - begun < probeDelay && lines.usable) {
+        this.#probed = lines;
+        return;
+      }
+    }
+    this.#avoid(lines);
+  }
+
+  #avoid(lines: Lines<ReadLine>): void {
+    this.#unshared.set(lines.node, Date.now() + tryAgain);
+    lines.retire();
+  }
+
+  /** Closes the connection once its reads have completed. */
+  close(): void {
+    this.#alone = 0;
+    this.#lines?.retire();
+  }
+}
