@@ -39,6 +39,7 @@ export function find({ root, place, signal, who, title }) {
       "section",
       { class: "list", "aria-label": "Results" },
       h("h1", { class: "searched" }, "Data containing “", h("bdi", null, text), "”"),
+      h("p", { class: "note searched" }, "Matches any part of a value in data or metadata, ignoring case."),
       h("div", { class: "above" }, status, button),
       rows.element,
     ),

@@ -7,8 +7,9 @@ import { copies, h, painted, show } from "./dom.js";
 import { Rows } from "./eventlist.js";
 import { Feed } from "./feed.js";
 import { fewEvents, firstEvent } from "./firststeps.js";
-import { complaint } from "./later.js";
+import { afterwards, complaint } from "./later.js";
 import { every } from "./live.js";
+import { matchCount, similarFilters } from "./matches.js";
 import { reach } from "./reach.js";
 import { since } from "./seen.js";
 import { Waiting } from "./waiting.js";
@@ -29,6 +30,7 @@ export function liveList(filter, signal, to) {
   const rows = new Rows(to.address, to.step);
   const bars = new Bars(filter, signal, to.until);
   const status = h("span", { role: "status" });
+  const matches = isFiltered ? matchCount(filter, signal) : null;
   const replace = scrolling(rows, feed, signal);
   const waiting = new Waiting(rows, replace);
   const newest = h("button", { type: "button", class: "waiting", hidden: true, click: goBack }, "Newest ↑");
@@ -97,10 +99,11 @@ export function liveList(filter, signal, to) {
     }
     const { events, reset } = found;
     const isFirst = turns++ === 0 || reset;
+    if (events.length > 0 || reset) matches?.outdated();
     isRushing = found.passed > 0;
     if (isRushing) count(found.passed, events);
     waiting.add(events, isFirst || found.passed > 0);
-    if (isFirst && events.length === 0) show(rows.element, nothing(isFiltered));
+    if (isFirst && events.length === 0) show(rows.element, isFiltered ? noMatch(filter, signal) : nothing());
     else if (isFirst || !rows.isRead) waiting.release();
     if (!isFirst && events.length > 0 && rows.element.childElementCount <= fewEvents) to.grown();
     if (isFirst) {
@@ -139,7 +142,7 @@ export function liveList(filter, signal, to) {
     button,
     toggle,
     reveal,
-    parts: [bars.element, h("div", { class: "above" }, status, waiting.button, newest), rows.element],
+    parts: [bars.element, h("div", { class: "above" }, matches?.element, status, waiting.button, newest), rows.element],
   };
 }
 
@@ -176,9 +179,12 @@ function scrolling(rows, feed, signal) {
   };
 }
 
-/** Renders the placeholder for an empty list. @param {boolean} isFiltered */
-function nothing(isFiltered) {
-  if (isFiltered) return h("li", { class: "nothing" }, "No event matches the filter.");
+/** @param {import("./filter.js").Filter} filter @param {AbortSignal} signal */
+const noMatch = (filter, signal) =>
+  h("li", { class: "nothing" }, "No event matches the filter.", afterwards(similarFilters(filter, signal)));
+
+/** Renders the placeholder for an empty log. */
+function nothing() {
   const command = `cairn append account-7 --type FundsDeposited --data '{"amount":100}'`;
   return h(
     "li",

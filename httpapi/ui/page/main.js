@@ -9,6 +9,7 @@ import { carryTime } from "./asof.js";
 import { learn } from "./clock.js";
 import { cluster } from "./cluster.js";
 import { h, show } from "./dom.js";
+import { eventTable } from "./eventtable.js";
 import { find } from "./find.js";
 import { finder } from "./finder.js";
 import { parse } from "./json.js";
@@ -56,6 +57,7 @@ const views = new Map(
     actions: [actions, "actions"],
     sql: [sql, "state"],
     cluster: [cluster, "cluster"],
+    events: [eventTable, "log"],
     find: [find, "log"],
     append: [append, "log"],
   }),

@@ -1,6 +1,7 @@
 // Looks up streams, rows, tags, types, groups, projections and events for the search box.
 
 import { links, to } from "./address.js";
+import { inAnyCase, tagPrefixes } from "./anycase.js";
 import { ask, isID, noneIfRefused, path, send } from "./api.js";
 import { mayAdminister } from "./rights.js";
 import { number } from "./words.js";
@@ -10,11 +11,11 @@ import { number } from "./words.js";
 const each = 5; // maximum number of suggestions per kind
 const limit = each + 1; // the extra result only detects that there are more
 const scanned = 3; // pages of 10,000 rows scanned for a case-insensitive key match
-const categories = 30; // number of categories, largest first, searched for a numeric ID
+const categories = 30; // number of categories (largest first) and of tag prefixes searched for an ID
 
 /** Finds suggestions, and caches rarely changing names while the user types. */
 export class Places {
-  /** @type {Promise<{ projections: string[], groups: string[], types: string[], categories: string[], isAdmin: boolean, last: number }> | null} */
+  /** @type {Promise<{ projections: string[], groups: string[], types: string[], categories: string[], tags: string[], isAdmin: boolean, last: number }> | null} */
   #known = null;
 
   /** Clears the cached names. */
@@ -36,25 +37,30 @@ export class Places {
       /^\d+$/.test(text) ? withNumber(text, known.categories, signal) : [],
 
       isID.test(text) ? withID(text, signal) : [],
-      list("/v1/streams", { prefix: dashed, limit }, signal),
-      list("/v1/names", { kind: "tag", prefix: text, limit }, signal),
+      startingWith(
+        "stream",
+        dashed,
+        known.categories.map((name) => `${name}-`),
+        signal,
+      ),
+      startingWith("tag", text, known.tags, signal),
       Promise.all(known.projections.map((name) => rowsOf(name, [...new Set([text, dashed])], signal))),
     ]);
-    if (streams.length === 0) streams.push(...(await inOtherCase("/v1/streams", {}, dashed, signal)));
-    if (tags.length === 0) tags.push(...(await inOtherCase("/v1/names", { kind: "tag" }, text, signal)));
-    const isThere = streams.some(({ stream }) => stream === dashed);
+    const isThere = streams.some(({ name }) => name === dashed);
     const deleted = known.isAdmin && !isThere ? await deletedStream(dashed, signal) : [];
     const has = (/** @type {string} */ name) => name.toLowerCase().includes(text.toLowerCase());
     /** @type {Found[]} */
     const found = [
       ...events(text, known.last),
       ...byID,
-      ...streams.map(({ stream }) => ({
-        kind: "Stream",
-        name: stream,
-        address: links.stream(stream),
-        all: to(["state"], { prefix: dashed }),
-      })),
+      ...streams
+        .filter(({ name }) => !numbered.some((one) => one.name === name))
+        .map(({ name, prefix }) => ({
+          kind: "Stream",
+          name,
+          address: links.stream(name),
+          all: to(["state"], { prefix }),
+        })),
       ...deleted,
       ...known.types.filter(has).map((type) => ({ kind: "Type", name: type, address: to(["log"], { type }) })),
       ...known.groups.filter(has).map((name) => ({ kind: "Group", name, address: links.group(name) })),
@@ -162,14 +168,24 @@ async function rowsInAnyCase(name, text, signal) {
 }
 
 /**
- * Repeats a prefix search in lower case, which most names use.
- * @param {string} path
- * @param {Record<string, string>} query
+ * Finds streams or tags that start with a text, in any letter case. If there are none, it finds those whose ID starts
+ * with it: "ab12" finds parcel-AB1234.
+ * @param {"stream" | "tag"} kind
  * @param {string} text
+ * @param {string[]} prefixes the parts of names that precede an ID
  * @param {AbortSignal} signal
+ * @returns {Promise<{ name: string, prefix: string }[]>} prefix: the name up to the end of the match
  */
-const inOtherCase = (path, query, text, signal) =>
-  text === text.toLowerCase() ? [] : list(path, { ...query, prefix: text.toLowerCase(), limit }, signal);
+async function startingWith(kind, text, prefixes, signal) {
+  const after = async (/** @type {string} */ fixed) =>
+    (await inAnyCase(kind, text, signal, fixed)).map((name) => ({
+      name,
+      prefix: name.slice(0, fixed.length + text.length),
+    }));
+  const found = await after("");
+  found.sort((a, b) => Number(b.prefix === text) - Number(a.prefix === text)); // the typed spelling comes first
+  return found.length > 0 || text.length < 3 ? found : (await Promise.all(prefixes.map(after))).flat();
+}
 
 /** Finds an event by its server-generated ID. @param {string} id @param {AbortSignal} signal @returns {Promise<Found[]>} */
 async function withID(id, signal) {
@@ -216,13 +232,14 @@ async function list(path, query, signal) {
 }
 
 async function names() {
-  const [who, newest, projections, groups, types, largest] = await Promise.all([
+  const [who, newest, projections, groups, types, largest, tags] = await Promise.all([
     ask("/v1/whoami"),
     send("/v1/events", { query: { order: "desc", limit: 1, preview: 1, consistency: "local" } }).catch(noneIfRefused),
     list("/v1/projections", {}),
     list("/v1/groups", { limit: 1000 }),
     list("/v1/names", { kind: "type", order: "events", limit: 1000 }),
     list("/v1/names", { kind: "category", order: "events", limit: categories }),
+    tagPrefixes(categories),
   ]);
   const of = (/** @type {any[]} */ all) => all.map(({ name }) => String(name)).filter((name) => !name.startsWith("$"));
   /**
@@ -236,6 +253,7 @@ async function names() {
     groups: or(groups, who.work),
     types: of(types),
     categories: of(largest),
+    tags,
     isAdmin: mayAdminister(who),
     last: Number(newest?.headers.get("Cairn-Position") ?? 999_999_999), // a restricted token cannot read the last position
   };

@@ -61,6 +61,8 @@ export function processView({ root, place, signal, who }, stream, tabs) {
       if (of !== known.of && mayReadAll(who))
         known = { of, attempts: await attemptsOf(name, group, events, heard, then, signal) };
       const spans = spansOf(name, events, heard, known.attempts);
+      const open = spans.findLast(({ kind, to }) => to === "" && kind !== "Wait");
+      if (open && process?.needs !== undefined) Object.assign(open, { outcome: "parked", tone: "warn" });
       const now = then ? Date.parse(then) : clusterTime();
       const cut = isPart && h("p", { class: "note" }, `Only the last ${number(most)} events are shown.`);
       const address = (/** @type {number} */ position) => changed(place, { event: position });

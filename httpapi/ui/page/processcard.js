@@ -27,6 +27,8 @@ function stateOf(process, { kind, name, to, outcome, tone, remark, attempts }) {
   if (kind === "End") return { word: outcome, tone, text: `It ended at ${at(to)}${remark ? `: ${remark}` : "."}` };
   const now = process && standing(process, "The process ");
   const failed = to === "" && kind !== "Wait" && attempts.at(-1);
+  if (failed && now?.word === "unfinished")
+    return { ...now, tone: "warn", text: `${now.text} The last failure was: ${shortened(failed.reason, 200)}` };
   if (now && !(failed && ["running", "stalled"].includes(now.word))) return now;
   if (failed) {
     const text = `${name} has failed ${count(attempts.length, "time")}: ${shortened(failed.reason, 200)}`;

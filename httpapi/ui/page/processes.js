@@ -1,7 +1,7 @@
 // The processes (durable workflows) of a consumer group and their status. See feature/process/DESIGN.md.
 
 import { links } from "./address.js";
-import { ask, Problem, path } from "./api.js";
+import { ask, noneIfRefused, Problem, path } from "./api.js";
 import { badge } from "./badge.js";
 import { h } from "./dom.js";
 import { isObject } from "./json.js";
@@ -12,8 +12,9 @@ import { at, count, distance, exactly, shortened } from "./words.js";
  * @typedef {{ begun: string, since: string, steps: number, did?: string[], failure?: string, doing?: { id: string, step: string },
  *   waiting?: { id: string, for?: string[], until?: string } }} State
  * @typedef {{ key: string, state: State, group: string, tag: string, open: number[], needs?: string | undefined,
- *   again?: string | undefined, isIdle: boolean, cancelled?: string }} Process key: its stream; open: positions of its events that are parked or delayed; needs: why it needs
+ *   again?: string | undefined, isIdle: boolean, mayBeParked: boolean, cancelled?: string }} Process key: its stream; open: positions of its events that are parked or delayed; needs: why it needs
  *   intervention; again: when and why a step is retried; isIdle: its group has no worker, or is paused or held;
+ *   mayBeParked: its group has parked events that were not loaded, for example for lack of permission;
  *   cancelled: the reason of a cancellation that workers have yet to carry out
  */
 
@@ -30,7 +31,7 @@ export const runsProcesses = ({ name, match }) => (match?.types ?? []).includes(
  * @param {string} [only] the stream of one process. The read is linearizable, because the user may act on it.
  * @returns {Promise<{ running: Process[], more: boolean }>}
  */
-export async function processesOf({ name, key = "", unattended, paused, held }, signal, only) {
+export async function processesOf({ name, key = "", unattended, paused, held, parked: allParked }, signal, only) {
   const consistency = only ? null : "local";
   /** Fetches a resource, or returns {} if it is missing or forbidden. @param {string} at @param {Record<string, any>} query */
   const read = async (at, query) => {
@@ -41,6 +42,7 @@ export async function processesOf({ name, key = "", unattended, paused, held }, 
       throw error;
     }
   };
+  let hasAllParked = false;
   /**
    * Fetches parked or delayed events: all pages for a single process, otherwise only the first.
    * @param {"parked" | "delayed"} what
@@ -51,6 +53,7 @@ export async function processesOf({ name, key = "", unattended, paused, held }, 
     for (let after; ; after = all.at(-1)?.position) {
       const page = await read(`${path`/v1/groups/${name}`}/${what}`, { after, limit: 1000 });
       all.push(...(page[what] ?? []));
+      if (what === "parked") hasAllParked = "parked" in page && !page.next;
       if (!page.next || !only) return all;
     }
   };
@@ -90,6 +93,7 @@ export async function processesOf({ name, key = "", unattended, paused, held }, 
         again,
         cancelled: cancellations.find((/** @type {{ process: string }} */ one) => one.process === tag)?.reason,
         isIdle: Boolean(unattended || paused || held),
+        mayBeParked: allParked > 0 && !hasAllParked,
       };
     });
   // Sort parked processes first, followed by those that are retrying.
@@ -105,11 +109,32 @@ export async function processesOf({ name, key = "", unattended, paused, held }, 
 export const isProcess = (state) => isObject(state) && ["begun", "since", "steps"].every((name) => name in state);
 
 /** Describes the current activity of a process. @param {State} state */
-export function doing({ waiting, doing, failure, did = [] }) {
+function doing({ waiting, doing, failure, did = [] }) {
   if (doing) return `is running ${doing.step}, which can't be repeated`;
   if (!waiting) return failure ? `${did.at(-1)} has failed: ${failure}` : "is running";
   const until = waiting.until ? ` until ${at(waiting.until)}` : "";
   return waiting.for?.length ? `waits for ${waiting.for.join(" or ")}${until}` : `sleeps${until}`;
+}
+
+/** Describes a process from its row alone, which does not show whether it is running or parked. @param {State} state */
+export function recorded(state) {
+  if (state.doing) return `has started ${state.doing.step}`;
+  return state.waiting ? doing(state) : "has not finished";
+}
+
+/**
+ * Renders the current status of a process on one line.
+ * @param {string} name of its group
+ * @param {string} stream
+ * @param {State} state is shown if the token may not read the group
+ * @param {AbortSignal} signal
+ */
+export async function statusLine(name, stream, state, signal) {
+  const group = await ask(path`/v1/groups/${name}`, { query: { consistency: "local" }, signal }).catch(noneIfRefused);
+  const process = group && (await processOf(group, stream, signal).catch(noneIfRefused));
+  if (!process) return recorded(state);
+  const { word, tone, text } = standing(process);
+  return [tone === "warn" && [badge(word, tone), " "], text];
 }
 
 /**
@@ -118,12 +143,16 @@ export function doing({ waiting, doing, failure, did = [] }) {
  * @param {string} [subject] with which the sentence begins
  * @returns {{ word: string, tone: import("./badge.js").Tone, text: string }}
  */
-export function standing({ state, needs, again, isIdle }, subject = "") {
+export function standing({ state, needs, again, isIdle, mayBeParked }, subject = "") {
   if (needs !== undefined) {
     const question = state.doing ? `. Did ${state.doing.step} run?` : "";
     return { word: "parked", tone: "warn", text: `${subject}needs intervention: ${needs}${question}` };
   }
   if (again) return { word: "retrying", tone: "warn", text: `${subject}${again}` };
+  if (mayBeParked) {
+    const text = `${subject}${recorded(state)}. It may be parked: its group has parked events that are not visible here.`;
+    return { word: "unfinished", tone: "plain", text };
+  }
   if (state.waiting) return { word: "waiting", tone: "going", text: `${subject}${doing(state)}` };
   if (isIdle) return { word: "stalled", tone: "warn", text: `${subject}waits for a worker` };
   return { word: "running", tone: "good", text: `${state.failure && !state.doing ? "" : subject}${doing(state)}` };

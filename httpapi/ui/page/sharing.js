@@ -5,7 +5,7 @@ import { ask, isLeft, path } from "./api.js";
 import { h, show } from "./dom.js";
 import { afterwards, complaint, latest } from "./later.js";
 import { categoryOf } from "./named.js";
-import { doing, isProcess } from "./processes.js";
+import { isProcess, recorded, statusLine } from "./processes.js";
 import { projectionsOf, readable, rowsNamed, subjectsOf } from "./related.js";
 import { mayReadAll } from "./rights.js";
 import { gist } from "./value.js";
@@ -106,7 +106,8 @@ export class Sharing {
     const state = async () => {
       if (hasEnded) return "has ended";
       const [row] = await rowsNamed(name, this.#projections, time, signal);
-      if (row && isProcess(row.state)) return doing(row.state);
+      if (row && isProcess(row.state))
+        return time ? recorded(row.state) : statusLine(row.projection, name, row.state, signal);
       const query = { at_time: time, consistency: "local" };
       return gist((row ?? (await ask(path`/v1/streams/${name}/state`, { query, signal }))).state);
     };

@@ -12,6 +12,18 @@ import { at, isAfter } from "./words.js";
 /** @type {Record<string, string>} */
 const commands = { cancel: "Cancelled", end: "Terminated", wake: "Woken", retry: "Retried" };
 
+const unnamed = "The next step";
+
+/**
+ * Returns the step that a failure reason names. All clients prefix a step's error with its type, and Python prefixes that
+ * with an exception class.
+ * @param {string} reason
+ */
+function stepIn(reason) {
+  const [, name] = /^(?:StepError: )?([^\s:]+): /.exec(reason) ?? [];
+  return name && !/(Error|Exception|^panic|^cairn)$/.test(name) ? name : undefined;
+}
+
 /** Returns a span of zero duration. @param {Event} event @param {Span["kind"]} kind @param {string} name @returns {Span} */
 const point = ({ time, position }, kind, name) => ({
   kind,
@@ -187,7 +199,7 @@ export function spansOf(name, events, heard, attempts) {
       const { position } = attempt;
       span = {
         kind: "Step",
-        name: "The next step",
+        name: unnamed,
         from,
         to: next?.from ?? "",
         position,
@@ -197,6 +209,7 @@ export function spansOf(name, events, heard, attempts) {
       };
       all.splice(next ? all.indexOf(next) : all.length, 0, span);
     }
+    if (span.name === unnamed) span.name = stepIn(attempt.reason) ?? unnamed;
     span.attempts.push(attempt);
   }
   const commanded = [...events, ...heard].filter(({ type }) => type !== `${name}.Ended`).flatMap(told);

@@ -24,7 +24,16 @@ const few = 10; // number of lines shown until the user expands the history
 export class Statement {
   #table = h("table");
   #all = h("button", { type: "button", class: "quiet expands", click: () => this.#unfold() });
-  element = h("div", { class: "past-of folded", hidden: true }, h("h2", null, "History"), this.#table, this.#all);
+  #extent = h("span", { class: "while-folded" });
+  #omits = h("span");
+  element = h(
+    "div",
+    { class: "past-of folded", hidden: true },
+    h("h2", null, "History"),
+    h("p", { class: "note" }, this.#extent, this.#omits),
+    this.#table,
+    this.#all,
+  );
 
   /**
    * @param {import("./steps.js").Steps} found
@@ -38,6 +47,11 @@ export class Statement {
       line.classList.toggle("further-down", !line.matches(".rest"));
     const n = found.steps.length;
     this.#all.textContent = found.earlier ? `The last ${number(n)} events` : `All ${number(n)} events`;
+    show(
+      this.#extent,
+      n > few && `Showing the newest ${few} of ${found.earlier ? "at least " : ""}${number(n)} events. `,
+    );
+    show(this.#omits, found.omits);
     this.#all.hidden = n <= few;
     if (place.query.has("all")) this.#unfold();
   }

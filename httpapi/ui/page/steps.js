@@ -8,8 +8,9 @@ import { number } from "./words.js";
  * @typedef {{ position: number, version: number, stream: string, type: string, time: string, by?: string, state?: any, before?: any, ended?: boolean,
  *   event?: import("./feed.js").Event }} Step
  *   state: after the event, if it is known; before: what the event changed, unless the step before it has that; ended: the event ended the row
- * @typedef {{ steps: Step[], earlier: boolean, deleted: string }} Steps oldest first; earlier: there are more before them;
- *   deleted: a notice about deleted earlier events
+ * @typedef {{ steps: Step[], earlier: boolean, deleted: string, stoppedAt?: number | undefined, omits?: import("./dom.js").Child }} Steps oldest first; earlier: there are more before them;
+ *   deleted: a notice about deleted earlier events; stoppedAt: the position at which a row failed; omits: a notice about other
+ *   events that are not among the steps
  */
 
 const usual = 500;
@@ -86,7 +87,7 @@ export async function ofRow(projection, key, until, most, signal) {
         !earlier && now && life < events
           ? "Some of its events were deleted. The row still includes their effects."
           : "";
-      return { steps: last, earlier, deleted };
+      return { steps: last, earlier, deleted, stoppedAt: now?.failed?.position };
     }
   }
 }

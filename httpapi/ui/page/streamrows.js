@@ -6,7 +6,8 @@ import { badge } from "./badge.js";
 import { differences } from "./difference.js";
 import { h } from "./dom.js";
 import { dotted } from "./json.js";
-import { doing, isProcess } from "./processes.js";
+import { afterwards } from "./later.js";
+import { isProcess, statusLine } from "./processes.js";
 import { worded } from "./value.js";
 import { shortened } from "./words.js";
 
@@ -31,7 +32,7 @@ export async function rowsChanged(position, isShown, signal) {
         : after === undefined
           ? h("span", { class: "note" }, " ended")
           : isProcess(after)
-            ? ` ${doing(after)}`
+            ? [" ", afterwards(statusLine(projection, key, after, signal))]
             : values
                 .slice(0, most)
                 .map(({ pointer, after }) => [

@@ -30,6 +30,8 @@ const views = [
   `#/projection/account?time=${new Date().toISOString()}`,
   "#/log",
   `#/log?event=${position}`,
+  "#/log?category=account",
+  "#/events?category=account",
   "#/state",
   `#/stream/${long}`,
   "#/stream/talk-1",
