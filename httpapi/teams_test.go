@@ -9,6 +9,7 @@ import (
 	"cairn/event"
 	"cairn/feature/rows"
 	"cairn/fsm/projection/schema"
+	"cairn/httpapi"
 	"cairn/httpapi/apitest"
 	"cairn/internal/eventually"
 )
@@ -19,8 +20,8 @@ type teams struct {
 	billing, shop, admin string // headers with their tokens
 }
 
-func serveTeams(t *testing.T) *teams {
-	ts := &teams{Server: apitest.Serve(t, apitest.NewNode())}
+func serveTeams(t *testing.T, options ...func(*httpapi.Options)) *teams {
+	ts := &teams{Server: apitest.Serve(t, apitest.NewNode(), options...)}
 	own := []string{"billing*"}
 	ts.billing = ts.Token(t, "billing", event.Rights{Define: own, Read: []string{"billing*", "public-*"}, Append: own})
 	own = []string{"shop*", "public-*"}

@@ -175,6 +175,11 @@ func (c *Caller) MayWork(group string) bool {
 	return c.Rights.Admin || slices.Contains(c.Rights.Work, group) || slices.Contains(c.Rights.Work, "*")
 }
 
+// MayWorkSome reports whether the caller may be the worker of any consumer group, including one that it owns.
+func (c *Caller) MayWorkSome() bool {
+	return c.Rights.Admin || len(c.Rights.Work) > 0 || c.DefinesSome()
+}
+
 // Limits of a token. Lengths are in bytes.
 const (
 	maxName     = 128

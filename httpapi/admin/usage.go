@@ -60,7 +60,7 @@ func (s *Service) readUsage(x *request.Exchange) error {
 	if c := x.Caller; !maySeeUsage(c) {
 		own := cmp.Or(s.Reads.Access().Name(c.Number), usage.NoToken)
 		report.Tokens = slices.DeleteFunc(report.Tokens, func(t api.TokenUsage) bool { return t.Name != own })
-		report.Projections = slices.DeleteFunc(report.Projections, func(p api.ProjectionUsage) bool { return !c.MayReadProjection(p.Name) })
+		report.Projections = slices.DeleteFunc(report.Projections, func(p api.ProjectionUsage) bool { return !s.MayReadProjection(c, p.Name) })
 	}
 	return x.AnswerJSON(http.StatusOK, &report)
 }

@@ -20,7 +20,7 @@ type Duplex struct {
 }
 
 // Duplex opens an NDJSON append request over h2c, or over HTTP/1.1 if path contains duplex=true.
-func (ts *Server) Duplex(path string) *Duplex {
+func (ts *Server) Duplex(path string, headers ...string) *Duplex {
 	ts.T.Helper()
 	client, protocol := ts.HTTP2, 2
 	if strings.Contains(path, "duplex=true") {
@@ -32,6 +32,10 @@ func (ts *Server) Duplex(path string) *Duplex {
 		ts.T.Fatal(err)
 	}
 	req.Header.Set("Content-Type", "application/x-ndjson")
+	for _, h := range headers {
+		name, value, _ := strings.Cut(h, ": ")
+		req.Header.Set(name, value)
+	}
 	resp, err := client.Do(req)
 	if err != nil {
 		ts.T.Fatal(err)

@@ -122,6 +122,9 @@ func (s *Service) appendToStreams(x *request.Exchange) error {
 		}
 	}
 	if media == request.MediaLines[0] {
+		if err := x.Meter.Admit(false); err != nil {
+			return err
+		}
 		return s.appendLines(x)
 	}
 	if err := appendParams(x); err != nil {
@@ -138,6 +141,9 @@ func (s *Service) appendToStreams(x *request.Exchange) error {
 	defer body.Release()
 	a, when, err := decodeTimed(body.B)
 	if err != nil {
+		return err
+	}
+	if err := x.Meter.Admit(when == nil && len(a.Settles) > 0); err != nil {
 		return err
 	}
 	if when != nil {
@@ -181,7 +187,9 @@ func (s *Service) appendOne(x *request.Exchange, a *event.Append, key string, co
 	if err := prepare(x, a, key); err != nil {
 		return err
 	}
-	if err := x.Meter.AdmitEvents(len(a.Events)); err != nil {
+	if len(a.Settles) > 0 {
+		x.Meter.Charge(len(a.Events) - 1) // a rejection would cause a redelivery
+	} else if err := x.Meter.AdmitEvents(len(a.Events)); err != nil {
 		return err
 	}
 	o, err := s.appendPrepared(x.Request.Context(), x, a, conflictStatus)

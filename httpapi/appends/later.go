@@ -64,5 +64,5 @@ func (s *Service) SetTimer(ctx context.Context, x *request.Exchange, a *event.Ap
 	if err := checkConditions(x, ctx, a.Conditions); err != nil {
 		return api.TimerSet{}, err
 	}
-	return s.timers.Set(ctx, a, when, at, key)
+	return s.timers.Set(ctx, x.Caller, a, when, at, key)
 }

@@ -15,7 +15,7 @@ import (
 // rate-limited response.
 func (l *lineAppends) admitNamed(p *pending) bool {
 	x := l.lines.x
-	v := x.Meter.AdmitLine(len(p.append.Events), usage.AtOnce)
+	v := x.Meter.AdmitLine(&p.append, usage.AtOnce)
 	if !v.Refused {
 		return true
 	}
@@ -32,7 +32,7 @@ func (l *lineAppends) admitNamed(p *pending) bool {
 // resend this line and the later ones. The new request then gets the 429.
 func (l *lineAppends) awaitRate(p *pending) bool {
 	x := l.lines.x
-	v := x.Meter.AdmitLine(len(p.append.Events), usage.Flowing)
+	v := x.Meter.AdmitLine(&p.append, usage.Flowing)
 	if v.Refused {
 		l.release(p)
 		why := x.Meter.LimitProblem(v)

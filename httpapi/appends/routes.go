@@ -32,7 +32,7 @@ func (s *Service) Routes() []request.Route {
 			},
 		},
 		{
-			Method: "POST", Path: "/v1/append", Handle: s.appendToStreams, May: request.MayAppendSomewhere, Traits: request.Writes | request.TakesParams,
+			Method: "POST", Path: "/v1/append", Handle: s.appendToStreams, May: request.MayAppendSomewhere, Traits: request.Writes | request.TakesParams | request.MayEndWork,
 			ID: "append", Summary: "Append atomically to several streams",
 			Params: []request.Param{
 				{Name: "on_error", Form: "string enum=stop|continue default=stop", Text: "NDJSON only: whether to attempt the lines after a failed one. With `continue`, order is preserved within each stream, and " +

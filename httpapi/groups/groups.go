@@ -103,7 +103,7 @@ func (s *Service) Put(ctx context.Context, x *request.Exchange, name string, giv
 	if g != nil && bytes.Equal(g.Canonical(), def.Canonical()) {
 		return true, nil
 	}
-	if err := cmp.Or(overtaken(name, g, start.Replaces), def.CheckNames(), s.checkDefinition(x, name, g, def)); err != nil {
+	if err := cmp.Or(overtaken(name, g, start.Replaces), def.CheckNames(), s.checkDefinition(ctx, x, name, g, def)); err != nil {
 		return false, err
 	}
 	if g != nil {

@@ -4,6 +4,9 @@ import (
 	"context"
 
 	"cairn/client/api"
+	"cairn/event"
+	"cairn/feature/process"
+	"cairn/fsm"
 	"cairn/fsm/group"
 	"cairn/httpapi/request"
 	"cairn/internal/pattern"
@@ -94,7 +97,7 @@ func (s *Service) controlled(ctx context.Context, x *request.Exchange, name stri
 
 // checkDefinition returns an error if definition d exceeds the caller's permissions or quota. old is nil for a new
 // group.
-func (s *Service) checkDefinition(x *request.Exchange, name string, old *group.Group, d *group.Definition) error {
+func (s *Service) checkDefinition(ctx context.Context, x *request.Exchange, name string, old *group.Group, d *group.Definition) error {
 	if x.Caller.Rights.Admin {
 		return nil
 	}
@@ -105,10 +108,8 @@ func (s *Service) checkDefinition(x *request.Exchange, name string, old *group.G
 		return x.Access.Unreadable(right)
 	}
 	for _, rule := range s.Reads.Expiry().Rules() {
-		kept := pattern.Both(d.Match.Reach(), []string{rule.Category + "-*"})
-		isNew := old == nil || pattern.Beyond(kept, old.Match.Reach()) != ""
-		if right := x.Caller.MissingToKeep(kept); right != "" && isNew {
-			return x.Access.Lacks(right, "These streams expire, and a group keeps them until it has settled their events. Match fewer streams, or have an admin define the group")
+		if err := s.checkExpiry(ctx, x, name, old, d, rule.Category); err != nil {
+			return err
 		}
 	}
 	if old != nil {
@@ -119,6 +120,41 @@ func (s *Service) checkDefinition(x *request.Exchange, name string, old *group.G
 		names = append(names, g.Name)
 	}
 	return x.Access.CheckShare("groups", name, names, groupsShare)
+}
+
+// checkExpiry returns an error if d would delay the expiry of streams in category that the caller may not keep, unless
+// old already does.
+func (s *Service) checkExpiry(ctx context.Context, x *request.Exchange, name string, old *group.Group, d *group.Definition, category string) error {
+	kept, err := s.keptBy(ctx, name, d, category)
+	right := x.Caller.MissingToKeep(kept)
+	if err != nil || right == "" {
+		return err
+	}
+	if old != nil {
+		if before, err := s.keptBy(ctx, name, old.Definition, category); err != nil || pattern.Beyond(kept, before) == "" {
+			return err
+		}
+	}
+	return x.Access.Lacks(right, "These streams expire, and a group keeps them until it has settled their events. Match fewer streams, or have an admin define the group")
+}
+
+// keptBy returns patterns for the streams in category whose expiry a group can delay. A workflow's group covers all
+// streams that its team may read, so it counts only if the category has events of a subscribed type.
+func (s *Service) keptBy(ctx context.Context, name string, d *group.Definition, category string) (kept []string, err error) {
+	reached := pattern.Both(d.Match.Reach(), []string{category + "-*"})
+	if len(reached) == 0 || process.GroupOf(name, d.Key, d.Match.Types) == nil {
+		return reached, nil
+	}
+	v := s.Reads.View(0)
+	defer v.Close()
+	subscribed := event.Filter{Category: category, Query: event.Query{Items: []event.QueryItem{{Types: d.Match.Types}}}}
+	err = v.Each(ctx, fsm.Selection{Filter: subscribed, Backward: true}, func(e *event.Event) (bool, error) {
+		if pattern.AnyCovers(reached, e.Stream) {
+			kept = reached
+		}
+		return kept == nil, nil
+	})
+	return kept, err
 }
 
 func errNoGroup(name string) error {

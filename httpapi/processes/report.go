@@ -45,6 +45,10 @@ func (s *Service) report(x *request.Exchange, name string) error {
 	if r.Position == 0 || r.Fence <= r.Position {
 		return request.Problemf(api.CodeInvalidRequest, "fence: must be that of the delivery, and position that of its event")
 	}
+	isLimited := x.Meter.IsLimited()
+	if err := x.Meter.Admit(r.Did != nil); err != nil {
+		return err
+	}
 	ctx := x.Within(request.AppendTimeout)
 	if err := s.groups.HasFence(ctx, max(r.Fence, r.Last), x.Log); err != nil {
 		return err
@@ -79,6 +83,7 @@ func (s *Service) report(x *request.Exchange, name string) error {
 	if err != nil {
 		return s.ChangeError(err)
 	}
+	reply.Ahead = reply.Ahead && !isLimited // a limited worker must ask before its next step, and is rejected then
 	x.SetPosition(max(s.Applied(), reply.Last))
 	return x.AnswerJSON(http.StatusOK, &reply)
 }

@@ -10,7 +10,7 @@ import (
 func (s *Service) Routes() []request.Route {
 	return []request.Route{
 		{
-			Method: "POST", Path: "/v1/processes/{name}/report", Handle: request.WithName(s.report), May: groups.MayWork, Traits: request.Writes | request.TakesParams,
+			Method: "POST", Path: "/v1/processes/{name}/report", Handle: request.WithName(s.report), May: groups.MayWork, Traits: request.Writes | request.TakesParams | request.MayEndWork,
 			ID: "reportProcess", Summary: "Report the progress of a durable workflow (process)",
 			More: "The node determines the next action and records it on behalf of the caller. A report can safely be resent to any node. " +
 				"`feature/process/DESIGN.md` describes the protocol.",

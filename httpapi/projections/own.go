@@ -109,6 +109,9 @@ func (s *Service) checkDefinition(ctx context.Context, x *request.Exchange, name
 			return err
 		}
 	}
+	if c.ExceedsShare(d, x.Access.SharingWith(name, c.Names())) {
+		return x.Access.Lacks("admin", "Its projections would exceed their share of the space for definitions. Shorten or delete one first, or ask an admin")
+	}
 	if p := holdsUp(x, c, d); p != nil {
 		return request.Problemf(api.CodeOverloaded, "schema %d of type %s is not active yet, and would have to wait for this definition. "+
 			"Nothing was written: try again, or leave the type out with match.types", p.Number, p.Type)

@@ -3,6 +3,7 @@ package projections
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"cairn/client/api"
 	"cairn/event"
@@ -152,6 +153,32 @@ func (o *ownSchema) sift(ctx context.Context, faults *trial.SchemaFaults) error 
 	}
 	faults.Examples = own
 	return o.checkUnblocked(c)
+}
+
+// harmToOthers returns why the schema should be rejected for the sake of other teams' projections without guards, or "".
+// It names those projections, but quotes nothing from their rows. stop_rows overrides this rejection, because a team
+// that only reads an event type must not be able to veto its changes.
+func (o *ownSchema) harmToOthers(t *trial.SchemaPreview) string {
+	if o == nil {
+		return ""
+	}
+	c := o.Reads.Catalog()
+	var harmed []string
+	for _, name := range c.Names() {
+		g := c.Newest(name)
+		if g.Guarding() || owns(o.x, c, name) || !o.x.Caller.MayAppendToSome(g.Definition().Match.Reach()) {
+			continue
+		}
+		stops := slices.ContainsFunc(t.Stops, func(row api.StoppedRow) bool { return row.Projection == name })
+		if stops || slices.ContainsFunc(t.Examples, func(f api.FailedExample) bool { return f.Projection == name }) {
+			harmed = append(harmed, name)
+		}
+	}
+	if len(harmed) == 0 {
+		return ""
+	}
+	return "it would stop rows of other teams' projections: " + strings.Join(harmed, ", ") + ". Ask their owners to handle both schema versions first, " +
+		"or keep the fields that they read; with stop_rows it is registered anyway"
 }
 
 // checkUnblocked returns an error if one of the caller's projections has a pending redefinition that cannot go live.

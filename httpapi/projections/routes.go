@@ -118,7 +118,7 @@ func (s *Service) Routes() []request.Route {
 			Method: "PUT", Path: "/v1/types/{type}/schemas/{number}", Handle: s.registerSchema, May: mayRegister, Traits: request.Writes | request.TakesParams,
 			ID: "registerSchema", Summary: "Register the next schema version of an event type",
 			Params: []request.Param{
-				{Name: "stop_rows", Form: "Flag", Text: "If `true`, register the schema even if rows of projections with guards fail on the upcast events. Otherwise that is rejected with 422."},
+				{Name: "stop_rows", Form: "Flag", Text: "If `true`, register the schema even if rows of projections with guards, or of other teams' projections without guards, fail on the upcast events. Otherwise that is rejected with 422."},
 				{Name: "dry_run", Form: "Flag", Text: "If `true`, report the effect on events, projections and clients without registering anything."},
 			},
 			Body:     "Registration",

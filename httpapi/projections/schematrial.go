@@ -1,6 +1,7 @@
 package projections
 
 import (
+	"cmp"
 	"context"
 
 	"cairn/client/api"
@@ -12,21 +13,30 @@ import (
 // cannot be undone.
 
 // trySchema dry-runs a schema. Unless stopRows is set, it rejects a schema whose events a projection with guards could
-// not apply, because that projection would then block appends.
+// not apply, because that projection would then block appends. The same applies if a team's schema would stop rows of
+// another team.
 func (s *Service) trySchema(ctx context.Context, own *ownSchema, typ string, number uint32, body []byte, stopRows bool) error {
 	r, c, err := s.registration(ctx, typ, number, body)
 	if err != nil {
 		return err
 	}
-	faults, err := trial.Schema(ctx, s.Reads, &c.Append.Events[0], r)
+	var t trial.SchemaPreview
+	if own != nil && !stopRows {
+		t, err = trial.PreviewSchema(ctx, s.Reads, &c.Append.Events[0], r) // also tries projections without guards
+	} else {
+		t.Faults, err = trial.Schema(ctx, s.Reads, &c.Append.Events[0], r)
+	}
 	if err == nil {
-		err = own.sift(ctx, &faults)
+		err = own.sift(ctx, &t.Faults)
 	}
 	if err != nil {
 		return err
 	}
-	if path, why := faults.Refusal(); why != "" && !stopRows {
+	if path, why := t.Faults.Refusal(); why != "" && !stopRows {
 		return &schema.Error{Path: path, Message: why}
+	}
+	if why := own.harmToOthers(&t); why != "" {
+		return &schema.Error{Path: "upcast", Message: why}
 	}
 	return nil
 }
@@ -53,6 +63,7 @@ func (s *Service) previewSchema(ctx context.Context, own *ownSchema, typ string,
 	}
 	t.Readers = s.Readers.Of(typ)
 	_, t.Refusal = t.Faults.Refusal()
+	t.Refusal = cmp.Or(t.Refusal, own.harmToOthers(&t))
 	own.siftPreview(&t.SchemaTrial)
 	return &t.SchemaTrial, nil
 }

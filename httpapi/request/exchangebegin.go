@@ -51,9 +51,18 @@ func (x *Exchange) BecomeStream() error {
 // BecomeConnection marks x as long-running, so that it counts against MaxStreams instead of the request limit. From
 // then on the handler must enforce the caller's rate limit itself.
 func (x *Exchange) BecomeConnection() error {
-	if x.Node.Streams.Add(1) > int64(x.Node.MaxStreams) {
+	free := int64(x.Node.MaxStreams) - x.Node.Streams.Add(1) + 1
+	if free <= 0 {
 		x.Node.Streams.Add(-1)
 		return Problemf(api.CodeOverloaded, "the node has reached its limit of concurrent subscriptions and streaming requests")
+	}
+	if account := x.Meter.account; account != nil {
+		release := account.TakeSlot(free)
+		if release == nil {
+			x.Node.Streams.Add(-1)
+			return Problemf(api.CodeOverloaded, "token %q has reached its share of this node's subscriptions and streaming requests; close unused ones", x.Caller.Name)
+		}
+		x.cancels = append(x.cancels, release)
 	}
 	x.releaseSlot()
 	x.long = true

@@ -33,6 +33,7 @@ const (
 	ForNodes                       // the route is also served to other nodes on the peer port
 	AlsoName                       // the last path segment is also a valid resource name, so other methods fall through to later routes
 	EndsWork                       // acknowledges leased events; exempt from rate limiting, since a rejection would cause redelivery
+	MayEndWork                     // like EndsWork for some request bodies; the handler must call Meter.Admit before it has any effect
 )
 
 // Given documents one non-error response of a route for OpenAPI.

@@ -158,6 +158,9 @@ func (x *Exchange) run(m *Route) {
 	if err == nil {
 		err = m.Handle(x)
 	}
+	if limited := x.Meter.reject(); limited != nil { // a request to a MayEndWork route did not end work
+		err = limited
+	}
 	if err != nil {
 		x.Fail(err)
 	}

@@ -8,15 +8,17 @@ import (
 	"time"
 
 	"cairn/client/api"
+	"cairn/event"
 	"cairn/feature/usage"
 )
 
 // Meter tracks a request's usage for per-token accounting and rate limiting. Any goroutine of the request may call its
-// exported methods.
+// exported methods, except Admit.
 type Meter struct {
 	x          *Exchange
 	endWaiting func()                     // cancels x.Ending when the token is paused; nil if pausing does not stop this request
 	account    *usage.Account             // nil if the request is neither counted nor rate-limited
+	refusal    *usage.Verdict             // a pending rejection, which Admit may waive
 	bytes      atomic.Int64               // total bytes received and sent
 	bill       atomic.Pointer[usage.Bill] // the latest rate limit charge, which Delay waits for
 }
@@ -33,10 +35,39 @@ func (m *Meter) admit(r *Route) error {
 		m.Charge(1)
 		return nil
 	}
-	v := m.account.Take(1, usage.AtOnce)
-	if !v.Refused {
+	if v := m.account.Take(1, usage.AtOnce); v.Refused {
+		m.refusal = new(v)
+	}
+	if r.Traits&MayEndWork != 0 && m.x.Caller.MayWorkSome() {
 		return nil
 	}
+	return m.reject()
+}
+
+// IsLimited reports whether Admit would reject a request that does not end work.
+func (m *Meter) IsLimited() bool { return m.refusal != nil }
+
+// Admit completes the admission of a request to a MayEndWork route. endsWork means that the request records the result
+// of a delivery. It is then charged but never rejected, because a redelivery would repeat the worker's side effects.
+func (m *Meter) Admit(endsWork bool) error {
+	if m.refusal == nil {
+		return nil
+	}
+	if !endsWork {
+		return m.LimitProblem(*m.refusal) // the router calls reject once the handler has released its buffers
+	}
+	m.refusal = nil
+	m.Charge(1)
+	return nil
+}
+
+// reject carries out the pending rejection, if there is one.
+func (m *Meter) reject() error {
+	if m.refusal == nil {
+		return nil
+	}
+	v := *m.refusal
+	m.refusal = nil
 	if length := m.x.Request.ContentLength; length > 0 && length <= MaxBody {
 		m.x.Body.discard()
 	} else if length != 0 && m.x.Request.ProtoMajor < 2 {
@@ -59,10 +90,16 @@ func (m *Meter) AdmitEvents(events int) error {
 	return nil
 }
 
-// AdmitLine counts one NDJSON append line as a request and charges its events to the caller's rate limit.
-func (m *Meter) AdmitLine(events int, t usage.Terms) usage.Verdict {
+// AdmitLine counts one NDJSON append line as a request and charges its events to the caller's rate limit. Like
+// Admit, it never rejects a line that acknowledges a delivery.
+func (m *Meter) AdmitLine(a *event.Append, t usage.Terms) usage.Verdict {
 	m.count(usage.Requests, 1)
-	return m.account.Take(max(events, 1), t)
+	cost := max(len(a.Events), 1)
+	if len(a.Settles) > 0 && m.x.Caller.MayWorkSome() {
+		m.Charge(cost)
+		return usage.Verdict{}
+	}
+	return m.account.Take(cost, t)
 }
 
 // HoldLine delays the rate-limit rejection of an NDJSON line if the caller has had many rejections.

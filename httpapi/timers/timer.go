@@ -19,7 +19,6 @@ import (
 	"cairn/feature/work"
 	"cairn/fsm/access"
 	"cairn/httpapi/request"
-	"cairn/internal/idempotency"
 )
 
 const (
@@ -70,17 +69,20 @@ func (m *Moment) Due(now time.Time) (time.Time, error) {
 }
 
 // Set schedules a for the time at, which is the result of when.Due. The append must already be validated and
-// authorized. key is an optional idempotency key: a second call with the same key returns the first call's timer.
-func (s *Service) Set(ctx context.Context, a *event.Append, when *Moment, at time.Time, key string) (api.TimerSet, error) {
+// authorized. key is an optional idempotency key: a second call with the same key returns the first call's timer,
+// unless that timer belongs to another team.
+func (s *Service) Set(ctx context.Context, caller *access.Caller, a *event.Append, when *Moment, at time.Time, key string) (api.TimerSet, error) {
 	if err := s.groups.CheckInForce(ctx); err != nil {
 		return api.TimerSet{}, err
 	}
-	id := ""
-	if key != "" {
-		id = idempotency.ID(key, 0)
-	}
 	var c event.Command
 	err := s.Confirmed(ctx, func() (err error) {
+		id := ""
+		if key != "" {
+			if id, _, err = work.TimerID(s.Reads, key, caller.MayAppend); err != nil {
+				return err
+			}
+		}
 		var refusal *event.Outcome
 		if c, refusal, err = work.TimerCommand(s.Reads, a, id, at); refusal != nil {
 			return request.OutcomeProblem(refusal, len(a.Events), http.StatusConflict)
@@ -109,6 +111,12 @@ func (s *Service) Set(ctx context.Context, a *event.Append, when *Moment, at tim
 	t, err := work.TimerByID(s.Reads, e.ID)
 	if err != nil {
 		return api.TimerSet{}, err
+	}
+	if o.Code == event.Duplicate && t.IsForeign(caller.MayAppend) { // another team took the ID concurrently
+		return s.Set(ctx, caller, a, when, at, key)
+	}
+	if isOthers := t.ByNumber != 0 && t.By != caller.Name; o.Code == event.Duplicate && t.Append == nil && isOthers {
+		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "another token used this Idempotency-Key for a timer that was erased: nothing was written")
 	}
 	if o.Code == event.Duplicate && t.Append != nil && !slices.EqualFunc(t.Append.Events, a.Events, sameWaiting) {
 		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "the same Idempotency-Key has set a timer with other events, %s: nothing was written", t.ID)
@@ -259,6 +267,15 @@ func (s *Service) timerNamed(ctx context.Context, x *request.Exchange) (work.Tim
 	}
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return work.Timer{}, err
+	}
+	if key, ok := strings.CutSuffix(id, "/0"); ok { // clients derive this ID from their key
+		own, exists, err := work.TimerID(s.Reads, key, x.Caller.MayAppend)
+		if err != nil {
+			return work.Timer{}, err
+		}
+		if exists {
+			id = own
+		}
 	}
 	t, err := work.TimerByID(s.Reads, id)
 	if err != nil {

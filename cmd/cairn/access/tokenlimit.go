@@ -40,7 +40,7 @@ Requests authenticated with the cluster secret are never limited.`,
 	return []*cobra.Command{limit, {
 		Use:     "pause NAME",
 		Short:   "Reject a token's requests until it is resumed",
-		Long:    "Reject a token's requests with status 429 until 'cairn token resume'.\nTimers that it has set still fire.",
+		Long:    "Reject a token's requests with status 429 until 'cairn token resume'.\nTimers that it has set still fire, and its workers can finish their current deliveries.",
 		Example: `  cairn token pause billing`,
 		Args:    cli.ExactArgs(1, "the name of a token"),
 		RunE:    changeLimit(a, (*client.Client).PauseToken),

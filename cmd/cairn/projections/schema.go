@@ -67,6 +67,7 @@ append this type. If it finds problems and runs on a terminal, it asks for confi
 
 A schema is rejected if it would stop rows of a projection with guards, because all appends
 to those rows would then fail. The command lists the rows. --stop-rows registers it anyway.
+A team also needs that flag to stop rows of another team's projection without guards.
 
 The command waits until the projections that use the type are rebuilt, indefinitely unless
 you set --timeout. Ctrl-C stops waiting; the rebuild continues.
