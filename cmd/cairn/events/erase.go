@@ -324,6 +324,8 @@ func erasureStep(n *client.ErasureNode) string {
 		return "unknown: " + words.Printable(n.Error)
 	case n.Gone:
 		return "gone from all files"
+	case n.Failure != "":
+		return "hidden; removal keeps failing: " + words.Printable(n.Failure)
 	case n.Segments:
 		return "overwritten in the log; older files of Raft, state and snapshots are being removed"
 	case n.Released:
