@@ -148,6 +148,19 @@ class Member(_Member, total=False):
     none or does not report it."""
 
 
+class ClusterProblem(TypedDict):
+    """A fault of a node or of the network between nodes."""
+    kind: str
+    """`unreachable`: several nodes cannot call this one. `link`: calls between nodes fail. `large-packets`:
+    only small calls succeed. `gossip`: a gossip port is blocked. `slow-disk`: a disk hangs, or is much slower
+    than another. `stalled`: a voter applies no entries. `no-leader`: no leader is known. `leader-critical`:
+    the cluster would not survive losing its leader. Later releases may add kinds."""
+    nodes: list[str]
+    """ID of the suspected node, or of the nodes at the ends of the suspected links."""
+    detail: str
+    """Description for operators."""
+
+
 class _ClusterArchive(TypedDict):
     position: int
     """Position of the last archived event as of `restorable`."""
@@ -197,6 +210,21 @@ class ClusterSecret(_ClusterSecret, total=False):
     """Nodes that run an older release, to which traffic is not encrypted."""
 
 
+class _FailingTask(TypedDict):
+    node: str
+    """Node ID."""
+    task: str
+    """Name of the task, such as `erasure` or `timers`."""
+    since: str
+    """When the failure began."""
+
+
+class FailingTask(_FailingTask, total=False):
+    """A background task that has kept failing on a node for at least five seconds."""
+    error: str
+    """The latest error. Omitted unless the caller may read all streams."""
+
+
 class _Cluster(TypedDict):
     log: str
     """ID of the log. Empty until the log has been created."""
@@ -210,7 +238,7 @@ class _Cluster(TypedDict):
     """Target number of voters, set with `PUT /v1/cluster/size`. 0 until the cluster has formed."""
     survives: int
     """Number of additional voter failures that the cluster can tolerate and still accept writes. A voter that
-    is down or has a full disk counts as already failed."""
+    is down or has a full or slow disk counts as already failed, and so does a broken link between voters."""
     members: list[Member]
     cluster_version: int
     """The active cluster version, which determines data formats and features. Every node must support it. 0
@@ -222,6 +250,8 @@ class Cluster(_Cluster, total=False):
     time: str
     """The cluster's current time, close to the median of the voters' clocks. Relative delays are measured
     from it."""
+    problems: list[ClusterProblem]
+    """Faults that the health probes of the nodes have found. Omitted if there are none."""
     reason: str
     """Why the cluster has not formed, why it lacks a quorum (if starting the missing voters is not enough),
     or why it accepts no appends after a restore or recovery. Omitted otherwise, and while nodes are still
@@ -246,6 +276,8 @@ class Cluster(_Cluster, total=False):
     Omitted if less than one."""
     upgrade: ClusterUpgrade
     secret: ClusterSecret
+    failing_tasks: list[FailingTask]
+    """Background tasks that keep failing. Omitted if there are none."""
 
 
 class ConditionVersion(TypedDict):
@@ -509,6 +541,8 @@ class ErasureNode(_ErasureNode, total=False):
     snapshot: int
     error: str
     """Why the node could not be queried."""
+    failure: str
+    """Why the node keeps failing to remove the payloads, such as a corrupt segment."""
     archive: ErasureNodeArchive
     """Progress in the log archive, to which this node may have uploaded the payloads. Omitted if there is no
     archive."""
@@ -1175,7 +1209,7 @@ class Event(_Event, total=False):
     correlation_id: str
     """An ID shared by related events. Reads can filter by it."""
     causation_id: str
-    """An ID shared by related events. Reads can filter by it."""
+    """The ID of the event or command that caused this event. Reads can filter by it."""
     traceparent: str
     """W3C trace context of the request that appended the event. Defaults to the `traceparent` header. It is
     ignored when detecting duplicates."""

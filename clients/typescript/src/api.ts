@@ -77,10 +77,12 @@ export type Cluster = {
   size: number;
   /**
    * Number of additional voter failures that the cluster can tolerate and still accept writes. A voter that
-   * is down or has a full disk counts as already failed.
+   * is down or has a full or slow disk counts as already failed, and so does a broken link between voters.
    */
   survives: number;
   members: Member[];
+  /** Faults that the health probes of the nodes have found. Omitted if there are none. */
+  problems?: ClusterProblem[];
   /**
    * Why the cluster has not formed, why it lacks a quorum (if starting the missing voters is not enough), or
    * why it accepts no appends after a restore or recovery. Omitted otherwise, and while nodes are still
@@ -128,6 +130,8 @@ export type Cluster = {
   cluster_version: number;
   upgrade?: ClusterUpgrade;
   secret?: ClusterSecret;
+  /** Background tasks that keep failing. Omitted if there are none. */
+  failing_tasks?: FailingTask[];
 };
 
 /** An append condition. The append is accepted only if the condition is true at its place in the log. */
@@ -471,7 +475,7 @@ export type Event = {
   tags?: string[];
   /** An ID shared by related events. Reads can filter by it. */
   correlation_id?: string;
-  /** An ID shared by related events. Reads can filter by it. */
+  /** The ID of the event or command that caused this event. Reads can filter by it. */
   causation_id?: string;
   /**
    * W3C trace context of the request that appended the event. Defaults to the `traceparent` header. It is
@@ -879,7 +883,7 @@ export type NewStreamEvent = {
   tags?: string[];
   /** An ID shared by related events. Reads can filter by it. */
   correlation_id?: string;
-  /** An ID shared by related events. Reads can filter by it. */
+  /** The ID of the event or command that caused this event. Reads can filter by it. */
   causation_id?: string;
   /**
    * W3C trace context of the request that appended the event. Defaults to the `traceparent` header. It is
@@ -1712,6 +1716,21 @@ export type RowFailure = {
  */
 export type StreamName = string;
 
+/** A fault of a node or of the network between nodes. */
+export type ClusterProblem = {
+  /**
+   * `unreachable`: several nodes cannot call this one. `link`: calls between nodes fail. `large-packets`:
+   * only small calls succeed. `gossip`: a gossip port is blocked. `slow-disk`: a disk hangs, or is much
+   * slower than another. `stalled`: a voter applies no entries. `no-leader`: no leader is known.
+   * `leader-critical`: the cluster would not survive losing its leader. Later releases may add kinds.
+   */
+  kind: string;
+  /** ID of the suspected node, or of the nodes at the ends of the suspected links. */
+  nodes: string[];
+  /** Description for operators. */
+  detail: string;
+};
+
 /** The pending upgrade to a higher cluster version that at least one node supports. Omitted if there is none. */
 export type ClusterUpgrade = {
   version: number;
@@ -1738,6 +1757,18 @@ export type ClusterSecret = {
   former?: boolean;
   /** Nodes that run an older release, to which traffic is not encrypted. */
   plain?: string[];
+};
+
+/** A background task that has kept failing on a node for at least five seconds. */
+export type FailingTask = {
+  /** Node ID. */
+  node: string;
+  /** Name of the task, such as `erasure` or `timers`. */
+  task: string;
+  /** When the failure began. */
+  since: string;
+  /** The latest error. Omitted unless the caller may read all streams. */
+  error?: string;
 };
 
 /** Identifies one build of a projection by the position of the event that defined it. */
@@ -1799,6 +1830,8 @@ export type ErasureNode = {
   snapshot?: Position;
   /** Why the node could not be queried. */
   error?: string;
+  /** Why the node keeps failing to remove the payloads, such as a corrupt segment. */
+  failure?: string;
   /**
    * Progress in the log archive, to which this node may have uploaded the payloads. Omitted if there is no
    * archive.
