@@ -56,7 +56,7 @@ type Eraser struct {
 	index    uint64        // Raft entries up to this index may contain the payloads
 	removing uint64        // position of the latest erasure being wiped
 	image    string        // the data image (set of files) that index, renewed, purged and passed refer to
-	corrupt  bool          // the last Wipe skipped a corrupt segment
+	corrupt  error         // names the segments that Wipe skipped; a failure until a Wipe succeeds
 	renewed  bool          // a snapshot was taken after Wipe, because the next one may be hours away
 	purged   bool          // the payloads have been removed from the state tables
 	passed   bool          // the latest snapshot no longer contains the payloads
@@ -95,7 +95,7 @@ func StartEraser(o EraserOptions) *Eraser {
 	r := newEraser(o)
 	idle := func() bool { return r.machine.Erasures().Newest() == 0 && r.machine.Deletions() == nil }
 	r.Loop = o.Tasks.Start(task.Task{
-		Name: "erasure", Step: r.step, Wait: task.WhileIdle(r.machine.Changed, idle), Every: eraseEvery, MaxBackoff: 15 * time.Second,
+		Name: "erasure", Step: r.step, Wait: task.WhileIdle(r.machine.Changed, idle), Every: eraseEvery, MaxBackoff: 5 * time.Second,
 	})
 	return r
 }
@@ -136,8 +136,8 @@ func (r *Eraser) remove(ctx context.Context, released, since uint64) error {
 		r.copies.Store(copies)
 	}
 	if r.own.Load() < released {
-		if err := r.removeOwn(ctx, released, since); err != nil {
-			return err
+		if err := r.removeOwn(ctx, released, since); err != nil || r.corrupt != nil {
+			return errors.Join(r.corrupt, err)
 		}
 		if r.machine.Replaced() != copies {
 			return fsm.ErrFilesReplaced
@@ -169,16 +169,16 @@ func (r *Eraser) removeOwn(ctx context.Context, released, since uint64) error {
 	case errors.Is(err, eventlog.ErrInterrupted):
 		return task.Waiting("%w", err)
 	case errors.As(err, new(*eventlog.CorruptError)): // a corrupt segment must not keep the payloads in all other files
-		r.corrupt = true
+		r.corrupt = err
 	case err != nil:
 		return err
 	default:
-		if r.corrupt { // the latest snapshot may link to the segment as it was before this wipe
-			r.corrupt, r.renewed, r.passed = false, false, false
+		if r.corrupt != nil { // the latest snapshot may link to the segment as it was before this wipe
+			r.corrupt, r.renewed, r.passed = nil, false, false
 		}
 		r.wiped.Store(released)
 	}
-	return errors.Join(err, r.removeCopies(ctx, released))
+	return r.removeCopies(ctx, released)
 }
 
 // removeCopies removes the payloads from the state tables, the Raft log and the snapshots.

@@ -109,6 +109,9 @@ func statusOf(s cluster.Status) api.Cluster {
 			status.Members[i].HTTP, status.Members[i].StandbyHTTP = "", member.HTTP
 		}
 		for _, f := range member.FailingTasks {
+			if !member.Alive { // its last report is outdated
+				break
+			}
 			status.FailingTasks = append(status.FailingTasks, api.FailingTask{Node: nodeid.Of(member.ID), Task: f.Task, Since: f.Since, Error: f.Error})
 		}
 		if member.Archive != nil {

@@ -196,7 +196,7 @@ func (a *Archiver) lastError() error {
 	case a.own.Failure != "":
 		return errors.New(a.own.Failure)
 	case a.own.Active:
-		return errors.Join(a.unsigned, a.heartbeats.err)
+		return errors.Join(a.unreadable, a.unsigned, a.heartbeats.err)
 	}
 	return a.sharing.err
 }
