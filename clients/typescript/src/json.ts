@@ -9,9 +9,21 @@ const texts = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 const longNumber = /(?:^|[:,[])\s*-?\d{16}/;
 const marked = new RegExp(`"${mark}(-?\\d+)"`, "g");
 
+/** Searches each window from its end, which skips most characters, unlike a regular expression. */
+function hasSixteenDigits(text: string): boolean {
+  for (let end = 15, at = end; end < text.length; ) {
+    const code = text.charCodeAt(at);
+    if (code < 0x30 || code > 0x39) {
+      end = at + 16;
+      at = end;
+    } else if (end - at-- === 15) return true;
+  }
+  return false;
+}
+
 /** Reads JSON. */
 export function parse(text: string): unknown {
-  if (!/\d{16}/.test(text) || !longNumber.test(text)) return JSON.parse(text);
+  if (!hasSixteenDigits(text) || !longNumber.test(text)) return JSON.parse(text);
   const safe = text.replace(texts, (token) =>
     token[0] === '"' || !/^-?\d+$/.test(token) || Number.isSafeInteger(Number(token)) ? token : `"${mark}${token}"`,
   );

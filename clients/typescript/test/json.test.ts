@@ -21,3 +21,8 @@ test("other values are written as JSON.stringify does", () => {
   big.toJSON = undefined as never;
   delete big.toJSON;
 });
+
+test("a large integer is found at every offset", () => {
+  for (let offset = 0; offset < 40; offset++)
+    assert.equal(parse(`${" ".repeat(offset)}9007199254740993`), 9007199254740993n);
+});
