@@ -161,7 +161,11 @@ func (d *deciding[S]) run(ctx context.Context) error {
 		}
 		if d.changed {
 			d.made.Tries++
-			events, refusal = d.Decide(&d.made.State)
+			state := &d.made.State
+			if d.Aggregate != nil { // the next read caches the state, so a modification would affect later calls
+				state = new(d.Aggregate.cfg.Clone(*state))
+			}
+			events, refusal = d.Decide(state)
 			events, d.changed = withStream(events, d.Streams), false
 		}
 		done := refusal != nil || len(events) == 0

@@ -160,6 +160,9 @@ func (m *model) check(p *Page) error {
 		m.c.pauseLocalReads(time.Minute)
 	}
 	if m.provisional && m.unchecked || m.position > 0 && rewritten > m.position {
+		if rewritten > 0 && !m.query.IsZero() { // while streams expire, each confirmation would read everything again
+			m.c.pauseLocalReads(time.Second)
+		}
 		return errRewritten
 	}
 	if m.local {

@@ -123,6 +123,19 @@ func TestAggregate_EvictsAndBypasses(t *testing.T) {
 	})
 }
 
+func TestAggregate_IgnoresModificationsByDecide(t *testing.T) {
+	_, c := lagging(t)
+	aggregate, _ := transcripts(1)
+	d := client.Decider[[]string]{Streams: []string{"a"}, Aggregate: aggregate, Decide: func(s *[]string) ([]event.Event, error) {
+		clear(*s)
+		return nil, nil
+	}}
+	must(client.Decide(t.Context(), c, d))
+	if got := load(t, c, d); !slices.Equal(got, []string{"1", "2"}) {
+		t.Errorf("cached %q", got)
+	}
+}
+
 type balance struct{ Balance int }
 
 func defineAccounts(t testing.TB, c *client.Client, key string) {

@@ -170,6 +170,8 @@ class Model:
         if rewritten is None:
             self.unchecked, self.caller.local_after = True, time.monotonic() + 60
         if self.provisional and self.unchecked or 0 < self.position < int(rewritten or 0):
+            if rewritten and self.query:  # while streams expire, each confirmation would read everything again
+                self.caller.local_after = time.monotonic() + 1
             raise Rewritten
         if self.local:  # if an append cannot validate this page, a linearizable read follows
             system = response.header.get("cairn-system-versions", "")

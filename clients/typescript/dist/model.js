@@ -147,8 +147,12 @@ export class Model {
             if (this.provisional)
                 throw new Rewritten();
         }
-        else if (position > 0 && rewritten > position)
+        else if (position > 0 && rewritten > position) {
+            // While streams expire, each confirmation of a query would read everything again.
+            if (this.#query)
+                this.#cluster.localAfter = Date.now() + 1_000;
             throw new Rewritten();
+        }
         if (!this.local)
             return;
         this.#system ??= systemVersions;

@@ -163,7 +163,11 @@ export class Model {
       this.unchecked = true;
       this.#cluster.localAfter = Date.now() + 60_000;
       if (this.provisional) throw new Rewritten();
-    } else if (position > 0 && rewritten > position) throw new Rewritten();
+    } else if (position > 0 && rewritten > position) {
+      // While streams expire, each confirmation of a query would read everything again.
+      if (this.#query) this.#cluster.localAfter = Date.now() + 1_000;
+      throw new Rewritten();
+    }
     if (!this.local) return;
     this.#system ??= systemVersions;
     this.local = systemVersions !== undefined && systemVersions === this.#system;
