@@ -122,8 +122,8 @@ func (n *Node) otherVoters() (others []raft.Server, needed int) {
 }
 
 // confirmTerm returns nil once a quorum of voters, including this node, has reported the given Raft term and none has
-// reported a later one. It uses only responses to RPCs sent after the call began.
-func (n *Node) confirmTerm(term uint64) error {
+// reported a later one. It uses only responses to RPCs sent after the call began. ctx ends the wait, but not the RPCs.
+func (n *Node) confirmTerm(ctx context.Context, term uint64) error {
 	others, needed := n.otherVoters()
 	if !n.leads(term) {
 		return errDeposed
@@ -159,6 +159,8 @@ func (n *Node) confirmTerm(term uint64) error {
 			default:
 				askRest()
 			}
+		case <-ctx.Done():
+			return ctx.Err()
 		case <-late.C:
 			askRest()
 		}

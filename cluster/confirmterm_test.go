@@ -48,7 +48,7 @@ func TestConfirmTerm_AsksFew(t *testing.T) {
 		rounds := func(count int) (calls map[string]int, longest time.Duration) {
 			for range count {
 				begun := time.Now()
-				if err := n.confirmTerm(term); err != nil {
+				if err := n.confirmTerm(t.Context(), term); err != nil {
 					t.Fatal(err)
 				}
 				longest = max(longest, time.Since(begun))

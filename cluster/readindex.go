@@ -45,7 +45,8 @@ var (
 // readRounds batches concurrent read index requests into rounds. For linearizability, each reader joins a round that
 // starts after the reader arrived.
 type readRounds struct {
-	run func() (uint64, error)
+	run    func(context.Context) (uint64, error)
+	ending context.Context // context of the rounds that several readers share
 
 	mu      sync.Mutex
 	next    *readRound // guarded by mu; the round that is collecting readers and has not started
@@ -58,25 +59,36 @@ type readRound struct {
 	err   error
 }
 
-// join returns the next read index round, which starts when the current one finishes. start must run its argument on a
-// goroutine that the caller owns.
-func (r *readRounds) join(start func(func())) *readRound {
+// join returns the next read index round, which starts when the current one finishes. If none is running, it returns
+// nil, and the caller must run a round for itself.
+func (r *readRounds) join() *readRound {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if !r.running {
+		r.running = true
+		return nil
+	}
 	if r.next == nil {
 		r.next = &readRound{done: make(chan struct{})}
 	}
-	joined := r.next
-	if !r.running {
-		r.running = true
-		start(r.loop)
-	}
-	return joined
+	return r.next
 }
 
-// read joins the next round and returns its read index, or ctx.Err() if ctx is done first.
+// read returns the read index of a round that starts after the call, or an error if ctx is done first. start must run
+// its argument on a goroutine that the caller owns.
+//
+// A reader that finds no round running runs one on its own goroutine, which saves two goroutine switches. No other
+// reader shares that round, so ctx may cancel it.
 func (r *readRounds) read(ctx context.Context, start func(func())) (uint64, error) {
-	joined := r.join(start)
+	joined := r.join()
+	if joined == nil {
+		defer func() {
+			if waiting := r.take(); waiting != nil {
+				start(func() { r.loop(waiting) })
+			}
+		}()
+		return r.run(ctx)
+	}
 	select {
 	case <-joined.done:
 		return joined.index, joined.err
@@ -85,18 +97,19 @@ func (r *readRounds) read(ctx context.Context, start func(func())) (uint64, erro
 	}
 }
 
-func (r *readRounds) loop() {
-	for {
-		r.mu.Lock()
-		begun := r.next
-		r.next = nil
-		r.running = begun != nil
-		r.mu.Unlock()
-		if begun == nil {
-			return
-		}
-		begun.index, begun.err = r.run()
-		close(begun.done)
+// take ends the current round. It returns the next one, which the caller must run, or nil if no reader waits.
+func (r *readRounds) take() *readRound {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	next := r.next
+	r.next, r.running = nil, next != nil
+	return next
+}
+
+func (r *readRounds) loop(round *readRound) {
+	for ; round != nil; round = r.take() {
+		round.index, round.err = r.run(r.ending)
+		close(round.done)
 	}
 }
 
@@ -152,13 +165,13 @@ func (n *Node) askReadIndex(ctx context.Context, v *leadership) (uint64, error) 
 }
 
 // readRemote runs one read index round on a follower by querying the leader.
-func (n *Node) readRemote() (uint64, error) {
+func (n *Node) readRemote(ctx context.Context) (uint64, error) {
 	v := n.leadership.load()
 	if v.forward == nil {
 		return 0, wire.ErrNoLeader
 	}
 	// Cancel on a leader change, so that an unresponsive former leader does not delay readers.
-	ctx, cancel := v.bound(n.ending, &n.running)
+	ctx, cancel := v.bound(ctx, &n.running)
 	defer cancel()
 	ctx, cancel = context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
@@ -193,7 +206,7 @@ func (n *Node) serveReadIndex(ctx context.Context, ownTerm []byte) ([]byte, erro
 }
 
 // readLocal runs one read index round on the leader: it records the commit index and confirms leadership with a quorum.
-func (n *Node) readLocal() (uint64, error) {
+func (n *Node) readLocal(ctx context.Context) (uint64, error) {
 	n.stats.readRounds.Inc()
 	term := n.leadership.load().term
 	if term == 0 || !n.leads(term) {
@@ -206,7 +219,7 @@ func (n *Node) readLocal() (uint64, error) {
 	if err != nil {
 		return index, err
 	}
-	return index, n.confirmTerm(term)
+	return index, n.confirmTerm(ctx, term)
 }
 
 func (n *Node) leads(term uint64) bool {

@@ -23,12 +23,12 @@ func TestReadIndex_DeposedLeader(t *testing.T) {
 		c.propose(old, "before")
 		deposed := c.nodes[old]
 		term := deposed.leadership.load().term
-		if _, err := deposed.readLocal(); err != nil {
+		if _, err := deposed.readLocal(t.Context()); err != nil {
 			t.Fatalf("read index of the leader: %v", err)
 		}
 
 		c.hub.setCut(nodeID(old), true)
-		if _, err := deposed.readLocal(); !errors.Is(err, errNoQuorum) {
+		if _, err := deposed.readLocal(t.Context()); !errors.Is(err, errNoQuorum) {
 			t.Errorf("read index of a leader that was cut off: %v, want %v", err, errNoQuorum)
 		}
 		if !deposed.leads(term) {
@@ -38,7 +38,7 @@ func TestReadIndex_DeposedLeader(t *testing.T) {
 		next := c.leader()
 		c.propose(next, "after")
 		c.hub.setCut(nodeID(old), false)
-		if _, err := deposed.readLocal(); err == nil {
+		if _, err := deposed.readLocal(t.Context()); err == nil {
 			t.Error("a deposed leader answered a read")
 		}
 		c.nodes[old] = deposed
@@ -83,7 +83,7 @@ func TestReadIndex_OtherTermsAnswer(t *testing.T) {
 				}
 				return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, answer), 0), nil
 			}})
-			if err := n.confirmTerm(term); !errors.Is(err, tt.want) {
+			if err := n.confirmTerm(t.Context(), term); !errors.Is(err, tt.want) {
 				t.Errorf("term %d, others at %v: %v, want %v", term, tt.terms, err, tt.want)
 			}
 			synctest.Wait()
@@ -104,7 +104,7 @@ func TestReadIndex_NonVotersDoNotCount(t *testing.T) {
 		}
 		term := n.leadership.load().term
 		c.hub.setCut(nodeID(b), true)
-		if err := n.confirmTerm(term); !errors.Is(err, errNoQuorum) && !errors.Is(err, errDeposed) {
+		if err := n.confirmTerm(t.Context(), term); !errors.Is(err, errNoQuorum) && !errors.Is(err, errDeposed) {
 			t.Errorf("one of two voters and a non-voter confirm the term: %v", err)
 		}
 		c.hub.setCut(nodeID(b), false)
@@ -139,29 +139,34 @@ func TestReadIndex_AfterElectionWithoutCommands(t *testing.T) {
 }
 
 // Reads that come while leadership is being confirmed share the next confirmation.
+// The first reader can cancel its own round without affecting them.
 func TestReadIndex_Batches(t *testing.T) {
-	begun, release, ran := make(chan struct{}, 10), make(chan struct{}), 0
-	r := &readRounds{run: func() (uint64, error) {
-		ran++
-		begun <- struct{}{}
-		<-release
-		return uint64(ran), nil
+	begun, ran := make(chan struct{}), uint64(0)
+	r := &readRounds{ending: t.Context(), run: func(ctx context.Context) (uint64, error) {
+		if ran++; ran == 1 {
+			close(begun)
+			<-ctx.Done()
+		}
+		return ran, ctx.Err()
 	}}
-	start := func(f func()) { go f() }
-	first := r.join(start)
+	ctx, cancel := context.WithCancel(t.Context())
+	first := make(chan readRound)
+	go func() {
+		index, err := r.read(ctx, func(f func()) { go f() })
+		first <- readRound{index: index, err: err}
+	}()
 	<-begun
-	second, third := r.join(start), r.join(start)
-	if second == first {
-		t.Error("a reader joined a round that had begun: the index may be from before it came")
-	}
+	second, third := r.join(), r.join()
 	if second != third {
 		t.Error("two readers that waited got two rounds")
 	}
-	close(release)
+	cancel()
+	if got := <-first; got.index != 1 || !errors.Is(got.err, context.Canceled) {
+		t.Errorf("the cancelled reader got round %d, %v", got.index, got.err)
+	}
 	<-third.done
-	<-first.done
-	if first.index != 1 || third.index != 2 || ran != 2 {
-		t.Errorf("rounds answered %d and %d, %d ran", first.index, third.index, ran)
+	if third.index != 2 || third.err != nil || ran != 2 {
+		t.Errorf("the readers that came during round 1 got round %d, %v; %d ran", third.index, third.err, ran)
 	}
 }
 

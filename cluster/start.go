@@ -195,7 +195,7 @@ func (n *Node) makeMembers(deps membership.Deps) (memberships, error) {
 
 // startRaft starts Raft. It may apply entries before this returns.
 func (n *Node) startRaft(_ context.Context, snaps storage.Snapshots) error {
-	n.localReads, n.remoteReads = &readRounds{run: n.readLocal}, &readRounds{run: n.readRemote}
+	n.localReads, n.remoteReads = &readRounds{run: n.readLocal, ending: n.ending}, &readRounds{run: n.readRemote, ending: n.ending}
 	logs, stable, shown := n.stores.ForRaft(snaps, n.replayed, func() uint64 { index, _ := n.sm.Applied(); return index })
 	votes := wire.NewVoteTransport(n.network.Transport(), n.members, n.noteVote)
 	votes.Unfit = n.health.Unfit

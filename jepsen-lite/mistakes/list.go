@@ -146,7 +146,7 @@ var all = []Mistake{
 		new: `if WRONG { id = event.NewID() }; OLD`,
 	}}},
 	{"no-read-round", "a leader answers linearizable reads without confirming its leadership", []patch{{
-		old: `return index, n.confirmTerm(term)`,
+		old: `return index, n.confirmTerm(ctx, term)`,
 		new: `if WRONG { return index, nil }; OLD`,
 	}}},
 	{"stale-refusals", "a leader refuses an append for a query condition without confirming its leadership", []patch{{
