@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -59,6 +60,29 @@ type CachedEvent struct {
 	Event event.Event
 	once  sync.Once
 	json  []byte
+
+	converted atomic.Pointer[conversion] // the first conversion that a subscriber needed
+}
+
+// conversion is the JSON of an event in another schema version, or as a preview.
+type conversion struct {
+	form any
+	json []byte
+}
+
+// Converted returns the JSON that KeepConverted stored for an equal form, or nil.
+func (r *CachedEvent) Converted(form any) []byte {
+	if c := r.converted.Load(); c != nil && c.form == form {
+		return c.json
+	}
+	return nil
+}
+
+// KeepConverted shares json with other subscribers, unless the event already has a conversion or json is larger than size allows for.
+func (r *CachedEvent) KeepConverted(form any, json []byte) {
+	if len(json) <= r.Event.JSONSize() {
+		r.converted.CompareAndSwap(nil, &conversion{form, json})
+	}
 }
 
 func (r *CachedEvent) Encoded() []byte {
@@ -66,7 +90,7 @@ func (r *CachedEvent) Encoded() []byte {
 	return r.json
 }
 
-// size estimates the maximum memory used by the event and its JSON encoding.
+// size estimates the maximum memory used by the event and one JSON encoding. A second encoding can at most double it.
 func (r *CachedEvent) size() int { return r.Event.JSONSize() + len(r.Event.Data) + len(r.Event.Meta) }
 
 // StartHub starts the goroutine that tails log. Close stops it.

@@ -4,7 +4,6 @@ import (
 	"io"
 	"slices"
 	"sync"
-	"time"
 
 	"cairn/httpapi/request"
 )
@@ -30,7 +29,7 @@ type lineWriter struct {
 func newLineWriter(x *request.Exchange) *lineWriter {
 	w := &lineWriter{x: x, waiting: x.Node.Budget.NewBuffer(), spare: x.Node.Budget.NewBuffer(), leader: x.Header().Get("Cairn-Leader")}
 	w.taken.L = &w.mu
-	w.stall = request.NewAlarm(func() { _ = x.Controller.SetWriteDeadline(time.Unix(1, 0)) })
+	w.stall = x.StallAlarm()
 	return w
 }
 

@@ -3,6 +3,7 @@ package reads
 import (
 	"cmp"
 	"math"
+	"math/bits"
 	"strconv"
 
 	"cairn/event"
@@ -89,7 +90,10 @@ func (l *listing) load(cache *streamcache.Cache, form streamcache.Form, take fun
 	if l.exceedsLine(len(prefix.JSON)) {
 		return false, errNoLine
 	}
-	if hit && l.out.Add(prefix.JSON) == nil { // without memory for the prefix, the log is read in chunks
+	// Buffers are pooled by powers of two. Without memory for the prefix, the log is read in chunks.
+	size := 1 << bits.Len(uint(len(l.out.B)+len(prefix.JSON)))
+	if hit && l.out.Grow(size-len(l.out.B)) == nil {
+		l.out.B = append(l.out.B, prefix.JSON...)
 		l.count, l.dataRead, sp.version = prefix.Count, prefix.Payload, prefix.Next
 		read.From = prefix.Next
 		if l.part < math.MaxInt && !inLine(l.x) {

@@ -3,8 +3,9 @@ package reads
 import "cairn/httpapi/request"
 
 const (
-	// partBytes is the size of each chunk of a large response, except the first.
-	partBytes = 256 << 10
+	// partBytes is the size of each chunk of a large response, except the first. With room for the event that
+	// completes it, a chunk fills the largest pooled buffer.
+	partBytes = 256<<10 - request.FreeBytes
 	// pumpParts is the maximum number of chunks per response in memory: one being filled, one being sent, and one
 	// queued to absorb brief stalls on either side.
 	pumpParts = 3

@@ -50,7 +50,9 @@ func (s *Service) readLines(x *request.Exchange) error {
 
 	ctx, cancel := context.WithCancel(x.Request.Context())
 	defer cancel()
-	l := &lineReads{s: s, x: x, ctx: ctx, room: make(chan struct{}, maxLineReads), idle: make(chan *lineRead), answers: make(chan *lineRead, maxLineReads)}
+	l := &lineReads{s: s, x: x, ctx: ctx, cancel: cancel, room: make(chan struct{}, maxLineReads), idle: make(chan *lineRead), answers: make(chan *lineRead, maxLineReads)}
+	l.stalled = x.StallAlarm()
+	defer l.stalled.Close()
 	stopReading := func() { _ = x.Controller.SetReadDeadline(time.Unix(1, 0)) } // fails only for test writers, which do not support deadlines
 	var reader sync.WaitGroup
 	defer reader.Wait()
@@ -76,25 +78,26 @@ func (s *Service) readLines(x *request.Exchange) error {
 		case <-read:
 		}
 	})
-	err := l.sendAll()
-	cancel()
-	for r := range l.answers {
-		l.release(r)
-	}
-	return err
+	l.sendAll()
+	return l.failed
 }
 
 // lineReads holds the state of one POST /v1/reads request. One goroutine parses request lines, workers execute them,
-// and the request's goroutine sends the responses.
+// and the request's goroutine sends the responses. The worker of the only outstanding read sends its response itself.
 type lineReads struct {
 	s       *Service
 	x       *request.Exchange
 	ctx     context.Context // parent context of all reads
-	room    chan struct{}   // semaphore with one element per read whose response is not yet sent
-	answers chan *lineRead  // completed reads; closed after the last one
-	idle    chan *lineRead  // passes a read to an idle worker
+	cancel  context.CancelFunc
+	room    chan struct{}  // semaphore with one element per read whose response is not yet sent
+	answers chan *lineRead // completed reads; closed after the last one
+	idle    chan *lineRead // passes a read to an idle worker
 	workers sync.WaitGroup
 	started int // number of workers started; owned by the goroutine that parses request lines
+
+	sending sync.Mutex // guards the response and the fields below
+	stalled *request.Alarm
+	failed  error // the first write error
 }
 
 // readAll starts a read for each line of the body. It stops and returns a problem at the first malformed line.
@@ -144,48 +147,53 @@ func (l *lineReads) start(r *lineRead) {
 		l.workers.Go(func() {
 			for more := true; more; r, more = <-l.idle {
 				l.serve(r)
-				l.answers <- r
+				if len(l.room) > 1 {
+					l.answers <- r
+					continue
+				}
+				l.send(r.line.B)
+				l.release(r)
 			}
 		})
 	}
 }
 
 // sendAll writes response lines as they complete, coalescing those that are ready.
-func (l *lineReads) sendAll() error {
+func (l *lineReads) sendAll() {
 	out := l.s.Budget.NewBuffer()
 	defer out.Release()
-	// A timer is cheaper than an HTTP/2 write deadline, which wakes the connection's goroutine.
-	stalled := request.NewAlarm(func() { _ = l.x.Controller.SetWriteDeadline(time.Unix(1, 0)) })
-	defer stalled.Close()
-	send := func(b []byte) error {
-		stalled.Reset(l.s.StallTimeout)
-		defer stalled.Stop()
-		if _, err := l.x.Writer.Write(b); err != nil { // bypass usage accounting, because each read has already counted its bytes
-			return request.Gone(err)
-		}
-		return l.x.Flush()
-	}
 	for r := range l.answers {
-		if l.ctx.Err() != nil { // cancellation may have aborted the read, so its response is meaningless
-			l.release(r)
-			break
-		}
-		var err error
 		if out.Add(r.line.B) != nil { // no memory to buffer the line, so send it directly
-			err = send(r.line.B)
+			l.send(r.line.B)
 		}
 		l.release(r)
 		if len(l.answers) == 0 && len(l.room) > 0 {
 			runtime.Gosched() // yield so that nearly finished reads can join this write
 		}
-		if err == nil && len(out.B) > 0 && (len(l.answers) == 0 || len(out.B) >= request.SendPiece) {
-			err, out.B = send(out.B), out.B[:0]
-		}
-		if err != nil {
-			return err
+		if len(out.B) > 0 && (len(l.answers) == 0 || len(out.B) >= request.SendPiece) {
+			l.send(out.B)
+			out.B = out.B[:0]
 		}
 	}
-	return nil
+}
+
+// send writes whole lines. If that fails, it cancels the request.
+func (l *lineReads) send(b []byte) {
+	l.sending.Lock()
+	defer l.sending.Unlock()
+	if l.ctx.Err() != nil { // cancellation may have aborted a read, so its response is meaningless
+		return
+	}
+	l.stalled.Reset(l.s.StallTimeout)
+	defer l.stalled.Stop()
+	_, err := l.x.Writer.Write(b) // bypass usage accounting, because each read has already counted its bytes
+	if err == nil {
+		err = l.x.Controller.Flush()
+	}
+	if err != nil {
+		l.failed = request.Gone(err)
+		l.cancel()
+	}
 }
 
 func (l *lineReads) release(r *lineRead) {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 
+	"cairn/event"
+	"cairn/feature/subscription"
 	"cairn/fsm"
 )
 
@@ -46,6 +48,28 @@ func (sp *span) cursor() spanCursor { return spanCursor{sp.after, sp.version} }
 // subject returns a cache key that identifies the subscriber's filter and output format.
 func (f *subscriber) subject() string {
 	return fmt.Sprintf("%#v %q %d %+v %t %v %d", f.span.filter, f.span.stream, f.from, f.frame, f.options.Raw, f.options.Schemas, f.options.Preview)
+}
+
+// encode returns the JSON of a live event. Subscribers that read it in the same form share the conversion and the encoding.
+func (f *subscriber) encode(r *subscription.CachedEvent) ([]byte, error) {
+	form := struct {
+		source  any
+		named   string
+		preview int
+	}{f.form.Source, f.named, f.options.Preview}
+	if json := r.Converted(form); json != nil {
+		return json, nil
+	}
+	a, err := f.form.Convert(&r.Event)
+	if err != nil {
+		return nil, err
+	}
+	if a.IsStored() {
+		return r.Encoded(), nil
+	}
+	json := event.AppendJSON(nil, a.Event)
+	r.KeepConverted(form, json)
+	return json, nil
 }
 
 // join registers a subscriber's interest in the cache key subject until done is called.

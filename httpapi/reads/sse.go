@@ -14,6 +14,9 @@ type framer struct {
 	logID string
 }
 
+// frameBytes is an upper bound for what a frame adds to the JSON of an event.
+const frameBytes = 128
+
 // event appends the framed JSON encoding of a to dst.
 func (f framer) event(dst []byte, a request.SentEvent) []byte {
 	return f.end(event.AppendJSON(f.begin(dst, a.Position), a.Event))

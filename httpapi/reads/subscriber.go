@@ -23,6 +23,7 @@ type subscriber struct {
 	frame   framer
 	options request.ReadOptions
 	form    request.Converter
+	named   string // options.Schemas as text
 
 	lost <-chan struct{} // closed when the node has been leaderless or lagging for too long; nil with consistency=local
 
@@ -75,7 +76,7 @@ func (s *Service) follow(x *request.Exchange, q request.ReadOptions, from select
 		}
 	}
 	f := &subscriber{
-		s: s, x: x, ctx: x.Request.Context(), lost: lost, options: q, from: from.from, seen: from.after,
+		s: s, x: x, ctx: x.Request.Context(), lost: lost, options: q, named: q.Schemas.String(), from: from.from, seen: from.after,
 		frame: framer{sse: as == request.AsSSE, logID: s.Reads.LogID()},
 		query: from.filter.Query,
 		span:  span{filter: from.filter, after: from.after.N, window: defaultWindow, follows: true},
@@ -419,15 +420,11 @@ func (f *subscriber) live() error {
 // put encodes an event into the buffer. It returns false if the buffer is full or the event cannot be converted to the
 // client's schema version.
 func (f *subscriber) put(r *subscription.CachedEvent) (ok bool, err error) {
-	a, err := f.form.Convert(&r.Event)
-	if err != nil || !f.room(a.JSONSize()) {
+	json, err := f.encode(r)
+	if err != nil || !f.room(len(json)+frameBytes) {
 		return false, err
 	}
-	if a.IsStored() {
-		f.out.B = f.frame.encoded(f.out.B, a.Position, r.Encoded())
-	} else {
-		f.out.B = f.frame.event(f.out.B, a)
-	}
+	f.out.B = f.frame.encoded(f.out.B, r.Event.Position, json)
 	f.sent++
 	return true, nil
 }

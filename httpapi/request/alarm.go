@@ -28,6 +28,12 @@ func NewAlarm(ring func()) *Alarm {
 	return a
 }
 
+// StallAlarm returns an Alarm that makes a blocked write of the response fail. It is cheaper than an HTTP/2 write
+// deadline, each change of which wakes the connection's goroutine.
+func (x *Exchange) StallAlarm() *Alarm {
+	return NewAlarm(func() { _ = x.Controller.SetWriteDeadline(time.Unix(1, 0)) })
+}
+
 // Close waits for a running callback to finish and prevents further calls.
 func (a *Alarm) Close() {
 	a.Stop()

@@ -96,8 +96,8 @@ func (h *Buffer) enlarge(n int, acquire func(more int64) bool) error {
 	return nil
 }
 
-// grownPools hold slices of 2, 4, 8 and 16 times FreeBytes. These sizes cover most response pages.
-var grownPools [4]sync.Pool
+// grownPools hold slices of 2 to 32 times FreeBytes. These sizes cover most pages, and the chunks of a scan.
+var grownPools [5]sync.Pool
 
 // poolOf returns the pool for slices of exactly the given capacity, or nil if there is none.
 func poolOf(size int) *sync.Pool {

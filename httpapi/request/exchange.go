@@ -58,6 +58,7 @@ type Exchange struct {
 	WithReceipt bool            // the response to an append includes receipts
 	Schemas     SchemaNumbers   // default schema versions for appended events that specify none
 	paced       bool            // write deadlines apply per chunk instead of to the whole response
+	stalled     *Alarm          // replaces write deadlines from the first SendLines on
 	cancels     []func()        // cleanup functions that End calls
 
 	Access Access
@@ -159,7 +160,9 @@ const SendPiece = 64 << 10
 func (x *Exchange) Send(b []byte) error {
 	for len(b) > 0 {
 		piece := b[:min(len(b), SendPiece)]
-		if len(b) > FreeBytes || x.paced {
+		if x.stalled != nil {
+			x.stalled.Reset(x.Node.StallTimeout)
+		} else if len(b) > FreeBytes || x.paced {
 			_ = x.Controller.SetWriteDeadline(time.Now().Add(x.Node.StallTimeout)) // fails only for test writers, which do not support deadlines
 		}
 		begun := time.Now()
@@ -185,16 +188,21 @@ func (x *Exchange) Flush() error {
 	return nil
 }
 
-// SendLines sends and flushes the contents of out, and then empties it.
+// SendLines sends and flushes the contents of out, and then empties it. The rest of the response must also use SendLines.
 func (x *Exchange) SendLines(out *Buffer) error {
 	if len(out.B) == 0 {
 		return nil
 	}
+	if x.stalled == nil {
+		x.LiftDeadline()
+		x.stalled = x.StallAlarm()
+		x.cancels = append(x.cancels, x.stalled.Close)
+	}
+	defer x.stalled.Stop()
 	if err := x.Send(out.B); err != nil {
 		return err
 	}
 	out.B = out.B[:0]
-	defer x.LiftDeadline()
 	return x.Flush()
 }
 
