@@ -27,8 +27,8 @@ import (
 const (
 	maxEntryBytes = 1 << 20 // later events of a longer stream are read from the log
 	maxForms      = 4       // entries per stream
-	bytesPerSlot  = 1 << 10 // capacity per slot of the two hash tables
-	slotBytes     = 24      // size of a slot in both tables together
+	bytesPerSlot  = 1 << 10 // capacity per slot of the three hash tables
+	slotBytes     = 32      // size of a slot in all tables together
 )
 
 // Cache is the stream cache of one node.
@@ -41,8 +41,9 @@ type Cache struct {
 	streams  map[string][]*entry
 	recent   list.List   // all entries, most recently read first
 	rejected []rejection // by hash of the stream name
+	deleted  []uint64    // position of the last deletion, by hash of the stream name
 	clock    uint64      // number of calls to Get
-	floor    uint64      // position of the last invalidation
+	floor    uint64      // position of the last call to Erased or Clear
 	coin     rand.PCG
 	stats    Stats
 }
@@ -62,7 +63,7 @@ func New(bytes int) *Cache {
 	capacity := max(0, bytes-slots*slotBytes)
 	return &Cache{
 		capacity: capacity, largest: min(maxEntryBytes, capacity/8),
-		appended: make([]atomic.Uint64, slots), rejected: make([]rejection, slots), streams: map[string][]*entry{},
+		appended: make([]atomic.Uint64, slots), rejected: make([]rejection, slots), deleted: make([]uint64, slots), streams: map[string][]*entry{},
 	}
 }
 
@@ -108,7 +109,9 @@ func (c *Cache) Get(r Read, limit int) (Prefix, bool) {
 func (c *Cache) Put(r Read, page []byte, events []Event, version uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if r.At < c.floor {
+	_, slot := c.locate(r.Stream)
+	floor := max(c.floor, c.deleted[slot])
+	if r.At < floor {
 		return
 	}
 	e := c.findLocked(r)
@@ -116,7 +119,7 @@ func (c *Cache) Put(r Read, page []byte, events []Event, version uint64) {
 		if r.From > 1 || len(events) == 0 || !c.admitsLocked(r.Stream) {
 			return
 		}
-		e = &entry{stream: strings.Clone(r.Stream), form: r.Form, first: events[0].Version, since: c.floor, used: c.clock}
+		e = &entry{stream: strings.Clone(r.Stream), form: r.Form, first: events[0].Version, since: floor, used: c.clock}
 		if forms := c.streams[e.stream]; len(forms) == maxForms {
 			c.removeLocked(forms[0])
 		}
@@ -186,7 +189,8 @@ func (c *Cache) Appended(stream string, position uint64) {
 func (c *Cache) Deleted(stream string, position uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.floor = position
+	_, slot := c.locate(stream)
+	c.deleted[slot] = position
 	for len(c.streams[stream]) > 0 {
 		c.removeLocked(c.streams[stream][0])
 	}

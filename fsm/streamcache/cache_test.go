@@ -87,3 +87,11 @@ func TestCache_LongStream(t *testing.T) {
 		t.Errorf("got %d events, next %d, version %d; want the three that fit and an unknown version", p.Count, p.Next, p.Version)
 	}
 }
+
+func TestCache_FillsWhileOtherStreamsExpire(t *testing.T) {
+	c, r := New(1<<20), Read{Stream: "a", At: 4}
+	c.Deleted("b", 5)
+	if load(c, r); !load(c, r) {
+		t.Error("the deletion of another stream kept a read out of the cache")
+	}
+}

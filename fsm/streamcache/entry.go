@@ -115,8 +115,11 @@ func (e *entry) extend(page []byte, events []Event, limit int) {
 
 // hasAny reports whether the entry has an event at one of the sorted positions.
 func (e *entry) hasAny(positions []uint64) bool {
+	if len(positions) == 0 || positions[0] > e.since { // no event of the entry is after since
+		return false
+	}
 	for _, m := range e.marks {
-		if len(positions) > 0 && positions[0] < m.position {
+		if positions[0] < m.position {
 			skip, _ := slices.BinarySearch(positions, m.position)
 			positions = positions[skip:]
 		}
