@@ -89,7 +89,7 @@ func (c *Client) Discover(ctx context.Context) (Cluster, error) {
 	return Cluster{}, &UnavailableError{Nodes: nodes, Attempts: len(errs), Err: errors.Join(errs...)}
 }
 
-// askNode fetches the cluster status from one node and records whether the node responded.
+// askNode fetches the cluster status from one node and records whether the node is usable.
 func (c *Client) askNode(ctx context.Context, node string) (Cluster, error) {
 	a, err := c.attempt(ctx, node, &call{target: "/v1/cluster", limit: min(c.cfg.AttemptTimeout, discoverLimit)})
 	if err != nil {
@@ -98,8 +98,13 @@ func (c *Client) askNode(ctx context.Context, node string) (Cluster, error) {
 		}
 		return Cluster{}, err
 	}
-	c.nodes.answered(node, "", c.cfg.Fixed)
-	return c.decodeCluster(a)
+	s, err := c.decodeCluster(a)
+	if err == nil && s.Leader == "" && len(s.Members) > 1 {
+		c.nodes.failed(node) // a node that is cut off from the others still returns its status, but stalls requests
+	} else {
+		c.nodes.answered(node, "", c.cfg.Fixed)
+	}
+	return s, err
 }
 
 // probe checks in the background whether a failed node has recovered, if the cooldown of any such node has expired.
