@@ -26,6 +26,7 @@ func checkLiveness(v *evidence, _ Options, verdict *Verdict) {
 	for i := range v.h.Episodes {
 		e := &episode{Episode: &v.h.Episodes[i], evidence: v, verdict: verdict, reported: map[string]bool{}}
 		e.checkService()
+		e.checkProgress()
 		e.checkStatuses()
 		e.checkLeaders()
 		probes += len(e.Probes)
@@ -56,6 +57,7 @@ func (e *episode) problem(node string, at time.Duration, format string, args ...
 
 func (e *episode) checkService() {
 	lapsed := map[string]bool{} // for each probed node, whether it ever failed to serve
+	stalls := 0
 	for _, p := range e.Probes {
 		if !e.due(p.At) {
 			continue
@@ -74,6 +76,10 @@ func (e *episode) checkService() {
 			}
 		case p.Failed != "":
 			e.problem(p.Node, p.At, "the client does not find a node that serves: %s", p.Failed)
+		case !serves:
+			if stalls++; stalls > 1 { // a client may need one timeout to notice the fault
+				e.problem(p.Node, p.At, "the client keeps returning to a node that does not serve")
+			}
 		}
 	}
 	for _, failed := range lapsed {
@@ -88,7 +94,25 @@ func (e *episode) checkService() {
 	e.verdict.problem("%s: no node was ready and served throughout", e.Fault)
 }
 
+// checkProgress requires that an overloaded cluster still acknowledges appends, although some may time out.
+func (e *episode) checkProgress() {
+	if e.Expect != history.Overloaded || len(e.Probes) == 0 {
+		return
+	}
+	end := e.Probes[len(e.Probes)-1].At
+	middle := (e.Start + end) / 2
+	if !slices.ContainsFunc(e.evidence.h.Ops, func(op history.Op) bool {
+		acknowledged := op.Append != nil && op.Outcome == history.OK
+		return acknowledged && middle <= op.End && op.Start <= end
+	}) {
+		e.verdict.problem("%s: no append was acknowledged in the second half", e.Fault)
+	}
+}
+
 func (e *episode) checkStatuses() {
+	if !slices.ContainsFunc(e.Statuses, func(s history.Status) bool { return e.due(s.At) }) {
+		e.verdict.undecided("%s: no status was requested after the grace period", e.Fault)
+	}
 	suspected := func(node string) bool { return slices.Contains(e.Suspects, node) }
 	for _, s := range e.Statuses {
 		// A faulty node cannot always tell whether it or its peers are at fault.
@@ -97,8 +121,8 @@ func (e *episode) checkStatuses() {
 		case !e.due(s.At) || s.Error != "" && e.exited(s):
 		case s.Error != "":
 			e.problem(s.Node, s.At, "no status: %s", s.Error)
-		case e.Expect == history.Healed && (s.Alert || len(s.Suspects) > 0):
-			e.problem(s.Node, s.At, "still reports a problem, and suspects %v", s.Suspects)
+		case e.Expect != history.Degraded && (s.Alert || len(s.Suspects) > 0):
+			e.problem(s.Node, s.At, "reports a problem although no node is faulty, and suspects %v", s.Suspects)
 		case len(e.Suspects) == 0:
 		case !named:
 			e.problem(s.Node, s.At, "the status suspects %v instead of one of %v", s.Suspects, e.Suspects)

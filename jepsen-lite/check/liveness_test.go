@@ -46,6 +46,7 @@ func TestLiveness(t *testing.T) {
 		{"a ready node is slow", with(func(e *history.Episode) { e.Probes[2].Slowest += ms }), "took 1.001s"},
 		{"all are unready", with(func(e *history.Episode) { e.Probes[2].Ready = false }), "no node was ready"},
 		{"the client fails", with(func(e *history.Episode) { e.Probes[3].Failed = "timeout" }), "does not find"},
+		{"the client stalls twice", with(func(e *history.Episode) { e.Probes = append(e.Probes, e.Probes[3]) }), "keeps returning"},
 		{"too short", with(func(e *history.Episode) { e.Probes = e.Probes[:1] }), "no node was probed"},
 		{"no status", with(func(e *history.Episode) { e.Statuses[2].Error = "timeout" }), "no status"},
 		{"no suspect", with(func(e *history.Episode) { e.Statuses[2].Suspects = nil }), "suspects []"},
@@ -60,6 +61,9 @@ func TestLiveness(t *testing.T) {
 		}), "election 3"},
 		{"unready under overload", with(func(e *history.Episode) { e.Expect = history.Overloaded }), "n1: not ready"},
 		{"an election under overload", with(func(e *history.Episode) { e.Expect = history.Overloaded }), "not stable"},
-		{"a stale problem", with(func(e *history.Episode) { e.Expect, e.Start = history.Healed, 0 }), "still reports"},
+		{"a stale problem", with(func(e *history.Episode) { e.Expect, e.Start = history.Healed, 0 }), "no node is faulty"},
+		{"blame under overload", with(func(e *history.Episode) { e.Expect = history.Overloaded }), "no node is faulty"},
+		{"no progress under overload", with(func(e *history.Episode) { e.Expect = history.Overloaded }), "no append"},
+		{"no late status", with(func(e *history.Episode) { e.Statuses = e.Statuses[:2] }), "no status was requested"},
 	})
 }

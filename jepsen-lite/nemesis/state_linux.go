@@ -28,7 +28,8 @@ func strange(members []client.Member, urls []string) error {
 	return nil
 }
 
-// whole waits until all nodes are ready and each of them reports exactly these nodes as voters, except for a standby.
+// whole waits until all nodes are ready and each of them reports no problem, and exactly these nodes as voters,
+// except for a standby.
 func (w *World) whole(ctx context.Context) error {
 	nodes := w.Lab.Nodes()
 	if err := w.ready(ctx, time.Minute, nodes...); err != nil {
@@ -46,6 +47,9 @@ func (w *World) whole(ctx context.Context) error {
 			status, err := n.Endpoint().Cluster(ctx, web)
 			if err == nil {
 				err = strange(status.Members, urls)
+			}
+			if err == nil && len(status.Problems) > 0 {
+				err = fmt.Errorf("problems remain: %v", status.Problems)
 			}
 			if err != nil {
 				return fmt.Errorf("as %s sees the cluster: %w", n.Name(), err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -101,7 +102,7 @@ func (a *actor) probe(ctx context.Context, c *client.Client, node string) histor
 	return p
 }
 
-// alerting matches a sample for which the alert CairnDegraded fires.
+// alerting matches a sample that counts a problem. The alert CairnDegraded fires for every kind but no-leader.
 var alerting = regexp.MustCompile(`\ncairn_cluster_problems\{.*\} [1-9]`)
 
 // status fills s from the node's cluster status and metrics.
@@ -121,6 +122,8 @@ func (n Node) status(ctx context.Context, web *http.Client, s *history.Status) e
 		}
 	}
 	body, err := n.Get(ctx, web, "/metrics")
-	s.Alert = alerting.Match(body)
+	s.Alert = slices.ContainsFunc(alerting.FindAllString(string(body), -1), func(sample string) bool {
+		return !strings.Contains(sample, "no-leader")
+	})
 	return err
 }
