@@ -60,6 +60,7 @@ type Evidence struct {
 	self    string
 	servers []string // sorted
 	voters  []string
+	silent  int               // number of voters that neither respond to this node nor refuse its connections
 	reports map[string]report // recent reports, including this node's; nodes of release 0.5 send none
 }
 
@@ -126,6 +127,8 @@ func (e *Evidence) impairment() string {
 		return "has a slow or hung disk"
 	case !e.mayConnect(e.self, leader):
 		return fmt.Sprintf("has a broken network link with the leader, %s", nodeid.Of(leader))
+	case leader == "" && e.silent > len(e.voters)/2: // they may have a leader of their own
+		return "has no leader and cannot reach a majority of the voters"
 	}
 	return ""
 }

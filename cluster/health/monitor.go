@@ -175,6 +175,9 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 		}
 		p := cmp.Or(m.peers[id], &peer{})
 		peers[id], own.Links[id] = p, p.link()
+		if s.Suffrage == raft.Voter && p.silent && p.link() == linkDown {
+			e.silent++
+		}
 		if p.report.Server != "" && p.sinceReport <= freshTicks {
 			e.reports[id] = p.report
 		}

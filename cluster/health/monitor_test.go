@@ -147,3 +147,17 @@ func TestMonitor_UnfitVoterMayLeadIfNoOtherIsElected(t *testing.T) {
 		}
 	})
 }
+
+// If its peers refuse connections, no other node can serve either, so requests should wait for a leader.
+func TestMonitor_IsolatedNodeIsImpairedOnlyIfPeersMayRun(t *testing.T) {
+	for failsAfter, want := range map[time.Duration]bool{0: false, 2 * time.Second: true} {
+		watch(t, func(c *Config, active func() bool) {
+			callsOfA(func(int) error { time.Sleep(failsAfter); return wire.ErrTimeout })(c, active)
+			changeState(c, func(s *State) { s.Leader = "" })
+		}, func(second float64, d *Diagnosis) {
+			if second > 15 && second < 30 && (d.Impairment != "") != (want && d.self == "a") {
+				t.Errorf("calls fail after %s, second %.1f: impairment of %s is %q", failsAfter, second, d.self, d.Impairment)
+			}
+		})
+	}
+}

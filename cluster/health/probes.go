@@ -22,6 +22,7 @@ const paddingBytes = 10_000
 type peer struct {
 	report  report
 	reached bool // a large probe has succeeded
+	silent  bool // the last failed probe timed out, so the peer may be running behind a partition
 
 	// Ticks since the last report, and since the last successful probe of any size, large probe and gossip ping.
 	sinceReport, sinceAny, sinceLarge, sincePing int
@@ -92,6 +93,7 @@ func (m *Monitor) probePeers(ctx context.Context, servers []raft.Server) {
 func (m *Monitor) probe(ctx context.Context, s raft.Server, padding int) bool {
 	ctx, cancel := context.WithTimeout(ctx, faultTicks*m.cfg.Interval)
 	defer cancel()
+	begun := time.Now()
 	body, err := m.encodeReport()
 	if err == nil {
 		body, err = m.cfg.Call(ctx, s, append(body, make([]byte, padding)...))
@@ -102,6 +104,7 @@ func (m *Monitor) probe(ctx context.Context, s raft.Server, padding int) bool {
 	var r report
 	reported := err == nil && json.Unmarshal(body, &r) == nil && r.Server == string(s.ID)
 	if !reported && !older {
+		m.observe(string(s.ID), func(p *peer) { p.silent = time.Since(begun) >= m.cfg.Interval })
 		return false
 	}
 	m.observe(string(s.ID), func(p *peer) {
