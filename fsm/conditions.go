@@ -25,16 +25,16 @@ type versions interface {
 
 // conflict returns the first append condition that is violated, or nil. The leader has already checked query conditions
 // up to position verifiedTo, so only later events are searched.
-func (m *Machine) conflict(conditions []event.Condition, verifiedTo uint64) (*event.Conflict, error) {
-	if verifiedTo < m.state.catalog.Changed() {
+func (d *decider) conflict(conditions []event.Condition, verifiedTo uint64) (*event.Conflict, error) {
+	if verifiedTo < d.state.catalog.Changed() {
 		verifiedTo = 0 // an event type may have been renamed since the leader's check
 	}
-	var on versions = m.image.index
-	if m.state.Deletions != nil {
-		on = undeletedIndex{m.image.index, m.state.Deletions}
+	var on versions = d.m.image.index
+	if d.state.Deletions != nil {
+		on = undeletedIndex{d.m.image.index, d.state.Deletions}
 	}
 	for i := range conditions {
-		c, err := violation(on, m.state.catalog.Types(), &conditions[i], verifiedTo)
+		c, err := violation(on, d.state.catalog.Types(), &conditions[i], verifiedTo)
 		if err != nil {
 			return nil, fmt.Errorf("condition %d: %w", i, err)
 		}

@@ -23,33 +23,33 @@ func (m *Machine) AsksCallers(told bool) bool {
 
 // mayAppend reports whether the command's caller is still authenticated as of this entry. The node that received the
 // request may not yet have known that the token was revoked.
-func (m *Machine) mayAppend(c *event.Command) bool {
+func (d *decider) mayAppend(c *event.Command) bool {
 	switch by := c.Append.ByNumber; {
 	case by != 0:
-		return m.state.access.IsValid(by)
+		return d.state.access.IsValid(by)
 	case c.Kind != event.KindSystem:
-		return !m.state.access.Required()
+		return !d.state.access.Required()
 	}
-	return !m.state.access.Required() || !slices.ContainsFunc(c.Append.Events, m.isAsked)
+	return !d.state.access.Required() || !slices.ContainsFunc(c.Append.Events, d.isAsked)
 }
 
 // isAsked reports whether a system event can only result from a client request, and therefore needs an authenticated
 // caller. An unchanged projection definition does not, because nodes resubmit definitions on their own to rebuild a
 // projection.
-func (m *Machine) isAsked(e event.Event) bool {
+func (d *decider) isAsked(e event.Event) bool {
 	if e.Type == event.TypeProjectionDefined {
-		return m.state.version < event.ClusterVersionOwnDefinitions || !m.state.catalog.Repeats(&e)
+		return d.state.version < event.ClusterVersionOwnDefinitions || !d.state.catalog.Repeats(&e)
 	}
 	o, _ := systemTypeOf(&e)
 	return o.sender == caller
 }
 
 // decideAccess validates an '$access' event and accepts it if it changes the access registry.
-func (m *Machine) decideAccess(c *event.Command, now int64) (event.Outcome, error) {
+func (d *decider) decideAccess(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
-	e.Position, e.Time, e.ByNumber = m.next(), now, c.Append.ByNumber
-	if err := m.state.access.Decide(e, now); err != nil {
+	e.Position, e.Time, e.ByNumber = d.next(), now, c.Append.ByNumber
+	if err := d.state.access.Decide(e, now); err != nil {
 		return unaccepted(err, now)
 	}
-	return m.accept(c, now, nil)
+	return d.accept(c, now, nil)
 }

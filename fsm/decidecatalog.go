@@ -19,10 +19,10 @@ func isCatalog(stream string) bool {
 func (m *Machine) Catalog() *projection.Catalog { return m.published.get().catalog }
 
 // decideCatalog validates a '$projections' or '$types' event against the catalog and applies it if it is valid.
-func (m *Machine) decideCatalog(c *event.Command, now int64) (event.Outcome, error) {
+func (d *decider) decideCatalog(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
-	e.Position = m.next()
-	next, err := m.state.catalog.Decide(e, m.state.version)
+	e.Position = d.next()
+	next, err := d.state.catalog.Decide(e, d.state.version)
 	if err != nil {
 		return unaccepted(err, now)
 	}
@@ -33,19 +33,19 @@ func (m *Machine) decideCatalog(c *event.Command, now int64) (event.Outcome, err
 			"the generation is built up to position %d, which is more than %d positions behind %d", built, maxTakeOver, e.Position,
 		)), nil
 	}
-	reason, err := m.checkKeeps(e, built)
+	reason, err := d.checkKeeps(e, built)
 	if reason != "" || err != nil {
 		return refused(reason), err
 	}
-	if reason, err = m.checkContinues(e); reason != "" || err != nil {
+	if reason, err = d.checkContinues(e); reason != "" || err != nil {
 		return notNow(reason), err
 	}
-	pairs, reason, err := m.takeOverAll(next, went)
+	pairs, reason, err := d.takeOverAll(next, went)
 	if reason != "" || err != nil {
 		return refused(reason), err
 	}
-	m.state.catalog = next
-	return m.accept(c, now, pairs)
+	d.state.catalog = next
+	return d.accept(c, now, pairs)
 }
 
 // builtTo returns the "built" field of an event that makes projection generations live: the log position up to which
@@ -63,7 +63,7 @@ func builtTo(e *event.Event) (position uint64, ok bool) {
 // checkKeeps validates a schema activation event that lets some projections keep their rows without a rebuild. That is
 // correct only if the schema's upcast changes none of their events. The proposing node has checked the events up to
 // position built, and checkKeeps checks the later ones. It returns the reason for a rejection, or "".
-func (m *Machine) checkKeeps(e *event.Event, built uint64) (refusal string, err error) {
+func (d *decider) checkKeeps(e *event.Event, built uint64) (refusal string, err error) {
 	var body event.SchemaLiveKeeps
 	if e.Type != event.TypeSchemaLive {
 		return "", nil
@@ -71,19 +71,19 @@ func (m *Machine) checkKeeps(e *event.Event, built uint64) (refusal string, err 
 	if err := json.Unmarshal(e.Data, &body); err != nil {
 		return "", err
 	}
-	if len(body.Later) > 0 && m.state.version < event.ClusterVersionLater {
+	if len(body.Later) > 0 && d.state.version < event.ClusterVersionLater {
 		return fmt.Sprintf("projection %s must go live with the schema", body.Later[0]), nil
 	}
 	if len(body.Keeps) == 0 {
 		return "", nil
 	}
-	if m.state.version < event.ClusterVersionKeeps {
+	if d.state.version < event.ClusterVersionKeeps {
 		return fmt.Sprintf("projection %s has no generation for the schema", body.Keeps[0]), nil
 	}
 	types := make(map[*projection.Generation][]string)
-	for _, g := range m.state.catalog.Generations() {
+	for _, g := range d.state.catalog.Generations() {
 		if slices.Contains(body.Keeps, g.Name) {
-			types[g] = m.state.catalog.AffectedTypes(g, body.Type)
+			types[g] = d.state.catalog.AffectedTypes(g, body.Type)
 		}
 	}
 	look := func(e *event.Event) bool {
@@ -95,9 +95,9 @@ func (m *Machine) checkKeeps(e *event.Event, built uint64) (refusal string, err 
 		return false
 	}
 	const came = "an event was appended since that the upcast of the schema changes"
-	events := m.image.log.Scan(built + 1)
+	events := d.m.image.log.Scan(built + 1)
 	defer events.Close()
-	for at := built; at < m.state.position && events.Next(); at++ {
+	for at := built; at < d.state.position && events.Next(); at++ {
 		if look(events.Event()) {
 			return came, nil
 		}
@@ -105,8 +105,8 @@ func (m *Machine) checkKeeps(e *event.Event, built uint64) (refusal string, err 
 	if err := events.Err(); err != nil {
 		return "", err
 	}
-	for i := range m.frame.events {
-		if look(&m.frame.events[i]) {
+	for i := range d.frame.events {
+		if look(&d.frame.events[i]) {
 			return came, nil
 		}
 	}
@@ -116,7 +116,7 @@ func (m *Machine) checkKeeps(e *event.Event, built uint64) (refusal string, err 
 // checkContinues validates a schema registration that renames an event type and asserts that no event uses the new name
 // yet. Such an event may have been appended since the schema was proposed. It returns the reason for a rejection, or
 // "".
-func (m *Machine) checkContinues(e *event.Event) (refusal string, err error) {
+func (d *decider) checkContinues(e *event.Event) (refusal string, err error) {
 	var body event.SchemaRegistered
 	if e.Type != event.TypeSchemaRegistered {
 		return "", nil
@@ -128,7 +128,7 @@ func (m *Machine) checkContinues(e *event.Event) (refusal string, err error) {
 	if err != nil {
 		return "", err
 	}
-	used, err := hasType(m.image.index, r.Renamed)
+	used, err := hasType(d.m.image.index, r.Renamed)
 	if err != nil || !used {
 		return "", err
 	}

@@ -17,15 +17,15 @@ func (m *Machine) Deletions() *removed.Deletions { return m.published.get().Dele
 
 // decideDeletion accepts a stream deletion if it still matches the streams as they were when it was planned. From then
 // on reads on this node omit the deleted events, and the guarded per-stream rows of fully deleted streams are removed.
-func (m *Machine) decideDeletion(c *event.Command, now int64) (event.Outcome, error) {
+func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
-	e.Position, e.Time = m.next(), now
-	check := deletionCheck{deletions: m.state.Deletions, index: m.image.index.View(math.MaxUint64), log: m.state.logID}
+	e.Position, e.Time = d.next(), now
+	check := deletionCheck{deletions: d.state.Deletions, index: d.m.image.index.View(math.MaxUint64), log: d.state.logID}
 	err := check.validate(e)
 	if err == nil && !check.repeated && check.body.Expired != "" {
 		var last uint64
 		if last, err = check.newestOf(check.body); err == nil {
-			err = m.checkExpired(check.body, last, now)
+			err = d.checkExpired(check.body, last, now)
 		}
 	}
 	check.index.Close()
@@ -35,18 +35,18 @@ func (m *Machine) decideDeletion(c *event.Command, now int64) (event.Outcome, er
 	case check.repeated:
 		return event.Outcome{Code: event.Duplicate, Time: now}, nil
 	}
-	if err := m.state.withDeletion(e); err != nil {
+	if err := d.state.withDeletion(e); err != nil {
 		return event.Outcome{}, err
 	}
 	for i := range check.body.Streams {
-		m.streams.Deleted(check.body.Streams[i].Stream, e.Position)
+		d.m.streams.Deleted(check.body.Streams[i].Stream, e.Position)
 	}
-	rows := &m.guarded
-	rows.Reset(m.state.catalog, m.image.index, e.Position)
+	rows := &d.guarded
+	rows.Reset(d.state.catalog, d.m.image.index, e.Position)
 	if err := rows.EndGuardedRows(check.body, e.Position, false); err != nil {
 		return event.Outcome{}, err
 	}
-	return m.accept(c, now, rows.Changes.Pairs)
+	return d.accept(c, now, rows.Changes.Pairs)
 }
 
 // deletionCheck verifies that a planned deletion still matches the current state of its streams.
@@ -143,32 +143,32 @@ func (s *deletionCheck) validateStream(d *event.DeletedStream, all []uint64) err
 
 // decideExtracts accepts an event that stores extracts: the fields of deleted events that projections still read. Every
 // extracted event must be deleted and not erased.
-func (m *Machine) decideExtracts(c *event.Command, now int64) (event.Outcome, error) {
+func (d *decider) decideExtracts(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
-	e.Position = m.next()
+	e.Position = d.next()
 	all, err := event.DecodeExtraction(e)
 	if err != nil {
 		return refused(err.Error()), nil //nolint:nilerror // the outcome reports the error to the proposer
 	}
 	for _, x := range all {
-		if !m.state.Deletions.Deleted(x.Position) || m.state.Erasures.Erased(x.Position) {
+		if !d.state.Deletions.Deleted(x.Position) || d.state.Erasures.Erased(x.Position) {
 			return notNow(fmt.Sprintf("the event at position %d is not deleted, or it was erased", x.Position)), nil
 		}
 	}
-	return m.accept(c, now, fold.ExtractPairs(all))
+	return d.accept(c, now, fold.ExtractPairs(all))
 }
 
 // decideRelease accepts an event that releases earlier deletions, which allows the payloads of the deleted events to be
 // overwritten.
-func (m *Machine) decideRelease(c *event.Command, now int64) (event.Outcome, error) {
+func (d *decider) decideRelease(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
-	e.Position, e.Time = m.next(), now
+	e.Position, e.Time = d.next(), now
 	body, err := event.DecodeRelease(e)
 	if err != nil || !isValidRelease(body.Deletions) {
 		reason := fmt.Sprintf("a release names 1 to %d deletions, in ascending order", event.MaxErased)
 		return refused(reason), nil //nolint:nilerror // the outcome reports the error to the proposer
 	}
-	v := m.image.index.View(math.MaxUint64)
+	v := d.m.image.index.View(math.MaxUint64)
 	schemas, err := v.Head(event.StreamTypes)
 	v.Close()
 	if err != nil || schemas.Last > body.Through && body.Through > 0 { // under a newer schema, the extracts may lack fields that projections read
@@ -176,18 +176,18 @@ func (m *Machine) decideRelease(c *event.Command, now int64) (event.Outcome, err
 	}
 	known := true
 	for _, position := range body.Deletions {
-		if position > m.state.position || !m.state.Deletions.IsDeletion(position) {
+		if position > d.state.position || !d.state.Deletions.IsDeletion(position) {
 			return refused(fmt.Sprintf("there is no deletion at position %d", position)), nil
 		}
-		known = known && m.state.Deletions.Released(position)
+		known = known && d.state.Deletions.Released(position)
 	}
 	if known {
 		return event.Outcome{Code: event.Duplicate, Time: now}, nil
 	}
-	if err := m.state.withRelease(m.image.log, e); err != nil {
+	if err := d.state.withRelease(d.m.image.log, e); err != nil {
 		return event.Outcome{}, err
 	}
-	return m.acceptRemoval(c, now)
+	return d.acceptRemoval(c, now)
 }
 
 // isValidRelease reports whether a release event lists between 1 and event.MaxErased deletion positions, in ascending

@@ -10,26 +10,26 @@ import (
 
 // decideErasure validates and applies an '$erasures' event, which either erases payloads or releases earlier erasures
 // for overwriting.
-func (m *Machine) decideErasure(c *event.Command, now int64) (event.Outcome, error) {
+func (d *decider) decideErasure(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
-	e.Position, e.Time = m.next(), now
-	if refusal, err := m.checkErasure(e); refusal != "" || err != nil {
+	e.Position, e.Time = d.next(), now
+	if refusal, err := d.checkErasure(e); refusal != "" || err != nil {
 		return refused(refusal), err
 	}
-	if last, known := m.alreadyErased(e); known {
+	if last, known := d.alreadyErased(e); known {
 		return event.Outcome{Code: event.Duplicate, First: last, Last: last}, nil
 	}
-	if err := m.evictErased(e); err != nil {
+	if err := d.evictErased(e); err != nil {
 		return event.Outcome{}, err
 	}
-	if err := m.state.withErasure(e); err != nil {
+	if err := d.state.withErasure(e); err != nil {
 		return event.Outcome{}, err
 	}
-	return m.acceptRemoval(c, now)
+	return d.acceptRemoval(c, now)
 }
 
 // checkErasure returns why an erasure is not valid, or "".
-func (m *Machine) checkErasure(e *event.Event) (refusal string, err error) {
+func (d *decider) checkErasure(e *event.Event) (refusal string, err error) {
 	if !event.IsErasure(e) {
 		return "", nil
 	}
@@ -43,16 +43,16 @@ func (m *Machine) checkErasure(e *event.Event) (refusal string, err error) {
 	if last := body.Positions[len(body.Positions)-1]; last > body.Through || body.Through >= e.Position {
 		return fmt.Sprintf("position %d is after the position up to which the erasure was planned", last), nil
 	}
-	if log := body.Log; log != "" && log != m.state.logID && m.state.version >= event.ClusterVersionNamedErasures {
-		return fmt.Sprintf("the erasure was planned for log %s, but this is log %s", log, m.state.logID), nil
+	if log := body.Log; log != "" && log != d.state.logID && d.state.version >= event.ClusterVersionNamedErasures {
+		return fmt.Sprintf("the erasure was planned for log %s, but this is log %s", log, d.state.logID), nil
 	}
 	return "", nil
 }
 
 // alreadyErased reports whether earlier events have the same effect as e, and returns the position of
 // the last of them.
-func (m *Machine) alreadyErased(e *event.Event) (last uint64, known bool) {
-	s := m.state.Erasures
+func (d *decider) alreadyErased(e *event.Event) (last uint64, known bool) {
+	s := d.state.Erasures
 	if !event.IsErasure(e) {
 		var body event.ErasuresReleased
 		through, since := s.Released()

@@ -39,28 +39,28 @@ func (s *state) withGroups(e *event.Event) error {
 }
 
 // decideExpiry validates a stream expiry event and accepts it if it changes the expiry state.
-func (m *Machine) decideExpiry(c *event.Command, now int64) (event.Outcome, error) {
+func (d *decider) decideExpiry(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
-	e.Position, e.Time, e.ByNumber = m.next(), now, c.Append.ByNumber
-	next, err := m.state.expiry.With(e)
+	e.Position, e.Time, e.ByNumber = d.next(), now, c.Append.ByNumber
+	next, err := d.state.expiry.With(e)
 	if err != nil {
 		return refused(err.Error()), nil //nolint:nilerror // the outcome reports the error to the proposer
 	}
-	if known := m.state.expiry.SameAs(next); known {
+	if known := d.state.expiry.SameAs(next); known {
 		return event.Outcome{Code: event.Duplicate, Time: now}, nil
 	}
-	m.state.expiry = next
-	return m.accept(c, now, nil)
+	d.state.expiry = next
+	return d.accept(c, now, nil)
 }
 
 // checkExpired returns an *event.Refusal unless an expiry rule allows the streams in body to be deleted at time now.
 // last is the position of the newest event in those streams.
-func (m *Machine) checkExpired(body *event.StreamsDeleted, last uint64, now int64) error {
-	rule, ok := m.state.expiry.Rule(body.Expired)
+func (d *decider) checkExpired(body *event.StreamsDeleted, last uint64, now int64) error {
+	rule, ok := d.state.expiry.Rule(body.Expired)
 	switch {
 	case !ok:
 		return event.Refuse("category %q has no expiry rule", body.Expired)
-	case m.state.expiry.StoppedByRestore():
+	case d.state.expiry.StoppedByRestore():
 		return event.Refuse("the log was restored, and expiry is paused until you run 'cairn resume'")
 	}
 	for i := range body.Streams {
@@ -68,7 +68,7 @@ func (m *Machine) checkExpired(body *event.StreamsDeleted, last uint64, now int6
 			return event.Refuse("stream %q is not of category %q", stream, rule.Category)
 		}
 	}
-	e, err := m.stored(last)
+	e, err := d.stored(last)
 	if err != nil || now-e.Time >= int64(rule.After) {
 		return err
 	}

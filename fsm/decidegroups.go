@@ -14,36 +14,36 @@ import (
 func (m *Machine) Groups() *group.Registry { return m.published.get().groups }
 
 // decideGroups accepts an event that defines or modifies consumer groups, unless it is invalid or changes nothing.
-func (m *Machine) decideGroups(c *event.Command, now int64) (event.Outcome, error) {
+func (d *decider) decideGroups(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
-	e.Position, e.Time = m.next(), now
-	if err := m.state.withGroups(e); err != nil {
+	e.Position, e.Time = d.next(), now
+	if err := d.state.withGroups(e); err != nil {
 		return unaccepted(err, now)
 	}
-	return m.accept(c, now, nil)
+	return d.accept(c, now, nil)
 }
 
 // decideWork validates and applies a consumer group's leases and worker results. All events of the command must belong
 // to the same group.
-func (m *Machine) decideWork(c *event.Command, now int64) (event.Outcome, error) {
-	if err := m.dropReasons(c, 0); err != nil {
+func (d *decider) decideWork(c *event.Command, now int64) (event.Outcome, error) {
+	if err := d.dropReasons(c, 0); err != nil {
 		return event.Outcome{}, err
 	}
 	events := c.Append.Events
-	m.work.Next(m.state.groups, m.state.version, m.image.index)
+	d.work.Next(d.state.groups, d.state.version, d.m.image.index)
 	var settled []event.SettleStatus
 	for i := range events {
 		e := &events[i]
-		if e.Position = m.next() + uint64(i); e.Stream != events[0].Stream {
+		if e.Position = d.next() + uint64(i); e.Stream != events[0].Stream {
 			return event.Outcome{}, fmt.Errorf("a command for %s and %s: %w", events[0].Stream, e.Stream, event.ErrMalformed)
 		}
 		if e.IDChosen {
-			if position, known, err := m.image.index.Lookup(e.ID, e.Stream); err != nil || known {
+			if position, known, err := d.m.image.index.Lookup(e.ID, e.Stream); err != nil || known {
 				return event.Outcome{Code: event.Duplicate, First: position, Last: position, Time: now}, err
 			}
 		}
 		e.Time = now
-		statuses, ok, err := workOf(&m.work, e)
+		statuses, ok, err := workOf(&d.work, e)
 		if err != nil {
 			return event.Outcome{}, err
 		}
@@ -55,20 +55,20 @@ func (m *Machine) decideWork(c *event.Command, now int64) (event.Outcome, error)
 	if len(settled) > 0 && !anyOpen(settled) {
 		return event.Outcome{Code: event.NotOpen}.WithSettled(settled), nil
 	}
-	o, err := m.accept(c, now, m.work.Changes.Pairs)
+	o, err := d.accept(c, now, d.work.Changes.Pairs)
 	return o.WithSettled(settled), err
 }
 
 // dropReasons removes from c every 'failed' event that refers to an erased event, because its failure reason may quote
 // the erased payload. That payload is at the position in the 'failed' event plus offset.
-func (m *Machine) dropReasons(c *event.Command, offset uint64) (err error) {
+func (d *decider) dropReasons(c *event.Command, offset uint64) (err error) {
 	c.Append.Events = slices.DeleteFunc(c.Append.Events, func(e event.Event) bool {
 		var body event.Failed
 		if e.Type != event.TypeFailed || err != nil {
 			return false
 		}
 		err = json.Unmarshal(e.Data, &body)
-		return err == nil && m.state.Erasures.Erased(body.Position+offset)
+		return err == nil && d.state.Erasures.Erased(body.Position+offset)
 	})
 	return err
 }
@@ -141,13 +141,13 @@ func settleAll(work *group.Rules, all []event.Settlement, by uint64, now int64) 
 
 // settle acknowledges the deliveries and completes the timers listed in a new append. It returns nil on success, or the
 // outcome that rejects the append.
-func (m *Machine) settle(a *event.Append, now int64) (*event.Outcome, error) {
-	if m.state.version < event.ClusterVersionGroups {
-		o := notNow(versionNeeded(tooOldForWork.what, event.ClusterVersionGroups, m.state.version))
+func (d *decider) settle(a *event.Append, now int64) (*event.Outcome, error) {
+	if d.state.version < event.ClusterVersionGroups {
+		o := notNow(versionNeeded(tooOldForWork.what, event.ClusterVersionGroups, d.state.version))
 		return &o, nil
 	}
-	m.work.Next(m.state.groups, m.state.version, m.image.index)
-	statuses, err := settleAll(&m.work, a.Settles, m.next(), now)
+	d.work.Next(d.state.groups, d.state.version, d.m.image.index)
+	statuses, err := settleAll(&d.work, a.Settles, d.next(), now)
 	if err != nil {
 		return nil, err
 	}
@@ -160,22 +160,22 @@ func (m *Machine) settle(a *event.Append, now int64) (*event.Outcome, error) {
 
 // settleRepeated acknowledges the deliveries and completes the timers listed in a duplicate append, whose events are
 // already in the log. A worker may have appended them during an earlier delivery that it then failed to acknowledge.
-func (m *Machine) settleRepeated(c *event.Command, again *event.Outcome, now int64) error {
+func (d *decider) settleRepeated(c *event.Command, again *event.Outcome, now int64) error {
 	if again.Code != event.Duplicate { // not a retry: a different event already uses one of the append's IDs
 		return nil
 	}
 	by := event.Append{ByNumber: c.Append.ByNumber}
-	m.work.Next(m.state.groups, m.state.version, m.image.index)
+	d.work.Next(d.state.groups, d.state.version, d.m.image.index)
 	for _, s := range c.Append.Settles {
-		position := m.next() + uint64(len(by.Events))
-		statuses, err := settleAll(&m.work, []event.Settlement{s}, position, now)
+		position := d.next() + uint64(len(by.Events))
+		statuses, err := settleAll(&d.work, []event.Settlement{s}, position, now)
 		if err != nil {
 			return err
 		}
 		if statuses[0] != event.SettleOK {
 			continue
 		}
-		e, err := m.settlingEvent(s)
+		e, err := d.settlingEvent(s)
 		if err != nil {
 			return err
 		}
@@ -184,13 +184,13 @@ func (m *Machine) settleRepeated(c *event.Command, again *event.Outcome, now int
 	if len(by.Events) == 0 {
 		return nil
 	}
-	_, err := m.accept(&event.Command{Kind: event.KindSystem, Seed: c.Seed, Append: by}, now, m.work.Changes.Pairs)
+	_, err := d.accept(&event.Command{Kind: event.KindSystem, Seed: c.Seed, Append: by}, now, d.work.Changes.Pairs)
 	return err
 }
 
 // settlingEvent returns a system event that records the acknowledgement s. A duplicate append needs one because it
 // writes no event that could carry s.
-func (m *Machine) settlingEvent(s event.Settlement) (e event.Event, err error) {
+func (d *decider) settlingEvent(s event.Settlement) (e event.Event, err error) {
 	if s.Group == event.StreamTimers {
 		e.Stream, e.Type = event.StreamTimers, event.TypeTimerEnded
 		e.Data, err = json.Marshal(event.TimerEnded{Position: s.Position, Result: event.TimerFired})
@@ -198,7 +198,7 @@ func (m *Machine) settlingEvent(s event.Settlement) (e event.Event, err error) {
 	}
 	e.Stream, e.Type = event.StreamGroupPrefix+s.Group, event.TypeSettled
 	e.Data, err = json.Marshal(event.Settled{
-		Begin:   m.state.groups.Find(s.Group).Begin,
+		Begin:   d.state.groups.Find(s.Group).Begin,
 		Results: []event.Result{{Key: s.Key, Position: s.Position, Fence: s.Fence, Result: event.ResultDone}},
 	})
 	return e, err

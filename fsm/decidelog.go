@@ -20,25 +20,25 @@ func bodyOf[B any](e *event.Event) (*B, error) {
 }
 
 // decideBirth applies the event that creates the log, at position 1. Any later creation event is a duplicate.
-func (m *Machine) decideBirth(c *event.Command, now int64) (event.Outcome, error) {
-	if m.state.logID != "" {
+func (d *decider) decideBirth(c *event.Command, now int64) (event.Outcome, error) {
+	if d.state.logID != "" {
 		return event.Outcome{Code: event.Duplicate, First: 1, Last: 1}, nil
 	}
-	if err := m.state.create(&c.Append.Events[0]); err != nil {
+	if err := d.state.create(&c.Append.Events[0]); err != nil {
 		return event.Outcome{}, err
 	}
-	id, err := toLogID(m.state.logID)
+	id, err := toLogID(d.state.logID)
 	if err == nil {
-		err = m.image.log.Create(id, m.state.segmentSize)
+		err = d.m.image.log.Create(id, d.state.segmentSize)
 	}
 	if err != nil {
 		return event.Outcome{}, fmt.Errorf("create the log: %w", err)
 	}
-	m.published.setMembers(m.state.membership)
-	if err := m.opts.OnBirth(m.state.logID); err != nil {
+	d.m.published.setMembers(d.state.membership)
+	if err := d.m.opts.OnBirth(d.state.logID); err != nil {
 		return event.Outcome{}, fmt.Errorf("record the log id: %w", err)
 	}
-	return m.accept(c, now, nil)
+	return d.accept(c, now, nil)
 }
 
 func (s *state) create(e *event.Event) error {
@@ -60,12 +60,12 @@ func supports(version uint32) error {
 	return nil
 }
 
-func (m *Machine) decideVersion(c *event.Command, now int64) (event.Outcome, error) {
+func (d *decider) decideVersion(c *event.Command, now int64) (event.Outcome, error) {
 	body, err := bodyOf[event.ClusterVersion](&c.Append.Events[0])
 	if err != nil {
 		return event.Outcome{}, err
 	}
-	return m.changeMembership(c, now, body.Version <= m.state.version, (*state).setVersion)
+	return d.changeMembership(c, now, body.Version <= d.state.version, (*state).setVersion)
 }
 
 func (s *state) setVersion(e *event.Event) error {
@@ -78,12 +78,12 @@ func (s *state) setVersion(e *event.Event) error {
 }
 
 // decideRemoval accepts an event that removes a member from the cluster.
-func (m *Machine) decideRemoval(c *event.Command, now int64) (event.Outcome, error) {
+func (d *decider) decideRemoval(c *event.Command, now int64) (event.Outcome, error) {
 	body, err := bodyOf[event.MemberRemoved](&c.Append.Events[0])
 	if err != nil {
 		return event.Outcome{}, err
 	}
-	return m.changeMembership(c, now, slices.Contains(m.state.removed, body.NodeID), (*state).remove)
+	return d.changeMembership(c, now, slices.Contains(d.state.removed, body.NodeID), (*state).remove)
 }
 
 func (s *state) remove(e *event.Event) error {
@@ -96,7 +96,7 @@ func (s *state) remove(e *event.Event) error {
 	return nil
 }
 
-func (m *Machine) decideSize(c *event.Command, now int64) (event.Outcome, error) {
+func (d *decider) decideSize(c *event.Command, now int64) (event.Outcome, error) {
 	body, err := bodyOf[event.ClusterSize](&c.Append.Events[0])
 	if err != nil {
 		return event.Outcome{}, err
@@ -104,7 +104,7 @@ func (m *Machine) decideSize(c *event.Command, now int64) (event.Outcome, error)
 	if body.Size < 1 {
 		return refused("a cluster needs at least one voter"), nil
 	}
-	return m.changeMembership(c, now, body.Size == m.state.size, (*state).setSize)
+	return d.changeMembership(c, now, body.Size == d.state.size, (*state).setSize)
 }
 
 func (s *state) setSize(e *event.Event) error {
@@ -117,20 +117,20 @@ func (s *state) setSize(e *event.Event) error {
 
 // changeMembership accepts an event that changes the cluster version, the cluster size or the removed members. If known
 // is true, the event would change nothing and is reported as a duplicate.
-func (m *Machine) changeMembership(c *event.Command, now int64, known bool, apply func(*state, *event.Event) error) (event.Outcome, error) {
+func (d *decider) changeMembership(c *event.Command, now int64, known bool, apply func(*state, *event.Event) error) (event.Outcome, error) {
 	if known {
 		return event.Outcome{Code: event.Duplicate}, nil
 	}
-	if err := apply(&m.state, &c.Append.Events[0]); err != nil {
+	if err := apply(&d.state, &c.Append.Events[0]); err != nil {
 		return event.Outcome{}, err
 	}
-	m.published.setMembers(m.state.membership)
-	return m.accept(c, now, nil)
+	d.m.published.setMembers(d.state.membership)
+	return d.accept(c, now, nil)
 }
 
-func (m *Machine) decideBackup(c *event.Command, now int64) (event.Outcome, error) {
+func (d *decider) decideBackup(c *event.Command, now int64) (event.Outcome, error) {
 	if _, err := bodyOf[event.BackupMade](&c.Append.Events[0]); err != nil {
 		return event.Outcome{}, err
 	}
-	return m.accept(c, now, nil)
+	return d.accept(c, now, nil)
 }

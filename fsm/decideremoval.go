@@ -26,15 +26,15 @@ func (s *state) withRelease(log *eventlog.Log, e *event.Event) error {
 
 // acceptRemoval accepts an event that makes payloads unreadable (removed.IsRemoval) and has already been applied to the
 // state. From then on no read on this node returns those payloads.
-func (m *Machine) acceptRemoval(c *event.Command, now int64) (event.Outcome, error) {
+func (d *decider) acceptRemoval(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
-	m.image.log.Hide(m.state.Hidden)
-	out, err := m.accept(c, now, fold.DroppedExtracts(m.state.Removals, e))
+	d.m.image.log.Hide(d.state.Hidden)
+	out, err := d.accept(c, now, fold.DroppedExtracts(d.state.Removals, e))
 	// Reset the row checksum when payloads are released for overwriting. An attacker who knows all other events could
 	// otherwise use it to confirm a guess at a removed payload.
 	if err == nil && !event.IsErasure(e) {
-		m.state.rowSum = rowSum{At: e.Position, Known: true}
-		m.rowSums.begin(m.state.rowSum)
+		d.state.rowSum = rowSum{At: e.Position, Known: true}
+		d.m.rowSums.begin(d.state.rowSum)
 	}
 	return out, err
 }

@@ -9,36 +9,36 @@ import (
 )
 
 // decideTimer validates and applies a command that creates or ends a timer (a scheduled append).
-func (m *Machine) decideTimer(c *event.Command, now int64) (event.Outcome, error) {
-	if err := m.dropReasons(c, 1); err != nil {
+func (d *decider) decideTimer(c *event.Command, now int64) (event.Outcome, error) {
+	if err := d.dropReasons(c, 1); err != nil {
 		return event.Outcome{}, err
 	}
 	e := &c.Append.Events[0]
 	if e.IDChosen {
-		if position, known, err := m.image.index.Lookup(e.ID, e.Stream); err != nil || known {
+		if position, known, err := d.m.image.index.Lookup(e.ID, e.Stream); err != nil || known {
 			return event.Outcome{Code: event.Duplicate, First: position, Last: position, Time: now}, err
 		}
 	}
-	m.work.Next(m.state.groups, m.state.version, m.image.index)
-	e.Position, e.Time = m.next(), now
-	statuses, open, err := workOf(&m.work, e)
+	d.work.Next(d.state.groups, d.state.version, d.m.image.index)
+	e.Position, e.Time = d.next(), now
+	statuses, open, err := workOf(&d.work, e)
 	if err != nil {
 		return event.Outcome{}, err
 	}
 	if !open {
 		return event.Outcome{Code: event.NotOpen}.WithSettled(statuses), nil
 	}
-	if e.Type == event.TypeTimerSet && !m.state.groups.Timers() {
+	if e.Type == event.TypeTimerSet && !d.state.groups.Timers() {
 		used := event.Event{Stream: event.StreamGroups, Type: event.TypeTimersUsed, Data: []byte("{}")}
-		used.Position = m.next() + uint64(len(c.Append.Events))
-		if m.state.groups, err = m.state.groups.With(&used); err != nil {
+		used.Position = d.next() + uint64(len(c.Append.Events))
+		if d.state.groups, err = d.state.groups.With(&used); err != nil {
 			return event.Outcome{}, err
 		}
 		c.Append.Events = append(c.Append.Events, used)
 	}
-	o, err := m.accept(c, now, m.work.Changes.Pairs)
+	o, err := d.accept(c, now, d.work.Changes.Pairs)
 	if err == nil && e.Type == event.TypeTimerSet {
-		err = m.noteDue(e, now)
+		err = d.noteDue(e, now)
 	}
 	return o, err
 }
@@ -49,11 +49,11 @@ func (m *Machine) TimerBound() *group.TimerBound { return &m.timerBound }
 
 // noteDue lowers the TimerBound if a new timer is due before the log's time, so that the next scan for due timers finds
 // it. The log's time may be ahead of the wall clocks.
-func (m *Machine) noteDue(set *event.Event, now int64) error {
+func (d *decider) noteDue(set *event.Event, now int64) error {
 	var body event.TimerSet
 	err := json.Unmarshal(set.Data, &body)
 	if err == nil && body.Due < now {
-		m.timerBound.Lower(body.Due)
+		d.m.timerBound.Lower(body.Due)
 	}
 	return err
 }
@@ -89,11 +89,11 @@ func fires(c *event.Command) bool {
 // mayFire reports whether the timer of a scheduled append is due and its payload has not been erased since the leader
 // read it. A leader with a fast clock may propose the append early. Its conditions must not be evaluated then, because
 // their result can still change before the due time.
-func (m *Machine) mayFire(c *event.Command, now int64) (bool, error) {
+func (d *decider) mayFire(c *event.Command, now int64) (bool, error) {
 	position := c.Append.Settles[0].Position
-	if m.state.Erasures.Erased(position + 1) {
+	if d.state.Erasures.Erased(position + 1) {
 		return false, nil
 	}
-	due, _, err := group.TimerState(m.image.index, position)
+	due, _, err := group.TimerState(d.m.image.index, position)
 	return due > 0 && now >= due, err
 }

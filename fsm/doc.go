@@ -10,6 +10,9 @@
 // Raft's state machine goroutine calls Apply, ApplyBatch, Snapshot and Restore. Everything else may be called from any
 // goroutine. No outcome depends on a clock, a random number, goroutine scheduling or map iteration order.
 //
+// A Machine applies entries, takes snapshots, publishes state and opens views. Its decider evaluates commands on Raft's
+// goroutine, its Folds update projections in the background, and its Storage maintains the files.
+//
 // Code that only reads the log or proposes commands belongs in feature/, and reads through a read-only View.
 //
 // # Terms
@@ -31,7 +34,7 @@
 //	view*.go, id*.go              point-in-time reads and lookup by event ID
 //	fold*.go, takeover.go         folding projections, in the background or in Apply
 //	savepoint.go, snapshot*.go    local checkpoints and Raft snapshots
-//	image*.go, wipe.go            log and state files, and overwriting payloads in them
+//	image.go, storage*.go         log and state files; compressing, repairing and wiping them
 //	rebuild.go, state*.go         rebuilding the state from a log and verifying a stored state
 //	tree*.go                      the Merkle tree and its proofs
 //

@@ -110,15 +110,15 @@ func TestErase_WipedAndWholeDecideAlike(t *testing.T) {
 				other = OpenMachine(t, fs, small)
 				Outcomes(t, other, l.Logs)
 			}
-			through, since := other.Removable()
-			if _, durable := other.Durable(); since > 0 && durable >= since && other.Wiped() < through {
+			through, since := other.Storage().Removable()
+			if _, durable := other.Durable(); since > 0 && durable >= since && other.Storage().Wiped() < through {
 				wiped++
-				if err := other.Wipe(context.Background(), through, nil); err != nil {
+				if err := other.Storage().Wipe(context.Background(), through, nil); err != nil {
 					t.Fatalf("wipe: %v", err)
 				}
-				dropped, err := other.DropEnded(context.Background(), through)
+				dropped, err := other.Storage().DropEnded(context.Background(), through)
 				if err == nil && dropped {
-					err = other.NoteWiped(through, other.Replaced())
+					err = other.Storage().NoteWiped(through, other.Storage().Replaced())
 				}
 				if err != nil {
 					t.Fatalf("drop rows: %v", err)

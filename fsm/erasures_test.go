@@ -232,7 +232,7 @@ func TestUnneeded(t *testing.T) {
 	Outcomes(t, m, l.Logs)
 	expect := func(when string, erasure, settled uint64) {
 		t.Helper()
-		if last, got := m.Unneeded(); last.Position != erasure || got != settled {
+		if last, got := m.Storage().Unneeded(); last.Position != erasure || got != settled {
 			t.Fatalf("%s: erasure %d, settled at %d; want %d, %d", when, last.Position, got, erasure, settled)
 		}
 	}

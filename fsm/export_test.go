@@ -34,7 +34,7 @@ func (m *Machine) RawIndex() *index.Index { return m.image.index }
 func (m *Machine) RawLog() *eventlog.Log  { return m.image.log }
 func (m *Machine) Fail(err error) error   { return m.fail(err) }
 
-func (m *Machine) SetAncestors(all []event.Ancestor) { m.state.ancestors = all }
+func (m *Machine) SetAncestors(all []event.Ancestor) { m.decider.state.ancestors = all }
 
 func (m *Machine) FromBefore(c *projection.Catalog, e *event.Event, place int) *event.Outcome {
 	return m.fromBefore(c, e, place)
@@ -46,7 +46,7 @@ func (v *View) VersionSince(stream string, last uint64, time int64) (uint64, err
 
 // TreeRoot returns the root of the tree that Apply has built.
 func (m *Machine) TreeRoot() []byte {
-	root, err := m.state.tree.root()
+	root, err := m.decider.state.tree.root()
 	if err != nil {
 		panic(err)
 	}
@@ -55,34 +55,34 @@ func (m *Machine) TreeRoot() []byte {
 
 // LoadedCatalog returns the catalog that a start would read from the log.
 func (m *Machine) LoadedCatalog() (*projection.Catalog, error) {
-	st := state{position: m.state.position}
+	st := state{position: m.decider.state.position}
 	err := st.load(m.image.index, m.image.log)
 	return st.catalog, err
 }
 
 // AcceptUnseen adds the events of a command to the log without a decision.
 func (m *Machine) AcceptUnseen(entry *raft.Log, c *event.Command, now int64) error {
-	m.begin(entry, now)
-	if _, err := m.accept(c, now, nil); err != nil {
+	m.decider.begin(entry, now)
+	if _, err := m.decider.accept(c, now, nil); err != nil {
 		return err
 	}
-	defer m.published.advance(&m.state)
-	return m.end(entry, now)
+	defer m.published.advance(&m.decider.state)
+	return m.decider.end(entry, now)
 }
 
 // WrongStates has ways to make the state differ from the log, by how the message about it begins.
 var WrongStates = map[string]func(m *Machine){
-	"members":                 func(m *Machine) { m.state.removed = append(m.state.removed, "node-9") },
-	"size of the":             func(m *Machine) { m.state.size++ },
-	"time":                    func(m *Machine) { m.state.time++ },
-	"log id":                  func(m *Machine) { m.state.logID = strings.Replace(m.state.logID, "1", "2", 1) },
-	"segment size":            func(m *Machine) { m.state.segmentSize++ },
-	"index of the last entry": func(m *Machine) { m.state.index = 3 },
+	"members":                 func(m *Machine) { m.decider.state.removed = append(m.decider.state.removed, "node-9") },
+	"size of the":             func(m *Machine) { m.decider.state.size++ },
+	"time":                    func(m *Machine) { m.decider.state.time++ },
+	"log id":                  func(m *Machine) { m.decider.state.logID = strings.Replace(m.decider.state.logID, "1", "2", 1) },
+	"segment size":            func(m *Machine) { m.decider.state.segmentSize++ },
+	"index of the last entry": func(m *Machine) { m.decider.state.index = 3 },
 	"state machine records":   func(m *Machine) { m.image.index.Put(subtreeKey(3), []byte("root")) },
 	"Merkle tree": func(m *Machine) {
-		m.state.tree = newTree()
-		for range m.state.position {
-			if err := m.state.tree.add([32]byte{1}, func(_, _ []byte) {}); err != nil {
+		m.decider.state.tree = newTree()
+		for range m.decider.state.position {
+			if err := m.decider.state.tree.add([32]byte{1}, func(_, _ []byte) {}); err != nil {
 				panic(err)
 			}
 		}
@@ -100,41 +100,40 @@ func (m *Machine) SavepointDone() <-chan struct{} { return m.savepoint.current.d
 
 // StateToSave returns what a savepoint would store now.
 func (m *Machine) StateToSave() index.Savepoint {
-	return index.Savepoint{Index: m.state.index, Position: m.state.position, Extra: m.state.encode()}
+	return index.Savepoint{Index: m.decider.state.index, Position: m.decider.state.position, Extra: m.decider.state.encode()}
 }
 
 // The loop that folds projections.
 
-func (m *Machine) Folds() *folds { return m.folds }
-func (m *Machine) StartFolds()   { m.folds = startFolds(m) }
+func (m *Machine) StartFolds() { m.folds = startFolds(m) }
 
 func (m *Machine) TakeOver(c *projection.Catalog, g *projection.Generation) ([]index.Pair, error) {
-	return m.takeOver(c, g)
+	return m.decider.takeOver(c, g)
 }
 
-func (f *folds) Stop()                              { f.stop() }
-func (f *folds) Fold() (bool, time.Duration, error) { return f.fold() }
-func (f *folds) Sweep() error                       { return f.sweep() }
-func (f *folds) Begin(generation uint64) bool       { return f.begin(generation) }
-func (f *folds) End()                               { f.end() }
-func (f *folds) TakeOver(generation uint64)         { f.takeOver(generation) }
-func (f *folds) IsRead(generation uint64) bool      { return f.read(generation) }
-func (f *folds) Turns() int                         { return f.schedule.taken }
-func (f *folds) ResetTurns()                        { f.schedule.taken = 0 }
+func (f *Folds) Stop()                              { f.stop() }
+func (f *Folds) Fold() (bool, time.Duration, error) { return f.fold() }
+func (f *Folds) Sweep() error                       { return f.sweep() }
+func (f *Folds) Begin(generation uint64) bool       { return f.begin(generation) }
+func (f *Folds) End()                               { f.end() }
+func (f *Folds) TakeOver(generation uint64)         { f.takeOver(generation) }
+func (f *Folds) IsRead(generation uint64) bool      { return f.read(generation) }
+func (f *Folds) Turns() int                         { return f.schedule.taken }
+func (f *Folds) ResetTurns()                        { f.schedule.taken = 0 }
 
-func (f *folds) Reached(generation uint64) (uint64, <-chan struct{}) { return f.reached(generation) }
+func (f *Folds) Reached(generation uint64) (uint64, <-chan struct{}) { return f.reached(generation) }
 
 // ReportElsewhere notes progress in another image.
-func (f *folds) ReportElsewhere(position uint64, g *projection.Generation) {
+func (f *Folds) ReportElsewhere(position uint64, g *projection.Generation) {
 	f.report(&image{}, position, g)
 }
 
 // IsAwaited reports whether a reader waits for any generation.
-func (f *folds) IsAwaited() bool {
+func (f *Folds) IsAwaited() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.waits) > 0
 }
 
 // Notes returns how much the loop remembers about generations.
-func (f *folds) Notes() int { return len(f.gone) + len(f.taken) + len(f.progress) + len(f.readers) }
+func (f *Folds) Notes() int { return len(f.gone) + len(f.taken) + len(f.progress) + len(f.readers) }

@@ -18,7 +18,7 @@ const cacheBytes = 16 << 20
 
 // cached returns a row cache for g that is valid at position from. The cache is kept between batches only while g is
 // being built.
-func (f *folds) cached(of *image, g *projection.Generation, from uint64) *rowCache {
+func (f *Folds) cached(of *image, g *projection.Generation, from uint64) *rowCache {
 	c := f.caches[g.ID]
 	if c == nil || c.of != of || c.through != from { // missing or stale, for example because Apply has advanced g
 		c = &rowCache{Cache: fold.NewCache(of.index, from == 0), of: of}

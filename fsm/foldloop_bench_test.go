@@ -79,7 +79,7 @@ func BenchmarkFold_Idle(b *testing.B) {
 				Outcomes(b, m, []*raft.Log{l.Add(Appended(One("a-1", "T")))})
 				_, position := m.Applied()
 				for _, g := range m.Catalog().Generations() {
-					if err := m.WaitFolded(context.Background(), g, position); err != nil {
+					if err := m.Folds().WaitFolded(context.Background(), g, position); err != nil {
 						b.Fatal(err)
 					}
 				}

@@ -23,9 +23,9 @@ func (s FoldStatus) Progress() float64 {
 }
 
 // Folded returns how far the background goroutine has advanced a projection generation.
-func (m *Machine) Folded(generation uint64) FoldStatus {
-	head := m.published.get().position
-	position, _ := m.folds.reached(generation)
+func (f *Folds) Folded(generation uint64) FoldStatus {
+	head := f.m.published.get().position
+	position, _ := f.reached(generation)
 	return FoldStatus{Position: min(position, head), Head: head} // the generation may have advanced since head was read
 }
 
@@ -40,28 +40,28 @@ func InForce(c *projection.Catalog, g *projection.Generation) bool {
 
 // WaitFolded waits until g has processed the log up to position on this node. It returns ErrSuperseded if g is no
 // longer the live generation.
-func (m *Machine) WaitFolded(ctx context.Context, g *projection.Generation, position uint64) error {
+func (f *Folds) WaitFolded(ctx context.Context, g *projection.Generation, position uint64) error {
 	if !g.Guarding() {
 		// Before the position at which g went live, its rows may reflect only part of an append.
 		position = max(position, g.Live)
 	}
 	for waits := false; ; {
-		applied := m.Changed()
-		_, folded := m.folds.reached(g.ID)
-		reached := m.IsFolded(g, position)
+		applied := f.m.Changed()
+		_, folded := f.reached(g.ID)
+		reached := f.IsFolded(g, position)
 		// Check this last, so that success proves that g was still live when it reached the position.
-		if !InForce(m.Catalog(), g) {
+		if !InForce(f.m.Catalog(), g) {
 			return ErrSuperseded
 		}
 		if reached {
 			return nil
 		}
-		if err := m.Err(); err != nil {
+		if err := f.m.Err(); err != nil {
 			return err
 		}
 		if !waits {
 			waits = true
-			defer m.folds.await(g.ID)()
+			defer f.await(g.ID)()
 		}
 		select {
 		case <-applied:
@@ -73,26 +73,26 @@ func (m *Machine) WaitFolded(ctx context.Context, g *projection.Generation, posi
 }
 
 // IsFolded reports whether the live generation g has processed the log up to position.
-func (m *Machine) IsFolded(g *projection.Generation, position uint64) bool {
-	reached, _ := m.folds.reached(g.ID)
+func (f *Folds) IsFolded(g *projection.Generation, position uint64) bool {
+	reached, _ := f.reached(g.ID)
 	if g.Guarding() { // Apply updates generations with guards synchronously
-		_, reached = m.Applied()
+		_, reached = f.m.Applied()
 	}
 	return reached >= position
 }
 
 // FoldedIn returns a lower bound on the position that g has processed in v.State(), or 0 if none is known.
-func (m *Machine) FoldedIn(v *View, g *projection.Generation) uint64 {
-	position, _ := m.folds.foldedTo(v.image, g)
+func (f *Folds) FoldedIn(v *View, g *projection.Generation) uint64 {
+	position, _ := f.foldedTo(v.image, g)
 	return position
 }
 
 // Pin keeps the rows of a generation from being deleted, until Unpin. After Pin, the caller must check that the generation is still
 // in the catalog. Otherwise its rows may already be deleted.
-func (m *Machine) Pin(generation uint64) { m.folds.count(m.folds.readers, generation, 1) }
+func (f *Folds) Pin(generation uint64) { f.count(f.readers, generation, 1) }
 
 // Unpin undoes one call to Pin.
-func (m *Machine) Unpin(generation uint64) { m.folds.count(m.folds.readers, generation, -1) }
+func (f *Folds) Unpin(generation uint64) { f.count(f.readers, generation, -1) }
 
 // LargeRows returns the count of rows that are near their size limit, for each generation.
 func (m *Machine) LargeRows() *fold.LargeRows { return &m.largeRows }

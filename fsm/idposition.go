@@ -24,7 +24,7 @@ import (
 // are valid up to the last common position. Later positions hold different events in the two logs.
 
 // assignIDs sets the ids of an append's events that have none. Their positions must be set.
-func (m *Machine) assignIDs(events []event.Event, seed *[16]byte) error {
+func (d *decider) assignIDs(events []event.Event, seed *[16]byte) error {
 	var id uuid.UUID
 	for i := range events {
 		e := &events[i]
@@ -32,7 +32,7 @@ func (m *Machine) assignIDs(events []event.Event, seed *[16]byte) error {
 			continue
 		}
 		if id == uuid.Nil {
-			log, err := toLogID(m.state.logID)
+			log, err := toLogID(d.state.logID)
 			if err != nil {
 				return err
 			}

@@ -30,7 +30,7 @@ type image struct {
 	upper   upper      // cached upper levels of the Merkle tree
 
 	replacing sync.Mutex    // serializes segment replacement with NoteWiped's check and write
-	replaced  atomic.Uint64 // value of Machine.Replaced while this image is current
+	replaced  atomic.Uint64 // value of Storage.Replaced while this image is current
 
 	refs       atomic.Int64
 	superseded atomic.Bool // a snapshot replaced it; its directory is removed when it is closed
@@ -198,4 +198,15 @@ func (img *image) wait() error {
 
 func (img *image) close() error {
 	return errors.Join(img.log.Close(), img.index.Close())
+}
+
+// acquireImage returns the current image. The caller must release it. The error is ErrClosed if the machine
+// was closed.
+func (m *Machine) acquireImage() (*image, error) {
+	m.imageMu.RLock()
+	defer m.imageMu.RUnlock()
+	if !m.image.tryAcquire() {
+		return nil, ErrClosed
+	}
+	return m.image, nil
 }

@@ -9,10 +9,10 @@ import (
 
 func TestLineage_PlaceIn(t *testing.T) {
 	const logID = "0190a5b6-7c00-7000-8000-000000000001"
-	m := &Machine{state: state{logID: logID}}
+	m := &Machine{decider: decider{state: state{logID: logID}}}
 	id := func(position uint64) string {
 		events := []event.Event{{Position: position, Time: 1_800_000_000_123_456_789}}
-		if err := m.assignIDs(events, &[16]byte{1}); err != nil {
+		if err := m.decider.assignIDs(events, &[16]byte{1}); err != nil {
 			t.Fatal(err)
 		}
 		return events[0].ID

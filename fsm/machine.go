@@ -93,16 +93,14 @@ type Machine struct {
 	imageMu sync.RWMutex
 	image   *image
 
-	state   state       // owned by the Apply goroutine
-	frame   entryFrame  // owned by the Apply goroutine
-	guarded fold.Append // owned by the Apply goroutine
-	work    group.Rules // owned by the Apply goroutine
+	decider decider // owned by the Apply goroutine
+	storage Storage
 
 	published  published
 	streams    *streamcache.Cache
 	rowSums    rowSums
 	savepoint  *savepointer
-	folds      *folds
+	folds      *Folds
 	largeRows  fold.LargeRows // rows near the size limit, for metrics
 	idle       idleGroups
 	timerBound group.TimerBound
@@ -123,12 +121,13 @@ type Machine struct {
 func Open(o Options) (*Machine, error) {
 	o.setDefaults()
 	m := &Machine{opts: o, logger: o.Logger, streams: streamcache.New(int(o.StreamCacheBytes))}
+	m.decider.m, m.storage.m = m, m
 	m.published.init()
 	img, st, saved, err := m.openImage()
 	if err != nil {
 		return nil, err
 	}
-	m.image, m.state, m.tailIndex, m.loaded = img, st, img.log.TailIndex(), img.index.Loaded()
+	m.image, m.decider.state, m.tailIndex, m.loaded = img, st, img.log.TailIndex(), img.index.Loaded()
 	m.durable.Store(&saved)
 	m.published.setMembers(st.membership)
 	m.published.advance(&st)
@@ -142,6 +141,12 @@ func Open(o Options) (*Machine, error) {
 	m.folds = startFolds(m)
 	return m, nil
 }
+
+// Storage returns the component that maintains the machine's files.
+func (m *Machine) Storage() *Storage { return &m.storage }
+
+// Folds returns the component that updates projections in the background.
+func (m *Machine) Folds() *Folds { return m.folds }
 
 // Loaded reports whether the machine has loaded everything that it needs to apply appends at full speed.
 func (m *Machine) Loaded() bool {

@@ -79,7 +79,7 @@ type ProjectionCost struct {
 // ProjectionCosts returns the costs of all projections.
 func (m *Machine) ProjectionCosts() []ProjectionCost {
 	names := m.Catalog().Names()
-	folding, guards := m.stats.folding.Read(names), m.guarded.Spent.Read(names)
+	folding, guards := m.stats.folding.Read(names), m.decider.guarded.Spent.Read(names)
 	costs := make([]ProjectionCost, len(names))
 	for i, name := range names {
 		costs[i] = ProjectionCost{Name: name, Folding: folding[name], Guards: guards[name]}

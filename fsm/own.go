@@ -16,7 +16,7 @@ type systemType struct {
 	tooOld tooOld // how a cluster below that version rejects the event
 
 	// decide accepts or rejects a command with such an event. It is nil for types that only offline tools write.
-	decide func(m *Machine, c *event.Command, now int64) (event.Outcome, error)
+	decide func(d *decider, c *event.Command, now int64) (event.Outcome, error)
 	// apply applies an accepted event to the in-memory state, in both Apply and Fold. It is nil if there is nothing to
 	// update.
 	apply func(s *state, e *event.Event) error
@@ -49,57 +49,57 @@ var (
 // systemTypes lists all system event types, keyed by stream and type. The streams of all consumer groups share the
 // entries for event.StreamGroupPrefix.
 var systemTypes = map[[2]string]systemType{
-	{event.StreamLog, event.TypeLogCreated}:     {leader, false, 0, tooOld{}, (*Machine).decideBirth, (*state).create},
+	{event.StreamLog, event.TypeLogCreated}:     {leader, false, 0, tooOld{}, (*decider).decideBirth, (*state).create},
 	{event.StreamLog, event.TypeLogRestored}:    {leader, false, 0, tooOld{}, nil, (*state).restore},
-	{event.StreamLog, event.TypeClusterVersion}: {leader, false, 0, tooOld{}, (*Machine).decideVersion, (*state).setVersion},
-	{event.StreamLog, event.TypeBackupMade}:     {caller, false, event.ClusterVersionBackupMade, tooOld{what: "recording backups needs"}, (*Machine).decideBackup, nil},
-	{event.StreamLog, event.TypeWorkResumed}:    {caller, false, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideGroups, (*state).withGroups},
+	{event.StreamLog, event.TypeClusterVersion}: {leader, false, 0, tooOld{}, (*decider).decideVersion, (*state).setVersion},
+	{event.StreamLog, event.TypeBackupMade}:     {caller, false, event.ClusterVersionBackupMade, tooOld{what: "recording backups needs"}, (*decider).decideBackup, nil},
+	{event.StreamLog, event.TypeWorkResumed}:    {caller, false, event.ClusterVersionGroups, tooOldForWork, (*decider).decideGroups, (*state).withGroups},
 
-	{event.StreamMembers, event.TypeMemberRemoved}: {leader, false, 0, tooOld{}, (*Machine).decideRemoval, (*state).remove},
-	{event.StreamMembers, event.TypeClusterSize}:   {leader, false, event.ClusterVersionSize, tooOld{what: "setting the size of a cluster needs"}, (*Machine).decideSize, (*state).setSize},
+	{event.StreamMembers, event.TypeMemberRemoved}: {leader, false, 0, tooOld{}, (*decider).decideRemoval, (*state).remove},
+	{event.StreamMembers, event.TypeClusterSize}:   {leader, false, event.ClusterVersionSize, tooOld{what: "setting the size of a cluster needs"}, (*decider).decideSize, (*state).setSize},
 
-	{event.StreamProjections, event.TypeProjectionDefined}: {caller, true, event.ClusterVersionProjections, tooOldForProjections, (*Machine).decideCatalog, (*state).withCatalog},
-	{event.StreamProjections, event.TypeProjectionLive}:    {node, false, event.ClusterVersionProjections, tooOldForProjections, (*Machine).decideCatalog, (*state).withCatalog},
-	{event.StreamProjections, event.TypeProjectionDeleted}: {caller, false, event.ClusterVersionProjections, tooOldForProjections, (*Machine).decideCatalog, (*state).withCatalog},
-	{event.StreamTypes, event.TypeSchemaRegistered}:        {caller, true, event.ClusterVersionProjections, tooOldForProjections, (*Machine).decideCatalog, (*state).withCatalog},
-	{event.StreamTypes, event.TypeSchemaLive}:              {node, false, event.ClusterVersionProjections, tooOldForProjections, (*Machine).decideCatalog, (*state).withCatalog},
+	{event.StreamProjections, event.TypeProjectionDefined}: {caller, true, event.ClusterVersionProjections, tooOldForProjections, (*decider).decideCatalog, (*state).withCatalog},
+	{event.StreamProjections, event.TypeProjectionLive}:    {node, false, event.ClusterVersionProjections, tooOldForProjections, (*decider).decideCatalog, (*state).withCatalog},
+	{event.StreamProjections, event.TypeProjectionDeleted}: {caller, false, event.ClusterVersionProjections, tooOldForProjections, (*decider).decideCatalog, (*state).withCatalog},
+	{event.StreamTypes, event.TypeSchemaRegistered}:        {caller, true, event.ClusterVersionProjections, tooOldForProjections, (*decider).decideCatalog, (*state).withCatalog},
+	{event.StreamTypes, event.TypeSchemaLive}:              {node, false, event.ClusterVersionProjections, tooOldForProjections, (*decider).decideCatalog, (*state).withCatalog},
 
-	{event.StreamAccess, event.TypeAuthRequired}: {node, false, event.ClusterVersionAccess, tooOldForTokens, (*Machine).decideAccess, (*state).withAccess},
-	{event.StreamAccess, event.TypeTokenCreated}: {caller, false, event.ClusterVersionAccess, tooOldForTokens, (*Machine).decideAccess, (*state).withAccess},
-	{event.StreamAccess, event.TypeTokenRevoked}: {caller, false, event.ClusterVersionAccess, tooOldForTokens, (*Machine).decideAccess, (*state).withAccess},
-	{event.StreamAccess, event.TypeTokenLimited}: {caller, false, event.ClusterVersionTeams, tooOld{what: "limits of tokens need"}, (*Machine).decideAccess, (*state).withAccess},
+	{event.StreamAccess, event.TypeAuthRequired}: {node, false, event.ClusterVersionAccess, tooOldForTokens, (*decider).decideAccess, (*state).withAccess},
+	{event.StreamAccess, event.TypeTokenCreated}: {caller, false, event.ClusterVersionAccess, tooOldForTokens, (*decider).decideAccess, (*state).withAccess},
+	{event.StreamAccess, event.TypeTokenRevoked}: {caller, false, event.ClusterVersionAccess, tooOldForTokens, (*decider).decideAccess, (*state).withAccess},
+	{event.StreamAccess, event.TypeTokenLimited}: {caller, false, event.ClusterVersionTeams, tooOld{what: "limits of tokens need"}, (*decider).decideAccess, (*state).withAccess},
 
-	{event.StreamAccess, event.TypeProviderSet}:     {caller, false, event.ClusterVersionSignIn, tooOldToSignIn, (*Machine).decideAccess, (*state).withAccess},
-	{event.StreamAccess, event.TypeProviderRead}:    {node, false, event.ClusterVersionSignIn, tooOldToSignIn, (*Machine).decideAccess, (*state).withAccess},
-	{event.StreamAccess, event.TypeProviderRemoved}: {caller, false, event.ClusterVersionSignIn, tooOldToSignIn, (*Machine).decideAccess, (*state).withAccess},
-	{event.StreamAccess, event.TypeUserAdded}:       {node, false, event.ClusterVersionSignIn, tooOldToSignIn, (*Machine).decideAccess, (*state).withAccess},
-	{event.StreamAccess, event.TypeRolesGranted}:    {node, false, event.ClusterVersionSignIn, tooOldToSignIn, (*Machine).decideAccess, (*state).withAccess},
+	{event.StreamAccess, event.TypeProviderSet}:     {caller, false, event.ClusterVersionSignIn, tooOldToSignIn, (*decider).decideAccess, (*state).withAccess},
+	{event.StreamAccess, event.TypeProviderRead}:    {node, false, event.ClusterVersionSignIn, tooOldToSignIn, (*decider).decideAccess, (*state).withAccess},
+	{event.StreamAccess, event.TypeProviderRemoved}: {caller, false, event.ClusterVersionSignIn, tooOldToSignIn, (*decider).decideAccess, (*state).withAccess},
+	{event.StreamAccess, event.TypeUserAdded}:       {node, false, event.ClusterVersionSignIn, tooOldToSignIn, (*decider).decideAccess, (*state).withAccess},
+	{event.StreamAccess, event.TypeRolesGranted}:    {node, false, event.ClusterVersionSignIn, tooOldToSignIn, (*decider).decideAccess, (*state).withAccess},
 
-	{event.StreamErasures, event.TypePayloadsErased}:   {node, false, event.ClusterVersionErasure, tooOldToErase, (*Machine).decideErasure, (*state).withErasure},
-	{event.StreamErasures, event.TypeErasuresReleased}: {leader, false, event.ClusterVersionErasure, tooOldToErase, (*Machine).decideErasure, (*state).withErasure},
+	{event.StreamErasures, event.TypePayloadsErased}:   {node, false, event.ClusterVersionErasure, tooOldToErase, (*decider).decideErasure, (*state).withErasure},
+	{event.StreamErasures, event.TypeErasuresReleased}: {leader, false, event.ClusterVersionErasure, tooOldToErase, (*decider).decideErasure, (*state).withErasure},
 
-	{event.StreamDeletions, event.TypeStreamsDeleted}:    {node, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideDeletion, (*state).withDeletion},
-	{event.StreamDeletions, event.TypeDeletionsReleased}: {leader, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideRelease, nil}, // applied by applyFrom, because it reads the log
-	{event.StreamDeletions, event.TypeExpirySet}:         {caller, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideExpiry, (*state).withExpiry},
-	{event.StreamDeletions, event.TypeExpiryEnded}:       {caller, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideExpiry, (*state).withExpiry},
-	{event.StreamDeletions, event.TypeExpiryPassed}:      {node, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideExpiry, (*state).withExpiry},
-	{event.StreamDeletions, event.TypeExpiryClock}:       {node, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideExpiry, (*state).withExpiry},
-	{event.StreamExtracts, event.TypeEventsExtracted}:    {leader, false, event.ClusterVersionDeletions, tooOldToDelete, (*Machine).decideExtracts, nil}, // stored in the index: see fold.ExtractPairs
+	{event.StreamDeletions, event.TypeStreamsDeleted}:    {node, false, event.ClusterVersionDeletions, tooOldToDelete, (*decider).decideDeletion, (*state).withDeletion},
+	{event.StreamDeletions, event.TypeDeletionsReleased}: {leader, false, event.ClusterVersionDeletions, tooOldToDelete, (*decider).decideRelease, nil}, // applied by applyFrom, because it reads the log
+	{event.StreamDeletions, event.TypeExpirySet}:         {caller, false, event.ClusterVersionDeletions, tooOldToDelete, (*decider).decideExpiry, (*state).withExpiry},
+	{event.StreamDeletions, event.TypeExpiryEnded}:       {caller, false, event.ClusterVersionDeletions, tooOldToDelete, (*decider).decideExpiry, (*state).withExpiry},
+	{event.StreamDeletions, event.TypeExpiryPassed}:      {node, false, event.ClusterVersionDeletions, tooOldToDelete, (*decider).decideExpiry, (*state).withExpiry},
+	{event.StreamDeletions, event.TypeExpiryClock}:       {node, false, event.ClusterVersionDeletions, tooOldToDelete, (*decider).decideExpiry, (*state).withExpiry},
+	{event.StreamExtracts, event.TypeEventsExtracted}:    {leader, false, event.ClusterVersionDeletions, tooOldToDelete, (*decider).decideExtracts, nil}, // stored in the index: see fold.ExtractPairs
 
-	{event.StreamGroups, event.TypeGroupDefined}: {caller, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideGroups, (*state).withGroups},
-	{event.StreamGroups, event.TypeGroupPaused}:  {caller, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideGroups, (*state).withGroups},
-	{event.StreamGroups, event.TypeGroupMoved}:   {caller, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideGroups, (*state).withGroups},
-	{event.StreamGroups, event.TypeGroupDeleted}: {caller, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideGroups, (*state).withGroups},
-	{event.StreamGroups, event.TypeTimersUsed}:   {node, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideGroups, (*state).withGroups},
+	{event.StreamGroups, event.TypeGroupDefined}: {caller, true, event.ClusterVersionGroups, tooOldForWork, (*decider).decideGroups, (*state).withGroups},
+	{event.StreamGroups, event.TypeGroupPaused}:  {caller, true, event.ClusterVersionGroups, tooOldForWork, (*decider).decideGroups, (*state).withGroups},
+	{event.StreamGroups, event.TypeGroupMoved}:   {caller, true, event.ClusterVersionGroups, tooOldForWork, (*decider).decideGroups, (*state).withGroups},
+	{event.StreamGroups, event.TypeGroupDeleted}: {caller, true, event.ClusterVersionGroups, tooOldForWork, (*decider).decideGroups, (*state).withGroups},
+	{event.StreamGroups, event.TypeTimersUsed}:   {node, true, event.ClusterVersionGroups, tooOldForWork, (*decider).decideGroups, (*state).withGroups},
 
 	// These types have no apply function, because workOf stores leases and timers in the index.
-	{event.StreamGroupPrefix, event.TypeLeased}:  {node, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideWork, nil},
-	{event.StreamGroupPrefix, event.TypeSettled}: {node, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideWork, nil},
-	{event.StreamGroupPrefix, event.TypeFailed}:  {node, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideWork, nil},
-	{event.StreamTimers, event.TypeTimerSet}:     {node, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideTimer, nil},
-	{event.StreamTimers, event.TypeTimerAppend}:  {node, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideTimer, nil},
-	{event.StreamTimers, event.TypeTimerEnded}:   {node, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideTimer, nil},
-	{event.StreamTimers, event.TypeFailed}:       {node, true, event.ClusterVersionGroups, tooOldForWork, (*Machine).decideTimer, nil},
+	{event.StreamGroupPrefix, event.TypeLeased}:  {node, true, event.ClusterVersionGroups, tooOldForWork, (*decider).decideWork, nil},
+	{event.StreamGroupPrefix, event.TypeSettled}: {node, true, event.ClusterVersionGroups, tooOldForWork, (*decider).decideWork, nil},
+	{event.StreamGroupPrefix, event.TypeFailed}:  {node, true, event.ClusterVersionGroups, tooOldForWork, (*decider).decideWork, nil},
+	{event.StreamTimers, event.TypeTimerSet}:     {node, true, event.ClusterVersionGroups, tooOldForWork, (*decider).decideTimer, nil},
+	{event.StreamTimers, event.TypeTimerAppend}:  {node, true, event.ClusterVersionGroups, tooOldForWork, (*decider).decideTimer, nil},
+	{event.StreamTimers, event.TypeTimerEnded}:   {node, true, event.ClusterVersionGroups, tooOldForWork, (*decider).decideTimer, nil},
+	{event.StreamTimers, event.TypeFailed}:       {node, true, event.ClusterVersionGroups, tooOldForWork, (*decider).decideTimer, nil},
 }
 
 // systemTypeOf returns the systemTypes entry for e, or an error if its type is unknown.
@@ -151,24 +151,24 @@ func TooOldToDelete(version uint32) string {
 
 // decideSystem validates an append to a system stream and applies its event to the state. An event that changes nothing
 // is reported as a duplicate, because successive leaders may propose the same event.
-func (m *Machine) decideSystem(c *event.Command, now int64) (event.Outcome, error) {
+func (d *decider) decideSystem(c *event.Command, now int64) (event.Outcome, error) {
 	events := c.Append.Events
 	if len(events) == 0 || len(events) > 1 && !event.IsWork(events[0].Stream) {
 		return event.Outcome{}, fmt.Errorf("a system command of %d events: %w", len(events), event.ErrMalformed)
 	}
 	o, err := systemTypeOf(&events[0])
 	switch {
-	case m.state.logID == "" && events[0].Type != event.TypeLogCreated:
+	case d.state.logID == "" && events[0].Type != event.TypeLogCreated:
 		return notNow(notBorn), nil
 	case err != nil:
 		return event.Outcome{}, err
 	case o.decide == nil:
 		return event.Outcome{}, unknownEvent(&events[0])
 	}
-	if m.state.version < o.since {
-		return o.early(m.state.version), nil
+	if d.state.version < o.since {
+		return o.early(d.state.version), nil
 	}
-	return o.decide(m, c, now)
+	return o.decide(d, c, now)
 }
 
 // apply applies an accepted system event to the in-memory state and ignores all other events. Apply and Fold share its

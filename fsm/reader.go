@@ -39,7 +39,7 @@ type Reader interface {
 
 	// Progress and caches that are local to this node.
 	StreamCache() *streamcache.Cache
-	Folded(generation uint64) FoldStatus
+	Folds() *Folds
 	ProjectionCosts() []ProjectionCost
 	Idle(g *group.Group) Idle
 	NoteIdle(note func(*Idle), some ...*group.Group)

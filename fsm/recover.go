@@ -18,8 +18,8 @@ func (m *Machine) Recover(l *raft.Log, now int64, r event.LogRestored) error {
 	if err := m.Err(); err != nil {
 		return err
 	}
-	if l.Index <= m.state.index {
-		return fmt.Errorf("recover the log at index %d: index %d is applied", l.Index, m.state.index)
+	if l.Index <= m.decider.state.index {
+		return fmt.Errorf("recover the log at index %d: index %d is applied", l.Index, m.decider.state.index)
 	}
 	id, err := toLogID(r.LogID)
 	if err != nil {
@@ -29,23 +29,23 @@ func (m *Machine) Recover(l *raft.Log, now int64, r event.LogRestored) error {
 	if err != nil {
 		return err
 	}
-	if err := m.recover(l, max(now, m.state.time), id, &c); err != nil {
+	if err := m.decider.recover(l, max(now, m.decider.state.time), id, &c); err != nil {
 		return m.fail(fmt.Errorf("recover the log at index %d: %w", l.Index, err))
 	}
-	m.published.advance(&m.state)
+	m.published.advance(&m.decider.state)
 	return nil
 }
 
-func (m *Machine) recover(l *raft.Log, now int64, id eventlog.LogID, c *event.Command) error {
-	if err := m.image.log.Succeed(id); err != nil {
+func (d *decider) recover(l *raft.Log, now int64, id eventlog.LogID, c *event.Command) error {
+	if err := d.m.image.log.Succeed(id); err != nil {
 		return err
 	}
-	m.begin(l, now)
-	if err := m.state.apply(&c.Append.Events[0]); err != nil {
+	d.begin(l, now)
+	if err := d.state.apply(&c.Append.Events[0]); err != nil {
 		return err
 	}
-	if _, err := m.accept(c, now, nil); err != nil {
+	if _, err := d.accept(c, now, nil); err != nil {
 		return err
 	}
-	return m.end(l, now)
+	return d.end(l, now)
 }

@@ -100,14 +100,14 @@ func (s ids) earlier(first uint64, size int) ([]event.Event, error) {
 
 // stored returns an accepted event, also from the entry that is being applied. The error is
 // eventlog.ErrNotFound if there is none.
-func (m *Machine) stored(position uint64) (event.Event, error) {
-	if position >= m.next() {
+func (d *decider) stored(position uint64) (event.Event, error) {
+	if position >= d.next() {
 		return event.Event{}, eventlog.ErrNotFound
 	}
-	if position > m.state.position {
-		return m.frame.events[position-m.state.position-1], nil
+	if position > d.state.position {
+		return d.frame.events[position-d.state.position-1], nil
 	}
-	return m.image.log.Read(position)
+	return d.m.image.log.Read(position)
 }
 
 // repeats reports whether sent is a retry of stored. If the client supplied no ID, only the content is compared,

@@ -29,20 +29,20 @@ func (m *Machine) SystemVersions() SystemVersions { return m.published.get().sys
 func (m *Machine) StreamCache() *streamcache.Cache { return m.streams }
 
 // noteAccepted records an accepted event before readers can see it.
-func (m *Machine) noteAccepted(e *event.Event) {
+func (d *decider) noteAccepted(e *event.Event) {
 	if !event.IsSystem(e.Stream) {
-		m.streams.Appended(e.Stream, e.Position)
+		d.m.streams.Appended(e.Stream, e.Position)
 		return
 	}
-	m.state.systemVersions.note(e)
-	if m.state.catalog.Changed() == e.Position { // no later read uses the entries of the previous schemas
-		m.streams.Clear(e.Position)
+	d.state.systemVersions.note(e)
+	if d.state.catalog.Changed() == e.Position { // no later read uses the entries of the previous schemas
+		d.m.streams.Clear(e.Position)
 	}
 }
 
 // evictErased removes what an erasure erases from the stream cache. It must be called before the erasure is applied to
 // the state, which forgets the names of erased tokens.
-func (m *Machine) evictErased(e *event.Event) error {
+func (d *decider) evictErased(e *event.Event) error {
 	if !event.IsErasure(e) {
 		return nil
 	}
@@ -50,10 +50,10 @@ func (m *Machine) evictErased(e *event.Event) error {
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(body.Positions, m.state.access.IsNamed) { // the name may appear in any stream
-		m.streams.Clear(e.Position)
+	if slices.ContainsFunc(body.Positions, d.state.access.IsNamed) { // the name may appear in any stream
+		d.m.streams.Clear(e.Position)
 	} else {
-		m.streams.Erased(body.Positions, e.Position)
+		d.m.streams.Erased(body.Positions, e.Position)
 	}
 	return nil
 }

@@ -113,7 +113,7 @@ func (s *savepointer) consider() error {
 
 // freeze begins a savepoint of everything that is applied. No other savepoint may be in progress.
 func (s *savepointer) freeze(wantManifest bool) *frozen {
-	st := &s.m.state
+	st := &s.m.decider.state
 	f := &frozen{
 		image: s.m.image, version: st.version, logID: st.logID, wantManifest: wantManifest, done: make(chan struct{}),
 		savepoint: index.Savepoint{Index: st.index, Position: st.position, Extra: st.encode()},
@@ -134,7 +134,7 @@ func (s *savepointer) last() error {
 			return s.current.err
 		}
 	}
-	if s.m.durable.Load().Index == s.m.state.index {
+	if s.m.durable.Load().Index == s.m.decider.state.index {
 		return nil
 	}
 	f := s.freeze(false)

@@ -191,28 +191,28 @@ func violated(place int, typ string, number uint32, errors []event.ViolationErro
 
 // stale reports whether an append was validated against outdated schemas, or shares a stream with an earlier stale
 // append in the same entry. Only Apply may call it.
-func (m *Machine) stale(a *event.Append) bool {
-	types := m.state.catalog.Types()
+func (d *decider) stale(a *event.Append) bool {
+	types := d.state.catalog.Types()
 	if outdated := a.Schemas != 0 && a.Schemas != types.Count(); !outdated && !slices.ContainsFunc(a.Events, func(e event.Event) bool {
-		_, behind := m.frame.stale[e.Stream]
+		_, behind := d.frame.stale[e.Stream]
 		return behind || e.Schema == 0 && types.Newest(e.Type) > 0
 	}) {
 		return false
 	}
-	if m.frame.stale == nil {
-		m.frame.stale = make(map[string]struct{})
+	if d.frame.stale == nil {
+		d.frame.stale = make(map[string]struct{})
 	}
 	for i := range a.Events {
-		m.frame.stale[a.Events[i].Stream] = struct{}{}
+		d.frame.stale[a.Events[i].Stream] = struct{}{}
 	}
 	return true
 }
 
 // tooEarly returns a rejection reason if an event uses a type name that a pending schema introduces by renaming a type.
 // Otherwise it returns "".
-func (m *Machine) tooEarly(a *event.Append) string {
+func (d *decider) tooEarly(a *event.Append) string {
 	for i := range a.Events {
-		if p := m.state.catalog.Awaits(a.Events[i].Type); p != nil {
+		if p := d.state.catalog.Awaits(a.Events[i].Type); p != nil {
 			return fmt.Sprintf("schema %d of type %q, which gives it the name %q, is not active yet", p.Number, p.Type, a.Events[i].Type)
 		}
 	}

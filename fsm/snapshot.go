@@ -118,10 +118,10 @@ func (m *Machine) Restore(source io.ReadCloser) error {
 // the cluster has lost an acknowledged event. It returns nil if this node cannot read its own copy of the event,
 // because the snapshot then replaces corrupt data.
 func (m *Machine) checkNothingLost(manifest *snapshot.Manifest) error {
-	if m.state.position == 0 {
+	if m.decider.state.position == 0 {
 		return nil
 	}
-	own, err := m.image.log.Read(m.state.position)
+	own, err := m.image.log.Read(m.decider.state.position)
 	if err != nil {
 		return nil //nolint:nilerror // the snapshot replaces the unreadable event
 	}
@@ -129,10 +129,10 @@ func (m *Machine) checkNothingLost(manifest *snapshot.Manifest) error {
 	if err != nil {
 		return err
 	}
-	theirs, err := staged.Read(m.state.position)
+	theirs, err := staged.Read(m.decider.state.position)
 	if err = errors.Join(err, staged.Close()); err != nil || theirs.ID != own.ID || theirs.Stream != own.Stream {
 		return errors.Join(fmt.Errorf("the cluster continues without the event at position %d, which this node has applied: the disks of a majority were rolled back or lost. "+
-			"Keep this data directory, because it has that event ('cairn export --data' reads it), and start this node with an empty one", m.state.position), err)
+			"Keep this data directory, because it has that event ('cairn export --data' reads it), and start this node with an empty one", m.decider.state.position), err)
 	}
 	return nil
 }
@@ -162,18 +162,18 @@ func (m *Machine) install(manifest *snapshot.Manifest) error {
 	if err := img.log.Cut(); err != nil {
 		return errors.Join(err, img.close())
 	}
-	if st.index < m.state.index || m.state.logID != "" && st.logID != m.state.logID {
+	if st.index < m.decider.state.index || m.decider.state.logID != "" && st.logID != m.decider.state.logID {
 		return errors.Join(fmt.Errorf("the snapshot belongs to log %s as of index %d, but this node has log %s as of index %d",
-			st.logID, st.index, m.state.logID, m.state.index), img.close())
+			st.logID, st.index, m.decider.state.logID, m.decider.state.index), img.close())
 	}
-	born := m.state.logID == "" && st.logID != ""
+	born := m.decider.state.logID == "" && st.logID != ""
 	old := m.image
-	m.noteReplaced(img)
+	m.storage.noteReplaced(img)
 	m.streams.Clear(st.position)
 	m.imageMu.Lock()
 	m.image = img
 	m.imageMu.Unlock()
-	m.state = st
+	m.decider.state = st
 	m.durable.Store(&saved)
 	m.published.setMembers(st.membership)
 	if born {

@@ -16,21 +16,21 @@ const maxTakeOver = 10_000
 // takeOverAll calls takeOver for the generations with guards that one event makes live, and returns the row changes to
 // store with that event. If any of them is blocked (see fold.IsBlocked), it returns a rejection and hands all of them
 // back to the background goroutine.
-func (m *Machine) takeOverAll(c *projection.Catalog, all []*projection.Generation) (pairs []index.Pair, refusal string, err error) {
+func (d *decider) takeOverAll(c *projection.Catalog, all []*projection.Generation) (pairs []index.Pair, refusal string, err error) {
 	for _, g := range all {
-		more, err := m.takeOver(c, g)
+		more, err := d.takeOver(c, g)
 		if err != nil {
 			return nil, "", fmt.Errorf("take over projection %s: %w", g.Name, err)
 		}
 		pairs = append(pairs, more...)
 	}
-	g, err := m.firstBlocked(all, pairs)
+	g, err := d.firstBlocked(all, pairs)
 	if g == nil || err != nil {
 		return pairs, "", err
 	}
 	for _, one := range all {
-		m.folds.report(m.image, m.state.position, one)
-		m.folds.giveBack(one.ID)
+		d.m.folds.report(d.m.image, d.state.position, one)
+		d.m.folds.giveBack(one.ID)
 	}
 	refusal = fmt.Sprintf("projection %s has an event that may belong to any row, so its guards would refuse every append", g.Name)
 	return nil, refusal, nil
@@ -41,19 +41,19 @@ func (m *Machine) takeOverAll(c *projection.Catalog, all []*projection.Generatio
 //
 // Row changes from earlier entries are written directly to the store, as during a build. Changes from the current entry
 // are returned, and must go into the index's in-memory overlay.
-func (m *Machine) takeOver(c *projection.Catalog, g *projection.Generation) ([]index.Pair, error) {
-	m.folds.takeOver(g.ID)
+func (d *decider) takeOver(c *projection.Catalog, g *projection.Generation) ([]index.Pair, error) {
+	d.m.folds.takeOver(g.ID)
 	s := fold.Batch{
-		Catalog: c, Generation: g, Store: m.image.index, Large: &m.largeRows, Log: m.image.log, Extracts: m.image.index,
-		Removals: m.state.Removals, Stop: m.ended,
+		Catalog: c, Generation: g, Store: d.m.image.index, Large: &d.m.largeRows, Log: d.m.image.log, Extracts: d.m.image.index,
+		Removals: d.state.Removals, Stop: d.m.ended,
 		Missing: func(position uint64) error { return errMissingPayload(position, g) },
 	}
-	if err := s.FoldUpTo(m.image.log, m.state.position, m.takeOverProgress(g)); err != nil {
+	if err := s.FoldUpTo(d.m.image.log, d.state.position, d.takeOverProgress(g)); err != nil {
 		return nil, err
 	}
-	rows := fold.NewAppend(c, m.image.index)
-	for i := range m.frame.events {
-		e := &m.frame.events[i]
+	rows := fold.NewAppend(c, d.m.image.index)
+	for i := range d.frame.events {
+		e := &d.frame.events[i]
 		if event.IsDeletion(e) {
 			body, err := event.DecodeDeletion(e)
 			if err == nil {
@@ -69,7 +69,7 @@ func (m *Machine) takeOver(c *projection.Catalog, g *projection.Generation) ([]i
 			}
 		}
 	}
-	return fold.BoundUnkeyed(g, rows.Changes.Pairs, m.image.index)
+	return fold.BoundUnkeyed(g, rows.Changes.Pairs, d.m.image.index)
 }
 
 // takeOverLog is the number of positions after which a node that is far behind logs its progress in
@@ -78,15 +78,15 @@ const takeOverLog = 1_000_000
 
 // takeOverProgress returns the function that Batch.FoldUpTo calls before each batch. Apply waits meanwhile, and a node that is
 // behind may have to fold its whole log. So the function logs the progress.
-func (m *Machine) takeOverProgress(g *projection.Generation) func(position uint64) {
-	through, next := m.state.position, uint64(0)
+func (d *decider) takeOverProgress(g *projection.Generation) func(position uint64) {
+	through, next := d.state.position, uint64(0)
 	return func(position uint64) {
 		if through-position > maxTakeOver && position >= next {
 			next = position + takeOverLog
-			m.logger.Info("folding a projection that goes live, before anything more is applied",
+			d.m.logger.Info("folding a projection that goes live, before anything more is applied",
 				"projection", g.Name, "generation", g.ID, "position", position, "through", through)
 		}
-		m.folds.report(m.image, position, g)
+		d.m.folds.report(d.m.image, position, g)
 	}
 }
 
@@ -100,13 +100,13 @@ func errMissingPayload(position uint64, g *projection.Generation) error {
 
 // firstBlocked returns the first generation that must not go live (see fold.IsBlocked), or nil. pairs holds the row
 // changes from takeOver that are not stored yet.
-func (m *Machine) firstBlocked(all []*projection.Generation, pairs []index.Pair) (*projection.Generation, error) {
-	if m.state.version < event.ClusterVersionBlocked {
+func (d *decider) firstBlocked(all []*projection.Generation, pairs []index.Pair) (*projection.Generation, error) {
+	if d.state.version < event.ClusterVersionBlocked {
 		return nil, nil
 	}
-	rows := fold.Overlay{Source: m.image.index, Pairs: pairs}
+	rows := fold.Overlay{Source: d.m.image.index, Pairs: pairs}
 	for _, g := range all {
-		live, _ := m.state.catalog.Find(g.Name)
+		live, _ := d.state.catalog.Find(g.Name)
 		if is, err := fold.IsBlocked(rows, live, g); is || err != nil {
 			return g, err
 		}

@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"cairn/event"
-	"cairn/fsm/group"
+	"cairn/fsm/fold"
 	"cairn/fsm/index"
 	eventlog "cairn/log"
 )
@@ -10,10 +10,7 @@ import (
 // This file gives feature packages read-only access to the components behind a View.
 
 // StateReader reads the records of projections, consumer groups and timers. *index.Index implements it.
-type StateReader interface {
-	group.Reader
-	Values(keys ...[]byte) (values [][]byte, position uint64, err error)
-}
+type StateReader = fold.Records
 
 // State returns the records as they are now, which may be newer than the view. Two views return the same StateReader unless a
 // snapshot was installed between them.

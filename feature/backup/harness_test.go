@@ -195,7 +195,7 @@ func (s *source) Log(context.Context) (api.LogFiles, error) {
 	if s.down {
 		return api.LogFiles{}, errDown
 	}
-	have, err := s.machine.LogFiles()
+	have, err := s.machine.Storage().LogFiles()
 	if err != nil {
 		return api.LogFiles{}, err
 	}
@@ -217,7 +217,7 @@ var errDown = errors.New("connection refused")
 
 // StoredSegment reads a whole file, packed if it is stored so.
 func (s *source) StoredSegment(ctx context.Context, name string, size int64) (io.ReadCloser, bool, error) {
-	f, _, err := s.machine.OpenSegment(name)
+	f, _, err := s.machine.Storage().OpenSegment(name)
 	if err != nil || s.down {
 		return nil, false, cmp.Or(err, errDown)
 	}
@@ -243,7 +243,7 @@ func (s *source) Segment(_ context.Context, name string, offset, end int64) (io.
 	if s.down {
 		return nil, errDown
 	}
-	f, size, err := s.machine.OpenSegment(name)
+	f, size, err := s.machine.Storage().OpenSegment(name)
 	if err != nil {
 		return nil, err
 	}

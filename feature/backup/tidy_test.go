@@ -157,7 +157,7 @@ func (s *source) pack(t *testing.T) error {
 	must(t, err)
 	snap.Release()
 	for {
-		name, _, err := s.machine.Pack(t.Context(), nil)
+		name, _, err := s.machine.Storage().Pack(t.Context(), nil)
 		if name == "" || err != nil {
 			return err
 		}

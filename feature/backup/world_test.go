@@ -177,9 +177,9 @@ func (s *site) revoke(number uint64) {
 // remove removes from the node and its archive what the events of a stream have taken away.
 func (s *site) remove(stream string) archive.Removal {
 	t := s.w.t
-	through, _ := s.machine.Removable()
-	must(t, s.machine.Wipe(t.Context(), through, nil))
-	gone, err := s.machine.Removals(t.Context(), stream, 0, through)
+	through, _ := s.machine.Storage().Removable()
+	must(t, s.machine.Storage().Wipe(t.Context(), through, nil))
+	gone, err := s.machine.Storage().Removals(t.Context(), stream, 0, through)
 	must(t, err)
 	r := archive.Removal{Events: gone, Through: through, Erased: stream == event.StreamErasures}
 	s.upload()

@@ -116,7 +116,7 @@ func (s *Scrubber) step(context.Context) error {
 // pass takes would never check the last ones.
 func (s *Scrubber) advance() {
 	if len(s.pending) == 0 {
-		segments := s.machine.DurableSegments()
+		segments := s.machine.Storage().DurableSegments()
 		first := rand.IntN(len(segments) + 1)
 		s.pending = slices.Concat(segments[first:], segments[:first])
 		maps.DeleteFunc(s.errs, func(name string, _ error) bool { _, err := s.find(name); return err != nil })
@@ -128,7 +128,7 @@ func (s *Scrubber) advance() {
 		s.pending = s.pending[1:]
 	}
 	if len(s.pending) == 0 && s.ctx.Err() == nil {
-		s.compareWithTree(s.newest(s.machine.DurableSegments()))
+		s.compareWithTree(s.newest(s.machine.Storage().DurableSegments()))
 		s.passes.Add(1)
 		s.next = time.Now().Add(s.every)
 	}
@@ -142,7 +142,7 @@ func (s *Scrubber) newest(sealed []snapshot.Segment) snapshot.Segment {
 		base = sealed[len(sealed)-1].Last + 1
 	}
 	_, position := s.machine.Durable()
-	f, size, err := s.machine.OpenSegment(eventlog.SegmentName(base))
+	f, size, err := s.machine.Storage().OpenSegment(eventlog.SegmentName(base))
 	if err != nil || position < base {
 		return snapshot.Segment{Base: base, Last: base - 1}
 	}
@@ -153,7 +153,7 @@ func (s *Scrubber) newest(sealed []snapshot.Segment) snapshot.Segment {
 // scrub checks a segment, and repairs it if it is damaged.
 func (s *Scrubber) scrub(name string) {
 	delete(s.errs, name)
-	err := s.machine.VerifySegment(slowFS{s.fs, s}, name)
+	err := s.machine.Storage().VerifySegment(slowFS{s.fs, s}, name)
 	switch {
 	case s.ctx.Err() != nil, errors.Is(err, eventlog.ErrNotFound): // a snapshot has replaced the log
 		return
@@ -253,7 +253,7 @@ func (s *Scrubber) repair(name string) error {
 			return snapshot.OpenSegment(ctx, files, segment, offset, attempt, func(int) {})
 		},
 		Verify: func() error {
-			if err := s.machine.ReplaceSegment(name, path); err != nil {
+			if err := s.machine.Storage().ReplaceSegment(name, path); err != nil {
 				return fmt.Errorf("%w: %w", errBadCopy, err)
 			}
 			return nil
@@ -269,7 +269,7 @@ func (s *Scrubber) repair(name string) error {
 }
 
 func (s *Scrubber) find(name string) (snapshot.Segment, error) {
-	for _, segment := range s.machine.DurableSegments() {
+	for _, segment := range s.machine.Storage().DurableSegments() {
 		if segment.Name == name {
 			return segment, nil
 		}

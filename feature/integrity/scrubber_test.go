@@ -148,7 +148,7 @@ func TestScrub_CannotRepair(t *testing.T) {
 		{"alone", nil, nil},
 		{"the other one can't", map[string]string{"n2": peer.URL}, nil},
 		{"the other one has the same damage", map[string]string{"n2": peer.URL}, damaged},
-		{"the other one sends another segment", map[string]string{"n2": peer.URL}, w.Read(w.Machine().DurableSegments()[2].Name)},
+		{"the other one sends another segment", map[string]string{"n2": peer.URL}, w.Read(w.Machine().Storage().DurableSegments()[2].Name)},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if sends.Store(nil); tt.sends != nil {

@@ -116,7 +116,7 @@ func (n *testNode) pack() error {
 	}
 	snap.Release()
 	for {
-		if name, _, err := n.machine.Pack(context.Background(), nil); name == "" || err != nil {
+		if name, _, err := n.machine.Storage().Pack(context.Background(), nil); name == "" || err != nil {
 			return err
 		}
 	}

@@ -262,7 +262,7 @@ func (r *Recovery) checkSpace() error {
 	if !r.copies() {
 		return nil
 	}
-	files, err := r.machine.LogFiles()
+	files, err := r.machine.Storage().LogFiles()
 	needed := files.ActiveSize
 	for _, s := range files.Sealed {
 		needed += s.Size

@@ -54,7 +54,7 @@ func (p *testPeer) LocalLog(context.Context) (api.LogFiles, error) {
 	if p.down {
 		return api.LogFiles{}, io.ErrClosedPipe
 	}
-	have, err := p.machine.LogFiles()
+	have, err := p.machine.Storage().LogFiles()
 	files := api.LogFiles{Log: have.LogID, Position: have.Position}
 	for _, s := range have.Sealed {
 		files.Segments = append(files.Segments, api.SegmentFile(s))
@@ -68,7 +68,7 @@ func (p *testPeer) LocalLog(context.Context) (api.LogFiles, error) {
 
 // StoredSegment reads a whole file, packed if it is stored so.
 func (p *testPeer) StoredSegment(ctx context.Context, name string, size int64) (io.ReadCloser, bool, error) {
-	f, _, err := p.machine.OpenSegment(name)
+	f, _, err := p.machine.Storage().OpenSegment(name)
 	if err != nil {
 		return nil, false, err
 	}
@@ -84,7 +84,7 @@ func (p *testPeer) StoredSegment(ctx context.Context, name string, size int64) (
 // Segment reads a part of a file.
 func (p *testPeer) Segment(_ context.Context, name string, offset, end int64) (io.ReadCloser, error) {
 	p.asked = append(p.asked, name)
-	f, size, err := p.machine.OpenSegment(name)
+	f, size, err := p.machine.Storage().OpenSegment(name)
 	if err != nil {
 		return nil, err
 	}

@@ -64,8 +64,8 @@ func (s *leftSearch) stays(e *event.Event) (bool, error) {
 	if !e.Erased {
 		return true, nil
 	}
-	extract, _, err := s.v.State().Row(fold.ExtractKey(e.Position)) // fields of a deleted event retained for projections
-	return len(extract) > 0, err
+	size, err := fold.ExtractSize(s.v.State(), e.Position) // fields of a deleted event retained for projections
+	return size > 0, err
 }
 
 // anyStays reports whether any event that matches f keeps its data after the erasure.

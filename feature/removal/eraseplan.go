@@ -269,9 +269,9 @@ type planning struct {
 
 // extract returns the size of a deleted event's extract (the fields retained for projections), or 0 if it has none.
 func (p *planning) extract(position uint64) int {
-	value, _, err := p.extracts.Row(fold.ExtractKey(position))
+	size, err := fold.ExtractSize(p.extracts, position)
 	p.err = cmp.Or(p.err, err)
-	return len(value)
+	return size
 }
 
 // add adds an event to the plan, unless the plan already has it.

@@ -47,7 +47,7 @@ type Eraser struct {
 
 	wiped atomic.Uint64 // position of the latest erasure wiped from the segments since startup
 	own   atomic.Uint64 // position of the latest erasure wiped from all local files; reset once that is persisted
-	// copies is the value of fsm.Machine.Replaced when the removal started. wiped and own are invalid if files have
+	// copies is the value of fsm.Storage.Replaced when the removal started. wiped and own are invalid if files have
 	// been replaced since.
 	copies atomic.Uint64
 
@@ -110,9 +110,9 @@ func (r *Eraser) step(ctx context.Context) error {
 		}
 		r.ready = true
 	}
-	through, since := r.machine.Removable()
+	through, since := r.machine.Storage().Removable()
 	err := r.release(ctx, through)
-	if r.machine.Wiped() < through {
+	if r.machine.Storage().Wiped() < through {
 		return errors.Join(err, r.remove(ctx, through, since))
 	}
 	if err == nil {
@@ -122,9 +122,9 @@ func (r *Eraser) step(ctx context.Context) error {
 }
 
 // remove removes the payloads from this node's files and from the archive. released and since are the results of
-// fsm.Machine.Removable.
+// fsm.Storage.Removable.
 func (r *Eraser) remove(ctx context.Context, released, since uint64) error {
-	in, copies := r.store.Image(), r.machine.Replaced()
+	in, copies := r.store.Image(), r.machine.Storage().Replaced()
 	if r.removing != released || r.image != in || r.copies.Load() != copies { // start over: files copied from another node may contain the payloads
 		r.index, _ = r.machine.Applied()
 		r.removing, r.image, r.renewed, r.purged, r.passed = released, in, false, false, false
@@ -139,7 +139,7 @@ func (r *Eraser) remove(ctx context.Context, released, since uint64) error {
 		if err := r.removeOwn(ctx, released, since); err != nil || r.corrupt != nil {
 			return errors.Join(r.corrupt, err)
 		}
-		if r.machine.Replaced() != copies {
+		if r.machine.Storage().Replaced() != copies {
 			return fsm.ErrFilesReplaced
 		}
 		r.own.Store(released)
@@ -148,7 +148,7 @@ func (r *Eraser) remove(ctx context.Context, released, since uint64) error {
 	if err := r.archive.Erased(released, r.image); err != nil {
 		return err
 	}
-	if err := r.machine.NoteWiped(released, copies); err != nil {
+	if err := r.machine.Storage().NoteWiped(released, copies); err != nil {
 		return err
 	}
 	r.own.Store(0) // forces a full rerun if a segment is replaced later
@@ -164,7 +164,7 @@ func (r *Eraser) removeOwn(ctx context.Context, released, since uint64) error {
 	newest := r.machine.Erasures().Newest()
 	laterErasureWaits := func() bool { return r.machine.Erasures().Newest() > newest }
 	pace := task.YieldToAppends(r.cluster.Writes, laterErasureWaits)
-	err := r.machine.Wipe(ctx, released, pace)
+	err := r.machine.Storage().Wipe(ctx, released, pace)
 	switch {
 	case errors.Is(err, eventlog.ErrInterrupted):
 		return task.Waiting("%w", err)
@@ -187,10 +187,10 @@ func (r *Eraser) removeCopies(ctx context.Context, released uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, eraseTimeout)
 	defer cancel()
 	if !r.purged {
-		if dropped, err := r.machine.Dropped(released); err != nil || !dropped {
+		if dropped, err := r.machine.Storage().Dropped(released); err != nil || !dropped {
 			return errors.Join(task.Waiting("rows of old generations are not dropped yet"), err, r.pass(ctx))
 		}
-		if dropped, err := r.machine.DropEnded(ctx, released); err != nil || !dropped {
+		if dropped, err := r.machine.Storage().DropEnded(ctx, released); err != nil || !dropped {
 			// The latest snapshot records a hash of the unsealed segment from before the wipe, so peers can no longer
 			// fetch it. Take a new one.
 			if err == nil && !r.renewed {
@@ -204,7 +204,7 @@ func (r *Eraser) removeCopies(ctx context.Context, released uint64) error {
 		}
 		purging, cancel := context.WithTimeout(whole, purgeTimeout)
 		defer cancel()
-		if err := r.machine.PurgeRows(purging, released); err != nil {
+		if err := r.machine.Storage().PurgeRows(purging, released); err != nil {
 			return err
 		}
 		r.purged = true
@@ -253,13 +253,13 @@ func (r *Eraser) write(ctx context.Context) error {
 func (r *Eraser) Progress(position uint64) api.ErasureNode {
 	_, applied := r.machine.Applied()
 	released, _ := r.machine.Erasures().Released()
-	noted := r.machine.Wiped() >= position
+	noted := r.machine.Storage().Wiped() >= position
 	n := api.ErasureNode{
 		Node: nodeid.Of(r.id), Hidden: applied >= position, Projections: r.machine.Catalog().ErasedBefore() > position,
-		Released: released >= position, Snapshot: r.snapshot(), Gone: noted || r.own.Load() >= position && r.copies.Load() == r.machine.Replaced(),
+		Released: released >= position, Snapshot: r.snapshot(), Gone: noted || r.own.Load() >= position && r.copies.Load() == r.machine.Storage().Replaced(),
 		Archive: r.archive.Erasure(position, noted),
 	}
-	n.Segments = n.Gone || r.wiped.Load() >= position && r.copies.Load() == r.machine.Replaced()
+	n.Segments = n.Gone || r.wiped.Load() >= position && r.copies.Load() == r.machine.Storage().Replaced()
 	if _, err := r.Failure(); err != nil && !n.Gone {
 		n.Failure = err.Error()
 	}

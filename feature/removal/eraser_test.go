@@ -130,7 +130,7 @@ func TestErase_WhileASnapshotIsSent(t *testing.T) {
 	e := w.Erase("customer:9")
 	eventually.True(t, "all else to be done", func() bool {
 		err = r.Step(t.Context())
-		return r.Passed() || w.Machine().Wiped() > 0
+		return r.Passed() || w.Machine().Storage().Wiped() > 0
 	})
 	if err == nil || !strings.Contains(err.Error(), metas[0].ID) || r.Progress(e.Position).Gone {
 		t.Errorf("while a snapshot from before is being sent: %+v, %v", r.Progress(e.Position), err)

@@ -166,8 +166,8 @@ func withoutErased(ctx context.Context, m fsm.Reader, through uint64, id string)
 	released, _ := v.Erasures.Released()
 	there := false
 	for _, position := range v.Erasures.Between(released, through) {
-		value, _, err := v.State().Row(fold.ExtractKey(position))
-		if there = there || value != nil; err != nil {
+		size, err := fold.ExtractSize(v.State(), position)
+		if there = there || size > 0; err != nil {
 			return nil, err
 		}
 	}
@@ -186,13 +186,13 @@ func withoutErased(ctx context.Context, m fsm.Reader, through uint64, id string)
 			return true, err
 		}
 		erased = append(erased, e.Position)
-		for i, p := range fold.ExtractPairs(all) {
-			newest, _, err := v.State().Row(p.Key) // a later event may have replaced this extract
+		for _, x := range all {
+			current, err := fold.IsCurrentExtract(v.State(), x)
 			if err != nil {
 				return false, err
 			}
-			if !v.Erasures.Erased(all[i].Position) && bytes.Equal(newest, p.Value) {
-				again = append(again, all[i])
+			if current && !v.Erasures.Erased(x.Position) {
+				again = append(again, x)
 			}
 		}
 		return len(erased) < rewrittenTogether, nil

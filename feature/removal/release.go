@@ -13,7 +13,7 @@ import (
 )
 
 // Payloads stay on disk until no projection needs them and no node can revert to a state that does. The leader then
-// releases them for physical removal. fsm.Machine.Unneeded finds the releasable erasures, and FindUnreleased the
+// releases them for physical removal. fsm.Storage.Unneeded finds the releasable erasures, and FindUnreleased the
 // releasable deletions. removed.Removals explains why the two differ.
 
 // ReleaseErased returns the command that releases the erasures up to last. But if the log still has extracts of their events, it

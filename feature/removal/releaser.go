@@ -42,20 +42,20 @@ func (s *releaser) rest(begun time.Time) { s.next = time.Now().Add(releaseShare 
 func (s *releaser) again() { s.free, s.looked, s.deletions = nil, 0, nil }
 
 // release proposes, on the leader, the events that permit wiping payloads. On other nodes it takes the snapshots that
-// the leader waits for. through comes from fsm.Machine.Removable.
+// the leader waits for. through comes from fsm.Storage.Removable.
 func (r *Eraser) release(ctx context.Context, through uint64) error {
 	if leader, _ := r.cluster.Leader(); leader == r.id {
 		return errors.Join(r.releaseErased(ctx), r.releaseDeleted(ctx, through))
 	}
 	r.releaser = releaser{next: r.releaser.next}
-	_, needed := r.machine.Unneeded() // leaders of older releases wait for this snapshot without requesting it
+	_, needed := r.machine.Storage().Unneeded() // leaders of older releases wait for this snapshot without requesting it
 	return errors.Join(r.saveFor(ctx, needed), r.saveFor(ctx, r.saves.wanted.Load()))
 }
 
 // releaseErased permits wiping erased payloads once all live nodes have a snapshot that does not need them (step 5 in
 // ERASURE.md).
 func (r *Eraser) releaseErased(ctx context.Context) error {
-	last, needed := r.machine.Unneeded()
+	last, needed := r.machine.Storage().Unneeded()
 	if needed == 0 {
 		return nil
 	}
@@ -76,7 +76,7 @@ func (r *Eraser) releaseDeleted(ctx context.Context, through uint64) error {
 	if r.machine.Deletions() == nil {
 		return nil
 	}
-	if r.machine.Wiped() < through && r.own.Load() < through { // wait for local removal only; the archive may take longer
+	if r.machine.Storage().Wiped() < through && r.own.Load() < through { // wait for local removal only; the archive may take longer
 		if s.removes.IsZero() {
 			s.removes = time.Now()
 		}

@@ -60,8 +60,8 @@ func TestDelete_NoByteIsLeft(t *testing.T) {
 	nodetest.ExpectNoTrace(t, second.Options.Dir, "Secretia")
 	second.Start()
 	second.Await(first)
-	if through, _ := second.Machine().Removable(); second.Machine().Wiped() < through {
-		t.Errorf("after a restart: gone up to %d, want %d", second.Machine().Wiped(), through)
+	if through, _ := second.Machine().Storage().Removable(); second.Machine().Storage().Wiped() < through {
+		t.Errorf("after a restart: gone up to %d, want %d", second.Machine().Storage().Wiped(), through)
 	}
 	second.ExpectRows("person-1", deleted[1:]...)
 }
@@ -182,7 +182,7 @@ func TestDelete_SnapshotWhileProjectionIsBehind(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	through, since := w.Machine().Removable()
+	through, since := w.Machine().Storage().Removable()
 	eventually.True(t, "a snapshot without the payloads", func() bool {
 		err := r.RemoveOwn(t.Context(), through+1000, since) // no projection has come that far
 		if err == nil || r.Purged() {

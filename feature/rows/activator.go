@@ -192,7 +192,7 @@ func (l *Activator) enforce(ctx context.Context, all []*projection.Generation, c
 	if err := l.unblocked(ctx, all); err != nil {
 		return err
 	}
-	head := l.machine.Folded(0).Head
+	head := l.machine.Folds().Folded(0).Head
 	least := head
 	for _, g := range all {
 		position, err := l.least(ctx, g)
@@ -316,7 +316,7 @@ func (l *Activator) holdsUpTeams(c *projection.Catalog, blocked *projection.Gene
 
 // least returns the lowest position to which a responding voter has built g.
 func (l *Activator) least(ctx context.Context, g *projection.Generation) (uint64, error) {
-	built := l.machine.Folded(g.ID)
+	built := l.machine.Folds().Folded(g.ID)
 	if built.Head-min(built.Position, built.Head) > liveLag {
 		return 0, errNotBuilt // no need to query the other voters yet
 	}

@@ -11,7 +11,6 @@ import (
 	"cairn/event"
 	"cairn/fsm"
 	"cairn/fsm/fold"
-	"cairn/fsm/index"
 	"cairn/fsm/projection"
 	eventlog "cairn/log"
 )
@@ -117,11 +116,7 @@ func newest(row *projection.Row) uint64 {
 
 // nearest returns a row's latest checkpoint at or before position at, and the checkpoint's position.
 func (r *generationReader) nearest(key string, at uint64) (projection.Row, uint64, error) {
-	pairs, _, _, err := r.view.State().Rows(r.keys.OfRow(fold.KeptPrefix, key), r.keys.Kept(key, at), 1, nil)
-	if err != nil || len(pairs) == 0 {
-		return projection.Row{}, 0, err
-	}
-	row, err := projection.DecodeRow(pairs[0].Value)
+	row, err := r.stored.Checkpoint(key, at)
 	return row, row.Last, err
 }
 
@@ -246,13 +241,12 @@ func (r *generationReader) eachOfRow(
 func (r *generationReader) eachRecorded(
 	key string, after, through uint64, visit func(e *event.Event) (bool, error),
 ) (more bool, err error) {
-	prefix := r.keys.OfRow(fold.EventPrefix, key)
 	for from := after + 1; from <= through; {
-		pairs, _, _, err := r.view.State().Rows(prefix, r.keys.Event(key, from), positionsPage, nil)
+		page, err := r.stored.Events(key, from, math.MaxUint64, positionsPage)
 		if err != nil {
 			return false, err
 		}
-		positions := recorded(pairs)
+		positions := recorded(page)
 		events := r.view.At(&positions, through)
 		for events.Next() {
 			if more, err := visit(events.Event()); err != nil || !more {
@@ -265,7 +259,7 @@ func (r *generationReader) eachRecorded(
 		if events.Err() != nil {
 			return false, fmt.Errorf("the events of row %q after position %d: %w", key, from-1, events.Err())
 		}
-		if len(pairs) < positionsPage || fold.PositionAtEnd(pairs[len(pairs)-1].Key) > through {
+		if len(page) < positionsPage || page[len(page)-1] > through {
 			return true, nil
 		}
 	}
@@ -273,7 +267,7 @@ func (r *generationReader) eachRecorded(
 }
 
 // recorded is an index.Iter over the positions of a row's events.
-type recorded []index.Pair
+type recorded []uint64
 
 func (r *recorded) Next() (uint64, bool) {
 	if len(*r) == 0 {
@@ -281,20 +275,14 @@ func (r *recorded) Next() (uint64, bool) {
 	}
 	p := (*r)[0]
 	*r = (*r)[1:]
-	return fold.PositionAtEnd(p.Key), true
+	return p, true
 }
 
 func (r *recorded) Seek(p uint64) {
-	for len(*r) > 0 && fold.PositionAtEnd((*r)[0].Key) < p {
+	for len(*r) > 0 && (*r)[0] < p {
 		*r = (*r)[1:]
 	}
 }
 
 func (r *recorded) Err() error { return nil }
 func (r *recorded) Close()     {}
-
-// rowOf decodes a row that the index's Rows returned.
-func (r *generationReader) rowOf(p index.Pair) (key string, row projection.Row, err error) {
-	row, err = projection.DecodeRow(p.Value)
-	return string(p.Key[len(r.keys.Prefix(fold.RowPrefix)):]), row, err
-}

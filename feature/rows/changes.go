@@ -63,9 +63,12 @@ func (rd *Reader) RowChanges(ctx context.Context, name string, q ChangesQuery, l
 
 // changes is Reader.RowChanges for one generation.
 func (r *generationReader) changes(ctx context.Context, q *ChangesQuery) (Changes, error) {
-	if _, err := r.records(r.keys.Cursor(), nil, 0); err != nil { // clamps r.moment to the position that the projection has reached
+	endRead := r.beginRead()
+	folded, err := r.stored.Folded()
+	if err != nil {
 		return Changes{}, err
 	}
+	endRead(folded)
 	c := Changes{AsOf: r.moment.position, Through: r.moment.position, Generation: r.gen.ID}
 	if c.Compare = r.mustCompare(q.After); c.Compare != "" {
 		return c, nil

@@ -7,7 +7,6 @@ import (
 
 	"cairn/event"
 	"cairn/fsm"
-	"cairn/fsm/fold"
 )
 
 // Effect is what an event did to a row.
@@ -128,15 +127,11 @@ func (r *generationReader) rowsOf(e *event.Event) []string {
 
 // unkeyedFailure returns the recorded error if e failed without being assigned to a row, or "".
 func (r *generationReader) unkeyedFailure(e *event.Event) (reason string, err error) {
-	value, _, err := r.view.State().Row(r.keys.Failure(e.Position, ""))
-	if err != nil || value == nil {
+	f, err := r.stored.FailureAt(e.Position)
+	if f == nil || f.Key != "" {
 		return "", err
 	}
-	key, reason, err := fold.DecodeFailed(value)
-	if key != "" {
-		return "", err
-	}
-	return reason, err
+	return f.Reason, err
 }
 
 // effect returns what an event did to a row. If it did nothing, Before and After are both nil.

@@ -5,8 +5,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-
-	"cairn/fsm/fold"
 )
 
 // When a row ends, its record is deleted, so lists go only through rows that exist now. Another record keeps the positions between
@@ -66,25 +64,21 @@ func (r *generationReader) endedSince(ctx context.Context, span *keySpan, limit 
 		add(key)
 	}
 	at := r.moment.position
-	prefix := r.keys.Prefix(fold.EndedPrefix)
-	for from := r.keys.EndedFrom(at + 1); ; {
-		pairs, err := r.records(prefix, from, positionsPage)
+	for ended := r.stored.EndedAfter(at); ; {
+		endRead := r.beginRead()
+		page, folded, err := ended.Next(positionsPage)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
-		for _, p := range pairs {
-			key, begun, end, err := fold.DecodeEnded(p)
-			if err != nil {
-				return nil, err
-			}
-			if begun <= at && !r.view.Deletions.IsDeletion(end) {
-				add(key)
+		endRead(folded)
+		for _, row := range page {
+			if row.Begun <= at && !r.view.Deletions.IsDeletion(row.Ended) {
+				add(row.Key)
 			}
 		}
-		if len(pairs) < positionsPage {
+		if len(page) < positionsPage {
 			first()
 			return keys, nil
 		}
-		from = append(slices.Clone(pairs[len(pairs)-1].Key), 0)
 	}
 }

@@ -30,7 +30,7 @@ func (rd *Reader) EventsOf(ctx context.Context, name, key string, least uint64) 
 	if r.gen.ByStream() {
 		return nil, ErrByStream
 	}
-	rd.m.Pin(r.gen.ID) // prevents the generation's rows from being dropped until Close
+	rd.m.Folds().Pin(r.gen.ID) // prevents the generation's rows from being dropped until Close
 	return &OfRow{rd.m, r.view.State(), r.gen, key}, nil
 }
 
@@ -38,7 +38,7 @@ func (rd *Reader) EventsOf(ctx context.Context, name, key string, least uint64) 
 func (o *OfRow) Generation() *projection.Generation { return o.gen }
 
 // Close unpins the generation, so that its rows can be dropped.
-func (o *OfRow) Close() { o.m.Unpin(o.gen.ID) }
+func (o *OfRow) Close() { o.m.Folds().Unpin(o.gen.ID) }
 
 // In implements fsm.Subset.
 func (o *OfRow) In(v *fsm.View, first, last uint64, backward bool) (index.Iter, error) {
@@ -87,19 +87,15 @@ func (i *rowPositions) next() error {
 	} else {
 		to = min(to, from+i.width-1)
 	}
-	k := fold.KeysOf(i.of.gen)
-	pairs, err := i.of.state.RowsBefore(k.OfRow(fold.EventPrefix, i.of.key), k.Event(i.of.key, from), k.Event(i.of.key, to+1), most)
-	if len(pairs) == most && i.width > most {
+	page, err := fold.NewReader(i.of.state, i.of.gen).Events(i.of.key, from, to+1, most)
+	if len(page) == most && i.width > most {
 		i.width = most
 		return err
 	}
-	if len(pairs) < positionsPage && i.width < 1<<40 {
+	if len(page) < positionsPage && i.width < 1<<40 {
 		i.width *= 8
 	}
-	i.read = make([]uint64, len(pairs))
-	for n, p := range pairs {
-		i.read[n] = fold.PositionAtEnd(p.Key)
-	}
+	i.read = page
 	if i.backward {
 		i.last = from - 1
 		slices.Reverse(i.read)

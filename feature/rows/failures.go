@@ -17,46 +17,33 @@ import (
 func Failures(m fsm.Reader, g *projection.Generation, limit int) (first []api.FailedRow, total, unkeyed int, err error) {
 	v := m.View(0)
 	defer v.Close()
-	prefix := fold.KeysOf(g).Prefix(fold.FailurePrefix)
-	pairs, _, _, err := v.State().Rows(prefix, nil, fold.MaxFailures, nil)
+	all, err := fold.NewReader(v.State(), g).Failures()
 	if err != nil {
 		return nil, 0, 0, asMachineError(err)
 	}
 	erasures := m.Erasures() // omit failures of erased events, because the reason may quote the payload
-	pairs = slices.DeleteFunc(pairs, func(p index.Pair) bool { return erasures.Erased(fold.PositionAfterKind(p.Key)) })
-	for i, p := range pairs {
-		f := api.FailedRow{Position: fold.PositionAfterKind(p.Key)}
-		if f.Key, f.Reason, err = fold.DecodeFailed(p.Value); err != nil {
-			return nil, 0, 0, err
-		}
+	all = slices.DeleteFunc(all, func(f fold.Failure) bool { return erasures.Erased(f.Position) })
+	for i, f := range all {
 		if f.Key == "" {
 			unkeyed++
 		}
 		if i < limit {
-			first = append(first, f)
+			first = append(first, api.FailedRow{Position: f.Position, Key: f.Key, Reason: f.Reason})
 		}
 	}
-	return first, len(pairs), unkeyed, nil
+	return first, len(all), unkeyed, nil
 }
 
 // HasFailed reports whether a generation has already recorded a failure. For a row, that means that the row has stopped. For an
 // event without a row, it means that the event has a failure record.
 func HasFailed(v *fsm.View, g *projection.Generation, f *api.FailedRow) (bool, error) {
+	stored := fold.NewReader(v.State(), g)
 	if f.Key == "" {
-		value, _, err := v.State().Row(fold.KeysOf(g).Failure(f.Position, ""))
-		return value != nil, err
+		failure, err := stored.FailureAt(f.Position)
+		return failure != nil, err
 	}
-	row, err := StoredRow(v, g, f.Key)
+	row, err := stored.Row(f.Key)
 	return row.Failed != nil, err
-}
-
-// StoredRow returns the currently stored row, which may be newer than v. It returns the zero Row if there is none.
-func StoredRow(v *fsm.View, g *projection.Generation, key string) (row projection.Row, err error) {
-	value, _, err := v.State().Row(fold.KeysOf(g).Row(key))
-	if err != nil || value == nil {
-		return row, err
-	}
-	return projection.DecodeRow(value)
 }
 
 // Blocked returns why g cannot be activated, or nil. The result may change until g has caught up with the log.

@@ -142,34 +142,38 @@ func (r *generationReader) bornBefore(q *Query) (keys []string, few bool, err er
 	if r.moment.position == math.MaxUint64 {
 		return nil, false, nil
 	}
-	if q.After != "" && !r.keys.Parted && r.view.Position() < r.moment.position+fewRows {
+	if q.After != "" && !r.gen.Parted() && r.view.Position() < r.moment.position+fewRows {
 		return nil, false, nil // scanning is cheaper: few rows are newer, and every page would reread the creation index
 	}
-	births := r.keys.Births()
-	pairs, err := r.records(births, births, 1)
-	if err != nil || len(pairs) == 0 || len(pairs[0].Key) > len(births) {
+	endRead := r.beginRead()
+	known, folded, err := r.stored.HasBirths()
+	endRead(folded)
+	if err != nil || !known {
 		return nil, false, err
 	}
-	from, size := r.keys.Birth(1, ""), 128
-	for seen := 0; seen < fewRows; seen += len(pairs) {
-		if pairs, err = r.records(births, from, size); err != nil {
+	births, size := r.stored.Births(), 128
+	for seen := 0; seen < fewRows; {
+		endRead := r.beginRead()
+		page, folded, err := births.Next(size)
+		if err != nil {
 			return nil, false, err
 		}
-		last := len(pairs) < size
-		for _, p := range pairs {
-			if fold.PositionAfterKind(p.Key) > r.moment.position {
+		endRead(folded)
+		last := len(page) < size
+		for _, row := range page {
+			if row.Begun > r.moment.position {
 				last = true
 				break
 			}
-			if key := string(p.Value); strings.HasPrefix(key, q.Prefix) && key > q.After {
-				keys = append(keys, key)
+			if strings.HasPrefix(row.Key, q.Prefix) && row.Key > q.After {
+				keys = append(keys, row.Key)
 			}
 		}
 		if last {
 			slices.Sort(keys)
 			return slices.Compact(keys), true, nil // a key may have been recreated
 		}
-		from = append(slices.Clone(pairs[len(pairs)-1].Key), 0) // resume by key, because one event may create several rows
+		seen += len(page)
 		size *= 2
 	}
 	return nil, false, nil
@@ -178,17 +182,15 @@ func (r *generationReader) bornBefore(q *Query) (keys []string, few bool, err er
 // read returns up to limit rows from a key on, as they are now. rewind converts them to their
 // earlier state.
 func (r *generationReader) read(prefix, from string, limit int) ([]State, error) {
-	pairs, err := r.records(r.keys.Row(prefix), r.keys.Row(from), limit)
+	endRead := r.beginRead()
+	stored, folded, err := r.stored.List(prefix, from, limit)
 	if err != nil {
 		return nil, err
 	}
-	rows := make([]State, len(pairs))
-	for i, p := range pairs {
-		s := State{Init: r.gen.Definition().Init, Generation: r.gen.ID}
-		if s.Key, s.Row, err = r.rowOf(p); err != nil {
-			return nil, err
-		}
-		rows[i] = s
+	endRead(folded)
+	rows := make([]State, len(stored))
+	for i, s := range stored {
+		rows[i] = State{Key: s.Key, Row: s.Row, Init: r.gen.Definition().Init, Generation: r.gen.ID}
 	}
 	return rows, nil
 }

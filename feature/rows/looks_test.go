@@ -64,7 +64,7 @@ func TestAnswer_IsAsOfItsEarliestLook(t *testing.T) {
 					pay("account-2"+string(next), "in "+string(next))
 					next++
 					_, now := m.Applied()
-					if err := m.WaitFolded(t.Context(), r.Generation(), now); err != nil {
+					if err := m.Folds().WaitFolded(t.Context(), r.Generation(), now); err != nil {
 						t.Fatal(err)
 					}
 					return r
@@ -137,7 +137,7 @@ func TestRows_LooksAreAsOfTheFirst(t *testing.T) {
 		Decided(t, m, l.Add(Appended(One("b-2", "T"))))
 		Decided(t, m, l.Add(Appended(One("b-3", "T"))))
 		_, now := m.Applied()
-		if err := m.WaitFolded(t.Context(), r.Generation(), now); err != nil {
+		if err := m.Folds().WaitFolded(t.Context(), r.Generation(), now); err != nil {
 			t.Fatal(err)
 		}
 	}

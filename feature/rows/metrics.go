@@ -50,7 +50,7 @@ func (c projectionCollector) Collect(out chan<- prometheus.Metric) {
 			state = "live"
 		}
 		if g.Live == 0 || !g.Guarding() {
-			s := c.m.Folded(g.ID)
+			s := c.m.Folds().Folded(g.ID)
 			lag = s.Head - min(s.Position, s.Head)
 		}
 		labels := []string{g.Name, strconv.FormatUint(g.ID, 10), state}

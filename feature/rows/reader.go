@@ -9,7 +9,6 @@ import (
 	"cairn/event"
 	"cairn/fsm"
 	"cairn/fsm/fold"
-	"cairn/fsm/index"
 	"cairn/fsm/projection"
 )
 
@@ -36,7 +35,7 @@ func (rd *Reader) open(ctx context.Context, name, key string, at Moment, least u
 			continue
 		case err != nil:
 			return nil, err
-		case !r.moment.final || r.moment.position == math.MaxUint64 || rd.m.IsFolded(r.gen, r.moment.position):
+		case !r.moment.final || r.moment.position == math.MaxUint64 || rd.m.Folds().IsFolded(r.gen, r.moment.position):
 			return r, nil
 		}
 		least = r.moment.position
@@ -52,24 +51,25 @@ func (rd *Reader) tryOpen(ctx context.Context, name, key string, at Moment, leas
 		return nil, ErrNoProjection
 	}
 	if g == nil {
-		return nil, &BuildingError{rd.m.Folded(next.ID).Progress()}
+		return nil, &BuildingError{rd.m.Folds().Folded(next.ID).Progress()}
 	}
 	if deletions := rd.m.Deletions(); deletions != nil && g.ByStream() {
 		least = max(least, deletions.Newest()) // before that position, the projection may still have rows of deleted streams
 	}
-	rd.m.Pin(g.ID)
-	if err := rd.m.WaitFolded(ctx, g, least); err != nil {
-		rd.m.Unpin(g.ID)
+	rd.m.Folds().Pin(g.ID)
+	if err := rd.m.Folds().WaitFolded(ctx, g, least); err != nil {
+		rd.m.Folds().Unpin(g.ID)
 		return nil, err
 	}
 	// The rows are valid at the view's position only if the generation is still active after the view is opened.
-	r := &generationReader{m: rd.m, view: rd.m.View(0), gen: g, keys: fold.KeysOf(g)}
+	r := &generationReader{m: rd.m, view: rd.m.View(0), gen: g}
 	var err error
 	if r.catalog = rd.m.Catalog(); !fsm.InForce(r.catalog, g) {
 		err = fsm.ErrSuperseded
 	} else {
 		r.gen, _ = r.catalog.Find(name) // reload the generation, which may use newer schemas now
 		r.view.SeenBy(r.gen)
+		r.stored = fold.NewReader(r.view.State(), r.gen)
 	}
 	if err == nil {
 		r.stale, err = rd.stale.forGeneration(r.view, r.catalog, rd.m.Erasures(), rd.m.Deletions(), r.gen)
@@ -104,7 +104,7 @@ type generationReader struct {
 	view    *fsm.View
 	gen     *projection.Generation
 	catalog *projection.Catalog
-	keys    fold.Keys
+	stored  fold.Reader
 	moment  asOf
 	stale   *staleRows // nil = no row has erased events
 	without []uint64   // positions of the events to skip in an erasure dry run, ascending
@@ -113,7 +113,7 @@ type generationReader struct {
 // close releases the view and unpins the generation.
 func (r *generationReader) close() {
 	r.view.Close()
-	r.m.Unpin(r.gen.ID)
+	r.m.Folds().Unpin(r.gen.ID)
 }
 
 // readRows opens a generationReader and calls read with it. It repeats both if payloads were erased at the same time.
@@ -165,31 +165,15 @@ func hasPayload(v *fsm.View, e *event.Event) (bool, error) {
 	return !e.Erased, nil
 }
 
-// records returns records of the generation as they are now. They may be newer than the view, and newer than records that were read
-// before. So each call moves the reader's Moment back to a position that all records read so far include. The whole read is then
-// answered as of that position.
-func (r *generationReader) records(prefix, from []byte, limit int) (pairs []index.Pair, err error) {
-	err = r.readAndLimit(func(of fsm.StateReader, cursorKey []byte) (cursor []byte, position uint64, err error) {
-		pairs, cursor, position, err = of.Rows(prefix, from, limit, cursorKey)
-		return cursor, position, err
-	})
-	return pairs, err
-}
-
-// readAndLimit calls read, which reads records. Then it moves the reader's Moment back to the position up to which these records
-// are folded, if that is earlier. read must also return the value of cursorKey from the same point in time, unless cursorKey is
-// nil.
-func (r *generationReader) readAndLimit(read func(of fsm.StateReader, cursorKey []byte) (cursor []byte, position uint64, err error)) error {
-	var cursorKey []byte
-	if !r.gen.Guarding() { // generations with guards are folded by Apply, so their rows are as of the index's position
-		cursorKey = r.keys.Cursor()
+// beginRead must precede a read of current records. These may be newer than the view, and newer than records that were
+// read before. The caller passes the position up to which they are folded to endRead, which moves the reader's Moment back
+// to a position that all records read so far include. The whole request is then answered as of that position.
+func (r *generationReader) beginRead() (endRead func(folded uint64)) {
+	var least uint64
+	if !r.gen.Guarding() { // the stored position may lag behind the progress of the background goroutine
+		least = r.m.Folds().FoldedIn(r.view, r.gen)
 	}
-	folded := r.m.FoldedIn(r.view, r.gen) // taken before read, so the records are folded at least this far
-	cursor, position, err := read(r.view.State(), cursorKey)
-	if err == nil && cursorKey != nil {
-		position, err = fold.DecodeCursor(cursor)
-		position = max(position, folded)
+	return func(folded uint64) {
+		r.moment.position = min(r.moment.position, max(folded, least), r.view.Position())
 	}
-	r.moment.position = min(r.moment.position, position, r.view.Position())
-	return err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"math"
 
-	"cairn/fsm"
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
 )
@@ -72,26 +71,13 @@ func (r *generationReader) findAll(keys []string) ([]State, error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
-	records := make([][]byte, len(keys), len(keys)+1)
-	for i, key := range keys {
-		records[i] = r.keys.Row(key)
-	}
-	var values [][]byte
-	err := r.readAndLimit(func(of fsm.StateReader, cursorKey []byte) (cursor []byte, position uint64, err error) {
-		if cursorKey != nil {
-			records = append(records, cursorKey)
-		}
-		if values, position, err = of.Values(records...); err == nil {
-			cursor = values[len(values)-1] // ignored if cursorKey is nil
-		}
-		return cursor, position, err
-	})
+	endRead := r.beginRead()
+	stored, folded, err := r.stored.Find(keys)
+	endRead(folded)
 	rows := make([]State, len(keys))
 	for i := 0; i < len(keys) && err == nil; i++ {
-		rows[i] = State{Key: keys[i], Init: r.gen.Definition().Init, Generation: r.gen.ID}
-		if values[i] != nil {
-			rows[i].Row, err = projection.DecodeRow(values[i])
-		} else if r.rowsMayEnd() {
+		rows[i] = State{Key: keys[i], Row: stored[i].Row, Init: r.gen.Definition().Init, Generation: r.gen.ID}
+		if !stored[i].Found && r.rowsMayEnd() {
 			rows[i].Row, _, err = r.nearest(keys[i], math.MaxUint64)
 		}
 	}

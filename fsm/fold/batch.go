@@ -32,7 +32,7 @@ func StoredCursor(rows Source, g *projection.Generation) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return DecodeCursor(value)
+	return decodeCursor(value)
 }
 
 // eventSource returns events in the order of their positions.

@@ -68,16 +68,16 @@ type Lister interface {
 
 // FirstUnkeyed describes the first event for which g could not compute a row key.
 func FirstUnkeyed(rows Lister, g *projection.Generation) (*BlockedError, error) {
-	prefix := KeysOf(g).Prefix(FailurePrefix)
+	prefix := KeysOf(g).Prefix(failurePrefix)
 	for from := prefix; ; {
 		pairs, _, _, err := rows.Rows(prefix, from, MaxFailures, nil)
 		if err != nil || len(pairs) == 0 {
 			return &BlockedError{Reason: "the event is not known"}, err // the generation's records are being deleted
 		}
 		for _, p := range pairs {
-			key, reason, err := DecodeFailed(p.Value)
+			key, reason, err := decodeFailed(p.Value)
 			if err != nil || key == "" {
-				return &BlockedError{PositionAfterKind(p.Key), reason}, err
+				return &BlockedError{positionAfterKind(p.Key), reason}, err
 			}
 		}
 		from = append(slices.Clone(pairs[len(pairs)-1].Key), 0)
@@ -96,7 +96,7 @@ const (
 // count of such failures. It may modify pairs in place.
 func BoundUnkeyed(g *projection.Generation, pairs []index.Pair, store Source) ([]index.Pair, error) {
 	keys := KeysOf(g)
-	prefix := keys.Prefix(FailurePrefix)
+	prefix := keys.Prefix(failurePrefix)
 	unkeyed := func(p index.Pair) bool { return bytes.HasPrefix(p.Key, prefix) && len(p.Value) > 0 && p.Value[0] == 0 }
 	if !slices.ContainsFunc(pairs, unkeyed) {
 		return pairs, nil
@@ -105,7 +105,7 @@ func BoundUnkeyed(g *projection.Generation, pairs []index.Pair, store Source) ([
 	if err != nil {
 		return nil, err
 	}
-	n, err := DecodeCursor(value)
+	n, err := decodeCursor(value)
 	if err != nil {
 		return nil, err
 	}

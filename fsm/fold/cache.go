@@ -32,7 +32,7 @@ func (c *Cache) Row(key []byte) ([]byte, uint64, error) {
 	if !ok {
 		value, ok = c.older[string(key)]
 	}
-	if ok || c.complete && key[8] == RowPrefix {
+	if ok || c.complete && key[8] == rowPrefix {
 		return value, 0, nil
 	}
 	return c.Store.Row(key)
@@ -44,7 +44,7 @@ func (c *Cache) WriteRows(pairs []index.Pair) error {
 		return err
 	}
 	for _, p := range pairs {
-		if p.Key[8] == RowPrefix {
+		if p.Key[8] == rowPrefix {
 			c.newer[string(p.Key)] = p.Value
 			c.bytes += len(p.Key) + len(p.Value) + cacheOverhead
 		}

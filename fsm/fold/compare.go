@@ -40,11 +40,11 @@ func CompareGeneration(
 	err = CompareRecords(ctx, stored, rebuilt, KeysOf(g), counts, func(has, should *index.Pair) bool {
 		what := difference(has, should, through)
 		// A row deleted after position through is no longer stored, and neither is its failure record.
-		rowMissing := has == nil && (should.Key[8] == RowPrefix || should.Key[8] == FailurePrefix)
+		rowMissing := has == nil && (should.Key[8] == rowPrefix || should.Key[8] == failurePrefix)
 		rowsMayEnd := g.Ends() || g.ByStream()
 		if what != "" && rowMissing && rowsMayEnd {
 			key := string(should.Key[9:])
-			if should.Key[8] == FailurePrefix {
+			if should.Key[8] == failurePrefix {
 				key, _ = recordOf(should)
 			}
 			var later bool
@@ -72,7 +72,7 @@ func CompareGeneration(
 // endedAfter reports whether a row that no longer exists was deleted after position.
 func endedAfter(stored *index.Index, keys Keys, key string, position uint64) (bool, error) {
 	pairs, _, _, err := stored.Rows(keys.OfRow(KeptPrefix, key), nil, 1, nil)
-	return err == nil && len(pairs) > 0 && math.MaxUint64-PositionAtEnd(pairs[0].Key) > position, err
+	return err == nil && len(pairs) > 0 && math.MaxUint64-positionAtEnd(pairs[0].Key) > position, err
 }
 
 // CompareRecords calls differ for each record that differs between a stored and a rebuilt index, until differ returns
@@ -156,7 +156,7 @@ func difference(has, should *index.Pair, through uint64) string {
 	if one == nil {
 		one = should
 	}
-	if kind, rest := one.Key[8], one.Key[9:]; kind == RowPrefix {
+	if kind, rest := one.Key[8], one.Key[9:]; kind == rowPrefix {
 		got, position := shownRow(has)
 		want, _ := shownRow(should)
 		if position > through {
@@ -199,15 +199,15 @@ func recordOf(p *index.Pair) (key string, position uint64) {
 		return "", 0
 	}
 	switch kind {
-	case FailurePrefix:
-		key, _, _ = DecodeFailed(p.Value)
-		return key, PositionAfterKind(p.Key)
+	case failurePrefix:
+		key, _, _ = decodeFailed(p.Value)
+		return key, positionAfterKind(p.Key)
 	case birthPrefix:
-		return string(p.Value), PositionAfterKind(p.Key)
-	case EndedPrefix:
-		return string(rest[8:]), PositionAfterKind(p.Key)
+		return string(p.Value), positionAfterKind(p.Key)
+	case endedPrefix:
+		return string(rest[8:]), positionAfterKind(p.Key)
 	}
-	if position = PositionAtEnd(rest); kind == KeptPrefix {
+	if position = positionAtEnd(rest); kind == KeptPrefix {
 		position = math.MaxUint64 - position
 	}
 	if _, w := binary.Uvarint(rest); w > 0 && w <= len(rest)-8 {

@@ -124,7 +124,7 @@ func DropKept(x *index.Index, deletions *removed.Deletions, g *projection.Genera
 					return err
 				}
 				if !Exists(&row) {
-					ended = ended || deletions.IsDeletion(math.MaxUint64-PositionAtEnd(p.Key))
+					ended = ended || deletions.IsDeletion(math.MaxUint64-positionAtEnd(p.Key))
 				} else if ended {
 					old = append(old, index.Pair{Key: p.Key})
 				}

@@ -25,16 +25,19 @@ import (
 //	cursor   gen │ 'c'                              position up to which the generation is folded.
 //	                                                Not updated after Apply has taken the generation over
 const (
-	RowPrefix     = 'r'
+	rowPrefix     = 'r'
 	KeptPrefix    = 'k'
-	EventPrefix   = 'e'
-	FailurePrefix = 'f'
+	eventPrefix   = 'e'
+	failurePrefix = 'f'
 	unkeyedPrefix = 'n'
 	birthPrefix   = 'b'
-	EndedPrefix   = 'x'
+	endedPrefix   = 'x'
 	cursorPrefix  = 'c'
 	extractPrefix = 'd'
 )
+
+// prefixSize is the length of the generation and the kind, with which every key begins.
+const prefixSize = 9
 
 // Keys builds the keys of one generation's records.
 type Keys struct {
@@ -45,7 +48,7 @@ type Keys struct {
 // KeysOf returns the Keys of a generation.
 func KeysOf(g *projection.Generation) Keys { return Keys{g.ID, g.Parted()} }
 
-// Prefix returns the prefix of all records of one kind, such as RowPrefix.
+// Prefix returns the prefix of all records of one kind, such as rowPrefix.
 func (k Keys) Prefix(kind byte) []byte {
 	return append(binary.BigEndian.AppendUint64(make([]byte, 0, 64), k.Generation), kind)
 }
@@ -54,7 +57,7 @@ func (k Keys) Prefix(kind byte) []byte {
 func (k Keys) All() []byte { return binary.BigEndian.AppendUint64(nil, k.Generation) }
 
 // Row returns the index key of a row's current state.
-func (k Keys) Row(key string) []byte { return append(k.Prefix(RowPrefix), key...) }
+func (k Keys) Row(key string) []byte { return append(k.Prefix(rowPrefix), key...) }
 
 func (k Keys) unkeyed() []byte { return k.Prefix(unkeyedPrefix) }
 
@@ -63,7 +66,7 @@ func (k Keys) Cursor() []byte { return k.Prefix(cursorPrefix) }
 
 // Failure returns the index key that records a failure to apply the event at position. key is "" if the row is unknown.
 func (k Keys) Failure(position uint64, key string) []byte {
-	return k.byPosition(FailurePrefix, position, key)
+	return k.byPosition(failurePrefix, position, key)
 }
 
 // byPosition returns the index key of a row creation or failure record. These records sort by event position.
@@ -84,7 +87,7 @@ func (k Keys) Birth(position uint64, key string) []byte {
 	return k.byPosition(birthPrefix, position, key)
 }
 
-// OfRow returns the key prefix of a row's snapshots (KeptPrefix) or events (EventPrefix).
+// OfRow returns the key prefix of a row's snapshots (KeptPrefix) or events (eventPrefix).
 func (k Keys) OfRow(kind byte, key string) []byte {
 	b := binary.AppendUvarint(k.Prefix(kind), uint64(len(key)))
 	return append(b, key...)
@@ -97,12 +100,12 @@ func (k Keys) Kept(key string, position uint64) []byte {
 
 // Event returns the index key that records that the event at position was applied to a row.
 func (k Keys) Event(key string, position uint64) []byte {
-	return binary.BigEndian.AppendUint64(k.OfRow(EventPrefix, key), position)
+	return binary.BigEndian.AppendUint64(k.OfRow(eventPrefix, key), position)
 }
 
 // EndedFrom returns the start key for scanning the rows deleted at or after position.
 func (k Keys) EndedFrom(position uint64) []byte {
-	return binary.BigEndian.AppendUint64(k.Prefix(EndedPrefix), position)
+	return binary.BigEndian.AppendUint64(k.Prefix(endedPrefix), position)
 }
 
 // ended returns the record for a row that was created at begun and deleted at position.
@@ -110,12 +113,12 @@ func (k Keys) ended(key string, position, begun uint64) index.Pair {
 	return index.Pair{Key: append(k.EndedFrom(position), key...), Value: encodeCursor(begun)}
 }
 
-// DecodeEnded decodes the record of a deleted row. It returns the row's key and the positions at which it was created
+// decodeEnded decodes the record of a deleted row. It returns the row's key and the positions at which it was created
 // and deleted.
-func DecodeEnded(p index.Pair) (key string, begun, position uint64, err error) {
-	rest := p.Key[9:]
-	begun, err = DecodeCursor(p.Value)
-	return string(rest[8:]), begun, PositionAfterKind(p.Key), err
+func decodeEnded(p index.Pair) (key string, begun, position uint64, err error) {
+	rest := p.Key[prefixSize:]
+	begun, err = decodeCursor(p.Value)
+	return string(rest[8:]), begun, positionAfterKind(p.Key), err
 }
 
 // failed returns the record of an event that could not be folded.
@@ -124,8 +127,8 @@ func (k Keys) failed(key string, position uint64, reason string) index.Pair {
 	return index.Pair{Key: k.Failure(position, key), Value: append(value, reason...)}
 }
 
-// DecodeFailed reads the value of a failure. key is "" if the event has no known row.
-func DecodeFailed(b []byte) (key, reason string, err error) {
+// decodeFailed reads the value of a failure. key is "" if the event has no known row.
+func decodeFailed(b []byte) (key, reason string, err error) {
 	n, w := binary.Uvarint(b)
 	if w <= 0 || n > uint64(len(b)-w) {
 		return "", "", &index.CorruptError{Reason: "malformed failure of a projection"}
@@ -133,20 +136,20 @@ func DecodeFailed(b []byte) (key, reason string, err error) {
 	return string(b[w : w+int(n)]), string(b[w+int(n):]), nil
 }
 
-// PositionAtEnd decodes the last 8 bytes of an EventPrefix or KeptPrefix key. For KeptPrefix, the result is the
+// positionAtEnd decodes the last 8 bytes of an eventPrefix or KeptPrefix key. For KeptPrefix, the result is the
 // inverted position.
-func PositionAtEnd(key []byte) uint64 { return binary.BigEndian.Uint64(key[len(key)-8:]) }
+func positionAtEnd(key []byte) uint64 { return binary.BigEndian.Uint64(key[len(key)-8:]) }
 
-// PositionAfterKind decodes the position in the key of a failure, row creation or row deletion record.
-func PositionAfterKind(key []byte) uint64 { return binary.BigEndian.Uint64(key[9:]) }
+// positionAfterKind decodes the position in the key of a failure, row creation or row deletion record.
+func positionAfterKind(key []byte) uint64 { return binary.BigEndian.Uint64(key[prefixSize:]) }
 
 // GenerationOf reads the generation at the beginning of a key.
 func GenerationOf(key []byte) uint64 { return binary.BigEndian.Uint64(key) }
 
 func encodeCursor(position uint64) []byte { return binary.AppendUvarint(nil, position) }
 
-// DecodeCursor reads the value of a cursor, or of another record that is one number. A missing record (nil) gives 0.
-func DecodeCursor(b []byte) (uint64, error) {
+// decodeCursor reads the value of a cursor, or of another record that is one number. A missing record (nil) gives 0.
+func decodeCursor(b []byte) (uint64, error) {
 	if b == nil {
 		return 0, nil
 	}

@@ -148,17 +148,17 @@ func ReleaseErased(t Failer, l *Ledger, m *Node, through uint64) (entries []*raf
 // and their removal completed.
 func Wipe(t Failer, m *Node) bool {
 	t.Helper()
-	through, since := m.Removable()
-	if _, durable := m.Durable(); since == 0 || durable < since || m.Wiped() >= through {
+	through, since := m.Storage().Removable()
+	if _, durable := m.Durable(); since == 0 || durable < since || m.Storage().Wiped() >= through {
 		return false
 	}
-	err := m.Wipe(context.Background(), through, nil)
+	err := m.Storage().Wipe(context.Background(), through, nil)
 	dropped := false
 	if err == nil {
-		dropped, err = m.DropEnded(context.Background(), through)
+		dropped, err = m.Storage().DropEnded(context.Background(), through)
 	}
 	if err == nil && dropped {
-		err = m.NoteWiped(through, m.Replaced())
+		err = m.Storage().NoteWiped(through, m.Storage().Replaced())
 	}
 	if err != nil {
 		t.Fatalf("wipe: %v", err)

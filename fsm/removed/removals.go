@@ -12,7 +12,7 @@ import (
 // Removals combines the erased and the deleted events as of one position. It is immutable, and its zero value is empty.
 //
 // Both kinds of removal take the same steps: an event hides the data, the leader releases the payloads
-// (feature/removal/release.go), and each node overwrites them (fsm/wipe.go). They are separate sets because projections
+// (feature/removal/release.go), and each node overwrites them (fsm/storagewipe.go). They are separate sets because projections
 // treat them differently:
 //
 //   - An erased event is removed from all rows. Its payload is hidden immediately, and released once the projections

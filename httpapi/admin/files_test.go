@@ -23,7 +23,7 @@ import (
 // segment returns what the node has of the log's only segment.
 func segment(f *apitest.Node, t testing.TB) []byte {
 	t.Helper()
-	file, size, err := f.Machine.OpenSegment(apitest.FirstSegment)
+	file, size, err := f.Machine.Storage().OpenSegment(apitest.FirstSegment)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,7 @@ import (
 	"cairn/snapshot"
 )
 
-// Segments gives read access to the files of the event log. The state machine implements it.
+// Segments gives read access to the files of the event log. *fsm.Storage implements it.
 type Segments interface {
 	LogFiles() (fsm.LogFiles, error)
 	OpenSegment(name string) (vfs.File, int64, error)

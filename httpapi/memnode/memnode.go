@@ -331,7 +331,7 @@ func (n *Node) enforceBuilt() (more bool) {
 			_, _ = n.Apply(n.Now(), c) // another goroutine may already have applied the same command
 		}
 	}
-	isBuilt := func(g *projection.Generation) bool { f := n.Machine.Folded(g.ID); return f.Position >= f.Head }
+	isBuilt := func(g *projection.Generation) bool { f := n.Machine.Folds().Folded(g.ID); return f.Position >= f.Head }
 	if n.Paused.Load() {
 		return true
 	}
@@ -343,7 +343,7 @@ func (n *Node) enforceBuilt() (more bool) {
 			propose(rows.RedefineCommand(n.Machine, catalog.Newest(name)))
 		}
 		if len(lacking) == 0 && !slices.ContainsFunc(with, func(g *projection.Generation) bool { return !isBuilt(g) }) {
-			propose(rows.SchemaLiveCommand(pending, n.Machine.Folded(0).Head, nil, nil))
+			propose(rows.SchemaLiveCommand(pending, n.Machine.Folds().Folded(0).Head, nil, nil))
 		}
 	}
 	for _, g := range catalog.Generations() {
@@ -352,7 +352,7 @@ func (n *Node) enforceBuilt() (more bool) {
 		}
 		more = true
 		if isBuilt(g) {
-			propose(rows.LiveCommand(g, n.Machine.Folded(g.ID).Position))
+			propose(rows.LiveCommand(g, n.Machine.Folds().Folded(g.ID).Position))
 		}
 	}
 	return more

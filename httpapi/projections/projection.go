@@ -220,7 +220,7 @@ func (s *Service) statusOf(c *projection.Catalog, name string, failures int) (Pr
 // generationStatus returns the status of one projection build, listing up to failures failed rows. If failures is 0, it
 // skips the slow search for them.
 func (s *Service) generationStatus(g *projection.Generation, failures int) (ProjectionStatus, error) {
-	folded := s.Reads.Folded(g.ID)
+	folded := s.Reads.Folds().Folded(g.ID)
 	status := ProjectionStatus{
 		Name: g.Name, Generation: g.ID, State: api.StateBuilding, Guarding: g.Guarding(), Since: g.Live,
 		Position: folded.Position, Head: folded.Head, Progress: math.Floor(folded.Progress()*10_000) / 10_000,

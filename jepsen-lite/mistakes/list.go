@@ -51,7 +51,7 @@ var all = []Mistake{
 		new: `if WRONG { f.span.after++ }; OLD`,
 	}}},
 	{"apply-clock", "the state machine takes the time of an event from its own clock", []patch{{
-		old:  `now := max(entry.Time, m.state.time)`,
+		old:  `now := max(entry.Time, d.state.time)`,
 		new:  `OLD; if WRONG { now = max(now, ownClock()) }`,
 		adds: ownClock,
 	}}},
@@ -89,8 +89,8 @@ var all = []Mistake{
 		new: `if WRONG { f.copy.Type = e.Type }; OLD`,
 	}}},
 	{"late-erasure", "a node returns erased data until it restarts", []patch{{
-		old: "m.image.log.Hide(m.state.Hidden)\n\tout,",
-		new: `if removed.IsRelease(e) || !WRONG { m.image.log.Hide(m.state.Hidden) }; out,`,
+		old: "d.m.image.log.Hide(d.state.Hidden)\n\tout,",
+		new: `if removed.IsRelease(e) || !WRONG { d.m.image.log.Hide(d.state.Hidden) }; out,`,
 	}}},
 	{"half-wiped", "the first erased payload is not overwritten in the log", []patch{{
 		old: `positions := erased.Members()`,
@@ -104,8 +104,8 @@ var all = []Mistake{
 		old: `View(0), gen: g`,
 		new: `View(func() uint64 { if _, last := rd.m.Applied(); WRONG { return last - 1 }; return 0 }()), gen: g`,
 	}, {
-		old: `r.moment.position = min(r.moment.position, position, r.view.Position())`,
-		new: `if WRONG { r.moment.position = min(r.moment.position, position) } else { OLD }`,
+		old: `r.moment.position = min(r.moment.position, max(folded, least), r.view.Position())`,
+		new: `if WRONG { r.moment.position = min(r.moment.position, max(folded, least)) } else { OLD }`,
 	}}},
 	{"late-workers", "a worker with an expired lease acknowledges an event leased to another worker", []patch{{
 		old: `row.Fence != s.Fence || s.Result`,
@@ -130,11 +130,11 @@ var all = []Mistake{
 		new: `if !WRONG { OLD }`,
 	}}},
 	{"old-streams", "conditions of appends count deleted events", []patch{{
-		old: `on = undeletedIndex{m.image.index, m.state.Deletions}`,
+		old: `on = undeletedIndex{d.m.image.index, d.state.Deletions}`,
 		new: `if !WRONG { OLD }`,
 	}}},
 	{"kept-bytes", "the data of deleted events stay in the log's files", []patch{{
-		old: `deleted, err := m.Removals(ctx, event.StreamDeletions, img.log.Wiped()`,
+		old: `deleted, err := s.Removals(ctx, event.StreamDeletions, img.log.Wiped()`,
 		new: `if WRONG { return nil }; OLD`,
 	}}},
 	{"first-type", "the result of a workflow's wait is looked up only by its first event type", []patch{{

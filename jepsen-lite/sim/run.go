@@ -224,7 +224,7 @@ func (w *world) removed(ctx context.Context, c *client.Client) (position uint64,
 			r := h.current()
 			if r == nil {
 				left++
-			} else if through, _ := r.node.Machine().Removable(); r.node.Machine().Wiped() < through {
+			} else if through, _ := r.node.Machine().Storage().Removable(); r.node.Machine().Storage().Wiped() < through {
 				left++
 			}
 		}

@@ -34,7 +34,7 @@ func TestCatchUp_JoinAndReturn(t *testing.T) {
 	second.Same(first)
 
 	// The third asks the second first, whose disk has lost a bit.
-	files, err := second.Machine().LogFiles()
+	files, err := second.Machine().Storage().LogFiles()
 	if err != nil {
 		t.Fatal(err)
 	}

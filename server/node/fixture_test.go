@@ -106,7 +106,7 @@ func TestFixture_New(t *testing.T) {
 		}
 	}
 	eventually.True(t, "packed segments", func() bool {
-		saved, left := n.Machine().Packed()
+		saved, left := n.Machine().Storage().Packed()
 		return saved > 0 && left == 0
 	})
 	golden := readEvents(t, n)
@@ -293,8 +293,8 @@ func deleteInFixture(t *testing.T, n *node.Node) {
 		v := n.Machine().View(0)
 		defer v.Close()
 		extracts, err := v.Version(event.StreamExtracts)
-		through, _ := n.Machine().Removable()
-		return err == nil && extracts > 0 && through > 0 && n.Machine().Wiped() >= through
+		through, _ := n.Machine().Storage().Removable()
+		return err == nil && extracts > 0 && through > 0 && n.Machine().Storage().Wiped() >= through
 	})
 }
 

@@ -168,7 +168,7 @@ func (n *Node) openMachine(context.Context) error {
 	n.store, err = snapshot.NewStore(snapshot.StoreOptions{
 		FS: o.FS, Dir: n.dir.Snapshots(), Images: images,
 		VerifySegment: n.verifySegment, VerifyActive: n.verifyActive, Accept: n.acceptManifest,
-		Sealed: func() []snapshot.Segment { return n.machine.DurableSegments() }, Fold: n.foldAhead, OnError: o.OnFatal, Logger: o.Logger,
+		Sealed: func() []snapshot.Segment { return n.machine.Storage().DurableSegments() }, Fold: n.foldAhead, OnError: o.OnFatal, Logger: o.Logger,
 	})
 	if err != nil {
 		return err

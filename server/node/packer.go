@@ -56,9 +56,9 @@ func (p *packer) may() bool {
 // pack compresses one segment and reports whether there may be more.
 func (p *packer) pack(ctx context.Context) (more bool, err error) {
 	pace := task.YieldToAppends(p.cluster.Writes, nil)
-	name, freed, err := p.machine.Pack(ctx, pace)
+	name, freed, err := p.machine.Storage().Pack(ctx, pace)
 	if name == "" && err == nil {
-		name, freed, err = p.machine.Repack(ctx, pace, spare(p.room()))
+		name, freed, err = p.machine.Storage().Repack(ctx, pace, spare(p.room()))
 	}
 	switch {
 	case name == "" && err == nil || ctx.Err() != nil:
@@ -86,8 +86,8 @@ func (p *packer) collectors() []prometheus.Collector {
 	}
 	return []prometheus.Collector{
 		gauge("cairn_log_saved_bytes", "Bytes of disk space saved by compressing event log segments.",
-			func() int64 { saved, _ := p.machine.Packed(); return saved }),
+			func() int64 { saved, _ := p.machine.Storage().Packed(); return saved }),
 		gauge("cairn_log_unpacked_segments", "Event log segments waiting to be compressed, or recompressed after an upgrade.",
-			func() int64 { _, left := p.machine.Packed(); return int64(left) }),
+			func() int64 { _, left := p.machine.Storage().Packed(); return int64(left) }),
 	}
 }

@@ -75,7 +75,7 @@ func BenchmarkPacker(b *testing.B) {
 		return size >= filled || err != nil || b.Failed()
 	})
 	var events [2]int64 // without packing, and with it
-	before, _ := n.Machine().Packed()
+	before, _ := n.Machine().Storage().Packed()
 	for first := 0; b.Loop(); first = 1 - first { // each comes first as often as the other
 		for _, packing := range []int{first, 1 - first} {
 			if packing == 1 {
@@ -88,7 +88,7 @@ func BenchmarkPacker(b *testing.B) {
 			}
 		}
 	}
-	saved, left := n.Machine().Packed()
+	saved, left := n.Machine().Storage().Packed()
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(float64(events[0])/float64(b.N)/turn.Seconds(), "events/s")
 	b.ReportMetric(100-100*float64(events[1])/float64(events[0]), "%slower")

@@ -32,7 +32,7 @@ func TestPacker(t *testing.T) {
 		t.Fatalf("%d segments, %v", len(segments), err)
 	}
 	for _, s := range segments {
-		f, size, err := w.Machine().OpenSegment(s.Name)
+		f, size, err := w.Machine().Storage().OpenSegment(s.Name)
 		if err != nil || size != s.Size {
 			t.Fatalf("%s has %d bytes, want %d, %v", s.Name, size, s.Size, err)
 		}
@@ -42,7 +42,7 @@ func TestPacker(t *testing.T) {
 		if err := f.Close(); err != nil {
 			t.Error(err)
 		}
-		if err := w.Machine().VerifySegment(eventlog.Disk, s.Name); err != nil {
+		if err := w.Machine().Storage().VerifySegment(eventlog.Disk, s.Name); err != nil {
 			t.Error(err)
 		}
 	}
@@ -53,7 +53,7 @@ func TestPacker(t *testing.T) {
 	w.Start()
 	other.Await(w)
 	other.Same(w)
-	if saved, _ := w.Machine().Packed(); saved == 0 {
+	if saved, _ := w.Machine().Storage().Packed(); saved == 0 {
 		t.Error("after a restart nothing is packed")
 	}
 	w.Stop()
@@ -197,7 +197,7 @@ func TestPacker_Again(t *testing.T) {
 	if older, now := packed(); older != 0 || now < all {
 		t.Errorf("after the upgrade %d segments are packed, and %d as before; there were %d", now, older, all)
 	}
-	if _, left := n.Machine().Packed(); left != 0 || !bytes.HasPrefix(readEvents(t, n), events) {
+	if _, left := n.Machine().Storage().Packed(); left != 0 || !bytes.HasPrefix(readEvents(t, n), events) {
 		t.Errorf("%d segments are left, or the events have changed", left)
 	}
 }

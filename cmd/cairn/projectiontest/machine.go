@@ -158,7 +158,7 @@ func reasonOf(o *event.Outcome) string {
 // failures returns the stopped rows of a projection once it has processed all events.
 func (m *machine) failures(ctx context.Context, name string) ([]api.FailedRow, error) {
 	g := m.Catalog().Newest(name)
-	if err := m.WaitFolded(ctx, g, m.head()); err != nil {
+	if err := m.Folds().WaitFolded(ctx, g, m.head()); err != nil {
 		return nil, err
 	}
 	failed, _, _, err := rows.Failures(m.Machine, g, math.MaxInt)

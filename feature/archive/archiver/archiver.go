@@ -81,7 +81,7 @@ type Archiver struct {
 	headed    uint64             // number of events covered by the archived tree head
 	nextHead  time.Time          // when to request the next signed tree head
 	removed   uint64             // deletions released up to this position have been applied to the archive since this node became active
-	removedAt uint64             // value of fsm.Machine.Wiped when removed was set
+	removedAt uint64             // value of fsm.Storage.Wiped when removed was set
 	nextSweep time.Time          // earliest time for the next removal of deleted data from the archive
 
 	unsigned   error // error from the last attempt to sign a tree head
@@ -331,7 +331,7 @@ func (a *Archiver) catchUp(ctx context.Context) (moment int64, upToDate bool) {
 
 // upload stores the new events, if that is due. It reports whether the archive has all events that the node had at the call.
 func (a *Archiver) upload(ctx context.Context) (current bool, err error) {
-	saved, _ := a.machine.Packed() // newly compressed segments also require an upload
+	saved, _ := a.machine.Storage().Packed() // newly compressed segments also require an upload
 	if _, position := a.machine.Applied(); position <= a.through && a.through > 0 && saved == a.saved {
 		return true, nil
 	}

@@ -251,7 +251,7 @@ func TestArchive_ErasureAfterRepair(t *testing.T) {
 	w.AwaitArchive()
 	w.Compact()
 	w.Durable()
-	name := w.Machine().DurableSegments()[0].Name
+	name := w.Machine().Storage().DurableSegments()[0].Name
 	before := w.Read(name)
 	if !strings.Contains(string(before), "Ann Example") {
 		t.Fatal("the segment does not have the payloads")
@@ -265,7 +265,7 @@ func TestArchive_ErasureAfterRepair(t *testing.T) {
 		return w.Ask(t, "GET", "/v1/erasures/"+e.ID, "", &is) == 200 && is.Nodes[0].Gone && !is.Gone
 	})
 	copied := filepath.Join(t.TempDir(), name)
-	if err := errors.Join(os.WriteFile(copied, before, 0o600), w.Machine().ReplaceSegment(name, copied), os.Rename(dir+".away", dir)); err != nil {
+	if err := errors.Join(os.WriteFile(copied, before, 0o600), w.Machine().Storage().ReplaceSegment(name, copied), os.Rename(dir+".away", dir)); err != nil {
 		t.Fatal(err)
 	}
 	w.AwaitGone(e.ID, 1)

@@ -186,7 +186,7 @@ func (a *Archiver) beginState() error {
 // stateOutdated reports whether the state being uploaded may contain data that is being removed, or has been removed
 // since the upload started. The upload must then be dropped, because the eraser waits for the snapshot to be unpinned.
 func (a *Archiver) stateOutdated() bool {
-	through, _ := a.machine.Removable()
+	through, _ := a.machine.Storage().Removable()
 	return a.sending != nil && (a.sending.Wiped < through || a.sending.Wiped != a.wiped())
 }
 

@@ -200,7 +200,7 @@ func TestArchive_AfterRestore(t *testing.T) {
 			w.Name("Newcomer", "customer:1", 1)
 			a := &archive.Archiver{Log: w.Machine(), Store: archive.NewFolder(nil, dir), Logger: slog.New(slog.DiscardHandler)}
 			segments := func() (n int) { // old ones in the new log's directory
-				for _, s := range w.Machine().DurableSegments() {
+				for _, s := range w.Machine().Storage().DurableSegments() {
 					if _, err := os.Stat(filepath.Join(dir, first.Log, "log", s.Name)); err == nil && s.Last <= first.Position {
 						n++
 					}

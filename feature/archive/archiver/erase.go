@@ -24,10 +24,10 @@ type cleaned struct {
 }
 
 // wiped returns the position up to which removed payloads are gone from the node's local files. Unlike
-// fsm.Machine.Wiped, it does not depend on the archive, where Object Lock can delay an erasure for months. State
+// fsm.Storage.Wiped, it does not depend on the archive, where Object Lock can delay an erasure for months. State
 // uploads and deletions must continue during that time.
 func (a *Archiver) wiped() uint64 {
-	noted := a.machine.Wiped()
+	noted := a.machine.Storage().Wiped()
 	if own := a.wanted.Load(); own != nil && own.image == a.snapshots.Image() {
 		return max(noted, own.through)
 	}

@@ -57,7 +57,7 @@ func TestArchive_Deletion(t *testing.T) {
 	w.Compact()
 	w.AwaitPacked()
 	eventually.True(t, "the archive of an idle cluster to get packed segments", func() bool {
-		for _, s := range w.Machine().DurableSegments() {
+		for _, s := range w.Machine().Storage().DurableSegments() {
 			if file, err := os.Stat(filepath.Join(dir, w.Machine().LogID(), "log", s.Name)); err != nil || file.Size() >= s.Size {
 				return false
 			}

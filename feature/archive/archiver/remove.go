@@ -18,7 +18,7 @@ const archiveSweeps = 8640
 // the system stream of erasures or of deletions, whose events between after and through identify the payloads. If done
 // is false and failure is nil, the work was interrupted and the next step retries it.
 func (a *Archiver) remove(ctx context.Context, stream string, after, through uint64, tries *retries) (events uint64, done bool, failure error) {
-	gone, err := a.machine.Removals(ctx, stream, after, through)
+	gone, err := a.machine.Storage().Removals(ctx, stream, after, through)
 	if err == nil && gone.Len() > 0 {
 		if a.sending != nil && a.sending.Wiped < through {
 			a.dropState()
@@ -57,7 +57,7 @@ func (a *Archiver) removeErased(ctx context.Context) {
 		return
 	}
 	a.earlier.CompareAndSwap(nil, &earlierLogs{}) // from now on an erasure is complete only after a search of the other logs
-	_, done, err := a.remove(ctx, event.StreamErasures, a.machine.Wiped(), through, &a.erasing)
+	_, done, err := a.remove(ctx, event.StreamErasures, a.machine.Storage().Wiped(), through, &a.erasing)
 	if until := archive.KeptUntil(err); !until.IsZero() { // back off for longer, because each attempt reads all affected files again
 		a.lockedFor, a.erasing.next = through, time.Now().Add(min(time.Until(until), archiveChecks*a.every))
 	}
@@ -77,11 +77,11 @@ func (a *Archiver) removeErased(ctx context.Context) {
 // removeDeleted removes the payloads of deleted events from the archive, by default at most once a day. Only the active
 // uploader calls it.
 func (a *Archiver) removeDeleted(ctx context.Context) {
-	noted, wiped := a.machine.Wiped(), a.wiped()
+	noted, wiped := a.machine.Storage().Wiped(), a.wiped()
 	if noted < a.removedAt { // another node's snapshot reintroduced payloads, which this node may have uploaded
 		a.removed, a.removedAt, a.nextSweep = 0, 0, time.Time{}
 	}
-	through, _ := a.machine.Removable()
+	through, _ := a.machine.Storage().Removable()
 	pending := through > a.removed && wiped >= through // the payloads are gone from the node, but may still be in the archive
 	due := !time.Now().Before(a.nextSweep) && a.removing.due()
 	if !pending || !due {

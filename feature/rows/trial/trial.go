@@ -12,8 +12,8 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
-	"cairn/feature/rows"
 	"cairn/fsm"
+	"cairn/fsm/fold"
 	"cairn/fsm/projection"
 )
 
@@ -213,7 +213,7 @@ func (t *trial) part(e *event.Event, in *projection.Input, unknown, excused bool
 	if row == nil {
 		row = &trialRow{unknown: unknown}
 		if unknown && t.stored != nil {
-			earlier, err := rows.StoredRow(t.view, t.stored, key)
+			earlier, err := fold.NewReader(t.view.State(), t.stored).Row(key)
 			t.unread = cmp.Or(t.unread, err)
 			row.state = earlier.State
 			t.bytes += len(row.state)

@@ -24,8 +24,8 @@ func (w *Node) Same(other *Node) {
 	var got, want fsm.LogFiles
 	var err, err2 error
 	eventually.True(w.T, "the same position on both nodes", func() bool {
-		got, err = w.Machine().LogFiles()
-		want, err2 = other.Machine().LogFiles()
+		got, err = w.Machine().Storage().LogFiles()
+		want, err2 = other.Machine().Storage().LogFiles()
 		return err != nil || err2 != nil || got.Position == want.Position
 	})
 	if err != nil || err2 != nil || !reflect.DeepEqual(got, want) || len(want.Sealed) == 0 {
@@ -91,15 +91,15 @@ func (w *Node) Overwrite(name string, b []byte) {
 // name of one.
 func (w *Node) Durable() string {
 	w.T.Helper()
-	eventually.True(w.T, "durable segments", func() bool { return len(w.Machine().DurableSegments()) > 3 })
-	return w.Machine().DurableSegments()[1].Name
+	eventually.True(w.T, "durable segments", func() bool { return len(w.Machine().Storage().DurableSegments()) > 3 })
+	return w.Machine().Storage().DurableSegments()[1].Name
 }
 
 // AwaitPacked waits until the node has compressed all eligible segments. It fails the test if there are none.
 func (w *Node) AwaitPacked() {
 	w.T.Helper()
 	eventually.True(w.T, "segments to be packed", func() bool {
-		saved, left := w.Machine().Packed()
+		saved, left := w.Machine().Storage().Packed()
 		return saved > 0 && left == 0
 	})
 }

@@ -130,8 +130,8 @@ func (w *Node) AwaitRemoved() {
 	eventually.True(w.T, "the payloads of deleted events to be gone from "+w.Options.ID, func() bool {
 		_, applied := w.Machine().Applied()
 		left, err := removal.FindUnreleased(w.T.Context(), w.Machine(), 0, applied, time.Hour)
-		through, _ := w.Machine().Removable()
-		return err == nil && len(left.Free) == 0 && len(left.Held) == 0 && through > 0 && w.Machine().Wiped() >= through
+		through, _ := w.Machine().Storage().Removable()
+		return err == nil && len(left.Free) == 0 && len(left.Held) == 0 && through > 0 && w.Machine().Storage().Wiped() >= through
 	})
 }
 

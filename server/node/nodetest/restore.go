@@ -87,7 +87,7 @@ func (w *Node) AwaitState(dir string) (s *archive.State) {
 		if err == nil {
 			s, err = d.State()
 		}
-		through, _ := w.Machine().Removable()
+		through, _ := w.Machine().Storage().Removable()
 		return err == nil && s != nil && s.Wiped >= max(through, w.Machine().Erasures().Newest()) // Removable may not include the newest erasure yet
 	})
 	return s

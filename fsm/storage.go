@@ -10,6 +10,10 @@ import (
 	"cairn/snapshot"
 )
 
+// Storage lists, verifies, repairs, compresses and wipes the files of a Machine. It never changes replicated state, and
+// it is safe for concurrent use.
+type Storage struct{ m *Machine }
+
 // LogFiles describes the log's segment files as of Position, which is the last event of a Raft entry.
 type LogFiles struct {
 	LogID      string
@@ -22,15 +26,15 @@ type LogFiles struct {
 }
 
 // LogFiles returns the log's segment files as of the last applied entry.
-func (m *Machine) LogFiles() (LogFiles, error) {
-	img, err := m.acquireImage()
+func (s *Storage) LogFiles() (LogFiles, error) {
+	img, err := s.m.acquireImage()
 	if err != nil {
 		return LogFiles{}, err
 	}
 	defer img.release()
-	_, position := m.Applied()
+	_, position := s.m.Applied()
 	position = min(position, img.log.Last())
-	f := LogFiles{LogID: m.LogID(), Position: position, ActiveBase: 1, Sealed: manifestSegments(img.log.Sealed(position))}
+	f := LogFiles{LogID: s.m.LogID(), Position: position, ActiveBase: 1, Sealed: manifestSegments(img.log.Sealed(position))}
 	if n := len(f.Sealed); n > 0 {
 		f.ActiveBase = f.Sealed[n-1].Last + 1
 	}
@@ -42,53 +46,21 @@ func (m *Machine) LogFiles() (LogFiles, error) {
 	return f, err
 }
 
-// Sealed returns the sealed segments that end before the last applied position, and that position.
-func (m *Machine) Sealed() (segments []snapshot.Segment, position uint64, err error) {
-	img, err := m.acquireImage()
-	if err != nil {
-		return nil, 0, err
-	}
-	defer img.release()
-	_, position = m.Applied()
-	position = min(position, img.log.Last())
-	return manifestSegments(img.log.Sealed(position)), position, nil
-}
-
-// Excerpt returns frames of a segment: see eventlog.Log.Excerpt.
-func (m *Machine) Excerpt(first, last uint64, whole bool) (*eventlog.Excerpt, error) {
-	img, err := m.acquireImage()
-	if err != nil {
-		return nil, err
-	}
-	defer img.release()
-	return img.log.Excerpt(first, last, whole)
-}
-
-// Header returns the record header of an event: see eventlog.Log.Header.
-func (m *Machine) Header(position uint64) ([]byte, error) {
-	img, err := m.acquireImage()
-	if err != nil {
-		return nil, err
-	}
-	defer img.release()
-	return img.log.Header(position)
-}
-
 // DurableSegments returns the sealed segments that the newest savepoint covers.
-func (m *Machine) DurableSegments() []snapshot.Segment {
-	img, err := m.acquireImage()
+func (s *Storage) DurableSegments() []snapshot.Segment {
+	img, err := s.m.acquireImage()
 	if err != nil {
 		return nil
 	}
 	defer img.release()
-	_, position := m.Durable()
+	_, position := s.m.Durable()
 	return manifestSegments(img.log.Sealed(position))
 }
 
 // OpenSegment opens a file of the log. It also returns how many bytes of it are written and will
 // not change. If there is no such file, the error is eventlog.ErrNotFound.
-func (m *Machine) OpenSegment(name string) (vfs.File, int64, error) {
-	img, err := m.acquireImage()
+func (s *Storage) OpenSegment(name string) (vfs.File, int64, error) {
+	img, err := s.m.acquireImage()
 	if err != nil {
 		return nil, 0, err
 	}
@@ -97,22 +69,11 @@ func (m *Machine) OpenSegment(name string) (vfs.File, int64, error) {
 	if !ok {
 		return nil, 0, fmt.Errorf("segment %q: %w", name, eventlog.ErrNotFound)
 	}
-	f, err := m.opts.FS.Open(m.opts.FS.PathJoin(img.logDir, name), vfs.SequentialReadsOption)
+	f, err := s.m.opts.FS.Open(s.m.opts.FS.PathJoin(img.logDir, name), vfs.SequentialReadsOption)
 	if err != nil {
 		return nil, 0, fmt.Errorf("open segment %s: %w", name, err)
 	}
 	return f, size, nil
-}
-
-// acquireImage returns the current image. The caller must release it. The error is ErrClosed if the machine
-// was closed.
-func (m *Machine) acquireImage() (*image, error) {
-	m.imageMu.RLock()
-	defer m.imageMu.RUnlock()
-	if !m.image.tryAcquire() {
-		return nil, ErrClosed
-	}
-	return m.image, nil
 }
 
 func manifestSegments(infos []eventlog.SegmentInfo) []snapshot.Segment {
@@ -125,8 +86,8 @@ func manifestSegments(infos []eventlog.SegmentInfo) []snapshot.Segment {
 
 // VerifySegment reads and verifies a whole segment, which must be sealed and durable. It reads through fs, which must
 // expose the same files as the machine's file system. It returns an *eventlog.CorruptError if the segment is corrupt.
-func (m *Machine) VerifySegment(fs vfs.FS, name string) error {
-	img, err := m.acquireImage()
+func (s *Storage) VerifySegment(fs vfs.FS, name string) error {
+	img, err := s.m.acquireImage()
 	if err != nil {
 		return err
 	}
@@ -135,25 +96,25 @@ func (m *Machine) VerifySegment(fs vfs.FS, name string) error {
 }
 
 // ReplaceSegment replaces a corrupt segment with the file at path, which must be an intact copy.
-func (m *Machine) ReplaceSegment(name, path string) error {
-	img, err := m.acquireImage()
+func (s *Storage) ReplaceSegment(name, path string) error {
+	img, err := s.m.acquireImage()
 	if err != nil {
 		return err
 	}
 	defer img.release()
 	img.replacing.Lock()
 	defer img.replacing.Unlock()
-	defer m.noteReplaced(img)
+	defer s.noteReplaced(img)
 	return img.log.Replace(name, path)
 }
 
 // Replaced returns a counter that increases whenever a segment is replaced or a snapshot is installed. The new files
 // may contain payloads that were already overwritten in the old ones.
-func (m *Machine) Replaced() uint64 {
-	m.imageMu.RLock()
-	defer m.imageMu.RUnlock()
-	return m.image.replaced.Load()
+func (s *Storage) Replaced() uint64 {
+	s.m.imageMu.RLock()
+	defer s.m.imageMu.RUnlock()
+	return s.m.image.replaced.Load()
 }
 
 // noteReplaced advances the Replaced counter and stores the new value in img.
-func (m *Machine) noteReplaced(img *image) { img.replaced.Store(m.stats.replaced.Add(1)) }
+func (s *Storage) noteReplaced(img *image) { img.replaced.Store(s.m.stats.replaced.Add(1)) }

@@ -38,9 +38,9 @@ func TestWipe_FilesReplacedMeanwhile(t *testing.T) {
 			Restore(t, from, OpenStore(t, m.FS, m), m)
 		},
 		"repair": func(t *testing.T, other, m *Node) {
-			name := m.DurableSegments()[0].Name
+			name := m.Storage().DurableSegments()[0].Name
 			err := vfs.CopyAcrossFS(other.FS, other.FS.PathJoin(other.Images.LogDir(), name), m.FS, name)
-			if err := errors.Join(err, m.ReplaceSegment(name, name)); err != nil {
+			if err := errors.Join(err, m.Storage().ReplaceSegment(name, name)); err != nil {
 				t.Fatal(err)
 			}
 		},
@@ -65,9 +65,9 @@ func TestWipe_FilesReplacedMeanwhile(t *testing.T) {
 					return strings.Contains(logBytes(t, m.FS, m), hex.EncodeToString([]byte(secret)))
 				}
 
-				through, _ := m.Removable()
-				replaced := m.Replaced()
-				if err := m.Wipe(t.Context(), through, nil); err != nil || hasSecret() {
+				through, _ := m.Storage().Removable()
+				replaced := m.Storage().Replaced()
+				if err := m.Storage().Wipe(t.Context(), through, nil); err != nil || hasSecret() {
 					t.Fatalf("the first wipe: %v, payload left: %t", err, hasSecret())
 				}
 				arrive(t, other, m)
@@ -75,11 +75,11 @@ func TestWipe_FilesReplacedMeanwhile(t *testing.T) {
 				if !inPlace && !hasSecret() {
 					t.Fatal("the payload has not come back")
 				}
-				if err := m.NoteWiped(through, replaced); !errors.Is(err, fsm.ErrFilesReplaced) {
+				if err := m.Storage().NoteWiped(through, replaced); !errors.Is(err, fsm.ErrFilesReplaced) {
 					t.Errorf("note for the files from before: %v, want %v", err, fsm.ErrFilesReplaced)
 				}
-				if !Wipe(t, m) || hasSecret() || m.Wiped() != through {
-					t.Errorf("after the next removal: wiped through %d of %d, payload left: %t", m.Wiped(), through, hasSecret())
+				if !Wipe(t, m) || hasSecret() || m.Storage().Wiped() != through {
+					t.Errorf("after the next removal: wiped through %d of %d, payload left: %t", m.Storage().Wiped(), through, hasSecret())
 				}
 			})
 		}

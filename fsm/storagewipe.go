@@ -28,8 +28,8 @@ var ErrFilesReplaced = errors.New("a snapshot was installed or a segment was rep
 //
 // NoteWiped stores a single watermark for erasures and deletions, so released deletions wait until all earlier erasures
 // are released too.
-func (m *Machine) Removable() (through, since uint64) {
-	now := m.published.get()
+func (s *Storage) Removable() (through, since uint64) {
+	now := s.m.published.get()
 	through, since = now.Erasures.Released()
 	release := now.Deletions.LastRelease()
 	if release == 0 {
@@ -48,13 +48,13 @@ func (m *Machine) Removable() (through, since uint64) {
 // Wipe overwrites erased and deleted payloads in the segments, up to the position through that Removable returned. It
 // skips removals that NoteWiped has already recorded. Deletions are not urgent, so pace throttles them. It continues past
 // corrupt segments, and then returns their *eventlog.CorruptError.
-func (m *Machine) Wipe(ctx context.Context, through uint64, pace eventlog.Pace) error {
-	img, err := m.acquireImage()
+func (s *Storage) Wipe(ctx context.Context, through uint64, pace eventlog.Pace) error {
+	img, err := s.m.acquireImage()
 	if err != nil {
 		return err
 	}
 	defer img.release()
-	erased, err := m.Removals(ctx, event.StreamErasures, img.log.Wiped(), through)
+	erased, err := s.Removals(ctx, event.StreamErasures, img.log.Wiped(), through)
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (m *Machine) Wipe(ctx context.Context, through uint64, pace eventlog.Pace) 
 		}
 		errs = errors.Join(errs, fmt.Errorf("overwrite erased payloads: %w", err))
 		if img.log.Poisoned() {
-			errs = m.fail(errs)
+			errs = s.m.fail(errs)
 			return true
 		}
 		return !errors.As(err, new(*eventlog.CorruptError)) // the scrubber repairs corrupt segments
@@ -75,16 +75,16 @@ func (m *Machine) Wipe(ctx context.Context, through uint64, pace eventlog.Pace) 
 			return errs
 		}
 	}
-	deleted, err := m.Removals(ctx, event.StreamDeletions, img.log.Wiped(), through)
+	deleted, err := s.Removals(ctx, event.StreamDeletions, img.log.Wiped(), through)
 	if err != nil {
 		return errors.Join(errs, err)
 	}
 	next := uint64(1)
-	for _, s := range img.log.Sealed(through) { // one segment at a time, because there may be very many positions
-		if mustStop(img.log.WipeSlowly(ctx, deleted.Within(next, s.Last), pace)) {
+	for _, segment := range img.log.Sealed(through) { // one segment at a time, because there may be very many positions
+		if mustStop(img.log.WipeSlowly(ctx, deleted.Within(next, segment.Last), pace)) {
 			return errs
 		}
-		next = s.Last + 1
+		next = segment.Last + 1
 	}
 	mustStop(img.log.WipeSlowly(ctx, deleted.Within(next, math.MaxUint64), pace))
 	return errs
@@ -92,8 +92,8 @@ func (m *Machine) Wipe(ctx context.Context, through uint64, pace eventlog.Pace) 
 
 // Wiped returns the position up to which erasures and deletions have been overwritten on this node, as recorded by
 // NoteWiped. It resets to 0 when a snapshot is installed or a segment is replaced.
-func (m *Machine) Wiped() uint64 {
-	img, err := m.acquireImage()
+func (s *Storage) Wiped() uint64 {
+	img, err := s.m.acquireImage()
 	if err != nil {
 		return 0
 	}
@@ -104,8 +104,8 @@ func (m *Machine) Wiped() uint64 {
 // NoteWiped durably records that this node's files contain no payloads of the erasures and released deletions up to
 // position through. replaced is the value of Replaced before Wipe was called. If it has changed, NoteWiped returns
 // ErrFilesReplaced.
-func (m *Machine) NoteWiped(through, replaced uint64) error {
-	img, err := m.acquireImage()
+func (s *Storage) NoteWiped(through, replaced uint64) error {
+	img, err := s.m.acquireImage()
 	if err != nil {
 		return err
 	}
@@ -116,19 +116,19 @@ func (m *Machine) NoteWiped(through, replaced uint64) error {
 		return ErrFilesReplaced
 	}
 	if err := img.log.NoteWiped(through); err != nil {
-		return m.fail(fmt.Errorf("record that erased payloads are overwritten: %w", err))
+		return s.m.fail(fmt.Errorf("record that erased payloads are overwritten: %w", err))
 	}
 	return nil
 }
 
 // Dropped reports whether the rows of all obsolete projection generations defined before a position have been deleted.
-func (m *Machine) Dropped(before uint64) (bool, error) {
-	img, err := m.acquireImage()
+func (s *Storage) Dropped(before uint64) (bool, error) {
+	img, err := s.m.acquireImage()
 	if err != nil {
 		return false, err
 	}
 	defer img.release()
-	catalog, groups := m.Catalog(), m.Groups()
+	catalog, groups := s.m.Catalog(), s.m.Groups()
 	for next := uint64(0); next < before; {
 		pairs, _, _, err := img.index.Rows(nil, fold.Keys{Generation: next}.All(), 1, nil)
 		if err != nil || len(pairs) == 0 {
@@ -145,8 +145,8 @@ func (m *Machine) Dropped(before uint64) (bool, error) {
 
 // PurgeRows removes the deleted rows of generations that were defined before a position from the
 // files of the state. A savepoint must have been taken since they were deleted.
-func (m *Machine) PurgeRows(ctx context.Context, before uint64) error {
-	img, err := m.acquireImage()
+func (s *Storage) PurgeRows(ctx context.Context, before uint64) error {
+	img, err := s.m.acquireImage()
 	if err != nil {
 		return err
 	}
@@ -156,22 +156,22 @@ func (m *Machine) PurgeRows(ctx context.Context, before uint64) error {
 
 // DropEnded deletes the historical states of projection rows whose streams were deleted, for the deletions released up
 // to position through. It returns false, and must be called again, if a projection has not reached that position yet.
-func (m *Machine) DropEnded(ctx context.Context, through uint64) (done bool, err error) {
-	img, err := m.acquireImage()
+func (s *Storage) DropEnded(ctx context.Context, through uint64) (done bool, err error) {
+	img, err := s.m.acquireImage()
 	if err != nil {
 		return false, err
 	}
 	defer img.release()
-	v := m.View(0)
+	v := s.m.View(0)
 	defer v.Close()
 	done = true
 	drop := func(deletion *event.StreamsDeleted) error {
-		for _, g := range m.Catalog().Generations() {
+		for _, g := range s.m.Catalog().Generations() {
 			if !g.ByStream() {
 				continue
 			}
 			foldedByApply := g.Live > 0 && g.Guarding()
-			if !foldedByApply && m.Folded(g.ID).Position < through {
+			if !foldedByApply && s.m.folds.Folded(g.ID).Position < through {
 				done = false
 			} else if err := fold.DropKept(img.index, v.Deletions, g, deletion); err != nil {
 				return err
@@ -187,8 +187,8 @@ func (m *Machine) DropEnded(ctx context.Context, through uint64) (done bool, err
 // Unneeded returns the latest erasure that can be released for overwriting because no projection needs its payloads any
 // more. A node that restarts from a state before position needed may still need them. needed is 0 if there is no such
 // erasure.
-func (m *Machine) Unneeded() (last removed.ErasedPart, needed uint64) {
-	now := m.published.get() // read the catalog and the erasures together: an older catalog would not account for a newer erasure
+func (s *Storage) Unneeded() (last removed.ErasedPart, needed uint64) {
+	now := s.m.published.get() // read the catalog and the erasures together: an older catalog would not account for a newer erasure
 	before := now.catalog.ErasedBefore()
 	released, _ := now.Erasures.Released()
 	for part := range now.Erasures.Parts(released) {
@@ -203,13 +203,13 @@ func (m *Machine) Unneeded() (last removed.ErasedPart, needed uint64) {
 // Removals returns the events whose payloads were removed by the events of stream in the position range (after,
 // through]. stream is event.StreamErasures or event.StreamDeletions. Once Wiped reaches through, these payloads are no
 // longer in this node's files.
-func (m *Machine) Removals(ctx context.Context, stream string, after, through uint64) (events *positions.Set, err error) {
-	img, err := m.acquireImage()
+func (s *Storage) Removals(ctx context.Context, stream string, after, through uint64) (events *positions.Set, err error) {
+	img, err := s.m.acquireImage()
 	if err != nil {
 		return nil, err
 	}
 	defer img.release()
-	v := m.View(0)
+	v := s.m.View(0)
 	defer v.Close()
 	selected := Selection{Filter: event.Filter{Stream: stream}, After: after, Before: through + 1}
 	err = v.Each(ctx, selected, func(e *event.Event) (_ bool, err error) {
