@@ -93,8 +93,8 @@ var all = []Mistake{
 		new: `if removed.IsRelease(e) || !WRONG { d.m.image.log.Hide(d.state.Hidden) }; out,`,
 	}}},
 	{"half-wiped", "the first erased payload is not overwritten in the log", []patch{{
-		old: `positions := erased.Members()`,
-		new: `OLD; if WRONG && len(positions) > 0 { positions = positions[1:] }`,
+		old: `slices.Chunk(erased.Members(),`,
+		new: `slices.Chunk(func() []uint64 { all := erased.Members(); if WRONG && len(all) > 0 { return all[1:] }; return all }(),`,
 	}}},
 	{"kept-rows", "state files that contain erased payloads are not replaced", []patch{{
 		old: `return img.index.Purge(`,
