@@ -25,6 +25,7 @@ func (n *Node) newMonitor() *health.Monitor {
 		State: func() health.State {
 			s := health.State{Servers: membership.Servers(n.raft), Term: n.raft.CurrentTerm(), Leader: string(n.leadership.load().leader)}
 			s.Applied, _ = n.sm.Applied()
+			s.Full = !n.members.AcceptsEntries()
 			return s
 		},
 		Call: func(ctx context.Context, to raft.Server, body []byte) ([]byte, error) {
@@ -35,12 +36,12 @@ func (n *Node) newMonitor() *health.Monitor {
 }
 
 // probeDisk syncs one byte next to the Raft log. The file is never read, so an error is not fatal.
-func (n *Node) probeDisk() {
+func (n *Node) probeDisk() (ok bool) {
 	if given := n.cfg.Stores; given != nil {
 		if given.Probe != nil {
 			given.Probe()
 		}
-		return
+		return true
 	}
 	f, err := os.OpenFile(filepath.Join(filepath.Dir(n.cfg.StableDB), "probe"), os.O_WRONLY|os.O_CREATE, 0o600)
 	if err == nil {
@@ -50,6 +51,7 @@ func (n *Node) probeDisk() {
 	if err != nil && !n.cfg.Room().Low { // a full disk has its own warning
 		n.logger.Warn("could not probe the disk", "error", err, "hint", "check the disk of the data directory")
 	}
+	return err == nil
 }
 
 // diagnosed logs changes of the diagnosis. The transports drop the messages of an unfit leader, so its followers need

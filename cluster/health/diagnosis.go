@@ -43,10 +43,12 @@ type report struct {
 	Run      string `json:"run"`      // changes when the process restarts
 	Sequence uint64 `json:"sequence"` // orders the reports of one run
 
-	Term    uint64 `json:"term"`
-	Leader  string `json:"leader"`
-	Applied uint64 `json:"applied"`
-	Stalled bool   `json:"stalled"` // the node applies nothing although the leader is ahead
+	Term       uint64 `json:"term"`
+	Leader     string `json:"leader"`
+	Applied    uint64 `json:"applied"`
+	Stalled    bool   `json:"stalled"`     // the node applies nothing although another is ahead
+	Full       bool   `json:"full"`        // the node has no disk space for entries
+	SlowLeader bool   `json:"slow_leader"` // the node's disk was slow while it led, within the last holdTicks
 
 	// SyncLow and SyncHigh are a low and a high estimate of the disk's recent sync latency, or 0 if it is unknown.
 	SyncLow  time.Duration `json:"sync_low"`
@@ -64,11 +66,14 @@ type Evidence struct {
 	reports map[string]report // recent reports, including this node's; nodes of release 0.5 send none
 }
 
-// Leader returns the leader of the latest Raft term that any node reports, or "" if none is known.
+// Leader returns the latest leader that any node reports and that has not itself reported stepping down, or "".
 func (e *Evidence) Leader() string {
-	latest := e.reports[e.self]
+	var latest report
 	for _, id := range e.servers {
-		if r := e.reports[id]; r.Term > latest.Term || r.Term == latest.Term && latest.Leader == "" {
+		r := e.reports[id]
+		named := e.reports[r.Leader]
+		resigned := named.Term >= r.Term && named.Leader != r.Leader
+		if r.Leader != "" && !resigned && r.Term > latest.Term {
 			latest = r
 		}
 	}
@@ -106,15 +111,29 @@ func (e *Evidence) canLead(id string, alive []string, linked func(a, b string) b
 	return !e.slow(id) && votes > len(e.voters)/2
 }
 
-// hasQuorum reports whether any of the voters in alive can lead without the other voters.
-func (e *Evidence) hasQuorum(alive []string, linked func(a, b string) bool) bool {
-	return slices.ContainsFunc(alive, func(id string) bool { return e.canLead(id, alive, linked) })
+// hasQuorum reports whether any of the voters in alive may be able to lead without the other voters.
+func (e *Evidence) hasQuorum(alive []string) bool {
+	return slices.ContainsFunc(alive, func(id string) bool { return e.canLead(id, alive, e.mayConnect) })
+}
+
+// writable returns the voters that have disk space for entries.
+func (e *Evidence) writable() []string {
+	return slices.DeleteFunc(slices.Clone(e.voters), func(id string) bool { return e.reports[id].Full })
+}
+
+// hasCandidate reports whether probes show that some voter can lead. A recent slow leader is no alternative to the
+// current one, because leadership would rotate if the slowness came from the leader's own load.
+func (e *Evidence) hasCandidate() bool {
+	voters, slowLeader := e.writable(), e.slow(e.Leader())
+	return slices.ContainsFunc(voters, func(id string) bool {
+		return e.canLead(id, voters, e.connects) && !(slowLeader && e.reports[id].SlowLeader)
+	})
 }
 
 // unfit returns the voters that should not lead. It returns none unless probes show that another voter can lead,
 // because an impaired leader is better than none.
 func (e *Evidence) unfit() []string {
-	if !e.hasQuorum(e.voters, e.connects) {
+	if !e.hasCandidate() {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(e.voters), func(id string) bool { return e.canLead(id, e.voters, e.mayConnect) })
@@ -123,7 +142,7 @@ func (e *Evidence) unfit() []string {
 // impairment returns why clients should use another node than this one, or "" if they need not.
 func (e *Evidence) impairment() string {
 	switch leader := e.Leader(); {
-	case e.slow(e.self) && e.hasQuorum(e.voters, e.connects):
+	case e.slow(e.self) && e.hasCandidate():
 		return "has a slow or hung disk"
 	case !e.mayConnect(e.self, leader):
 		return fmt.Sprintf("has a broken network link with the leader, %s", nodeid.Of(leader))
@@ -134,12 +153,15 @@ func (e *Evidence) impairment() string {
 }
 
 // Survives returns how many voters can fail, in the worst case, before no healthy and connected quorum remains.
-func (e *Evidence) Survives() int { return max(0, e.failuresToStop(e.voters, 0)-1) }
+func (e *Evidence) Survives() int {
+	alive := slices.DeleteFunc(e.writable(), func(id string) bool { return e.reports[id].Stalled })
+	return max(0, e.failuresToStop(alive, 0)-1)
+}
 
 // failuresToStop returns the least number of failures among alive[from:] that leaves no quorum, or the number of voters
 // if no such failures exist.
 func (e *Evidence) failuresToStop(alive []string, from int) int {
-	if !e.hasQuorum(alive, e.mayConnect) {
+	if !e.hasQuorum(alive) {
 		return 0
 	}
 	least := len(e.voters)

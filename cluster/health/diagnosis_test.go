@@ -11,12 +11,17 @@ import (
 //
 //	a>b  a cannot call b       a#b  large packets from a to b are lost    a~b  gossip from a to b is lost
 //	a!   a's disk is slow      a?   there is no report from a
+//	a=   a's disk is full      a<   a was a slow leader                   a^   a is a candidate in a later term
 func evidence(self, voters, faults string) *Evidence {
 	ids := strings.Split(voters, "")
 	e := &Evidence{self: self, servers: ids, voters: ids, reports: map[string]report{}}
 	has := func(fault string) bool { return slices.Contains(strings.Fields(faults), fault) }
 	for _, id := range ids {
 		r := report{Term: 2, Leader: "a", SyncLow: time.Millisecond, SyncHigh: time.Millisecond, Links: map[string]link{}}
+		r.Full, r.SlowLeader = has(id+"="), has(id+"<")
+		if has(id + "^") {
+			r.Term, r.Leader = 3, ""
+		}
 		if has(id + "!") {
 			r.SyncLow, r.SyncHigh = time.Second, time.Second
 		}
@@ -71,6 +76,11 @@ func TestEvidence(t *testing.T) {
 		{"isolated", "b", "abc", "a? c? b>a b>c", verdict{"", true, 0, "link:bac leader-critical:a"}},
 		{"gossip", "a", "abc", "b~a c~a", verdict{"", false, 1, "gossip:a"}},
 		{"quorum only with a slow voter", "a", "abcde", "b! a>d a>e", verdict{"ab", false, 0, "link:a slow-disk:b"}},
+		{"uncallable leader that is needed", "a", "abc", "b>a c>a c=", verdict{"", false, 0, "unreachable:a leader-critical:a"}},
+		{"full and slow", "a", "abcde", "b! c=", verdict{"b", false, 0, "slow-disk:b leader-critical:a"}},
+		{"every leader is slow", "a", "abc", "a! b< c<", verdict{"", false, 0, "slow-disk:a"}},
+		{"failed candidate", "b", "abc", "c^", verdict{"", false, 1, ""}},
+		{"leader has stepped down", "b", "abc", "a^", verdict{"", false, 1, "no-leader:"}},
 		{"older peers", "a", "abc", "b? c?", verdict{"", false, 1, ""}},
 		{"older leader cannot be called", "b", "abc", "a? b>a c>a", verdict{"a", true, 0, "unreachable:a"}},
 		{"slow leader and an older follower", "a", "abc", "a! c?", verdict{"a", true, 0, "slow-disk:a"}},

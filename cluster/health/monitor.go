@@ -16,12 +16,13 @@ import (
 // These durations are in ticks of the monitor. A process that is paused or starved of CPU time skips ticks, so it does
 // not blame its peers for that time.
 const (
-	freshTicks  = 2 // how long a report or a successful probe counts as evidence
-	faultTicks  = 4 // how long a symptom must last to be a fault
-	gossipTicks = 6 // the same for gossip pings, which have a short timeout and are not retransmitted
+	freshTicks  = 2  // how long a report or a successful probe counts as evidence
+	faultTicks  = 4  // how long a symptom must last to be a fault
+	gossipTicks = 6  // the same for gossip pings, which have a short timeout and are not retransmitted
+	holdTicks   = 60 // how long a node remembers that it was a slow leader
 
 	// If the fit voters elect no leader within electionTicks, they have a fault that the probes miss. Any voter may then
-	// lead for fallbackTicks.
+	// lead for fallbackTicks, doubled with each repetition.
 	electionTicks = 8
 	fallbackTicks = 60
 )
@@ -31,6 +32,7 @@ type State struct {
 	Servers       []raft.Server
 	Leader        string
 	Term, Applied uint64
+	Full          bool // the node has no disk space for entries
 }
 
 // Config connects a Monitor to its node. All fields are required.
@@ -41,7 +43,7 @@ type Config struct {
 	State     func() State                                                           // must not wait for the disk
 	Call      func(ctx context.Context, to raft.Server, body []byte) ([]byte, error) // invokes a peer's Monitor.Serve
 	Ping      func(server string) bool                                               // probes a peer's gossip port
-	Sync      func()                                                                 // makes a small durable write
+	Sync      func() bool                                                            // makes a small durable write and reports success
 	Diagnosed func(before, now *Diagnosis)                                           // receives each diagnosis; must not block
 }
 
@@ -50,7 +52,7 @@ type Diagnosis struct {
 	Evidence
 	Unfit      []string // servers that must not be or become the leader
 	Impairment string   // why this node should reject requests; "" if it should not
-	Stalled    bool     // this node applies nothing although the leader is ahead
+	Stalled    bool     // this node applies nothing although another is ahead
 }
 
 // Monitor collects evidence and keeps a current Diagnosis.
@@ -65,9 +67,11 @@ type Monitor struct {
 	peers      map[string]*peer
 	disk       disk
 	applied    uint64 // this node's applied index at the last tick
-	stalled    int    // consecutive ticks in which this node was behind the leader and applied nothing
+	stalled    int    // consecutive ticks in which this node was behind another and applied nothing
 	leaderless int    // consecutive ticks with unfit voters and no leader
 	fallback   int    // remaining ticks in which any voter may lead
+	fallbacks  int    // number of fallbacks since the last tick with a fit leader
+	slowLeader int    // remaining ticks in which this node reports that it was a slow leader
 }
 
 // NewMonitor returns a Monitor, which finds no faults until Run is called.
@@ -97,8 +101,18 @@ func notify(c chan<- struct{}) {
 func (m *Monitor) Run(ctx context.Context) {
 	defer m.probes.Wait()
 	syncs := make(chan struct{}, 1)
-	defer close(syncs)
-	m.probes.Go(func() { m.probeDisk(syncs) })
+	synced := make(chan struct{})
+	go func() {
+		defer close(synced)
+		m.probeDisk(syncs)
+	}()
+	defer func() {
+		close(syncs)
+		select {
+		case <-synced:
+		case <-time.After(faultTicks * m.cfg.Interval): // a hung disk must not prevent the process from exiting
+		}
+	}()
 	ticker := time.NewTicker(m.cfg.Interval)
 	defer ticker.Stop()
 	for tick := true; ; {
@@ -135,12 +149,17 @@ func (m *Monitor) advance(state State, last *Diagnosis) {
 	}
 	m.disk.sample()
 	leader := last.Leader()
-	m.stalled = streak(m.stalled, state.Applied == m.applied && state.Applied < last.reports[leader].Applied)
+	behind := slices.ContainsFunc(last.voters, func(id string) bool { return last.reports[id].Applied > state.Applied })
+	m.stalled = streak(m.stalled, leader != "" && behind && state.Applied == m.applied)
 	m.applied = state.Applied
 	m.leaderless = streak(m.leaderless, leader == "" && len(last.Unfit) > 0)
 	if m.fallback = max(0, m.fallback-1); m.leaderless >= electionTicks {
-		m.fallback = fallbackTicks
+		m.fallback = fallbackTicks << m.fallbacks
+		m.fallbacks++
+	} else if leader != "" && !slices.Contains(last.unfit(), leader) {
+		m.fallbacks = 0
 	}
+	m.slowLeader = max(0, m.slowLeader-1)
 }
 
 // streak counts the consecutive ticks in which a condition holds.
@@ -156,9 +175,13 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	e := Evidence{self: m.cfg.Server, reports: map[string]report{}}
+	if last.slow(e.self) && last.reports[e.self].Leader == e.self {
+		m.slowLeader = holdTicks
+	}
 	own := report{
 		Server: e.self, Run: m.run, Sequence: last.reports[e.self].Sequence + 1, Links: map[string]link{},
 		Term: state.Term, Leader: state.Leader, Applied: state.Applied, Stalled: m.stalled >= faultTicks && state.Applied == m.applied,
+		Full: state.Full, SlowLeader: m.slowLeader > 0,
 	}
 	own.SyncLow, own.SyncHigh = m.disk.estimates()
 	if last.slow(e.self) { // one fast sync does not show that a slow disk has recovered

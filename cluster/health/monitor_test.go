@@ -19,11 +19,12 @@ type scenario func(c *Config, active func() bool)
 func slowSyncs(latencies map[string][]time.Duration) scenario {
 	return func(c *Config, active func() bool) {
 		count := 0
-		c.Sync = func() {
+		c.Sync = func() bool {
 			if own := latencies[c.Server]; own != nil && active() {
 				time.Sleep(own[count%len(own)] * time.Millisecond)
 				count++
 			}
+			return true
 		}
 	}
 }
@@ -62,7 +63,7 @@ func watch(t *testing.T, s scenario, check func(second float64, d *Diagnosis)) {
 		for _, server := range servers {
 			c := Config{
 				Server: string(server.ID), Interval: time.Second,
-				Sync: func() {}, Ping: func(string) bool { return true }, Diagnosed: func(_, _ *Diagnosis) {},
+				Sync: func() bool { return true }, Ping: func(string) bool { return true }, Diagnosed: func(_, _ *Diagnosis) {},
 				State: func() State { return State{Servers: servers, Leader: "a", Term: 2, Applied: uint64(10 * second())} },
 				Call: func(ctx context.Context, to raft.Server, body []byte) ([]byte, error) {
 					if err := ctx.Err(); err != nil {
@@ -108,12 +109,18 @@ func TestMonitor(t *testing.T) {
 			}
 			return nil
 		})},
+		"failing probe beside slow disks": {"", func(c *Config, active func() bool) {
+			slowSyncs(disks{"a": {500}, "b": {500}})(c, active)
+			if c.Server == "c" {
+				c.Sync = func() bool { return false }
+			}
+		}},
 		"gossip": {"gossip:a", func(c *Config, active func() bool) {
 			c.Ping = func(to string) bool { return to != "a" || !active() }
 		}},
-		"stalled follower": {"stalled:b", func(c *Config, active func() bool) {
+		"stalled leader": {"stalled:a", func(c *Config, active func() bool) {
 			changeState(c, func(s *State) {
-				if c.Server == "b" && active() {
+				if c.Server == "a" && active() {
 					s.Applied = 100
 				}
 			})

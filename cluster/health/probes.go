@@ -134,13 +134,13 @@ func (m *Monitor) encodeReport() ([]byte, error) {
 // disk holds the observations of this node's disk.
 type disk struct {
 	begun   time.Time       // start of the sync in progress; zero if there is none
-	took    time.Duration   // latency of the last completed sync
+	took    time.Duration   // latency of the last completed sync; 0 if unknown
 	samples []time.Duration // one for each of the last faultTicks ticks
 }
 
 // sample records the current latency. A sync in progress counts, because it never completes on a hung disk.
 func (d *disk) sample() {
-	took := max(d.took, time.Microsecond) // zero would mean unknown
+	took := d.took
 	if !d.begun.IsZero() {
 		took = max(took, time.Since(d.begun))
 	}
@@ -164,9 +164,12 @@ func (m *Monitor) probeDisk(requests <-chan struct{}) {
 		m.mu.Lock()
 		m.disk.begun = time.Now()
 		m.mu.Unlock()
-		m.cfg.Sync()
+		ok := m.cfg.Sync()
 		m.mu.Lock()
-		m.disk.took, m.disk.begun = time.Since(m.disk.begun), time.Time{}
+		m.disk.took, m.disk.begun = max(time.Since(m.disk.begun), time.Microsecond), time.Time{}
+		if !ok && m.disk.took < slowSync { // a quick failure does not show that the disk is fast
+			m.disk.took = 0
+		}
 		m.mu.Unlock()
 	}
 }

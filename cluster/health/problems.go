@@ -34,13 +34,13 @@ func (e *Evidence) Problems() []Problem {
 		if r := e.reports[id]; e.slow(id) {
 			add("slow-disk", id, fmt.Sprintf("has a slow or hung disk: a sync takes %s or more", r.SyncLow.Round(10*time.Millisecond)))
 		} else if r.Stalled && e.mayConnect(id, leader) && slices.Contains(e.voters, id) {
-			add("stalled", id, "is behind the leader and applies no entries: unless it is downloading a snapshot, read its log output")
+			add("stalled", id, "is behind other nodes and applies no entries: unless it is downloading a snapshot, read its log output")
 		}
 	}
 	switch {
 	case len(e.voters) > 0 && leader == "":
 		found = append(found, Problem{"no-leader", []string{}, "no leader is known, so appends and linearizable reads fail at this node"})
-	case len(e.voters) > 2 && !e.hasQuorum(without(e.voters, leader), e.mayConnect):
+	case len(e.voters) > 2 && !e.hasQuorum(without(e.writable(), leader)):
 		add("leader-critical", leader, "must keep running: the cluster would not survive losing its leader")
 	}
 	return found

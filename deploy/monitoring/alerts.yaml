@@ -64,8 +64,8 @@ groups:
           runbook: docs/watch.md#cairnnextfailurestops
 
       - alert: CairnDegraded
-        expr: max by (job) (cairn_cluster_problems{kind!="no-leader"}) > 0
-        for: 2m
+        expr: max by (job) (max_over_time(cairn_cluster_problems{kind!="no-leader"}[1m])) > 0
+        for: 3m
         labels: {severity: warning}
         annotations:
           summary: "A node, a disk or a link between nodes is failing. 'cairn cluster status' names it."
