@@ -18,7 +18,7 @@ func (m *Machine) Resting() bool {
 	return now.groups.StoppedByRestore() || now.expiry.StoppedByRestore()
 }
 
-// withGroups applies an event for which group.Concerns is true. The events that pause and resume consumer groups after
+// withGroups applies an event that changes the group registry. The events that pause and resume consumer groups after
 // a restore also pause and resume stream expiry.
 func (s *state) withGroups(e *event.Event) error {
 	next, err := s.groups.With(e)

@@ -40,9 +40,6 @@ type FoldOptions struct {
 	SavepointBytes int64
 	CacheBytes     int64        // limits the index's block cache; 0 means 128 MiB
 	Logger         *slog.Logger // nil discards log messages
-	// OnError, if not nil, is called once if writing the state fails. Fold also returns the error. Some of the index's
-	// goroutines and files then leak until the process exits.
-	OnError func(error)
 	// Progress, if not nil, is called on Fold's goroutine with the current position every few thousand events.
 	Progress func(position uint64)
 }
@@ -136,7 +133,7 @@ func openStateFold(o *FoldOptions) (*stateFold, error) {
 	if err != nil {
 		return nil, err
 	}
-	x, saved, err := index.Open(index.Options{FS: o.FS, Dir: o.StateDir, CacheBytes: o.CacheBytes, Logger: o.Logger, OnError: o.OnError})
+	x, saved, err := index.Open(index.Options{FS: o.FS, Dir: o.StateDir, CacheBytes: o.CacheBytes, Logger: o.Logger})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open the state in %s: %w", o.StateDir, err), log.Close())
 	}

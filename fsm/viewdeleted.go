@@ -17,7 +17,6 @@ var ErrDeleted = fmt.Errorf("the event was deleted: %w", eventlog.ErrNotFound)
 // been deleted, or it would miss deleted events. The client must discard the state it derived from the stream.
 type DeletedError struct {
 	Stream string
-	From   uint64 // version at which the client tried to resume
 	// First is the stream's first remaining version, or 0 if no event remains.
 	First uint64
 }
@@ -52,7 +51,7 @@ func (v *View) Continue(stream string, from uint64) error {
 	if err != nil {
 		return err
 	}
-	return &DeletedError{Stream: stream, From: from, First: first}
+	return &DeletedError{Stream: stream, First: first}
 }
 
 // First returns the first version of a stream that is not deleted, 0 if there is none.

@@ -58,7 +58,7 @@ func experiment(ctx context.Context, s *settings, stdout io.Writer) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	fmt.Fprintln(stdout, s.command())
-	e := &trial{settings: s, stdout: stdout, logger: slog.New(slog.NewTextHandler(stdout, nil)), disks: map[int]*disk.Disk{}}
+	e := &trial{settings: s, logger: slog.New(slog.NewTextHandler(stdout, nil)), disks: map[int]*disk.Disk{}}
 	h, err := e.run(ctx)
 	if h == nil {
 		return err
@@ -110,7 +110,6 @@ func clearReport(dir string) error {
 // trial holds the state of one test run.
 type trial struct {
 	*settings
-	stdout   io.Writer
 	logger   *slog.Logger
 	lab      *lab.Lab
 	disks    map[int]*disk.Disk

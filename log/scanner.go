@@ -73,9 +73,6 @@ func (s *Scanner) Event() *event.Event { return &s.event }
 // Header returns the record header of the event that Next has read, valid as long as Event is.
 func (s *Scanner) Header() []byte { return s.raw.header() }
 
-// Salt returns the salt of the event that Next has read.
-func (s *Scanner) Salt() [16]byte { return [16]byte(s.raw.salted[:saltSize]) }
-
 // Err returns the error that stopped the scan, or nil at the end of the log. Corruption is reported as a *CorruptError.
 func (s *Scanner) Err() error { return s.err }
 

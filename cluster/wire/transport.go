@@ -32,7 +32,6 @@ const (
 type tcpNetwork struct {
 	opts         Options
 	listener     net.Listener
-	advertise    tcpAddr
 	raftConns    *connQueue
 	peerConns    *connQueue
 	transport    *raftTransport
@@ -89,7 +88,6 @@ func OpenTCP(o Options) (Network, error) {
 	n := &tcpNetwork{
 		opts:         o,
 		listener:     l,
-		advertise:    advertise,
 		certificates: certificates,
 		idle:         moveTimeout,
 		hellos:       make(chan struct{}, maxHellos),

@@ -27,10 +27,8 @@ type BeginOptions struct {
 
 	SegmentSize int64 // segment size in bytes; 0 means 64 MiB
 
-	// Build, SetTerm and Own are as in RestoreOptions.
-	Build   func(dir string) error
-	SetTerm func(stableDB string, term uint64) error
-	Own     func(path string) error
+	// Own is as in RestoreOptions.
+	Own func(path string) error
 }
 
 // Past is a historical event to import, with its original time. A schema registration event from another log registers
@@ -70,7 +68,7 @@ const mostBegun = 512 << 10
 // directories. The data is moved into place only on success. If an event is rejected, Begin returns a *PastError and
 // creates no node.
 func Begin(ctx context.Context, o BeginOptions, events iter.Seq2[Past, error]) (*Begun, error) {
-	r := RestoreOptions{FS: o.FS, Data: o.Data, NodeID: o.NodeID, Raft: o.Raft, Build: o.Build, SetTerm: o.SetTerm, Own: o.Own}
+	r := RestoreOptions{FS: o.FS, Data: o.Data, NodeID: o.NodeID, Raft: o.Raft, Own: o.Own}
 	r.setDefaults()
 	b := &begin{segmentSize: cmp.Or(o.SegmentSize, defaultSegmentSize)}
 	node, err := r.create(ctx, func(d *datadir.Dir, images *snapshot.Images) (uint64, error) {

@@ -96,7 +96,7 @@ func (s *effectSearch) of(ctx context.Context, r *generationReader) (list []Effe
 			list = append(list, Effect{Projection: r.gen.Name, Failed: lost})
 		}
 	}
-	for _, key := range r.rowsOf(&e) {
+	for _, key := range r.catalog.KeysOf(r.gen, &e) {
 		if s.seen < s.From {
 			s.seen++
 			continue
@@ -118,11 +118,6 @@ func (s *effectSearch) of(ctx context.Context, r *generationReader) (list []Effe
 		}
 	}
 	return list, nil
-}
-
-// rowsOf returns the keys of the rows to which an event belongs.
-func (r *generationReader) rowsOf(e *event.Event) []string {
-	return r.catalog.KeysOf(r.gen, e)
 }
 
 // unkeyedFailure returns the recorded error if e failed without being assigned to a row, or "".

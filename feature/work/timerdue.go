@@ -14,7 +14,6 @@ import (
 // DueTimer is a scheduled append that is due.
 type DueTimer struct {
 	Position uint64
-	Due      int64
 	Append   *event.Append // nil if it was erased
 }
 
@@ -46,7 +45,7 @@ func DueTimers(m *fsm.Machine, now int64, limit, size int, skip func(position ui
 		if size -= len(e.Data); size < 0 && len(due) > 0 {
 			return false, nil
 		}
-		t := DueTimer{Position: position, Due: at}
+		t := DueTimer{Position: position}
 		if !e.Erased {
 			c, err := event.DecodeCommand(e.Data)
 			if err != nil {

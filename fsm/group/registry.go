@@ -83,12 +83,7 @@ func (r *Registry) All() []*Group {
 	return all
 }
 
-// Concerns reports whether an event may change a registry.
-func Concerns(e *event.Event) bool {
-	return e.Stream == event.StreamGroups || e.Stream == event.StreamLog && (e.Type == event.TypeLogRestored || e.Type == event.TypeWorkResumed)
-}
-
-// With returns a copy of r with e applied; Concerns(e) must be true. It returns an *event.Refusal if e is invalid, and
+// With returns a copy of r with the system event e applied. It returns an *event.Refusal if e is invalid, and
 // an *event.Unchanged if e has no effect.
 func (r *Registry) With(e *event.Event) (*Registry, error) {
 	switch e.Type {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"cairn/internal/sleep"
 )
 
 // purgeCheck is the polling interval while Purge waits for old snapshots and files to be released.
@@ -73,10 +75,8 @@ func (s *store) renew(ctx context.Context, files []string) error {
 	begun, merged := s.manifests.Load(), false
 	var took time.Duration
 	for n := uint64(0); len(files) > 0; n++ {
-		select {
-		case <-time.After(took): // limit this loop to a 50% duty cycle
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := sleep.For(ctx, took); err != nil { // limit this loop to a 50% duty cycle
+			return err
 		}
 		start := time.Now()
 		nothing := binary.BigEndian.AppendUint64([]byte{prefixNothing}, n) // distinct keys keep the dummy sstables from overlapping
@@ -146,10 +146,8 @@ func await(ctx context.Context, done func() (bool, error)) error {
 		if is, err := done(); is || err != nil {
 			return err
 		}
-		select {
-		case <-time.After(purgeCheck):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := sleep.For(ctx, purgeCheck); err != nil {
+			return err
 		}
 	}
 }

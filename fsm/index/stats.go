@@ -15,10 +15,9 @@ type counters struct {
 
 // Stats holds the index's metrics.
 type Stats struct {
-	OverlayEvents uint64 // events added since the last Freeze
-	OverlayBytes  int64
-	FrozenBytes   int64 // memory of the overlay awaiting Commit, or 0
-	OpenViews     int64
+	OverlayBytes int64
+	FrozenBytes  int64 // memory of the overlay awaiting Commit, or 0
+	OpenViews    int64
 
 	// The following are totals since Open.
 	Commits     uint64
@@ -46,7 +45,7 @@ func (x *Index) Stats() Stats {
 	defer x.open.RUnlock()
 	x.mu.RLock()
 	closed := x.closed
-	s.OverlayEvents, s.OverlayBytes = x.active.events, x.active.size()
+	s.OverlayBytes = x.active.size()
 	if x.frozen != nil {
 		s.FrozenBytes = x.frozen.size()
 	}

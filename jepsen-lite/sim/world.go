@@ -15,7 +15,6 @@ import (
 
 // world is one simulated cluster.
 type world struct {
-	seed  uint64
 	sizes sizes
 	net   *network
 	hosts []*host
@@ -46,7 +45,7 @@ func newWorld(seed uint64, nodes int, log *journal) (*world, error) {
 		return nil, err
 	}
 	w := &world{
-		seed: seed, log: log, rec: rec, rng: rng, began: time.Now(), totals: map[string]float64{},
+		log: log, rec: rec, rng: rng, began: time.Now(), totals: map[string]float64{},
 		net: newNetwork(rand.New(rand.NewPCG(seed, 0x2E7))),
 		sizes: sizes{
 			segment: 4 << 10, savepoint: 64 << 10 << rng.IntN(3), snapshot: 32 << 10 << rng.IntN(3), trailing: 1,
