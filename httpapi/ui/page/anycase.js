@@ -31,7 +31,11 @@ async function listed(kind, range, signal) {
  */
 export async function inAnyCase(kind, text, signal, fixed = "") {
   const found = await listed(kind, { prefix: fixed }, signal);
-  if (!found) return text === "" ? [] : inAnyCase(kind, "", signal, fixed + text); // the token may allow the full prefix
+  if (!found) {
+    // The token may allow the full prefix, as typed or in lower case.
+    const whole = text === "" ? [] : [...new Set([text, text.toLowerCase()])];
+    return (await Promise.all(whole.map((one) => inAnyCase(kind, "", signal, fixed + one)))).flat();
+  }
   if (!found.more || text === "")
     return found.names.filter((name) => name.slice(fixed.length).toLowerCase().startsWith(text.toLowerCase()));
   const [next = ""] = /^\P{Cased}*\p{Cased}?/u.exec(text) ?? [];

@@ -108,3 +108,16 @@ test("search finds the start of a name or ID in any letter case", async () => {
   await page.getByRole("link", { name: "tag:patient:McÅrd77" }).click();
   await sees(page, "1 matching event");
 });
+
+test("search tries lower case if the token may list only its own streams", async () => {
+  await ui.append("ward-east", "Opened", {});
+  const page = await ui.open();
+  await page.route(
+    ({ pathname, searchParams }) => pathname === "/v1/streams" && !searchParams.get("prefix")?.startsWith("ward-e"),
+    (route) => route.fulfill({ status: 403, json: {} }),
+  );
+  await page.getByRole("combobox", { name: "Find anything" }).fill("Ward-E");
+  await sees(page, "Search the data for Ward-E");
+  const options = await page.getByRole("listbox", { name: "Suggestions" }).getByRole("option").allInnerTexts();
+  assert(options.includes("Stream ward-east"), String(options));
+});
