@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -29,6 +30,20 @@ func TestTeams_ShareOfSlots(t *testing.T) {
 		ts.Follow(ts.HTTP1, "/v1/events?category=billing", "Accept: text/event-stream", ts.billing).History()
 	}
 	ts.as(ts.billing, "POST /v1/groups/billing-g/lease", wait).Check(t, 503, "its share")
+	req, err := http.NewRequestWithContext(t.Context(), "GET", ts.URL+"/v1/events?category=billing", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.Header.Set("Accept", "text/event-stream")
+	req.Header.Set("Authorization", strings.TrimPrefix(ts.billing, "Authorization: "))
+	rejected, err := ts.HTTP1.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer rejected.Body.Close()
+	if !rejected.Close {
+		t.Error("a rejected subscription keeps its connection")
+	}
 	ts.Follow(ts.HTTP1, "/v1/events?category=shop", "Accept: text/event-stream", ts.shop).History()
 	ts.must(ts.shop, "POST /v1/groups/shop-g/lease", wait)
 }
@@ -73,6 +88,20 @@ func TestTeams_TimerKeys(t *testing.T) {
 	if a := ts.must(ts.admin, "GET /v1/timers", ""); strings.Contains(a.Body, "shop-1") {
 		t.Error(a.Body)
 	}
+}
+
+// For its creator and for administrators, an erased timer's ID must not resolve to another team's timer.
+func TestTeams_CancelErasedTimer(t *testing.T) {
+	ts := serveTeams(t)
+	both := ts.Token(t, "both", event.Rights{Append: []string{"shop*", "billing*"}})
+	ts.setTimer(both, "k", "shop-1").Check(t, 202, `"k/0"`)
+	ts.setTimer(ts.billing, "k", "billing-1").Check(t, 202, `"k/1"`)
+	ts.must(ts.shop, "POST /v1/append", apitest.One("shop-1"))
+	ts.must(ts.admin, "POST /v1/erasures", `{"stream":"shop-1","reason":"request 1"}`)
+	ts.as(both, "DELETE /v1/timers/k%2F0", "").Check(t, 403)
+	ts.as(ts.admin, "GET /v1/timers/k%2F0", "").Check(t, 200, `"by":"both"`)
+	ts.as(ts.admin, "DELETE /v1/timers/k%2F0", "")
+	ts.as(ts.billing, "GET /v1/timers/k%2F0", "").Check(t, 200, `"k/1"`, "waiting")
 }
 
 func TestTeams_ConcurrentTimerKeys(t *testing.T) {

@@ -53,13 +53,13 @@ func (x *Exchange) BecomeStream() error {
 func (x *Exchange) BecomeConnection() error {
 	free := int64(x.Node.MaxStreams) - x.Node.Streams.Add(1) + 1
 	if free <= 0 {
-		x.Node.Streams.Add(-1)
+		x.denySlot()
 		return Problemf(api.CodeOverloaded, "the node has reached its limit of concurrent subscriptions and streaming requests")
 	}
 	if account := x.Meter.account; account != nil {
 		release := account.TakeSlot(free)
 		if release == nil {
-			x.Node.Streams.Add(-1)
+			x.denySlot()
 			return Problemf(api.CodeOverloaded, "token %q has reached its share of this node's subscriptions and streaming requests; close unused ones", x.Caller.Name)
 		}
 		x.cancels = append(x.cancels, release)
@@ -68,6 +68,15 @@ func (x *Exchange) BecomeConnection() error {
 	x.long = true
 	x.Access.EndWithToken()
 	return nil
+}
+
+// denySlot returns the slot of a rejected request and closes its HTTP/1 connection after the response. A client that
+// leaks subscriptions also leaks rejected ones, which would use up the node's connections.
+func (x *Exchange) denySlot() {
+	x.Node.Streams.Add(-1)
+	if x.Request.ProtoMajor < 2 {
+		x.Header()["Connection"] = []string{"close"}
+	}
 }
 
 // releaseSlot removes x from the count of in-flight requests or streaming requests.

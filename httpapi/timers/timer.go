@@ -268,18 +268,20 @@ func (s *Service) timerNamed(ctx context.Context, x *request.Exchange) (work.Tim
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return work.Timer{}, err
 	}
-	if key, ok := strings.CutSuffix(id, "/0"); ok { // clients derive this ID from their key
-		own, exists, err := work.TimerID(s.Reads, key, x.Caller.MayAppend)
-		if err != nil {
-			return work.Timer{}, err
-		}
-		if exists {
-			id = own
-		}
-	}
 	t, err := work.TimerByID(s.Reads, id)
 	if err != nil {
 		return t, s.NotFound(err, "there is no timer "+request.Clip(id))
+	}
+	// Clients derive the ID k/0 from their key. An erased timer has no streams, so only its creator shows whose it is.
+	isOwn := x.Caller.Rights.Admin || t.Append == nil && t.By == x.Caller.Name
+	if key, ok := strings.CutSuffix(id, "/0"); ok && !isOwn {
+		own, exists, err := work.TimerID(s.Reads, key, x.Caller.MayAppend)
+		if exists && own != id {
+			t, err = work.TimerByID(s.Reads, own)
+		}
+		if err != nil {
+			return t, err
+		}
 	}
 	if t.Append == nil {
 		return t, request.MayAdminister(x)
