@@ -65,6 +65,14 @@ func TestImport_Dumps(t *testing.T) {
 		{table + "--format postgres", "x\ty\n", false, "--columns"},
 		{table, "a,b\nx,\\N\n", false, "--format postgres"},
 		{table, "a\tb\nx\ty\\nz\n", false, "--format postgres"},
+		{table + "--format postgres --header 1", "a\n\\x414\\303\\244\\7\n\\.\n\n", true, `"A4ä\u0007"`},
+		{table + "--format postgres --header 1", "a\n\\200\n", false, "UTF-8"},
+		{table + "--format postgres --header 1", "a\nx\n\\.\n\ny\n", false, "end marker"},
+		{mysql, "1\t\\Z\\r\n", true, `"\u001a\r"`},
+		{table, "a\tb\nx\tC:\\temp\\new\n", true, `"C:\\temp\\new"`},
+		{table, "a\tb\nx\tC:\\\\temp\n", false, "--format postgres"},
+		{table, "a\tb\nx\t[\"y\\nz\"]\n", true, `y\\nz`},
+		{table + "--format csv", "a\tb\nx\ty\\nz\n", true, `y\\nz`},
 		{table + "--format csv", "a\tb\nx\tC:\\new\n", true, `"C:\\new"`},
 		{table, "a\tb\nx\tC:\\Users\\new\n", true, `"C:\\Users\\new"`},
 		{table + `--empty \N`, "a,b\nx,\\N\n", true, `{"a":"x"}`},
@@ -79,6 +87,22 @@ func TestImport_Dumps(t *testing.T) {
 		code, out, errs := f.run(t, test.input, strings.Fields("import --print "+test.flags)...)
 		if (code == 0) != test.ok || !strings.Contains(out+errs, test.want) {
 			t.Errorf("%s of %q: got exit %d, %s%swant %s", test.flags, test.input, code, out, errs, test.want)
+		}
+	}
+}
+
+func TestImport_RecognizesRowsWhoseTimeSteppedBack(t *testing.T) {
+	t.Parallel()
+	for _, flags := range []string{"", "--map id={No}"} {
+		f, data := newTestNode(t), filepath.Join(t.TempDir(), "data")
+		file := writeFile(t, "file.csv", "No,Day\n1,2023-05-02\n2,2023-05-01\n")
+		args := append(strings.Fields("import --type T --map stream=s --zone UTC "+flags), file)
+		f.succeeds(t, "", append(args, "--map", "time={Day}", "--data", data)...)
+		f.succeeds(t, f.ok(t, "", "export", "--data", data), "import")
+		f.succeeds(t, "", append(args, "--dry-run")...)
+		f.succeeds(t, "", args...)
+		if got := len(f.stored(t)); got != 2 {
+			t.Errorf("flags %q: got %d events, want 2", flags, got)
 		}
 	}
 }

@@ -162,7 +162,7 @@ func (r *comparedEvent) noteExisting(e *event.Event, attempt int) {
 		return
 	}
 	r.attempt, r.erased, r.refused = attempt, e.Erased && !r.event.Erased, nil
-	if !event.SameContent(e, &r.event) {
+	if !isStoredAs(e, &r.event) {
 		r.refused = conflict(e, &r.event, r.rowID)
 	}
 }

@@ -95,7 +95,7 @@ func (c *rowContent) sameKey() countKey {
 		values = c.plain
 	}
 	tags := strings.Join(slices.Sorted(slices.Values(c.e.Tags)), " ")
-	return c.key(values, c.names(), "same", tags, c.e.CorrelationID, c.e.CausationID, exactJSON(c.e.Meta))
+	return c.key(values, c.names(), "same", tags, c.e.CorrelationID, c.e.CausationID, exactJSON(withoutOriginalTime(*c.e).Meta))
 }
 
 // alikeKey is equal for events that agree in some fields.

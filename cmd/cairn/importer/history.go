@@ -72,6 +72,27 @@ func addMeta(e *event.Event, name, text string) {
 	}
 }
 
+// withoutOriginalTime returns a stored event without the metadata field that fitNewLog may have added. An event from a
+// file, which has no position, is returned unchanged.
+func withoutOriginalTime(e event.Event) *event.Event {
+	all, _ := jsonparts.Of(e.Meta) // the metadata are empty or a valid object
+	if last := len(all) - 1; e.Position > 0 && last >= 0 && all[last].Name == originalTime {
+		var meta object
+		for _, f := range all[:last] {
+			meta.add(f.Name, f.Value)
+		}
+		if e.Meta = nil; last > 0 {
+			e.Meta = meta.end()
+		}
+	}
+	return &e
+}
+
+// isStoredAs reports whether an import of e has produced the stored event.
+func isStoredAs(stored, e *event.Event) bool {
+	return event.SameContent(stored, e) || event.SameContent(withoutOriginalTime(*stored), e)
+}
+
 // fitNewLog makes p the next event of a new log. Times in a log never decrease, and the order of the file takes
 // precedence, so an event whose time steps back gets the time of its predecessor.
 func (i *importFile) fitNewLog(p *parsed) error {

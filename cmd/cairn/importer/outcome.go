@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"cairn/client"
-	"cairn/event"
 	"cairn/feature/offline"
 )
 
@@ -20,7 +19,7 @@ func (im *importer) handleOutcome(ctx context.Context, out client.LineOutcome) e
 		}
 		switch {
 		case err != nil || there == nil:
-		case event.SameContent(there, &line.event):
+		case isStoredAs(there, &line.event):
 			out = client.LineOutcome{Result: client.Result{Duplicate: true, Erased: there.Erased}}
 		default:
 			out.Err = conflict(there, &line.event, line.rowID)

@@ -165,7 +165,7 @@ func (im *importer) appends(ctx context.Context, input <-chan parsed, enough <-c
 				var err error
 				if there, err = im.lookUp(ctx, &p); err != nil {
 					p = parsed{err: err, fatal: true}
-				} else if there != nil && !event.SameContent(there, &p.event) {
+				} else if there != nil && !isStoredAs(there, &p.event) {
 					p.err = conflict(there, &p.event, false)
 				}
 			}

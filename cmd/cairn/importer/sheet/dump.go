@@ -2,12 +2,17 @@ package sheet
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/cmd/cairn/words"
 )
@@ -34,11 +39,14 @@ func OpenDump(r *bufio.Reader, o Options) (*Table, error) {
 }
 
 // dumpEscapes maps the character after a backslash to its meaning. Postgres writes control characters as letters, whereas
-// MySQL puts a backslash before the character itself. Neither writes the octal and hexadecimal forms that COPY accepts.
+// MySQL puts a backslash before the character itself. mydumper also writes \r and \Z.
 var dumpEscapes = map[string]map[byte]byte{
 	"postgres": {'\\': '\\', 'n': '\n', 't': '\t', 'r': '\r', 'b': '\b', 'f': '\f', 'v': '\v'},
-	"mysql":    {'\\': '\\', 'n': '\n', 't': '\t', '\n': '\n', '0': 0},
+	"mysql":    {'\\': '\\', 'n': '\n', 't': '\t', '\n': '\n', '0': 0, 'r': '\r', 'Z': 0x1a},
 }
+
+// byteEscape matches the octal and hexadecimal escapes of COPY, after the backslash.
+var byteEscape = regexp.MustCompile(`^(?:[0-7]{1,3}|x[[:xdigit:]]{1,2})`)
 
 // dumpRows reads the rows of a dump.
 type dumpRows struct {
@@ -50,6 +58,12 @@ type dumpRows struct {
 func (d *dumpRows) next() sourceRow {
 	row := sourceRow{line: d.lines.line}
 	text, err := d.text()
+	if text == `\.` && d.o.Format == "postgres" { // pg_dump ends a table with this marker and blank lines
+		for text = ""; text == "" && err == nil; {
+			text, err = d.text()
+		}
+		err = cmp.Or(err, errors.New(`text follows the end marker \.; import the rows of one table at a time`))
+	}
 	if row.err = err; err != nil {
 		return row
 	}
@@ -102,6 +116,12 @@ func (d *dumpRows) cutCell(text string) (cell, rest string, err error) {
 		c := text[0]
 		if c == '\\' {
 			text = text[1:]
+			if code := byteEscape.FindString(text); code != "" && d.o.Format == "postgres" {
+				n, _ := strconv.ParseUint("0"+code, 0, 16) // the pattern admits only valid numbers
+				b.WriteByte(byte(n))
+				text = text[len(code)-1:]
+				continue
+			}
 			var known bool
 			if c, known = dumpEscapes[d.o.Format][text[0]]; !known {
 				if c = text[0]; c != d.separator[0] {
@@ -111,16 +131,28 @@ func (d *dumpRows) cutCell(text string) (cell, rest string, err error) {
 		}
 		b.WriteByte(c)
 	}
+	if !utf8.ValidString(b.String()) {
+		return "", "", errors.New("a value is not valid UTF-8: check its escapes, or add --encoding")
+	}
 	return b.String(), text[len(d.separator):], nil
 }
 
 // onlyEscapes matches a cell in which a database could have written every backslash.
 var onlyEscapes = regexp.MustCompile(`^(?:[^\\]|\\[\\bfnrtv0])*\\?$`)
 
+// drivePath matches the start of a Windows path. It omits rare drive letters, because "Q:" and "A:" also begin prose.
+var drivePath = regexp.MustCompile(`^[C-Hc-h]:\\`)
+
+// hasOwnBackslashes reports whether a cell is a path or JSON, whose backslashes a database would have doubled.
+func hasOwnBackslashes(cell string) bool {
+	isJSON := cell[0] != '"' && jsontext.Value(cell).IsValid()
+	return !strings.Contains(cell, `\\`) && (isJSON || drivePath.MatchString(cell))
+}
+
 // checkNoDump rejects a CSV row that would have another meaning in a dump, unless the user has named the format.
 func (o *Options) checkNoDump(row sourceRow) sourceRow {
 	for _, cell := range row.cells {
-		if o.Format != "" || !strings.Contains(cell, `\`) || slices.Contains(o.Empty, cell) {
+		if o.Format != "" || !strings.Contains(cell, `\`) || slices.Contains(o.Empty, cell) || hasOwnBackslashes(cell) {
 			continue
 		}
 		if cell == `\N` || o.Separator == '\t' && onlyEscapes.MatchString(cell) {
