@@ -80,6 +80,11 @@ func (e *Evidence) Leader() string {
 	return latest.Leader
 }
 
+// anyAhead reports whether a voter has applied entries beyond the given index.
+func (e *Evidence) anyAhead(index uint64) bool {
+	return slices.ContainsFunc(e.voters, func(id string) bool { return e.reports[id].Applied > index })
+}
+
 // slow reports whether a server's disk is slow. It compares that disk's low estimate with the others' high estimates,
 // so that no disk stands out when all slow down or recover at about the same time.
 func (e *Evidence) slow(id string) bool {

@@ -68,6 +68,7 @@ type Monitor struct {
 	disk       disk
 	applied    uint64 // this node's applied index at the last tick
 	stalled    int    // consecutive ticks in which this node was behind another and applied nothing
+	cutOff     bool   // this node lost its leader and its links to a quorum, and replication has not resumed
 	leaderless int    // consecutive ticks with unfit voters and no leader
 	fallback   int    // remaining ticks in which any voter may lead
 	fallbacks  int    // number of fallbacks since the last tick with a fit leader
@@ -149,7 +150,9 @@ func (m *Monitor) advance(state State, last *Diagnosis) {
 	}
 	m.disk.sample()
 	leader := last.Leader()
-	behind := slices.ContainsFunc(last.voters, func(id string) bool { return last.reports[id].Applied > state.Applied })
+	behind := last.anyAhead(state.Applied)
+	waiting := m.cutOff && state.Applied == m.applied && (behind || !last.connects(last.self, leader))
+	m.cutOff = waiting || state.Leader == "" && !last.canLead(last.self, last.voters, last.connects)
 	m.stalled = streak(m.stalled, leader != "" && behind && state.Applied == m.applied)
 	m.applied = state.Applied
 	m.leaderless = streak(m.leaderless, leader == "" && len(last.Unfit) > 0)
@@ -208,6 +211,10 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 	slices.Sort(e.servers)
 	m.peers, e.reports[e.self] = peers, own
 	d := &Diagnosis{Evidence: e, Impairment: e.impairment(), Stalled: own.Stalled}
+	// After a partition, heartbeats and probes can resume seconds before entries, which wait for a TCP retransmission.
+	if m.cutOff && state.Applied == m.applied && e.anyAhead(state.Applied) {
+		d.Stalled = true
+	}
 	if m.fallback == 0 {
 		d.Unfit = e.unfit()
 	}

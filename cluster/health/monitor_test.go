@@ -168,3 +168,25 @@ func TestMonitor_IsolatedNodeIsImpairedOnlyIfPeersMayRun(t *testing.T) {
 		})
 	}
 }
+
+// After a partition, probes succeed on new connections while replication still waits for a TCP retransmission.
+func TestMonitor_ReconnectedNodeIsStalledUntilItApplies(t *testing.T) {
+	for _, idle := range []bool{false, true} {
+		watch(t, func(c *Config, active func() bool) {
+			callsOfA(func(int) error { return wire.ErrTimeout })(c, active)
+			begun := time.Now()
+			changeState(c, func(s *State) {
+				if s.Leader = "b"; c.Server == "a" && active() {
+					s.Leader = ""
+				}
+				if idle || c.Server == "a" && time.Since(begun) < 33*time.Second {
+					s.Applied = min(s.Applied, 100)
+				}
+			})
+		}, func(second float64, d *Diagnosis) {
+			if want := !idle && d.self == "a" && second > 30 && second < 33; d.Stalled != want {
+				t.Errorf("idle %t, second %.1f: %s is stalled: %t, want %t", idle, second, d.self, d.Stalled, want)
+			}
+		})
+	}
+}
