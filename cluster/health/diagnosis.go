@@ -48,6 +48,7 @@ type report struct {
 	Applied    uint64 `json:"applied"`
 	Stalled    bool   `json:"stalled"`     // the node applies nothing although another is ahead
 	Full       bool   `json:"full"`        // the node has no disk space for entries
+	DiskError  bool   `json:"disk_error"`  // the node's last faultTicks disk probes failed
 	SlowLeader bool   `json:"slow_leader"` // the node's disk was slow while it led, within the last holdTicks
 
 	// SyncLow and SyncHigh are a low and a high estimate of the disk's recent sync latency, or 0 if it is unknown.

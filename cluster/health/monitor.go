@@ -184,7 +184,7 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 	own := report{
 		Server: e.self, Run: m.run, Sequence: last.reports[e.self].Sequence + 1, Links: map[string]link{},
 		Term: state.Term, Leader: state.Leader, Applied: state.Applied, Stalled: m.stalled >= faultTicks && state.Applied == m.applied,
-		Full: state.Full, SlowLeader: m.slowLeader > 0,
+		Full: state.Full, SlowLeader: m.slowLeader > 0, DiskError: m.disk.failed >= faultTicks,
 	}
 	own.SyncLow, own.SyncHigh = m.disk.estimates()
 	if last.slow(e.self) { // one fast sync does not show that a slow disk has recovered

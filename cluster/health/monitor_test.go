@@ -109,10 +109,10 @@ func TestMonitor(t *testing.T) {
 			}
 			return nil
 		})},
-		"failing probe beside slow disks": {"", func(c *Config, active func() bool) {
+		"failing probe beside slow disks": {"disk-error:c", func(c *Config, active func() bool) {
 			slowSyncs(disks{"a": {500}, "b": {500}})(c, active)
 			if c.Server == "c" {
-				c.Sync = func() bool { return false }
+				c.Sync = func() bool { return !active() }
 			}
 		}},
 		"gossip": {"gossip:a", func(c *Config, active func() bool) {

@@ -135,6 +135,7 @@ func (m *Monitor) encodeReport() ([]byte, error) {
 type disk struct {
 	begun   time.Time       // start of the sync in progress; zero if there is none
 	took    time.Duration   // latency of the last completed sync; 0 if unknown
+	failed  int             // consecutive syncs that failed
 	samples []time.Duration // one for each of the last faultTicks ticks
 }
 
@@ -167,6 +168,7 @@ func (m *Monitor) probeDisk(requests <-chan struct{}) {
 		ok := m.cfg.Sync()
 		m.mu.Lock()
 		m.disk.took, m.disk.begun = max(time.Since(m.disk.begun), time.Microsecond), time.Time{}
+		m.disk.failed = streak(m.disk.failed, !ok)
 		if !ok && m.disk.took < slowSync { // a quick failure does not show that the disk is fast
 			m.disk.took = 0
 		}
