@@ -46,7 +46,8 @@ allowed() {
     httpapi/memnode) echo "$core" proof cluster feature ;;
     httpapi/listener) echo httpapi/request ;; # it answers a request without TLS itself
     httpapi/memserver) echo httpapi httpapi/memnode feature/process/waker feature/task ;;
-    httpapi/request | httpapi/admin | httpapi/reads | httpapi/removals | httpapi/groups | httpapi/projections | httpapi/proofs | httpapi/tokens) # one resource knows no other
+    httpapi/reads) echo "$core" cluster feature httpapi/request httpapi/form httpapi/listener ;;
+    httpapi/request | httpapi/admin | httpapi/removals | httpapi/groups | httpapi/projections | httpapi/proofs | httpapi/tokens) # one resource knows no other
       echo "$core" proof cluster feature httpapi/request httpapi/form ;;
     httpapi/timers) echo "$core" feature httpapi/request httpapi/form httpapi/groups ;; # timers are in force when groups are
     httpapi/appends) echo "$core" feature httpapi/request httpapi/form httpapi/groups httpapi/timers httpapi/proofs ;; # an append may settle events, wait, or ask for receipts

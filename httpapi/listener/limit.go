@@ -52,6 +52,7 @@ func (l *limitedListener) Close() error {
 type limitedConn struct {
 	net.Conn
 	l    *limitedListener
+	held *[]byte // collects writes during Coalesce, whose caller owns it; otherwise nil
 	once sync.Once
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"cairn/client/api"
+	"cairn/httpapi/listener"
 	"cairn/httpapi/request"
 )
 
@@ -186,10 +187,12 @@ func (l *lineReads) send(b []byte) {
 	}
 	l.stalled.Reset(l.s.StallTimeout)
 	defer l.stalled.Stop()
-	_, err := l.x.Writer.Write(b) // bypass usage accounting, because each read has already counted its bytes
-	if err == nil {
-		err = l.x.Controller.Flush()
-	}
+	err := listener.Coalesce(l.x.Request, func() error {
+		if _, err := l.x.Writer.Write(b); err != nil { // bypass usage accounting, because each read has already counted its bytes
+			return err
+		}
+		return l.x.Controller.Flush()
+	})
 	if err != nil {
 		l.failed = request.Gone(err)
 		l.cancel()
