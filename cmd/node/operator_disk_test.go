@@ -168,7 +168,7 @@ func TestOperator_DiskReplaced(t *testing.T) {
 	o.service("start")
 	node.start()
 	node.waitReady()
-	o.sees(node, o.next("cairn cluster status"), "3 of 3 voters alive")
+	o.sees(node, o.next("cairn cluster status"), "3 of 3 voters alive: the cluster survives 1 failure")
 	// Three nodes survive one, and the new disk counts as one of them.
 	eventually.TrueOr(t, func() bool { return roleOf(c.nodes[1], node) == "voter" },
 		func() string { s, err := c.nodes[1].status(); return fmt.Sprintf("no voter: %+v, %v", s, err) })

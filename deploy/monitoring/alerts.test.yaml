@@ -310,7 +310,7 @@ tests:
       - {series: 'cairn_task_failing_seconds{job="a",instance="1",task="erasure"}', values: '0+60x10 0x10'}
     promql_expr_test:
       - {expr: 'ALERTS{alertname="CairnTaskFailing"}', eval_time: 4m, exp_samples: []}
-      - expr: 'count by (task) (ALERTS{alertname="CairnTaskFailing",alertstate="firing"})'
+      - expr: 'count by (alertname, task) (ALERTS{alertname="CairnTaskFailing",alertstate="firing"})'
         eval_time: 7m
-        exp_samples: [{labels: '{task="erasure"}', value: 1}]
+        exp_samples: [{labels: '{alertname="CairnTaskFailing",task="erasure"}', value: 1}]
       - {expr: 'ALERTS{alertname="CairnTaskFailing"}', eval_time: 12m, exp_samples: []}

@@ -110,7 +110,7 @@ func tableFlags(cmd *cobra.Command, f *importer.TableOptions) {
 	flags.StringArrayVar(&f.Maps, "map", nil, "build stream, type, id, time, tag, meta, data or data.NAME from fields, such as 'stream=order-{Order No}'; repeatable")
 	flags.StringVar(&f.Store, "from", "", "event store that the records come from: message-db, marten or kurrentdb")
 	flags.StringVar(&f.Format, "format", "", "format of the table: csv, or postgres or mysql for text with backslash escapes")
-	flags.StringSliceVar(&f.Columns, "columns", nil, "with --format postgres or mysql: comma-separated column names")
+	flags.StringSliceVar(&f.Columns, "columns", nil, "with --format postgres or mysql: comma-separated column names; repeatable")
 	flags.StringArrayVar(&f.Numbers, "number", nil, "column of the table that contains numbers, not strings; repeatable")
 	flags.StringArrayVar(&f.Dates, "date", nil, "column of the table that contains dates; repeatable")
 	flags.StringArrayVar(&f.FillDown, "fill-down", nil, "column whose empty cells inherit the value above, like merged cells; repeatable")
