@@ -1722,7 +1722,8 @@ export type ClusterProblem = {
    * `unreachable`: several nodes cannot call this one. `link`: calls between nodes fail. `large-packets`:
    * only small calls succeed. `gossip`: a gossip port is blocked. `slow-disk`: a disk hangs, or is much
    * slower than another. `stalled`: a voter applies no entries. `no-leader`: no leader is known.
-   * `leader-critical`: the cluster would not survive losing its leader. Later releases may add kinds.
+   * `leader-critical`: the cluster would not survive losing its leader. `disk-error`: a node cannot write a
+   * file. Later releases may add kinds.
    */
   kind: string;
   /** ID of the suspected node, or of the nodes at the ends of the suspected links. */
