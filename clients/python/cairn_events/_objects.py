@@ -14,6 +14,7 @@ from types import MemberDescriptorType, SimpleNamespace
 from typing import Any
 
 _CONTAINERS: tuple[type, ...] = (dict, list, set, deque, bytearray)
+_COLLECTIONS: tuple[type, ...] = (*_CONTAINERS, tuple, frozenset)
 
 
 @lru_cache(maxsize=1024)
@@ -34,7 +35,10 @@ def _attributes(value: Any) -> dict[str, Any]:
     if not _is_record(kind):
         return {}
     caches = _declared(kind, cached_property)  # filling one is not a modification
-    slots = {name: getattr(value, name) for name in _declared(kind, MemberDescriptorType) if hasattr(value, name)}
+    names = _declared(kind, MemberDescriptorType)
+    if not caches and not names:
+        return dict(getattr(value, "__dict__", {}))
+    slots = {name: getattr(value, name) for name in names if hasattr(value, name)}
     return slots | {name: member for name, member in getattr(value, "__dict__", {}).items() if name not in caches}
 
 
@@ -42,7 +46,7 @@ def _items(value: Any) -> list[Any]:
     """Return the elements of a container. For a dict, keys and values alternate."""
     if issubclass(value.__class__, dict):
         return [*chain(*value.items())]
-    return [*value] if issubclass(value.__class__, (*_CONTAINERS, tuple, frozenset)) else []
+    return [*value] if issubclass(value.__class__, _COLLECTIONS) else []
 
 
 def _members(value: object) -> list[Any]:

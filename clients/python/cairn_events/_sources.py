@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import inspect
 from abc import ABC, abstractmethod
+from collections import deque
 from collections.abc import Callable
+from itertools import takewhile
 from typing import Any
 
 from ._aggregate import Aggregate
@@ -99,19 +101,25 @@ class Folded(Source):
 
     async def _apply(self, events: list[Event]) -> None:
         state, fold, io = self.state, self._fold, self.model.caller.io
-        for event in events:
-            if self._fail_on_erased and event.erased:
-                raise Erased(event.stream, event.version, event.position)
-            if self._parts:
-                with preserving(self._begin) as outcome:
-                    returned = fold(state, event)
-                    outcome.awaited = inspect.isawaitable(returned)
-                    outcome.value = await io.result("fold", returned)
-                state = outcome.value
-                continue
+        erased = next((event for event in events if event.erased), None) if self._fail_on_erased else None
+        pending = deque(takewhile(lambda event: event is not erased, events) if erased else events)
+        while self._parts and pending:
+            with preserving(self._begin) as outcome:
+                while pending:
+                    before, state = state, fold(state, pending.popleft())
+                    if type(state) is not type(before):
+                        outcome.awaited = inspect.isawaitable(state)
+                        state = await io.result("fold", state)
+                    if not outcome.may_continue():
+                        break
+                outcome.value = state
+            state = outcome.value
+        for event in pending:
             before, state = state, fold(state, event)
             if type(state) is not type(before) and inspect.isawaitable(state):  # the first test is much quicker
                 state = await io.result("fold", state)
+        if erased:
+            raise Erased(erased.stream, erased.version, erased.position)
         self.state = state
 
 

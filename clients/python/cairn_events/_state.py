@@ -19,6 +19,9 @@ from ._objects import Contents, detached, is_mutable, reachable
 _TURN = 1.0
 """Seconds for which a callback excludes other threads. Without a limit, callbacks that wait for each other would deadlock."""
 
+_BATCH = 0.005
+"""Seconds after which a series of callbacks lets other threads take their turn."""
+
 _OVERLAP = "fold or decide modified begin while another decision was using it: pass a new begin to each decision"
 
 
@@ -45,14 +48,21 @@ _returned = threading.Condition()
 class Outcome:
     """What a callback produced. Read value after the with block, which may replace it with a copy."""
 
+    loans: list[_Loan]
     value: Any = None
     awaited: bool = False
+    until: float = field(default_factory=lambda: time.monotonic() + _BATCH)
+
+    def may_continue(self) -> bool:
+        """Report whether another callback may run in the same block, which is much cheaper than starting a new one."""
+        return not self.awaited and time.monotonic() < self.until and not any(loan.original.is_outdated() for loan in self.loans)
 
 
 @contextmanager
 def preserving(begin: object) -> Generator[Outcome, None, None]:
     """Undo the block's modifications of begin, but keep them in the outcome. Threads that share a part of begin take turns."""
-    outcome, loans = Outcome(), _borrow(begin)
+    loans = _borrow(begin)
+    outcome = Outcome(loans)
     try:
         yield outcome
     finally:
