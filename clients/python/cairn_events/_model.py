@@ -58,7 +58,7 @@ class Model:
     """A node did not report whether events were rewritten, so the state must not be cached."""
     _system: str = ""
     """The versions of REWRITING in the last local read; empty if no selected stream exists."""
-    _versions: dict[str, int] = field(default_factory=lambda: {})
+    _versions: dict[str, int] = field(default_factory=dict[str, int])
     _at: int = 0
     """As of which everything is read this time; 0 until the first response."""
 
