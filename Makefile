@@ -30,7 +30,7 @@ NO_RACE := ^Test(Crash_|Error_|Digest_FindsEveryChange|Check_EveryBit|.*DamageAn
 NO_RACE := $(NO_RACE)|Fold_GoesOnAfterACrash|Merge_TailsStayShort|Index_EverySortOfAnswerComesUp)
 # 'make race' covers the append and read paths, and whole nodes through the simulation. The slowest packages start first.
 RACE := ./jepsen-lite/sim ./server/node ./fsm ./cluster/... ./client/... ./httpapi ./httpapi/appends ./httpapi/reads ./httpapi/tokens \
-	./feature/work/... ./fsm/index ./log ./snapshot
+	./feature/work/... ./feature/subscription ./feature/task ./fsm/streamcache ./fsm/index ./log ./snapshot
 # 'make soak' covers every package that starts goroutines.
 RACE_ALL := $(RACE) ./server/... ./feature/rows/... ./feature/removal ./httpapi/... ./cmd/cairn/... ./jepsen-lite/lab ./feature/archive/... \
 	./feature/backup ./feature/offline ./feature/integrity ./feature/agents ./feature/signin ./feature/usage ./internal/space ./jepsen-lite \
