@@ -565,7 +565,16 @@ func TestFixture_UpgradeCanBeTakenBack(t *testing.T) {
 	var at time.Time
 	run(func(n *node.Node) {
 		eventually.True(t, "it says when the version rises", func() bool {
+			// The next poll after the election stores the time. A restart before that starts the hour again.
+			var stored struct {
+				Knows uint64 `json:"knows"`
+				Term  uint64 `json:"term"`
+			}
+			err := json.Unmarshal(n.Parts().Dir.Upgrade(), &stored)
 			s := status(n)
+			if err != nil || stored.Knows != event.ClusterVersionNewest || stored.Term != s.Term {
+				return false
+			}
 			if s.Upgrade != nil {
 				at = s.Upgrade.At
 			}
