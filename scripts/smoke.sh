@@ -117,11 +117,12 @@ say "a terminal that closes"
 run script --quiet --flush --command "exec '$repo/scripts/cluster.sh' run" /dev/null
 kill -KILL "$runner"
 wait "$runner" 2>/dev/null || runner=
-for _ in $(seq 100); do
-  all_ended && break
+# Do not check again after a success: cluster.sh is still stopping, and its own greps also name the data directory.
+tries=0
+until all_ended; do
+  [ $((++tries)) -le 100 ] || fail "the nodes run on"
   sleep 0.2
 done
-all_ended || fail "the nodes run on"
 
 cd / # it runs from any folder
 drive up
