@@ -38,20 +38,40 @@ func checkManifest(fs vfs.FS, dir string) error {
 	if err = errors.Join(err, f.Close()); err != nil {
 		return err
 	}
+	if at := corruptChunk(b); at >= 0 {
+		return fmt.Errorf("%w: %s: checksum mismatch at offset %d", pebble.ErrCorruption, db.ManifestFilename, at)
+	}
+	return nil
+}
+
+// corruptChunk returns the offset of the first invalid chunk of a MANIFEST, or -1 if there is none or its write was torn.
+func corruptChunk(b []byte) int {
 	for at := 0; at+chunkHeader <= len(b); {
 		length := int(binary.LittleEndian.Uint16(b[at+4:]))
 		if !isChunk(b[at:], length) {
-			if isTorn(b, at, length) {
-				return nil
+			if isTorn(b, at, length) && !hasRecord(b[at:]) {
+				break
 			}
-			return fmt.Errorf("%w: %s: checksum mismatch at offset %d", pebble.ErrCorruption, db.ManifestFilename, at)
+			return at
 		}
 		at += chunkHeader + length
 		if padding := manifestBlock - at%manifestBlock; padding < chunkHeader {
 			at += padding
 		}
 	}
-	return nil
+	return -1
+}
+
+// hasRecord reports whether a record begins anywhere in b. Pebble syncs each record before it writes the next, so none can
+// follow a torn write.
+func hasRecord(b []byte) bool {
+	const wholeRecord, firstChunk = 1, 2 // chunk types
+	for ; len(b) >= chunkHeader; b = b[1:] {
+		if kind := b[chunkHeader-1]; (kind == wholeRecord || kind == firstChunk) && isChunk(b, int(binary.LittleEndian.Uint16(b[4:]))) {
+			return true
+		}
+	}
+	return false
 }
 
 // isChunk reports whether b begins with a valid chunk that has a payload of the given length.

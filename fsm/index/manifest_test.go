@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/record"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -54,22 +55,54 @@ func TestManifest_FlippedBit(t *testing.T) {
 	}
 }
 
-// The file has several blocks. A crash can cut it anywhere, or leave the rest of any sector unwritten.
+// A crash can cut the last record anywhere, or leave the rest of any of its sectors unwritten. The same hole in an earlier
+// record is corruption. The file has several blocks.
 func TestManifest_TornWrite(t *testing.T) {
-	fs := vfs.NewMem()
-	intact, replace := flushedManifest(t, fs, 40, 1000)
-	for at := 0; at < len(intact); at += sectorBytes {
-		hole := bytes.Clone(intact)
-		clear(hole[at:min(at+sectorBytes, len(hole))])
-		for _, b := range [][]byte{intact, hole, intact[:at], intact[:len(intact)-at]} {
-			replace(b)
-			if err := checkManifest(fs, "/x"); err != nil {
-				t.Fatalf("offset %d: %v", at, err)
+	intact, _ := flushedManifest(t, vfs.NewMem(), 40, 1000)
+	r := record.NewReader(bytes.NewReader(intact), 0)
+	for begin, end := 0, 0; end < len(intact); begin = end {
+		next, err := r.Next()
+		if err == nil {
+			_, err = io.ReadAll(next)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		end = int(r.Offset())
+		for at := begin; at < end; at += sectorBytes - at%sectorBytes {
+			hole := bytes.Clone(intact)
+			clear(hole[at:min(at+sectorBytes-at%sectorBytes, end)])
+			for _, b := range [][]byte{intact[:end], hole[:end], intact[:at], intact[:end-(at-begin)]} {
+				if found := corruptChunk(b); found >= 0 {
+					t.Fatalf("a torn write at offset %d was reported as corruption at %d", at, found)
+				}
+			}
+			if end < len(intact) && !bytes.Equal(hole, intact) && corruptChunk(hole) < 0 {
+				t.Fatalf("a hole at offset %d was not found", at)
 			}
 		}
 	}
-	intact[len(intact)-100] ^= 0xff
-	if replace(intact); checkManifest(fs, "/x") == nil {
+	if intact[len(intact)-100] ^= 0xff; corruptChunk(intact) < 0 {
 		t.Error("damage in the last block was not found")
 	}
+}
+
+// Any input is safe to parse. In a file that Pebble wrote, any change before the last record is found.
+func FuzzManifest(f *testing.F) {
+	f.Add([]byte("edit"), uint16(0), uint16(5), byte(0xff))
+	f.Add([]byte{}, uint16(manifestBlock), uint16(600), byte(1))
+	f.Fuzz(func(t *testing.T, payload []byte, zeros, offset uint16, mask byte) {
+		corruptChunk(payload)
+		var file bytes.Buffer
+		w := record.NewWriter(&file)
+		end, first := w.WriteRecord(append(make([]byte, zeros), payload...))
+		_, second := w.WriteRecord([]byte("last"))
+		if err := errors.Join(first, second, w.Close()); err != nil {
+			t.Fatal(err)
+		}
+		file.Bytes()[int64(offset)%end] ^= mask
+		if at := corruptChunk(file.Bytes()); (at >= 0) != (mask != 0) {
+			t.Errorf("mask %#x at offset %d: got %d", mask, int64(offset)%end, at)
+		}
+	})
 }
