@@ -362,15 +362,21 @@ func (n *Node) enforceBuilt() (more bool) {
 
 // The following methods behave like the leader of a healthy single-node cluster.
 
-func (n *Node) Chains() bool                    { return true }
-func (n *Node) LogTime() int64                  { return n.Now() }
-func (n *Node) ReadIndex(context.Context) error { return nil }
-func (n *Node) Ready() error                    { return nil }
-func (n *Node) Superseded() error               { return nil }
-func (n *Node) Established() error              { return nil }
-func (n *Node) Alone() bool                     { return false }
-func (n *Node) Leaderless() time.Duration       { return 0 }
-func (n *Node) Leader() (server, url string)    { return Server, "" }
+func (n *Node) Chains() bool                 { return true }
+func (n *Node) LogTime() int64               { return n.Now() }
+func (n *Node) Ready() error                 { return nil }
+func (n *Node) Superseded() error            { return nil }
+func (n *Node) Established() error           { return nil }
+func (n *Node) Alone() bool                  { return false }
+func (n *Node) Leaderless() time.Duration    { return 0 }
+func (n *Node) Leader() (server, url string) { return Server, "" }
+
+// ReadIndex waits for the entry that is being applied, as a real node does.
+func (n *Node) ReadIndex(context.Context) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return nil
+}
 
 // Status describes the cluster.
 func (n *Node) Status(context.Context) cluster.Status {
