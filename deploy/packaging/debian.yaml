@@ -32,10 +32,10 @@ contents:
   - {src: "${WORK}/completions/cairn.fish", dst: /usr/share/fish/vendor_completions.d/cairn.fish, file_info: {mode: 0644}}
   - {src: "${SOURCE}/LICENSE", dst: /usr/share/doc/cairn/copyright, file_info: {mode: 0644}}
   - {src: "${WORK}/docs/*", dst: /usr/share/doc/cairn/docs, file_info: {mode: 0644}}
-  - {src: "${SOURCE}/CHANGELOG.md", dst: /usr/share/doc/cairn/CHANGELOG.md, file_info: {mode: 0644}}
-  - {src: "${SOURCE}/clients/python/README.md", dst: /usr/share/doc/cairn/clients/python/README.md, file_info: {mode: 0644}}
-  - {src: "${SOURCE}/clients/typescript/README.md", dst: /usr/share/doc/cairn/clients/typescript/README.md, file_info: {mode: 0644}}
-  - {src: "${SOURCE}/deploy/README.md", dst: /usr/share/doc/cairn/deploy/README.md, file_info: {mode: 0644}}
+  - {src: "${WORK}/CHANGELOG.md", dst: /usr/share/doc/cairn/CHANGELOG.md, file_info: {mode: 0644}}
+  - {src: "${WORK}/clients/python/README.md", dst: /usr/share/doc/cairn/clients/python/README.md, file_info: {mode: 0644}}
+  - {src: "${WORK}/clients/typescript/README.md", dst: /usr/share/doc/cairn/clients/typescript/README.md, file_info: {mode: 0644}}
+  - {src: "${WORK}/deploy/README.md", dst: /usr/share/doc/cairn/deploy/README.md, file_info: {mode: 0644}}
   - {src: "${SOURCE}/deploy/kubernetes.yaml", dst: /usr/share/doc/cairn/deploy/kubernetes.yaml, file_info: {mode: 0644}}
   - {src: "${SOURCE}/deploy/push.yaml", dst: /usr/share/doc/cairn/deploy/push.yaml, file_info: {mode: 0644}}
   - {src: "${SOURCE}/deploy/haproxy.cfg", dst: /usr/share/doc/cairn/deploy/haproxy.cfg, file_info: {mode: 0644}}

@@ -131,10 +131,10 @@ func (r *release) target(system, processor string) error {
 	}
 	content := map[string]string{ // directory or file in the archive -> where it is
 		".": filepath.Join(r.work, dir), "README.md": filepath.Join(r.source, "deploy", "packaging", "archive.md"),
-		"docs": filepath.Join(r.work, "docs"),
+		"docs": filepath.Join(r.work, "docs"), "LICENSE": filepath.Join(r.source, "LICENSE"),
 	}
-	for _, name := range append([]string{"LICENSE"}, packed...) {
-		content[name] = filepath.Join(r.source, name)
+	for _, name := range packed {
+		content[name] = filepath.Join(r.work, name)
 	}
 	if system != "windows" {
 		content["man"] = filepath.Join(r.work, "man")

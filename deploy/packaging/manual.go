@@ -1,7 +1,9 @@
 package main
 
 import (
+	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -11,30 +13,34 @@ import (
 var packed = []string{"deploy/README.md", "deploy/monitoring/alerts.yaml", "deploy/monitoring/dashboard.json", "deploy/kubernetes.yaml", "deploy/push.yaml",
 	"deploy/haproxy.cfg", "deploy/nginx.conf", "CHANGELOG.md", "clients/python/README.md", "clients/typescript/README.md"}
 
-var outwards = regexp.MustCompile(`\[([^\]]+)\]\(\.\./([^)#]+)[^)]*\)`)
+var relativeLink = regexp.MustCompile(`\[([^\]]+)\]\(([\w./-]+)(?:#[^)]*)?\)`)
 
-// manual writes the pages of docs/ as they are packed: links to what only the repository has are
-// plain text there.
+// manual copies docs/ and the packed files to the work directory. Links to files that only the repository has become plain text.
 func (r *release) manual() error {
-	pages, err := os.ReadDir(filepath.Join(r.source, "docs"))
+	names, err := fs.Glob(os.DirFS(r.source), "docs/*")
 	if err != nil {
 		return err
 	}
-	if err := os.Mkdir(filepath.Join(r.work, "docs"), 0o755); err != nil {
-		return err
-	}
-	for _, page := range pages {
-		text, err := os.ReadFile(filepath.Join(r.source, "docs", page.Name()))
+	names = append(names, packed...)
+	for _, name := range names {
+		text, err := os.ReadFile(filepath.Join(r.source, name))
 		if err != nil {
 			return err
 		}
-		text = outwards.ReplaceAllFunc(text, func(link []byte) []byte {
-			if parts := outwards.FindSubmatch(link); !slices.Contains(packed, string(parts[2])) {
-				return parts[1]
+		text = relativeLink.ReplaceAllFunc(text, func(link []byte) []byte {
+			parts := relativeLink.FindSubmatch(link)
+			target := path.Join(path.Dir(name), string(parts[2]))
+			// Code such as Decode[T](e) looks like a link, but names no file.
+			if _, err := os.Stat(filepath.Join(r.source, target)); err != nil || slices.Contains(names, target) {
+				return link
 			}
-			return link
+			return parts[1]
 		})
-		if err := os.WriteFile(filepath.Join(r.work, "docs", page.Name()), text, 0o644); err != nil {
+		to := filepath.Join(r.work, name)
+		if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(to, text, 0o644); err != nil {
 			return err
 		}
 	}

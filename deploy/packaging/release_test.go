@@ -59,7 +59,9 @@ func TestRelease(t *testing.T) {
 	}
 	checkSettings(t, filepath.Join(r.out, "cairn_1.2.3_"+runtime.GOARCH+".deb"), root)
 	checkNeedrestart(t, filepath.Join(root, "etc/needrestart/conf.d/cairn.conf"))
-	checkLinks(t, filepath.Join(root, "usr/share/doc/cairn/docs"))
+	for _, dir := range []string{".", "docs", "deploy", "clients/python", "clients/typescript"} {
+		checkLinks(t, filepath.Join(root, "usr/share/doc/cairn", dir))
+	}
 	checkUnit(t, root, "cairn-node.service", "cairn-node")
 	checkUnit(t, root, "cairn-push@.service", "cairn")
 }
