@@ -270,3 +270,6 @@ func (n *Node) startLoops(context.Context, storage.Snapshots) error {
 	n.network.Serve(n.serve)
 	return nil
 }
+
+// CorrectedFiles returns the number of Raft's files in which Start corrected a flipped bit.
+func (n *Node) CorrectedFiles() int { return n.stores.Corrected }

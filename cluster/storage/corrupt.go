@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"io/fs"
 	"math"
 	"math/bits"
 	"slices"
@@ -15,12 +16,45 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 	bolterrors "go.etcd.io/bbolt/errors"
+
+	"cairn/internal/boltmeta"
 )
 
 // isCorrupt reports whether err means that one of Raft's files has invalid contents.
 func isCorrupt(err error) bool {
 	kinds := []error{ErrCheck, types.ErrCorrupt, io.ErrShortBuffer, bolterrors.ErrInvalid, bolterrors.ErrChecksum, bolterrors.ErrVersionMismatch}
 	return err != nil && slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
+}
+
+// correctDatabases corrects flipped bits in bbolt's meta pages, and returns the number of files that it changed.
+//
+// The contents of a meta page fit in one sector, so greater damage is not an ordinary torn write. It is tolerated in raft-wal's
+// database, because checkList detects an outdated list of files. Nothing could detect an outdated vote.
+func (o *Options) correctDatabases() (corrected int, err error) {
+	for _, file := range o.databases() {
+		switch damage, err := boltmeta.Correct(file); {
+		case err != nil:
+			return 0, fmt.Errorf("check Raft's files: %w", err)
+		case damage == boltmeta.Flipped:
+			o.Logger.Warn("repaired corrupt data at startup", "part", file, "cause", "a flipped bit")
+			corrected++
+		case damage == boltmeta.Invalid && file == o.StableDB:
+			return 0, &StartError{file + " is corrupt, so this node may have lost its last vote", remedyRejoin}
+		}
+	}
+	return corrected, nil
+}
+
+// CheckWAL fails if raft-wal would silently drop entries of the log in dir, whose files state lists. It performs the checks of
+// OpenWAL for a caller that must not change the log.
+func CheckWAL(dir string, vfs types.VFS, state types.PersistentState) error {
+	if err := checkList(dir, vfs, state); err != nil || len(state.Segments) == 0 {
+		return err
+	}
+	if _, err := readTail(dir, vfs, state.Segments[len(state.Segments)-1]); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil // a crash can occur after the file is listed and before it is created
 }
 
 // checkList compares raft-wal's list of files, which has no checksum, with the directory. raft-wal deletes unlisted files and

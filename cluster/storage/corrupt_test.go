@@ -129,6 +129,33 @@ func TestOpen_FlippedBitInMetaPage(t *testing.T) {
 	}
 }
 
+// If a meta page is lost, the node either refuses to start or still has its term and all entries.
+func TestOpen_ZeroedMetaPage(t *testing.T) {
+	for _, name := range []string{"stable.db", "wal/wal-meta.db"} {
+		for page := range 2 {
+			dir := t.TempDir()
+			o := optionsIn(t, dir)
+			s, err := Open(o)
+			succeed(t, err)
+			log := s.options.Log
+			succeed(t, s.stable.reach(6), s.stable.reach(7), log.StoreLogs([]*raft.Log{sealedEntry(1, 5), sealedEntry(2, 5)}))
+			succeed(t, log.DeleteRange(2, 2), log.StoreLogs([]*raft.Log{sealedEntry(2, 9), sealedEntry(3, 9)}), s.Close())
+			b, err := os.ReadFile(filepath.Join(dir, name))
+			clear(b[page*os.Getpagesize():][:512])
+			succeed(t, err, os.WriteFile(filepath.Join(dir, name), b, 0o600))
+			if s, err = Open(o); asksToRejoin(err) {
+				continue
+			}
+			succeed(t, err)
+			term, termErr := s.stable.term()
+			last, err := s.Log.LastIndex()
+			if succeed(t, termErr, err, s.Close()); term != 7 || last != 3 {
+				t.Errorf("page %d of %s: term %d and last entry %d, want 7 and 3", page, name, term, last)
+			}
+		}
+	}
+}
+
 // A flipped bit in the list of files must never yield a log that silently lacks its newest entries.
 func TestOpen_FlippedBitInFileList(t *testing.T) {
 	dir, meta, logger := t.TempDir(), &memMeta{}, slog.New(slog.DiscardHandler)

@@ -18,8 +18,6 @@ import (
 	"github.com/hashicorp/raft-wal/metadb"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
-
-	"cairn/internal/boltmeta"
 )
 
 // StartError means that a node must not start with the data on its disk.
@@ -87,6 +85,7 @@ type Stores struct {
 	stable        *Stable
 	tail          *tailFS
 	Close         func() error
+	Corrected     int    // number of files in which Open corrected a flipped bit
 	appliedBefore uint64 // index up to which the node had applied entries before this start; set by Prepare
 }
 
@@ -95,8 +94,15 @@ func Open(o Options) (*Stores, error) {
 	closeAll := func() error { return nil }
 	disk := &diskSpace{Release: o.ReleaseSpace, Await: o.AwaitSpace, Tight: o.Tight}
 	tail := &tailFS{VFS: walfs.New()}
+	corrected := 0
 	if o.Log == nil {
-		var err error
+		err := o.checkParts()
+		if err != nil {
+			return nil, err
+		}
+		if corrected, err = o.correctDatabases(); err != nil {
+			return nil, err
+		}
 		if closeAll, err = o.openFiles(tail, disk); err != nil {
 			return nil, err
 		}
@@ -110,7 +116,7 @@ func Open(o Options) (*Stores, error) {
 		log.chained = o.Chained
 	}
 	return &Stores{
-		options: o, tail: tail, Log: log, Cache: NewCache(log, o.CacheBytes),
+		options: o, tail: tail, Log: log, Cache: NewCache(log, o.CacheBytes), Corrected: corrected,
 		stable: &Stable{Under: o.Stable, Fatal: o.Fatal, AwaitSpace: o.AwaitSpace},
 		Close: func() error {
 			log.Lead(false)
@@ -121,17 +127,6 @@ func Open(o Options) (*Stores, error) {
 
 // openFiles opens the on-disk stores and assigns them to o.Log and o.Stable.
 func (o *Options) openFiles(tail *tailFS, r *diskSpace) (closeAll func() error, err error) {
-	if err := o.checkParts(); err != nil {
-		return nil, err
-	}
-	databases := []string{o.StableDB, filepath.Join(o.WAL, metadb.FileName)}
-	for _, file := range databases {
-		if changed, err := boltmeta.Correct(file); err != nil {
-			return nil, fmt.Errorf("check Raft's files: %w", err)
-		} else if changed {
-			o.Logger.Warn("repaired corrupt data at startup", "part", file, "cause", "a flipped bit")
-		}
-	}
 	// bbolt has no checksums for its data pages. Corruption makes it panic or read beyond its memory map.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -157,13 +152,18 @@ func (o *Options) openFiles(tail *tailFS, r *diskSpace) (closeAll func() error, 
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open Raft's log %s: %w ('cairn check' lists any damage)", o.WAL, err), stable.Close())
 	}
-	for _, file := range databases {
+	for _, file := range o.databases() {
 		if err := allocateBlocks(file); err != nil {
 			o.Logger.Debug("could not preallocate a raft file", "file", file, "error", err)
 		}
 	}
 	o.Log, o.Stable = wal, stable
 	return func() error { return errors.Join(wal.Close(), stable.Close()) }, nil
+}
+
+// databases returns the paths of the bbolt files.
+func (o *Options) databases() []string {
+	return []string{o.StableDB, filepath.Join(o.WAL, metadb.FileName)}
 }
 
 // checkParts fails if only one of the stable store and the Raft log exists. Otherwise the missing one would be

@@ -34,6 +34,7 @@ const (
 	// A rebuild needs an intact log, so it comes after a repair.
 	doRebuild = "rebuild the state from the log: cairn rebuild --data DIRECTORY"
 	doRejoin  = "move the directory elsewhere and start the node as usual, with an empty one: it gets everything from the others"
+	doStart   = "start the node, which corrects the bit"
 	doNext    = "nothing: the next snapshot of the running node replaces this one"
 )
 

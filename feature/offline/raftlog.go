@@ -1,6 +1,7 @@
 package offline
 
 import (
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -20,11 +21,13 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 	"go.etcd.io/bbolt"
 
+	"cairn/cluster/storage"
 	"cairn/event"
+	"cairn/internal/boltmeta"
 )
 
 // raftLog checks Raft's files: both databases must be intact, every entry must be readable and
-// unchanged, and the log must continue where savepoint and snapshot end. Damage at the very end of
+// unchanged, and the log must continue where savepoint and snapshot end. Damage of several bits at the very end of
 // the log looks like an incomplete write, which is normal after a crash.
 func (k *check) raftLog() error {
 	if k.o.VerifyEntry == nil || vfs.Root(k.o.FS) != vfs.Default {
@@ -32,13 +35,21 @@ func (k *check) raftLog() error {
 	}
 	damaged := false
 	for _, path := range []string{k.dir.StableDB(), filepath.Join(k.dir.WAL(), metadb.FileName)} {
-		if err := checkBolt(path); err != nil {
+		damage, err := boltmeta.Check(path)
+		switch err = cmp.Or(err, checkBolt(path)); {
+		case damage == boltmeta.Flipped:
+			k.add(path, 0, "a bit has flipped in a meta page", doStart)
+		case err != nil:
 			k.add(path, 0, err.Error(), doRejoin)
-			damaged = true
+		case damage == boltmeta.Invalid && path == k.dir.StableDB():
+			k.add(path, 0, "a meta page is corrupt, so the last vote may be lost", doRejoin+"; without other nodes, run: cairn recover --data DIRECTORY")
+		default:
+			continue
 		}
+		damaged = true
 	}
 	if damaged {
-		k.skip("Raft's log: it is unknown which files belong to it")
+		k.skip("Raft's log: its term or its list of files is unknown")
 		return nil
 	}
 	path := k.dir.WAL()
@@ -165,7 +176,7 @@ type savedMeta struct{}
 
 var _ types.MetaStore = (*savedMeta)(nil)
 
-// Load reads raft-wal's segment list.
+// Load reads raft-wal's segment list, and checks it against the files.
 func (*savedMeta) Load(dir string) (state types.PersistentState, err error) {
 	err = readBolt(filepath.Join(dir, metadb.FileName), func(tx *bbolt.Tx) error {
 		b := tx.Bucket([]byte(metadb.MetaBucket))
@@ -177,7 +188,10 @@ func (*savedMeta) Load(dir string) (state types.PersistentState, err error) {
 		}
 		return nil // the log was never written to
 	})
-	return state, err
+	if err != nil {
+		return state, err
+	}
+	return state, storage.CheckWAL(dir, readOnly{}, state)
 }
 
 // CommitState drops the change.

@@ -228,6 +228,10 @@ func (r *Recovery) replay(ctx context.Context) error {
 	}
 	r.NodeTime = r.LastTime
 	if len(r.Others) == 0 {
+		// A lost vote cannot harm the only member. This write replaces a corrupt meta page, so that the node can start.
+		if err := r.raft.SetTerm(r.term); err != nil {
+			return err
+		}
 		return &AloneError{r.NodeID, r.LogID}
 	}
 	return r.checkSpace()

@@ -1,4 +1,4 @@
-// Package boltmeta corrects a flipped bit in the meta pages of a bbolt database.
+// Package boltmeta finds damage in the meta pages of a bbolt database, and corrects a flipped bit.
 //
 // bbolt commits to its two meta pages in turn. If the checksum of the newer one does not match, it assumes a torn write and
 // silently opens the previous transaction. A node would then forget its last vote, or use an outdated list of Raft log files.
@@ -35,14 +35,28 @@ func (m *meta) correct() bool {
 	return false
 }
 
-// Correct durably corrects the database at path, which must not be open, and reports whether it has changed the file. It
-// ignores a missing file, and leaves greater damage to bbolt.
-func Correct(path string) (changed bool, err error) {
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
+// Damage is the worst problem found in the two meta pages.
+type Damage int
+
+// The kinds of damage, from least to most severe.
+const (
+	None    Damage = iota // also for a missing or truncated file, which bbolt handles
+	Flipped               // one bit is wrong, which Correct repairs
+	Invalid               // a page is lost, and with it perhaps the last transaction; the next commit replaces the page
+)
+
+// Check inspects the database at path without changing it.
+func Check(path string) (Damage, error) { return inspect(path, os.O_RDONLY) }
+
+// Correct durably corrects a flipped bit in the database at path, which must not be open. It returns the damage that it found.
+func Correct(path string) (Damage, error) { return inspect(path, os.O_RDWR) }
+
+func inspect(path string, mode int) (found Damage, err error) {
+	f, err := os.OpenFile(path, mode, 0)
 	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
+		return None, nil
 	} else if err != nil {
-		return false, err
+		return None, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	var m meta
@@ -51,16 +65,20 @@ func Correct(path string) (changed bool, err error) {
 		if _, err := f.ReadAt(m[:], offset); errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
-			return changed, err
+			return found, err
 		}
-		if !m.valid() && m.correct() {
-			changed = true
-			_, err := f.WriteAt(m[:], offset)
-			if err = errors.Join(err, f.Sync()); err != nil {
-				return changed, err
+		if !m.valid() {
+			if !m.correct() {
+				return Invalid, nil
+			}
+			if found = Flipped; mode == os.O_RDWR {
+				_, err := f.WriteAt(m[:], offset)
+				if err = errors.Join(err, f.Sync()); err != nil {
+					return found, err
+				}
 			}
 		}
 		offset += int64(binary.NativeEndian.Uint32(m[8:]))
 	}
-	return changed, nil
+	return found, nil
 }

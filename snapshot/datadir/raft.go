@@ -7,6 +7,7 @@ import (
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	raftwal "github.com/hashicorp/raft-wal"
+	"go.etcd.io/bbolt"
 )
 
 // BuildRaft implements Options.Build for the OS file system. It creates an empty Raft stable store and an empty Raft
@@ -34,7 +35,8 @@ var keyTerm = []byte("CurrentTerm")
 
 // Term reads the current Raft term from a stable store, which must not be open. It returns 0 if no term is stored.
 func Term(stableDB string) (term uint64, err error) {
-	stable, err := raftboltdb.NewBoltStore(stableDB)
+	// Opening it for writing would commit a transaction, and so hide a corrupt meta page from the next start.
+	stable, err := raftboltdb.New(raftboltdb.Options{Path: stableDB, BoltOptions: &bbolt.Options{ReadOnly: true}})
 	if err != nil {
 		return 0, fmt.Errorf("open %s: %w", stableDB, err)
 	}
