@@ -104,11 +104,10 @@ func StartScrubber(o ScrubberOptions) *Scrubber {
 	return s
 }
 
-// CountRepair adds a repair that happened at startup to the metrics. The process that found the damage has exited, so no
-// alert would fire otherwise.
-func (s *Scrubber) CountRepair() {
-	s.damaged.Add(1)
-	s.repaired.Add(1)
+// CountRepairs adds the repairs that happened at startup to the metrics. No alert would fire for them otherwise.
+func (s *Scrubber) CountRepairs(n int) {
+	s.damaged.Add(uint64(n))
+	s.repaired.Add(uint64(n))
 }
 
 // Close cancels the current pass and waits for the scrubber to stop.
@@ -216,7 +215,7 @@ func (s *Scrubber) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{
 		counter("cairn_scrub_bytes_total", "Bytes of sealed segments and state files read by the scrubber.", &s.bytes),
 		counter("cairn_scrub_passes_total", "Completed scrubber passes over all sealed segments.", &s.passes),
-		counter("cairn_scrub_damaged_segments_total", "Corrupt segments found by the scrubber or another reader. A rebuild of corrupt state counts as one.", &s.damaged),
+		counter("cairn_scrub_damaged_segments_total", "Corrupt segments found by the scrubber or another reader. Each repair at startup counts as one.", &s.damaged),
 		counter("cairn_scrub_repaired_segments_total", "Corrupt segments corrected in place or replaced with a copy.", &s.repaired),
 	}
 }

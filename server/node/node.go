@@ -122,6 +122,7 @@ type Node struct {
 	noting     sync.Mutex        // serializes writes of damagedFile
 	damaged    string            // the part that this start has tried to repair, if any
 	unrepaired error             // why that repair failed
+	repairs    int               // number of successful repairs during this start
 }
 
 // Start starts a node. It does not wait for other nodes. ctx limits only the start. If there is an
@@ -160,6 +161,7 @@ func (n *Node) openData(context.Context) (err error) {
 	n.dir, err = datadir.Open(o.FS, o.Dir, datadir.Options{ID: o.ID, Version: fsm.SupportedVersion, Build: o.Stores.Build})
 	if err == nil {
 		n.disk.Watch()
+		n.dir.RepairNotes(n.repaired)
 	}
 	return err
 }
@@ -250,9 +252,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 		Machine: n.machine, FS: o.FS, Dir: o.FS.PathJoin(n.dir.Log(), "repair.tmp"), Peers: n.peers, Dial: n.dialPeer,
 		Changed: n.comparer.Changed, Busy: n.busy, Tasks: n.tasks, Logger: o.Logger, Rate: o.ScrubRate, State: n.scrubState, Archived: n.archivedSegment,
 	})
-	if n.damaged != "" && n.damaged != partOther && n.unrepaired == nil {
-		n.scrubber.CountRepair()
-	}
+	n.scrubber.CountRepairs(n.repairs + n.cluster.CorrectedFiles())
 	n.peerClient = task.NewPeerClient(n.cluster.DialPeer)
 	erasing := removal.EraserOptions{
 		Machine: n.machine, Cluster: n.cluster, Snapshots: n.store, Saves: saves, Server: n.dir.Server(), Peers: n.peerClient, Tasks: n.tasks, Logger: o.Logger,

@@ -134,9 +134,15 @@ func (n *Node) repairNoted(ctx context.Context) error {
 	case err != nil:
 		n.unrepaired = fmt.Errorf("the automatic repair of %s failed: %v", part, err)
 	default:
-		n.options.Logger.Warn("repaired corrupt data at startup", "part", part, "cause", cause)
+		n.repaired(part, cause)
 	}
 	return n.note(damagedFile).Save(nil)
+}
+
+// repaired logs and counts a repair at startup.
+func (n *Node) repaired(part, cause string) {
+	n.repairs++
+	n.options.Logger.Warn("repaired corrupt data at startup", "part", part, "cause", cause)
 }
 
 func (n *Node) repair(ctx context.Context, part string) error {

@@ -251,7 +251,7 @@ func TestRepair_EveryKindOfFile(t *testing.T) {
 					t.Errorf("no outcome is defined for a flipped bit in %s", kind)
 				}
 				names := v.kinds()[kind]
-				if kind == "logs/main/gen-N/state/N.sst" { // damage that the scrubber cannot see could surface in a later case
+				if kind == "logs/main/gen-N/state/N.sst" { // damage that the scrubber cannot see could surface in a later case; see TestRepair_NewStateTable
 					names = slices.DeleteFunc(names, func(name string) bool { return !v.inSnapshot(name) })
 				}
 				if !sampled() || len(names) == 0 {
@@ -311,6 +311,41 @@ func (v *victim) awaitWiped() {
 	nodetest.ExpectNowhere(v.T, filepath.Join(v.Options.Dir, "logs"), "Secretia")
 }
 
+// expectRepair checks that this start has logged and counted a repair, which is the node's nth.
+func (v *victim) expectRepair(nth int) {
+	v.T.Helper()
+	v.Expect("repaired corrupt data at startup", nth)
+	if _, metrics := v.Get("/metrics", ""); !regexp.MustCompile(`\ncairn_scrub_damaged_segments_total [1-9]`).MatchString(metrics) {
+		v.T.Error("the metrics do not count the damage")
+	}
+}
+
+func TestRepair_CorrectionsAreReported(t *testing.T) {
+	t.Parallel()
+	v := newVictim(t, 1, nodetest.OnFiles)
+	for i, name := range []string{"runs.json", "raft/stable.db", "raft/wal/wal-meta.db"} {
+		v.Stop()
+		invert(t, filepath.Join(v.Options.Dir, name), 20, 1)
+		v.mustRevive()
+		v.expectRepair(i + 1)
+	}
+}
+
+// The scrubber does not read tables that are newer than the snapshot. A reader must find the damage, and trigger a rebuild.
+func TestRepair_NewStateTable(t *testing.T) {
+	t.Parallel()
+	v := newVictim(t, 1, func(o *node.Options) { o.ScrubRate = -1 })
+	v.Stop()
+	v.mustRevive() // Pebble flushes its write-ahead log when it opens
+	v.Stop()
+	for _, name := range slices.DeleteFunc(v.kinds()["logs/main/gen-N/state/N.sst"], v.inSnapshot) {
+		invert(t, filepath.Join(v.Options.Dir, name), -80, 1) // in the blocks that every read of the table needs
+	}
+	v.mustRevive()
+	v.expectRepair(1)
+	v.awaitWiped()
+}
+
 // The first segment has the system events that startup reads. A single node corrects a bit, and one with peers survives
 // more than that.
 func TestRepair_PartsOfASegment(t *testing.T) {
@@ -325,10 +360,7 @@ func TestRepair_PartsOfASegment(t *testing.T) {
 				v.Stop()
 				invert(t, v.Path(eventlog.SegmentName(1)), offset, mask)
 				v.mustRevive()
-				v.Expect("repaired corrupt data at startup", i+1)
-				if _, metrics := v.Get("/metrics", ""); !regexp.MustCompile(`\ncairn_scrub_damaged_segments_total [1-9]`).MatchString(metrics) {
-					t.Error("the metrics do not count the damage")
-				}
+				v.expectRepair(i + 1)
 				v.awaitIntact()
 				v.awaitWiped()
 			}

@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"hash/crc32"
 )
@@ -34,7 +35,7 @@ func addSum(value []byte) []byte {
 }
 
 // checkSum returns the contents of a file without its checksum, or nil if it has one that does not match. It corrects one
-// flipped bit in a small file, so that a setting such as a held upgrade survives.
+// flipped bit in a small file, so that a setting such as a held upgrade survives. It overwrites file.
 func checkSum(file []byte) []byte {
 	end := max(0, len(file)-len(sumMember(nil)))
 	matches := func() bool { return bytes.Equal(file[end:], sumMember(file[:end])) }
@@ -52,4 +53,25 @@ func checkSum(file []byte) []byte {
 		return nil
 	}
 	return file
+}
+
+// RepairNotes rewrites each file with a checksum that has one flipped bit, and reports those and the files whose contents are
+// lost. Reads apply the same correction, so a write that fails on a full disk is only reported.
+func (d *Dir) RepairNotes(report func(name, cause string)) {
+	for _, name := range []string{runsFile, metFile, upgradeFile, archiveFile, signerFile} {
+		file, err := readFile(d.fs, d.fs.PathJoin(d.path, name), maxNote)
+		if err != nil {
+			continue // the files are optional
+		}
+		switch value := bytes.TrimSpace(checkSum(bytes.Clone(file))); {
+		case !json.Valid(value):
+			report(name, "the file is corrupt, so its contents are ignored")
+		case !bytes.Equal(value, bytes.TrimSpace(file)) && !bytes.Equal(addSum(bytes.Clone(value)), file):
+			cause := "a flipped bit"
+			if err := d.setNote(name, value); err != nil {
+				cause += ", corrected only in memory: " + err.Error()
+			}
+			report(name, cause)
+		}
+	}
 }

@@ -3,6 +3,7 @@ package datadir
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -36,6 +37,14 @@ func TestChecksum_EveryBit(t *testing.T) {
 			if err := json.Unmarshal(d.Signer(), &signer); signer.Size != 1234 && (single || name != signerFile || err == nil) {
 				t.Errorf("%s: the signer has size %d", b, signer.Size)
 			}
+			var reported []string
+			d.RepairNotes(func(name, _ string) { reported = append(reported, name) })
+			if lost := d.Met("n2") != peer || signer.Size != 1234; (single || lost) && !slices.Equal(reported, []string{name}) {
+				t.Errorf("%s: reported %v", b, reported)
+			}
+			if now, err := readFile(fs, "/data/"+name, maxNote); single && !bytes.Equal(now, intact) {
+				t.Errorf("%s was rewritten as %s: %v", b, now, err)
+			}
 			if !d.Knows(run) {
 				t.Errorf("%s: the node has forgotten its own run", b)
 			}
@@ -60,6 +69,7 @@ func TestChecksum_RewrittenByEarlierRelease(t *testing.T) {
 	must(t, err)
 	must(t, write(fs, "/data/"+metFile, string(b)+"\n"))
 	d = openMem(t, fs, "/data")
+	d.RepairNotes(func(name, cause string) { t.Errorf("%s: %s", name, cause) })
 	if d.Met("n2").Run != "4-a" || d.Met("n3").Run != "7-b" || len(*d.met.Load()) != 2 {
 		t.Errorf("%s yields %v", b, *d.met.Load())
 	}
