@@ -34,6 +34,7 @@ const (
 	// A rebuild needs an intact log, so it comes after a repair.
 	doRebuild = "rebuild the state from the log: cairn rebuild --data DIRECTORY"
 	doRejoin  = "move the directory elsewhere and start the node as usual, with an empty one: it gets everything from the others"
+	doVote    = doRejoin + ". If there are no others, run instead: cairn recover --data DIRECTORY"
 	doStart   = "start the node, which corrects the bit"
 	doNext    = "nothing: the next snapshot of the running node replaces this one"
 )
@@ -62,7 +63,7 @@ type Checked struct {
 // Remedies returns the remedies of all findings, each once, in the order in which to apply them.
 func (c *Checked) Remedies() []string {
 	var all []string
-	for _, do := range []string{doRejoin, doRepair, doRebuild, doNext} {
+	for _, do := range []string{doVote, doRejoin, doRepair, doRebuild, doStart, doNext} {
 		if slices.ContainsFunc(c.Findings, func(f Finding) bool { return f.Do == do }) {
 			all = append(all, do)
 		}

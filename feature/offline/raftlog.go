@@ -42,7 +42,7 @@ func (k *check) raftLog() error {
 		case err != nil:
 			k.add(path, 0, err.Error(), doRejoin)
 		case damage == boltmeta.Invalid && path == k.dir.StableDB():
-			k.add(path, 0, "a meta page is corrupt, so the last vote may be lost", doRejoin+"; without other nodes, run: cairn recover --data DIRECTORY")
+			k.add(path, 0, "a meta page is corrupt, so the last vote may be lost", doVote)
 		default:
 			continue
 		}

@@ -143,7 +143,7 @@ func (r *Recovery) Finish(ctx context.Context) (Recovered, error) {
 	return done, errors.Join(err, r.dir.SetLogID(done.LogID))
 }
 
-// Close releases the directory. Unless Finish was called, the node is unchanged.
+// Close releases the directory. Unless Finish was called, the node is unchanged except for repairs of bbolt meta pages.
 func (r *Recovery) Close() error {
 	err := r.closeMachine()
 	if r.staged != nil {

@@ -57,6 +57,9 @@ func TestOffline_DamagedRaftFiles(t *testing.T) {
 			if found := report.Findings; len(found) != 1 || !strings.Contains(found[0].What+found[0].Do, c.finding) {
 				t.Errorf("the check found %+v, want %q", found, c.finding)
 			}
+			if steps := report.Remedies(); len(steps) != 1 {
+				t.Errorf("the check advises %q, want one step", steps)
+			}
 			if !bytes.Equal(damaged, usedBytes(t, filepath.Join(dir, c.file))) {
 				t.Error("the check changed the file")
 			}

@@ -55,23 +55,27 @@ func checkSum(file []byte) []byte {
 	return file
 }
 
-// RepairNotes rewrites each file with a checksum that has one flipped bit, and reports those and the files whose contents are
-// lost. Reads apply the same correction, so a write that fails on a full disk is only reported.
+// RepairNotes corrects the files with a checksum that have one flipped bit, deletes those with greater damage, and reports both.
+// Reads treat a corrupt file in the same way, so a write that fails on a full disk is only reported.
 func (d *Dir) RepairNotes(report func(name, cause string)) {
 	for _, name := range []string{runsFile, metFile, upgradeFile, archiveFile, signerFile} {
-		file, err := readFile(d.fs, d.fs.PathJoin(d.path, name), maxNote)
+		path := d.fs.PathJoin(d.path, name)
+		file, err := readFile(d.fs, path, maxNote)
 		if err != nil {
 			continue // the files are optional
 		}
+		var cause string
 		switch value := bytes.TrimSpace(checkSum(bytes.Clone(file))); {
 		case !json.Valid(value):
-			report(name, "the file is corrupt, so its contents are ignored")
-		case !bytes.Equal(value, bytes.TrimSpace(file)) && !bytes.Equal(addSum(bytes.Clone(value)), file):
-			cause := "a flipped bit"
-			if err := d.setNote(name, value); err != nil {
-				cause += ", corrected only in memory: " + err.Error()
-			}
-			report(name, cause)
+			cause, err = "the contents are corrupt and were discarded", d.fs.Remove(path)
+		case bytes.Equal(value, bytes.TrimSpace(file)), bytes.Equal(addSum(bytes.Clone(value)), file):
+			continue // the file has no checksum, or a correct one
+		default:
+			cause, err = "a flipped bit", d.setNote(name, value)
 		}
+		if err != nil {
+			cause += "; the file could not be changed: " + err.Error()
+		}
+		report(name, cause)
 	}
 }

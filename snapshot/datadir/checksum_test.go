@@ -42,6 +42,7 @@ func TestChecksum_EveryBit(t *testing.T) {
 			if lost := d.Met("n2") != peer || signer.Size != 1234; (single || lost) && !slices.Equal(reported, []string{name}) {
 				t.Errorf("%s: reported %v", b, reported)
 			}
+			d.RepairNotes(func(string, string) { t.Errorf("%s was reported again", b) })
 			if now, err := readFile(fs, "/data/"+name, maxNote); single && !bytes.Equal(now, intact) {
 				t.Errorf("%s was rewritten as %s: %v", b, now, err)
 			}
