@@ -4,11 +4,13 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/internal/crashfs"
 )
 
 // A saved promise survives a crash right after Save, and so does its removal.
 func TestPromiseFile(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	if err := mem.MkdirAll("raft", 0o700); err != nil {
 		t.Fatal(err)
 	}

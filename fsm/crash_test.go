@@ -15,6 +15,7 @@ import (
 	"cairn/event"
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
+	"cairn/internal/crashfs"
 	"cairn/internal/samefiles"
 	"cairn/internal/sample"
 )
@@ -114,7 +115,7 @@ func TestMachine_FailsEachOperation(t *testing.T) {
 		if !sample.InPart(at / 2) { // odd and even operations fail in different ways
 			continue
 		}
-		mem := vfs.NewCrashableMem()
+		mem := crashfs.New()
 		var n atomic.Int64
 		promised := uint64(0)
 		err := runScript(errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {

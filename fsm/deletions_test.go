@@ -15,6 +15,7 @@ import (
 	"cairn/feature/removal"
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
+	"cairn/internal/crashfs"
 	"cairn/internal/sample"
 )
 
@@ -62,7 +63,7 @@ func TestDelete_LikeTheModel(t *testing.T) {
 			mod.delete(target)
 			mod.copyEvents(t, steady)
 		}
-		a, b := &Replica{Logs: l.Logs, Fs: vfs.NewCrashableMem()}, &Replica{Logs: l.Logs, Fs: vfs.NewCrashableMem()}
+		a, b := &Replica{Logs: l.Logs, Fs: crashfs.New()}, &Replica{Logs: l.Logs, Fs: crashfs.New()}
 		a.Open(t)
 		b.Open(t)
 		defer func() { _ = errors.Join(a.M.Close(), b.M.Close()) }()

@@ -17,6 +17,7 @@ import (
 	"cairn/feature/rows"
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
+	"cairn/internal/crashfs"
 	"cairn/internal/sample"
 )
 
@@ -32,7 +33,7 @@ func TestErase_WipedAndWholeDecideAlike(t *testing.T) {
 	check := func(t *rapid.T) {
 		whole, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 		defer whole.Close()
-		fs := vfs.NewCrashableMem()
+		fs := crashfs.New()
 		small := func(o *fsm.Options) { o.SavepointEvents = 3 }
 		other := OpenMachine(t, fs, small)
 		defer func() { _ = other.Close() }()

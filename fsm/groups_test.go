@@ -7,13 +7,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
 	"cairn/event"
 	. "cairn/fsm/fsmtest"
 	"cairn/fsm/group"
 	"cairn/fsm/index"
+	"cairn/internal/crashfs"
 	"cairn/internal/sample"
 )
 
@@ -52,7 +52,7 @@ func TestGroups_KeepTheirPromises(t *testing.T) {
 
 // follow has two other nodes apply the log, with all that may happen to them, and compares the records.
 func follow(t *rapid.T, w *Workshop) {
-	a, b := &Replica{Logs: w.L.Logs, Fs: vfs.NewCrashableMem()}, &Replica{Logs: w.L.Logs, Fs: vfs.NewCrashableMem()}
+	a, b := &Replica{Logs: w.L.Logs, Fs: crashfs.New()}, &Replica{Logs: w.L.Logs, Fs: crashfs.New()}
 	a.Open(t)
 	b.Open(t)
 	defer func() { _, _ = a.M.Close(), b.M.Close() }()

@@ -14,6 +14,7 @@ import (
 	"cairn/event"
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
+	"cairn/internal/crashfs"
 )
 
 // anyEntries draws a short history.
@@ -48,7 +49,7 @@ func TestMachine_Deterministic(t *testing.T) {
 		expectEvents(t, quiet, mod.events)
 		expectFilters(t, quiet, mod.events)
 
-		fs := vfs.NewCrashableMem()
+		fs := crashfs.New()
 		small := func(o *fsm.Options) { o.SavepointEvents = rapid.Uint64Range(1, 20).Draw(t, "savepoint every") }
 		m := OpenMachine(t, fs, small)
 		for at := 0; at < len(logs); {

@@ -18,6 +18,7 @@ import (
 	"cairn/event"
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
+	"cairn/internal/crashfs"
 	"cairn/internal/sample"
 	eventlog "cairn/log"
 	"cairn/snapshot"
@@ -322,7 +323,7 @@ func appendTo(t *testing.T, l *eventlog.Log, index, position uint64, events ...e
 func TestFold_GoesOnAfterACrash(t *testing.T) {
 	sampled := sample.OneIn(t, 5)
 	logs, _ := script()
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	m := OpenMachine(t, mem, nil)
 	Outcomes(t, m, logs)
 	if err := m.Close(); err != nil {

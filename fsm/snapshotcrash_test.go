@@ -13,6 +13,7 @@ import (
 
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
+	"cairn/internal/crashfs"
 	"cairn/internal/samefiles"
 	"cairn/internal/sample"
 	"cairn/snapshot"
@@ -83,7 +84,7 @@ func crashAtEachWrite(t *testing.T, logs []*raft.Log, mod *model, run func(fs vf
 // crash is what may be on the disk after a loss of power.
 type crash struct {
 	at, percent int // before which write, and how much is kept of what was not synced
-	fs          *vfs.MemFS
+	fs          *crashfs.MemFS
 	promised    uint64 // the entry up to which all was durable
 }
 
@@ -97,7 +98,7 @@ func crashes(t *testing.T, run func(fs vfs.FS, promise func(index uint64)) error
 	}
 	var mu sync.Mutex // a machine writes from several goroutines
 	var seen samefiles.Seen
-	at, promised, mem := 0, uint64(0), vfs.NewCrashableMem()
+	at, promised, mem := 0, uint64(0), crashfs.New()
 	err := run(errorfs.Wrap(noReuse{mem}, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind.ReadOrWrite() != errorfs.OpIsWrite {
 			return nil
@@ -127,7 +128,7 @@ func crashes(t *testing.T, run func(fs vfs.FS, promise func(index uint64)) error
 
 // noReuse is a MemFS that creates a file instead of reusing one: MemFS locks itself twice for that, and hangs if a CrashClone
 // comes in between.
-type noReuse struct{ *vfs.MemFS }
+type noReuse struct{ *crashfs.MemFS }
 
 func (fs noReuse) ReuseForWrite(oldName, newName string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	if err := fs.Remove(oldName); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"cairn/event"
+	"cairn/internal/crashfs"
 	"cairn/internal/sample"
 )
 
@@ -176,7 +177,7 @@ func filesIn(fs vfs.FS, dir string) map[string][]byte {
 	all := make(map[string][]byte)
 	names, _ := fs.List(dir)
 	for _, name := range names {
-		mem := vfs.Root(fs).(*vfs.MemFS)
+		mem := vfs.Root(fs).(interface{ UnsafeGetFileDataBuffer(string) ([]byte, error) })
 		all[name], _ = mem.UnsafeGetFileDataBuffer(fs.PathJoin(dir, name))
 	}
 	return all
@@ -184,7 +185,7 @@ func filesIn(fs vfs.FS, dir string) map[string][]byte {
 
 // checkAll checks what a crash has left with the last savepoint and with the
 // one before it: the sync may be done and the savepoint not yet written.
-func (s *story) checkAll(crashed *vfs.MemFS) error {
+func (s *story) checkAll(crashed *crashfs.MemFS) error {
 	for i := max(0, len(s.savepoints)-2); i < len(s.savepoints); i++ {
 		through := s.savepoints[i]
 		if err := s.check(crashed.CrashClone(vfs.CrashCloneCfg{}), through); err != nil {
@@ -206,7 +207,7 @@ func (s *story) checkSeen(t *testing.T) {
 func TestCrash_EveryOperation(t *testing.T) {
 	sampled := sample.OneIn(t, 4)
 	s := newStory(t)
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	n, crashes := 0, 0
 	crash := func(op errorfs.Op) error {
 		if op.Kind.ReadOrWrite() != errorfs.OpIsWrite {
@@ -254,7 +255,7 @@ func TestCrash_EveryOperationFails(t *testing.T) {
 		if !sampled() {
 			continue
 		}
-		mem := vfs.NewCrashableMem()
+		mem := crashfs.New()
 		err := s.run(errorfs.Wrap(mem, errorfs.OnIndex(int32(i))))
 		if !errors.Is(err, errorfs.ErrInjected) {
 			t.Fatalf("seed %d, operation %d fails: the run ends with %v", *seed, i, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"cairn/event"
+	"cairn/internal/crashfs"
 )
 
 // erasure is a log of which some events are to be erased, each third, and what must
@@ -76,7 +77,7 @@ func (e *erasure) gone(fs vfs.FS) error {
 // rest as it was, and the next wipe ends the work.
 func TestCrash_Wipe(t *testing.T) {
 	e := newErasure()
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	n, torn := 0, 0
 	again := func(fs vfs.FS) error {
 		var found []error

@@ -8,6 +8,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"cairn/internal/crashfs"
 )
 
 func flushedLog(t *testing.T, fs vfs.FS, flush int64, onError func(error)) *Log {
@@ -27,7 +29,7 @@ func flushedLog(t *testing.T, fs vfs.FS, flush int64, onError func(error)) *Log 
 
 func TestFlusher_SyncsInTheBackground(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewCrashableMem()
+		mem := crashfs.New()
 		l := flushedLog(t, mem, 1000, nil)
 		defer closeTest(t, l)
 		for i, f := range testScript(1, 40, 2) {

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"cairn/internal/crashfs"
 	"cairn/internal/sample"
 )
 
@@ -380,11 +381,11 @@ func TestWipeSlowly(t *testing.T) {
 // finds each of them, as it was or packed, and nothing else.
 func TestCrash_Pack(t *testing.T) {
 	sampled := sample.OneIn(t, 7)
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	n, crashes, old, packed := 0, 0, 0, 0
 	e := newErasure()
 	through := uint64(len(e.events))
-	look := func(crashed *vfs.MemFS) error {
+	look := func(crashed *crashfs.MemFS) error {
 		var found []error
 		if _, err := Check(CheckOptions{FS: crashed, Dir: "log", Through: through, Found: func(err error) { found = append(found, err) }}); err != nil || found != nil {
 			return fmt.Errorf("Check: %v, found %v", err, found)

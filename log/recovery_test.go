@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/internal/crashfs"
 )
 
 // testFiles returns the files of a log that holds frames.
@@ -221,7 +223,7 @@ func TestRecovery_FooterWasNotDurable(t *testing.T) {
 	s := newScene(t)
 	through := s.end(0)
 	first := slices.IndexFunc(s.frames, func(f testFrame) bool { return f.events[0].Position > through })
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	l := createTest(t, mem, 1800, s.frames[:first])
 	if err := l.Sync(through); err != nil {
 		t.Fatal(err)

@@ -11,6 +11,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"cairn/internal/crashfs"
 )
 
 // damagedLog is a durable log, one of whose sealed segments has a wrong byte.
@@ -258,7 +260,7 @@ func TestReplace_NotDurable(t *testing.T) {
 // returned, the whole one.
 func TestCrash_Replace(t *testing.T) {
 	const seed = 5
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	frames := testScript(11, 60, 3)
 	d := newDamagedLog(t, mem, frames)
 	path := d.arrive(t, d.good)

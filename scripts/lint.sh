@@ -38,6 +38,13 @@ scripts_parse() {
   return $bad
 }
 
+crashable() {
+  if grep -rn --include='*.go' --exclude-dir=crashfs --exclude-dir=node_modules 'vfs\.NewCrashableMem' .; then
+    echo "use crashfs.New, because Pebble's file system can deadlock when it is cloned" >&2
+    return 1
+  fi
+}
+
 modules() { # STATICCHECK
   local file bad=0
   for file in examples/*/go.mod internal/promises/go.mod feature/archive/*/go.mod bench/peers/go.mod deploy/go.mod deploy/*/go.mod; do
@@ -51,6 +58,7 @@ step vet go vet ./...
 step staticcheck go run "$1" ./...
 step modules modules "$1"
 step arrows scripts/arrows.sh
+step crashfs crashable
 step client-deps scripts/client-deps.sh
 step scripts scripts_parse
 exit $failed

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"cairn/internal/crashfs"
 	"cairn/internal/sample"
 )
 
@@ -48,11 +49,11 @@ func (s stepwise) RemoveAll(path string) error {
 }
 
 // crashNow returns what a crash at this moment leaves.
-func crashNow(t testing.TB, mem *vfs.MemFS, percent int, rng *rand.Rand) *vfs.MemFS {
+func crashNow(t testing.TB, mem *crashfs.MemFS, percent int, rng *rand.Rand) *crashfs.MemFS {
 	if percent != live {
 		return mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rng})
 	}
-	clone := vfs.NewCrashableMem()
+	clone := crashfs.New()
 	for name, data := range tree(t, mem, "/") {
 		if strings.HasSuffix(name, "/") {
 			must(t, clone.MkdirAll("/"+name, 0o755))
@@ -70,7 +71,7 @@ func crashNow(t testing.TB, mem *vfs.MemFS, percent int, rng *rand.Rand) *vfs.Me
 // crashEverywhere runs do once, and check on what a crash before each of its
 // file operations that change something, and after the last, may have left. It
 // returns how many crashes there were.
-func crashEverywhere(t testing.TB, mem *vfs.MemFS, seed uint64, percents []int, do func(vfs.FS), check func(crashed *vfs.MemFS, percent int, at string)) int {
+func crashEverywhere(t testing.TB, mem *crashfs.MemFS, seed uint64, percents []int, do func(vfs.FS), check func(crashed *crashfs.MemFS, percent int, at string)) int {
 	crashes := 0
 	crash := func(at string) {
 		for _, percent := range percents {
@@ -98,7 +99,7 @@ func crashEverywhere(t testing.TB, mem *vfs.MemFS, seed uint64, percents []int, 
 // reopen starts a crashed node and gives it to check. Of the crashes that kept
 // half, and of those that kept all, it crashes in the same way at every
 // operation of the start-up too.
-func reopen(t *testing.T, crashed *vfs.MemFS, percent int, seed uint64, at string, check func(n *node) error) {
+func reopen(t *testing.T, crashed *crashfs.MemFS, percent int, seed uint64, at string, check func(n *node) error) {
 	t.Helper()
 	fail := func(at string, err error) {
 		t.Helper()
@@ -115,7 +116,7 @@ func reopen(t *testing.T, crashed *vfs.MemFS, percent int, seed uint64, at strin
 		start(crashed)
 		return
 	}
-	crashEverywhere(t, crashed, seed, []int{percent}, start, func(again *vfs.MemFS, _ int, inner string) {
+	crashEverywhere(t, crashed, seed, []int{percent}, start, func(again *crashfs.MemFS, _ int, inner string) {
 		n, err := openNode(again)
 		fail(at+", then "+inner, err)
 		fail(at+", then "+inner, check(n))
@@ -123,9 +124,9 @@ func reopen(t *testing.T, crashed *vfs.MemFS, percent int, seed uint64, at strin
 }
 
 // oldNode is a durable node with an image and a snapshot of it.
-func oldNode(t testing.TB) (*vfs.MemFS, *model) {
+func oldNode(t testing.TB) (*crashfs.MemFS, *model) {
 	t.Helper()
-	mem, old := vfs.NewCrashableMem(), smallModel(10)
+	mem, old := crashfs.New(), smallModel(10)
 	n := newNode(t, mem, old)
 	n.checkpoint(t, old)
 	must(t, n.snapshot(old))
@@ -151,7 +152,7 @@ func TestCrash_Local(t *testing.T) {
 	crashes := crashEverywhere(t, mem, seed, allPercents, func(fs vfs.FS) {
 		must(t, mustOpen(t, &keepCheckpoint{fs}).snapshot(next))
 		closed = true
-	}, func(crashed *vfs.MemFS, percent int, at string) {
+	}, func(crashed *crashfs.MemFS, percent int, at string) {
 		reopen(t, crashed, percent, seed, at, func(n *node) error {
 			// The image's own files are those of old: only the snapshot changes.
 			err := n.check(t, "gen-000001", old, false, next)
@@ -193,7 +194,7 @@ func TestCrash_Install(t *testing.T) {
 		closed = true
 		must(t, n.restore())
 		must(t, n.check(t, "gen-000002", sent, true, sent))
-	}, func(crashed *vfs.MemFS, percent int, at string) {
+	}, func(crashed *crashfs.MemFS, percent int, at string) {
 		reopen(t, crashed, percent, seed, at, func(n *node) error {
 			err := n.check(t, "gen-000002", sent, true, sent)
 			if err == nil {
@@ -255,7 +256,7 @@ func TestCrash_InstallAgain(t *testing.T) {
 		n := mustOpen(t, fs)
 		must(t, n.receive(sent, stream, 5000))
 		must(t, n.restore())
-	}, func(crashed *vfs.MemFS, percent int, at string) {
+	}, func(crashed *crashfs.MemFS, percent int, at string) {
 		n, err := openNode(crashed)
 		if err != nil {
 			t.Fatalf("%s: %v", at, err)
@@ -273,13 +274,13 @@ func TestCrash_InstallAgain(t *testing.T) {
 
 func TestCrash_CreateImages(t *testing.T) {
 	seed := sample.Seed(t)
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	must(t, MakeDir(mem, testLogs, 0o755))
 	done := false
 	crashEverywhere(t, mem, seed, allPercents, func(fs vfs.FS) {
 		must(t, CreateImages(fs, testLogs))
 		done = true
-	}, func(crashed *vfs.MemFS, percent int, at string) {
+	}, func(crashed *crashfs.MemFS, percent int, at string) {
 		g, err := OpenImages(crashed, testLogs, testSnaps)
 		if done && (err != nil || g.Current() != "gen-000001") {
 			t.Fatalf("%s: %v", at, err)
@@ -297,7 +298,7 @@ func TestCrash_CreateImages(t *testing.T) {
 // failEverywhere runs do again and again on fresh copies of mem, each time with
 // the next file operation failing once, and then check, until none is left to
 // fail.
-func failEverywhere(t *testing.T, mem *vfs.MemFS, do func(fs vfs.FS, raw *vfs.MemFS) (check func(injected bool))) {
+func failEverywhere(t *testing.T, mem *crashfs.MemFS, do func(fs vfs.FS, raw *crashfs.MemFS) (check func(injected bool))) {
 	t.Helper()
 	for k := 0; ; k++ {
 		raw := mem.CrashClone(vfs.CrashCloneCfg{})
@@ -336,7 +337,7 @@ func (n *node) use(fs vfs.FS) {
 // afterError checks a node of which something failed: it goes on with what it
 // had, or it has said that it must not, and either way a restart finds a whole
 // state.
-func afterError(t *testing.T, n *node, raw *vfs.MemFS, err error, retry func(*node) error, check func(*node) error) {
+func afterError(t *testing.T, n *node, raw *crashfs.MemFS, err error, retry func(*node) error, check func(*node) error) {
 	t.Helper()
 	if errors.Is(err, errorfs.ErrInjected) != (err != nil) {
 		t.Errorf("the cause is lost: %v", err)
@@ -371,7 +372,7 @@ func TestError_Local(t *testing.T) {
 		}
 		return n.check(t, "gen-000001", old, false, next)
 	}
-	failEverywhere(t, mem, func(fs vfs.FS, raw *vfs.MemFS) func(bool) {
+	failEverywhere(t, mem, func(fs vfs.FS, raw *crashfs.MemFS) func(bool) {
 		n := mustOpen(t, raw)
 		n.checkpoint(t, next)
 		n.use(fs)
@@ -397,7 +398,7 @@ func TestError_Install(t *testing.T) {
 	mem, old := oldNode(t)
 	sent := bigModel(30)
 	stream := sent.stream("gen-000005")
-	failEverywhere(t, mem, func(fs vfs.FS, raw *vfs.MemFS) func(bool) {
+	failEverywhere(t, mem, func(fs vfs.FS, raw *crashfs.MemFS) func(bool) {
 		n := mustOpen(t, raw)
 		n.use(fs)
 		err := n.receive(sent, stream, 3000)
@@ -438,7 +439,7 @@ func TestError_Start(t *testing.T) {
 	n := mustOpen(t, mem)
 	must(t, n.receive(sent, sent.stream("gen-000005"), 3000))
 	put(t, mem, mem.PathJoin(testSnaps, "1-1-1.tmp", manifestName), []byte("unfinished"))
-	failEverywhere(t, mem, func(fs vfs.FS, raw *vfs.MemFS) func(bool) {
+	failEverywhere(t, mem, func(fs vfs.FS, raw *crashfs.MemFS) func(bool) {
 		_, err := openNode(fs)
 		return func(injected bool) {
 			if (err != nil) != injected {

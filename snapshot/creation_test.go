@@ -7,6 +7,8 @@ import (
 	"github.com/cockroachdb/errors/oserror"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"cairn/internal/crashfs"
 )
 
 // A crash while the first image is made leaves nothing that names it, or a
@@ -16,7 +18,7 @@ func TestCreateImages_Crash(t *testing.T) {
 	for at := 1; ; at++ {
 		crashed := false
 		for seed := range uint64(40) {
-			mem := vfs.NewCrashableMem()
+			mem := crashfs.New()
 			if err := mem.MkdirAll("logs/main", 0o755); err != nil {
 				t.Fatal(err)
 			}
@@ -24,7 +26,7 @@ func TestCreateImages_Crash(t *testing.T) {
 				t.Fatal(err)
 			}
 			n := 0
-			var after *vfs.MemFS
+			var after *crashfs.MemFS
 			fs := errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
 				if op.Kind.ReadOrWrite() != errorfs.OpIsWrite {
 					return nil

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/internal/crashfs"
 )
 
 func TestImages_Open(t *testing.T) {
@@ -157,7 +159,7 @@ func TestImages_Promote(t *testing.T) {
 }
 
 func TestMakeDir(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	for range 2 {
 		must(t, MakeDir(mem, "/a/b/c", 0o755))
 		crashed := mem.CrashClone(vfs.CrashCloneCfg{})

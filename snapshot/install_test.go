@@ -12,6 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"pgregory.net/rapid"
+
+	"cairn/internal/crashfs"
 )
 
 // bigModel has the two segments of smallModel, two more, and another state.
@@ -313,7 +315,7 @@ func TestInstall_RemovesWhatIsBeingSent(t *testing.T) {
 // A segment may be sealed at the receiver and not yet durable: a link to it is
 // made durable before Close returns.
 func TestInstall_SyncsWhatItLinks(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	n := newNode(t, mem, newModel(10, nil, 50, 40, nil))
 	sent := smallModel(30)
 	f, err := mem.Create(mem.PathJoin(n.gens.LogDir(), segmentName(1)), vfs.WriteCategoryUnspecified)

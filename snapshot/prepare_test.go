@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"cairn/internal/crashfs"
 	"cairn/internal/sample"
 )
 
@@ -160,7 +161,7 @@ func TestPrepare_RandomSource(t *testing.T) {
 	failures := 0
 	for round := range uint64(40) {
 		rng := rand.New(rand.NewPCG(seed, round))
-		mem := vfs.NewCrashableMem()
+		mem := crashfs.New()
 		newNode(t, mem, smallModel(10))
 		src := newSender(sent)
 		gone := 0 // how often it will not answer
@@ -437,7 +438,7 @@ func TestPrepare_Fold(t *testing.T) {
 		"fails at the end": {true, errors.New("damaged"), sent},
 	} {
 		t.Run(name, func(t *testing.T) {
-			mem := vfs.NewCrashableMem()
+			mem := crashfs.New()
 			newNode(t, mem, smallModel(10))
 			n := openSerial(t, mem)
 			n.store.o.Fold = func(_ context.Context, m *Manifest, logDir, stateDir string) (bool, error) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"cairn/internal/crashfs"
 	"cairn/internal/sample"
 )
 
@@ -34,7 +35,7 @@ func TestCrash_Prepare(t *testing.T) {
 		closed = true
 		must(t, n.restore())
 		must(t, n.check(t, "gen-000002", sent, true, sent))
-	}, func(crashed *vfs.MemFS, _ int, at string) {
+	}, func(crashed *crashfs.MemFS, _ int, at string) {
 		n, err := openNode(crashed)
 		if err != nil {
 			t.Fatalf("%s: %v", at, err)
@@ -65,7 +66,7 @@ func TestCrash_PrepareAgain(t *testing.T) {
 	sent := bigModel(30)
 	crashEverywhere(t, mem, seed, []int{50, live}, func(fs vfs.FS) {
 		must(t, openSerial(t, fs).prepareAndInstall(sent))
-	}, func(crashed *vfs.MemFS, _ int, at string) {
+	}, func(crashed *crashfs.MemFS, _ int, at string) {
 		n := openSerial(t, crashed)
 		image := imageName(imageNumber(n.gens.Current()) + 1)
 		if err := errors.Join(n.prepareAndInstall(sent), n.check(t, image, sent, true, sent)); err != nil {
@@ -81,7 +82,7 @@ func TestCrash_PrepareAgain(t *testing.T) {
 func TestError_Prepare(t *testing.T) {
 	mem, old := oldNode(t)
 	sent := bigModel(30)
-	failEverywhere(t, mem, func(fs vfs.FS, raw *vfs.MemFS) func(bool) {
+	failEverywhere(t, mem, func(fs vfs.FS, raw *crashfs.MemFS) func(bool) {
 		n := openSerial(t, raw)
 		n.use(fs)
 		_, err := n.prepare(sent, newSender(sent))

@@ -14,6 +14,7 @@ import (
 
 	"cairn/feature/archive"
 	"cairn/feature/archive/archivetest"
+	"cairn/internal/crashfs"
 )
 
 // gradual are Contents that are written in parts, with something between them.
@@ -37,9 +38,9 @@ func (g gradual) WriteTo(w io.Writer) (n int64, err error) {
 func TestFolder_RemovesLeftovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const dir = archivetest.ID + "/log/"
-		disk := vfs.NewCrashableMem()
+		disk := crashfs.New()
 		must(t, disk.MkdirAll("/mnt", 0o700))
-		var killed *vfs.MemFS // the disk as the node has left it
+		var killed *crashfs.MemFS // the disk as the node has left it
 		must(t, archive.NewFolder(disk, "/mnt").Put(t.Context(), dir+"killed", gradual{bytes.NewReader(make([]byte, 100)), 2, func() {
 			if killed == nil {
 				killed = disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/internal/crashfs"
 )
 
 // All damage is found, with its place, and nothing where there is none.
 func TestCheck(t *testing.T) {
-	mem := vfs.NewCrashableMem() // which can be cloned
+	mem := crashfs.New() // which can be cloned
 	n, _ := backedUpNode(t, mem)
 	m, err := Read(mem, testDir)
 	must(t, err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"cairn/internal/crashfs"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"
 )
@@ -14,9 +15,9 @@ import (
 var percents = []int{0, 10, 50, 100}
 
 // oldBackup is a durable backup, and the node that has more by now.
-func oldBackup(t *testing.T) (*vfs.MemFS, *source, Manifest) {
+func oldBackup(t *testing.T) (*crashfs.MemFS, *source, Manifest) {
 	t.Helper()
-	mem, n := vfs.NewCrashableMem(), newSource(t, testLogID)
+	mem, n := crashfs.New(), newSource(t, testLogID)
 	must(t, snapshot.MakeDir(mem, "/mnt", 0o755))
 	n.fill(t, 1, 8)
 	s, err := runBackup(mem, n)
@@ -31,14 +32,14 @@ func TestCrash_Run(t *testing.T) {
 	for _, first := range []bool{true, false} {
 		mem, n, old := oldBackup(t)
 		if first {
-			mem = vfs.NewCrashableMem()
+			mem = crashfs.New()
 		}
 		done, seenOld, seenNew := false, false, false
 		crashEverywhere(t, mem, percents, func(fs vfs.FS) {
 			_, err := runBackup(fs, n)
 			must(t, err)
 			done = true
-		}, func(crashed *vfs.MemFS, _ int, at string) {
+		}, func(crashed *crashfs.MemFS, _ int, at string) {
 			m, err := whole(crashed, testDir)
 			switch {
 			case err == nil && m.Position == n.last():
@@ -68,7 +69,7 @@ func TestCrash_Run(t *testing.T) {
 // before or the new one holds, and the next run goes through.
 func TestError_Run(t *testing.T) {
 	mem, n, old := oldBackup(t)
-	failEverywhere(t, mem, func(fs vfs.FS, below *vfs.MemFS, at string) error {
+	failEverywhere(t, mem, func(fs vfs.FS, below *crashfs.MemFS, at string) error {
 		_, err := runBackup(fs, n)
 		m, werr := whole(below, testDir)
 		if werr != nil || m.Position != n.last() && (err == nil || m.Position != old.Position) {
@@ -104,9 +105,9 @@ func tellRestored(fs vfs.FS, position uint64) (there bool, err error) {
 	return true, errors.Join(err, n.close())
 }
 
-func smallBackup(t *testing.T) (*vfs.MemFS, uint64) {
+func smallBackup(t *testing.T) (*crashfs.MemFS, uint64) {
 	t.Helper()
-	mem, n := vfs.NewCrashableMem(), newSource(t, testLogID)
+	mem, n := crashfs.New(), newSource(t, testLogID)
 	must(t, snapshot.MakeDir(mem, "/srv", 0o755))
 	n.fill(t, 1, 8)
 	_, err := runBackup(mem, n)
@@ -123,7 +124,7 @@ func TestCrash_Restore(t *testing.T) {
 		_, err := restoreTo(fs, testData, RestoreOptions{})
 		must(t, err)
 		done = true
-	}, func(crashed *vfs.MemFS, percent int, at string) {
+	}, func(crashed *crashfs.MemFS, percent int, at string) {
 		there, err := tellRestored(crashed, position)
 		if err != nil || done && !there {
 			t.Fatalf("%s: there: %v, %v", at, there, err)

@@ -23,6 +23,7 @@ import (
 	"cairn/event"
 	"cairn/feature/archive"
 	"cairn/fsm"
+	"cairn/internal/crashfs"
 	"cairn/internal/sample"
 	eventlog "cairn/log"
 	"cairn/snapshot"
@@ -331,13 +332,13 @@ func flip(t testing.TB, fs vfs.FS, path string, at int) {
 }
 
 // clone returns a copy of a file system.
-func clone(mem *vfs.MemFS) *vfs.MemFS {
+func clone(mem *crashfs.MemFS) *crashfs.MemFS {
 	return mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 }
 
 // crashEverywhere runs do, and check on what a crash before each operation that
 // changes something, and after the last, may leave.
-func crashEverywhere(t testing.TB, mem *vfs.MemFS, percents []int, do func(vfs.FS), check func(crashed *vfs.MemFS, percent int, at string)) {
+func crashEverywhere(t testing.TB, mem *crashfs.MemFS, percents []int, do func(vfs.FS), check func(crashed *crashfs.MemFS, percent int, at string)) {
 	sampled := sample.OneIn(t, 5)
 	seed, crashes := sample.Seed(t), uint64(0)
 	var mu sync.Mutex
@@ -366,7 +367,7 @@ func crashEverywhere(t testing.TB, mem *vfs.MemFS, percents []int, do func(vfs.F
 // lockedLinks makes links while it holds a mutex. MemFS.Link takes a read lock twice, so it would never return if
 // CrashClone began in between.
 type lockedLinks struct {
-	*vfs.MemFS
+	*crashfs.MemFS
 	mu *sync.Mutex
 }
 
@@ -379,7 +380,7 @@ func (l lockedLinks) Link(from, to string) error {
 // failEverywhere runs do again and again, with another operation failing each
 // time, until it comes to its end without. do gets a file system and the one
 // below it.
-func failEverywhere(t testing.TB, start *vfs.MemFS, do func(fs vfs.FS, below *vfs.MemFS, at string) error) {
+func failEverywhere(t testing.TB, start *crashfs.MemFS, do func(fs vfs.FS, below *crashfs.MemFS, at string) error) {
 	sampled := sample.OneIn(t, 4)
 	for k := 1; ; k++ {
 		if !sampled() {

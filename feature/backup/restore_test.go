@@ -20,6 +20,7 @@ import (
 
 	"cairn/event"
 	"cairn/feature/offline"
+	"cairn/internal/crashfs"
 	"cairn/internal/nodeid"
 	"cairn/internal/sample"
 	eventlog "cairn/log"
@@ -232,7 +233,7 @@ func TestRestore_TwoAtOnce(t *testing.T) {
 }
 
 func TestRestore_DamagedBackup(t *testing.T) {
-	fs := vfs.NewCrashableMem()
+	fs := crashfs.New()
 	n, _ := backedUpNode(t, fs)
 	files, err := n.Log(t.Context())
 	must(t, err)
@@ -287,7 +288,7 @@ func TestRestore_DamagedBackup(t *testing.T) {
 // asks for more is told how far he can go, and can go so far.
 func TestRestore_BeforeDamage(t *testing.T) {
 	sample.Scenario(t, 2)
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	_, records := backedUpNode(t, mem)
 	m, err := Read(mem, testDir)
 	must(t, err)
@@ -361,7 +362,7 @@ func inRecord(t *testing.T, fs vfs.FS, path string, at int64) (in bool) {
 
 // A damaged BACKUP costs nothing: the segments say what they are.
 func TestRestore_DamagedManifest(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	n, records := backedUpNode(t, mem)
 	b := readFile(t, mem, testDir+"/BACKUP")
 	for name, spoilt := range map[string]string{

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"cairn/event"
+	"cairn/internal/crashfs"
 	eventlog "cairn/log"
 	"cairn/snapshot/datadir"
 )
@@ -30,7 +31,7 @@ func newestBackup(t *testing.T, fs vfs.FS, n *source) (*Manifest, []record) {
 
 // A restore that was interrupted goes on with the files that it has. Those that are damaged, or of another backup, are fetched again.
 func TestRestore_GoesOn(t *testing.T) {
-	mem, n := vfs.NewCrashableMem(), newSourceAt(t, testLogID, event.ClusterVersionNewest)
+	mem, n := crashfs.New(), newSourceAt(t, testLogID, event.ClusterVersionNewest)
 	n.fill(t, 1, 120)
 	m, records := newestBackup(t, mem, n)
 	if len(m.Segments) < maxFilesAtOnce+2 { // the last one begins only when two others are done

@@ -12,6 +12,7 @@ import (
 	"cairn/event"
 	"cairn/feature/removal"
 	"cairn/fsm"
+	"cairn/internal/crashfs"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 )
@@ -19,7 +20,7 @@ import (
 // A restore keeps the files, also packed ones, and needs only room for these. With further erasures, and if a file is damaged, events
 // are copied.
 func TestRestore_KeepsFiles(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	n := newSourceAt(t, testLogID, event.ClusterVersionNewest)
 	n.fill(t, 1, 30)
 	_, err := runBackup(mem, n)

@@ -18,6 +18,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/internal/crashfs"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 )
@@ -296,7 +297,7 @@ func TestRun_CantLock(t *testing.T) {
 // A segment of the backup that is lost or damaged comes again, also when nothing else
 // is new, and also the last one.
 func TestRun_DamagedSegmentComesAgain(t *testing.T) {
-	mem, n := vfs.NewCrashableMem(), newSource(t, testLogID)
+	mem, n := crashfs.New(), newSource(t, testLogID)
 	n.fill(t, 1, 30)
 	s, err := runBackup(mem, n)
 	must(t, err)
@@ -325,7 +326,7 @@ func TestRun_DamagedSegmentComesAgain(t *testing.T) {
 // After a disk was set back, a cluster puts other events where the lost ones were. The
 // backup of these is kept, however long the new history is.
 func TestRun_AnotherHistory(t *testing.T) {
-	mem, n := vfs.NewCrashableMem(), newSource(t, testLogID)
+	mem, n := crashfs.New(), newSource(t, testLogID)
 	n.fill(t, 1, 30)
 	before, err := runBackup(mem, n)
 	must(t, err)

@@ -11,6 +11,7 @@ import (
 	"cairn/event"
 	"cairn/feature/removal"
 	"cairn/fsm"
+	"cairn/internal/crashfs"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 )
@@ -173,7 +174,7 @@ func hasSecretUnpacked(t *testing.T, fs vfs.FS) bool {
 // A crash during a run that removes deleted data and packs segments leaves a backup that can be read. The next run removes
 // what is left.
 func TestCrash_Tidy(t *testing.T) {
-	mem, n := vfs.NewCrashableMem(), newSource(t, testLogID)
+	mem, n := crashfs.New(), newSource(t, testLogID)
 	must(t, snapshot.MakeDir(mem, "/mnt", 0o755))
 	n.upgrade(t)
 	for i := range 5 {
@@ -187,7 +188,7 @@ func TestCrash_Tidy(t *testing.T) {
 	crashEverywhere(t, mem, percents, func(fs vfs.FS) {
 		_, err := runBackup(fs, n)
 		must(t, err)
-	}, func(crashed *vfs.MemFS, _ int, at string) {
+	}, func(crashed *crashfs.MemFS, _ int, at string) {
 		if _, err := whole(crashed, testDir); err != nil {
 			t.Fatalf("%s: %v", at, err)
 		}

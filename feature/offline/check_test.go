@@ -16,6 +16,7 @@ import (
 	"cairn/event"
 	"cairn/feature/rows"
 	"cairn/fsm/index"
+	"cairn/internal/crashfs"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"
@@ -97,7 +98,7 @@ func TestCheck_NewNode(t *testing.T) {
 // bytes that mean nothing to anyone, such as end marks and notes of its options:
 // where nothing is found in the state, the node must start and answer rightly.
 func TestCheck_FindsDamageAnywhere(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	madeNode(t, mem)
 	want, err := answers(clone(mem, 100, 1))
 	must(t, err)

@@ -16,7 +16,7 @@ import (
 
 // majority continues on a copy of a survivor's directory, as the other nodes did after it had died: it applies
 // these of its entries, and more.
-func (s *survivor) majority(t *testing.T, known, more int) (fs *vfs.MemFS, all []event.Event) {
+func (s *survivor) majority(t *testing.T, known, more int) (fs vfs.FS, all []event.Event) {
 	t.Helper()
 	fs = clone(s.base, 100, 1)
 	n, err := startNode(fs, 1000)
@@ -37,7 +37,7 @@ func (s *survivor) majority(t *testing.T, known, more int) (fs *vfs.MemFS, all [
 
 // rolledBack makes a node whose log has other events than that of all survivors after the first entries, and
 // returns the last position that both have.
-func rolledBack(t *testing.T, same int) (fs *vfs.MemFS, common uint64) {
+func rolledBack(t *testing.T, same int) (fs vfs.FS, common uint64) {
 	t.Helper()
 	fs = vfs.NewMem()
 	must(t, snapshot.MakeDir(fs, "/srv", 0o755))

@@ -16,6 +16,7 @@ import (
 	"cairn/feature/backup"
 	"cairn/feature/removal"
 	"cairn/feature/rows"
+	"cairn/internal/crashfs"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"
@@ -64,7 +65,7 @@ func TestOpenLog(t *testing.T) {
 	}
 
 	// One that was killed before its first savepoint.
-	young := vfs.NewCrashableMem()
+	young := crashfs.New()
 	must(t, snapshot.MakeDir(young, "/srv", 0o755))
 	n, err := startNode(young, 1000)
 	must(t, err)

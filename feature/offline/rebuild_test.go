@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"cairn/event"
+	"cairn/internal/crashfs"
 	"cairn/internal/samefiles"
 	"cairn/internal/sample"
 	eventlog "cairn/log"
@@ -43,7 +44,7 @@ func answers(fs vfs.FS) (expected, error) {
 	return e, errors.Join(err, n.stop())
 }
 
-func clone(mem *vfs.MemFS, percent int, seed uint64) *vfs.MemFS {
+func clone(mem *crashfs.MemFS, percent int, seed uint64) *crashfs.MemFS {
 	return mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(seed, 11))})
 }
 
@@ -52,7 +53,7 @@ func rebuild(fs vfs.FS) (Rebuilt, error) {
 }
 
 func TestRebuild_GivesTheSameAnswers(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	madeNode(t, mem)
 	want, err := answers(clone(mem, 100, 1))
 	must(t, err)
@@ -97,7 +98,7 @@ func TestRebuild_GivesTheSameAnswers(t *testing.T) {
 // A rebuild with a log that ends beyond the savepoint leaves the rest to the
 // start.
 func TestRebuild_LeavesTheTail(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	madeNode(t, mem)
 	n, err := startNode(mem, 1000)
 	must(t, err)
@@ -133,7 +134,7 @@ func TestRebuild_EmptyNode(t *testing.T) {
 }
 
 func TestRebuild_Refuses(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	madeNode(t, mem)
 	t.Run("a node that runs", func(t *testing.T) {
 		fs := clone(mem, 100, 1)
@@ -188,11 +189,11 @@ func flip(t testing.TB, fs vfs.FS, path string, at int64) {
 func TestCrash_Rebuild(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		t.Run(fmt.Sprintf("state lost %v", lost), func(t *testing.T) {
-			base := vfs.NewCrashableMem()
+			base := crashfs.New()
 			madeNode(t, base)
 			want, err := answers(clone(base, 100, 1))
 			must(t, err)
-			mem := vfs.NewCrashableMem()
+			mem := crashfs.New()
 			if ok, err := vfs.Clone(base, mem, "/srv", "/srv", vfs.CloneSync); err != nil || !ok {
 				t.Fatal(err)
 			}
@@ -251,7 +252,7 @@ func TestCrash_Rebuild(t *testing.T) {
 // TestError_Rebuild lets each operation of a rebuild fail once, reads too.
 // Nothing may be lost by it: the node starts as before.
 func TestError_Rebuild(t *testing.T) {
-	base := vfs.NewCrashableMem()
+	base := crashfs.New()
 	madeNode(t, base)
 	want, err := answers(clone(base, 100, 1))
 	must(t, err)

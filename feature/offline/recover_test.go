@@ -20,6 +20,7 @@ import (
 
 	"cairn/event"
 	"cairn/feature/rows"
+	"cairn/internal/crashfs"
 	"cairn/internal/samefiles"
 	"cairn/internal/sample"
 	"cairn/snapshot"
@@ -71,7 +72,7 @@ func (r *memoryRaft) SetTerm(term uint64) error {
 // of three servers and, if one is given, a cluster version with what it has. With one
 // the node was stopped in order, else killed.
 type survivor struct {
-	base   *vfs.MemFS
+	base   *crashfs.MemFS
 	logs   []*raft.Log
 	before []event.Event // all that the node had applied
 	all    []event.Event // and what its entries add
@@ -80,7 +81,7 @@ type survivor struct {
 
 func newSurvivor(t *testing.T, version uint32) *survivor {
 	t.Helper()
-	s := &survivor{base: vfs.NewCrashableMem()}
+	s := &survivor{base: crashfs.New()}
 	madeNode(t, s.base)
 	n, err := startNode(s.base, 1000)
 	must(t, err)
@@ -128,7 +129,7 @@ func newSurvivor(t *testing.T, version uint32) *survivor {
 	if len(s.all) < len(s.before)+6 {
 		t.Fatalf("%d events, %d before", len(s.all), len(s.before))
 	}
-	s.base = vfs.NewCrashableMem()
+	s.base = crashfs.New()
 	if ok, err := vfs.Clone(dead, s.base, "/srv", "/srv", vfs.CloneSync); err != nil || !ok {
 		t.Fatal(err)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cairn/client/api"
+	"cairn/internal/crashfs"
 	"cairn/internal/sample"
 	eventlog "cairn/log"
 	"cairn/snapshot"
@@ -128,7 +129,7 @@ func startable(fs vfs.FS) error {
 }
 
 func TestRepair_DamageAnywhere(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	madeNode(t, mem)
 	want, err := answers(clone(mem, 100, 1))
 	must(t, err)
@@ -197,16 +198,16 @@ func TestRepair_DamageAnywhere(t *testing.T) {
 
 // Both nodes have packed segments. Damaged ones are replaced by packed ones, and the last one ends where it did.
 func TestRepair_Packed(t *testing.T) {
-	mem := eventlog.Unpacked(vfs.NewCrashableMem())
+	mem := eventlog.Unpacked(crashfs.New())
 	madeNode(t, mem)
 	n, err := startNode(mem, 1)
 	must(t, err)
 	must(t, errors.Join(n.pack(), n.stop()))
-	want, err := answers(clone(vfs.Root(mem).(*vfs.MemFS), 100, 1))
+	want, err := answers(clone(vfs.Root(mem).(*crashfs.MemFS), 100, 1))
 	must(t, err)
 	names, last := stored(t, mem)
 	for _, damaged := range append(names, "") {
-		fs, peer := clone(vfs.Root(mem).(*vfs.MemFS), 100, 1), newPeer(t, testEntries+40)
+		fs, peer := clone(vfs.Root(mem).(*crashfs.MemFS), 100, 1), newPeer(t, testEntries+40)
 		must(t, peer.pack())
 		for _, name := range names {
 			if damaged == "" || damaged == name {
@@ -239,7 +240,7 @@ func TestRepair_Packed(t *testing.T) {
 // Where the state is one savepoint ahead of the file that notes it, the log must
 // reach as far as the state.
 func TestRepair_StateAheadOfSavepoint(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	madeNode(t, mem)
 	want, err := answers(clone(mem, 100, 1))
 	must(t, err)
@@ -254,7 +255,7 @@ func TestRepair_StateAheadOfSavepoint(t *testing.T) {
 }
 
 func TestRepair_Peers(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	madeNode(t, mem)
 	names, _ := stored(t, mem)
 	must(t, mem.Remove(testSegments+names[1]))
@@ -377,7 +378,7 @@ func TestRepair_CannotHelp(t *testing.T) {
 // A crash leaves each segment as it was or whole; a node starts on the log or is
 // told of the damage, and another repair goes through.
 func TestCrash_Repair(t *testing.T) {
-	base := vfs.NewCrashableMem()
+	base := crashfs.New()
 	madeNode(t, base)
 	want, err := answers(clone(base, 100, 1))
 	must(t, err)
@@ -439,7 +440,7 @@ func TestCrash_Repair(t *testing.T) {
 // With any one operation failing, a repair says so or has done its work, and
 // another one goes through.
 func TestError_Repair(t *testing.T) {
-	base := vfs.NewCrashableMem()
+	base := crashfs.New()
 	madeNode(t, base)
 	names, last := stored(t, base)
 	must(t, base.Remove(testSegments+names[1]))
@@ -474,7 +475,7 @@ func TestError_Repair(t *testing.T) {
 
 // What the disk can't read comes from a peer, as what is damaged does.
 func TestRepair_Unreadable(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	madeNode(t, mem)
 	names, last := stored(t, mem)
 	for _, name := range []string{names[1], last} {

@@ -18,6 +18,7 @@ import (
 	"cairn/feature/rows"
 	. "cairn/fsm/fsmtest"
 	"cairn/fsm/projection"
+	"cairn/internal/crashfs"
 	"cairn/internal/sample"
 )
 
@@ -209,7 +210,7 @@ func TestExtracts_EqualTheSimpleFold(t *testing.T) {
 		for i := range all {
 			t.Logf("%d %s %s %.300s", i+1, all[i].Stream, all[i].Type, all[i].Data)
 		}
-		a, b := &Replica{Logs: l.Logs, Fs: vfs.NewCrashableMem()}, &Replica{Logs: l.Logs, Fs: vfs.NewCrashableMem()}
+		a, b := &Replica{Logs: l.Logs, Fs: crashfs.New()}, &Replica{Logs: l.Logs, Fs: crashfs.New()}
 		a.Open(t)
 		b.Open(t)
 		defer func() { _ = errors.Join(a.M.Close(), b.M.Close()) }()

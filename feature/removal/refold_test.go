@@ -20,6 +20,7 @@ import (
 	"cairn/feature/rows"
 	"cairn/fsm/fold"
 	. "cairn/fsm/fsmtest"
+	"cairn/internal/crashfs"
 	"cairn/internal/sample"
 )
 
@@ -218,7 +219,7 @@ func TestRefold_EqualsRebuild(t *testing.T) {
 		w.activate()
 		w.redefine()
 		w.activate()
-		a, b := &Replica{Logs: w.l.Logs, Fs: vfs.NewCrashableMem()}, &Replica{Logs: w.l.Logs, Fs: vfs.NewCrashableMem()}
+		a, b := &Replica{Logs: w.l.Logs, Fs: crashfs.New()}, &Replica{Logs: w.l.Logs, Fs: crashfs.New()}
 		a.Open(t)
 		b.Open(t)
 		defer func() { _ = errors.Join(a.M.Close(), b.M.Close()) }()

@@ -13,6 +13,7 @@ import (
 	"cairn/feature/rows"
 	. "cairn/fsm/fsmtest"
 	"cairn/fsm/projection"
+	"cairn/internal/crashfs"
 	"cairn/internal/sample"
 )
 
@@ -37,8 +38,8 @@ func TestEndedRows_EqualTheFold(t *testing.T) {
 		for range rapid.IntRange(5, 30).Draw(t, "steps") {
 			anyEnding(t, l, steady, stops)
 		}
-		r := &Replica{Logs: l.Logs, Fs: vfs.NewCrashableMem()}
-		other := &Replica{Logs: l.Logs, Fs: vfs.NewCrashableMem()}
+		r := &Replica{Logs: l.Logs, Fs: crashfs.New()}
+		other := &Replica{Logs: l.Logs, Fs: crashfs.New()}
 		r.Open(t)
 		other.Open(t)
 		defer func() { _ = errors.Join(r.M.Close(), other.M.Close()) }()

@@ -21,6 +21,7 @@ import (
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
 	"cairn/fsm/projection"
+	"cairn/internal/crashfs"
 	"cairn/internal/sample"
 )
 
@@ -38,7 +39,7 @@ func TestProjections_EqualTheFold(t *testing.T) {
 		for range rapid.IntRange(5, 40).Draw(t, "steps") {
 			anyStep(t, l, steady)
 		}
-		a, b := &Replica{Logs: l.Logs, Fs: vfs.NewCrashableMem()}, &Replica{Logs: l.Logs, Fs: vfs.NewCrashableMem()}
+		a, b := &Replica{Logs: l.Logs, Fs: crashfs.New()}, &Replica{Logs: l.Logs, Fs: crashfs.New()}
 		a.Open(t)
 		b.Open(t)
 		defer func() { _ = errors.Join(a.M.Close(), b.M.Close()) }()

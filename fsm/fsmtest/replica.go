@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cairn/fsm"
+	"cairn/internal/crashfs"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 )
@@ -19,7 +20,7 @@ import (
 type Replica struct {
 	Logs  []*raft.Log
 	next  int // index in Logs of the next entry to apply
-	Fs    *vfs.MemFS
+	Fs    *crashfs.MemFS
 	M     *Node
 	store *snapshot.Store
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/event"
+	"cairn/internal/crashfs"
 	"cairn/internal/eventually"
 )
 
@@ -186,7 +187,7 @@ func TestHead_MissingIsAnsweredByFilters(t *testing.T) {
 }
 
 func TestCheckpoint_IsTheLastCommit(t *testing.T) {
-	fs := vfs.NewCrashableMem()
+	fs := crashfs.New()
 	s := newScript(3)
 	x, err := s.run(Options{FS: noReuse{fs}, Dir: "gen/state"}, func(int, int) {})
 	if err != nil {

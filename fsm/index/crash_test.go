@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"cairn/event"
+	"cairn/internal/crashfs"
 	"cairn/internal/samefiles"
 	"cairn/internal/sample"
 )
@@ -262,7 +263,7 @@ func hasTerm(e *event.Event, k kind, text string) bool {
 
 // noReuse is a MemFS that creates a file instead of reusing one: MemFS locks
 // itself twice for that, and hangs if a CrashClone comes in between.
-type noReuse struct{ *vfs.MemFS }
+type noReuse struct{ *crashfs.MemFS }
 
 func (fs noReuse) ReuseForWrite(oldName, newName string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	if err := fs.Remove(oldName); err != nil {
@@ -273,7 +274,7 @@ func (fs noReuse) ReuseForWrite(oldName, newName string, category vfs.DiskWriteC
 
 // crash is what the disk may hold after a power failure.
 type crash struct {
-	fs                *vfs.MemFS
+	fs                *crashfs.MemFS
 	certain, possible int
 	what              string
 }
@@ -288,7 +289,7 @@ type recorder struct {
 	certain, possible int
 }
 
-func newRecorder(mem *vfs.MemFS) *recorder {
+func newRecorder(mem *crashfs.MemFS) *recorder {
 	r := &recorder{}
 	r.FS = errorfs.Wrap(noReuse{mem}, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind.ReadOrWrite() == errorfs.OpIsRead {
@@ -319,7 +320,7 @@ func (r *recorder) committed(certain, possible int) {
 	r.certain, r.possible = certain, possible
 }
 
-func crashClone(mem *vfs.MemFS, percent int, seed uint64) *vfs.MemFS {
+func crashClone(mem *crashfs.MemFS, percent int, seed uint64) *crashfs.MemFS {
 	return mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(seed, uint64(percent)))})
 }
 
@@ -330,7 +331,7 @@ func TestCrash_Commit(t *testing.T) {
 		what := fmt.Sprintf("memtables of %d bytes", memTable)
 		s := newScript(7)
 		s.limits.memTable = memTable
-		rec := newRecorder(vfs.NewCrashableMem())
+		rec := newRecorder(crashfs.New())
 		x, err := s.run(Options{FS: rec, Dir: "gen/state", CacheBytes: 1 << 20}, rec.committed)
 		if err != nil {
 			t.Fatal(err)
@@ -356,7 +357,7 @@ func TestCrash_Commit(t *testing.T) {
 // A crash while what an earlier crash left is being opened.
 func TestCrash_Open(t *testing.T) {
 	s := newScript(9)
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	x, err := s.run(Options{FS: noReuse{mem}, Dir: "gen/state", CacheBytes: 1 << 20}, func(int, int) {})
 	if err != nil {
 		t.Fatal(err)
@@ -395,7 +396,7 @@ func TestError_Commit(t *testing.T) {
 			failed.Store(&op)
 			return errorfs.ErrInjected
 		})
-		mem := vfs.NewCrashableMem()
+		mem := crashfs.New()
 		var told []error
 		var mu sync.Mutex
 		certain, possible := 0, 0
@@ -436,7 +437,7 @@ func TestError_Commit(t *testing.T) {
 // A commit makes earlier WriteRows calls durable. In the script, the committed sstables overlap those rows, which makes
 // Pebble flush them anyway. Here they do not, so only the commit's own WAL sync protects the row.
 func TestCrash_CommitSyncsWrittenRows(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	x, _, err := open(Options{FS: mem, Dir: "state", CacheBytes: 1 << 20}, smallLimits)
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
+
+	"cairn/internal/crashfs"
 )
 
 // Everything that the stores have accepted survives a loss of power at any time.
@@ -16,8 +18,8 @@ func TestDisk_StoresSurvive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		noDelay := func() { time.Sleep(time.Microsecond) }
 		for fuse := int64(1); fuse < 400; fuse += 3 {
-			mem := vfs.NewCrashableMem()
-			var crashed *vfs.MemFS
+			mem := crashfs.New()
+			var crashed *crashfs.MemFS
 			d := newDisk(mem, noDelay, func() {
 				crashed = mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rand.New(rand.NewPCG(uint64(fuse), 1))})
 			})
@@ -77,8 +79,8 @@ func TestDisk_CompactionSurvives(t *testing.T) {
 		compactions := 0
 		for round := int64(3); ; round++ {
 			fuse, unsynced := round/3, int(round%3*50)
-			mem := vfs.NewCrashableMem()
-			var crashed *vfs.MemFS
+			mem := crashfs.New()
+			var crashed *crashfs.MemFS
 			d := newDisk(mem, noDelay, func() {
 				crashed = mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: unsynced, RNG: rand.New(rand.NewPCG(uint64(round), 1))})
 			})
@@ -153,7 +155,7 @@ func TestDisk_CompactionSurvives(t *testing.T) {
 	})
 }
 
-func syncAll(t *testing.T, fs *vfs.MemFS, dirs ...string) {
+func syncAll(t *testing.T, fs *crashfs.MemFS, dirs ...string) {
 	t.Helper()
 	for _, name := range dirs {
 		dir, err := fs.OpenDir(name)

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"cairn/cluster"
+	"cairn/internal/crashfs"
 	"cairn/server/node"
 )
 
@@ -32,15 +33,15 @@ type host struct {
 	stalled atomic.Int64 // number of syncs that took longer because of stall
 
 	mu   sync.Mutex
-	fs   *vfs.MemFS // the disk for the next run; under mu
-	run  *run       // nil while the host is down; under mu
+	fs   *crashfs.MemFS // the disk for the next run; under mu
+	run  *run           // nil while the host is down; under mu
 	past sync.WaitGroup
 }
 
 // run is one process of a node, until it is killed or stopped.
 type run struct {
 	host *host
-	fs   *vfs.MemFS
+	fs   *crashfs.MemFS
 	disk *disk
 	end  *endpoint
 	up   atomic.Bool   // node is set
@@ -52,7 +53,7 @@ type run struct {
 }
 
 func newHost(w *world, i int) *host {
-	return &host{world: w, number: i + 1, name: fmt.Sprintf("n%d", i+1), address: fmt.Sprintf("10.0.0.%d", i+1), fs: vfs.NewCrashableMem()}
+	return &host{world: w, number: i + 1, name: fmt.Sprintf("n%d", i+1), address: fmt.Sprintf("10.0.0.%d", i+1), fs: crashfs.New()}
 }
 
 // current returns the run whose node is up, nil if there is none.

@@ -11,6 +11,7 @@ import (
 
 	"cairn/client"
 	"cairn/event"
+	"cairn/internal/crashfs"
 	"cairn/internal/nodeid"
 	"cairn/jepsen-lite/workload"
 )
@@ -45,7 +46,7 @@ func (n *nemesis) replace(ctx context.Context, hosts ...*host) (string, []*host,
 			break
 		}
 		server := r.node.Server()
-		h.lay(vfs.NewCrashableMem())
+		h.lay(crashfs.New())
 		h.start(0)
 		n.counts(h, server)
 		done = append(done, h)
@@ -90,7 +91,7 @@ func (n *nemesis) rolledBack(ctx context.Context) (string, []*host, map[string]i
 }
 
 // lay gives another disk to a host that is down.
-func (h *host) lay(fs *vfs.MemFS) {
+func (h *host) lay(fs *crashfs.MemFS) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.fs = fs

@@ -9,13 +9,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"cairn/internal/crashfs"
 	"cairn/internal/nodeid"
 	"cairn/snapshot"
 )
 
 // everywhere runs do, and check on what a crash before each operation and after
 // the last may leave.
-func everywhere(mem *vfs.MemFS, do func(vfs.FS), check func(crashed *vfs.MemFS, at string)) (crashes int) {
+func everywhere(mem *crashfs.MemFS, do func(vfs.FS), check func(crashed *crashfs.MemFS, at string)) (crashes int) {
 	crash := func(at string) {
 		for _, percent := range []int{0, 10, 50, 100} {
 			crashes++
@@ -36,14 +37,14 @@ func everywhere(mem *vfs.MemFS, do func(vfs.FS), check func(crashed *vfs.MemFS, 
 // A crash while building leaves nothing or all of it, and the next start builds
 // or goes on; once Open has returned, the directory stays.
 func TestCrash_Build(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	must(t, snapshot.MakeDir(mem, "/srv", 0o755))
 	opened, moving := "", 0
 	crashes := everywhere(mem, func(fs vfs.FS) {
 		d, err := Open(fs, "/srv/data", fake(fs))
 		must(t, err)
 		opened = nodeid.Of(d.Server())
-	}, func(crashed *vfs.MemFS, at string) {
+	}, func(crashed *crashfs.MemFS, at string) {
 		o := fake(crashed)
 		switch st, err := stateOf(crashed, "/srv/data"); {
 		case err != nil:
@@ -74,7 +75,7 @@ func TestCrash_Build(t *testing.T) {
 
 // The folders above a new directory are durable with it.
 func TestCrash_Parents(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	d, err := Open(mem, "/srv/a/b/data", fake(mem))
 	must(t, err)
 	again, err := Open(mem.CrashClone(vfs.CrashCloneCfg{}), "/srv/a/b/data", Options{})
@@ -84,7 +85,7 @@ func TestCrash_Parents(t *testing.T) {
 }
 
 func TestCrash_SetLogID(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	newDir(t, mem, fake(mem))
 	set := false
 	everywhere(mem, func(fs vfs.FS) {
@@ -92,7 +93,7 @@ func TestCrash_SetLogID(t *testing.T) {
 		must(t, err)
 		must(t, d.SetLogID("log-1"))
 		set = true
-	}, func(crashed *vfs.MemFS, at string) {
+	}, func(crashed *crashfs.MemFS, at string) {
 		d, err := Open(crashed, "/srv/data", Options{})
 		if err != nil {
 			t.Fatalf("%s: %v", at, err)
@@ -107,7 +108,7 @@ func TestCrash_SetLogID(t *testing.T) {
 // start goes through, and a failed write of node.json is the last.
 func TestError_Everywhere(t *testing.T) {
 	for k := 0; ; k++ {
-		mem := vfs.NewCrashableMem()
+		mem := crashfs.New()
 		must(t, mem.MkdirAll("/srv", 0o755))
 		i, injected := 0, false
 		fs := errorfs.Wrap(mem, errorfs.InjectorFunc(func(errorfs.Op) error {

@@ -16,6 +16,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	raftwal "github.com/hashicorp/raft-wal"
 
+	"cairn/internal/crashfs"
 	"cairn/internal/nodeid"
 	"cairn/snapshot"
 )
@@ -122,7 +123,7 @@ func TestOpen_RealFiles(t *testing.T) {
 
 // A restore without an id has made the directory, and somebody starts node-1 with it: the refusal names both ways out.
 func TestOpen_OfAnotherNode(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	d, err := Open(mem, "/srv/data", Options{Build: fakeBuild(mem)})
 	must(t, err)
 	has := nodeid.Of(d.Server())
@@ -376,7 +377,7 @@ func TestOpen_InUseReal(t *testing.T) {
 }
 
 func TestDir_LogAndVersion(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	d, err := Open(mem, "/srv/data", Options{Version: 3, Build: fakeBuild(mem)})
 	must(t, err)
 	must(t, d.SetLogID("log-1"))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"cairn/internal/crashfs"
 	"cairn/internal/nodeid"
 )
 
@@ -141,7 +142,7 @@ func TestRuns_Damaged(t *testing.T) {
 }
 
 func TestUpgrade_Remembered(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	newDir(t, mem, fake(mem))
 	d, err := Open(mem, "/srv/data", Options{})
 	must(t, err)
