@@ -88,7 +88,8 @@ type Archiver struct {
 	unreadable error // error from the last audit
 	sharing    sharing
 	heartbeats heartbeats
-	lockedFor  uint64 // erasures up to this position are blocked by the store's Object Lock
+	unrecorded time.Time // since when the archive has lacked the event of an erasure; zero if it has all
+	lockedFor  uint64    // erasures up to this position are blocked by the store's Object Lock
 
 	backlog     archive.Backlog // progress in uploading inherited segments; rechecked after each upload
 	unfinished  bool            // the last StoreOld left inherited segments to upload
@@ -236,8 +237,10 @@ func (a *Archiver) step(ctx context.Context) {
 	if a.stateOutdated() {
 		a.dropState()
 	}
-	a.removeErased(ctx)
-	if a.own.Reached { // the log's own archive directory has been identified
+	if a.mayErase() {
+		a.removeErased(ctx)
+	}
+	if a.own.Reached && a.mayErase() { // the log's own archive directory has been identified
 		a.eraseEarlier(ctx)
 	}
 	keeper, turn := a.takeTurn(ctx)

@@ -1,9 +1,11 @@
 package archiver_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"cairn/internal/eventually"
 	"cairn/server/node"
@@ -79,4 +81,24 @@ func TestArchive_Deletion(t *testing.T) {
 	if status, body := past.Get("/v1/streams/person-3/events", ""); status != 404 {
 		t.Errorf("a stream that was deleted later, and whose data is gone: %d %s", status, body)
 	}
+}
+
+// The cluster is lost right after an erasure, long before the next regular upload. The archive must explain the missing payloads.
+func TestErase_ArchiveStaysRestorable(t *testing.T) {
+	t.Parallel()
+	dir, left := t.TempDir(), t.TempDir()
+	w := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o) })
+	w.Define("names", nodetest.Names)
+	w.Define("guarded", nodetest.GuardedNames)
+	w.Name("Secretia", "customer:9", 1)
+	w.Name("Publica", "customer:8", 2)
+	w.Stop()
+	w.Options.ArchiveEvery = time.Hour
+	w.Start()
+	eventually.True(t, "the first upload", func() bool { return w.Parts().Archiver.Tell().Position > 0 })
+	w.AwaitGone(w.Erase("customer:9").ID, 1)
+	eventually.Succeeds(t, func() error { return errors.Join(os.RemoveAll(left), os.CopyFS(left, os.DirFS(dir))) })
+	nodetest.ExpectNowhere(t, left, "Secretia")
+	restored, _ := nodetest.Restore(t, "r1", left)
+	restored.ExpectRows("person-2", "person-1")
 }

@@ -38,6 +38,23 @@ func (a *Archiver) remove(ctx context.Context, stream string, after, through uin
 	return gone.Len(), true, nil
 }
 
+// mayErase reports whether the archive has the events of all erasures, without which a restore rejects missing payloads. If not,
+// it makes the next upload due. It stops waiting after a few intervals, so that failing uploads cannot block an erasure.
+func (a *Archiver) mayErase() bool {
+	released, _ := a.machine.Erasures().Released()
+	if max(a.through, a.archived.Load()) >= released {
+		a.unrecorded = time.Time{}
+		return true
+	}
+	if a.unrecorded.IsZero() {
+		a.unrecorded = time.Now()
+	}
+	if a.wiped() >= released { // an earlier upload could add the payloads to the archive
+		a.uploaded = time.Time{}
+	}
+	return time.Since(a.unrecorded) > 3*a.every
+}
+
 // removeErased removes erased payloads from the archive as soon as the eraser requests it. It runs on every node, not
 // just the active uploader, because any node may have an interrupted upload.
 func (a *Archiver) removeErased(ctx context.Context) {
