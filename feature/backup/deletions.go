@@ -168,7 +168,7 @@ func (e *UncoveredError) Error() string {
 			"That log's archive is gone, or it may be a copy. If it is not, give its erasures with --erasures", e.Stream, e.WipedBy)
 	}
 	if e.Unexplained {
-		return fmt.Sprintf("the backup lacks the data of events of stream %s, which projection %s needs, and doesn't say why. "+
+		return fmt.Sprintf("the backup lacks the data of events of stream %s, which projection %s needs, and has no record of their removal. "+
 			"They were probably erased or deleted while it was made: make another one if you can", e.Stream, e.Projection)
 	}
 	return fmt.Sprintf("projection %s has changed after that moment. Its earlier definition applied events of streams that were deleted later, such as %s. "+

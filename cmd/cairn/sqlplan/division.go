@@ -83,7 +83,7 @@ func (d *divisions) decide(p *program) (plan Plan, err error) {
 	}
 	for i, mark := range d.marks {
 		if drops[mark] && !keeps[mark] {
-			plan.warn(fmt.Sprintf("the division in %q is one of whole numbers, so it cuts off the fraction: 7/2 is 3. Write 7*1.0/2 for 3.5, or cast(7/2 as integer) if you mean it",
+			plan.warn(fmt.Sprintf("the division in %q has integer operands, so it cuts off the fraction: 7/2 is 3. Write 7*1.0/2 for 3.5, or cast(7/2 as integer) if you mean it",
 				d.around(d.places[i])))
 		}
 	}
@@ -104,7 +104,7 @@ func (d *divisions) around(place int) string {
 	if i := strings.IndexAny(after, space+","); i >= 0 {
 		end -= len(after) - i
 	}
-	return d.query[strings.LastIndexAny(before, space)+1 : end]
+	return d.query[strings.LastIndexAny(before, space+",")+1 : end]
 }
 
 // markOf returns the mark of a division.

@@ -133,6 +133,9 @@ func (t *SchemaPreview) readUnnamed(now, next *schema.Registry, e *event.Event) 
 		read := api.UnnamedRead{Stream: e.Stream, Position: e.Position, Type: after.Type, Before: before.Data, After: after.Data}
 		if err != nil {
 			read.After, read.Reason = nil, err.Error()
+			if stored != e {
+				read.Reason = "if it were appended with the new schema: " + read.Reason
+			}
 		} else if after.Type == before.Type && event.SameContent(&after, &before) {
 			continue
 		}
