@@ -38,7 +38,7 @@ allowed() {
     feature/attention) echo "$core" feature/rows feature/work ;;
     feature/integrity) echo "$core" cluster feature/task proof client ;; # client: the files of other nodes
     feature/archive/archiver) echo "$core" cluster feature/task feature/archive snapshot/datadir ;;
-    feature/offline) echo "$core" snapshot/datadir cluster/storage ;; # it checks the Raft log as startup does
+    feature/offline) echo "$core" snapshot/datadir cluster ;; # cluster/storage: it checks the Raft log as startup does
     feature/backup) echo "$core" snapshot/datadir feature/archive ;;
 
     client/process) echo event client client/api feature/process ;; # its tests run the rules of the nodes
