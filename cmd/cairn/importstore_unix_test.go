@@ -108,7 +108,7 @@ func checkRandomCopy(t *testing.T, f *testNode, psql func(string) string) {
 		}
 		return "$$" + text + "$$"
 	}
-	rows := "('a', 'b'), (null, null), ('', '')"
+	rows := "('a', 'b'), (null, null), ('', ''), ('###', '4.5E+12')"
 	for range 500 {
 		rows += fmt.Sprintf(", (%s, %s)", value(), value())
 	}

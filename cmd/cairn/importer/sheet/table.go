@@ -332,7 +332,7 @@ func (t *Table) row(r sourceRow) Row {
 			was = strings.Replace(r.oldRaw[i], numericPoint, ".", 1)
 		}
 		row.Cells[i] = Cell{Raw: raw, OldRaw: was, Text: raw}
-		if t.kinds[i] == text && !t.lost && lostDigits.MatchString(raw) {
+		if t.kinds[i] == text && !t.lost && !t.o.IsDump() && lostDigits.MatchString(raw) {
 			t.lost = true
 			t.o.Note(fmt.Sprintf("line %d: %s is %s, which a spreadsheet saves for a number or date that does not fit in its column. Widen the column, or format it as a number or text, and save the file again",
 				r.line, t.Columns[i], raw))
