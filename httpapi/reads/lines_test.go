@@ -204,6 +204,13 @@ func TestReadLines_Ends(t *testing.T) {
 			ts.RequestNode().End()
 			c.ends()
 		},
+		"if the client does not read responses that were sent one by one": func(ts *apitest.Server, c *readConn) {
+			for i := range 200 {
+				c.send(i, "/v1/streams/a/events")
+				synctest.Wait()
+			}
+			time.Sleep(2 * ts.RequestNode().StallTimeout)
+		},
 		"if the client does not read": func(ts *apitest.Server, c *readConn) {
 			for i := range 200 {
 				c.send(i, "/v1/streams/a/events")

@@ -52,7 +52,7 @@ func (s *Service) readLines(x *request.Exchange) error {
 	ctx, cancel := context.WithCancel(x.Request.Context())
 	defer cancel()
 	l := &lineReads{s: s, x: x, ctx: ctx, cancel: cancel, room: make(chan struct{}, maxLineReads), idle: make(chan *lineRead), answers: make(chan *lineRead, maxLineReads)}
-	l.stalled = x.StallAlarm()
+	l.sending, l.stalled = make(chan struct{}, 1), x.StallAlarm()
 	defer l.stalled.Close()
 	stopReading := func() { _ = x.Controller.SetReadDeadline(time.Unix(1, 0)) } // fails only for test writers, which do not support deadlines
 	var reader sync.WaitGroup
@@ -96,7 +96,9 @@ type lineReads struct {
 	workers sync.WaitGroup
 	started int // number of workers started; owned by the goroutine that parses request lines
 
-	sending sync.Mutex // guards the response and the fields below
+	// sending is the lock of the response and the fields below. Waiting for a mutex would stop the virtual clock of tests, and
+	// with it the alarm that ends a stalled write.
+	sending chan struct{}
 	stalled *request.Alarm
 	failed  error // the first write error
 }
@@ -180,8 +182,8 @@ func (l *lineReads) sendAll() {
 
 // send writes whole lines. If that fails, it cancels the request.
 func (l *lineReads) send(b []byte) {
-	l.sending.Lock()
-	defer l.sending.Unlock()
+	l.sending <- struct{}{}
+	defer func() { <-l.sending }()
 	if l.ctx.Err() != nil { // cancellation may have aborted a read, so its response is meaningless
 		return
 	}
