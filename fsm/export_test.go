@@ -165,3 +165,23 @@ func (f *Folds) IsAwaited() bool {
 
 // Notes returns how much the loop remembers about generations.
 func (f *Folds) Notes() int { return len(f.gone) + len(f.taken) + len(f.progress) + len(f.readers) }
+
+// StopFolds stops the background folds. The returned function runs them until they are idle, in the state that the loop has if
+// it takes its first view of an empty log and reads the catalog only after projections were defined.
+func (m *Machine) StopFolds() (resume func() error) {
+	f := m.Folds()
+	f.stop()
+	empty := m.View(0)
+	return func() (err error) {
+		defer empty.Close()
+		for _, g := range m.Catalog().Generations() {
+			if _, err := f.foldBatch(empty, g); err != nil {
+				return err
+			}
+		}
+		for more := true; more && err == nil; {
+			more, _, err = f.fold()
+		}
+		return err
+	}
+}
