@@ -1,12 +1,16 @@
 package archiver_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"cairn/feature/archive"
 	"cairn/internal/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
@@ -83,6 +87,48 @@ func TestArchive_Deletion(t *testing.T) {
 	}
 }
 
+// recentFiles watches the uploads of the newest events.
+type recentFiles struct {
+	archive.Store
+	full     atomic.Bool // new files are rejected, but existing ones can be replaced
+	added    atomic.Bool
+	tooEarly atomic.Bool // a file was replaced while added was false
+}
+
+func watchRecent(t *testing.T, dir string) *recentFiles {
+	store, err := archive.NewStore(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &recentFiles{Store: store}
+}
+
+func (s *recentFiles) Put(ctx context.Context, name string, data archive.Contents, fresh bool) error {
+	switch {
+	case !strings.Contains(name, "/recent/"):
+	case fresh && s.full.Load():
+		return errors.New("the quota is exceeded")
+	case fresh:
+		s.added.Store(true)
+	case !s.added.Load():
+		s.tooEarly.Store(true)
+	}
+	return s.Store.Put(ctx, name, data, fresh)
+}
+
+func TestErase_ProceedsIfUploadsFail(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	store := watchRecent(t, dir)
+	w := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.Archiving(dir)(o); o.ArchiveStore = store })
+	w.Name("Secretia", "customer:9", 1)
+	w.AwaitArchive()
+	store.full.Store(true)
+	w.AwaitGone(w.Erase("customer:9").ID, 1)
+	w.Stop()
+	nodetest.ExpectNowhere(t, dir, "Secretia")
+}
+
 // The cluster is lost right after an erasure, long before the next regular upload. The archive must explain the missing payloads.
 func TestErase_ArchiveStaysRestorable(t *testing.T) {
 	t.Parallel()
@@ -93,10 +139,14 @@ func TestErase_ArchiveStaysRestorable(t *testing.T) {
 	w.Name("Secretia", "customer:9", 1)
 	w.Name("Publica", "customer:8", 2)
 	w.Stop()
-	w.Options.ArchiveEvery = time.Hour
+	store := watchRecent(t, dir)
+	w.Options.ArchiveEvery, w.Options.ArchiveStore = time.Hour, store
 	w.Start()
 	eventually.True(t, "the first upload", func() bool { return w.Parts().Archiver.Tell().Position > 0 })
-	w.AwaitGone(w.Erase("customer:9").ID, 1)
+	store.added.Store(false)
+	if w.AwaitGone(w.Erase("customer:9").ID, 1); store.tooEarly.Load() {
+		t.Error("payloads were removed before the erasure was uploaded")
+	}
 	eventually.Succeeds(t, func() error { return errors.Join(os.RemoveAll(left), os.CopyFS(left, os.DirFS(dir))) })
 	nodetest.ExpectNowhere(t, left, "Secretia")
 	restored, _ := nodetest.Restore(t, "r1", left)
