@@ -62,7 +62,7 @@ func (d *Dir) RepairNotes(report func(name, cause string)) {
 		path := d.fs.PathJoin(d.path, name)
 		file, err := readFile(d.fs, path, maxNote)
 		if err != nil {
-			continue // the files are optional
+			continue // the files are optional, and Open has read those that exist
 		}
 		var cause string
 		switch value := bytes.TrimSpace(checkSum(bytes.Clone(file))); {

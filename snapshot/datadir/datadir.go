@@ -48,6 +48,7 @@ type Dir struct {
 	mu     sync.Mutex
 	node   node                                      // contents of node.json; guarded by mu
 	runs   runs                                      // contents of runs.json; guarded by mu
+	notes  map[string][]byte                         // contents of the notes by file name; guarded by mu
 	met    atomic.Pointer[map[string]nodeid.Meeting] // contents of met.json; copy-on-write under mu, so reads never wait for disk I/O
 	failed error                                     // set if a write of node.json failed with an unknown outcome; guarded by mu
 	closed bool                                      // guarded by mu
@@ -123,7 +124,7 @@ func (d *Dir) check(o Options) error {
 	if has := nodeid.Of(d.node.NodeID); o.ID != "" && o.ID != has {
 		return &IdentityError{Dir: d.path, What: "node", Has: has, Asked: o.ID}
 	}
-	if err := d.readRuns(); err != nil {
+	if err := d.readNotes(); err != nil {
 		return err
 	}
 	return sweep(d.fs, d.path)

@@ -51,6 +51,9 @@ func Inspect(fs vfs.FS, dir string, version uint32) (d *Dir, faults []error, err
 			err = fault(checkPart(fs, dir, p.path, p.folder))
 		}
 	}
+	if err == nil {
+		err = d.readNotes()
+	}
 	if err != nil {
 		return nil, nil, errors.Join(err, lock.Close())
 	}

@@ -1,7 +1,11 @@
 package datadir
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
 	"reflect"
 	"time"
 )
@@ -19,13 +23,13 @@ const (
 	maxNote     = 16 << 20 // large because signer.json lists the key of every past and present server
 )
 
-// Upgrade returns the contents of upgrade.json, or nil if it cannot be read.
+// Upgrade returns the contents of upgrade.json, or nil if it is missing or corrupt.
 func (d *Dir) Upgrade() []byte { return d.note(upgradeFile) }
 
 // SetUpgrade durably replaces upgrade.json.
 func (d *Dir) SetUpgrade(b []byte) error { return d.setNote(upgradeFile, b) }
 
-// Signer returns the contents of signer.json, or nil if it cannot be read.
+// Signer returns the contents of signer.json, or nil if it is missing or corrupt.
 func (d *Dir) Signer() []byte { return d.note(signerFile) }
 
 // SetSigner durably replaces signer.json.
@@ -56,23 +60,46 @@ func (d *Dir) SetArchive(a Archive) error {
 	if reflect.DeepEqual(d.Archive(), a) {
 		return nil
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.writeLocked(archiveFile, a)
+	b, err := json.Marshal(a)
+	if err != nil {
+		return fmt.Errorf("encode %s: %w", archiveFile, err)
+	}
+	return d.setNote(archiveFile, b)
+}
+
+// readNotes loads the notes, runs.json and met.json.
+func (d *Dir) readNotes() (err error) {
+	d.notes = map[string][]byte{}
+	for _, name := range []string{upgradeFile, archiveFile, signerFile} {
+		if d.notes[name], err = d.readOptional(name, maxNote); err != nil {
+			return err
+		}
+	}
+	return d.readRuns()
+}
+
+// readOptional returns the contents of a file without its checksum, or nil if the file is missing or corrupt. A file that
+// cannot be read is an error, because it may be intact and the node would otherwise replace it.
+func (d *Dir) readOptional(name string, limit int64) ([]byte, error) {
+	b, err := readFile(d.fs, d.fs.PathJoin(d.path, name), limit)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, fmt.Errorf("read %s: %w; check the file's owner and permissions, and the disk", name, err)
+	}
+	return checkSum(b), nil
 }
 
 func (d *Dir) note(name string) []byte {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	b, err := readFile(d.fs, d.fs.PathJoin(d.path, name), maxNote)
-	if err != nil {
-		return nil
-	}
-	return checkSum(b)
+	return bytes.Clone(d.notes[name])
 }
 
 func (d *Dir) setNote(name string, b []byte) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.writeLocked(name, json.RawMessage(b))
+	if err := d.writeLocked(name, json.RawMessage(b)); err != nil {
+		return err
+	}
+	d.notes[name] = bytes.Clone(b)
+	return nil
 }

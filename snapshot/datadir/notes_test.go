@@ -1,9 +1,12 @@
 package datadir
 
 import (
+	"errors"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
 // 'cairn recover' finds the archive of a node that has stopped, also if the node was last started
@@ -24,6 +27,9 @@ func TestDir_Archive(t *testing.T) {
 		t.Errorf("it notes %q", got)
 	}
 	must(t, write(fs, "/data/archive.json", "half a li"))
+	must(t, d.Close())
+	d, err = Open(fs, "/data", Options{})
+	must(t, err)
 	if got := d.Archive().Place; got != "" {
 		t.Errorf("a damaged note is %q", got)
 	}
@@ -32,4 +38,41 @@ func TestDir_Archive(t *testing.T) {
 		t.Errorf("it notes %q", got)
 	}
 	must(t, d.Close())
+}
+
+// If an unreadable file counted as missing, the node would replace its signing key or forget a held upgrade.
+func TestDir_UnreadableNote(t *testing.T) {
+	mem := vfs.NewMem()
+	d := openMem(t, mem, "/data")
+	_, err := d.Begin()
+	must(t, err)
+	must(t, d.SetSigner([]byte(`{"size":1}`)))
+	must(t, d.SetUpgrade([]byte(`{"held":7}`)))
+	must(t, d.SetArchive(Archive{Place: "/mnt"}))
+	must(t, d.Close())
+	for _, name := range []string{signerFile, upgradeFile, archiveFile, runsFile} {
+		for _, kind := range []errorfs.OpKind{errorfs.OpOpen, errorfs.OpFileRead} {
+			failing := true
+			fs := errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+				if failing && op.Kind == kind && op.Path == "/data/"+name {
+					return errorfs.ErrInjected
+				}
+				return nil
+			}))
+			if _, err := Open(fs, "/data", Options{}); !errors.Is(err, errorfs.ErrInjected) || !strings.Contains(err.Error(), name) {
+				t.Fatalf("Open with an unreadable %s: %v", name, err)
+			}
+			if _, _, err := Inspect(fs, "/data", 1); !errors.Is(err, errorfs.ErrInjected) {
+				t.Fatalf("Inspect with an unreadable %s: %v", name, err)
+			}
+			failing = false
+			d, err := Open(fs, "/data", Options{})
+			must(t, err)
+			failing = true
+			if got := string(d.Signer()) + string(d.Upgrade()) + d.Archive().Place; got != "{\"size\":1}\n{\"held\":7}\n/mnt" {
+				t.Errorf("after %s became unreadable, the notes are %q", name, got)
+			}
+			must(t, d.Close())
+		}
+	}
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"reflect"
 	"slices"
 	"strconv"
@@ -126,11 +125,11 @@ func (d *Dir) readRuns() error {
 	met := map[string]nodeid.Meeting{}
 	d.met.Store(&met)
 	for name, into := range map[string]any{runsFile: &d.runs, metFile: &met} {
-		b, err := readFile(d.fs, d.fs.PathJoin(d.path, name), maxMemory)
-		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("data directory %s: %w", d.path, err)
+		b, err := d.readOptional(name, maxMemory)
+		if err != nil {
+			return err
 		}
-		if json.Unmarshal(checkSum(b), into) != nil {
+		if json.Unmarshal(b, into) != nil {
 			reflect.ValueOf(into).Elem().SetZero()
 		}
 	}
