@@ -170,6 +170,18 @@ tests:
           - {labels: '{alertname="CairnRowsLarge",projection="p"}', value: 1}
           - {labels: '{alertname="CairnRowsStopped",projection="p"}', value: 1}
 
+  - name: a node repairs a file at two consecutive starts, so its counter never changes
+    interval: 5m
+    input_series:
+      - {series: 'cairn_scrub_damaged_segments_total{job="a",instance="1"}', values: '1x340'}
+      - {series: 'process_start_time_seconds{job="a",instance="1"}', values: '0x323 97200x16'} # restarts after 27 hours
+      - {series: 'cairn_scrub_damaged_segments_total{job="a",instance="2"}', values: '0x340'}
+      - {series: 'process_start_time_seconds{job="a",instance="2"}', values: '0x340'}
+    promql_expr_test:
+      - {expr: 'count by (instance) (ALERTS{alertname="CairnDamage"})', eval_time: 1h, exp_samples: [{labels: '{instance="1"}', value: 1}]}
+      - {expr: 'ALERTS{alertname="CairnDamage"}', eval_time: 26h, exp_samples: []}
+      - {expr: 'count by (instance) (ALERTS{alertname="CairnDamage"})', eval_time: 28h, exp_samples: [{labels: '{instance="1"}', value: 1}]}
+
   - name: disks are full for half a minute, and appends are refused meanwhile
     interval: 15s
     input_series:

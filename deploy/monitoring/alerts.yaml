@@ -220,7 +220,10 @@ groups:
           runbook: docs/watch.md#cairndiskfull
 
       - alert: CairnDamage
-        expr: increase(cairn_scrub_damaged_segments_total[1d]) > 0
+        # A repair at startup precedes the first scrape, so it may not appear as an increase.
+        expr: >-
+          increase(cairn_scrub_damaged_segments_total[1d]) > 0
+          or (cairn_scrub_damaged_segments_total > 0 and on (job, instance) time() - process_start_time_seconds < 86400)
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} found corrupt data on its disk. Repair the data before you replace the disk."
