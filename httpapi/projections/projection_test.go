@@ -215,7 +215,7 @@ func TestAppend_Guarded(t *testing.T) {
 	}{
 		{event.Outcome{Code: event.GuardFailed, Guard: &event.GuardFailure{
 			Event: 1, Projection: "account", Key: "account-42", Rule: "state.balance >= event.data.amount", Message: "insufficient funds", StatePosition: 9,
-		}}, 409, `"detail":"a guard of projection \"account\" does not let events[1] happen to \"account-42\": insufficient funds",` +
+		}}, 409, `"detail":"a guard of projection \"account\" rejected events[1] for row \"account-42\": insufficient funds",` +
 			`"projection":"account","event":1,"key":"account-42","guard":"state.balance >= event.data.amount","message":"insufficient funds","state_position":9}`},
 		{event.Outcome{Code: event.GuardFailed, Guard: &event.GuardFailure{Projection: "account", Key: "account-42", Rule: "false"}}, 409,
 			`"guard":"false","message":"false","state_position":0}`},
@@ -224,7 +224,7 @@ func TestAppend_Guarded(t *testing.T) {
 				`"projection":"account","event":0,"key":"account-42","message":"no such overload"}`},
 		{event.Outcome{Code: event.SchemaViolation, Violation: &event.Violation{Event: 2, Type: "T", Schema: 3, Errors: []event.ViolationError{
 			{Path: "/amount", Message: "must be a number"}, {Message: "lacks \"b\""},
-		}}}, 422, `"detail":"events[2] is not what schema 3 of \"T\" asks for: /amount: must be a number; lacks \"b\"","event":2,"event_type":"T","schema":3,` +
+		}}}, 422, `"detail":"events[2] does not match schema 3 of \"T\": /amount: must be a number; lacks \"b\"","event":2,"event_type":"T","schema":3,` +
 			`"errors":[{"path":"/amount","message":"must be a number"},{"path":"","message":"lacks \"b\""}]}`},
 		{event.Outcome{Code: event.SchemaChanged}, 503, `"type":"urn:cairn:error:overloaded"`},
 		{event.Outcome{Code: event.NotNow, Reason: "it is early"}, 503, `"type":"urn:cairn:error:overloaded","title":"The server is overloaded","status":503,"detail":"it is early; try again"`},
@@ -252,8 +252,8 @@ func TestAppend_GuardedFirstOfSeveral(t *testing.T) {
 	store := apitest.NewNode()
 	store.Refuses = &outcome
 	ts := apitest.Serve(t, store)
-	ts.Post("/v1/append", `{"events":[{"stream":"a","type":"T"},{"stream":"a","type":"T"}]}`).Check(t, 409, `does not let events[0] happen to`)
-	ts.Post("/v1/append", `{"events":[{"stream":"a","type":"T"}]}`).Check(t, 409, `does not let the event happen to`)
+	ts.Post("/v1/append", `{"events":[{"stream":"a","type":"T"},{"stream":"a","type":"T"}]}`).Check(t, 409, `rejected events[0] for row`)
+	ts.Post("/v1/append", `{"events":[{"stream":"a","type":"T"}]}`).Check(t, 409, `rejected the event for row`)
 }
 
 // A request never waits longer for a projection than it may take.

@@ -19,7 +19,7 @@ func guardProblem(g *event.GuardFailure, failed bool, events int) *Problem {
 	if why == "" {
 		why = g.Rule
 	}
-	p := Problemf(api.CodeGuardFailed, "a guard of projection %q does not let %s happen to %q: %s", g.Projection, eventLabel(g.Event, events), Clip(g.Key), why)
+	p := Problemf(api.CodeGuardFailed, "a guard of projection %q rejected %s for row %q: %s", g.Projection, eventLabel(g.Event, events), Clip(g.Key), why)
 	p.Text("projection", g.Projection).Number("event", uint64(g.Event)).Text("key", g.Key)
 	return p.Text("guard", g.Rule).Text("message", why).Number("state_position", g.StatePosition)
 }
@@ -27,7 +27,7 @@ func guardProblem(g *event.GuardFailure, failed bool, events int) *Problem {
 // violationProblem returns the problem for an event that violates its schema. events is the number of events in the
 // append. The event's type is reported as "event_type", because "type" holds the problem type.
 func violationProblem(v *event.Violation, events int) *Problem {
-	p := Problemf(api.CodeSchemaViolation, "%s is not what schema %d of %q asks for%s", eventLabel(v.Event, events), v.Schema, v.Type, violations(v.Errors))
+	p := Problemf(api.CodeSchemaViolation, "%s does not match schema %d of %q%s", eventLabel(v.Event, events), v.Schema, v.Type, violations(v.Errors))
 	p.Number("event", uint64(v.Event)).Text("event_type", v.Type).Number("schema", uint64(v.Schema))
 	p.Extra = append(p.Extra, `,"errors":[`...)
 	for i, e := range v.Errors {

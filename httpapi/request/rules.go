@@ -10,7 +10,7 @@ import (
 
 // Missing returns a forbidden problem that names the permission (right) which the caller lacks.
 func (a *Access) Missing(right string) *Problem {
-	return Problemf(api.CodeForbidden, "token %q lacks a right: %s", a.x.Caller.Name, right).Text("right", right)
+	return Problemf(api.CodeForbidden, "token %q lacks a permission: %s", a.x.Caller.Name, right).Text("right", right)
 }
 
 // Needs returns nil if has is true, and otherwise a forbidden problem that names the missing permission.
