@@ -88,7 +88,7 @@ test: test-programs ## run the tests, with a random sample of the long ones (TES
 
 soak: ## run the exhaustive tests, and the race detector on all concurrent packages; required before a release
 	TEST_FULL=1 $(MAKE) test TESTFLAGS='-count=1 $(TESTFLAGS)'
-	TEST_FULL=1 $(MAKE) race TESTFLAGS='-count=1 $(TESTFLAGS)' RACE='$(RACE_ALL)'
+	TEST_FULL=1 $(MAKE) race TESTFLAGS='-count=1 -timeout 40m $(TESTFLAGS)' RACE='$(RACE_ALL)'
 
 # Two at a time: they wait for nodes, and for npm.
 modules: test-programs ## test the modules of their own: examples, and what programs rely on
