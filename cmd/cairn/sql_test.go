@@ -22,6 +22,7 @@ func TestSQL_Warnings(t *testing.T) {
 		{"select count(*) n from paid where cast(amount as real) > 10", "", "1", ""},
 		{"select t * -1 / 2 n from (select max(total) t from paid)", "", "-40.5", ""},
 		{"select max(version) / 2 n from events", "", "0", "cuts off the fraction"},
+		{"select 0 n,max(version)/2 m from events", "", `0,"m":0`, `the division in "max(version)/2" has integer operands`},
 		{"select min(total) / 3 n, 2.0 / 3 is null from paid", "", `0.333333333333333,"2.0 / 3 is null":0`, `rounded to 15 digits, such as 0.333333333333333 in column "n"`},
 		{"select 0.1 + 0.2 n", "", "0.3", "rounded to 15 digits"},
 		{"select huge n from paid where total = 1", "", "1e+20", "rounded to 15 digits"},

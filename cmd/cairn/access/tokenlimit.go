@@ -12,7 +12,7 @@ import (
 	"cairn/event"
 )
 
-const rateHelp = "requests per second per node, counting each appended event as one request; 0 means no limit"
+const rateHelp = "requests per second per node; batches, large bodies and guards count extra; 0 means no limit"
 
 // newTokenLimits returns the commands that rate-limit, pause and resume a token.
 func newTokenLimits(a *cli.App) []*cobra.Command {
@@ -22,6 +22,9 @@ func newTokenLimits(a *cli.App) []*cobra.Command {
 		Short: "Set a token's rate limit",
 		Long: `Set a token's rate limit, without a restart. Requests over the limit get status 429 and write
 nothing. Cairn's client libraries wait and retry them.
+
+Each of these counts as one more request: an additional event in an append, 16 KiB sent or
+received, and 1,000 evaluation steps of guards.
 
 Requests authenticated with the cluster secret are never limited.`,
 		Example: `  cairn token limit billing --rate 500

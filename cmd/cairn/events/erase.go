@@ -39,7 +39,7 @@ events with that value, so add --whole-streams to erase the rest of their stream
 skips shared streams, which contain events of another row or another tag of the same kind.
 The command lists the streams and tags under which data remains.
 
-From then on no node returns the data. Projections are rebuilt without the events, so
+From then on no node returns the data. Affected rows are recomputed without the events, so
 totals change; --dry-run shows an example. The nodes then overwrite the data in their files.
 Position, type, ID, tags and stream name remain, so all proofs stay valid. The command
 warns about names that may identify a person.
@@ -214,7 +214,7 @@ func printPlan(w io.Writer, p *client.ErasurePlan, whole bool) bool {
 	}
 	cli.PrintList(w, "this includes all events of these streams", p.Whole)
 	fmt.Fprint(w, leftText(p, whole))
-	cli.PrintList(w, "projections that are rebuilt without them", p.Projections,
+	cli.PrintList(w, "projections that are recomputed without them", p.Projections,
 		"their rows will no longer reflect these events: sums and other values change")
 	cli.PrintList(w, "consumer groups that have not handled all of these events", p.Groups,
 		"  their workers will skip these events or get them without data; to avoid that, let them finish first: see 'cairn group show'")
@@ -332,7 +332,7 @@ func erasureStep(n *client.ErasureNode) string {
 	case n.Projections:
 		return "hidden; waiting until no node needs them"
 	case n.Hidden:
-		return "hidden; projections are being rebuilt without them"
+		return "hidden; projections are being recomputed without them"
 	}
 	return "has not applied the erasure yet"
 }

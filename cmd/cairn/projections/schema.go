@@ -106,7 +106,7 @@ A registered schema is immutable. Registering the same schema again is not an er
 	}
 	registrationFlag(cmd, &file)
 	cmd.Flags().BoolVar(&yes, "yes", false, "don't ask for confirmation")
-	cmd.Flags().BoolVar(&stopRows, "stop-rows", false, "register the schema even if it stops rows of projections with guards")
+	cmd.Flags().BoolVar(&stopRows, "stop-rows", false, "register the schema even if it stops rows of guarded projections, or of other teams' unguarded ones")
 	return cmd
 }
 

@@ -300,7 +300,7 @@ func (v *verdict) text() string {
 		fmt.Fprintf(&b, "the tree was computed from all %s\n", words.Counted(v.Headers, "event"))
 	}
 	if v.Events > 0 {
-		fmt.Fprintf(&b, "%s checked: in the log as appended\n", words.Counted(v.Events, "event"))
+		fmt.Fprintf(&b, "verified that the log contains %s unchanged\n", words.Counted(v.Events, "event"))
 	}
 	for _, n := range v.Notes {
 		fmt.Fprintf(&b, "%s\n", words.Printable(n))

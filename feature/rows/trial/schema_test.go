@@ -230,6 +230,8 @@ func TestPreviewSchema_Unnamed(t *testing.T) {
 			t.Errorf("%s: got %+v, want %s", registration, u, want)
 		case u != nil && (strings.TrimSpace(string(u.Before)+" "+string(u.After)) != strings.TrimSpace(text) || !strings.Contains(u.Reason, reason)):
 			t.Errorf("%s: before %s, after %s, %s; want %s", registration, u.Before, u.After, u.Reason, want)
+		case reason != "" && !strings.HasPrefix(u.Reason, "if it were appended with the new schema: "):
+			t.Errorf("%s: the reason blames the stored event: %s", registration, u.Reason)
 		}
 	}
 }
