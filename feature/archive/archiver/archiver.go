@@ -88,8 +88,8 @@ type Archiver struct {
 	unreadable error // error from the last audit
 	sharing    sharing
 	heartbeats heartbeats
-	unrecorded time.Time // since when the archive has lacked the event of an erasure; zero if it has all
-	lockedFor  uint64    // erasures up to this position are blocked by the store's Object Lock
+	record     recordWait
+	lockedFor  uint64 // erasures up to this position are blocked by the store's Object Lock
 
 	backlog     archive.Backlog // progress in uploading inherited segments; rechecked after each upload
 	unfinished  bool            // the last StoreOld left inherited segments to upload
@@ -237,12 +237,7 @@ func (a *Archiver) step(ctx context.Context) {
 	if a.stateOutdated() {
 		a.dropState()
 	}
-	if a.mayErase() {
-		a.removeErased(ctx)
-	}
-	if a.own.Reached && a.mayErase() { // the log's own archive directory has been identified
-		a.eraseEarlier(ctx)
-	}
+	a.erase(ctx)
 	keeper, turn := a.takeTurn(ctx)
 	if turn {
 		if err := a.update(ctx); err != nil {

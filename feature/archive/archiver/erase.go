@@ -82,9 +82,9 @@ func (b *earlierLogs) left() error {
 }
 
 // eraseEarlier removes erased payloads from the archives of ancestor logs, which contain the same events and which no
-// other cluster maintains. It also checks whether the archives of copies contain the payloads.
-func (a *Archiver) eraseEarlier(ctx context.Context) {
-	released, _ := a.machine.Erasures().Released()
+// other cluster maintains. It also checks whether the archives of copies contain the payloads. It covers the erasures up to
+// position released.
+func (a *Archiver) eraseEarlier(ctx context.Context, released uint64) {
 	known := a.earlier.Load()
 	searched := known != nil && known.through >= released
 	retry := searched && known.left() != nil && a.erasingEarlier.due()

@@ -152,3 +152,26 @@ func TestErase_ArchiveStaysRestorable(t *testing.T) {
 	restored, _ := nodetest.Restore(t, "r1", left)
 	restored.ExpectRows("person-2", "person-1")
 }
+
+// Erasures arrive faster than a node can remove their payloads. The first one must complete nevertheless.
+func TestErase_CompletesDuringLaterErasures(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	w := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o); o.ArchiveEvery = time.Hour })
+	w.Name("Secretia", "customer:0", 0)
+	first := w.Erase("customer:0")
+	last, begun, pace := first, time.Now(), time.Tick(100*time.Millisecond) // eventually.True would slow the erasures down
+	for n := 1; w.Ask(t, "GET", "/v1/erasures/"+first.ID, "", &first) != 200 || !first.Gone; n++ {
+		if (<-pace).Sub(begun) > eventually.Limit {
+			t.Fatalf("the first erasure is incomplete after %d more: %+v", n, first)
+		}
+		w.Name("Laterna", "later", n)
+		last = w.Erase("later")
+	}
+	w.AwaitGone(last.ID, 1)
+	w.Stop()
+	for _, name := range []string{"Secretia", "Laterna"} {
+		nodetest.ExpectNowhere(t, dir, name)
+		nodetest.ExpectNowhere(t, w.Options.Dir, name)
+	}
+}

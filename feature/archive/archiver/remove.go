@@ -38,26 +38,42 @@ func (a *Archiver) remove(ctx context.Context, stream string, after, through uin
 	return gone.Len(), true, nil
 }
 
-// mayErase reports whether the archive has the events of all erasures, without which a restore rejects missing payloads. If not,
-// it makes the next upload due. It stops waiting after a few intervals, so that failing uploads cannot block an erasure.
-func (a *Archiver) mayErase() bool {
+// recordWait delays the removal of erased payloads until the archive has the erasure's own event, without which a restore
+// rejects the missing payloads.
+type recordWait struct {
+	allowed uint64    // the erasures up to this position need not wait any longer
+	awaited uint64    // position of the erasure whose upload is being timed
+	since   time.Time // when that wait began
+}
+
+// update takes the last archived position and that of the last released erasure. The wait ends if one erasure stays out of
+// the archive for longer than limit, so that failing uploads cannot block erasures.
+func (w *recordWait) update(archived, released uint64, now time.Time, limit time.Duration) {
+	if archived >= w.awaited {
+		w.allowed, w.awaited, w.since = max(w.allowed, w.awaited), released, now
+	}
+	if archived >= released || now.Sub(w.since) > limit {
+		w.allowed = released
+	}
+}
+
+// erase removes the payloads of the erasures that the archive has recorded, and makes an upload due for the others.
+func (a *Archiver) erase(ctx context.Context) {
 	released, _ := a.machine.Erasures().Released()
-	if max(a.through, a.archived.Load()) >= released {
-		a.unrecorded = time.Time{}
-		return true
-	}
-	if a.unrecorded.IsZero() {
-		a.unrecorded = time.Now()
-	}
-	if a.wiped() >= released { // an earlier upload could add the payloads to the archive
+	archived := max(a.through, a.archived.Load())
+	a.record.update(archived, released, time.Now(), 3*a.every)
+	if min(a.wiped(), released) > archived { // an earlier upload could add the payloads to the archive
 		a.uploaded = time.Time{}
 	}
-	return time.Since(a.unrecorded) > 3*a.every
+	a.removeErased(ctx, max(archived, a.record.allowed))
+	if a.own.Reached && (a.record.allowed > 0 || released == 0) { // Reached: the log's own archive directory has been identified
+		a.eraseEarlier(ctx, a.record.allowed)
+	}
 }
 
 // removeErased removes erased payloads from the archive as soon as the eraser requests it. It runs on every node, not
-// just the active uploader, because any node may have an interrupted upload.
-func (a *Archiver) removeErased(ctx context.Context) {
+// just the active uploader, because any node may have an interrupted upload. A request beyond position allowed waits.
+func (a *Archiver) removeErased(ctx context.Context, allowed uint64) {
 	again, own := a.again.Load(), a.wanted.Load()
 	if own == nil || own.through <= a.erasedTo.Load() {
 		return
@@ -70,7 +86,7 @@ func (a *Archiver) removeErased(ctx context.Context) {
 	if a.lockedFor > 0 && a.lockedFor != through { // a new erasure does not wait for the Object Lock that blocks an earlier one
 		a.lockedFor, a.erasing = 0, retries{}
 	}
-	if !a.erasing.due() {
+	if through > allowed || !a.erasing.due() {
 		return
 	}
 	a.earlier.CompareAndSwap(nil, &earlierLogs{}) // from now on an erasure is complete only after a search of the other logs
