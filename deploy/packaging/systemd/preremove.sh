@@ -1,7 +1,7 @@
 #!/bin/sh
 # Stops the node, and pushes to other systems, when the package is removed, but not when it is upgraded. The data stay.
 set -e
-if [ "$1" = remove ] && [ -d /run/systemd/system ]; then
+if [ "$1" = remove ] && [ -z "$DPKG_ROOT" ] && [ -d /run/systemd/system ]; then
   systemctl disable --now cairn-node.service
   systemctl stop 'cairn-push@*.service'
 fi
