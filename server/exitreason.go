@@ -168,7 +168,7 @@ func advice(err error, c *Config) string {
 	case errors.Is(err, fs.ErrPermission) && errors.As(err, new(*fileError)):
 		return "let the user of this process read it"
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Sprintf("the user of this process must own %s and everything in it", c.Dir)
+		return fmt.Sprintf("the user of this process must own %s and everything in it; if root has run a node there, restore the owner with 'chown -R'", c.Dir)
 	}
 	return ""
 }

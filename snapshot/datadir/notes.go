@@ -83,7 +83,7 @@ func (d *Dir) readNotes() (err error) {
 func (d *Dir) readOptional(name string, limit int64) ([]byte, error) {
 	b, err := readFile(d.fs, d.fs.PathJoin(d.path, name), limit)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("read %s: %w; check the file's owner and permissions, and the disk", name, err)
+		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
 	return checkSum(b), nil
 }
