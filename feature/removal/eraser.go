@@ -26,9 +26,6 @@ const (
 	passEvery = time.Second
 	// pauseMost caps the exponential backoff between the no-op entries that force the Raft log to start a new file.
 	pauseMost = time.Minute
-	// exclusiveSteps is how many steps a removal may take before a later release restarts it. It counts steps rather than
-	// time, so that it limits waiting but not work, which grows with the store.
-	exclusiveSteps = int(40 * time.Second / eraseEvery)
 )
 
 // Eraser removes the payloads of erased and deleted events from all of a node's files. On the leader, it also decides
@@ -56,8 +53,6 @@ type Eraser struct {
 	ready    bool          // the node has caught up at least once since startup
 	index    uint64        // Raft entries up to this index may contain the payloads
 	removing uint64        // position of the latest erasure being wiped
-	since    uint64        // a savepoint must cover this position before that wipe
-	steps    int           // remaining steps in which a later release does not restart the removal
 	image    string        // the data image (set of files) that index, renewed, purged and passed refer to
 	corrupt  error         // names the segments that Wipe skipped; a failure until a Wipe succeeds
 	renewed  bool          // a snapshot was taken after Wipe, because the next one may be hours away
@@ -68,6 +63,7 @@ type Eraser struct {
 	pause    time.Duration // backoff before the next no-op entry
 
 	releaser releaser
+	batcher  batcher
 	*task.Loop
 }
 
@@ -116,11 +112,7 @@ func (r *Eraser) step(ctx context.Context) error {
 	through, since := r.machine.Storage().Removable()
 	err := r.release(ctx, through)
 	if r.machine.Storage().Wiped() < through {
-		unfinished := r.remove(ctx, through, since)
-		if r.steps--; unfinished == nil || task.Failed(unfinished) {
-			r.steps = 0
-		}
-		return errors.Join(err, unfinished)
+		return errors.Join(err, r.remove(ctx, through, since))
 	}
 	return err
 }
@@ -129,15 +121,12 @@ func (r *Eraser) step(ctx context.Context) error {
 // fsm.Storage.Removable.
 func (r *Eraser) remove(ctx context.Context, released, since uint64) error {
 	in, copies := r.store.Image(), r.machine.Storage().Replaced()
-	sameFiles := r.image == in && r.copies.Load() == copies // files copied from another node may contain the payloads
-	if sameFiles && r.steps > 0 && r.wiped.Load() >= r.removing {
-		// Finish the removal in progress first. If every release restarted it, frequent erasures would never complete.
-		released, since = r.removing, r.since
+	sameFiles := r.image == in && r.copies.Load() == copies
+	if own := r.own.Load(); sameFiles && own > 0 && own < released && r.archive.Erased(own, in) == nil {
+		released = own // the previous removal has just completed, so record that before starting the next
 	}
-	r.since = since
-	if r.removing != released || !sameFiles {
+	if r.removing != released || !sameFiles { // start over: files copied from another node may contain the payloads
 		r.index, _ = r.machine.Applied()
-		r.steps = exclusiveSteps
 		r.removing, r.image, r.renewed, r.purged, r.passed = released, in, false, false, false
 		r.own.Store(0)
 		r.archive.ErasedAgain()

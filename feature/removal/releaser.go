@@ -17,8 +17,7 @@ import (
 // its duration. This batches continuous deletions, so that files are not rewritten for every stream.
 const releaseShare = 20
 
-// releaser is the leader's state for releasing deleted payloads for removal. Erasures need no such state, because they
-// are cheap to find and must not be delayed. Only the Eraser's loop uses it.
+// releaser is the leader's state for releasing deleted payloads for removal. Only the Eraser's loop uses it.
 type releaser struct {
 	free    *Unreleased // deletions to release once all live nodes have a snapshot; nil if none
 	needed  uint64      // minimum position of those snapshots
@@ -47,7 +46,7 @@ func (r *Eraser) release(ctx context.Context, through uint64) error {
 	if leader, _ := r.cluster.Leader(); leader == r.id {
 		return errors.Join(r.releaseErased(ctx), r.releaseDeleted(ctx, through))
 	}
-	r.releaser = releaser{next: r.releaser.next}
+	r.releaser, r.batcher = releaser{next: r.releaser.next}, batcher{}
 	_, needed := r.machine.Storage().Unneeded() // leaders of older releases wait for this snapshot without requesting it
 	return errors.Join(r.saveFor(ctx, needed), r.saveFor(ctx, r.saves.wanted.Load()))
 }
@@ -59,6 +58,9 @@ func (r *Eraser) releaseErased(ctx context.Context) error {
 	if needed == 0 {
 		return nil
 	}
+	if r.batcher.holds(time.Now(), func(part removed.ErasedPart) bool { return r.busy(ctx, part) }) {
+		return task.Waiting("nodes are still removing the payloads of earlier erasures")
+	}
 	if err := r.awaitSnapshots(ctx, needed); err != nil {
 		return err
 	}
@@ -66,7 +68,11 @@ func (r *Eraser) releaseErased(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return r.propose(ctx, commands...)
+	err = r.propose(ctx, commands...)
+	if released, _ := r.machine.Erasures().Released(); released >= last.Position { // the commands may only have erased extracts
+		r.batcher.note(last, time.Now())
+	}
+	return err
 }
 
 // releaseDeleted stores the fields that projections read from deleted events, then permits wiping the payloads (steps 2

@@ -50,15 +50,15 @@ func (e waitingError) Unwrap() error { return e.error }
 // Waiting returns an error, formatted as by fmt.Errorf, that does not count as a failure of a task.
 func Waiting(format string, args ...any) error { return waitingError{fmt.Errorf(format, args...)} }
 
-// Failed reports whether err, or any error joined into it, is a failure.
-func Failed(err error) bool {
+// failed reports whether err, or any error joined into it, is a failure.
+func failed(err error) bool {
 	switch e := err.(type) {
 	case nil, waitingError:
 		return false
 	case interface{ Unwrap() []error }:
-		return slices.ContainsFunc(e.Unwrap(), Failed)
+		return slices.ContainsFunc(e.Unwrap(), failed)
 	case interface{ Unwrap() error }:
-		return e.Unwrap() == nil || Failed(e.Unwrap())
+		return e.Unwrap() == nil || failed(e.Unwrap())
 	}
 	return true
 }
@@ -102,7 +102,7 @@ func (l *Loop) wait(ctx context.Context, err error) {
 	if l.task.Wait == nil {
 		return
 	}
-	if Failed(err) {
+	if failed(err) {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Second)
 		defer cancel()
@@ -114,7 +114,7 @@ func (l *Loop) wait(ctx context.Context, err error) {
 func (l *Loop) record(err error) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !Failed(err) {
+	if !failed(err) {
 		if l.reported {
 			l.logger.Info("background task has recovered")
 		}

@@ -158,6 +158,7 @@ func TestErase_CompletesDuringLaterErasures(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	w := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o); o.ArchiveEvery = time.Hour })
+	w.Define("names", nodetest.Names)
 	w.Name("Secretia", "customer:0", 0)
 	first := w.Erase("customer:0")
 	last, begun, pace := first, time.Now(), time.Tick(100*time.Millisecond) // eventually.True would slow the erasures down
@@ -168,10 +169,13 @@ func TestErase_CompletesDuringLaterErasures(t *testing.T) {
 		w.Name("Laterna", "later", n)
 		last = w.Erase("later")
 	}
-	w.AwaitGone(last.ID, 1)
-	w.Stop()
-	for _, name := range []string{"Secretia", "Laterna"} {
+	stopAndSearch := func(name string) {
+		w.Stop()
 		nodetest.ExpectNowhere(t, dir, name)
 		nodetest.ExpectNowhere(t, w.Options.Dir, name)
 	}
+	stopAndSearch("Secretia")
+	w.Start()
+	w.AwaitGone(last.ID, 1)
+	stopAndSearch("Laterna")
 }

@@ -62,7 +62,7 @@ func (a *Archiver) erase(ctx context.Context) {
 	released, _ := a.machine.Erasures().Released()
 	archived := max(a.through, a.archived.Load())
 	a.record.update(archived, released, time.Now(), 3*a.every)
-	if min(a.wiped(), released) > archived { // an earlier upload could add the payloads to the archive
+	if archived < released && a.wiped() >= released { // an earlier upload could add the payloads to the archive
 		a.uploaded = time.Time{}
 	}
 	a.removeErased(ctx, max(archived, a.record.allowed))
