@@ -35,6 +35,7 @@ const (
 	doRebuild = "rebuild the state from the log: cairn rebuild --data DIRECTORY"
 	doRejoin  = "move the directory elsewhere and start the node as usual, with an empty one: it gets everything from the others"
 	doVote    = doRejoin + ". If there are no others, run instead: cairn recover --data DIRECTORY"
+	doPermit  = "fix the owner and permissions of the file, or delete it if the disk cannot read it"
 	doStart   = "start the node, which corrects the bit"
 	doNext    = "nothing: the next snapshot of the running node replaces this one"
 )
@@ -63,7 +64,7 @@ type Checked struct {
 // Remedies returns the remedies of all findings, each once, in the order in which to apply them.
 func (c *Checked) Remedies() []string {
 	var all []string
-	for _, do := range []string{doVote, doRejoin, doRepair, doRebuild, doStart, doNext} {
+	for _, do := range []string{doVote, doRejoin, doPermit, doRepair, doRebuild, doStart, doNext} {
 		if slices.ContainsFunc(c.Findings, func(f Finding) bool { return f.Do == do }) {
 			all = append(all, do)
 		}
@@ -125,7 +126,10 @@ func (k *check) skip(what string) { k.Skipped = append(k.Skipped, what) }
 func (k *check) fault(err error) {
 	var missing *datadir.MissingPartError
 	var damage *datadir.DamageError
+	var unreadable *datadir.UnreadableError
 	switch {
+	case errors.As(err, &unreadable):
+		k.add(unreadable.File, 0, "it cannot be read: "+unreadable.Err.Error(), doPermit)
 	case errors.As(err, &missing):
 		k.add(k.o.FS.PathJoin(missing.Dir, missing.Part), 0, "it is missing", doRejoin)
 	case errors.As(err, &damage):

@@ -292,3 +292,22 @@ func TestCheck_DuringErasure(t *testing.T) {
 		t.Errorf("found %+v", c.Findings)
 	}
 }
+
+// The events can still be checked and saved if a file that only a running node needs is unreadable.
+func TestCheck_UnreadableNote(t *testing.T) {
+	mem := vfs.NewMem()
+	madeNode(t, mem)
+	file := mem.PathJoin(testDir, "signer.json")
+	fs := errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Path == file {
+			return errorfs.ErrInjected
+		}
+		return nil
+	}))
+	if c := checkNode(t, fs); len(c.Findings) != 1 || c.Findings[0].File != file || strings.Join(c.Remedies(), "") != doPermit || c.Position < testEntries {
+		t.Errorf("checked %+v", c)
+	}
+	l, err := OpenLog(fs, testDir)
+	must(t, err)
+	must(t, l.Close())
+}

@@ -60,6 +60,15 @@ func (e *DamageError) Error() string {
 		"again with the same settings", e.File, e.Reason)
 }
 
+// UnreadableError means that an optional file exists but cannot be read.
+type UnreadableError struct {
+	File string
+	Err  error
+}
+
+func (e *UnreadableError) Error() string { return fmt.Sprintf("cannot read %s: %v", e.File, e.Err) }
+func (e *UnreadableError) Unwrap() error { return e.Err }
+
 // VersionError means that the directory requires a newer format or cluster version than this binary supports.
 type VersionError struct {
 	Dir   string

@@ -8,8 +8,8 @@ import (
 )
 
 // Inspect locks a data directory like Open, for read-only use. Instead of rejecting a corrupt directory, it returns one
-// fault for an invalid node.json and one for each missing file. It modifies nothing, except that it creates the lock
-// file and finishes the last step of an interrupted initialization.
+// fault for an invalid node.json, one for each missing file and one for the first unreadable note. It modifies nothing,
+// except that it creates the lock file and finishes the last step of an interrupted initialization.
 //
 // The returned Dir supports only the path methods, Close, and the IDs that could be read. Inspect returns an error if
 // the directory does not exist, is not a data directory, is in use or requires a newer binary.
@@ -51,11 +51,11 @@ func Inspect(fs vfs.FS, dir string, version uint32) (d *Dir, faults []error, err
 			err = fault(checkPart(fs, dir, p.path, p.folder))
 		}
 	}
-	if err == nil {
-		err = d.readNotes()
-	}
 	if err != nil {
 		return nil, nil, errors.Join(err, lock.Close())
+	}
+	if err := d.readNotes(); err != nil {
+		faults = append(faults, err)
 	}
 	return d, faults, nil
 }

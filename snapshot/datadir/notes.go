@@ -81,9 +81,10 @@ func (d *Dir) readNotes() (err error) {
 // readOptional returns the contents of a file without its checksum, or nil if the file is missing or corrupt. A file that
 // cannot be read is an error, because it may be intact and the node would otherwise replace it.
 func (d *Dir) readOptional(name string, limit int64) ([]byte, error) {
-	b, err := readFile(d.fs, d.fs.PathJoin(d.path, name), limit)
+	path := d.fs.PathJoin(d.path, name)
+	b, err := readFile(d.fs, path, limit)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("read %s: %w", name, err)
+		return nil, &UnreadableError{File: path, Err: err}
 	}
 	return checkSum(b), nil
 }

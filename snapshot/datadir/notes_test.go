@@ -62,9 +62,11 @@ func TestDir_UnreadableNote(t *testing.T) {
 			if _, err := Open(fs, "/data", Options{}); !errors.Is(err, errorfs.ErrInjected) || !strings.Contains(err.Error(), name) {
 				t.Fatalf("Open with an unreadable %s: %v", name, err)
 			}
-			if _, _, err := Inspect(fs, "/data", 1); !errors.Is(err, errorfs.ErrInjected) {
-				t.Fatalf("Inspect with an unreadable %s: %v", name, err)
+			inspected, faults, err := Inspect(fs, "/data", 1)
+			if err != nil || len(faults) != 1 || !errors.Is(faults[0], errorfs.ErrInjected) {
+				t.Fatalf("Inspect with an unreadable %s: %v, %v", name, faults, err)
 			}
+			must(t, inspected.Close())
 			failing = false
 			d, err := Open(fs, "/data", Options{})
 			must(t, err)
