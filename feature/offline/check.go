@@ -137,6 +137,11 @@ func (k *check) fault(err error) {
 	}
 }
 
+// damaged reports whether a finding so far can affect the later checks.
+func (k *check) damaged() bool {
+	return slices.ContainsFunc(k.Findings, func(f Finding) bool { return f.Do != doPermit })
+}
+
 // corrupt adds a finding and returns true if err indicates a corrupt or missing file.
 func (k *check) corrupt(err error, do string) bool {
 	var segment *eventlog.CorruptError
@@ -246,7 +251,7 @@ func (k *check) log() error {
 	for _, s := range whole {
 		k.whole[s.Name] = s
 	}
-	if err = errors.Join(err, unknown); err != nil || len(k.Findings) > 0 {
+	if err = errors.Join(err, unknown); err != nil || k.damaged() {
 		return err
 	}
 	log, err := eventlog.Open(eventlog.Options{FS: fs, Dir: k.found.LogDir, Through: k.Position})
@@ -262,7 +267,7 @@ func (k *check) state(state *fsm.StateCheck) error {
 	if has := k.dir.LogID(); has != "" && state.LogID() != "" && state.LogID() != has {
 		k.add(k.found.StateDir, 0, fmt.Sprintf("it belongs to log %s, but node.json names log %s", state.LogID(), has), doRejoin)
 	}
-	if len(k.Findings) > 0 {
+	if k.damaged() {
 		k.skip("state: not compared with the log, because of earlier findings")
 		return nil
 	}
@@ -296,7 +301,7 @@ func (k *check) state(state *fsm.StateCheck) error {
 // changes. That segment has already been verified by its own checksums and compared with the state.
 func (k *check) snapshot() error {
 	fs, m := k.o.FS, k.found.Manifest
-	damaged := len(k.Findings) > 0
+	damaged := k.damaged()
 	for _, want := range m.Segments {
 		got, ok := k.whole[want.Name]
 		path := fs.PathJoin(k.found.LogDir, want.Name)

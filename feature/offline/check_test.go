@@ -304,7 +304,7 @@ func TestCheck_UnreadableNote(t *testing.T) {
 		}
 		return nil
 	}))
-	if c := checkNode(t, fs); len(c.Findings) != 1 || c.Findings[0].File != file || strings.Join(c.Remedies(), "") != doPermit || c.Position < testEntries {
+	if c := checkNode(t, fs); len(c.Findings) != 1 || c.Findings[0].File != file || strings.Join(c.Remedies(), "") != doPermit || len(c.Skipped) > 0 {
 		t.Errorf("checked %+v", c)
 	}
 	l, err := OpenLog(fs, testDir)
