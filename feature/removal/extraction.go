@@ -158,8 +158,9 @@ func (x *extraction) add(e *event.Event, some []*projection.Generation) {
 
 // withoutErased removes the extracts of erased events from the log. One event of '$extracts' holds many extracts. So it returns
 // commands that write the other extracts again, followed by one that erases the old events. It returns none if no event that was
-// erased up to position through has an extract. id is the id of the erasure.
-func withoutErased(ctx context.Context, m fsm.Reader, through uint64, id string) (commands []event.Command, err error) {
+// erased up to position through has an extract. It rewrites the events that hold an extract erased up to position by. id is the
+// id of the erasure.
+func withoutErased(ctx context.Context, m fsm.Reader, through, by uint64, id string) (commands []event.Command, err error) {
 	v := m.View(0)
 	defer v.Close()
 	if v.Deletions == nil {
@@ -186,7 +187,7 @@ func withoutErased(ctx context.Context, m fsm.Reader, through uint64, id string)
 	defer batches.Close()
 	batches.Seek(first)
 	for position, ok := batches.Next(); ok && len(erased) < rewrittenTogether; position, ok = batches.Next() {
-		all, err := batchWithErased(v, position)
+		all, err := batchWithErased(v, position, by)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
@@ -216,17 +217,18 @@ func withoutErased(ctx context.Context, m fsm.Reader, through uint64, id string)
 	return append(commands, c), err
 }
 
-// batchWithErased returns the extracts in an '$extracts' event, or nil if none belongs to an erased event. It searches
-// the text first, because decoding is much slower.
-func batchWithErased(v *fsm.View, position uint64) ([]event.Extract, error) {
+// batchWithErased returns the extracts in an '$extracts' event, or nil if none belongs to an event that was erased up to
+// position by. It searches the text first, because decoding is much slower.
+func batchWithErased(v *fsm.View, position, by uint64) ([]event.Extract, error) {
+	erased := func(p uint64) bool { return v.Erasures.ErasedBy(p, min(by, v.Erasures.Newest())) }
 	e, err := v.Log().Read(position) // bypass the view, which hides the payload
 	for rest := range bytes.SplitSeq(e.Data, []byte(`"position":`)) {
 		digits, _, _ := bytes.Cut(rest, []byte(","))
-		if p, err := strconv.ParseUint(string(digits), 10, 64); err != nil || !v.Erasures.Erased(p) {
+		if p, err := strconv.ParseUint(string(digits), 10, 64); err != nil || !erased(p) {
 			continue
 		}
 		all, err := event.DecodeExtraction(&e)
-		if !slices.ContainsFunc(all, func(x event.Extract) bool { return v.Erasures.Erased(x.Position) }) {
+		if !slices.ContainsFunc(all, func(x event.Extract) bool { return erased(x.Position) }) {
 			all = nil // the match was a field of the data
 		}
 		return all, err

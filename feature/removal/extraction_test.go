@@ -258,3 +258,46 @@ func TestExtracts_RenamedType(t *testing.T) {
 	Decided(t, m, l.Add(Erasing(t, m, first))) // so that the row is computed again
 	ExpectState(t, m, "paid", "all", rows.Moment{}, `{"sum":2,"type":"Paid"}`)
 }
+
+// An erasure is released only together with the erasure of its extracts, or it would be reported as complete while they are
+// still on disk. Later erasures of other extracts must not postpone that release.
+func TestReleaseErased_IncludesExtracts(t *testing.T) {
+	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
+	defer m.Close()
+	Outcomes(t, m, l.Logs)
+	Define(t, l, m, "total", TotalDefinition)
+	var events [3]uint64
+	for i := range events {
+		events[i] = Decided(t, m, l.Add(Appended(Amount("a-1", "Deposited", fmt.Sprintf(`2,"text":"%0200d"`, 0))))).First
+	}
+	Deleted(t, l, m, removal.DeleteTarget{Stream: "a-1"})
+	if !Release(t, l, m, func() {}) {
+		t.Fatal("nothing to release")
+	}
+	erase := func(position uint64) uint64 {
+		erasure := Decided(t, m, l.Add(Erasing(t, m, position))).First
+		c, err := rows.RedefineCommand(m.Machine, m.Catalog().Erasing()[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		Decided(t, m, l.Add(c))
+		Decided(t, m, l.Add(Enforced(t, m, "total")))
+		return erasure
+	}
+	release := func(through, want uint64) (newest uint64) {
+		t.Helper()
+		Outcomes(t, m, ReleaseErased(t, l, m, through))
+		if got, _ := m.Erasures().Released(); got != want {
+			t.Fatalf("with erasures up to %d unneeded, those up to %d are released; want %d", through, got, want)
+		}
+		return m.Erasures().Newest()
+	}
+	first := erase(events[0])
+	ofFirst := release(first, 0)
+	release(first, 0)
+	second := erase(events[1])
+	release(second, ofFirst)
+	ofSecond := release(second, ofFirst)
+	release(second, ofFirst)
+	release(ofSecond, ofSecond)
+}

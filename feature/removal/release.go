@@ -3,6 +3,7 @@ package removal
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -18,12 +19,54 @@ import (
 
 // ReleaseErased returns the command that releases the erasures up to last. But if the log still has extracts of their events, it
 // returns the commands that erase these extracts instead. That is one more erasure, and the release follows it.
+//
+// Until last reaches that erasure, ReleaseErased returns no commands, because nodes would report the earlier erasures as complete
+// while their extracts are still on disk.
 func ReleaseErased(ctx context.Context, m fsm.Reader, last removed.ErasedPart) ([]event.Command, error) {
-	if commands, err := withoutErased(ctx, m, last.Position, last.ID); err != nil || len(commands) > 0 {
+	ofExtracts, err := lastExtractErasure(m)
+	if err != nil || ofExtracts > last.Position {
+		return nil, err
+	}
+	through := last.Position
+	commands, err := withoutErased(ctx, m, through, math.MaxUint64, last.ID)
+	if err == nil && len(commands) > 0 && ofExtracts > 0 { // finish the earlier erasures first, because new ones may keep arriving
+		var left []event.Command
+		if left, err = withoutErased(ctx, m, ofExtracts, ofExtracts, last.ID); len(left) == 0 {
+			through, commands = ofExtracts, nil
+		}
+	}
+	if err != nil || len(commands) > 0 {
 		return commands, err
 	}
-	c, err := event.SystemCommand(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: last.Position})
+	if now, err := lastExtractErasure(m); err != nil || now > through { // a proposal that timed out was applied during the search
+		return nil, err
+	}
+	c, err := event.SystemCommand(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: through})
 	return []event.Command{c}, err
+}
+
+// lastExtractErasure returns the position of the latest unreleased erasure of '$extracts' events, or 0 if there is none.
+func lastExtractErasure(m fsm.Reader) (position uint64, err error) {
+	v := m.View(0)
+	defer v.Close()
+	if v.Deletions == nil {
+		return 0, nil
+	}
+	released, _ := v.Erasures.Released()
+	for part := range v.Erasures.Parts(released) {
+		erased := v.Erasures.Between(part.Position-1, part.Position)
+		if len(erased) == 0 {
+			continue
+		}
+		batches := v.Index().Stream(event.StreamExtracts, 0, false)
+		batches.Seek(erased[0])
+		if next, ok := batches.Next(); ok && next == erased[0] {
+			position = part.Position
+		}
+		err = cmp.Or(err, batches.Err())
+		batches.Close()
+	}
+	return position, err
 }
 
 // Unreleased lists the deletions whose payloads can be released for removal, and the projections that block the others.

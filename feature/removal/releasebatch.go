@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cairn/client/api"
+	"cairn/feature/task"
 	"cairn/fsm/removed"
 )
 
@@ -14,6 +15,8 @@ const (
 	minBatchWait = 30 * time.Second
 	maxBatchWait = 8 * time.Minute
 )
+
+var errHeld = task.Waiting("nodes are still removing the payloads of earlier erasures")
 
 // batcher makes the leader collect erasures while nodes are removing the previous ones. Each release restarts the removal on
 // all nodes, so frequent erasures would otherwise never complete.
@@ -31,16 +34,18 @@ func (b *batcher) note(last removed.ErasedPart, now time.Time) {
 
 // holds reports whether the next release must wait. busy reports whether a node is working on an erasure.
 func (b *batcher) holds(now time.Time, busy func(removed.ErasedPart) bool) bool {
-	if b.last.Position == 0 || !busy(b.last) {
+	if b.last.Position == 0 || now.Sub(b.released) > 2*maxBatchWait || !busy(b.last) {
 		*b = batcher{}
 		return false
 	}
 	return now.Sub(b.released) < b.wait
 }
 
-// busy reports whether any reachable node is removing the payloads of an erasure.
-func (r *Eraser) busy(ctx context.Context, part removed.ErasedPart) bool {
-	return working(r.Progress(part.Position)) || slices.ContainsFunc(r.Others(ctx, part.ID), working)
+// holdsRelease reports whether the next release, of erasures or deletions, must wait for a reachable node.
+func (r *Eraser) holdsRelease(ctx context.Context) bool {
+	return r.batcher.holds(time.Now(), func(part removed.ErasedPart) bool {
+		return working(r.Progress(part.Position)) || slices.ContainsFunc(r.Others(ctx, part.ID), working)
+	})
 }
 
 // working reports whether a node is removing payloads. A local failure or an Object Lock does not count, because it may last

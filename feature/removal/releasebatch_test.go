@@ -26,6 +26,9 @@ func TestBatcher(t *testing.T) {
 			t.Fatal("a release waits although no node is working")
 		}
 	}
+	if b.note(part, now); b.holds(now.Add(time.Hour), stuck) || b.wait != 0 {
+		t.Errorf("an hour after a release, the wait is still %s", b.wait)
+	}
 }
 
 func TestWorking(t *testing.T) {

@@ -58,8 +58,8 @@ func (r *Eraser) releaseErased(ctx context.Context) error {
 	if needed == 0 {
 		return nil
 	}
-	if r.batcher.holds(time.Now(), func(part removed.ErasedPart) bool { return r.busy(ctx, part) }) {
-		return task.Waiting("nodes are still removing the payloads of earlier erasures")
+	if r.holdsRelease(ctx) {
+		return errHeld
 	}
 	if err := r.awaitSnapshots(ctx, needed); err != nil {
 		return err
@@ -68,9 +68,13 @@ func (r *Eraser) releaseErased(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	before, _ := r.machine.Erasures().Released()
 	err = r.propose(ctx, commands...)
-	if released, _ := r.machine.Erasures().Released(); released >= last.Position { // the commands may only have erased extracts
-		r.batcher.note(last, time.Now())
+	released, _ := r.machine.Erasures().Released() // not always last, because of extracts
+	for part := range r.machine.Erasures().Parts(before) {
+		if part.Position == released {
+			r.batcher.note(part, time.Now())
+		}
 	}
 	return err
 }
@@ -96,6 +100,9 @@ func (r *Eraser) releaseDeleted(ctx context.Context, through uint64) error {
 		if err := r.findFree(ctx); err != nil || s.free == nil {
 			return err
 		}
+	}
+	if r.holdsRelease(ctx) {
+		return errHeld
 	}
 	if err := r.awaitSnapshots(ctx, s.needed); err != nil {
 		return err
