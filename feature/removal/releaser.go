@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"sync"
 	"time"
 
 	"cairn/event"
@@ -44,7 +45,8 @@ func (s *releaser) again() { s.free, s.looked, s.deletions = nil, 0, nil }
 // the leader waits for. through comes from fsm.Storage.Removable.
 func (r *Eraser) release(ctx context.Context, through uint64) error {
 	if leader, _ := r.cluster.Leader(); leader == r.id {
-		return errors.Join(r.releaseErased(ctx), r.releaseDeleted(ctx, through))
+		held := sync.OnceValue(func() bool { return r.holdsRelease(ctx) }) // once, or a release of erasures would always hold back the deletions
+		return errors.Join(r.releaseErased(ctx, held), r.releaseDeleted(ctx, through, held))
 	}
 	r.releaser, r.batcher = releaser{next: r.releaser.next}, batcher{}
 	_, needed := r.machine.Storage().Unneeded() // leaders of older releases wait for this snapshot without requesting it
@@ -53,12 +55,12 @@ func (r *Eraser) release(ctx context.Context, through uint64) error {
 
 // releaseErased permits wiping erased payloads once all live nodes have a snapshot that does not need them (step 5 in
 // ERASURE.md).
-func (r *Eraser) releaseErased(ctx context.Context) error {
+func (r *Eraser) releaseErased(ctx context.Context, held func() bool) error {
 	last, needed := r.machine.Storage().Unneeded()
 	if needed == 0 {
 		return nil
 	}
-	if r.holdsRelease(ctx) {
+	if held() {
 		return errHeld
 	}
 	if err := r.awaitSnapshots(ctx, needed); err != nil {
@@ -81,13 +83,13 @@ func (r *Eraser) releaseErased(ctx context.Context) error {
 
 // releaseDeleted stores the fields that projections read from deleted events, then permits wiping the payloads (steps 2
 // and 3 in DELETION.md).
-func (r *Eraser) releaseDeleted(ctx context.Context, through uint64) error {
+func (r *Eraser) releaseDeleted(ctx context.Context, through uint64, held func() bool) error {
 	s := &r.releaser
 	if r.machine.Deletions() == nil {
 		return nil
 	}
 	if r.machine.Storage().Wiped() < through && r.own.Load() < through { // wait for local removal only; the archive may take longer
-		if s.removes.IsZero() {
+		if s.removes.IsZero() && r.machine.Storage().Wiped() < r.machine.Deletions().LastRelease() { // erasures alone cause no pause
 			s.removes = time.Now()
 		}
 		return nil
@@ -101,7 +103,7 @@ func (r *Eraser) releaseDeleted(ctx context.Context, through uint64) error {
 			return err
 		}
 	}
-	if r.holdsRelease(ctx) {
+	if held() {
 		return errHeld
 	}
 	if err := r.awaitSnapshots(ctx, s.needed); err != nil {

@@ -153,7 +153,7 @@ func TestErase_ArchiveStaysRestorable(t *testing.T) {
 	restored.ExpectRows("person-2", "person-1")
 }
 
-// Erasures arrive faster than a node can remove their payloads. The first one must complete nevertheless.
+// Erasures arrive faster than a node can remove their payloads. The first one must complete nevertheless, and so must a deletion.
 func TestErase_CompletesDuringLaterErasures(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -161,14 +161,23 @@ func TestErase_CompletesDuringLaterErasures(t *testing.T) {
 	w.Define("names", nodetest.Names)
 	w.Name("Secretia", "customer:0", 0)
 	first := w.Erase("customer:0")
-	last, begun, pace := first, time.Now(), time.Tick(100*time.Millisecond) // eventually.True would slow the erasures down
-	for n := 1; w.Ask(t, "GET", "/v1/erasures/"+first.ID, "", &first) != 200 || !first.Gone; n++ {
-		if (<-pace).Sub(begun) > eventually.Limit {
-			t.Fatalf("the first erasure is incomplete after %d more: %+v", n, first)
+	last, n, pace := first, 0, time.Tick(100*time.Millisecond) // eventually.True would slow the erasures down
+	eraseUntil := func(what string, done func() bool) {
+		for begun := time.Now(); !done(); {
+			if n++; (<-pace).Sub(begun) > eventually.Limit {
+				t.Fatalf("%s is incomplete after %d erasures", what, n)
+			}
+			w.Name("Laterna", "later", n)
+			last = w.Erase("later")
 		}
-		w.Name("Laterna", "later", n)
-		last = w.Erase("later")
 	}
+	eraseUntil("the first erasure", func() bool { return w.Ask(t, "GET", "/v1/erasures/"+first.ID, "", &first) == 200 && first.Gone })
+	w.Name("Deleta", "customer:1", 0)
+	w.Delete("person-0")
+	eraseUntil("the deletion", func() bool {
+		release := w.Machine().Deletions().LastRelease()
+		return release > 0 && w.Machine().Storage().Wiped() >= release
+	})
 	stopAndSearch := func(name string) {
 		w.Stop()
 		nodetest.ExpectNowhere(t, dir, name)
