@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cairn/event"
+	"cairn/feature/task"
 )
 
 const ReleaseShare = releaseShare
@@ -14,8 +15,21 @@ var NewEraser = newEraser
 
 // ByHand is NewEraser for the node of r.
 func (r *Eraser) ByHand() *Eraser {
-	return newEraser(EraserOptions{Machine: r.machine, Cluster: r.cluster, Snapshots: r.store, Saves: r.saves, Server: r.id, Logger: r.logger})
+	manual := newEraser(EraserOptions{Machine: r.machine, Cluster: r.cluster, Snapshots: r.store, Saves: r.saves, Server: r.id, Peers: r.peers, Logger: r.logger})
+	manual.Loop = r.Loop // for progress reports
+	return manual
 }
+
+// lockedArchive is an archive from which nothing can be removed.
+type lockedArchive struct{ noArchive }
+
+func (lockedArchive) Erased(uint64, string) error { return task.Waiting("the archive is locked") }
+
+func (r *Eraser) LockArchive()           { r.archive = lockedArchive{} }
+func (r *Eraser) RemovedLocally() uint64 { return r.own.Load() }
+
+// WillPause reports whether deletions will pause after the removal in progress.
+func (r *Eraser) WillPause() bool { return !r.releaser.removes.IsZero() }
 
 func (r *Eraser) Step(ctx context.Context) error                     { return r.step(ctx) }
 func (r *Eraser) FindFree(ctx context.Context) error                 { return r.findFree(ctx) }

@@ -18,13 +18,19 @@ import (
 // its duration. This batches continuous deletions, so that files are not rewritten for every stream.
 const releaseShare = 20
 
-// releaser is the leader's state for releasing deleted payloads for removal. Only the Eraser's loop uses it.
+// releaser is the leader's state for releasing payloads for removal. Only the Eraser's loop uses it.
 type releaser struct {
+	// These are the results of fsm.Storage.Unneeded for which the leader is awaiting snapshots. Later erasures do not change
+	// them, because a slow follower would otherwise never have a sufficiently recent snapshot.
+	erasure      removed.ErasedPart
+	erasureNeeds uint64
+
 	free    *Unreleased // deletions to release once all live nodes have a snapshot; nil if none
 	needed  uint64      // minimum position of those snapshots
 	looked  uint64      // position at which the search resumes; 0 if no search is in progress
 	next    time.Time   // earliest time of the next search
 	removes time.Time   // start time of the removal in progress; zero if none
+	removed uint64      // position up to which this node's files have been wiped; the archive may be behind
 
 	// These are the inputs of the last search, which is repeated only if one of them changes.
 	deletions *removed.Deletions
@@ -63,9 +69,14 @@ func (r *Eraser) releaseErased(ctx context.Context, held func() bool) error {
 	if held() {
 		return errHeld
 	}
-	if err := r.awaitSnapshots(ctx, needed); err != nil {
+	s := &r.releaser
+	if released, _ := r.machine.Erasures().Released(); s.erasure.Position <= released {
+		s.erasure, s.erasureNeeds = last, needed
+	}
+	if err := r.awaitSnapshots(ctx, s.erasureNeeds); err != nil {
 		return err
 	}
+	last, s.erasure = s.erasure, removed.ErasedPart{}
 	commands, err := ReleaseErased(ctx, r.machine, last)
 	if err != nil {
 		return err
@@ -88,8 +99,10 @@ func (r *Eraser) releaseDeleted(ctx context.Context, through uint64, held func()
 	if r.machine.Deletions() == nil {
 		return nil
 	}
-	if r.machine.Storage().Wiped() < through && r.own.Load() < through { // wait for local removal only; the archive may take longer
-		if s.removes.IsZero() && r.machine.Storage().Wiped() < r.machine.Deletions().LastRelease() { // erasures alone cause no pause
+	local := max(r.machine.Storage().Wiped(), r.own.Load())
+	s.removed = max(s.removed, local)
+	if local < through { // wait for local removal only; the archive may take longer
+		if s.removes.IsZero() && s.removed < r.machine.Deletions().LastRelease() { // erasures alone cause no pause
 			s.removes = time.Now()
 		}
 		return nil

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -236,5 +237,66 @@ func TestReleaser_WithoutLeader(t *testing.T) {
 	}
 	if rest := time.Until(r.NextSearch()); rest > removal.ReleaseShare*wait/2 {
 		t.Errorf("the next look is in %s", rest)
+	}
+}
+
+// Each snapshot of the follower misses the latest erasure. The leader must release the earlier ones, and only those.
+func TestReleaser_FollowerLagsBehindErasures(t *testing.T) {
+	t.Parallel()
+	leader := nodetest.Start(t, "n1", nodetest.OnFiles)
+	follower := nodetest.Start(t, "n2", nodetest.OnFiles, leader.Gossip)
+	leader.Append(1)
+	follower.Await(leader)
+	leader.Parts().Eraser.Close()
+	follower.Parts().Eraser.Close()
+	r := leader.Parts().Eraser.ByHand()
+	eventually.Succeeds(t, func() error {
+		if id, _ := leader.Cluster().Leader(); id == follower.Options.ID {
+			leader, follower, r = follower, leader, follower.Parts().Eraser.ByHand()
+		}
+		follower.Await(leader)
+		follower.Compact()
+		leader.Name("Secretia", "customer:9", 1)
+		leader.Erase("customer:9")
+		err := r.Step(t.Context())
+		released, _ := leader.Machine().Erasures().Released()
+		if released == 0 {
+			return errors.Join(errors.New("no erasure is released"), err)
+		}
+		if _, snapshot, err := follower.Parts().Snapshots.Newest(); err != nil || snapshot == nil || snapshot.Position < released {
+			t.Fatalf("erasure %d is released, but the follower's snapshot is %+v, %v", released, snapshot, err)
+		}
+		return nil
+	})
+}
+
+// A locked archive keeps a deletion incomplete for a long time. Erasures during that time must not delay later deletions.
+func TestReleaser_LockedArchive(t *testing.T) {
+	t.Parallel()
+	w := nodetest.Start(t, "n1", nodetest.OnFiles)
+	w.Name("Deleta", "customer:8", 1)
+	w.Name("Secretia", "customer:9", 2)
+	w.Parts().Eraser.Close()
+	r := w.Parts().Eraser.ByHand()
+	r.LockArchive()
+	removeNext := func() (paused bool) {
+		before := r.RemovedLocally()
+		eventually.Succeeds(t, func() error {
+			err := r.Step(t.Context())
+			paused = paused || r.WillPause()
+			if r.RemovedLocally() <= before || r.WillPause() {
+				return errors.Join(errors.New("the local removal is incomplete"), err)
+			}
+			return nil
+		})
+		return paused
+	}
+	w.Delete("person-1")
+	if !removeNext() {
+		t.Error("a deletion did not pause later deletions")
+	}
+	w.Erase("customer:9")
+	if removeNext() {
+		t.Error("an erasure paused later deletions")
 	}
 }

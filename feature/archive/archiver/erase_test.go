@@ -178,12 +178,14 @@ func TestErase_CompletesDuringLaterErasures(t *testing.T) {
 		release := w.Machine().Deletions().LastRelease()
 		return release > 0 && w.Machine().Storage().Wiped() >= release
 	})
-	stopAndSearch := func(name string) {
+	stopAndSearch := func(names ...string) {
 		w.Stop()
-		nodetest.ExpectNowhere(t, dir, name)
-		nodetest.ExpectNowhere(t, w.Options.Dir, name)
+		for _, name := range names {
+			nodetest.ExpectNowhere(t, dir, name)
+			nodetest.ExpectNowhere(t, w.Options.Dir, name)
+		}
 	}
-	stopAndSearch("Secretia")
+	stopAndSearch("Secretia", "Deleta")
 	w.Start()
 	w.AwaitGone(last.ID, 1)
 	stopAndSearch("Laterna")
