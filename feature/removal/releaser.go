@@ -70,7 +70,8 @@ func (r *Eraser) releaseErased(ctx context.Context, held func() bool) error {
 		return errHeld
 	}
 	s := &r.releaser
-	if released, _ := r.machine.Erasures().Released(); s.erasure.Position <= released {
+	laterPart := last.ID == s.erasure.ID && last.Position > s.erasure.Position // one removal should cover all parts of an erasure
+	if released, _ := r.machine.Erasures().Released(); s.erasure.Position <= released || laterPart {
 		s.erasure, s.erasureNeeds = last, needed
 	}
 	if err := r.awaitSnapshots(ctx, s.erasureNeeds); err != nil {
