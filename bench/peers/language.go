@@ -19,10 +19,10 @@ type language struct {
 }
 
 var allLanguages = []language{
-	{"go", "Go, beside pgx", func(*job) bool { return true }, goCaller},
-	{"python", "Python with threads, beside psycopg", loadsOrDecides, pythonCaller("threads.py")},
-	{"asyncio", "Python with asyncio, beside asyncpg", loadsOrDecides, pythonCaller("tasks.py")},
-	{"typescript", "TypeScript on Node.js, beside pg", loadsOrDecides, typeScriptCaller},
+	{"go", "Go, vs. pgx", func(*job) bool { return true }, goCaller},
+	{"python", "Python with threads, vs. psycopg", loadsOrDecides, pythonCaller("threads.py")},
+	{"asyncio", "Python with asyncio, vs. asyncpg", loadsOrDecides, pythonCaller("tasks.py")},
+	{"typescript", "TypeScript on Node.js, vs. pg", loadsOrDecides, typeScriptCaller},
 }
 
 // loadsOrDecides leaves out the jobs through another node, which measure the nodes and not the client.

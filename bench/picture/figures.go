@@ -73,19 +73,19 @@ func readPanels(text string) ([]panel, error) {
 		failed = errors.Join(failed, err)
 		return bar{store, rate}
 	}
-	aged, postgres := findTable(text, "Go, beside pgx"), panel{title: "Beside a table in Postgres"}
+	aged, postgres := findTable(text, "Go, vs. pgx"), panel{title: "Compared with a Postgres table"}
 	for _, j := range [][2]string{
-		{"appends a second, 64 callers", "^append without a condition, 64 callers$"},
-		{"decisions a second (load and append), 64 callers", "^decide, 64 callers$"},
-		{"decisions a second (load and append), 1 caller", "^decide, 1 caller$"},
-		{"loads of an old stream a second, 64 callers", "^load a stream, 64 callers$"},
+		{"appends per second, 64 callers", "^append without a condition, 64 callers$"},
+		{"decisions per second (load and append), 64 callers", "^decide, 64 callers$"},
+		{"decisions per second (load and append), 1 caller", "^decide, 1 caller$"},
+		{"loads of an old stream per second, 64 callers", "^load a stream, 64 callers$"},
 	} {
 		postgres.jobs = append(postgres.jobs, job{j[0], []bar{read("Cairn, Go", aged, j[1], "^Cairn,"), read("Postgres", aged, j[1], "^Postgres")}})
 	}
-	fresh, jetStream := findTable(text, "events/s (median"), panel{title: "Beside NATS JetStream with fsync"}
+	fresh, jetStream := findTable(text, "events/s (median"), panel{title: "Compared with NATS JetStream with fsync"}
 	for _, writers := range []string{"1 writer", "64 writers", "256 writers"} {
 		column := "^" + writers + "$"
-		jetStream.jobs = append(jetStream.jobs, job{"appends a second, " + writers, []bar{
+		jetStream.jobs = append(jetStream.jobs, job{"appends per second, " + writers, []bar{
 			read("Cairn, Go", fresh, "^Cairn [^,]*, its Go client$", column),
 			read("Cairn, HTTP", fresh, "^Cairn [^,]*, plain HTTP", column),
 			read("JetStream", fresh, "^NATS JetStream.*fsync always$", column),
