@@ -88,8 +88,8 @@ func (t *turn) lateness() notes {
 	return notes{}
 }
 
-// sleepBegins returns the start time of a sleep inserted by a deploy. If it follows an inserted step, that is the time
-// when the step actually ran.
+// sleepBegins returns the start time with which a sleep is matched to the history. If the sleep follows an inserted
+// step, that is the time when the step actually ran.
 func (t *turn) sleepBegins() time.Time {
 	if at, found := t.find(t.report.At); found && t.outcomes[at].step != "" {
 		if done := timeOf(&t.outcomes[at].Event); done.After(t.report.Now) {
@@ -97,6 +97,31 @@ func (t *turn) sleepBegins() time.Time {
 		}
 	}
 	return t.report.Now
+}
+
+// lateSleepBegins returns the start time of a sleep inserted by a deploy. The inserted steps and waits before it may
+// not have advanced workflow time, but the sleep starts only when all of them have ended.
+func (t *turn) lateSleepBegins() time.Time {
+	begins := t.sleepBegins()
+	for _, o := range t.outcomes {
+		if o.Late == t.place && !t.isLeft(o) && t.endOf(o).After(begins) {
+			begins = t.endOf(o)
+		}
+	}
+	return begins
+}
+
+// endOf returns the earliest time at which o is known to have ended. It returns zero if a duration elapsed, because
+// workflow time already includes that.
+func (t *turn) endOf(o *outcome) time.Time {
+	if in := t.heardAt(o.Heard); in != nil {
+		return time.Unix(0, in.time).UTC()
+	}
+	stored := timeOf(&o.Event)
+	if date := limitOf(&o.notes).date; o.step == "" && o.wasUp() && date.Before(stored) {
+		return date
+	}
+	return stored
 }
 
 const advice = "Outside of steps it must not depend on the time, on chance or on settings that change: make these the result of a step"

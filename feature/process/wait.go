@@ -91,7 +91,7 @@ func (t *turn) current(q *question) (*current, error) {
 	case !q.date.IsZero():
 		c.until, c.isDate = q.date, true
 	case q.isSleep() && c.late > 0 && q.isRound():
-		c.until, c.isDate = t.sleepBegins().Add(q.in), true
+		c.until, c.isDate = t.lateSleepBegins().Add(q.in), true
 	default:
 		c.until, c.isDate = t.clock.Add(q.in), q.in < 0
 	}
