@@ -229,17 +229,20 @@ func (l *Log) Close() error {
 		l.unpin(l.active)
 	}
 	l.mu.RLock()
-	defer l.mu.RUnlock()
-	for _, s := range l.segments {
+	segments := l.segments
+	l.mu.RUnlock()
+	for _, s := range segments {
 		l.unpin(s)
 	}
 	return err
 }
 
-// unpin releases the handle that keeps an unsynced segment open. The caller must hold l.syncMu.
+// unpin releases the handle that keeps an unsynced segment open. The caller must hold l.syncMu, but not l.mu.
 func (l *Log) unpin(s *segment) {
 	if s.pin != nil {
 		l.handles.release(s.pin)
+		l.mu.Lock() // readers copy whole segments under this lock
 		s.pin = nil
+		l.mu.Unlock()
 	}
 }

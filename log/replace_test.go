@@ -304,3 +304,20 @@ func TestCrash_Replace(t *testing.T) {
 	d.dir.fs = mem
 	closeTest(t, d.Log)
 }
+
+// The scrubber may look up a segment at the moment when Sync makes it durable. The race detector checks this test.
+func TestVerifySealed_DuringSync(t *testing.T) {
+	for seed := range uint64(20) {
+		fs := vfs.NewMem()
+		l := createTest(t, fs, 700, testScript(seed, 60, 3))
+		synced := make(chan error)
+		go func() { synced <- l.Sync(1) }()
+		err := ErrNotFound
+		for errors.Is(err, ErrNotFound) && !l.Poisoned() {
+			err = l.VerifySealed(fs, SegmentName(1))
+		}
+		if err := errors.Join(err, <-synced, l.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

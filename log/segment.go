@@ -81,8 +81,8 @@ func decodeSegmentHeader(b []byte) (segmentHeader, error) {
 	return h, nil
 }
 
-// segment is the in-memory state of one segment file. base, its first position, is immutable. The other fields, except
-// pin, are guarded by Log.mu.
+// segment is the in-memory state of one segment file. base, its first position, is immutable. The other fields are
+// guarded by Log.mu.
 type segment struct {
 	base    uint64
 	last    uint64 // position of the last event; base-1 while there is none
@@ -99,7 +99,7 @@ type segment struct {
 	firstTime, lastTime   int64
 	firstIndex, lastIndex uint64
 
-	pin *handle // keeps the file open until it is sealed and synced; guarded by Log.syncMu once the segment is in Log.segments
+	pin *handle // keeps the file open until it is sealed and synced; cleared under both Log.mu and Log.syncMu, so either lock permits reads
 }
 
 // SegmentInfo describes a sealed segment.
