@@ -21,7 +21,7 @@ func try(t *testing.T, args ...string) (code int, out, errs string) {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
 	code = cli.Report(run(t.Context(), args, strings.NewReader("token-of-stdin\n"), &stdout, &stderr), &stderr)
-	return code, stdout.String(), stderr.String()
+	return code, stdout.String(), withoutStalls(stderr.String())
 }
 
 func must(t *testing.T, args ...string) string {

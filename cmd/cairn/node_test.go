@@ -92,8 +92,13 @@ func runAt(t *testing.T, url, stdin string, args ...string) (code int, stdout, s
 	var out, errs bytes.Buffer
 	err := run(ctx, append(args, "--node", url), strings.NewReader(stdin), &out, &errs)
 	code = cli.Report(err, &errs)
-	return code, out.String(), unusedNode.ReplaceAllString(strings.ReplaceAll(errs.String(), url, "NODE"), "")
+	return code, out.String(), unusedNode.ReplaceAllString(strings.ReplaceAll(withoutStalls(errs.String()), url, "NODE"), "")
 }
+
+var stallNotice = regexp.MustCompile(`(?m)^cairn: no response yet from .* sent nothing for .*; trying for up to .*\n`)
+
+// withoutStalls removes the progress line that a command prints when a busy machine delays its first request.
+func withoutStalls(stderr string) string { return stallNotice.ReplaceAllString(stderr, "") }
 
 // unusedNode is what commands that need no node say about the flag that runAt adds.
 var unusedNode = regexp.MustCompile(`cairn: --node had no effect on .*\n`)
