@@ -124,6 +124,8 @@ func TestErase_ProceedsIfUploadsFail(t *testing.T) {
 	w.Name("Secretia", "customer:9", 1)
 	w.AwaitArchive()
 	store.full.Store(true)
+	w.Name("Publica", "customer:8", 2)
+	eventually.True(t, "uploads to fail repeatedly", func() bool { return w.Parts().Archiver.Tell().Failure != "" })
 	w.AwaitGone(w.Erase("customer:9").ID, 1)
 	w.Stop()
 	nodetest.ExpectNowhere(t, dir, "Secretia")

@@ -90,7 +90,7 @@ func (a *Archiver) removeErased(ctx context.Context, allowed uint64) {
 		return
 	}
 	a.earlier.CompareAndSwap(nil, &earlierLogs{}) // from now on an erasure is complete only after a search of the other logs
-	_, done, err := a.remove(ctx, event.StreamErasures, a.machine.Storage().Wiped(), through, &a.erasing)
+	events, done, err := a.remove(ctx, event.StreamErasures, a.machine.Storage().Wiped(), through, &a.erasing)
 	if until := archive.KeptUntil(err); !until.IsZero() { // back off for longer, because each attempt reads all affected files again
 		a.lockedFor, a.erasing.next = through, time.Now().Add(min(time.Until(until), archiveChecks*a.every))
 	}
@@ -104,6 +104,9 @@ func (a *Archiver) removeErased(ctx context.Context, allowed uint64) {
 	if a.again.Load() == again { // otherwise the payloads reappeared on this node during the pass, and may have been uploaded
 		a.erasedTo.Store(wanted)
 		a.logger.Info("erased payloads are gone from the archive", "through", wanted)
+	}
+	if !a.own.Reached && events > 0 { // a full store rejects uploads, but the removal has just identified the log's directory
+		a.eraseEarlier(ctx, max(through, a.record.allowed))
 	}
 }
 
