@@ -46,10 +46,15 @@ func (a *Archiver) Notice() string {
 		a.Store.String(a.Log.LogID()), a.Place())
 }
 
-// takeOver finds the directory that matches this log's history and loads its listing.
-func (a *Archiver) takeOver(ctx context.Context) error {
-	log := a.Log.LogID()
-	a.otherDir.Store(nil)
+// takeOver finds the directory that matches this log's history and loads its listing. If it fails, the previous
+// directory stays selected, so that an erasure does not mistake a clone's directory for this log's own.
+func (a *Archiver) takeOver(ctx context.Context) (err error) {
+	log, previous := a.Log.LogID(), a.otherDir.Swap(nil)
+	defer func() {
+		if err != nil {
+			a.otherDir.Store(previous)
+		}
+	}()
 	diverged := a.read(ctx)
 	if !errors.Is(diverged, ErrHistory) {
 		return diverged
@@ -68,7 +73,6 @@ func (a *Archiver) takeOver(ctx context.Context) error {
 		}
 	}
 	if a.matched != log {
-		a.otherDir.Store(nil)
 		return diverged
 	}
 	dir := uuid.NewString()
