@@ -20,7 +20,7 @@ const tarball = "cairn-events.tgz"
 
 // earlierWheels are the versions in the addresses from which earlier releases served the Python client. Programs have these
 // addresses in their requirements, so each of them stays. It serves today's code, under the version that pip expects of its name.
-var earlierWheels = []string{"0.3.0", "0.5.0"}
+var earlierWheels = []string{"0.3.0", "0.5.0", "0.6.0"}
 
 // packages makes each package when it is first asked for. The same program always makes the same bytes.
 var packages = func() map[string]func() []byte {
