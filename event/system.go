@@ -169,9 +169,13 @@ const (
 	// ClusterVersionRefolds lets an erasure recompute only the affected rows of a projection.
 	ClusterVersionRefolds = 8
 
+	// ClusterVersionBasis adds the append condition Unchanged, which also fails after an erasure, a deletion or a
+	// schema change that affects the events that a client has read.
+	ClusterVersionBasis = 9
+
 	// ClusterVersionNewest is the highest version that this release supports. A new log starts with it if all nodes
 	// support it.
-	ClusterVersionNewest = 8
+	ClusterVersionNewest = 9
 )
 
 // LogCreated is the first event of a log, at position 1. A second one has no effect. Its encoding
