@@ -16,19 +16,43 @@ const (
 	// NoMatch requires that no event after position After matches Query. This implements a dynamic consistency boundary
 	// (DCB, https://dcb.events).
 	NoMatch ConditionKind = 4
+	// UnchangedSince requires that a read at position After, the basis, would still return the same result. It applies to
+	// Stream, to the row of Stream in Projection, or otherwise to Query. Unlike the other kinds, it also detects erasures,
+	// deletions and schema changes, and it never holds again once it has failed. It requires ClusterVersionBasis.
+	UnchangedSince ConditionKind = 5
+)
+
+// Change is the reason why an UnchangedSince condition failed.
+type Change string
+
+// These are the changes that an UnchangedSince condition detects.
+const (
+	ChangeAppended  Change = "appended"  // a selected event was appended, even if it has been deleted since
+	ChangeErased    Change = "erased"    // a selected event was erased
+	ChangeDeleted   Change = "deleted"   // a selected event was deleted, truncated or expired
+	ChangeUpcast    Change = "upcast"    // the type of a selected event got a new schema version
+	ChangeRedefined Change = "redefined" // the projection was redefined or deleted
+	ChangeRestored  Change = "restored"  // the log was restored or recovered
 )
 
 // Condition is a precondition that must be met for an append to be accepted. The state machine evaluates conditions in
 // log order.
 type Condition struct {
 	Kind    ConditionKind
-	Stream  string // for StreamAtVersion, StreamExists and StreamMissing
+	Stream  string // for StreamAtVersion, StreamExists, StreamMissing and UnchangedSince
 	Version uint64 // expected version, for StreamAtVersion
-	Query   Query  // for NoMatch, together with After
+	Query   Query  // for NoMatch and UnchangedSince, together with After
 	After   uint64
 	// Log is the ID of the log that Version or After was read from; empty means the current log. It is checked before
 	// the append is proposed to Raft, and is not replicated.
 	Log string
+	// Projection makes an UnchangedSince condition apply to a row. The projection must be keyed by stream.
+	Projection string
+}
+
+// HasQuery reports whether c applies to its Query instead of its Stream.
+func (c *Condition) HasQuery() bool {
+	return c.Kind == NoMatch || c.Kind == UnchangedSince && c.Stream == ""
 }
 
 // Query selects events by type and tags. An event matches if it matches any of Items, or if Items is empty. System

@@ -27,7 +27,8 @@ import (
 //   - 0x10: Append.Settles, encoded by AppendSettlements and length-prefixed (since ClusterVersionGroups).
 //
 // A condition consists of kind, stream, version, after and the query items, each with its types and tags. If bit 0x80
-// of its kind is set, the query's category and streams follow (since ClusterVersionNamedStreams).
+// of its kind is set, the query's category and streams follow (since ClusterVersionNamedStreams). A condition of kind
+// UnchangedSince ends with its projection (since ClusterVersionBasis).
 //
 // An event consists of flags, stream, type, ID, schema, tags, correlation ID, causation ID, compensates, content type,
 // data and meta. The flags are:
@@ -299,6 +300,9 @@ func appendCondition(dst []byte, c *Condition) []byte {
 		dst[kind] |= flagStreams
 		dst = appendTexts(appendText(dst, c.Query.Category), c.Query.Streams)
 	}
+	if c.Kind == UnchangedSince {
+		dst = appendText(dst, c.Projection)
+	}
 	return dst
 }
 
@@ -314,6 +318,9 @@ func (r *reader) condition() Condition {
 	if kind&flagStreams != 0 {
 		c.Query.Category, c.Query.Streams = r.text(), r.texts()
 		r.bad = r.bad || !c.Query.NamesStreams()
+	}
+	if c.Kind == UnchangedSince {
+		c.Projection = r.text()
 	}
 	return c
 }

@@ -134,11 +134,17 @@ type Conflict struct {
 	Condition int           // zero-based index in Append.Conditions
 	Kind      ConditionKind // kind of the failed condition
 	Stream    string        // set for stream conditions, as are Expected and Actual
-	Expected  uint64        // expected version, for StreamAtVersion
+	Expected  uint64        // expected version, for StreamAtVersion and UnchangedSince
 	Actual    uint64        // current version of the stream
-	// Position is, for NoMatch, the position of the first event that matches the query. For stream conditions whose
-	// outcome came from another node, it is a log position at or after which reads observe Actual.
+	// Position is the position of the first new event that matches the query, if IsMatch. Otherwise it is zero, or a log
+	// position at or after which reads observe the conflict.
 	Position uint64
+	Change   Change // for UnchangedSince
+}
+
+// IsMatch reports whether the condition failed because a new event matches its query.
+func (c *Conflict) IsMatch() bool {
+	return c.Kind == NoMatch || c.Change == ChangeAppended && c.Stream == ""
 }
 
 // IDAt is an event ID in a stream and the position of the event that has it. Position is zero if the ID is unused.
@@ -187,10 +193,18 @@ func (c *Conflict) String() string {
 		return fmt.Sprintf("stream %q does not exist", c.Stream)
 	case StreamMissing:
 		return fmt.Sprintf("stream %q already exists, at version %d", c.Stream, c.Actual)
-	case NoMatch:
-		if c.Position == 0 { // the position is withheld from callers that lack read permission
-			return "the query matches an event"
-		}
+	}
+	switch {
+	case c.Change == ChangeRestored:
+		return "the log was restored after the read"
+	case c.Change == ChangeRedefined:
+		return fmt.Sprintf("the projection was redefined or deleted after row %q was read", c.Stream)
+	case c.Change != "" && c.Stream != "":
+		return fmt.Sprintf("events of stream %q were %s after the read", c.Stream, c.Change)
+	case c.Change != "" && !c.IsMatch():
+		return fmt.Sprintf("events that match the query were %s after the read", c.Change)
+	case c.Position == 0: // the position is withheld from callers that lack read permission
+		return "the query matches an event"
 	}
 	return fmt.Sprintf("the query matches the event at position %d", c.Position)
 }
@@ -236,6 +250,9 @@ func EncodeOutcome(dst []byte, o *Outcome) []byte {
 		dst = binary.AppendUvarint(dst, c.Expected)
 		dst = binary.AppendUvarint(dst, c.Actual)
 		dst = binary.AppendUvarint(dst, c.Position)
+		if c.Kind == UnchangedSince {
+			dst = appendText(dst, string(c.Change))
+		}
 	case IDReused:
 		dst = binary.AppendUvarint(dst, uint64(len(o.Reused)))
 		for _, id := range o.Reused {
@@ -305,6 +322,9 @@ func DecodeOutcome(b []byte) (Outcome, int, error) {
 		o.Conflict = &Conflict{
 			Condition: int(r.uvarint()), Kind: ConditionKind(r.byte()), Stream: r.text(),
 			Expected: r.uvarint(), Actual: r.uvarint(), Position: r.uvarint(),
+		}
+		if o.Conflict.Kind == UnchangedSince {
+			o.Conflict.Change = Change(r.text())
 		}
 	case IDReused:
 		o.Reused = make([]IDAt, r.count(3))

@@ -194,11 +194,27 @@ func CheckConditions(conditions []Condition) error {
 			if err := c.Query.check(at + "query."); err != nil {
 				return err
 			}
+		case UnchangedSince:
+			if err := c.checkUnchanged(at); err != nil {
+				return err
+			}
 		default:
 			return &InvalidError{at + "kind", "is unknown"}
 		}
 	}
 	return nil
+}
+
+func (c *Condition) checkUnchanged(at string) error {
+	switch {
+	case c.After == 0:
+		return &InvalidError{at + "basis", "must be the basis that a read returned"}
+	case c.Stream == "" && c.Projection == "":
+		return c.Query.check(at + "query.")
+	case !c.Query.IsZero():
+		return &InvalidError{at + "query", "cannot be combined with a stream; use two conditions"}
+	}
+	return cmp.Or(checkStreamName(at+"stream", c.Stream), within(at+"projection", len(c.Projection), MaxID))
 }
 
 // Check returns an error for the first part of a query that is not valid.

@@ -169,7 +169,7 @@ const (
 	// ClusterVersionRefolds lets an erasure recompute only the affected rows of a projection.
 	ClusterVersionRefolds = 8
 
-	// ClusterVersionBasis adds the append condition Unchanged, which also fails after an erasure, a deletion or a
+	// ClusterVersionBasis adds the append condition UnchangedSince, which also fails after an erasure, a deletion or a
 	// schema change that affects the events that a client has read.
 	ClusterVersionBasis = 9
 

@@ -23,8 +23,8 @@ type versions interface {
 	Conflict(q event.Query, after uint64) (position uint64, ok bool, err error)
 }
 
-// conflict returns the first append condition that is violated, or nil. The leader has already checked query conditions
-// up to position verifiedTo, so only later events are searched.
+// conflict returns the first append condition that is violated, or nil. The leader has already checked queries and
+// bases up to position verifiedTo, so only later events are searched.
 func (d *decider) conflict(conditions []event.Condition, verifiedTo uint64) (*event.Conflict, error) {
 	if verifiedTo < d.state.catalog.Changed() {
 		verifiedTo = 0 // an event type may have been renamed since the leader's check
@@ -34,7 +34,15 @@ func (d *decider) conflict(conditions []event.Condition, verifiedTo uint64) (*ev
 		on = undeletedIndex{d.m.image.index, d.state.Deletions}
 	}
 	for i := range conditions {
-		c, err := violation(on, d.state.catalog.Types(), &conditions[i], verifiedTo)
+		var c *event.Conflict
+		var err error
+		if conditions[i].Kind == event.UnchangedSince {
+			x := d.m.image.index.View(math.MaxUint64)
+			c, err = d.state.rewrites().violation(x, &conditions[i], verifiedTo)
+			x.Close()
+		} else {
+			c, err = violation(on, d.state.catalog.Types(), &conditions[i], verifiedTo)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("condition %d: %w", i, err)
 		}
@@ -46,7 +54,7 @@ func (d *decider) conflict(conditions []event.Condition, verifiedTo uint64) (*ev
 	return nil, nil
 }
 
-// violation returns why one condition does not hold, or nil.
+// violation returns why a condition on a version or a query does not hold, or nil.
 func violation(on versions, types *schema.Registry, c *event.Condition, verifiedTo uint64) (*event.Conflict, error) {
 	if c.Kind == event.NoMatch {
 		position, ok, err := on.Conflict(types.Widen(c.Query), max(c.After, verifiedTo))
@@ -68,8 +76,8 @@ func violation(on versions, types *schema.Registry, c *event.Condition, verified
 	return &event.Conflict{Kind: c.Kind, Stream: c.Stream, Expected: c.Version, Actual: version}, nil
 }
 
-// Precheck evaluates the query conditions of an append as of the last applied entry, so that Apply needs to check only
-// later events. It returns the position up to which no query matches, or a rejection. A rejection is valid only as of
+// Precheck evaluates the queries and bases of an append as of the last applied entry, so that Apply needs to check only
+// later events. It returns the position up to which they hold, or a rejection. A rejection is valid only as of
 // that entry, because a later entry may delete the conflicting event, so the caller must confirm that the machine is up
 // to date before returning it to the client. A retried append is left to Apply, because it must not conflict with its
 // own events.
@@ -80,8 +88,10 @@ func (m *Machine) Precheck(ctx context.Context, a *event.Append) (verifiedTo uin
 	if len(a.Events) == 1 && isCatalog(a.Events[0].Stream) {
 		return 0, nil, projection.CheckEvent(&a.Events[0])
 	}
-	hasQuery := slices.ContainsFunc(a.Conditions, func(c event.Condition) bool { return c.Kind == event.NoMatch })
-	if !hasQuery && !compensates(a) {
+	costly := slices.ContainsFunc(a.Conditions, func(c event.Condition) bool {
+		return c.HasQuery() || c.Kind == event.UnchangedSince && m.published.get().rewrites().anyAfter(c.After)
+	})
+	if !costly && !compensates(a) {
 		return 0, nil, nil
 	}
 	v := m.View(0)
@@ -102,12 +112,14 @@ func (m *Machine) Precheck(ctx context.Context, a *event.Append) (verifiedTo uin
 		}
 		return context.Cause(ctx)
 	})
-	types := m.Catalog().Types()
 	for i := range a.Conditions {
-		if a.Conditions[i].Kind != event.NoMatch {
-			continue
+		var c *event.Conflict
+		switch on := &a.Conditions[i]; on.Kind {
+		case event.NoMatch:
+			c, err = violation(v.index, v.catalog.Types(), on, 0)
+		case event.UnchangedSince:
+			c, err = v.rewrites().violation(v.index, on, 0)
 		}
-		c, err := violation(v.index, types, &a.Conditions[i], 0)
 		if errors.Is(err, errConditions) {
 			return 0, &event.Outcome{Code: event.Refused, Reason: fmt.Sprintf("condition %d: %v", i, err)}, nil
 		}
@@ -120,6 +132,24 @@ func (m *Machine) Precheck(ctx context.Context, a *event.Append) (verifiedTo uin
 		}
 	}
 	return v.Position(), nil, nil
+}
+
+// unsupported rejects conditions that some nodes may be unable to decode at a cluster version.
+func unsupported(conditions []event.Condition, version uint32) *event.Outcome {
+	for i := range conditions {
+		what, needs := "", uint32(0)
+		switch c := &conditions[i]; {
+		case c.Kind == event.UnchangedSince:
+			what, needs = "with a basis", event.ClusterVersionBasis
+		case c.Query.NamesStreams():
+			what, needs = "whose query names streams or a category", event.ClusterVersionNamedStreams
+		}
+		if version < needs {
+			return &event.Outcome{Code: event.Refused, Reason: fmt.Sprintf("conditions %s need cluster version %d, and this cluster has version %d. "+
+				"The version rises an hour after all nodes were upgraded, or at once with 'cairn cluster upgrade'", what, needs, version)}
+		}
+	}
+	return nil
 }
 
 var errConditions = errors.New("too many events would have to be checked: set \"after\" to a later position, or use a rarer tag")

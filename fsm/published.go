@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"sync"
+	"sync/atomic"
 
 	"cairn/fsm/access"
 	"cairn/fsm/group"
@@ -14,6 +15,7 @@ import (
 // published is the copy of the machine's state that goroutines other than Apply may read.
 type published struct {
 	watches watches
+	hiding  atomic.Uint64 // position of the last event that hid payloads; set before they are hidden
 
 	mu     sync.Mutex // guards all below
 	now    progress

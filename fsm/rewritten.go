@@ -8,7 +8,8 @@ import (
 )
 
 // Erasures, schemas and deletions change how earlier events are read. This file reports such changes to the node's
-// stream cache, and to clients that cache what they have read.
+// stream cache, and to clients that cannot use a basis (basis.go): those of release 0.6, and all before
+// event.ClusterVersionBasis.
 
 // rewriting lists the system streams that record those changes.
 var rewriting = [...]string{event.StreamErasures, event.StreamTypes, event.StreamDeletions}
@@ -75,7 +76,7 @@ func (v *View) Rewritten(stream string) (uint64, error) {
 
 // RewrittenIf is like Rewritten for a caller that knows whether the stream has deleted events. It does not read the index.
 func (v *View) RewrittenIf(stream string, truncated bool) uint64 {
-	everywhere := max(v.Erasures.Newest(), v.schemas)
+	everywhere := max(v.Erasures.Newest(), v.catalog.Changed())
 	if truncated {
 		return max(everywhere, v.Deletions.NewestOf(stream))
 	}

@@ -56,9 +56,8 @@ func (v *View) checkCompensates(a *event.Append) (*event.Outcome, error) {
 // such as the append's key.
 func (m *Machine) Check(a *event.Append) (*event.Outcome, error) {
 	catalog, version := m.Catalog(), m.ClusterVersion()
-	if version < event.ClusterVersionNamedStreams && slices.ContainsFunc(a.Conditions, func(c event.Condition) bool { return c.Query.NamesStreams() }) {
-		return &event.Outcome{Code: event.Refused, Reason: fmt.Sprintf("conditions whose query names streams or a category need cluster version %d, and this cluster has version %d. "+
-			"The version rises an hour after all nodes were upgraded, or at once with 'cairn cluster upgrade'", event.ClusterVersionNamedStreams, version)}, nil
+	if refusal := unsupported(a.Conditions, version); refusal != nil {
+		return refusal, nil
 	}
 	for _, i := range a.Unnamed { // clear the schema versions that an earlier Check selected
 		a.Events[i].Schema = 0

@@ -16,17 +16,25 @@ func (w *Encoder) conditions(all []event.Condition) {
 }
 
 func (w *Encoder) condition(c *event.Condition) {
-	if c.Kind == event.NoMatch {
+	if c.HasQuery() {
 		w.Raw(`{"query":`)
 		w.Query(c.Query)
+	} else {
+		w.Raw(`{"stream":`)
+		w.text(c.Stream)
+	}
+	switch c.Kind {
+	case event.NoMatch:
 		w.Raw(`,"after":`)
 		w.numberIn(c.After, c.Log)
-		w.Raw("}")
-		return
-	}
-	w.Raw(`{"stream":`)
-	w.text(c.Stream)
-	switch c.Kind {
+	case event.UnchangedSince:
+		if !c.HasQuery() && !c.Query.IsZero() { // the node rejects this, instead of the query being ignored
+			w.Raw(`,"query":`)
+			w.Query(c.Query)
+		}
+		w.Member("projection", c.Projection)
+		w.Raw(`,"basis":`)
+		w.numberIn(c.After, c.Log)
 	case event.StreamAtVersion:
 		w.Raw(`,"version":`)
 		w.numberIn(c.Version, c.Log)
@@ -51,11 +59,12 @@ func (w *Encoder) numberIn(n uint64, log string) {
 	w.text(strconv.FormatUint(n, 10) + "@" + log)
 }
 
-// decodeCondition decodes an append condition: an expected version, an existence check or a query.
+// decodeCondition decodes an append condition: an expected version, an existence check, a query or a basis.
 func decodeCondition(raw []byte) (event.Condition, error) {
 	var c event.Condition
 	var exists bool
-	var has struct{ stream, version, exists, query, after bool }
+	type members struct{ stream, version, exists, query, after, basis, projection bool }
+	var has members
 	err := event.DecodeObject(raw, func(name string, d *event.Decoder) (err error) {
 		switch name {
 		case "stream":
@@ -74,24 +83,35 @@ func decodeCondition(raw []byte) (event.Condition, error) {
 		case "after":
 			has.after = true
 			return d.Place(&c.After, &c.Log)
+		case "basis":
+			has.basis = true
+			return d.Place(&c.After, &c.Log)
+		case "projection":
+			has.projection = true
+			return d.Text(&c.Projection)
 		}
 		return event.ErrUnknownMember
 	})
 	if err != nil {
 		return c, err
 	}
-	switch {
-	case has.stream && has.version && !has.exists && !has.query && !has.after:
+	switch has {
+	case members{stream: true, version: true}:
 		c.Kind = event.StreamAtVersion
-	case has.stream && has.exists && !has.version && !has.query && !has.after:
+	case members{stream: true, exists: true}:
 		c.Kind = event.StreamMissing
 		if exists {
 			c.Kind = event.StreamExists
 		}
-	case has.query && !has.stream && !has.version && !has.exists:
+	case members{query: true}, members{query: true, after: true}:
 		c.Kind = event.NoMatch
+	case members{query: true, basis: true}, members{stream: true, basis: true}, members{stream: true, projection: true, basis: true}:
+		c.Kind = event.UnchangedSince
+		if has.stream && c.Stream == "" { // the condition would apply to all events
+			return c, &event.InvalidError{Field: "stream", Reason: "must not be empty"}
+		}
 	default:
-		return c, &event.InvalidError{Field: "body", Reason: "must be stream and version, or stream and exists, or query and after"}
+		return c, &event.InvalidError{Field: "body", Reason: "must be stream and version, or stream and exists, or query and after, or basis with either stream or query"}
 	}
 	return c, nil
 }

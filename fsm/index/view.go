@@ -117,6 +117,12 @@ func (v *View) Head(stream string) (Head, error) {
 	return v.headOf(stream, h)
 }
 
+// HeadAt is like Head, as of a position that may precede the view's.
+func (v *View) HeadAt(stream string, position uint64) (Head, error) {
+	earlier := View{index: v.index, at: min(position, v.at), committed: v.committed, frozen: v.frozen, active: v.active, err: v.err}
+	return earlier.Head(stream)
+}
+
 // Version returns the version of a stream, 0 if it has no event.
 func (v *View) Version(stream string) (uint64, error) {
 	h, err := v.Head(stream)

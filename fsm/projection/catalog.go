@@ -31,7 +31,7 @@ type Catalog struct {
 	schemas     int                  // number of schemas of all types
 	newest      *schema.Registration // the schema just registered, if the last event was a registration
 	neededUntil uint64               // position of the last event that retired a generation built from since-erased payloads
-	changed     uint64               // position of the last event that activated a schema
+	changed     *activation          // the last schema activation, or nil
 	deleted     *positions.Set       // events of deleted streams
 }
 
@@ -39,6 +39,7 @@ type Catalog struct {
 type named struct {
 	live, next *Generation
 	erased     uint64 // position of the latest erasure that may affect the projection's rows
+	redefined  uint64 // position at which the live rules took effect
 }
 
 // newest returns the generation that was defined last, or nil.
@@ -100,7 +101,7 @@ func (c *Catalog) With(e *event.Event) (*Catalog, error) {
 	}
 	if next.types != c.types {
 		changed := *next
-		changed.changed = e.Position
+		changed.changed = c.activated(next, e.Position)
 		next = &changed
 	}
 	return next, nil
@@ -295,6 +296,7 @@ func (c *Catalog) outdated(g *Generation) bool {
 func (c *Catalog) with(name string, n named) *Catalog {
 	if n != (named{}) {
 		n.erased = max(n.erased, c.names[name].erased)
+		n.redefined = c.names[name].redefinedWith(n.live)
 	}
 	next := &Catalog{names: maps.Clone(c.names), types: c.types, coming: c.coming, pending: c.pending, schemas: c.schemas, neededUntil: c.neededUntil, changed: c.changed, deleted: c.deleted}
 	if next.names[name] = n; n == (named{}) {

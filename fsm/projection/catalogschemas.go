@@ -19,10 +19,6 @@ type Pending struct {
 	ID     uint64 // position of the event that registered the schema
 }
 
-// Changed returns the position of the last event that activated a schema. A query evaluated before it may have matched
-// different events, because a schema can rename an event type.
-func (c *Catalog) Changed() uint64 { return c.changed }
-
 func (c *Catalog) register(body *event.SchemaRegistered, position uint64) (*Catalog, error) {
 	if err := checkEngine(body.Engine); err != nil {
 		return nil, fmt.Errorf("schema %d of type %s: %w", body.Number, body.Type, err)

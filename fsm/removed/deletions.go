@@ -3,6 +3,7 @@ package removed
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"cairn/event"
 	"cairn/internal/positions"
@@ -27,6 +28,7 @@ type Deletions struct {
 	newest      uint64         // position of the latest deletion event
 	names       *namesSeen     // streams with deleted events; shared with earlier values, so only Apply may use it
 	latest      *latestByName  // newest deletion by stream; shared with earlier and later values
+	recent      recentDeletions
 }
 
 // Deleted reports whether the event at a position is deleted.
@@ -94,7 +96,7 @@ func (s *Deletions) EndsStream(position uint64) bool { return s != nil && s.stre
 type Deletion struct {
 	position     uint64
 	streams      []event.DeletedStream
-	events, ends []uint64 // the deleted events, and the last ones of fully deleted streams
+	events, ends []uint64 // the deleted events in ascending order, and the last ones of fully deleted streams
 }
 
 // DecodeDeletion decodes and validates a deletion event.
@@ -114,6 +116,7 @@ func DecodeDeletion(e *event.Event) (*Deletion, error) {
 			d.ends = append(d.ends, all[len(all)-1])
 		}
 	}
+	slices.Sort(d.events)
 	return d, nil
 }
 
@@ -138,6 +141,7 @@ func (s *Deletions) WithDecoded(d *Deletion) *Deletions {
 	}
 	next.events, next.streamEnds = next.events.With(d.events), next.streamEnds.With(d.ends)
 	next.deletions, next.newest = next.deletions.With([]uint64{d.position}), d.position
+	next.recent = next.recent.with(d)
 	return &next
 }
 

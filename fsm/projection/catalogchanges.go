@@ -1,0 +1,75 @@
+package projection
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+)
+
+// This file records when the catalog changed how existing events and rows are read.
+
+// activation is an entry in the immutable list of schema activations, newest first.
+type activation struct {
+	position uint64
+	typ      string
+	older    *activation
+}
+
+// activated returns the list of activations after the event at position has changed the active schemas from those of c
+// to those of next.
+func (c *Catalog) activated(next *Catalog, position uint64) *activation {
+	if c.pending != nil { // no other schema is accepted while one is pending
+		return &activation{position, c.pending.Type, c.changed}
+	}
+	return &activation{position, next.newest.Type, c.changed}
+}
+
+// Changed returns the position of the last event that activated a schema. A query evaluated before it may have matched
+// different events, because a schema can rename an event type.
+func (c *Catalog) Changed() uint64 {
+	if c.changed == nil {
+		return 0
+	}
+	return c.changed.position
+}
+
+// TypesChangedAfter returns the stored event types that may be read differently because of a schema that was activated
+// after position. It includes all names of a renamed type.
+func (c *Catalog) TypesChangedAfter(position uint64) []string {
+	if c.Changed() <= position {
+		return nil
+	}
+	changed := map[string]bool{}
+	for a := c.changed; a != nil && a.position > position; a = a.older {
+		changed[c.types.Current(a.typ)] = true
+	}
+	for _, typ := range c.types.Types() {
+		if changed[c.types.Current(typ)] {
+			changed[typ] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(changed))
+}
+
+// RedefinedAfter reports whether a projection has no live generation, or got its current rules after position. A rebuild
+// for an erasure or a schema does not count, because it changes only the rows of the affected events.
+func (c *Catalog) RedefinedAfter(name string, position uint64) bool {
+	n := c.names[name]
+	return n.live == nil || n.redefined > position
+}
+
+// redefinedWith returns the value of n.redefined once live, which may be nil, has replaced n.live.
+func (n named) redefinedWith(live *Generation) uint64 {
+	if live == nil || sameRules(n.live, live) {
+		return n.redefined
+	}
+	return live.Live
+}
+
+// sameRules reports whether two generations compute the same rows from the same events. a may be nil.
+func sameRules(a, b *Generation) bool {
+	if a == nil || a == b {
+		return a == b
+	}
+	return a.Engine == b.Engine && a.Unseen.Len() == b.Unseen.Len() && bytes.Equal(a.Definition().Canonical(), b.Definition().Canonical())
+}

@@ -1,0 +1,62 @@
+package removed
+
+// recentDeletions records which events the latest deletions deleted. It is immutable. When the current list is full, it
+// replaces the previous one, so memory is bounded and all nodes forget the same deletions at the same position.
+type recentDeletions struct {
+	current, previous *recentDeletion // newest first
+	size              int             // of current, in events
+	forgotten         uint64          // position of the newest deletion that is in neither list
+}
+
+type recentDeletion struct {
+	position uint64
+	events   []uint64 // ascending
+	older    *recentDeletion
+}
+
+// These constants affect which appends are accepted, so changing them requires a new cluster version.
+const (
+	recentEvents     = 1 << 17 // size at which a list is full
+	deletionOverhead = 16      // size of a deletion in addition to its events
+)
+
+func (r recentDeletions) with(d *Deletion) recentDeletions {
+	if r.size >= recentEvents {
+		if r.previous != nil {
+			r.forgotten = r.previous.position
+		}
+		r.current, r.previous, r.size = nil, r.current, 0
+	}
+	r.current = &recentDeletion{d.position, d.events, r.current}
+	r.size += len(d.events) + deletionOverhead
+	return r
+}
+
+// Remembers reports whether After is complete for a position. Once it is false, it is false for all later values of s.
+func (s *Deletions) Remembers(position uint64) bool {
+	return s == nil || position >= s.recent.forgotten
+}
+
+// After returns the events that were deleted after a position, as one ascending list per deletion.
+func (s *Deletions) After(position uint64) (lists [][]uint64) {
+	if s == nil {
+		return nil
+	}
+	for _, d := range [...]*recentDeletion{s.recent.current, s.recent.previous} {
+		for ; d != nil && d.position > position; d = d.older {
+			lists = append(lists, d.events)
+		}
+	}
+	return lists
+}
+
+// After returns the events that were first erased after a position, as one ascending list per erasure event.
+func (s *Erasures) After(position uint64) (lists [][]uint64) {
+	if s.Newest() <= position {
+		return nil
+	}
+	for part := range s.Parts(position) {
+		lists = append(lists, part.erased)
+	}
+	return lists
+}
