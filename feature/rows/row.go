@@ -17,6 +17,7 @@ type State struct {
 	Final      bool   // later events can't change the result
 	AsOf       uint64 // the result includes the events up to this position
 	Generation uint64 // projection generation that served the read
+	ByStream   bool   // that generation is keyed by stream
 }
 
 // Row returns a row of a projection as of a Moment. It waits until events up to position least are
@@ -34,7 +35,7 @@ func (r *generationReader) row(ctx context.Context, key string) (State, error) {
 		return State{}, err
 	}
 	if !fold.Exists(&s.Row) {
-		return State{AsOf: r.moment.position, Generation: r.gen.ID}, ErrNoRow
+		return State{AsOf: r.moment.position, Generation: r.gen.ID, ByStream: r.gen.ByStream()}, ErrNoRow
 	}
 	return s, nil
 }
@@ -76,7 +77,7 @@ func (r *generationReader) findAll(keys []string) ([]State, error) {
 	endRead(folded)
 	rows := make([]State, len(keys))
 	for i := 0; i < len(keys) && err == nil; i++ {
-		rows[i] = State{Key: keys[i], Row: stored[i].Row, Init: r.gen.Definition().Init, Generation: r.gen.ID}
+		rows[i] = State{Key: keys[i], Row: stored[i].Row, Init: r.gen.Definition().Init, Generation: r.gen.ID, ByStream: r.gen.ByStream()}
 		if !stored[i].Found && r.rowsMayEnd() {
 			rows[i].Row, _, err = r.nearest(keys[i], math.MaxUint64)
 		}

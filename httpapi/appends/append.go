@@ -295,11 +295,14 @@ func (s *Service) recordOutcome(ctx context.Context, x *request.Exchange, a *eve
 		p = cmp.Or(request.CallerChanged(access.Of(ctx)), request.OutcomeProblem(o, len(a.Events), conflictStatus))
 	case !o.OK():
 		mayRead := o.Conflict != nil && access.Of(ctx).MissingQuery(&a.Conditions[o.Conflict.Condition].Query) == ""
-		if c := o.Conflict; c != nil && c.Kind == event.NoMatch && !mayRead {
+		if c := o.Conflict; c != nil && c.IsMatch() && !mayRead {
 			c.Position = 0 // the caller may not read the conflicting event, so hide its position
 		}
+		if c := o.Conflict; c != nil && c.Kind == event.UnchangedSince && !mayKnowVersion(x.Caller, c.Stream) {
+			c.Expected, c.Actual = 0, 0
+		}
 		p = request.OutcomeProblem(o, len(a.Events), conflictStatus)
-		if c := o.Conflict; c != nil && c.Kind == event.NoMatch && mayRead {
+		if c := o.Conflict; c != nil && c.IsMatch() && mayRead {
 			if typ := s.typeAt(ctx, c.Position); typ != "" {
 				p.Text("conflicting_type", typ)
 				p.Detail += fmt.Sprintf(", of type %q", typ)

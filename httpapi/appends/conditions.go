@@ -17,7 +17,7 @@ func checkConditions(x *request.Exchange, ctx context.Context, conditions []even
 		switch c := &conditions[i]; c.Kind {
 		case event.StreamAtVersion:
 			err = x.Node.CheckPositions(ctx, request.Position{N: c.Version, Log: cmp.Or(c.Log, x.Log), Stream: c.Stream})
-		case event.NoMatch:
+		case event.NoMatch, event.UnchangedSince:
 			if err = x.Node.CheckPositions(ctx, request.Position{N: c.After, Log: cmp.Or(c.Log, x.Log)}); err == nil {
 				err = x.Node.CheckEndSoon(ctx, c.After)
 			}

@@ -41,6 +41,20 @@ type Condition struct {
 		Query form.Query `json:"query"`
 		After uint64     `json:"after,omitzero"` // Defaults to 0. Like `version`, it can specify the log that it was read from: `"123@<log id>"`.
 	}
+	// No event of the stream may have been appended, erased, deleted or upcast since the read that returned `basis`. Once
+	// this condition has failed, it never holds again.
+	Kind4 struct {
+		Stream form.StreamName `json:"stream"`
+		Basis  string          `json:"basis"`
+		// Set this if you have read the stream's row in a projection, which then must not have been redefined either.
+		Projection form.ProjectionName `json:"projection,omitzero"`
+	}
+	// No event that matches the query may have been appended, erased, deleted or upcast since the read that returned
+	// `basis`. Once this condition has failed, it never holds again.
+	Kind5 struct {
+		Query form.Query `json:"query"`
+		Basis string     `json:"basis"`
+	}
 }
 
 // An atomic append to one or more streams. The data, metadata and string fields of all events may total 2 MiB,

@@ -375,7 +375,7 @@ func (l *lineAppends) order(p *pending) {
 }
 
 func hasQuery(a *event.Append) bool {
-	return slices.ContainsFunc(a.Conditions, func(c event.Condition) bool { return c.Kind == event.NoMatch })
+	return slices.ContainsFunc(a.Conditions, func(c event.Condition) bool { return c.HasQuery() })
 }
 
 // forgetDone prunes finished lines from the dependency tracking. Lines that failed with a retryable error are replaced

@@ -11,9 +11,19 @@ func mayAppendHere(x *request.Exchange) error {
 }
 
 // rewritesEvents reports whether a system stream changes how earlier events are read. Any caller may make an append
-// conditional on the version of such a stream, which is how clients validate a local read.
+// conditional on the version of such a stream, which is how clients without a basis validate a read.
 func rewritesEvents(stream string) bool {
 	return stream == event.StreamErasures || stream == event.StreamTypes || stream == event.StreamDeletions
+}
+
+// mayKnowVersion reports whether a failed condition may reveal a stream's version to the caller.
+func mayKnowVersion(c *access.Caller, stream string) bool {
+	return c.MayAppend(stream) || c.MayRead(stream) || rewritesEvents(stream)
+}
+
+// mayDependOnRow reports whether on is the basis of a row, and the caller may use a query condition on the row's stream.
+func mayDependOnRow(c *access.Caller, on *event.Condition) bool {
+	return on.Projection != "" && c.Rights.Condition && !event.IsSystem(on.Stream)
 }
 
 // authorizeAppend checks the caller's permissions for a's events, conditions and acknowledgements, and records the
@@ -32,14 +42,14 @@ func authorizeAppend(x *request.Exchange, a *event.Append) error {
 	}
 	for i := range a.Conditions {
 		on := &a.Conditions[i]
-		if on.Kind == event.NoMatch {
-			if c.Rights.Condition {
-				continue
-			}
+		if c.Rights.Condition && on.HasQuery() {
+			continue
+		}
+		if on.HasQuery() {
 			if err := x.Access.MayQuery(&on.Query, "condition"); err != nil {
 				return err
 			}
-		} else if !c.MayAppend(on.Stream) && !c.MayRead(on.Stream) && !rewritesEvents(on.Stream) {
+		} else if !mayKnowVersion(c, on.Stream) && !mayDependOnRow(c, on) {
 			return x.Access.Missing("read " + on.Stream)
 		}
 	}

@@ -21,6 +21,9 @@ type Problem struct {
 	ConflictingPosition uint64 `json:"conflicting_position,omitzero"` // For a failed query condition: position of the first conflicting event.
 	// For a failed query condition: type of the conflicting event. Omitted if this node has not applied it yet.
 	ConflictingType string `json:"conflicting_type,omitzero"`
+	// For a failed condition with a basis: what has happened to its selection since the read.
+	Changed  string `json:"changed,omitzero" api:"enum=appended|erased|deleted|upcast|redefined|restored"`
+	Validity        // For `not-found`, if a stream or a row was read.
 	// For `id-reused`: the IDs that already exist. For `outcome-unknown`: the client-supplied IDs.
 	Ids []struct {
 		ID       string   `json:"id"`

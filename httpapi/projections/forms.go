@@ -90,11 +90,12 @@ type Row struct {
 
 type RowState struct {
 	Row
-	Replayed   uint64       `json:"replayed"` // Number of events replayed to compute this response.
-	Final      bool         `json:"final"`    // No future event can change the state at the requested point in time.
-	AsOf       AsOf         `json:"as_of"`
-	Generation Generation   `json:"generation"`
-	Origins    ValueOrigins `json:"origins,omitzero"`
+	Replayed      uint64       `json:"replayed"` // Number of events replayed to compute this response.
+	Final         bool         `json:"final"`    // No future event can change the state at the requested point in time.
+	AsOf          AsOf         `json:"as_of"`
+	Generation    Generation   `json:"generation"`
+	Origins       ValueOrigins `json:"origins,omitzero"`
+	form.Validity              // Only for the current row of a projection that is keyed by stream.
 }
 
 type RowPage struct {

@@ -50,13 +50,23 @@ func (s *Service) readRow(x *request.Exchange, name string) error {
 			err = fmt.Errorf("%w; stream %q is at version %d", err, key, version)
 		}
 	}
-	if err != nil {
+	hasBasis := row.ByStream && a.moment == rows.Moment{}
+	read := event.Condition{Kind: event.UnchangedSince, Projection: name, Stream: key, After: row.AsOf}
+	if err != nil && !hasBasis {
 		return s.RowError(err, name, key)
 	}
 	x.SetPosition(row.AsOf)
+	if err != nil {
+		return x.WithValidity(s.RowError(err, name, key), &read, row.AsOf)
+	}
 	answer := RowState{Row: rowOf(row), Replayed: row.Replayed, Final: row.Final, AsOf: AsOf(row.AsOf), Generation: Generation(row.Generation)}
 	if origins {
 		answer.Origins = originsOf(&set)
+	}
+	if hasBasis {
+		if answer.Validity, err = x.Validity(&read, row.AsOf); err != nil {
+			return err
+		}
 	}
 	return x.AnswerJSON(http.StatusOK, &answer)
 }

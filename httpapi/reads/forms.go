@@ -39,6 +39,7 @@ type QueryEventStream string
 type EventPage struct {
 	Events []form.Event `json:"events"`
 	Head   uint64       `json:"head,omitzero"` // The log position that the read reflects.
+	form.Validity
 	// URL of the next page, which reflects the same log position. For `POST /v1/query`, post the same body to it.
 	Next string `json:"next,omitzero"`
 }
@@ -47,7 +48,8 @@ type EventPage struct {
 type StreamEventPage struct {
 	Events  []form.Event `json:"events"`
 	Version form.Version `json:"version"`
-	Next    string       `json:"next,omitzero"` // URL of the next page, which reflects the same log position.
+	form.Validity
+	Next string `json:"next,omitzero"` // URL of the next page, which reflects the same log position.
 }
 
 // ReadLine is one line of `POST /v1/reads`, which requests a page of a stream.

@@ -190,7 +190,7 @@ func TestLoad_EvictsOnlyAffectedStreams(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(60))
 	ts.Registers(t, "T0", `{"schema":{},"upcast":"{'n': 1}","examples":[{"old":1,"new":{"n":1}}]}`)
 	cache := ts.Store.Machine.StreamCache()
-	want := ts.Get("/v1/streams/b/events").Body
+	want, _, _ := strings.Cut(ts.Get("/v1/streams/b/events").Body, `,"basis":`)
 	size := cache.Stats().Bytes
 	ts.Get("/v1/streams/a-0/events")
 	ts.Get("/v1/streams/a-1/events")

@@ -17,6 +17,23 @@ import (
 	"cairn/httpapi/request"
 )
 
+// A read returns the events of a range as of one log position, which is fixed after the read barrier and carried to
+// later pages in the "next" URL. A listing produces one response of such a read, and maintains these invariants:
+//
+//   - No view of the log is open while bytes are sent, so a slow client cannot pin files. The listing alternates between
+//     steps, which fill a buffer from a new view (span.go), and sends, which overlap the next step (pump.go).
+//   - The span advances only past events that are in the buffer. The "next" URL is therefore derived from the span alone,
+//     whichever limit ended the page.
+//   - Removed data is never served, not even at an earlier position. Two steps or pages can thus lie on different sides
+//     of an erasure or deletion. A snapshot would prevent that only by serving erased data, so a page instead checks its
+//     selection after the last step, and reports either a basis or that it is stale (fsm/basis.go).
+//   - An error sets the status until the first chunk is sent, and aborts the connection afterwards. A partial response
+//     never looks complete.
+//
+// Four variants change only the first step or the destination of the chunks. A load takes its first events from the
+// stream cache (load.go). A multiplexed read is redirected instead of sending a chunk (line.go). A text search ends its
+// page after a time limit (textsearch.go). NDJSON for a client that needs a Content-Length is measured in a first pass.
+
 const (
 	pageReads  = 128 << 20 // a page also ends after this many payload bytes were read, even if previews send far fewer
 	chunkBytes = 64 << 10  // a larger response is streamed in chunks, the first of which has this size
@@ -28,9 +45,10 @@ type listing struct {
 	span    span
 	params  *request.Params
 	form    request.Converter
-	search  *textSearch // optional full-text filter
-	limit   int         // maximum number of events; 0 means unlimited
-	maxSize int         // approximate page size limit in bytes, which the first event may exceed; 0 means unlimited
+	search  *textSearch      // optional full-text filter
+	basis   *event.Condition // the selection whose validity the page reports; nil if it reports none
+	limit   int              // maximum number of events; 0 means unlimited
+	maxSize int              // approximate page size limit in bytes, which the first event may exceed; 0 means unlimited
 
 	version uint64 // version of the stream, if one is read; known after the first step at the latest
 	// first replaces the first step of span in a read that uses the stream cache.
@@ -111,12 +129,19 @@ func (s *Service) events(x *request.Exchange, p *request.Params, from selection)
 		return s.follow(x, q, from, as)
 	}
 	q.After = from.after
-	l := &listing{x: x, params: p, search: from.search}
+	l := &listing{x: x, params: p, search: from.search, basis: basisOf(p, &from, as)}
 	l.span = span{stream: from.stream, version: from.from, filter: from.filter, after: from.after.N, window: defaultWindow}
 	l.bounds(p, as, from.limit)
+	if l.basis != nil {
+		q.Min.N = max(q.Min.N, l.basis.After)
+	}
 	at, err := x.AwaitOptions(p, q)
 	if err != nil {
 		return err
+	}
+	if l.basis != nil {
+		l.basis.After = min(cmp.Or(l.basis.After, at), at)
+		return x.WithValidity(s.list(l, q, at, as), l.basis, at)
 	}
 	if p.Has("row") {
 		name, key := p.Text("projection"), p.Text("row")
@@ -139,7 +164,7 @@ func follows(p *request.Params, as request.Format) bool {
 	if as == request.AsBatch {
 		p.Fault("follow", "has no meaning for a batch of CloudEvents")
 	}
-	for _, name := range [...]string{"limit", "order", "at_position", "before", "text", "row"} {
+	for _, name := range [...]string{"limit", "order", "at_position", "before", "text", "row", "basis"} {
 		if p.Has(name) {
 			p.Fault(name, "has no meaning for a subscription")
 		}
@@ -220,7 +245,7 @@ func (l *listing) page() error {
 	if !done {
 		next = l.next()
 	}
-	if err := l.out.Grow(len(next) + 128); err != nil {
+	if err := l.out.Grow(len(next) + 256); err != nil {
 		return err
 	}
 	l.out.B = append(l.out.B, ']')
@@ -230,7 +255,14 @@ func (l *listing) page() error {
 	case done && !l.skipped():
 		l.out.B = strconv.AppendUint(append(l.out.B, `,"head":`...), l.span.at, 10)
 	}
-	if next != "" {
+	if l.basis != nil {
+		validity, err := l.x.Validity(l.basis, l.span.at)
+		if err != nil {
+			return err
+		}
+		l.out.B = request.AppendValidity(l.out.B, validity)
+	}
+	if next != "" { // clients find this field without parsing the page, so it must be the last
 		l.out.B = request.AppendText(append(l.out.B, `,"next":`...), next)
 	}
 	l.out.B = append(l.out.B, '}')

@@ -26,6 +26,7 @@ func (s *Service) Routes() []request.Route {
 				request.ParamPreview,
 				{Name: "type", Form: "[]string", Text: "Match events of this type. If repeated, any of the types matches."},
 				{Name: "tag", Form: "[]string", Text: "Match events with this tag. If repeated, all tags are required."},
+				request.ParamBasis,
 			},
 			Answers: []request.Given{{Status: 200, Form: "StreamEventPage application/x-ndjson=FollowLine application/cloudevents-batch+json=CloudEvents " +
 				"text/event-stream=ReadStreamEventStream", Text: "The events. If the stream does not exist, a subscription waits for its first event and a plain read returns 404.", Headers: "Cairn-Rewritten Cairn-System-Versions Link ETag"}},
@@ -64,6 +65,7 @@ func (s *Service) Routes() []request.Route {
 				{Name: "projection", Form: "string", Text: "With `row`, match the events of one row of this projection, which must not be keyed by stream. This uses the projection as " +
 					"an index on event data. It also requires permission to read the projection. Not supported for subscriptions."},
 				{Name: "row", Form: "string", Text: "Key of the row."},
+				request.ParamBasis,
 			},
 			Answers: []request.Given{{Status: 200, Form: "EventPage application/x-ndjson=FollowLine application/cloudevents-batch+json=CloudEvents " +
 				"text/event-stream=ReadEventsEventStream", Text: "Events.", Headers: "Cairn-Rewritten Cairn-System-Versions Link"}},
@@ -98,7 +100,7 @@ func (s *Service) Routes() []request.Route {
 		{
 			Method: "POST", Path: "/v1/query", Handle: s.query, May: mayQuerySomething, Traits: request.TakesParams,
 			ID: "query", Summary: "Query events by types and tags",
-			Params:   []request.Param{request.ParamAfter, request.ParamBefore, request.ParamLimit, request.ParamOrder, request.ParamAtPosition, request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamRaw, request.ParamSchemas, request.ParamAccept, request.ParamPreview, request.ParamFollow, request.ParamLastEventId},
+			Params:   []request.Param{request.ParamAfter, request.ParamBefore, request.ParamLimit, request.ParamOrder, request.ParamAtPosition, request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamRaw, request.ParamSchemas, request.ParamAccept, request.ParamPreview, request.ParamFollow, request.ParamLastEventId, request.ParamBasis},
 			Body:     "QueryJson",
 			BodyText: "The query. `after` and `limit` in the URL override those in the body.",
 			Answers:  []request.Given{{Status: 200, Form: "EventPage application/x-ndjson=FollowLine application/cloudevents-batch+json=CloudEvents text/event-stream=QueryEventStream", Text: "Events.", Headers: "Cairn-Rewritten Cairn-System-Versions Link"}},

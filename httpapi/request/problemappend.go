@@ -85,8 +85,11 @@ func OutcomeProblem(o *event.Outcome, events, refused int) *Problem {
 		c := o.Conflict
 		p := Problemf(api.CodeConditionFailed, "%s", c.String()).Number("condition", uint64(c.Condition))
 		p.Status = refused
-		if c.Kind == event.NoMatch {
-			if c.Position != 0 {
+		if c.Change != "" {
+			p.Text("changed", string(c.Change))
+		}
+		if c.Stream == "" {
+			if c.IsMatch() && c.Position != 0 {
 				p.Number("conflicting_position", c.Position)
 			}
 			return p

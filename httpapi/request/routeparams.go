@@ -39,6 +39,8 @@ var (
 	ParamTimeout    = Param{"timeout", "string example=500ms default=5s", "How long to wait before failing with 503 `timeout`. At most 60s."}
 	ParamAtPosition = Param{"at_position", "Place", "Read as of this position. Its log ID is the default for the other positions and versions in the request. A position beyond " +
 		"the end of the log returns 409 `beyond-end`; with `consistency=local` the read waits for it instead."}
+	ParamBasis = Param{"basis", "string", "The basis of an earlier read that this one continues. The page is `stale` if selected events were erased, deleted or upcast since then. " +
+		"The read waits until the node has reached the basis."}
 	ParamLimit  = Param{"limit", "uint min=1 max=10000 default=100", "Maximum number of events per page. A page also ends at about 4 MiB. For NDJSON there is no default limit and no maximum."}
 	ParamOrder  = Param{"order", "string enum=asc|desc default=asc", ""}
 	ParamAfter  = Param{"after", "Place", "Return only events after this position. A position beyond the end of the log returns 409 `beyond-end`, unless `consistency=local`."}
@@ -86,6 +88,7 @@ var SharedParams = map[Param]string{
 	ParamMinPosition:    "min_position",
 	ParamTimeout:        "timeout",
 	ParamAtPosition:     "at_position",
+	ParamBasis:          "basis",
 	ParamLimit:          "limit",
 	ParamOrder:          "order",
 	ParamAfter:          "after",

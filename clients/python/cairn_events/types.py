@@ -322,7 +322,14 @@ class ConditionQuery(_ConditionQuery, total=False):
     """Defaults to 0. Like `version`, it can specify the log that it was read from: `"123@<log id>"`."""
 
 
-Condition: TypeAlias = ConditionVersion | ConditionExists | ConditionQuery
+class ConditionBasis(TypedDict):
+    """No event that matches the query may have been appended, erased, deleted or upcast since the read that
+    returned `basis`. Once this condition has failed, it never holds again."""
+    query: Query
+    basis: str
+
+
+Condition: TypeAlias = ConditionVersion | ConditionExists | ConditionQuery | ConditionBasis | ConditionBasis
 
 
 class CountsParts(TypedDict):
@@ -1360,6 +1367,12 @@ class _RowState(TypedDict):
 class RowState(_RowState, total=False):
     failed: Failure
     origins: ValueOrigins
+    basis: str
+    """Identifies the state that was read. Pass it in an append condition, or as the `basis` parameter of a
+    read that continues from this state. Omitted with `stale`, and before cluster version 9."""
+    stale: bool
+    """Selected events were erased, deleted or upcast after the position of the read, or after its `basis`
+    parameter. Discard any state that you have derived from them, and read again from the start."""
 
 
 class SchemaTrialUnreadable(TypedDict):
