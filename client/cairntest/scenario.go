@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +16,7 @@ import (
 
 	"cairn/client"
 	"cairn/event"
+	"cairn/event/appendjson"
 )
 
 // Scenario is a given/when/then test of a decider.
@@ -25,7 +27,11 @@ type Scenario[S any] struct {
 }
 
 // Given starts a test of a decider. As in a cluster, the events get positions, versions and times, and Fold receives only
-// those that Streams or Query select, or all if neither is set. Each test runs twice to detect impure functions.
+// those that Streams or Query select, or all if neither is set. Each test runs twice to detect impure functions. With
+// an Aggregate, the second run copies the state as the cache does.
+//
+// The test fails if Fold returns an error, or if a node would reject a given or a new event. Only a node checks schemas
+// and guards.
 func Given[S any](t testing.TB, d client.Decider[S], history ...event.Event) Scenario[S] {
 	if d.Row != (client.RowKey{}) {
 		t.Fatal("only a node can compute a row: call the Decide function with a state, or use cairntest.Start")
@@ -49,14 +55,14 @@ func (s Scenario[S]) When(decide func(state *S) ([]event.Event, error)) Scenario
 }
 
 // runs has the prefix of a failure in the first and in the second run.
-var runs = [...]string{"", "a second run had a different result, so Begin, Fold or Decide is not deterministic: "}
+var runs = [...]string{"", "a second run had a different result, so Begin, Fold or Decide is not deterministic, or Clone is not a deep copy: "}
 
-// ThenEvents asserts the new events: their type and data, and their stream, ID and tags if the expected event sets them.
-// JSON data is compared regardless of white space and member order.
+// ThenEvents asserts the new events: their type and data, and every other field that the expected event sets.
+// JSON is compared regardless of white space and member order.
 func (s Scenario[S]) ThenEvents(want ...event.Event) {
 	s.t.Helper()
-	for _, prefix := range runs {
-		events, err := s.run()
+	for i, prefix := range runs {
+		events, err := s.run(i > 0)
 		if err != nil {
 			s.t.Errorf("%sunexpected error: %v", prefix, err)
 			return
@@ -68,12 +74,13 @@ func (s Scenario[S]) ThenEvents(want ...event.Event) {
 	}
 }
 
-// ThenError asserts an error that matches want according to [errors.Is]. Any *[client.ErasedError] matches any other.
+// ThenError asserts that the command is rejected with an error that matches want according to [errors.Is].
+// Any *[client.ErasedError] matches any other.
 func (s Scenario[S]) ThenError(want error) {
 	s.t.Helper()
 	isErased := func(err error) bool { return errors.As(err, new(*client.ErasedError)) }
-	for _, prefix := range runs {
-		events, err := s.run()
+	for i, prefix := range runs {
+		events, err := s.run(i > 0)
 		if matches := errors.Is(err, want) || isErased(err) && isErased(want); !matches {
 			s.t.Errorf("%sgot %d events and error %v, want error %v", prefix, len(events), err, want)
 			return
@@ -81,8 +88,9 @@ func (s Scenario[S]) ThenError(want error) {
 	}
 }
 
-// run folds the history into a new state, and decides.
-func (s Scenario[S]) run() ([]event.Event, error) {
+// run folds the history into a new state, and decides. It does not wrap errors of the test's setup, so that they never
+// satisfy ThenError.
+func (s Scenario[S]) run(cached bool) ([]event.Event, error) {
 	d := &s.decider
 	if err := d.Query.Check(); err != nil {
 		return nil, err
@@ -91,39 +99,89 @@ func (s Scenario[S]) run() ([]event.Event, error) {
 	if d.Begin != nil {
 		state = d.Begin()
 	}
-	versions := map[string]uint64{}
+	versions, ids := map[string]uint64{}, map[streamID]event.Event{}
 	for i, e := range s.history {
-		e.Stream, e.ID, e.Data = s.streamOf(&e), cmp.Or(e.ID, fmt.Sprint("event-", i+1)), storedData(&e)
+		e.Stream, e.Data = s.streamOf(&e), storedData(&e)
+		if err := validate([]event.Event{e}); err != nil && !event.IsSystem(e.Stream) {
+			return nil, fmt.Errorf("a node would reject given event %d: %v", i, err)
+		}
+		if _, used := ids[streamID{e.Stream, e.ID}]; used {
+			return nil, fmt.Errorf("a node would reject given event %d: its stream already has the id %q", i, e.ID)
+		}
+		e.ID = cmp.Or(e.ID, fmt.Sprint("event-", i+1))
 		versions[e.Stream]++
 		e.Position, e.Version = uint64(i+1), versions[e.Stream]
 		e.Time = cmp.Or(e.Time, time.Date(2030, 1, 1, 0, 0, i, 0, time.UTC).UnixNano())
+		ids[streamID{e.Stream, e.ID}] = e
 		if !s.selects(&e) {
 			continue
 		}
 		if d.FailOnErased && e.Erased {
 			return nil, &client.ErasedError{Stream: e.Stream, Version: e.Version, Position: e.Position}
 		}
-		if err := d.Fold(&state, &e); err != nil {
-			return nil, err
+		if err := s.fold(&state, e, cached); err != nil {
+			return nil, fmt.Errorf("fold given event %d: %v", i, err)
 		}
 	}
 	events, err := d.Decide(&state)
 	if err != nil || len(events) == 0 {
 		return nil, err
 	}
-	return events, s.check(events)
+	if err := s.check(events, ids); err != nil {
+		return nil, fmt.Errorf("a node would reject the new events: %v", err)
+	}
+	return events, nil
 }
 
-// check validates new events as a node does.
-func (s Scenario[S]) check(events []event.Event) error {
-	a := event.Append{Events: slices.Clone(events)}
+// fold applies an event. If cached is set, it does so as the second of two calls that start from the same cached state.
+func (s Scenario[S]) fold(state *S, e event.Event, cached bool) error {
+	d := &s.decider
+	if !cached || d.Aggregate == nil {
+		return d.Fold(state, &e)
+	}
+	clone := d.Aggregate.Config().Clone
+	err := cmp.Or(d.Fold(new(clone(*state)), new(e)), d.Fold(state, &e))
+	*state = clone(*state)
+	return err
+}
+
+type streamID struct{ stream, id string }
+
+// check validates new events as a node that has the given events does.
+func (s Scenario[S]) check(events []event.Event, given map[streamID]event.Event) error {
+	events = slices.Clone(events)
 	hasDefaultStream := len(s.decider.Streams) > 0 || s.decider.Query.IsZero()
-	for i := range a.Events {
-		e := &a.Events[i]
-		e.Data, e.IDChosen = storedData(e), e.ID != ""
-		if hasDefaultStream {
+	isRepeated, reused := true, ""
+	for i := range events {
+		e := &events[i]
+		if e.Data = storedData(e); hasDefaultStream {
 			e.Stream = s.streamOf(e)
 		}
+		if _, known := given[streamID{e.Stream, e.Compensates}]; e.Compensates != "" && !known {
+			return fmt.Errorf("event %d compensates %q, but stream %q has no event with that id", i, e.Compensates, e.Stream)
+		}
+		earlier, used := given[streamID{e.Stream, e.ID}]
+		if isRepeated = isRepeated && used && event.SameContent(&earlier, e); used {
+			reused = e.ID
+		} else if e.ID != "" {
+			given[streamID{e.Stream, e.ID}] = *e
+		}
+	}
+	if err := validate(events); err != nil || reused == "" || isRepeated {
+		return err
+	}
+	return fmt.Errorf("the id %q is already in use", reused)
+}
+
+// validate passes events through the client's encoder, and the node's decoder and checks.
+func validate(events []event.Event) error {
+	var w appendjson.Encoder
+	if w.Append(&event.Append{Events: events}); w.Err != nil {
+		return w.Err
+	}
+	a, err := appendjson.Decode(w.B, func(string, []byte) error { return event.ErrUnknownMember })
+	if err != nil {
+		return err
 	}
 	return a.Check()
 }
@@ -149,14 +207,18 @@ func (s Scenario[S]) describe(events, patterns []event.Event) string {
 			pattern = patterns[i]
 		}
 		fmt.Fprintf(&b, "\t%s %s", e.Type, normalizedData(&e))
-		if pattern.Stream != "" {
-			fmt.Fprintf(&b, " stream=%q", s.streamOf(&e))
-		}
-		if pattern.ID != "" {
-			fmt.Fprintf(&b, " id=%q", e.ID)
-		}
-		if pattern.Tags != nil {
-			fmt.Fprintf(&b, " tags=%q", e.Tags)
+		e.Stream, pattern.Type, pattern.Data, pattern.IDChosen = s.streamOf(&e), "", nil, false
+		for field, stated := range reflect.ValueOf(pattern).Fields() {
+			value := reflect.ValueOf(e).FieldByIndex(field.Index).Interface()
+			switch name := strings.ToLower(field.Name); {
+			case stated.IsZero():
+			case name == "meta":
+				fmt.Fprintf(&b, " meta=%s", normalizedData(&event.Event{Data: e.Meta}))
+			case name == "tags" || stated.Kind() == reflect.String:
+				fmt.Fprintf(&b, " %s=%q", name, value)
+			default:
+				fmt.Fprintf(&b, " %s=%v", name, value)
+			}
 		}
 		b.WriteByte('\n')
 	}
