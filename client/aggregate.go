@@ -27,8 +27,8 @@ type AggregateConfig[S any] struct {
 }
 
 // Aggregate is a fold with an in-memory cache of its results, so that [Decide] and [Load] read only new events. Every
-// call still reads from a node, and folds all events again after an erasure, a deletion, a schema change or a restore.
-// Nodes before release 0.6 do not report those, so the cache is bypassed with them.
+// call still reads from a node, and folds all events again if an erasure, a deletion, a schema change or a restore has
+// affected them. The cache is bypassed before cluster version 9.
 //
 // Create one Aggregate per fold and share it. It is safe for concurrent use if its functions are.
 type Aggregate[S any] struct {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
@@ -47,6 +48,14 @@ func ExpectVersion(n uint64) AppendOption {
 	return func(o *appendOptions) { o.require(atVersion("", n)) }
 }
 
+// atVersion returns the condition that a stream is at a version, where 0 means that it does not exist.
+func atVersion(stream string, version uint64) event.Condition {
+	if version == 0 {
+		return event.Condition{Kind: event.StreamMissing, Stream: stream}
+	}
+	return event.Condition{Kind: event.StreamAtVersion, Stream: stream, Version: version}
+}
+
 // ReadIn specifies the ID of the log in which the expected version was read; pass [Page].Log. After a restore or
 // recovery the cluster has a new log, in which the same version may refer to a different event. In that case Append
 // returns an error that satisfies [IsLogChanged].
@@ -70,7 +79,8 @@ func IdempotencyKey(key string) AppendOption {
 }
 
 // Append atomically appends events to one stream. It returns once they are committed, that is, synced to disk by a
-// quorum. Events without an ID are assigned one; the events slice is not modified.
+// quorum. Events without an ID are assigned one; the events slice is not modified. A new event must not name another
+// stream, but an event that was read from one can be copied.
 //
 // Errors:
 //   - [IsConflict]: the append condition failed, a guard rejected an event, or an event ID is already in use. Nothing
@@ -88,6 +98,12 @@ func (c *Client) Append(ctx context.Context, stream string, events []event.Event
 	}
 	if o.err != nil {
 		return Result{}, o.err
+	}
+	for i := range events {
+		if e := &events[i]; e.Stream != "" && e.Stream != stream && e.Position == 0 {
+			return Result{}, &Problem{Type: CodePrefix + CodeInvalidEvent, Code: CodeInvalidEvent, Status: http.StatusBadRequest, Event: i,
+				Detail: fmt.Sprintf("event %d names stream %q, but the append is to %q; use AppendMany for several streams", i, e.Stream, stream)}
+		}
 	}
 	if err := c.checkVersion(ctx, stream, &o); err != nil {
 		return Result{}, err
@@ -135,14 +151,9 @@ func (c *Client) AppendMany(ctx context.Context, a event.Append) (Result, error)
 	for i := range a.Conditions {
 		position = max(position, a.Conditions[i].After)
 	}
-	return c.appendMany(ctx, a, "", position)
-}
-
-// appendMany is AppendMany for conditions that are based on reading the given log up to position.
-func (c *Client) appendMany(ctx context.Context, a event.Append, log string, position uint64) (Result, error) {
 	var ids []string
 	a.Events, ids = withIDs(answering(c.underWay.answered(a.Settles), a.Events))
-	return c.append(ctx, &appendCall{Append: a, log: log, position: position, ids: ids})
+	return c.append(ctx, &appendCall{Append: a, position: position, ids: ids})
 }
 
 // withIDs assigns an ID to every event that lacks one, and returns the events and their IDs. It copies the slice before

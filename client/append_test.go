@@ -155,8 +155,8 @@ func TestAppend_SentAgainByTheTransport(t *testing.T) {
 	}
 }
 
-// After an attempt with an unknown outcome, a refusal is final only if the condition can't hold later,
-// when that attempt may still arrive.
+// After an attempt with an unknown outcome, a rejection is final only if no append or deletion can make the condition hold
+// again, because that attempt may still arrive.
 func TestAppend_ConflictAfterUnknown(t *testing.T) {
 	tests := []struct {
 		name    string
@@ -166,9 +166,10 @@ func TestAppend_ConflictAfterUnknown(t *testing.T) {
 		{"past the version", `,"expected":3,"actual":9`, false},
 		{"behind the version", `,"expected":9,"actual":3`, true},
 		{"does not exist yet", `,"expected":"exists","actual":0`, true},
-		{"exists already", `,"expected":0,"actual":4`, false},
-		{"query", `,"conflicting_position":8`, false},
-		{"query of events that the client may not read", ``, false},
+		{"exists already", `,"expected":0,"actual":4`, true},
+		{"query", `,"conflicting_position":8`, true},
+		{"query of events that the client may not read", ``, true},
+		{"basis", `,"changed":"deleted"`, false},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

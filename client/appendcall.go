@@ -25,19 +25,29 @@ type appendCall struct {
 	log      string         // ID of the log that the conditions refer to; see call.log
 	position uint64         // highest log position that the conditions refer to
 	ids      []string       // event IDs; nil if the server derives them from the idempotency key
+
+	final      func(*Problem) bool // see call.final
+	resolveFor time.Duration       // how long to repeat the append while its outcome is unknown
 }
 
 // append performs the append. If it acknowledges a delivery whose handler is still running, append retries until the
 // cluster accepts or rejects it or the handler must stop, because giving up would discard the handler's work.
 func (c *Client) append(ctx context.Context, a *appendCall) (Result, error) {
 	a.Events = c.cfg.Tracing.traced(ctx, c.underWay.tagged(&a.Append))
+	var unknown *UnknownError // set once an attempt may commit
+	begun := time.Now()
 	for pause := c.cfg.MinBackoff; ; pause = min(2*pause, c.cfg.MaxBackoff) {
 		r, err := c.appendOnce(ctx, a)
 		if err == nil {
 			c.underWay.noteSettled(a.Settles)
 			return r, nil
 		}
-		if !c.underWay.noteRefused(a.Settles, err) || sleep(ctx, pause+rand.N(pause+1)) != nil {
+		again := c.underWay.noteRefused(a.Settles, err)
+		if !errors.As(err, &unknown) && unknown != nil && !isFinal(err, a.final) {
+			err = &UnknownError{IDs: a.ids, Err: err}
+		}
+		resolves := IsUnknown(err) && !IsLogChanged(err) && time.Since(begun) < a.resolveFor
+		if !again && !resolves || sleep(ctx, pause+rand.N(pause+1)) != nil {
 			return r, err
 		}
 	}
@@ -72,7 +82,7 @@ func (c *Client) appendOnce(ctx context.Context, a *appendCall) (Result, error) 
 	if err != nil {
 		return Result{}, fmt.Errorf("encode append: %w", &encodingError{err})
 	}
-	r.log = log
+	r.log, r.final = log, a.final
 	response, err := c.try(ctx, r, first)
 	if err != nil {
 		if unknown, ok := errors.AsType[*unknownOutcomeError](err); ok {

@@ -51,6 +51,8 @@ type call struct {
 	limit  time.Duration // timeout per attempt; zero means Config.AttemptTimeout
 	buffer []byte        // optional buffer for the response body
 
+	final func(*Problem) bool // replaces Problem.isFinal if it is not nil
+
 	redirects bool // follow HTTP redirects
 	shares    bool // the request reads the first page of a stream, so it may use a shared connection
 	resumes   bool // the request continues an earlier read, so its page is probably small
@@ -157,9 +159,9 @@ func (c *Client) try(ctx context.Context, r *call, first *failedAttempt) (*respo
 		t.noteFailure(ctx, err, r.write)
 		var p *Problem
 		// Do not retry on a full disk, because only an operator can free space.
-		isFinal := errors.As(err, &p) && (!p.transient() || p.Code == CodeDiskFull)
-		if isFinal && !t.tryOtherLogs(err) && (t.over() || !t.tryNextToken(err)) {
-			return nil, t.refusal(err, p.mayHoldLater())
+		isRejected := errors.As(err, &p) && (!p.transient() || p.Code == CodeDiskFull)
+		if isRejected && !t.tryOtherLogs(err) && (t.over() || !t.tryNextToken(err)) {
+			return nil, t.refusal(err, !isFinal(p, r.final))
 		}
 		if ctx.Err() != nil || t.over() || (r.once && t.unknown) || t.pause(ctx, err) != nil {
 			return nil, t.giveUp(ctx, err)
@@ -241,7 +243,11 @@ func (c *Client) exchange(ctx context.Context, node string, r *call) (_ *respons
 		return nil, err
 	}
 	if resp.StatusCode >= 300 {
-		return nil, refusal(resp, node, a.body)
+		err := refusal(resp, node, a.body)
+		if refused, ok := errors.AsType[*refusedError](err); ok {
+			refused.replayed = w.replayed.Load() && r.header[headerIdempotencyKey] != ""
+		}
+		return nil, err
 	}
 	if isCut(resp, a.body) {
 		return nil, fmt.Errorf("read the response of %s: %w", node, io.ErrUnexpectedEOF)
@@ -290,6 +296,7 @@ func refusal(resp *http.Response, node string, content []byte) error {
 	if p.Log == "" {
 		p.Log = resp.Header.Get(headerLog)
 	}
+	p.fallback = fallbackHeadersOf(resp.Header)
 	return &refusedError{header: resp.Header, Problem: p}
 }
 
@@ -310,6 +317,9 @@ type refusedError struct {
 	*Problem
 	header   http.Header
 	otherLog bool // the node serves a different log than the client expects; another node may serve the right one
+	// replayed means that net/http has sent the request twice. After a connection breaks, it resends a request that has an
+	// idempotency key even if the first one may have arrived.
+	replayed bool
 }
 
 func (e *refusedError) Unwrap() error { return e.Problem }

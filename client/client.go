@@ -184,8 +184,8 @@ type Client struct {
 	open      context.Context // context of background probes; canceled by Close
 	close     context.CancelFunc
 
-	localAfter atomic.Int64 // decisions read linearizably until this time, in Unix nanoseconds
-	rowSources sync.Map     // *rowSource by projection name and log ID
+	hasBasis   atomic.Bool // the last read of a decision returned a basis, so the next one may be local
+	rowSources sync.Map    // *rowSource by projection name and log ID
 }
 
 // New returns a client for the cluster at cfg.Nodes, or an error if cfg is invalid. It does not connect; use

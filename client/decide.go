@@ -81,9 +81,9 @@ type Decision[S any] struct {
 }
 
 // Decide handles a command with optimistic concurrency control. It reads the events that d selects, folds them into a
-// state, calls d.Decide, and appends the returned events on the condition that no selected event has been appended
-// since the read. On a conflict it folds the new events and calls d.Decide again, so a committed decision is never
-// based on stale state.
+// state, calls d.Decide, and appends the returned events on the condition that no selected event has been appended,
+// erased, deleted or upcast since the read. On a conflict it updates the state and calls d.Decide again. A call commits
+// at most once, and only on the state that precedes its append in the log.
 //
 // Calls on the same client that contend for a stream or query are queued in arrival order. If one call holds up the
 // queue for longer than Config.MaxBackoff, the others proceed without it.
@@ -96,7 +96,7 @@ type Decision[S any] struct {
 //   - Errors from d.Fold and d.Decide are returned unchanged.
 //   - *[ErasedError]: see d.FailOnErased.
 //   - *[RowStoppedError]: d.Row is no longer updated.
-//   - [IsConflict]: all d.Tries attempts conflicted with concurrent appends, a guard rejected the events, or an event
+//   - [IsConflict]: all d.Tries attempts conflicted with concurrent changes, a guard rejected the events, or an event
 //     ID is already in use.
 //   - [IsUnknown]: ctx was done or Config.RetryFor elapsed before the outcome of an append was known.
 //   - [IsLeaseLost], [IsAlreadySettled]: d.Settles can no longer be acknowledged.
@@ -110,7 +110,7 @@ func Decide[S any](ctx context.Context, c *Client, d Decider[S]) (Decision[S], e
 	}
 	defer func() { c.turns.leave(r.places) }()
 	linearizable := d.Linearizable || d.Row != RowKey{} || d.Settles != nil || d.Tries == 1
-	r.model.local = !linearizable && r.model.mayReadLocally()
+	r.model.local = !linearizable && c.hasBasis.Load()
 	err = r.run(ctx)
 	return r.made, err
 }
@@ -124,7 +124,6 @@ type deciding[S any] struct {
 	model    model
 	key      stateKey // key in the cache of Aggregate
 	changed  bool     // the state has changed since the last call to Decider.Decide
-	restarts int      // number of restarts from the initial state, caused by stream deletions
 	places   places   // this call's entries in the client's contention queues; empty if it has never queued
 }
 
@@ -191,13 +190,7 @@ func (d *deciding[S]) run(ctx context.Context) error {
 		}
 		if d.model.local {
 			d.model.local = false
-			switch p, ok := errors.AsType[*Problem](err); {
-			case ok && (p.Code == CodeForbidden || slices.Contains(rewriting[:], p.Stream)):
-				// The conditions on system streams failed, as they often do while streams expire, or a node before
-				// release 0.6 does not permit them.
-				d.c.pauseLocalReads(time.Second)
-				continue
-			case !ok || p.Status != http.StatusConflict: // rejected before the conditions were evaluated
+			if p, ok := errors.AsType[*Problem](err); !ok || p.Status != http.StatusConflict { // the conditions were not evaluated
 				refusal = err
 				continue
 			}
@@ -206,7 +199,7 @@ func (d *deciding[S]) run(ctx context.Context) error {
 			return err
 		}
 		if !d.mayTryAgain() {
-			return fmt.Errorf("other events were added during each of %d tries: %w", d.made.Tries, err)
+			return fmt.Errorf("the selected events changed during each of %d tries: %w", d.made.Tries, err)
 		}
 		d.changed = true
 		conflicts++
@@ -220,19 +213,22 @@ func (d *deciding[S]) mayTryAgain() bool {
 	return d.made.Tries < d.Tries || time.Now().Before(d.patience)
 }
 
-// append appends the events of a decision, on the condition that no selected event has been appended since the last
-// read.
+// append appends the events of a decision, on the condition that the state has not changed since the last read.
 func (d *deciding[S]) append(ctx context.Context, events []event.Event) (err error) {
-	a := event.Append{Conditions: d.model.conditions()}
+	a := appendCall{Append: event.Append{Conditions: d.model.conditions()}, log: d.model.log, position: d.model.position, final: d.model.isFinal}
+	if a.resolveFor = d.c.cfg.RetryFor; a.resolveFor < 0 { // a negative RetryFor disables only the retries of each request
+		a.resolveFor = defaultRetryFor
+	}
 	if d.Settles != nil {
 		a.Settles = []event.Settlement{d.Settles.Settlement()}
 	}
 	if haveIDs(events) { // use a unique key, so that another client's identical append is not mistaken for a retry of this one
 		a.Key = event.NewID()
 	}
-	a.Events, _ = withIDs(answering(d.Settles, events))
-	if d.made.Result, err = d.c.appendKnown(ctx, a, d.model.log, d.model.position); err == nil {
-		d.made.Events = a.Events
+	events, a.ids = withIDs(answering(d.Settles, events))
+	a.Events = events
+	if d.made.Result, err = d.c.append(ctx, &a); err == nil {
+		d.made.Events = events
 	}
 	return err
 }
@@ -271,50 +267,4 @@ func withStream(events []event.Event, streams []string) []event.Event {
 		named[i] = e
 	}
 	return named
-}
-
-// appendKnown is like appendMany, but retries while the outcome is unknown, until ctx is done or Config.RetryFor has
-// elapsed.
-func (c *Client) appendKnown(ctx context.Context, a event.Append, log string, position uint64) (Result, error) {
-	patience := c.cfg.RetryFor
-	if patience < 0 { // a negative RetryFor disables retries within each append, but not this loop
-		patience = defaultRetryFor
-	}
-	begun, pause := time.Now(), c.cfg.MinBackoff
-	var unknown *UnknownError
-	for {
-		r, err := c.appendMany(ctx, a, log, position)
-		if err == nil {
-			return r, nil
-		}
-		var latest *UnknownError
-		switch {
-		case errors.As(err, &latest):
-			unknown = latest
-		case unknown == nil || refusedForGood(err):
-			return Result{}, err
-		default: // the outcome is still unknown, but the latest error is more informative
-			unknown = &UnknownError{IDs: unknown.IDs, Err: err}
-		}
-		// An earlier attempt may still commit. Only a response to a retry of the same append reveals the outcome.
-		if time.Since(begun) >= patience || sleep(ctx, pause+rand.N(pause+1)) != nil {
-			return Result{}, unknown
-		}
-		pause = min(2*pause, c.cfg.MaxBackoff)
-	}
-}
-
-// refusedForGood reports whether err, the rejection of a retried append, also applies to earlier attempts that may
-// still be in flight. It does if the condition can never be met again, another append has used the event ID, or the
-// delivery can no longer be acknowledged.
-func refusedForGood(err error) bool {
-	var p *Problem
-	if !errors.As(err, &p) {
-		return false
-	}
-	switch p.Code {
-	case CodeIDReused, CodeLeaseLost, CodeAlreadySettled:
-		return true
-	}
-	return p.Code == CodeConditionFailed && !p.mayHoldLater()
 }

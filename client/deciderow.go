@@ -73,11 +73,14 @@ func (d *deciding[S]) readRow(ctx context.Context) error {
 	var row rowForm
 	a, err := d.c.fetchInto(ctx, d.c.read(rowPath(name, key), &ReadOptions{}, nil), &row)
 	if p, ok := errors.AsType[*Problem](err); ok && p.Code == CodeNotFound && p.Position > 0 {
-		d.model.log, row.AsOf = p.Log, p.Position
+		d.model.log, row.AsOf, row.Basis, row.Stale = p.Log, p.Position, p.Basis, p.Stale
 	} else if err != nil {
 		return err
 	} else {
 		d.model.log = a.header.Get(headerLog)
+	}
+	if row.Stale {
+		return errStale
 	}
 	exists := row.Generation != 0
 	source, err := d.c.rowSource(ctx, name, d.model.log, row.Generation)
@@ -85,19 +88,16 @@ func (d *deciding[S]) readRow(ctx context.Context) error {
 	case err != nil:
 		return err
 	case exists && source.generation != row.Generation, !exists && (source.since == 0 || source.since > row.AsOf):
-		return d.readRow(ctx) // the projection was redefined between the two requests
+		return errStale // the projection was redefined between the two requests
 	case !source.covers(key):
 		return fmt.Errorf("decide: projection %q must be keyed by event.stream and match stream %q", name, key)
 	case row.Failed != nil:
 		return &RowStoppedError{d.Row, *row.Failed}
 	}
-	d.model.row = []event.Condition{{Kind: event.NoMatch, Query: event.Query{Streams: d.Streams}, After: row.AsOf}}
-	if exists { // a query condition does not detect the deletion of the stream
-		d.model.row = append(d.model.row, event.Condition{Kind: event.StreamExists, Stream: key})
-	} else {
+	if !exists {
 		row.State = []byte(source.Init)
 	}
-	d.model.position, d.made.Position = row.AsOf, row.AsOf
+	d.model.position, d.model.basis, d.model.fallback.rowExists = row.AsOf, row.Basis, exists
 	d.made.State, d.changed = *new(S), true
 	if err := json.Unmarshal(row.State, &d.made.State); err != nil {
 		return fmt.Errorf("decode row %q of projection %q: %w", key, name, err)

@@ -29,7 +29,8 @@ type (
 
 // DeleteOptions selects the part of a stream to delete. The zero value deletes the whole stream.
 type DeleteOptions struct {
-	// Before truncates the stream: only versions below Before are deleted. Zero deletes the whole stream.
+	// Before truncates the stream: only versions below Before are deleted. Zero deletes the whole stream, so prefer
+	// [Client.Truncate] for a computed version.
 	Before uint64
 	// Version is the expected stream version, for example from a [DeletionPlan]. If the stream is at another version,
 	// nothing is deleted and the error satisfies [IsConflict]. Zero accepts any version.
@@ -54,6 +55,15 @@ const removalLimit = 105 * time.Second
 func (c *Client) Delete(ctx context.Context, stream string, o DeleteOptions) (Deletion, error) {
 	d, err := fetch[Deletion](ctx, c, c.deletion(stream, &o, false))
 	return d, explainUnknown(err, "the stream was deleted; delete it again, unless it has been recreated since")
+}
+
+// Truncate permanently deletes the versions of a stream below before. Unlike [Client.Delete], it returns an error
+// if before is zero, so a missing version cannot delete the whole stream.
+func (c *Client) Truncate(ctx context.Context, stream string, before uint64) (Deletion, error) {
+	if before == 0 {
+		return Deletion{}, fmt.Errorf("truncate %s: before must be the first version to keep; use Delete to delete the whole stream", stream)
+	}
+	return c.Delete(ctx, stream, DeleteOptions{Before: before})
 }
 
 // PlanDeletion is a dry run of [Client.Delete]. It reports what would be deleted and how projections and consumer

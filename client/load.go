@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"cairn/event"
 )
@@ -35,7 +36,7 @@ func (d *deciding[S]) resume() {
 
 // begin resets the state, so that the next read starts from the first event.
 func (d *deciding[S]) begin() {
-	d.model = model{c: d.c, query: d.Query}
+	d.model = model{c: d.c, query: d.Query, row: d.Row}
 	for _, name := range d.Streams {
 		d.model.streams = append(d.model.streams, event.StreamVersion{Stream: name})
 	}
@@ -45,20 +46,16 @@ func (d *deciding[S]) begin() {
 	}
 }
 
-// read brings the state up to date.
+// read brings the state up to date. It starts again from the first event if the selected events were rewritten.
 func (d *deciding[S]) read(ctx context.Context) error {
-	if d.Row != (RowKey{}) {
-		return d.readRow(ctx)
+	if d.model.position > 0 && d.model.basis == "" { // only a basis allows a read to continue
+		d.begin()
 	}
-	for {
-		local := d.model.local
-		err := d.model.read(ctx, d.fold)
-		if err == nil && local && !d.model.local {
-			continue // see model.check
-		}
+	for begun, reads := time.Now(), 1; ; reads++ {
+		err := d.readOnce(ctx)
 		if err == nil {
 			d.made.Position = d.model.position
-			if d.Aggregate != nil && !d.model.unchecked {
+			if d.Aggregate != nil && d.model.basis != "" {
 				d.Aggregate.put(d.key, d.made.State, d.model.cursor)
 			}
 			return nil
@@ -69,16 +66,27 @@ func (d *deciding[S]) read(ctx context.Context) error {
 		if d.Aggregate != nil {
 			d.Aggregate.drop(d.key)
 		}
-		switch {
-		case d.model.provisional, errors.Is(err, errRewritten):
-			// Stale state may have caused the error. That cannot recur, because the next read is complete and linearizable.
-		case IsDeleted(err) && d.restarts < d.Tries:
-			d.restarts++
-		default:
+		// A provisional state may cause any error. That cannot recur, because the next read is complete and linearizable.
+		if !d.model.provisional && !errors.Is(err, errStale) && !IsDeleted(err) {
 			return err
+		}
+		if reads >= defaultTries && time.Since(begun) >= d.c.cfg.RetryFor {
+			return staleProblem(fmt.Sprintf("during each of %d reads; select fewer events", reads))
 		}
 		d.begin()
 	}
+}
+
+func (d *deciding[S]) readOnce(ctx context.Context) (err error) {
+	if d.Row != (RowKey{}) {
+		err = d.readRow(ctx)
+	} else {
+		err = d.model.read(ctx, d.fold)
+	}
+	if err == nil && d.model.basis == "" {
+		return d.model.validate(ctx)
+	}
+	return err
 }
 
 func (d *deciding[S]) fold(e *event.Event) error {

@@ -97,6 +97,10 @@ func (c *Client) iterate(ctx context.Context, o ReadOptions, first func(*ReadOpt
 			if p, err = a.page(asked, events); err != nil {
 				break
 			}
+			if p.Stale && o.Basis != "" {
+				err = staleProblem("after the basis; read again without it")
+				break
+			}
 			events, spare = p.Events, a.body // decoded events do not reference the body, so it can be reused
 			if p.Next == "" {
 				a.release()
@@ -167,6 +171,8 @@ type pageForm struct {
 	Version uint64           `json:"version"`
 	Next    string           `json:"next"`
 	Head    uint64           `json:"head"`
+	Basis   string           `json:"basis"`
+	Stale   bool             `json:"stale"`
 }
 
 const pageBegin = `{"events":[`
@@ -188,7 +194,7 @@ func (a *response) page(r *call, buffer []event.Event) (Page, error) {
 	}
 	p := a.outline(r)
 	p.Events, p.Version, p.Next, p.Head = events, form.Version, localTarget(a.node, form.Next), form.Head
-	p.rewritten, p.system = a.header.Get(headerRewritten), a.header.Get(headerSystemVersions)
+	p.Basis, p.Stale, p.fallback = form.Basis, form.Stale, fallbackHeadersOf(a.header)
 	return p, nil
 }
 
@@ -231,10 +237,13 @@ func decodeUsualPage(b []byte, buffer []event.Event) (form pageForm, events []ev
 	if len(events) > 0 {
 		p.literal("]")
 	}
-	if end := p.parser; end.optional(`,"version":`) { // fast path for the trailer of a stream's last page
-		version := end.number()
+	if end := p; end.optional(`,"version":`) { // fast path for the trailer of a stream's last page
+		last := pageForm{Version: end.number()}
+		if end.optional(`,"basis":`) {
+			last.Basis = string(end.plain())
+		}
 		if end.literal("}"); !end.failed && (len(end.rest) == 0 || string(end.rest) == "\n") {
-			return pageForm{Version: version}, events, true
+			return last, events, true
 		}
 	}
 	ok = !p.failed && json.Unmarshal(append([]byte(pageBegin+"]"), p.rest...), &form) == nil

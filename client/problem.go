@@ -10,6 +10,8 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
+
+	"cairn/event"
 )
 
 // Problem is the error returned when a node rejects a request. It is an RFC 9457 problem document with Cairn's
@@ -38,6 +40,12 @@ type Problem struct {
 	Actual              uint64         `json:"actual"`   // current version of the stream
 	ConflictingPosition uint64         `json:"conflicting_position"`
 	ConflictingType     string         `json:"conflicting_type"` // empty if the node had not yet applied the conflicting event
+	Changed             event.Change   `json:"changed"`          // why an [event.UnchangedSince] condition failed
+
+	// For [CodeNotFound], if a stream or a row was read, these fields are as in [Page].
+	Basis    string `json:"basis"`
+	Stale    bool   `json:"stale"`
+	fallback fallbackHeaders
 
 	// FirstVersion is set for [CodeDeleted]. It is the oldest remaining version of Stream, or zero if no events remain.
 	FirstVersion uint64 `json:"first_version"`
@@ -164,22 +172,35 @@ func (p *Problem) unknown() bool {
 	return p.Status >= 500 && p.Status != http.StatusServiceUnavailable && p.Code != CodeDiskFull
 }
 
-// mayHoldLater reports whether another in-flight attempt of the append that p rejected could still succeed. A stream
-// below the expected version can still reach it, but a stream above it cannot. The state that a guard checks can change
-// arbitrarily, and a token that is rejected now may have been valid for an earlier attempt.
-func (p *Problem) mayHoldLater() bool {
+// isFinal reports whether p also applies to other attempts of the same request that may still be in flight. A failed
+// basis never holds again, and a stream never returns to an earlier version. Other conditions can hold again after an
+// append or a deletion, the state that a guard checks can change arbitrarily, and a token that is rejected now may have
+// been valid for an earlier attempt.
+func (p *Problem) isFinal() bool {
 	switch p.Code {
 	case CodeGuardFailed, CodeFoldFailed, CodeSchemaViolation, CodeDiskFull, CodeUnauthenticated, CodeForbidden:
-		return true
-	}
-	if isQuery := p.ConflictingPosition != 0 || p.Stream == "" && p.Expected == nil; p.Code != CodeConditionFailed || isQuery {
 		return false
+	case CodeConditionFailed:
+		var expected uint64
+		isPassed := json.Unmarshal(p.Expected, &expected) == nil && 0 < expected && expected < p.Actual
+		return p.Changed != "" || isPassed
 	}
-	var expected uint64
-	if err := json.Unmarshal(p.Expected, &expected); err != nil {
-		return p.Actual == 0
+	return !p.transient()
+}
+
+// isFinal reports whether err is a rejection that is final according to rule, which defaults to Problem.isFinal.
+func isFinal(err error, rule func(*Problem) bool) bool {
+	if rule == nil {
+		rule = (*Problem).isFinal
 	}
-	return p.Actual < expected
+	p, ok := errors.AsType[*Problem](err)
+	return ok && rule(p)
+}
+
+// staleProblem returns the conflict for a read that cannot continue because it is stale.
+func staleProblem(when string) *Problem {
+	return &Problem{Type: CodePrefix + CodeConditionFailed, Code: CodeConditionFailed, Status: http.StatusConflict,
+		Detail: "the selected events were erased, deleted or upcast " + when}
 }
 
 // UnavailableError reports that no node could serve a request before Config.RetryFor elapsed or the context was done.

@@ -72,7 +72,7 @@ func (t *retries) noteFailure(ctx context.Context, err error, write bool) {
 		if refused.Code == CodeRateLimited { // rate limiting is not a failure, so it does not count against RetryFor
 			t.start = time.Now()
 		}
-		t.unknown = t.unknown || write && refused.unknown()
+		t.unknown = t.unknown || write && (refused.unknown() || refused.replayed)
 		canServe := refused.Status < 500 || slices.Contains([]string{CodeOverloaded, CodeDiskFull, CodeNoLeader}, refused.Code)
 		if canServe && !refused.otherLog {
 			t.c.noteResponse(t.node, refused.header)

@@ -93,9 +93,9 @@ func (s *sharedConn) read(ctx context.Context, r *call) (*response, error) {
 		return nil, err
 	}
 	header := http.Header{headerLog: {answer.Log}, headerPosition: {strconv.FormatUint(answer.Position, 10)}}
+	header[headerRewritten], header[headerSystemVersions] = []string{string(answer.Rewritten)}, []string{answer.System}
 	switch answer.Status {
 	case http.StatusOK:
-		header[headerRewritten], header[headerSystemVersions] = []string{string(answer.Rewritten)}, []string{answer.System}
 		return &response{status: answer.Status, header: header, body: answer.Body, memory: answer.memory, node: s.node}, nil
 	case http.StatusSeeOther:
 		if !r.resumes {

@@ -32,6 +32,8 @@ type wire struct {
 	timer  *time.Timer
 	since  atomic.Int64             // when the timer was last reset, in Unix nanoseconds
 	conn   atomic.Pointer[net.Conn] // connection that carries the request; nil if none was obtained
+
+	replayed atomic.Bool // the transport has used more than one connection
 }
 
 // newWire returns a request context that is canceled if the node sends nothing within limit.
@@ -74,7 +76,7 @@ func (w *wire) fail(err error, since time.Time) {
 func (w *wire) send(transport http.RoundTripper, req *http.Request) (*http.Response, error) {
 	id := strconv.FormatUint(rand.Uint64(), 36)
 	req.Header.Set(headerRequest, id)
-	trace := httptrace.ClientTrace{GotConn: func(i httptrace.GotConnInfo) { w.conn.Store(&i.Conn) }}
+	trace := httptrace.ClientTrace{GotConn: func(i httptrace.GotConnInfo) { w.replayed.Store(w.conn.Swap(&i.Conn) != nil) }}
 	// The HTTP/2 transport does not notice cancellation while it is blocked reading a streaming body, so close the
 	// body.
 	if req.Body != nil && req.ContentLength <= 0 {

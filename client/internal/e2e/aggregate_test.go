@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -117,6 +118,8 @@ func TestAggregate_EvictsAndBypasses(t *testing.T) {
 		f.Replace("GET /v1/streams/a/events", func(w http.ResponseWriter, r *http.Request) {
 			answer := ask(f, r)
 			answer.Header().Del("Cairn-Rewritten")
+			answer.Header().Del("Cairn-System-Versions")
+			answer.Body = bytes.NewBuffer(bytes.Replace(answer.Body.Bytes(), []byte(`"basis"`), []byte(`"other"`), 1))
 			send(w, answer)
 		})
 		expect("release 0.5", 2, "a", "a")

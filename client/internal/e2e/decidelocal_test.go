@@ -57,9 +57,14 @@ func lagging(t *testing.T) (*memserver.Server, *client.Client) {
 			}
 		})
 	}
-	c := newClient(t, nil, leader.URL)
-	must(c.Head(t.Context(), "a"))
-	return leader, c
+	return leader, readingLocally(t, leader)
+}
+
+// readingLocally returns a client that has learned that reads return a basis, so that its decisions start with a local read.
+func readingLocally(t *testing.T, f *memserver.Server) *client.Client {
+	c := newClient(t, nil, f.URL)
+	load(t, c, client.Decider[[]string]{Streams: []string{"missing"}})
+	return c
 }
 
 // A decision reflects every change that preceded it, even if the node that serves its first read has missed the change.
@@ -123,7 +128,7 @@ func TestDecide_ConfirmsOutcomesThatNoConditionValidates(t *testing.T) {
 
 func TestDecide_LocalReadFollowsEarlierResponses(t *testing.T) {
 	f := newNode(t)
-	c := newClient(t, nil, f.URL)
+	c := readingLocally(t, f)
 	for name, observe := range map[string]func(){
 		"append":         func() { must(c.Append(t.Context(), "b", []event.Event{{Type: "T"}})) },
 		"read":           func() { must(c.Head(t.Context(), "a")) },
@@ -138,13 +143,13 @@ func TestDecide_LocalReadFollowsEarlierResponses(t *testing.T) {
 	}
 }
 
-// Only the first page of a local read can be validated by the append.
+// The append validates all pages of a local read, so no linearizable read is needed.
 func TestDecide_LocalReadOfSeveralPages(t *testing.T) {
 	f := newNode(t)
-	c := newClient(t, nil, f.URL)
+	c := readingLocally(t, f)
 	addDeposits(t, c, "a", testhook.PageSize+1)
 	made := must(client.Decide(t.Context(), c, withdraw("a")))
-	if reads := f.Requests("/a/events?"); made.State.events != testhook.PageSize+1 || len(reads) != 3 || strings.Contains(reads[2], "local") {
+	if reads := f.Requests("/a/events?"); made.State.events != testhook.PageSize+1 || len(reads) != 2 || !strings.Contains(reads[0], "local") {
 		t.Errorf("folded %d events from %q", made.State.events, reads)
 	}
 }
