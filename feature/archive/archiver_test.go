@@ -26,11 +26,11 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// remote is a store that loses answers, refuses, and stores files again when others have gone on.
+// remote is a store that randomly rejects uploads, delays them, or loses their responses.
 type remote struct {
 	*archive.Folder
 	mem    *vfs.MemFS
-	random *rand.Rand // nil = nothing goes wrong
+	random *rand.Rand // nil disables faults
 	late   map[string][]byte
 	calls  []string
 }
@@ -52,7 +52,7 @@ func (r *remote) Put(ctx context.Context, name string, data archive.Contents, fr
 	switch what {
 	case 0: // refused
 		return errLost
-	case 1: // comes much later
+	case 1: // delayed until arrive is called
 		var b bytes.Buffer
 		_, err := data.WriteTo(&b)
 		r.late[name] = b.Bytes()
@@ -68,7 +68,7 @@ func (r *remote) List(ctx context.Context, prefix string) ([]archive.File, error
 	return r.Folder.List(ctx, prefix)
 }
 
-// arrive stores some of the files that come late.
+// arrive completes a random subset of the delayed uploads.
 func (r *remote) arrive(t testing.TB) {
 	for _, name := range slices.Sorted(maps.Keys(r.late)) {
 		if r.random.IntN(3) == 0 {
@@ -82,8 +82,7 @@ func newArchiver(log archive.Log, store archive.Store) *archive.Archiver {
 	return &archive.Archiver{Log: log, Store: store, Sync: func(context.Context) error { return nil }, Logger: slog.New(slog.DiscardHandler)}
 }
 
-// Whatever is appended, lost, late or repeated, and whoever stores it: after each upload the archive
-// has everything up to then.
+// After each successful upload, the archive contains all events, despite lost, delayed and repeated requests from several nodes.
 func TestArchiver_StoresEverything(t *testing.T) {
 	seed := sample.Seed(t)
 	for round := range uint64(20) {
@@ -124,8 +123,8 @@ func TestArchiver_StoresEverything(t *testing.T) {
 	}
 }
 
-// An idle log causes no call, daily work lists nothing, and few small files stay.
-func TestArchiver_IsFrugal(t *testing.T) {
+// An idle log causes no requests, uploads after the first need no listing, and few recent files accumulate.
+func TestArchiver_MinimizesRequests(t *testing.T) {
 	n, store := archivetest.New(t), newRemote(t)
 	a := newArchiver(n, store)
 	for range 200 {
@@ -156,11 +155,11 @@ func TestArchiver_IsFrugal(t *testing.T) {
 	}
 }
 
-// The node learns of each file: a day's work takes longer than a store that hangs.
-func TestWatch_TellsOfEachFile(t *testing.T) {
+// Watch reports progress for each file, so that the node can distinguish a long upload from a hung store.
+func TestWatch_ReportsEachFile(t *testing.T) {
 	n, store := archivetest.New(t), newRemote(t)
 	n.Add(200, 1, "a")
-	told := map[int]bool{} // by the number of the last file that was begun
+	told := map[int]bool{} // keyed by the number of store calls so far
 	_, err := newArchiver(n, archive.Watch(store, func() { told[len(store.calls)] = true })).Upload(t.Context())
 	must(t, err)
 	puts := 0
@@ -176,8 +175,7 @@ func TestWatch_TellsOfEachFile(t *testing.T) {
 	}
 }
 
-// A cluster that lost events and has others instead changes nothing in the archive, also where all
-// small files stay.
+// A cluster whose history diverges from the archive does not modify it, even if the store forbids deleting recent files.
 func TestArchiver_RefusesAnotherHistory(t *testing.T) {
 	for _, text := range []string{"b", "of another size"} {
 		refusesAnotherHistory(t, text, func() archive.Store { return newRemote(t) })
@@ -240,8 +238,8 @@ func contents(t *testing.T, store archive.Store) map[string]string {
 	return all
 }
 
-// A missing or damaged file is stored again by the next node whose turn it is.
-func TestArchiver_Mends(t *testing.T) {
+// The next node to take over replaces a missing or corrupt file.
+func TestArchiver_ReplacesCorruptFiles(t *testing.T) {
 	n, store := archivetest.New(t), newRemote(t)
 	for _, events := range []int{100, 3, 2, 1} { // several files have recent events
 		n.Add(events, 1, "a")
@@ -267,7 +265,7 @@ func TestArchiver_Mends(t *testing.T) {
 	}
 }
 
-// Where nothing is mounted, nothing is written.
+// A Folder does not create its root directory, which may be a missing mount.
 func TestFolder_MustExist(t *testing.T) {
 	mem := vfs.NewMem()
 	n := archivetest.New(t)
@@ -280,8 +278,8 @@ func TestFolder_MustExist(t *testing.T) {
 	}
 }
 
-// Erased payloads are in no file any more, nor in one that a crash has left half written. Another
-// node whose upload comes late removes them again.
+// An erasure removes the payloads from all files, including temporary files left by a crash. If another node's delayed upload
+// brings them back, that node removes them again.
 func TestArchiver_Erase(t *testing.T) {
 	n, store := archivetest.New(t), newRemote(t)
 	upload := func(a *archive.Archiver) {
@@ -299,7 +297,7 @@ func TestArchiver_Erase(t *testing.T) {
 		upload(a)
 	}
 	late := contents(t, store)
-	must(t, store.Folder.Put(t.Context(), archivetest.ID+"/recent/x", strings.NewReader("x"), false)) // of no interest
+	must(t, store.Folder.Put(t.Context(), archivetest.ID+"/recent/x", strings.NewReader("x"), false)) // an unrelated file
 	half, err := store.mem.Create("/mnt/"+archivetest.ID+"/log/00000000000000000001.seg.1.tmp", vfs.WriteCategoryUnspecified)
 	must(t, err)
 	_, err = half.Write([]byte("secret"))
@@ -337,7 +335,7 @@ func TestArchiver_Erase(t *testing.T) {
 	}
 }
 
-// hasText reports whether a file has a text, also one that is half written.
+// hasText reports whether any event file, including a temporary one, contains text.
 func hasText(t *testing.T, store *remote, text string) bool {
 	for _, dir := range []string{"log", "recent"} {
 		names, err := store.mem.List("/mnt/" + archivetest.ID + "/" + dir)
@@ -353,7 +351,7 @@ func hasText(t *testing.T, store *remote, text string) bool {
 	return false
 }
 
-// Files that somebody has deleted are noticed and stored again, but not those that are still there.
+// The archiver detects deleted files and uploads them again, without uploading the whole archive.
 func TestArchiver_DeletedFiles(t *testing.T) {
 	n, store := archivetest.New(t), newRemote(t)
 	a := newArchiver(n, store)
@@ -399,8 +397,7 @@ func TestArchiver_DeletedFiles(t *testing.T) {
 	}
 }
 
-// Complete notices a file that was cut off.
-func TestArchiver_CutFile(t *testing.T) {
+func TestArchiver_DetectsTruncatedFile(t *testing.T) {
 	n, store := archivetest.New(t), newRemote(t)
 	a := newArchiver(n, store)
 	for _, events := range []int{40, 3, 1} {
@@ -445,7 +442,7 @@ func (u *unreadable) Get(ctx context.Context, name string, offset, size int64) (
 	return u.remote.Get(ctx, name, offset, size)
 }
 
-// After a check that failed halfway only what is damaged is stored again.
+// If Complete fails partway, the next upload replaces only the corrupt file.
 func TestArchiver_CompleteFails(t *testing.T) {
 	n, store := archivetest.New(t), &unreadable{remote: newRemote(t)}
 	a := newArchiver(n, store)
@@ -471,7 +468,7 @@ func TestArchiver_CompleteFails(t *testing.T) {
 	}
 }
 
-// A signed tree head that somebody has deleted or damaged is stored again, though no event is new.
+// Complete replaces a deleted or corrupt signed tree head, even without new events.
 func TestArchiver_DeletedHead(t *testing.T) {
 	n, store := archivetest.New(t), newRemote(t)
 	a := newArchiver(n, store)

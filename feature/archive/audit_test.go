@@ -12,7 +12,7 @@ import (
 	eventlog "cairn/log"
 )
 
-// rewrite replaces each file with events of the log by what change makes of it.
+// rewrite applies change to each of the log's event files in the store.
 func rewrite(t *testing.T, store *remote, change func(b []byte, finished bool)) {
 	t.Helper()
 	for _, dir := range []string{"/log/", "/recent/"} {
@@ -29,7 +29,7 @@ func rewrite(t *testing.T, store *remote, change func(b []byte, finished bool)) 
 	}
 }
 
-// wipeStored wipes payloads in the store, as another cluster does that erases them.
+// wipeStored overwrites payloads in the store, as an erasure in another cluster would.
 func wipeStored(t *testing.T, store *remote, positions ...uint64) {
 	t.Helper()
 	rewrite(t, store, func(b []byte, finished bool) {
@@ -38,7 +38,7 @@ func wipeStored(t *testing.T, store *remote, positions ...uint64) {
 	})
 }
 
-// audit reports whether the archive is complete after an Audit without any time.
+// audit runs Audit with an expired deadline and reports whether the archive is complete.
 func audit(t *testing.T, a *archive.Archiver) bool {
 	t.Helper()
 	must(t, a.Audit(t.Context(), time.Time{}))
@@ -47,7 +47,7 @@ func audit(t *testing.T, a *archive.Archiver) bool {
 	return complete
 }
 
-// Files lose something while their sizes stay. That is noticed at the next look, and they are stored again.
+// An audit detects files that lost data without changing size, and the archiver uploads them again.
 func TestArchiver_StoresWhatWasLost(t *testing.T) {
 	const erasedByCopy = `{"format":3,"log":"` + archivetest.ID + `","erased":{"` + restoredID + `":120}}`
 	for name, lose := range map[string]func(*testing.T, *remote) (restart bool){
@@ -89,7 +89,7 @@ func TestArchiver_StoresWhatWasLost(t *testing.T) {
 	}
 }
 
-// What another node has removed from the archive stays away, although this one still has the bytes.
+// An audit does not restore payloads that another node erased from the archive, even if this node still has them.
 func TestArchiver_AuditKeepsErasures(t *testing.T) {
 	n, store := archivetest.New(t), newRemote(t)
 	n.Add(100, 1, "a")
@@ -102,7 +102,8 @@ func TestArchiver_AuditKeepsErasures(t *testing.T) {
 	}
 }
 
-// A deletion was undone from an older backup. The directory of the earlier log lends only the segments before the wiped data.
+// A restore from an older backup undoes a deletion. The new log may borrow only those segments of the ancestor log that precede
+// the wiped payloads.
 func TestArchiver_BorrowsNoWipedFiles(t *testing.T) {
 	store, earlier, own := newRemote(t), archivetest.New(t), archivetest.New(t)
 	earlier.Add(110, 1, "a")

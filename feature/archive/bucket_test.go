@@ -36,7 +36,7 @@ func everything(string) bool { return true }
 // The outcome of a PUT is unknown whenever it may still arrive, even if a second one would succeed.
 func TestBucket_PutMayArrive(t *testing.T) {
 	for name, c := range map[string]struct {
-		status       int // of the first request; 0 = it is cut off
+		status       int // for the first request; zero aborts the connection
 		code         string
 		fails, later bool
 	}{
@@ -80,7 +80,7 @@ func TestBucket_PutMayArrive(t *testing.T) {
 	})
 }
 
-// A list that was cancelled is not an empty one.
+// A cancelled listing returns an error, not an empty result.
 func TestBucket_CancelledList(t *testing.T) {
 	b := signedBucket(t, func(http.ResponseWriter, *http.Request) {})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -93,7 +93,7 @@ func TestBucket_CancelledList(t *testing.T) {
 	}
 }
 
-// Whatever the status is with which a store refuses to delete a locked version, the error says until when it stays.
+// If a locked version cannot be deleted, the error includes its retention date, whichever HTTP status the store returns.
 func TestBucket_Locked(t *testing.T) {
 	until := time.Now().Add(time.Hour).UTC().Truncate(time.Second)
 	for status, code := range map[int]string{http.StatusForbidden: "AccessDenied", http.StatusBadRequest: "InvalidRequest"} {
@@ -116,7 +116,8 @@ func TestBucket_Locked(t *testing.T) {
 	}
 }
 
-// Google lists generations in its own form, page by page, and answers 404 to the deletion of what is gone.
+// Google Cloud Storage has its own paged format for listing versions (generations), and returns 404 for deleting a missing
+// object.
 func TestBucket_Google(t *testing.T) {
 	page := func(head string, versions ...string) string {
 		text := `<ListBucketResult xmlns="http://doc.s3.amazonaws.com/2006-03-01"><Name>backup</Name><Prefix>a/</Prefix><Marker></Marker>` + head

@@ -40,7 +40,7 @@ func (c cooling) GetSame(ctx context.Context, f archive.File, offset, size int64
 	return c.remote.GetSame(ctx, f, offset, size)
 }
 
-// A node starts when all files are in cold storage. It stores new events, and leaves the others as they are.
+// A node that starts with all files in cold storage uploads new events and does not replace the cold segments.
 func TestArchiver_ColdStorage(t *testing.T) {
 	n, store := archivetest.New(t), cooling{newRemote(t), map[string]bool{}}
 	n.Add(100, 1, "a")

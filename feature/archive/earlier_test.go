@@ -12,8 +12,8 @@ import (
 	"cairn/feature/archive/archivetest"
 )
 
-// An erasure reaches the archive of a log that this one continues, but only the events that both have. A
-// log that another cluster goes on with is not changed.
+// An erasure cleans the archive of an ancestor log, but only the events that both logs share. It does not modify a log that
+// another cluster still uses.
 func TestArchiver_EraseEarlier(t *testing.T) {
 	for name, inUse := range map[string]bool{"a lost cluster": false, "a cluster that goes on": true} {
 		t.Run(name, func(t *testing.T) {
@@ -23,7 +23,7 @@ func TestArchiver_EraseEarlier(t *testing.T) {
 			for _, n := range []*archivetest.Log{old, own} {
 				n.Add(80, 1, "confidential")
 			}
-			for range 9 { // small files, too
+			for range 9 { // also creates recent files
 				old.Add(1, 1, "later")
 				_, err := newArchiver(old, store).Upload(t.Context())
 				must(t, err)
@@ -74,7 +74,8 @@ func TestArchiver_EraseEarlier(t *testing.T) {
 	}
 }
 
-// A log that goes on may have rows of payloads that its segments have lost. They go before an erasure counts as done there.
+// The archived state of a log that is still in use may contain rows derived from wiped payloads. The erasure removes those rows
+// before it completes.
 func TestArchiver_EraseEarlierRowsInUse(t *testing.T) {
 	store, old, own := newRemote(t), archivetest.New(t), archivetest.New(t)
 	own.ID, own.Continues = restoredID, []event.Ancestor{{Log: old.LogID(), Position: 80}}
@@ -98,7 +99,7 @@ func TestArchiver_EraseEarlierRowsInUse(t *testing.T) {
 	}
 }
 
-// A copy for a test has left its directory. An erasure in production says that the data are there, and changes nothing.
+// An erasure reports payloads in the directory of a restored copy, but does not modify that directory.
 func TestArchiver_EraseFindsALaterLog(t *testing.T) {
 	store, own, later := newRemote(t), archivetest.New(t), archivetest.New(t)
 	later.ID, later.Continues = restoredID, []event.Ancestor{{Log: own.LogID(), Position: 80}}

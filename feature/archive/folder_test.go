@@ -12,8 +12,8 @@ import (
 	"cairn/feature/archive/archivetest"
 )
 
-// If the directory can't be written, the error says that it is the archive, and not the node's own disk.
-func TestFolder_SaysThatItIsTheArchive(t *testing.T) {
+// A write error names the archive, so that it is not mistaken for a failure of the node's own disk.
+func TestFolder_ErrorsNameTheArchive(t *testing.T) {
 	for cause, want := range map[error]string{
 		syscall.ENOSPC: "the disk of the archive is full", syscall.EDQUOT: "the disk quota of the archive", syscall.EROFS: "the disk of the archive is read-only",
 		syscall.EACCES: "the node may not write into the archive",

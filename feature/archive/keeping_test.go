@@ -17,7 +17,7 @@ import (
 	eventlog "cairn/log"
 )
 
-// keeping is a store that allows no deletion. It notes which files are read.
+// keeping is a store that rejects deletions and records which files are read.
 type keeping struct {
 	*remote
 	mu   sync.Mutex
@@ -33,21 +33,21 @@ func (k *keeping) Get(ctx context.Context, name string, offset, size int64) ([]b
 	return k.remote.Get(ctx, name, offset, size)
 }
 
-// readLog notes up to where events are read.
+// readLog records the last position of each excerpt that is read.
 type readLog struct {
 	*archivetest.Log
 	lasts []uint64
 }
 
 func (l *readLog) Excerpt(first, last uint64, whole bool) (*eventlog.Excerpt, error) {
-	if !whole { // of whole segments only the size is asked for
+	if !whole { // whole segments are requested only for their size
 		l.lasts = append(l.lasts, last)
 	}
 	return l.Log.Excerpt(first, last, whole)
 }
 
-// Without the right to delete small files stay. A node that takes over does not look at those whose
-// events are in finished segments, and reads no intact ones because another is damaged.
+// Without permission to delete, recent files accumulate. A node that takes over ignores those covered by sealed segments, and one
+// corrupt file does not make it read the intact ones.
 func TestArchiver_SmallFilesStay(t *testing.T) {
 	n, store := archivetest.New(t), &keeping{remote: newRemote(t)}
 	a := newArchiver(n, store)
@@ -91,7 +91,7 @@ func TestArchiver_SmallFilesStay(t *testing.T) {
 	}
 }
 
-// encrypting is a store whose hashes are no MD5 of the contents, and which keeps older versions.
+// encrypting is a store that keeps old versions, and whose hashes are not the MD5 of the contents.
 type encrypting struct{ *keeping }
 
 func (e encrypting) List(ctx context.Context, dir string) ([]archive.File, error) {
@@ -110,8 +110,8 @@ func (e encrypting) Purge(context.Context, string, func(string) bool) error {
 	return archive.ErrReadOnly
 }
 
-// While older versions can't be removed, the erasure is tried again and again. Files that were replaced
-// are not sent again, and are read once to see that.
+// An erasure is retried while old versions cannot be deleted. Retries read each replaced file once to verify it, and do not
+// upload it again.
 func TestArchiver_EraseWithoutMD5(t *testing.T) {
 	n, store := archivetest.New(t), encrypting{&keeping{remote: newRemote(t)}}
 	a := newArchiver(n, store)
@@ -125,7 +125,7 @@ func TestArchiver_EraseWithoutMD5(t *testing.T) {
 		if err := a.Remove(t.Context(), archivetest.Erasure([]uint64{2, 60}, 100)); !errors.Is(err, archive.ErrReadOnly) {
 			t.Fatalf("got %v", err)
 		}
-		store.read = slices.DeleteFunc(store.read, func(name string) bool { return name == "BACKUP" }) // it says who stores, and has no events
+		store.read = slices.DeleteFunc(store.read, func(name string) bool { return name == "BACKUP" }) // it identifies the writer and contains no events
 		return len(store.read) + len(slices.DeleteFunc(store.calls, func(call string) bool { return !strings.HasPrefix(call, "put ") }))
 	}
 	for _, what := range []string{"replaced", "read again"} {

@@ -17,7 +17,7 @@ import (
 	"cairn/internal/crashfs"
 )
 
-// gradual are Contents that are written in parts, with something between them.
+// gradual is a Contents that is written in parts, with a callback between the parts.
 type gradual struct {
 	*bytes.Reader
 	parts   int
@@ -33,23 +33,22 @@ func (g gradual) WriteTo(w io.Writer) (n int64, err error) {
 	return n, err
 }
 
-// A node was killed in the middle of a file. The next one whose turn it is removes what is left, but
-// not what another node is still writing.
+// A node that takes over removes the temporary files of a killed node, but not a file that another node is still writing.
 func TestFolder_RemovesLeftovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const dir = archivetest.ID + "/log/"
 		disk := crashfs.New()
 		must(t, disk.MkdirAll("/mnt", 0o700))
-		var killed *crashfs.MemFS // the disk as the node has left it
+		var killed *crashfs.MemFS // the disk at the time of the crash
 		must(t, archive.NewFolder(disk, "/mnt").Put(t.Context(), dir+"killed", gradual{bytes.NewReader(make([]byte, 100)), 2, func() {
 			if killed == nil {
 				killed = disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 			}
 		}}, true))
-		for _, name := range []string{"BACKUP", "tree-head"} { // others were killed in the middle of these
+		for _, name := range []string{"BACKUP", "tree-head"} { // temporary files from other crashes
 			half, err := killed.Create("/mnt/"+archivetest.ID+"/"+name+".1.tmp", vfs.WriteCategoryUnspecified)
 			must(t, err)
-			_, err = half.Write([]byte("half")) // a file in memory has no time before
+			_, err = half.Write([]byte("half")) // an in-memory file has no modification time until it is written
 			must(t, errors.Join(err, half.Close()))
 		}
 		halves := func() (names []string) {

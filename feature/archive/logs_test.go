@@ -15,7 +15,7 @@ import (
 	"cairn/feature/archive/archivetest"
 )
 
-// Each log at a place is described, the one with the latest event first.
+// Logs describes each log in an archive, starting with the one that has the latest event.
 func TestLogs(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := archive.Logs(t.Context(), dir); !errors.Is(err, archive.ErrNone) {
@@ -74,8 +74,8 @@ func TestLogs_NoneIsSkipped(t *testing.T) {
 	}
 }
 
-// A backup by hand is a log, too, beside which no new one may begin.
-func TestAnyLogs_BackupByHand(t *testing.T) {
+// AnyLogs also finds a manual backup, which must prevent nodes from creating a new log.
+func TestAnyLogs_ManualBackup(t *testing.T) {
 	place := t.TempDir()
 	must(t, os.WriteFile(place+"/notes.txt", nil, 0o600))
 	if logs, err := archive.AnyLogs(t.Context(), place); err != nil || len(logs) > 0 {

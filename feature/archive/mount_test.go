@@ -13,7 +13,7 @@ import (
 	"github.com/google/uuid"
 )
 
-// writeTables returns tables with a root file system and further lines, in which @ stands for a directory.
+// writeTables creates mount tables with a root file system and the given lines, in which @ is replaced by top.
 func writeTables(t *testing.T, top, wanted, mounted string) mountTables {
 	t.Helper()
 	dir := t.TempDir()
@@ -62,7 +62,7 @@ func TestMountTables_Check(t *testing.T) {
 	}
 }
 
-// An empty mount point takes no files, and is not taken for an empty archive, beside which nodes would begin a new log.
+// An unmounted mount point rejects writes and listings. If it looked like an empty archive, nodes would create a new log.
 func TestFolder_NotMounted(t *testing.T) {
 	t.Parallel()
 	dir, name := resolve(t.TempDir()), uuid.NewString()+"/"+marker
@@ -83,8 +83,9 @@ func TestFolder_NotMounted(t *testing.T) {
 	}
 }
 
-// The directory goes away after Put has found it. If Put made it again, the archive would go on unnoticed on the node's own disk.
-func TestFolder_GoesAwayDuringPut(t *testing.T) {
+// If the directory disappears during Put, Put must not recreate it, or the archive would silently continue on the node's own
+// disk.
+func TestFolder_DisappearsDuringPut(t *testing.T) {
 	t.Parallel()
 	const share = "host:/x @ nfs"
 	for name, vanish := range map[string]func(f *Folder) error{
@@ -113,7 +114,7 @@ func TestFolder_GoesAwayDuringPut(t *testing.T) {
 }
 
 // Files that are not found because their directory has gone away don't count as removed.
-func TestFolder_GoesAwayDuringRemoval(t *testing.T) {
+func TestFolder_DisappearsDuringRemoval(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	f, listed := NewFolder(nil, dir), NewFolder(nil, dir)
@@ -137,7 +138,8 @@ func TestFolder_GoesAwayDuringRemoval(t *testing.T) {
 	}
 }
 
-// After a disaster the share is gone, and somebody has copied a backup by hand below its mount point. That is no archive, and can be read.
+// A manual backup that was copied below an unmounted mount point is reported as "not an archive" instead of "not mounted", so it
+// can be restored.
 func TestSurveyPlace_NotMounted(t *testing.T) {
 	top := resolve(t.TempDir())
 	before := machineMounts

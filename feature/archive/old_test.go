@@ -28,11 +28,11 @@ func (r *remote) puts() (names []string) {
 	return names
 }
 
-// After a restore new events are stored first. The log can be read at once if the earlier log's directory has its events. Otherwise it can
-// when all old segments are there.
+// After a restore, new events are uploaded first. The log is readable immediately if the ancestor log's directory has the old
+// events, and otherwise once all old segments are uploaded.
 func TestArchiver_NewEventsFirst(t *testing.T) {
 	for name, c := range map[string]struct {
-		earlier func(*archivetest.Log) // nil = it has no archive here
+		earlier func(*archivetest.Log) // nil if the ancestor log is not in this archive
 		borrows bool
 	}{
 		"the same events": {func(n *archivetest.Log) { n.Add(100, 1, "a") }, true},
@@ -100,7 +100,7 @@ func TestArchiver_NewEventsFirst(t *testing.T) {
 	}
 }
 
-// slowFirst is a store in which the first segment is on its way until arrive is closed.
+// slowFirst is a store that blocks the upload of the first segment until arrive is closed.
 type slowFirst struct {
 	archive.Store
 	sent, arrive chan struct{}
@@ -118,7 +118,8 @@ func (s *slowFirst) Put(ctx context.Context, name string, data archive.Contents,
 	return errors.Join(err, s.Store.Put(ctx, name, bytes.NewReader(b.Bytes()), fresh))
 }
 
-// storingOld returns an archiver whose first old segment is on its way. arrive lets it arrive, and returns what StoreOld says.
+// storingOld returns an archiver whose upload of the first old segment is blocked. arrive unblocks it and returns the result of
+// StoreOld.
 func storingOld(t *testing.T, store *remote) (n *archivetest.Log, a *archive.Archiver, arrive func() (archive.Backlog, error)) {
 	n = archivetest.New(t)
 	n.Continues = []event.Ancestor{{Log: restoredID, Position: 100}}
@@ -142,7 +143,8 @@ func storingOld(t *testing.T, store *remote) (n *archivetest.Log, a *archive.Arc
 	}
 }
 
-// New events don't wait for an old segment that is on its way. An erasure does, because the segment may have its payloads.
+// New events do not wait for an in-flight upload of an old segment. An erasure does, because the segment may contain its
+// payloads.
 func TestArchiver_ErasureWaitsForOld(t *testing.T) {
 	store := newRemote(t)
 	n, a, arrive := storingOld(t, store)
@@ -163,8 +165,8 @@ func TestArchiver_ErasureWaitsForOld(t *testing.T) {
 	}
 }
 
-// If an upload finds the archive deleted while an old segment is on its way, StoreOld does not go on with what it knew before.
-func TestArchiver_ReadAgainBesideOld(t *testing.T) {
+// If Upload finds the archive deleted while an old segment is in flight, StoreOld fails instead of using its stale listing.
+func TestArchiver_DeletedDuringStoreOld(t *testing.T) {
 	store := newRemote(t)
 	n, a, arrive := storingOld(t, store)
 	must(t, store.mem.RemoveAll("/mnt/"+archivetest.ID))

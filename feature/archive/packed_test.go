@@ -16,7 +16,7 @@ import (
 	eventlog "cairn/log"
 )
 
-// pack packs the log's segments.
+// pack compresses the log's sealed segments.
 func pack(t *testing.T, n *archivetest.Log) {
 	t.Helper()
 	must(t, n.Sync(n.Last()))
@@ -33,7 +33,7 @@ func remove(t *testing.T, n *archivetest.Log, gone ...uint64) {
 	must(t, errors.Join(n.Sync(n.Last()), n.Wipe(gone)))
 }
 
-// finished returns the sizes of the finished segments in a store, and what they hold.
+// finished returns the total size and the uncompressed contents of the sealed segments in a store.
 func finished(t *testing.T, store *remote) (size int64, text string) {
 	t.Helper()
 	mem := eventlog.Unpacked(store.mem)
@@ -62,8 +62,8 @@ func upload(t *testing.T, a *archive.Archiver) {
 	must(t, err)
 }
 
-// When a node has packed its segments, the archive gets these files, once. Another node, which has packed them or not, takes
-// over without reading or storing them. Damaged ones are stored again.
+// Compressed segments replace the archived ones once. A node that takes over does not upload them again, whether or not its own
+// are compressed, unless they are corrupt.
 func TestArchiver_Packs(t *testing.T) {
 	n, other, store := archivetest.New(t), archivetest.New(t), newRemote(t)
 	for _, log := range []*archivetest.Log{n, other} {
@@ -103,7 +103,7 @@ func TestArchiver_Packs(t *testing.T) {
 			t.Errorf("%s: the archive ends at %d", name, last)
 		}
 	}
-	// Another history is still noticed.
+	// A diverged history is still detected.
 	foreign := archivetest.New(t)
 	foreign.Add(100, 1, "a")
 	foreign.Time++
@@ -114,7 +114,7 @@ func TestArchiver_Packs(t *testing.T) {
 	}
 }
 
-// Somebody reads the archive, for hours perhaps, while a node replaces its files by packed ones.
+// A reader keeps working while a node replaces the archive's segments with compressed ones.
 func TestDir_FilesAreReplaced(t *testing.T) {
 	n, store := archivetest.New(t), newRemote(t)
 	n.Add(300, 1, "a")
@@ -132,7 +132,7 @@ func TestDir_FilesAreReplaced(t *testing.T) {
 		if !got.Next() || !want.Next() || !bytes.Equal(got.Header(), want.Header()) {
 			t.Fatalf("position %d: %v, %v", p+1, got.Err(), want.Err())
 		}
-		if p == 5 { // one is being read, and the list of all is old
+		if p == 5 { // one file is open, and the listing becomes stale
 			pack(t, n)
 			upload(t, a)
 		}
@@ -144,8 +144,8 @@ func TestDir_FilesAreReplaced(t *testing.T) {
 	}
 }
 
-// Payloads that the node does not have any more leave the archive: from packed files, from whole ones, and from those with the
-// newest events. Files without such payloads are not stored again.
+// Deleted payloads are removed from compressed segments, uncompressed segments and recent files. Unaffected files are not
+// uploaded again.
 func TestArchiver_RemoveDeleted(t *testing.T) {
 	for _, packs := range []bool{true, false} {
 		n, store := archivetest.New(t), newRemote(t)
@@ -195,7 +195,7 @@ func TestArchiver_RemoveDeleted(t *testing.T) {
 	}
 }
 
-// An erasure reaches the packed files in the archive of an earlier log. They stay packed.
+// An erasure cleans the compressed segments of an ancestor log, and they stay compressed.
 func TestArchiver_EraseEarlierPacked(t *testing.T) {
 	store := newRemote(t)
 	old, own := archivetest.New(t), archivetest.New(t)

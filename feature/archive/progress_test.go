@@ -14,11 +14,10 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// slowLine is a server with one file behind a line that carries a piece a second, and stops for good
-// after so many pieces.
+// slowLine simulates a server with one file behind a link that transfers one piece per second.
 type slowLine struct {
 	file  []byte
-	stops int // 0 = never
+	stops int // the number of pieces after which the link stalls; zero means never
 }
 
 const piece = 64 << 10
@@ -67,8 +66,8 @@ func slowBucket(t *testing.T, l *slowLine) *Bucket {
 	return &Bucket{client: client, creds: o.Creds, bucket: "bucket"}
 }
 
-// A file may take as long as it needs while data moves, and whoever watches learns that it does.
-func TestBucket_SlowLine(t *testing.T) {
+// A transfer does not time out while it makes progress, and Watch reports that progress.
+func TestBucket_SlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
 		last, longest := begun, time.Duration(0)
@@ -91,8 +90,8 @@ func TestBucket_SlowLine(t *testing.T) {
 	})
 }
 
-// When nothing moves any more, a request ends and says why.
-func TestBucket_LineStops(t *testing.T) {
+// A request that stops making progress fails with errIdle. For a PUT, the outcome is unknown.
+func TestBucket_StalledLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		line := &slowLine{file: make([]byte, 100*piece), stops: 50}
 		store := slowBucket(t, line)

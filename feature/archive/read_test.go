@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// countingStore is a store with one file, which counts what it is asked for.
+// countingStore is a store with one file. It counts requests and bytes read.
 type countingStore struct {
 	Store
 	data        []byte
@@ -22,7 +22,8 @@ func (c *countingStore) Get(_ context.Context, _ string, offset, size int64) ([]
 
 func (c *countingStore) String(name string) string { return name }
 
-// Blocks of packed segments are read at the same time, so nearly in order. That takes few requests, and no part is read twice.
+// The blocks of a compressed segment are read concurrently, and therefore slightly out of order. This must cause few requests and
+// little repeated reading.
 func TestReader_NearlyInOrder(t *testing.T) {
 	const blocks, size = 400, 100_000
 	random := rand.New(rand.NewPCG(1, 1))

@@ -15,7 +15,7 @@ import (
 // delaying is a store behind a gateway that holds uploads back.
 type delaying struct {
 	*remote
-	hold    string // a part of the names of these files; "" = none
+	hold    string // delays files whose names contain this text; empty delays none
 	purging func()
 }
 
@@ -36,8 +36,8 @@ func (d *delaying) Purge(context.Context, string, func(string) bool) error {
 	return nil
 }
 
-// An upload with erased data arrives at its last moment, just after the files were looked at. The erasure is only done when they were
-// looked at again. It does not wait for uploads without its data.
+// A delayed upload with erased payloads arrives just after the archiver has checked the files, so the erasure needs another
+// check. It does not wait for uploads that cannot contain the payloads.
 func TestArchiver_LateUpload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, store := archivetest.New(t), &delaying{remote: newRemote(t), hold: "recent/", purging: func() {}}
@@ -71,7 +71,7 @@ func TestArchiver_LateUpload(t *testing.T) {
 	})
 }
 
-// An upload from before a restart may arrive, too.
+// An erasure also waits for uploads that were in flight before a restart.
 func TestArchiver_LateUploadOfAnEarlierRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, store := archivetest.New(t), &delaying{remote: newRemote(t), hold: "recent/", purging: func() {}}

@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// serveBucket returns a bucket of a server with a handler. Its settings are those of this test alone.
+// serveBucket returns a bucket that is served by handler and isolated from the machine's AWS settings.
 func serveBucket(t *testing.T, handler http.HandlerFunc) *Bucket {
 	t.Helper()
 	server := httptest.NewServer(handler)
@@ -34,8 +34,8 @@ func serveBucket(t *testing.T, handler http.HandlerFunc) *Bucket {
 	return b
 }
 
-// Credentials that were renewed in their file are used after the first refusal of the old ones. Those of the
-// environment can't change, and the error says what to do.
+// The bucket reloads the credentials file when the server rejects the old credentials. Environment variables cannot be reloaded,
+// so the error explains what to do.
 func TestBucket_RenewedCredentials(t *testing.T) {
 	for _, refusal := range []struct {
 		code   string
@@ -94,7 +94,7 @@ func TestBucket_RenewedCredentials(t *testing.T) {
 	}
 }
 
-// A name that no bucket can have is a wrong setting, so a node does not start with it.
+// An invalid bucket name is a configuration error, which prevents the node from starting.
 func TestNewBucket_WrongName(t *testing.T) {
 	for place, want := range map[string]string{"s3://": "names no bucket", "s3://ab/c": "shorter than 3", "s3://a bucket": "invalid characters"} {
 		if _, err := NewBucket(place); err == nil || !strings.Contains(err.Error(), want) {
@@ -103,8 +103,8 @@ func TestNewBucket_WrongName(t *testing.T) {
 	}
 }
 
-// The endpoint is the one that AWS's tools would use. One that can't be used is a wrong setting, so a node
-// does not start with it.
+// The endpoint is resolved as in the AWS tools. An invalid endpoint is a configuration error, which prevents the node from
+// starting.
 func TestNewBucket_Endpoint(t *testing.T) {
 	const services = "[default]\nservices = local\nendpoint_url = https://all.example\n[services local]\ndynamodb =\n  endpoint_url = https://other.example\ns3 =\n  endpoint_url = https://minio.example:9000\n"
 	for name, c := range map[string]struct{ config, variable, want, refusal string }{
@@ -146,8 +146,8 @@ func TestNewBucket_Endpoint(t *testing.T) {
 	}
 }
 
-// The error names the right that a request lacks, and says that it is the archive that is full.
-func TestBucket_SaysWhatIsMissing(t *testing.T) {
+// The error names the missing permission, or reports that the object storage is full.
+func TestBucket_ErrorsNameTheCause(t *testing.T) {
 	var status atomic.Int32
 	var code atomic.Value
 	b := serveBucket(t, func(w http.ResponseWriter, r *http.Request) {

@@ -20,7 +20,7 @@ import (
 	"cairn/snapshot"
 )
 
-// stateOf returns a state whose files have some texts. Those that begin with "row" have rows.
+// stateOf returns a state with one file for each text. Texts that start with "row" are marked as containing rows.
 func stateOf(t *testing.T, reach, wiped uint64, texts ...string) (*archive.State, func(string) (vfs.File, error)) {
 	s, mem := &archive.State{Log: archivetest.ID, Position: reach, Reach: reach, Wiped: wiped}, vfs.NewMem()
 	for i, text := range texts {
@@ -69,7 +69,8 @@ func readState(t *testing.T, store archive.Store) (texts []string, err error) {
 	return texts, nil
 }
 
-// A state replaces the one before when it is complete, and when the archive has its events. Files that both have are not sent again.
+// A state replaces the previous one only after all its files and events are archived. Files that both share are not uploaded
+// again.
 func TestArchiver_StoreState(t *testing.T) {
 	n, store := archivetest.New(t), newRemote(t)
 	a := newArchiver(n, store)
@@ -99,7 +100,7 @@ func TestArchiver_StoreState(t *testing.T) {
 	}
 }
 
-// A manifest that can't be trusted is no state, for readers and for nodes.
+// With an invalid manifest, readers get ErrState and the archiver treats the state as missing.
 func TestState_BadManifest(t *testing.T) {
 	n, store := archivetest.New(t), newRemote(t)
 	a := newArchiver(n, store)
@@ -137,7 +138,8 @@ type undeletable struct{ archive.Store }
 
 func (undeletable) Delete(context.Context, string) error { return archive.ErrReadOnly }
 
-// Erasures and deletions remove the rows of earlier states, whoever has stored them. The index stays, and so does a later state.
+// Erasures and deletions remove the row files of earlier states, whichever node uploaded them. Index files and later states
+// remain.
 func TestArchiver_RemovesRows(t *testing.T) {
 	for name, remove := range map[string]func(*testing.T, *archivetest.Log, archive.Store) error{
 		"an erasure": func(t *testing.T, n *archivetest.Log, store archive.Store) error {

@@ -13,9 +13,9 @@ import (
 	"cairn/feature/archive/archivetest"
 )
 
-// A copy of a machine stores its own events while the real one is idle. The real one notices that at its next
-// upload. What the copy has stored stays, and both logs are complete.
-func TestArchiver_ACopyTakesOver(t *testing.T) {
+// A clone uploads diverging events while the original is idle. The original detects this at its next upload and moves to another
+// directory, so both histories stay complete.
+func TestArchiver_CloneTakesOver(t *testing.T) {
 	store := newRemote(t)
 	upload := func(a *archive.Archiver, n *archivetest.Log) {
 		t.Helper()
@@ -70,7 +70,7 @@ func TestArchiver_ACopyTakesOver(t *testing.T) {
 		t.Errorf("an erasure finds %+v", found)
 	}
 
-	late := archivetest.New(t) // a copy that finds other events from the start
+	late := archivetest.New(t) // a clone that has already diverged at its first upload
 	late.Add(90, 1, "a")
 	late.Time += 2
 	late.Add(200, 1, "d")
@@ -79,8 +79,8 @@ func TestArchiver_ACopyTakesOver(t *testing.T) {
 	}
 }
 
-// If somebody has deleted the archive, the next upload stores it again, and says so.
-func TestArchiver_UploadFindsItDeleted(t *testing.T) {
+// If the archive was deleted, the next upload recreates it and logs a warning.
+func TestArchiver_UploadRecreatesDeletedArchive(t *testing.T) {
 	n, store := archivetest.New(t), newRemote(t)
 	var said bytes.Buffer
 	a := newArchiver(n, store)
@@ -99,9 +99,9 @@ func TestArchiver_UploadFindsItDeleted(t *testing.T) {
 	}
 }
 
-// The real cluster takes its directory back from a copy of a machine. An erasure in the copy then changes nothing there, although the
-// copy has not uploaded since.
-func TestArchiver_ACopyErases(t *testing.T) {
+// After the original cluster reclaims its directory from a clone, an erasure in the clone does not modify it, even before the
+// clone's next upload.
+func TestArchiver_CloneErasureLeavesOriginal(t *testing.T) {
 	store, real, copied := newRemote(t), archivetest.New(t), archivetest.New(t)
 	for _, n := range []*archivetest.Log{real, copied} {
 		n.Add(90, 1, "a")

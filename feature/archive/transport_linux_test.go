@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// What was handed to the operating system is nearly at the server. So a slow line doesn't look like one on which
-// nothing moves.
-func TestBucket_LittleUnsent(t *testing.T) {
+// The kernel buffers few unsent bytes, so the client sees steady progress and does not mistake a slow link for a stalled one.
+func TestBucket_LimitsUnsentBytes(t *testing.T) {
 	data := make([]byte, 16<<20)
 	var read, handed, lead atomic.Int64
 	b := serveBucket(t, func(w http.ResponseWriter, r *http.Request) {
@@ -21,7 +20,7 @@ func TestBucket_LittleUnsent(t *testing.T) {
 			if err != nil {
 				return
 			}
-			time.Sleep(time.Millisecond) // the line is slower than the client
+			time.Sleep(time.Millisecond) // simulates a slow link
 		}
 	})
 	counted := &counting{Reader: bytes.NewReader(data), after: func(n int) { lead.Store(max(lead.Load(), handed.Add(int64(n))-read.Load())) }}

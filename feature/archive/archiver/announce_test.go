@@ -14,8 +14,8 @@ import (
 	"cairn/httpapi/memnode"
 )
 
-// What the others are told never changes while they read it.
-func TestArchive_TellsACopy(t *testing.T) {
+// The archiver publishes a copy of its state, so later changes do not race with readers.
+func TestArchive_PublishesCopyOfState(t *testing.T) {
 	n, err := memnode.Open(vfs.NewMem())
 	if err != nil {
 		t.Fatal(err)
@@ -37,8 +37,8 @@ func TestArchive_TellsACopy(t *testing.T) {
 	}
 }
 
-// When the nodes can't sign a tree head, they are asked again before the next one would be due.
-func TestArchive_HeadIsTriedAgain(t *testing.T) {
+// If the nodes cannot sign a tree head, the archiver retries within one upload interval.
+func TestArchive_RetriesTreeHead(t *testing.T) {
 	a := &Archiver{every: time.Hour, logger: slog.New(slog.DiscardHandler), head: func(context.Context, uint64) ([]byte, error) {
 		return nil, errors.New("no majority signs")
 	}}

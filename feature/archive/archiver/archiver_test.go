@@ -16,9 +16,9 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// A follower keeps the archive. When it ends, another node goes on. What the status calls restorable
-// is in a cluster that is made of the archive alone.
-func TestArchive_NodesTakeTurns(t *testing.T) {
+// A follower uploads the archive, and another node takes over when it stops. A cluster restored from the archive has every event
+// that the status reported as restorable.
+func TestArchive_FailsOverToAnotherNode(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	first := nodetest.Start(t, "n1", nodetest.Archiving(dir))
@@ -68,9 +68,8 @@ func TestArchive_NodesTakeTurns(t *testing.T) {
 	}
 }
 
-// While the store is away, appends go on, and the status says why there is no newer backup. When it
-// is back, all is caught up with.
-func TestArchive_StoreIsAway(t *testing.T) {
+// While the archive is unreachable, appends succeed and the status reports the error. The archiver catches up afterwards.
+func TestArchive_StoreUnavailable(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "mount")
 	w := nodetest.Start(t, "n1", nodetest.OnFiles)
@@ -97,8 +96,7 @@ func TestArchive_StoreIsAway(t *testing.T) {
 	w.Expect("the archive can be reached again", 1)
 }
 
-// The clock of the node that keeps the archive is an hour ahead of the others. The status says in the cluster's time
-// what can be restored.
+// The status reports the restorable time in cluster time, even if the archiving node's clock is an hour ahead.
 func TestArchive_ClockIsAhead(t *testing.T) {
 	t.Parallel()
 	others := func(o *node.Options) { o.Cluster.ClockOffset = func() time.Duration { return -time.Hour } }
@@ -115,8 +113,8 @@ func TestArchive_ClockIsAhead(t *testing.T) {
 	})
 }
 
-// If somebody deletes the archive of an idle cluster, it is stored again.
-func TestArchive_IsDeleted(t *testing.T) {
+// A deleted archive is uploaded again, even if the cluster is idle.
+func TestArchive_UploadedAgainAfterDeletion(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	w := nodetest.Start(t, "n1", nodetest.Archiving(dir))
@@ -128,10 +126,10 @@ func TestArchive_IsDeleted(t *testing.T) {
 		return err == nil
 	}
 	eventually.True(t, "the archive to have a signed head", whole)
-	if err := os.Rename(kept, filepath.Join(t.TempDir(), s.Log)); err != nil { // at once, as the node may look meanwhile
+	if err := os.Rename(kept, filepath.Join(t.TempDir(), s.Log)); err != nil { // atomic, because the node may be checking the archive
 		t.Fatal(err)
 	}
-	// A signed head that was under way may be stored before the node notices.
+	// An in-flight upload of the signed head may complete before the node detects the deletion.
 	eventually.True(t, "the node to notice", func() bool {
 		return w.Log.Count("files of the archive are missing or damaged, and are stored again") > 0
 	})
@@ -148,8 +146,8 @@ func TestArchive_IsDeleted(t *testing.T) {
 	}
 }
 
-// A node that could not store anything says so before it is its turn.
-func TestArchive_OthersAreTried(t *testing.T) {
+// A node that cannot write to the archive reports the error even while another node is archiving.
+func TestArchive_InactiveNodeReportsError(t *testing.T) {
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nodetest.Archiving(t.TempDir()))
 	first.Append(10)
@@ -164,8 +162,8 @@ func TestArchive_OthersAreTried(t *testing.T) {
 	})
 }
 
-// The disks are rolled back, and other events take the place of those that were archived: the
-// archive, which alone has them, is not changed, and the status says why.
+// After a disk rollback, new events reuse archived positions. The archive has the only copy of the original events, so the nodes
+// must not overwrite it. The status reports the conflict.
 func TestArchive_RolledBack(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -187,7 +185,7 @@ func TestArchive_RolledBack(t *testing.T) {
 	}
 	w.Start()
 	other := nodetest.Start(t, "n2", nodetest.Archiving(dir), w.Gossip)
-	for range 2 { // with less events than the archive, and with more
+	for range 2 { // first with fewer events than the archive, then with more
 		eventually.True(t, "both nodes to refuse the archive", func() bool {
 			var s api.Cluster
 			return w.Ask(t, "GET", "/v1/cluster", "", &s) == 200 && len(s.Members) == 2 &&
@@ -204,8 +202,8 @@ func TestArchive_RolledBack(t *testing.T) {
 	}
 }
 
-// An erasure reaches the archive, and the statement names it. While that can't be reached, the
-// erasure is not complete.
+// An erasure is incomplete while the archive is unreachable. It then removes the payloads from the archive, and its statement
+// names the archive.
 func TestArchive_Erasure(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "mount")
@@ -227,7 +225,7 @@ func TestArchive_Erasure(t *testing.T) {
 	if err := os.Rename(dir+".away", dir); err != nil {
 		t.Fatal(err)
 	}
-	w.Stop() // else it tries again after a minute
+	w.Stop() // a restart skips the retry delay
 	w.Start()
 	w.AwaitGone(e.ID, 1)
 	nodetest.ExpectNowhere(t, dir, "Ann Example")
@@ -237,8 +235,8 @@ func TestArchive_Erasure(t *testing.T) {
 	}
 }
 
-// While an erasure waits for the archive, the node gets an intact copy of a damaged segment, which still has
-// the payloads. They are gone from both at the end.
+// While an erasure waits for the archive, a repair installs a segment that still contains the payloads. The erasure must remove
+// them from both the node and the archive.
 func TestArchive_ErasureAfterRepair(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "mount")

@@ -22,7 +22,7 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// withState returns a node whose archive has a state with rows of people.
+// withState returns a node whose archived state contains projection rows with personal data.
 func withState(t *testing.T) (w *nodetest.Node, dir string, s *archive.State) {
 	t.Helper()
 	dir = t.TempDir()
@@ -37,8 +37,8 @@ func withState(t *testing.T) (w *nodetest.Node, dir string, s *archive.State) {
 	return w, dir, w.AwaitState(dir)
 }
 
-// A restore begins with the archive's state, which has the rows of projections. It computes the state if that is newer, damaged, or
-// of other events.
+// A restore uses the archived state, including projection rows. It rebuilds the state instead if the archived one is newer than
+// the restore point, corrupt, or from a different history.
 func TestArchive_State(t *testing.T) {
 	t.Parallel()
 	w, dir, s := withState(t)
@@ -118,7 +118,8 @@ func TestArchive_State(t *testing.T) {
 		t.Errorf("after a failed read: %v", failure)
 	}
 
-	// A payload from before the state is gone, and no event says why. That is noticed, though the event is not folded.
+	// The restore detects a payload that is missing without an erasure or deletion, even though the archived state covers its
+	// event.
 	path := filepath.Join(dir, s.Log, "log", eventlog.SegmentName(1))
 	b, err := nodetest.ReadUnpacked(path)
 	if err == nil {
@@ -132,7 +133,8 @@ func TestArchive_State(t *testing.T) {
 	}
 }
 
-// Erased and deleted data leave the archive's state, and a new one follows. If an older one comes back, nobody gets its rows.
+// After an erasure or deletion, the archiver replaces the state that contains the data. If the old state reappears, a restored
+// node does not serve the removed rows.
 func TestArchive_StateLosesRemovedData(t *testing.T) {
 	t.Parallel()
 	for name, remove := range map[string]func(*nodetest.Node){
@@ -173,8 +175,8 @@ func TestArchive_StateLosesRemovedData(t *testing.T) {
 	}
 }
 
-// After a restore a new event is in the archive before any old segment, also if the events were written anew. It can be restored
-// long before all of them are.
+// After a restore, the archiver uploads new events before old segments, even if the restore rewrote the events. The new events
+// are restorable before all old segments are uploaded.
 func TestArchive_AfterRestore(t *testing.T) {
 	t.Parallel()
 	for name, rewrites := range map[string]bool{"files are kept": false, "events are written anew": true} {
@@ -199,7 +201,7 @@ func TestArchive_AfterRestore(t *testing.T) {
 			w := nodetest.Start(t, "r1", func(o *node.Options) { o.Dir, o.Stores = data, nil })
 			w.Name("Newcomer", "customer:1", 1)
 			a := &archive.Archiver{Log: w.Machine(), Store: archive.NewFolder(nil, dir), Logger: slog.New(slog.DiscardHandler)}
-			segments := func() (n int) { // old ones in the new log's directory
+			segments := func() (n int) { // counts old segments in the new log's directory
 				for _, s := range w.Machine().Storage().DurableSegments() {
 					if _, err := os.Stat(filepath.Join(dir, first.Log, "log", s.Name)); err == nil && s.Last <= first.Position {
 						n++
@@ -237,8 +239,8 @@ func TestArchive_AfterRestore(t *testing.T) {
 	}
 }
 
-// An old segment that can't be stored is reported, although new events arrive in the archive. When the earlier log's directory
-// is gone, too, the status calls nothing restorable.
+// The status reports a failing upload of an old segment even while uploads of new events succeed. If the ancestor log's directory
+// is also deleted, it reports nothing as restorable.
 func TestArchive_OldSegmentFails(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

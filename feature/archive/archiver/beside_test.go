@@ -19,11 +19,11 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// stalling is a store in which the upload of some files does not end.
+// stalling is a store that blocks the uploads of selected files.
 type stalling struct {
 	archive.Store
 	stalls atomic.Pointer[func(name string) bool]
-	held   atomic.Pointer[string] // the file whose upload waited last
+	held   atomic.Pointer[string] // the most recently blocked file
 }
 
 func (s *stalling) Put(ctx context.Context, name string, data archive.Contents, fresh bool) error {
@@ -34,10 +34,10 @@ func (s *stalling) Put(ctx context.Context, name string, data archive.Contents, 
 	return s.Store.Put(ctx, name, data, fresh)
 }
 
-// stall has the uploads of some files wait, and lets all others go on.
+// stall blocks the uploads of the matching files and unblocks all others.
 func (s *stalling) stall(files func(name string) bool) { s.stalls.Store(&files) }
 
-// awaitStalled waits until the upload of a file with a text in its name waits.
+// awaitStalled waits for a blocked upload of a file whose name contains text.
 func (s *stalling) awaitStalled(t *testing.T, text string) {
 	t.Helper()
 	s.held.Store(nil)
@@ -47,7 +47,8 @@ func (s *stalling) awaitStalled(t *testing.T, text string) {
 	})
 }
 
-// afterRestore returns the data directory and the id of a log that continues one in an archive, and its last old position.
+// afterRestore archives a log in dir and restores it. It returns the data directory, the new log ID and the last restored
+// position.
 func afterRestore(t *testing.T, dir string) (data, log string, position uint64) {
 	old := nodetest.Start(t, "n1", nodetest.Archiving(dir))
 	old.Append(400)
@@ -57,7 +58,7 @@ func afterRestore(t *testing.T, dir string) (data, log string, position uint64) 
 	return data, made.Log, made.Position
 }
 
-// afterRecovery is afterRestore for a recovery. Nobody knows whether the last old events were committed.
+// afterRecovery is like afterRestore, but uses an offline recovery in which the last events are not known to be committed.
 func afterRecovery(t *testing.T, dir string) (data, log string, position uint64) {
 	old := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o) })
 	lost := nodetest.Start(t, "n2", nil, old.Gossip)
@@ -82,8 +83,8 @@ func afterRecovery(t *testing.T, dir string) (data, log string, position uint64)
 	return old.Options.Dir, made.LogID, made.Position
 }
 
-// After a restore or a recovery new events reach the archive while the upload of an old segment, or of the state, does not end. As soon as
-// the old segments are there or can be borrowed, the status calls the new events restorable, and they are.
+// After a restore or recovery, a stalled upload of an old segment or of the state does not block uploads of new events. These are
+// restorable once each old segment is either uploaded or available in the ancestor log's directory.
 func TestArchive_NewEventsDontWait(t *testing.T) {
 	t.Parallel()
 	for name, after := range map[string]func(*testing.T, string) (string, string, uint64){"restore": afterRestore, "recovery": afterRecovery} {
@@ -120,7 +121,7 @@ func TestArchive_NewEventsDontWait(t *testing.T) {
 					t.Errorf("while %s waits: restored %+v, want position %d of log %s", stalled, made, position, log)
 				}
 			}
-			first := "/log/" + eventlog.SegmentName(1) // the earlier log has it
+			first := "/log/" + eventlog.SegmentName(1) // the ancestor log's directory has this segment
 			store.stall(func(name string) bool { return strings.HasSuffix(name, first) })
 			expectRestorable(first)
 

@@ -11,9 +11,9 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// A copy of a machine runs with the same -archive, and stores its own events while the real node is idle. The
-// real node goes on beside them, and says that there may be a copy.
-func TestArchive_ACopyOfTheMachine(t *testing.T) {
+// A clone of a machine uploads diverging events to the same archive while the original is idle. The original continues in another
+// directory and warns about the clone.
+func TestArchive_ClonedMachine(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	real := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o) })

@@ -28,7 +28,7 @@ func noticeOf(s api.Cluster) string {
 	return s.Archive.Notice
 }
 
-// After a stop in good order the archive has everything, although no upload was due. If it is away, the node says what it lacks.
+// A graceful shutdown uploads all remaining events. If the archive is unreachable, the node reports the unarchived positions.
 func TestArchive_LastUpload(t *testing.T) {
 	t.Parallel()
 	for name, away := range map[string]bool{"there": false, "away": true} {
@@ -59,8 +59,8 @@ func TestArchive_LastUpload(t *testing.T) {
 	}
 }
 
-// A stream is deleted by mistake. As long as deleted data is kept, a restore of the moment before has it, while erased data has gone
-// from the same files. Then the deleted data goes, too.
+// During the KeepDeleted period, a point-in-time restore recovers a deleted stream, although erased payloads are removed from the
+// same files. After that period, the deleted data is removed too.
 func TestArchive_KeepsDeleted(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -86,7 +86,7 @@ func TestArchive_KeepsDeleted(t *testing.T) {
 // locking is a store that keeps older versions of files.
 type locking struct {
 	archive.Store
-	until atomic.Pointer[time.Time] // nil = it keeps none
+	until atomic.Pointer[time.Time] // nil if no versions are locked
 }
 
 func (l *locking) Purge(context.Context, string, func(string) bool) error {
@@ -96,7 +96,7 @@ func (l *locking) Purge(context.Context, string, func(string) bool) error {
 	return nil
 }
 
-// A lock holds an erasure up. The status says so, and the archive gets a new state meanwhile.
+// An object lock delays an erasure. The status reports the lock, and the archiver still uploads a new state.
 func TestArchive_Lock(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -118,14 +118,14 @@ func TestArchive_Lock(t *testing.T) {
 	nodetest.ExpectNowhere(t, dir, "Secretia")
 }
 
-// A file of the archive changes, and keeps its size. The node stores it again.
+// The node detects a corrupt archive file whose size is unchanged.
 func TestArchive_FileChanges(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	w := nodetest.Start(t, "n1", nodetest.Archiving(dir))
 	w.Append(100)
 	first := filepath.Join(dir, w.AwaitArchive().Log, "log", "00000000000000000001.seg")
-	eventually.True(t, "the node to notice", func() bool { // it may replace the file by a packed one before
+	eventually.True(t, "the node to notice", func() bool { // repeats the corruption, because a compressed segment may replace the file
 		b, err := os.ReadFile(first)
 		if err != nil || w.Log.Count("files of the archive are missing or damaged, and are stored again") > 0 {
 			return err == nil
@@ -140,7 +140,7 @@ func TestArchive_FileChanges(t *testing.T) {
 	})
 }
 
-// The directories of two nodes are not the same.
+// The status warns if two nodes are configured with archive directories that are not shared.
 func TestArchive_NotShared(t *testing.T) {
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nodetest.Archiving(t.TempDir()))
@@ -152,8 +152,8 @@ func TestArchive_NotShared(t *testing.T) {
 	first.AwaitStatus("n1 cannot find in", noticeOf)
 }
 
-// After a disaster a node starts on an empty disk. It begins no new log while the archive is away, or has one. It also says so to
-// who has a token of that log.
+// A node with an empty disk does not create a new log while the archive is unreachable or contains a log. It reports the reason
+// even to clients that send a token of the archived log.
 func TestArchive_EmptyNodeWaits(t *testing.T) {
 	t.Parallel()
 	dir, mount := t.TempDir(), filepath.Join(t.TempDir(), "mount")
@@ -191,8 +191,8 @@ func TestArchive_EmptyNodeWaits(t *testing.T) {
 	eventually.True(t, "a new log beside an empty archive", func() bool { return w.Machine().LogID() != "" })
 }
 
-// A stop looks at the archive, whatever the node remembers, and leaves a note of how far it goes.
-func TestArchive_StopLooks(t *testing.T) {
+// At shutdown, the node checks the archive instead of trusting its cached state, and records the last archived position there.
+func TestArchive_ShutdownChecksArchive(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	w := nodetest.Start(t, "n1", func(o *node.Options) { o.Archive, o.ArchiveEvery = dir, time.Hour })

@@ -16,8 +16,8 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// An erasure after a restore reaches the archive of the log that was restored. The certificate names what only
-// that archive has.
+// An erasure after a restore also cleans the ancestor log's archive, and reports the position up to which the two logs share
+// events.
 func TestErase_ReachesEarlierArchives(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -46,8 +46,8 @@ func TestErase_ReachesEarlierArchives(t *testing.T) {
 	}
 }
 
-// Deleted events leave the archive, too: from segments that are packed or not, and from the newest events. The archive can be
-// restored as of before and after the deletion.
+// Deleted payloads are removed from the archive's compressed segments, uncompressed segments and recent files. Restores to points
+// before and after the deletion both succeed.
 func TestArchive_Deletion(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -72,7 +72,7 @@ func TestArchive_Deletion(t *testing.T) {
 	})
 	w.Delete("person-1", "person-2", "person-3")
 	w.AwaitRemoved()
-	w.Stop() // else the next removal is due after a day
+	w.Stop() // a restart skips the one-day wait for the next removal
 	w.Start()
 	eventually.True(t, "the deleted data to leave the archive", func() bool { return w.Log.Count("deleted data is gone from the archive") > 0 })
 	w.AwaitArchive()

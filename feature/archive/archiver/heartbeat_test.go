@@ -17,7 +17,8 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// A restored copy runs with the same -archive while production is quiet. Production says so, and an erasure in the copy leaves its files alone.
+// A restored copy uses the same archive as an idle production cluster. Production warns about the copy, and an erasure in the
+// copy does not modify production's files.
 func TestArchive_ARestoredCopy(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -42,7 +43,7 @@ func TestArchive_ARestoredCopy(t *testing.T) {
 	}
 }
 
-// A copy for a test has left its directory in the archive. An erasure in production is not complete while that has the data.
+// An erasure in production stays incomplete while the archive directory of a restored copy contains the payloads.
 func TestArchive_ErasureFindsACopy(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -72,7 +73,6 @@ func TestArchive_ErasureFindsACopy(t *testing.T) {
 	nodetest.ExpectNowhere(t, dir, "Secretia")
 }
 
-// A check reads the state, too.
 func TestArchive_CheckFindsADamagedState(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -111,8 +111,8 @@ func TestArchive_CheckFindsADamagedState(t *testing.T) {
 	}
 }
 
-// A node without a majority can't know what the others have acknowledged. So its heartbeat says that it is alive, but not that the
-// archive is complete.
+// A node without a quorum cannot know what the others have acknowledged, so its heartbeat must not claim that the archive is
+// complete.
 func TestArchive_HeartbeatWithoutMajority(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

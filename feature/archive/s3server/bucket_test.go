@@ -30,7 +30,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// serverClient speaks to the server without the proxy.
+// serverClient returns a client that bypasses the proxy.
 func serverClient(t *testing.T) *minio.Client {
 	t.Helper()
 	c, err := minio.New(strings.TrimPrefix(endpoint, "http://"), &minio.Options{Creds: credentials.NewStaticV4("test", "test-secret", ""), Region: "us-east-1"})
@@ -51,8 +51,7 @@ func newArchiver(log archive.Log, store archive.Store) *archive.Archiver {
 	}
 }
 
-// Whatever goes wrong with requests, after each upload that succeeds the archive has everything up to
-// then, also if several nodes store it.
+// After each successful upload, the archive contains all events, despite random request failures and several uploading nodes.
 func TestBucket_StoresEverything(t *testing.T) {
 	p := newProxy(t, "everything")
 	store, err := archive.NewStore("s3://everything/a/b")
@@ -91,7 +90,7 @@ func TestBucket_StoresEverything(t *testing.T) {
 	}
 }
 
-// An erasure reaches older versions, and those of files that were deleted.
+// An erasure also removes old object versions, including those of deleted files.
 func TestBucket_Erase(t *testing.T) {
 	newProxy(t, "erase")
 	store, err := archive.NewStore("s3://erase")
@@ -176,7 +175,7 @@ func TestBucket_Packed(t *testing.T) {
 	}
 }
 
-// After a restore an erasure also reaches the bucket's older versions of the earlier log.
+// After a restore, an erasure also removes old object versions of the ancestor log.
 func TestBucket_EraseEarlier(t *testing.T) {
 	newProxy(t, "earlier")
 	store, err := archive.NewStore("s3://earlier/a")
@@ -205,7 +204,7 @@ func TestBucket_EraseEarlier(t *testing.T) {
 	}
 }
 
-// While a lock keeps older versions, the error says until when.
+// If an object lock protects an old version, the error includes the retention date.
 func TestBucket_EraseLocked(t *testing.T) {
 	newProxy(t, "locked")
 	until := time.Now().Add(time.Hour).UTC().Truncate(time.Second)
@@ -228,7 +227,7 @@ func TestBucket_EraseLocked(t *testing.T) {
 	}
 }
 
-// Without credentials, or in a bucket that does not exist, the error says so.
+// The error identifies a missing bucket, and wrong or missing credentials.
 func TestBucket_Unusable(t *testing.T) {
 	newProxy(t, "unusable")
 	log := archivetest.New(t)

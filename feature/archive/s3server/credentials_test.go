@@ -16,15 +16,15 @@ import (
 	"cairn/internal/eventually"
 )
 
-// The server refuses the nodes' credentials. The status says so, and what to do. When the file has
-// new ones, the archive goes on without a restart.
-func TestNodes_CredentialsEnd(t *testing.T) {
+// When the server rejects the credentials, the status explains how to renew them. Uploads resume without a restart once the file
+// has new ones.
+func TestNodes_CredentialsRevoked(t *testing.T) {
 	newProxy(t, "credentials")
 	file := filepath.Join(t.TempDir(), "credentials")
 	for name, value := range map[string]string{"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": "", "AWS_SHARED_CREDENTIALS_FILE": file} {
 		t.Setenv(name, value)
 	}
-	create := func(name string) { // as a tool that renews credentials does: the file is there completely, or as before
+	create := func(name string) { // replaces the file atomically, as renewal tools do
 		must(t, accounts.CreateAccount(auth.Account{Access: name, Secret: name + "-secret", Role: auth.RoleAdmin}))
 		must(t, os.WriteFile(file+".new", fmt.Appendf(nil, "[default]\naws_access_key_id = %s\naws_secret_access_key = %[1]s-secret\n", name), 0o600))
 		must(t, os.Rename(file+".new", file))

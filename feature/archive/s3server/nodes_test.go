@@ -25,7 +25,7 @@ import (
 	"cairn/internal/launch"
 )
 
-// cluster is some real nodes with an archive.
+// cluster is a set of node processes that share an archive.
 type cluster struct {
 	*client.Client
 	t     *testing.T
@@ -82,7 +82,7 @@ func (c *cluster) keeper() string {
 	return s.Archive.Node
 }
 
-// All machines are lost at once: what was acknowledged 15 seconds before is in the archive.
+// If all nodes are lost simultaneously, the archive has every event that was acknowledged at least 15 seconds earlier.
 func TestNodes_AllLost(t *testing.T) {
 	for try := range 3 { // a busy machine may be late
 		restored, due, last := loseAll(t, fmt.Sprint("lost", try))
@@ -94,8 +94,8 @@ func TestNodes_AllLost(t *testing.T) {
 	t.Error("the archive is always late")
 }
 
-// loseAll kills all nodes of a cluster after a while, and restores it. It returns up to where it has events, up to where it
-// must have them, and up to where events were acknowledged.
+// loseAll kills all nodes under load and restores the archive. It returns the last restored position, the minimum acceptable
+// position, and the last acknowledged position.
 func loseAll(t *testing.T, bucket string) (restored, due, last uint64) {
 	t.Helper()
 	newProxy(t, bucket)
@@ -135,8 +135,8 @@ func loseAll(t *testing.T, bucket string) (restored, due, last uint64) {
 	return made.Position, due, all[len(all)-1].position
 }
 
-// A node is paused in the middle of an upload, and others erase what is in it. When it goes on, its
-// upload arrives, and no file of the server keeps the erased text.
+// A node is paused during an upload while the others erase a payload in it. After the node resumes and the upload arrives, no
+// file on the server may keep the payload.
 func TestNodes_PausedUpload(t *testing.T) {
 	const text = "known only to the paused node"
 	p := newProxy(t, "paused")
@@ -193,7 +193,7 @@ func TestNodes_PausedUpload(t *testing.T) {
 		if err != nil {
 			return false
 		}
-		for _, n := range e.Nodes { // an upload that took too long may arrive once more, so it waits
+		for _, n := range e.Nodes { // the node may still be waiting for an upload that timed out
 			if n.Node == keeper {
 				return n.Archive != nil && (n.Archive.Gone || strings.Contains(n.Archive.Reason, "may still arrive"))
 			}
@@ -208,7 +208,7 @@ func TestNodes_PausedUpload(t *testing.T) {
 	}
 }
 
-// After a crash nobody knows whether an upload was under way, so an erasure waits for it. After a stop in good order it does not.
+// After a crash, an upload may still be in flight, so an erasure waits for it. After a graceful shutdown, it does not wait.
 func TestNodes_ErasureAfterRestart(t *testing.T) {
 	newProxy(t, "restarted")
 	c := startCluster(t, 1, "s3://restarted")

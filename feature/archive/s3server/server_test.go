@@ -23,7 +23,7 @@ import (
 	"cairn/internal/freeport"
 )
 
-// The server of all tests, and where it has its files.
+// All tests share one S3 server.
 var (
 	endpoint string
 	files    string
@@ -41,7 +41,7 @@ func testMain(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	files, program = filepath.Join(dir, "server"), filepath.Join(dir, "cairn-node")
-	if err := errors.Join(os.Mkdir(files, 0o700), built.Node(program)); err != nil { // now: the server changes the working directory
+	if err := errors.Join(os.Mkdir(files, 0o700), built.Node(program)); err != nil { // build first, because the server changes the working directory
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
@@ -63,16 +63,15 @@ var serve = sync.OnceValue(func() (err error) {
 	return err
 })
 
-// proxy passes requests on to the server, and breaks some.
+// proxy forwards requests to the server and injects faults.
 type proxy struct {
 	*httptest.Server
-	// fault says what goes wrong with a request: "late", "half" of its body or of the answer's arrives,
-	// "503", "412", or the answer is "lost"; "" = nothing. nil = nothing ever does.
+	// fault selects the fault for a request: "late" delays it, "half" truncates the request or response body, "503" and "412"
+	// return that status, and "lost" drops the response. An empty result or a nil function injects no fault.
 	fault atomic.Pointer[func(*http.Request) string]
 }
 
-// newProxy returns a proxy in front of a new bucket with versions, and has everything in this
-// process and in those that it starts use it.
+// newProxy creates a versioned bucket behind a proxy, and configures this process and its children to use the proxy.
 func newProxy(t *testing.T, bucket string) *proxy {
 	t.Helper()
 	if endpoint == "" {
@@ -88,7 +87,7 @@ func newProxy(t *testing.T, bucket string) *proxy {
 	p := &proxy{}
 	on := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(to)
-		r.Out.Host = r.In.Host // it is signed
+		r.Out.Host = r.In.Host // the signature covers the host
 	}, ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }}
 	p.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		what := ""
@@ -128,7 +127,7 @@ func newProxy(t *testing.T, bucket string) *proxy {
 	return p
 }
 
-// fail has one in so many requests fail in some way.
+// fail injects a random fault into one in oneIn requests.
 func (p *proxy) fail(random *rand.Rand, oneIn int) {
 	var mu sync.Mutex
 	fault := func(r *http.Request) string {
@@ -146,7 +145,7 @@ func (p *proxy) fail(random *rand.Rand, oneIn int) {
 	p.fault.Store(&fault)
 }
 
-// hasText reports whether any file of the server has a text.
+// hasText returns the path of a server file that contains text, or "" if there is none.
 func hasText(t *testing.T, text string) (found string) {
 	t.Helper()
 	err := filepath.WalkDir(files, func(path string, d os.DirEntry, err error) error {
