@@ -39,9 +39,9 @@ func streamOf(t Failer, m *Node, stream string, backward bool) (versions []uint6
 	return versions
 }
 
-// Whichever way leads to a deleted event, nobody gets it, also after a restart. The stream begins anew with the next
-// version, and its ids stay used.
-func TestDelete_NobodyGetsIt(t *testing.T) {
+// No read returns a deleted event, even after a restart. The stream continues with the next version, and its event IDs remain in
+// use.
+func TestDelete_HidesEventsFromAllReads(t *testing.T) {
 	fs := vfs.NewMem()
 	m, l := OpenMachine(t, fs, nil), NewLedger(t)
 	Outcomes(t, m, l.Logs)
@@ -98,7 +98,7 @@ func TestDelete_NobodyGetsIt(t *testing.T) {
 	}
 }
 
-// expectGone checks that no read shows three events of stream s-1 from a position on, and each shows the one at kept.
+// expectGone checks that every kind of read omits the three events of s-1 that start at first, and returns the event at kept.
 func expectGone(t *testing.T, m *Node, first, kept uint64) {
 	t.Helper()
 	v := m.View(0)
@@ -163,7 +163,7 @@ func expectGone(t *testing.T, m *Node, first, kept uint64) {
 	}
 }
 
-// The history of a row that keeps what it has counted of deleted events says what each of the others has changed.
+// If a row includes deleted events, its history omits them but still shows the correct change for each remaining event.
 func TestDelete_HistoryOfOtherRows(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()
@@ -191,7 +191,8 @@ func TestDelete_HistoryOfOtherRows(t *testing.T) {
 	}
 }
 
-// A program that has the state of a stream learns when it can't go on with it, and where the stream begins.
+// Continue reports whether a client's cached state of a stream is still valid after a deletion, and otherwise where the stream
+// now starts.
 func TestDelete_Continue(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()
@@ -201,7 +202,7 @@ func TestDelete_Continue(t *testing.T) {
 			Decided(t, m, l.Add(Appended(One("s-1", "Said"))))
 		}
 	}
-	expect := func(want string) { // by version from 1 on: the version to begin with, "-" if there is none, "." to go on
+	expect := func(want string) { // per version from 1: "." if valid, else the first version, or "-" if there is none
 		t.Helper()
 		var got strings.Builder
 		v := m.View(0)
@@ -226,12 +227,12 @@ func TestDelete_Continue(t *testing.T) {
 	say(4)
 	expect("......")
 	Deleted(t, l, m, removal.DeleteTarget{Stream: "s-1", Before: 3})
-	expect(".3....") // who has read versions 1 and 2 goes on with 3
+	expect(".3....") // a client that has read versions 1 and 2 can continue at 3
 	if got := streamOf(t, m, "s-1", false); !slices.Equal(got, []uint64{3, 4}) {
 		t.Errorf("what is left: %v", got)
 	}
 	Deleted(t, l, m, removal.DeleteTarget{Stream: "s-1"})
-	expect(".----.") // also who has read all
+	expect(".----.") // invalid even for a client that has read every event
 	say(2)
 	expect(".5555..")
 	Deleted(t, l, m, removal.DeleteTarget{Stream: "s-1", Before: 6})
@@ -241,9 +242,9 @@ func TestDelete_Continue(t *testing.T) {
 	}
 }
 
-// What was appended or deleted since the plan keeps a deletion from being accepted, all of it. The same deletion again
-// changes nothing. An older cluster names the command that helps.
-func TestDelete_AsPlanned(t *testing.T) {
+// A deletion is rejected as a whole if its streams changed after planning, and repeating it has no effect. With an older cluster
+// version, the error names the upgrade command.
+func TestDelete_RejectsStalePlan(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedgerAt(t, event.ClusterVersionDeletions-1)
 	defer m.Close()
 	Outcomes(t, m, l.Logs)
@@ -292,8 +293,8 @@ func TestDelete_AsPlanned(t *testing.T) {
 	}
 }
 
-// Workers have events, gave some back, and left some to a person, when the streams of these are deleted. The group goes on
-// with later events of the same keys, and nothing stays behind.
+// Streams are deleted while their events are leased, awaiting retry or parked. The consumer group delivers later events with the
+// same keys, and keeps no records of the deleted ones.
 func TestDelete_Groups(t *testing.T) {
 	for seed := range uint64(60) {
 		w := NewWorkshop(t, rand.New(rand.NewPCG(seed, 1)))
@@ -308,7 +309,7 @@ func TestDelete_Groups(t *testing.T) {
 				w.Apply(c)
 			}
 		}
-		w.Work, w.Flying = nil, nil // no worker says anything more of them
+		w.Work, w.Flying = nil, nil // the workers never settle these events
 		after := w.Apply(Appended(One("k-1", "T"))).First
 		w.KeyOf[after] = "k-1"
 		got := false
@@ -319,7 +320,7 @@ func TestDelete_Groups(t *testing.T) {
 				t.Fatal(err)
 			}
 			if c == nil {
-				continue // leases have to end
+				continue // wait for leases to expire
 			}
 			o := w.Apply(*c)
 			for i, l := range leases {
@@ -348,8 +349,8 @@ func TestDelete_Groups(t *testing.T) {
 	}
 }
 
-// Totals keep what they have counted, also when they are built again. A definition that comes later never has the events, and
-// says how many. The row of a stream ends with it, and nobody gets its past.
+// Rows that aggregate across streams keep the contributions of deleted events, even after a rebuild. A later definition excludes
+// those events and reports their count. A per-stream row is deleted with its stream, including its past states.
 func TestDelete_Totals(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()
@@ -409,7 +410,7 @@ func TestDelete_Totals(t *testing.T) {
 	}
 }
 
-// A page that is half read goes on as of its view. The next view has nothing more of the stream.
+// An open cursor keeps reading from its view after a deletion. A new view has no events of the stream.
 func TestDelete_WhileReading(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()
@@ -438,8 +439,8 @@ func TestDelete_WhileReading(t *testing.T) {
 	}
 }
 
-// A search whose time is over finishes the deletion that it has begun, and says where the next one goes on. So one that takes long
-// holds up no others.
+// A search that runs out of time finishes its current deletion and returns where to resume, so a slow deletion does not starve
+// the others.
 func TestDelete_ReleaseInParts(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	Outcomes(t, m, l.Logs)
@@ -462,8 +463,8 @@ func TestDelete_ReleaseInParts(t *testing.T) {
 	}
 }
 
-// When no projection needs the payloads of deleted events any more, they can be released. Then they count as gone on every node,
-// at once and after a restart or a rebuild. The row of the stream has ended, and its past is an error.
+// Deleted payloads can be released once no projection needs them. They then read as erased, also after a restart or rebuild. The
+// stream's row no longer exists, and reading its past states fails.
 func TestDelete_Release(t *testing.T) {
 	fs := vfs.NewMem()
 	m, l := OpenMachine(t, fs, nil), NewLedger(t)

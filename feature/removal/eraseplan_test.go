@@ -13,7 +13,7 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// A plan takes what is named in any of the three ways, once, and says which streams have more.
+// A plan includes each event selected by tag, stream or position once, and lists the streams that also contain other events.
 func TestPlanErasure(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()
@@ -68,7 +68,7 @@ func TestPlanErasure(t *testing.T) {
 	}
 }
 
-// A plan names the rows that could not go on, before it is too late; and they do stop then.
+// A dry run predicts the rows that the erasure would stop, and the erasure does stop them.
 func TestTryErasure(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()
@@ -118,8 +118,7 @@ func TestTryErasure(t *testing.T) {
 	}
 }
 
-// A plan shows an example of a row whose values change, as they are after the erasure. Data that were
-// erased before never show in it.
+// A dry run shows one changed row before and after the erasure. The example never reveals previously erased data.
 func TestTryErasure_Changed(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()

@@ -18,8 +18,8 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// No byte of what is erased is found in any file of any node: segments, state, Raft's log,
-// snapshots. What is not erased is still there, and each node has the same log.
+// An erasure removes the payloads from every node's segments, state, Raft log and snapshots. Other data remains, and the nodes'
+// logs stay identical.
 func TestErase_NoByteIsLeft(t *testing.T) {
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nodetest.OnFiles)
@@ -34,7 +34,7 @@ func TestErase_NoByteIsLeft(t *testing.T) {
 	first.Name("Secretia", "customer:9", 4, 5) // in the last segment
 	for _, w := range nodes {
 		w.Await(first)
-		w.Compact() // with rows and entries that have the names
+		w.Compact() // writes the names to the state files
 		w.AwaitPacked()
 	}
 	e := first.Erase("customer:9")
@@ -60,7 +60,7 @@ func TestErase_NoByteIsLeft(t *testing.T) {
 		w.Await(first)
 		w.Same(first)
 	}
-	// It stays so, and is known to be done, after a restart.
+	// After a restart, the payloads are still absent and the erasure is still complete.
 	second := nodes[1]
 	second.Stop()
 	nodetest.ExpectNoTrace(t, second.Options.Dir, "Secretia")
@@ -71,9 +71,9 @@ func TestErase_NoByteIsLeft(t *testing.T) {
 	}
 }
 
-// A node that was away during an erasure, and one that joins after it, have what is erased in
-// no file once they say that it is gone.
-func TestErase_InstalledIsWiped(t *testing.T) {
+// A node that was down during an erasure, or joins after it, reports completion only when none of its files contains the
+// payloads.
+func TestErase_OfflineAndNewNodes(t *testing.T) {
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nodetest.OnFiles)
 	second, third := nodetest.Start(t, "n2", nodetest.OnFiles, first.Gossip), nodetest.Start(t, "n3", nodetest.OnFiles, first.Gossip)
@@ -109,8 +109,7 @@ func TestErase_InstalledIsWiped(t *testing.T) {
 	}
 }
 
-// A snapshot that is being sent keeps files from before the erasure, which are not called gone
-// until it is sent.
+// A snapshot transfer pins files from before the erasure, so the erasure is incomplete until the transfer finishes.
 func TestErase_WhileASnapshotIsSent(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nodetest.OnFiles)
@@ -144,8 +143,7 @@ func TestErase_WhileASnapshotIsSent(t *testing.T) {
 	nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
 }
 
-// A node that has not caught up since it was started does nothing for an erasure: it has
-// more to do, and is not finished with it by what it has.
+// A restarted node does not work on erasures until it has caught up, because its local state may be incomplete.
 func TestErase_AfterCatchingUp(t *testing.T) {
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nodetest.OnFiles)
@@ -160,7 +158,7 @@ func TestErase_AfterCatchingUp(t *testing.T) {
 	if err != nil || len(known) != 1 {
 		t.Fatal(known, err)
 	}
-	if err := os.Remove(known[0]); err != nil { // as after an install
+	if err := os.Remove(known[0]); err != nil { // as after a snapshot installation
 		t.Fatal(err)
 	}
 	second.Start()

@@ -13,8 +13,8 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// A reason may quote its event. So an erasure takes the reason why a timer was refused, and a reason that comes
-// after the erasure is not stored.
+// A failure reason may quote its event, so an erasure includes the reason for a rejected timer. Reasons submitted after the
+// erasure are not stored.
 func TestErasure_Reasons(t *testing.T) {
 	w := NewWorkshop(t, SeededRand())
 	defer w.M.Close()
@@ -52,8 +52,8 @@ func TestErasure_Reasons(t *testing.T) {
 	}
 }
 
-// An erasure decodes timers that may concern it, and not all that there are.
-func TestTimers_ErasedWithoutTheOthers(t *testing.T) {
+// Planning an erasure decodes only the timers that may match it.
+func TestTimers_ErasureDecodesOnlyCandidates(t *testing.T) {
 	w := NewWorkshop(t, SeededRand())
 	defer w.M.Close()
 	const timers = 500
@@ -66,7 +66,7 @@ func TestTimers_ErasedWithoutTheOthers(t *testing.T) {
 			t.Fatalf("it takes %v, %v", p.Positions, err)
 		}
 	}
-	plan() // the first one after a start learns what they name
+	plan() // the first plan after startup indexes the timers
 	if allocations := testing.AllocsPerRun(5, plan); allocations > timers {
 		t.Errorf("%.0f allocations among %d timers", allocations, timers)
 	}

@@ -12,7 +12,7 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// expire sets the rule of a category.
+// expire sets the expiry rule of a category.
 func expire(w *nodetest.Node, category string, after time.Duration) {
 	w.T.Helper()
 	c, err := removal.ExpiryCommand(category, after)
@@ -28,7 +28,7 @@ func expire(w *nodetest.Node, category string, after time.Duration) {
 	})
 }
 
-// The leader ends streams after their time, and another one goes on with that.
+// The leader deletes expired streams, and a new leader continues to do so.
 func TestExpirer(t *testing.T) {
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nil)
@@ -39,7 +39,7 @@ func TestExpirer(t *testing.T) {
 	for _, n := range all {
 		eventually.True(t, "the others", func() bool { return n.Cluster().Ready() == nil })
 	}
-	expire(second, "session", time.Second) // a follower passes it on
+	expire(second, "session", time.Second) // a follower forwards the command
 	left := func(n *nodetest.Node, stream string) bool {
 		v := n.Machine().View(0)
 		defer v.Close()
@@ -66,7 +66,7 @@ func TestExpirer(t *testing.T) {
 	}
 }
 
-// A node that starts with a wrong clock deletes nothing, and says so.
+// A node that starts with its clock far ahead logs a warning and deletes nothing.
 func TestExpirer_WrongClock(t *testing.T) {
 	t.Parallel()
 	var off atomic.Int64

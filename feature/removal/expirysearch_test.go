@@ -21,14 +21,14 @@ import (
 
 const aDay = 24 * time.Hour
 
-// clockwork is a machine whose entries get the times of a test, and a leader that ends streams.
+// clockwork is a state machine with a manual clock and a simulated leader that expires streams.
 type clockwork struct {
 	t      Failer
 	fs     *vfs.MemFS
 	m      *Node
 	index  uint64
 	now    time.Duration
-	search *removal.ExpirySearch // nil = another node leads
+	search *removal.ExpirySearch // set to nil to simulate a leader change
 }
 
 func newClockwork(t Failer) *clockwork {
@@ -65,7 +65,7 @@ func (w *clockwork) rule(category, after string) {
 	}
 }
 
-// next returns what the leader finds.
+// next runs one step of the leader's search for expired streams.
 func (w *clockwork) next() removal.ExpiryStep {
 	w.t.Helper()
 	rule, ok := w.m.Expiry().Rule("k")
@@ -99,7 +99,7 @@ func (w *clockwork) commit(targets []removal.DeleteTarget) (o event.Outcome) {
 	return o
 }
 
-// expire lets the leader work until nothing is due, and returns which streams there are, and why some wait.
+// expire runs the search to its end. It returns the remaining streams, and the number of deferred streams for each reason.
 func (w *clockwork) expire() (left string, waits map[string]int) {
 	w.t.Helper()
 	waits = map[string]int{}
@@ -142,7 +142,7 @@ func (w *clockwork) expect(want string) {
 	}
 }
 
-// Streams end that long after their last event. If one gets an event at the last moment, it stays, with all its events.
+// A stream's expiry time counts from its last event. An append between the search and the deletion preserves the whole stream.
 func TestExpiry(t *testing.T) {
 	w := newClockwork(t)
 	w.say("k", "k-1", "k-2", "other-1", "kk-1")
@@ -166,14 +166,14 @@ func TestExpiry(t *testing.T) {
 	w.expect("k-1 kk-1 other-1")
 	w.now = 61 * aDay
 	w.expect("kk-1 other-1")
-	w.say("k-1") // it begins anew
+	w.say("k-1") // recreates the stream
 	w.now += 29 * aDay
 	w.expect("k-1 kk-1 other-1")
 	w.now += 2 * aDay
 	w.expect("kk-1 other-1")
 }
 
-// Another rule counts from the same events. Without a rule nothing ends.
+// A changed rule applies to existing events. Without a rule, no stream expires.
 func TestExpiry_RuleChanges(t *testing.T) {
 	w := newClockwork(t)
 	w.say("k-1")
@@ -187,7 +187,7 @@ func TestExpiry_RuleChanges(t *testing.T) {
 	if step := w.next(); len(step.Free) != 2 {
 		t.Fatalf("%+v", step)
 	}
-	w.rule("k", "30d") // at the last moment
+	w.rule("k", "30d") // between the search and the deletion
 	if o := w.commit([]removal.DeleteTarget{{Stream: "k-2"}}); o.OK() {
 		t.Errorf("a deletion of the rule before: %+v", o)
 	}
@@ -206,7 +206,7 @@ func TestExpiry_RuleChanges(t *testing.T) {
 	w.expect("")
 }
 
-// A stream waits until groups have settled its events, and for timers that will append to it.
+// A stream does not expire while a consumer group has unsettled events in it, or a pending timer targets it.
 func TestExpiry_Waits(t *testing.T) {
 	w := newClockwork(t)
 	w.rule("k", "30d")
@@ -227,7 +227,7 @@ func TestExpiry_Waits(t *testing.T) {
 	timer := timed("k-3", 60*aDay)
 	w.now = 31 * aDay
 	w.next()
-	timed("k-4", 60*aDay) // after the leader has looked
+	timed("k-4", 60*aDay) // after the leader's search
 	left, waits := w.expire()
 	if want := map[string]int{"mailer": 1, removal.ReasonTimer: 2}; left != "k-2 k-3 k-4" || !maps.Equal(waits, want) {
 		t.Fatalf("left %s, waits %v", left, waits)
@@ -248,8 +248,8 @@ func TestExpiry_Waits(t *testing.T) {
 	w.expect("k-4")
 }
 
-// After a restore to an earlier moment, rules rest until the work is resumed, also if there is no group and no timer.
-func TestExpiry_RestsAfterRestore(t *testing.T) {
+// A point-in-time restore pauses expiry until work is resumed, even if there are no consumer groups or timers.
+func TestExpiry_PausedAfterRestore(t *testing.T) {
 	w := newClockwork(t)
 	w.say("k-1")
 	w.rule("k", "30d")
@@ -307,8 +307,8 @@ func TestExpiry_Refused(t *testing.T) {
 	}
 }
 
-// Whatever happens to leaders and rules, each stream ends when its time is over, and none before.
-func TestExpiry_LikeTheModel(t *testing.T) {
+// Each stream expires when it is due and never earlier, across leader changes, restarts and rule changes.
+func TestExpiry_MatchesModel(t *testing.T) {
 	ended := 0
 	rapid.Check(t, func(t *rapid.T) {
 		w := newClockwork(t)
@@ -322,7 +322,7 @@ func TestExpiry_LikeTheModel(t *testing.T) {
 				after = time.Duration(days) * aDay
 				w.rule("k", fmt.Sprintf("%dd", days))
 			case 1:
-				w.search = nil // another leader, which may know how far this one had come
+				w.search = nil // a new leader, which resumes from any recorded progress
 			case 2:
 				if w.search != nil {
 					c, err := removal.ExpiryPassedCommand("k", w.search.Passed())
@@ -333,7 +333,7 @@ func TestExpiry_LikeTheModel(t *testing.T) {
 			case 3:
 				w.restart()
 			case 4:
-				if step := w.next(); len(step.Free) > 0 { // the leader crashes with its proposal
+				if step := w.next(); len(step.Free) > 0 { // the leader crashes before its proposal commits
 					stream := rapid.SampledFrom(step.Free).Draw(t, "late").Stream
 					w.say(stream)
 					last[stream] = w.now
@@ -363,7 +363,7 @@ func TestExpiry_LikeTheModel(t *testing.T) {
 	}
 }
 
-// What a process needs stays until it has ended: its own stream, and the events that it began with or could hear.
+// Until a workflow finishes, expiry keeps its stream, the event that started it, and the events that it subscribes to.
 func TestExpiry_SparesProcesses(t *testing.T) {
 	w := newClockwork(t)
 	w.rule("k", "30d")
@@ -372,13 +372,13 @@ func TestExpiry_SparesProcesses(t *testing.T) {
 		{"k-paid7", "Paid", "order:7"}, {"k-paid8", "Paid", "order:8"}, {"k-noted7", "Noted", "order:7"}, {"k", "k.Woken", "order:7"},
 		{"k-7", "k.Begun", "order:7"}, {"k-7", "k.Waiting", "order:7"},
 		{"k-8", "k.Begun", "order:8"}, {"k-8", "k.Ended", "order:8"}, {"k-8", "Noted", "order:8"},
-		{"k-10", "Noted", "order:10"}, // a beginning that was deleted
+		{"k-10", "Noted", "order:10"}, // a workflow whose start was deleted
 	} {
 		if o := w.apply(Appended(One(e.stream, e.typ, func(e2 *event.Event) { e2.Tags = []string{"customer:7", e.tag} }))); o.Code != event.Accepted {
 			t.Fatalf("%+v", o)
 		}
 	}
-	// The group begins after these events, so it has nothing to do with them any more.
+	// The consumer group starts after these events, so it has none of them to settle.
 	w.apply(SystemCommand(t, event.StreamGroups, event.TypeGroupDefined, event.GroupDefined{
 		Name: "k", Definition: []byte(`{"match":{"types":["OrderPlaced","Paid","k.Woken"]},"key":"tag:order"}`),
 	}))
@@ -395,7 +395,7 @@ func TestExpiry_SparesProcesses(t *testing.T) {
 	w.expect("")
 }
 
-// The clocks that leaders have noted are in the log, as long as there are rules.
+// The leaders' clock readings survive restarts, and are kept only while an expiry rule exists.
 func TestSteadyTime_InTheLog(t *testing.T) {
 	w := newClockwork(t)
 	note := func(ran time.Duration) event.Outcome {

@@ -10,7 +10,7 @@ import (
 
 const ReleaseShare = releaseShare
 
-// NewEraser returns an eraser without a loop, whose steps a test takes.
+// NewEraser returns an eraser without a background loop, so that a test can call Step.
 var NewEraser = newEraser
 
 // ByHand is NewEraser for the node of r.

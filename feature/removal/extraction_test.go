@@ -22,7 +22,7 @@ import (
 	"cairn/internal/sample"
 )
 
-// simpleRow is a row as somebody computes it who has the payloads of all events.
+// simpleRow is a row in the reference model, which has the payloads of all events.
 type simpleRow struct {
 	state  []byte
 	failed bool
@@ -61,8 +61,8 @@ func simpleFold(t Failer, g *projection.Generation, key string, events []event.E
 	return row
 }
 
-// expectSimple compares all rows of a machine with the simple fold, now and as of every position, one by one and in a list. Only rows
-// whose streams were deleted since are gone, and are named. all has the payloads of all events.
+// expectSimple compares single and listed rows with the reference model at every position. Only rows whose streams were later
+// deleted may be missing, and they must be reported. all holds every event with its payload.
 func expectSimple(t Failer, what string, m *Node, all []event.Event) (gone int) {
 	t.Helper()
 	catalog, erasures := m.Catalog(), m.Erasures()
@@ -118,8 +118,8 @@ func expectSimple(t Failer, what string, m *Node, all []event.Event) (gone int) 
 	return gone
 }
 
-// Rows keep what they have counted of deleted events whose payloads are gone, on every node: through restarts, crashes, rebuilds,
-// snapshots, erasures and new generations. Nothing shrinks, and nothing counts twice.
+// Rows count each deleted event exactly once after its payload is removed, across restarts, crashes, rebuilds, snapshots,
+// erasures and new generations.
 func TestExtracts_EqualTheSimpleFold(t *testing.T) {
 	sample.Checks(t, 25)
 	releases, wipes, again, gone := 0, 0, 0, 0
@@ -240,7 +240,7 @@ func TestExtracts_EqualTheSimpleFold(t *testing.T) {
 	}
 }
 
-// The extract of an event whose type was renamed has the new name, by which the rules know it.
+// The extract of an event with a renamed type uses the new name, which is the one that the projection matches.
 func TestExtracts_RenamedType(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()

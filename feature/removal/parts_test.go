@@ -9,7 +9,7 @@ import (
 	"cairn/event"
 )
 
-// A stream with very many events goes in several events, the last of which ends it.
+// A large deletion is split into several events, each within the size limit.
 func TestDeletePlan_Parts(t *testing.T) {
 	var p DeletePlan
 	whole := 0
@@ -38,7 +38,7 @@ func TestDeletePlan_Parts(t *testing.T) {
 	}
 }
 
-// The events by which whole streams were found are erased last, and together.
+// Events that caused whole streams to be selected are erased together in the last part.
 func TestErasePlan_Parts(t *testing.T) {
 	p := ErasePlan{found: []uint64{1, 2}}
 	for position := range uint64(event.MaxErased + 1) {

@@ -10,7 +10,7 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// A process needs what came since it began or restarted, and the events that its restart has kept.
+// A workflow needs the events since its last start or restart, and those that the restart carried over.
 func TestNeedingProcesses(t *testing.T) {
 	w := newClockwork(t)
 	w.apply(SystemCommand(t, event.StreamGroups, event.TypeGroupDefined, event.GroupDefined{

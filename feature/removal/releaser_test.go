@@ -24,8 +24,8 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// No byte of a deleted event is found in any file of any node a while later: segments, state, Raft's log, snapshots. What
-// is not deleted is still there, and each node has the same log.
+// Deleted payloads are eventually removed from every node's segments, state, Raft log and snapshots. Other data remains, and the
+// nodes' logs stay identical.
 func TestDelete_NoByteIsLeft(t *testing.T) {
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nodetest.OnFiles)
@@ -33,13 +33,13 @@ func TestDelete_NoByteIsLeft(t *testing.T) {
 	eventually.True(t, "three voters", func() bool { return first.Voters() == 3 })
 	first.Define("names", nodetest.Names)
 	first.Define("guarded", nodetest.GuardedNames)
-	first.Name("Secretia", "customer:9", append(slices.Repeat([]int{1}, 300), 2)...) // so many that an earlier state of the row is kept
+	first.Name("Secretia", "customer:9", append(slices.Repeat([]int{1}, 300), 2)...) // enough events for a row snapshot
 	first.Name("Publica", "customer:8", 4)
 	first.Append(200)
 	first.Name("Secretia", "customer:9", 3, 5) // in the last segment
 	for _, w := range nodes {
 		w.Await(first)
-		w.Compact() // with rows and entries that have the names
+		w.Compact() // writes the names to the state files
 		w.AwaitPacked()
 	}
 	deleted := []string{"person-1", "person-2", "person-3", "person-5"}
@@ -55,7 +55,7 @@ func TestDelete_NoByteIsLeft(t *testing.T) {
 		w.Await(first)
 		w.Same(first)
 	}
-	// It stays so, and is known to be done, after a restart.
+	// After a restart, the payloads are still absent and the removal is still complete.
 	second := nodes[1]
 	second.Stop()
 	nodetest.ExpectNoTrace(t, second.Options.Dir, "Secretia")
@@ -67,8 +67,8 @@ func TestDelete_NoByteIsLeft(t *testing.T) {
 	second.ExpectRows("person-1", deleted[1:]...)
 }
 
-// A node that was away during a deletion, and one that joins after it, have the payloads in no file a while later.
-func TestDelete_Away(t *testing.T) {
+// A node that was down during a deletion, or joins after it, eventually removes the payloads from all its files.
+func TestDelete_OfflineAndNewNodes(t *testing.T) {
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nodetest.OnFiles)
 	second, third := nodetest.Start(t, "n2", nodetest.OnFiles, first.Gossip), nodetest.Start(t, "n3", nodetest.OnFiles, first.Gossip)
@@ -102,8 +102,8 @@ func TestDelete_Away(t *testing.T) {
 	}
 }
 
-// What works on the files of a stopped node, or on a copy, knows deleted events, also where their payloads are gone: it finds no
-// damage, and leaves them out. After a restore to a moment before the deletion they stay deleted, because their data is gone.
+// Offline tools and restores omit deleted events and do not report their missing payloads as corruption. The events stay deleted
+// even in a restore to an earlier point, because the payloads no longer exist.
 func TestDelete_StoppedNode(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nodetest.OnFiles)
@@ -185,7 +185,7 @@ func TestDelete_SnapshotWhileProjectionIsBehind(t *testing.T) {
 	}
 	through, since := w.Machine().Storage().Removable()
 	eventually.True(t, "a snapshot without the payloads", func() bool {
-		err := r.RemoveOwn(t.Context(), through+1000, since) // no projection has come that far
+		err := r.RemoveOwn(t.Context(), through+1000, since) // no projection has reached this position
 		if err == nil || r.Purged() {
 			t.Fatalf("it did not wait for the projection: %v", err)
 		}
@@ -198,7 +198,8 @@ func TestDelete_SnapshotWhileProjectionIsBehind(t *testing.T) {
 	})
 }
 
-// While there is no leader, a look for deletions to release fails late. The next one doesn't wait for many times as long.
+// Without a leader, the search for deletions to release fails after a timeout. That wait must not count as work when the pause
+// before the next search is computed.
 func TestReleaser_WithoutLeader(t *testing.T) {
 	t.Parallel()
 	n, err := memnode.Open(vfs.NewMem())

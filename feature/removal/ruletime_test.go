@@ -10,14 +10,14 @@ import (
 	"cairn/fsm/removed"
 )
 
-// steadyLog is a log with a rule, and the node that leads.
+// steadyLog simulates a log with an expiry rule, a leader and a follower.
 type steadyLog struct {
 	t      *testing.T
 	expiry *removed.Expiry
 	leader ruleTime
-	other  ruleTime      // of a node that follows
-	ahead  time.Duration // of the leader's clock
-	late   time.Duration // of the time by which streams ended last
+	other  ruleTime      // the follower's
+	ahead  time.Duration // the offset of the leader's clock
+	late   time.Duration // how far the latest expiry time lagged behind the true time
 	warned int
 }
 
@@ -38,7 +38,7 @@ func (l *steadyLog) note(c event.Command) (err error) {
 	return err
 }
 
-// run lets the leader look every ten minutes.
+// run has the leader compute the expiry time every ten minutes.
 func (l *steadyLog) run(length time.Duration) {
 	l.t.Helper()
 	for end := time.Now().Add(length); ; time.Sleep(10 * time.Minute) {
@@ -56,13 +56,14 @@ func (l *steadyLog) run(length time.Duration) {
 	}
 }
 
-// restart has another node lead, or the same one again, after some time.
+// restart simulates a leader that starts after the given downtime.
 func (l *steadyLog) restart(after time.Duration) {
 	time.Sleep(after)
 	l.leader = ruleTime{}
 }
 
-// A clock that jumps ahead counts when nodes have run with it for a day, whoever leads. So does the right one when no node ran for long.
+// Expiry accepts a forward clock jump only after nodes have run with the new time for a day, across leader changes. A long
+// downtime is treated as such a jump.
 func TestRuleTime(t *testing.T) {
 	const day = 24 * time.Hour
 	synctest.Test(t, func(t *testing.T) {
@@ -115,7 +116,7 @@ func TestRuleTime(t *testing.T) {
 	})
 }
 
-// Clocks are wrong at random, for less than a day each time, while nodes start and stop.
+// Streams never expire early if clocks are wrong for less than a day at a time, even across restarts.
 func TestRuleTime_NeverEarly(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(100) {

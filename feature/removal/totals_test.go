@@ -12,14 +12,14 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// Totals of all people, without and with guards, and of each first letter.
+// Projections that count all people, without and with a guard, and count people by first name.
 const (
 	countedNames  = `{"match":{"category":"person"},"key":"'all'","init":{"n":0},"when":{"Named":"{'n': state.n + 1}"}}`
 	guardedCounts = `{"match":{"category":"person"},"key":"'all'","init":{"n":0},"when":{"Named":"{'n': state.n + 1}"},"guards":{"Named":[{"rule":"state.n < 12"}]}}`
 	countedByName = `{"match":{"category":"person"},"key":"event.data.name.split(' ')[0]","init":{"n":0},"when":{"Named":"{'n': state.n + 1}"}}`
 )
 
-// expectCounts looks at the totals. They are waited for, because some are built again.
+// expectCounts waits for the expected totals, because some projections may still be rebuilding.
 func expectCounts(w *nodetest.Node, all int, byName map[string]int) {
 	w.T.Helper()
 	of := func(projection, key string) string {
@@ -47,9 +47,9 @@ func expectCounts(w *nodetest.Node, all int, byName map[string]int) {
 	}
 }
 
-// The payloads of deleted events leave all files of all nodes, though totals have counted them. The totals go on, also where they are
-// built again: on a new node, after a restore, after an erasure, and from the log of a stopped node.
-func TestDelete_TotalsGoOn(t *testing.T) {
+// Deleted payloads are removed from all nodes even if totals include them. The totals stay correct when they are rebuilt on a new
+// node, after a restore, after an erasure, and offline.
+func TestDelete_KeepsTotals(t *testing.T) {
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nodetest.OnFiles)
 	nodes := []*nodetest.Node{first, nodetest.Start(t, "n2", nodetest.OnFiles, first.Gossip), nodetest.Start(t, "n3", nodetest.OnFiles, first.Gossip)}
@@ -69,7 +69,7 @@ func TestDelete_TotalsGoOn(t *testing.T) {
 	first.Delete("person-1", "person-2", "person-3", "person-4")
 	for _, w := range nodes {
 		w.AwaitRemoved()
-		nodetest.ExpectNowhere(t, w.Options.Dir, `Secretia"}`) // their meta; one of the totals reads the names
+		nodetest.ExpectNowhere(t, w.Options.Dir, `Secretia"}`) // matches only meta, because one total still needs the names
 		w.Await(first)
 		expectCounts(w, 6, map[string]int{"Anna": 5, "Ben": 1})
 	}
@@ -82,10 +82,10 @@ func TestDelete_TotalsGoOn(t *testing.T) {
 	now, _ := nodetest.Restore(t, "n5", from)
 	expectCounts(now, 7, map[string]int{"Anna": 6, "Ben": 1})
 	deletion, _ := first.Machine().Deletions().Next(1)
-	between, _ := nodetest.RestoreTo(t, "n7", from, deletion) // it was released later, and the backup has no payloads any more
+	between, _ := nodetest.RestoreTo(t, "n7", from, deletion) // before the release, but the backup no longer has the payloads
 	expectCounts(between, 6, map[string]int{"Anna": 5, "Ben": 1})
 
-	// An erasure takes deleted events out of the totals, but no others.
+	// An erasure subtracts only the erased events from the totals, even if they were already deleted.
 	_, before := first.Machine().Applied()
 	first.AwaitGone(first.Erase("customer:9").ID, 4)
 	for _, w := range append(nodes, fourth) {
