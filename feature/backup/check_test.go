@@ -11,7 +11,7 @@ import (
 	"cairn/internal/crashfs"
 )
 
-// All damage is found, with its place, and nothing where there is none.
+// Check names each corrupt file, and reports nothing for an intact backup.
 func TestCheck(t *testing.T) {
 	mem := crashfs.New() // which can be cloned
 	n, _ := backedUpNode(t, mem)
@@ -37,7 +37,7 @@ func TestCheck(t *testing.T) {
 	manifest := mem.PathJoin(testDir, manifestName)
 	for name, tt := range map[string]struct {
 		spoil func(fs vfs.FS)
-		files []string // that findings name
+		files []string // the files that Check must report
 	}{
 		"a flipped bit":                {func(fs vfs.FS) { flip(t, fs, at(2), 999) }, []string{at(2)}},
 		"a flipped bit of the end":     {func(fs vfs.FS) { flip(t, fs, at(last), 999) }, []string{at(last)}},
@@ -64,7 +64,7 @@ func TestCheck(t *testing.T) {
 			if !reflect.DeepEqual(files, tt.files) {
 				t.Errorf("found %+v, want them in %v", c.Findings, tt.files)
 			}
-			// What it says to do.
+			// The suggested remedy, another backup run, repairs the directory.
 			if _, err := runBackup(fs, n); err != nil {
 				t.Errorf("the backup afterwards: %v", err)
 			}

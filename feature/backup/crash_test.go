@@ -14,7 +14,7 @@ import (
 
 var percents = []int{0, 10, 50, 100}
 
-// oldBackup is a durable backup, and the node that has more by now.
+// oldBackup returns a durable backup and its source node, which has since received more events.
 func oldBackup(t *testing.T) (*crashfs.MemFS, *source, Manifest) {
 	t.Helper()
 	mem, n := crashfs.New(), newSource(t, testLogID)
@@ -26,8 +26,7 @@ func oldBackup(t *testing.T) (*crashfs.MemFS, *source, Manifest) {
 	return mem, n, s.Manifest
 }
 
-// A crash during the first backup leaves none or all of it, one during the next
-// the one before or the new one; and the next run goes through.
+// A backup run is atomic: a crash leaves either the previous backup, if any, or the new one. The next run succeeds.
 func TestCrash_Run(t *testing.T) {
 	for _, first := range []bool{true, false} {
 		mem, n, old := oldBackup(t)
@@ -65,8 +64,8 @@ func TestCrash_Run(t *testing.T) {
 	}
 }
 
-// With any one operation failing a run says so or has done its work; the backup
-// before or the new one holds, and the next run goes through.
+// If any single operation fails, the run returns an error or completes. The previous or the new backup is intact, and the next
+// run succeeds.
 func TestError_Run(t *testing.T) {
 	mem, n, old := oldBackup(t)
 	failEverywhere(t, mem, func(fs vfs.FS, below *crashfs.MemFS, at string) error {
@@ -85,7 +84,7 @@ func TestError_Run(t *testing.T) {
 	})
 }
 
-// tellRestored returns nil if a directory is not there, or is whole.
+// tellRestored reports whether the restored data directory exists. It returns an error if it exists but is incomplete or corrupt.
 func tellRestored(fs vfs.FS, position uint64) (there bool, err error) {
 	err = checkDir(fs, testData)
 	var restoring *datadir.RestoringError
@@ -115,8 +114,7 @@ func smallBackup(t *testing.T) (*crashfs.MemFS, uint64) {
 	return mem, n.last()
 }
 
-// A crash during a restore leaves no directory, and it can be done again, or all of
-// it.
+// A crash during a restore leaves either a complete data directory or a state from which the restore can be repeated.
 func TestCrash_Restore(t *testing.T) {
 	mem, position := smallBackup(t)
 	done, absent, present := false, false, false
@@ -134,7 +132,7 @@ func TestCrash_Restore(t *testing.T) {
 			return
 		}
 		absent = true
-		if percent != 50 { // what another try finds differs little
+		if percent != 50 { // retrying at one percentage is enough
 			return
 		}
 		if _, err := restoreTo(crashed, testData, RestoreOptions{}); err != nil {

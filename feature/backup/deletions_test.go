@@ -18,7 +18,7 @@ import (
 	"cairn/internal/sample"
 )
 
-// Projections of the accounts and sessions that shop has: by stream, one of them with guards, and a total.
+// shopDefinitions has two per-stream projections, one with a guard, and a total across streams.
 var shopDefinitions = map[string]string{
 	"account": `{"match":{"category":"account"},"init":{"balance":0},"when":{"Paid":"{'balance': state.balance + event.data.amount}","Spent":"{'balance': state.balance - event.data.amount}"},
 		"guards":{"Spent":[{"rule":"state.balance >= event.data.amount"}]}}`,
@@ -28,7 +28,7 @@ var shopDefinitions = map[string]string{
 
 var streams = []string{"account-1", "account-2", "session-1", "session-2", "session-3"}
 
-// shop is a node whose streams come and go. It knows all rows as they were after each append.
+// shop is a node on which streams are created and deleted. It records all rows after each append.
 type shop struct {
 	*source
 	t       *testing.T
@@ -51,7 +51,7 @@ func (s *shop) do(commands ...event.Command) event.Outcome {
 	return last
 }
 
-// own makes a command of the result of a function that returns one with an error.
+// own returns c, and fails the test if err is not nil.
 func (s *shop) own(c event.Command, err error) event.Command {
 	s.t.Helper()
 	must(s.t, err)
@@ -65,7 +65,7 @@ func (s *shop) define(name, definition string) {
 	}
 	_, g := s.machine.Catalog().Find(name)
 	if g == nil {
-		return // it is the same
+		return // the definition is unchanged
 	}
 	if o := s.do(s.own(rows.LiveCommand(g, s.last()))); !o.OK() {
 		s.t.Fatalf("put %s in force: %+v", name, o)
@@ -98,7 +98,7 @@ func (s *shop) delete(stream string) {
 	s.do(commands...)
 }
 
-// release lets the data of all deleted events go.
+// release releases the deleted payloads that no projection needs.
 func (s *shop) release() {
 	s.t.Helper()
 	found, err := removal.FindUnreleased(s.t.Context(), s.machine, 0, s.last(), time.Hour)
@@ -148,14 +148,15 @@ func rowsOf(t *testing.T, s *source, at rows.Moment) map[string]string {
 	return found
 }
 
-// However much was deleted, erased or defined since, a restore of an earlier moment has the rows that the cluster gives as of then. If it
-// can't, because a projection has changed and what it had counted is gone, it says so. Deletions whose data is still there are undone.
-func TestRestore_RowsOfThen(t *testing.T) {
+// A point-in-time restore has the rows that the cluster reports for that point, despite later deletions, erasures and
+// definitions. It reports when this is impossible because a changed projection needs removed payloads. Later deletions are undone
+// if their payloads still exist.
+func TestRestore_RowsAtRestorePoint(t *testing.T) {
 	sample.Scenario(t, 0)
 	counts := map[string]int{}
 	for seed := range uint64(40) {
 		random := rand.New(rand.NewPCG(seed, 1))
-		erases := seed%2 == 0 // else definitions change: then the present ones say nothing of earlier found
+		erases := seed%2 == 0 // other seeds change definitions, so the cluster cannot report the earlier rows
 		s := &shop{source: newSourceAt(t, testLogID, event.ClusterVersionNewest), t: t, seed: seed, random: random, then: map[uint64]map[string]string{}}
 		for _, name := range slices.Sorted(maps.Keys(shopDefinitions)) {
 			s.define(name, shopDefinitions[name])
@@ -235,7 +236,7 @@ func (s *shop) compare(mem vfs.FS, at uint64, erases bool, counts map[string]int
 			counts["undone"]++
 		}
 	}
-	for _, stream := range streams { // reads and conditions agree, also if only first versions were deleted and there were no others yet
+	for _, stream := range streams { // reads and append conditions agree on the version, even after a partial deletion
 		v := restored.machine.View(0)
 		version, err := v.Version(stream)
 		v.Close()

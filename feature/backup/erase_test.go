@@ -13,7 +13,7 @@ import (
 
 const secret = "the name of a customer"
 
-// withSecrets is a node with events that have the secret, at the positions returned.
+// withSecrets backs up a node, and returns it with the positions of the events that contain the secret.
 func withSecrets(t *testing.T, fs vfs.FS) (n *source, positions []uint64) {
 	t.Helper()
 	n = newSource(t, testLogID)
@@ -62,8 +62,7 @@ func hasSecret(t *testing.T, fs vfs.FS, dir string) bool {
 	return found
 }
 
-// A run takes out of the whole directory what was erased since the one before, although nodes
-// still have it; a second run finds the directory whole.
+// A run removes newly erased payloads from the backup, even if the nodes still store them. The backup stays intact.
 func TestRun_Wipes(t *testing.T) {
 	fs := vfs.NewMem()
 	n, positions := withSecrets(t, fs)
@@ -82,9 +81,9 @@ func TestRun_Wipes(t *testing.T) {
 	}
 }
 
-// What is erased is not restored: not if the erasure itself is beyond what is asked for, and
-// not if the backup is older than the erasure, which is then given beside it.
-func TestRestore_WithoutWhatIsErased(t *testing.T) {
+// A restore omits erased payloads even if the erasure comes after the restore point, or is newer than the backup and supplied
+// separately.
+func TestRestore_OmitsErasedPayloads(t *testing.T) {
 	for name, before := range map[string]bool{"in the backup": false, "given beside it": true} {
 		t.Run(name, func(t *testing.T) {
 			fs := vfs.NewMem()
@@ -130,8 +129,8 @@ func TestRestore_WithoutWhatIsErased(t *testing.T) {
 	}
 }
 
-// An erasure is about its own log. In a backup of a log that parted from it, it erases what both have,
-// and never another event that has the position of an erased one.
+// An erasure from a diverged log applies only to the events that both logs share, never to a different event at the same
+// position.
 func TestRestore_ErasuresOfAnotherLog(t *testing.T) {
 	fs := vfs.NewMem()
 	a, _ := withSecrets(t, fs)
@@ -152,7 +151,7 @@ func TestRestore_ErasuresOfAnotherLog(t *testing.T) {
 	must(t, b.close())
 	unnamed := inA
 	unnamed.Data = []byte(strings.Replace(string(inA.Data), `"log":`, `"was":`, 1))
-	orphan := inB // as older programs wrote the erasure of extracts
+	orphan := inB // older releases erased extracts without recording the ancestors
 	orphan.Position, orphan.Data = inB.Position+1, []byte(strings.Replace(string(inB.Data), `"ancestors":`, `"was":`, 1))
 	foreign := inA
 	foreign.Data = []byte(strings.Replace(string(inA.Data), testLogID, otherLog, 1))

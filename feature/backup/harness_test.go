@@ -44,14 +44,13 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// testNow is the clock of whoever takes backups and restores them.
+// testNow is the fixed clock for backups and restores.
 func testNow() time.Time { return time.Date(2026, 6, 7, 8, 9, 10, 0, time.UTC) }
 
 // entryTime is when the i-th entry of a source was appended.
 func entryTime(i int) time.Time { return time.Date(2026, 1, 1, 0, 0, i, 0, time.UTC) }
 
-// source is a node without Raft: a state machine over a log in memory. It gives
-// its files as a real node does.
+// source is an in-memory state machine without Raft. It serves its files as a real node does.
 type source struct {
 	machine *fsm.Machine
 	fs      vfs.FS
@@ -59,17 +58,17 @@ type source struct {
 	data    *datadir.Dir // nil unless it was opened from a data directory
 	index   uint64
 
-	// Tests set them before a call.
+	// Tests set these fields to inject faults.
 	down  bool
-	alter func(name string, offset int64, data []byte) (sent []byte, err error) // err comes after what was sent
+	alter func(name string, offset int64, data []byte) (sent []byte, err error) // the reader returns sent, then err
 	lie   func(*api.LogFiles)
 
 	mu     sync.Mutex
 	bytes  int64    // sent
-	pieces []string // asked for: name@offset
+	pieces []string // requests, as name@offset
 }
 
-// newSource makes a node with a log of this id that has nothing but its birth.
+// newSource returns a node whose log contains only the LogCreated event.
 func newSource(t testing.TB, logID string) *source { return newSourceAt(t, logID, 1) }
 
 // newSourceAt is newSource with a cluster version.
@@ -87,12 +86,12 @@ func newSourceAt(t testing.TB, logID string, version uint32) *source {
 	t.Cleanup(func() { must(t, s.machine.Close()) })
 	birth, err := event.SystemCommand(event.StreamLog, event.TypeLogCreated, event.LogCreated{LogID: logID, SegmentSize: 4096, ClusterVersion: version})
 	must(t, err)
-	birth.Seed, birth.Append.Events[0].ID = [16]byte{}, "birth" // all nodes of a log have the same
+	birth.Seed, birth.Append.Events[0].ID = [16]byte{}, "birth" // identical on all nodes of a log
 	s.apply(t, entryTime(0), birth)
 	return s
 }
 
-// openData opens the data directory of a node that was restored. Close ends it.
+// openData opens a restored data directory. The caller must close the result.
 func openData(fs vfs.FS, dir string) (*source, error) {
 	fs = eventlog.Unpacked(fs) // as nodes do
 	d, err := datadir.Open(fs, dir, datadir.Options{Version: fsm.SupportedVersion})
@@ -167,7 +166,7 @@ func (s *source) last() uint64 {
 	return position
 }
 
-// record is an event and the leaf that it is in the tree.
+// record is an event with its Merkle leaf hash.
 type record struct {
 	event event.Event
 	leaf  [32]byte
@@ -191,7 +190,6 @@ func (s *source) records() ([]record, error) {
 	return all, scan.Err()
 }
 
-// Log describes the files.
 func (s *source) Log(context.Context) (api.LogFiles, error) {
 	if s.down {
 		return api.LogFiles{}, errDown
@@ -216,7 +214,7 @@ func (s *source) Log(context.Context) (api.LogFiles, error) {
 
 var errDown = errors.New("connection refused")
 
-// StoredSegment reads a whole file, packed if it is stored so.
+// StoredSegment reads a whole segment in its stored form, which may be compressed.
 func (s *source) StoredSegment(ctx context.Context, name string, size int64) (io.ReadCloser, bool, error) {
 	f, _, err := s.machine.Storage().OpenSegment(name)
 	if err != nil || s.down {
@@ -239,7 +237,6 @@ func (s *source) StoredSegment(ctx context.Context, name string, size int64) (io
 	return io.NopCloser(bytes.NewReader(b)), true, nil
 }
 
-// Segment reads a part of a file.
 func (s *source) Segment(_ context.Context, name string, offset, end int64) (io.ReadCloser, error) {
 	if s.down {
 		return nil, errDown
@@ -263,7 +260,7 @@ func (s *source) Segment(_ context.Context, name string, offset, end int64) (io.
 	return io.NopCloser(io.MultiReader(bytes.NewReader(b), failing{err})), nil
 }
 
-// failing is the end of a stream: with an error, or without.
+// failing is a reader that returns err, or io.EOF if err is nil.
 type failing struct{ err error }
 
 func (f failing) Read([]byte) (int, error) {
@@ -336,8 +333,7 @@ func clone(mem *crashfs.MemFS) *crashfs.MemFS {
 	return mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 }
 
-// crashEverywhere runs do, and check on what a crash before each operation that
-// changes something, and after the last, may leave.
+// crashEverywhere runs do, and calls check on simulated crashes before a sample of the write operations and after the last one.
 func crashEverywhere(t testing.TB, mem *crashfs.MemFS, percents []int, do func(vfs.FS), check func(crashed *crashfs.MemFS, percent int, at string)) {
 	sampled := sample.OneIn(t, 5)
 	seed, crashes := sample.Seed(t), uint64(0)
@@ -377,9 +373,8 @@ func (l lockedLinks) Link(from, to string) error {
 	return l.MemFS.Link(from, to)
 }
 
-// failEverywhere runs do again and again, with another operation failing each
-// time, until it comes to its end without. do gets a file system and the one
-// below it.
+// failEverywhere runs do repeatedly, failing a different operation each time, until a run injects no failure. do receives the
+// failing file system and the underlying one.
 func failEverywhere(t testing.TB, start *crashfs.MemFS, do func(fs vfs.FS, below *crashfs.MemFS, at string) error) {
 	sampled := sample.OneIn(t, 4)
 	for k := 1; ; k++ {

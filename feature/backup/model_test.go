@@ -19,32 +19,32 @@ import (
 
 var histories = flag.Uint64("histories", 8, "how many random histories TestModel runs; TEST_SEED is the seed of the first")
 
-// model does what operators do, and knows the truth.
+// model performs random operator actions and tracks their expected results.
 type model struct {
 	*world
 	random *rand.Rand
 	story  []string
 
-	real   []*era  // the logs of production, one after the other
-	copies []*site // that have run with the same archive
+	real   []*era  // the successive production logs
+	copies []*site // restored copies that have used the same archive
 
-	// These have the ids of events, and the names of tokens. Copies don't count.
+	// These sets hold event IDs and token names from production only.
 	erased, deleted, revoked map[string]bool
-	forgotten                map[string]bool // a restore has said that their erasure or revocation may be lost
+	forgotten                map[string]bool // erasures and revocations that a restore reported as possibly lost
 
-	damaged, wentBack bool // a file was lost or cut; a restore has left events out
+	damaged, wentBack bool // a file was lost or truncated; a restore omitted events
 }
 
-// era is the time in which a log was that of production.
+// era is the period during which one log served production.
 type era struct {
 	*site
 	all []event.Event // its events, as of its end
 }
 
-// Random histories of what operators do. A restore gives exactly the events of its moment, or refuses for a reason. A check says
-// "intact" only if a restore succeeds. A longer run:
+// In random operator histories, a restore returns exactly the events up to its restore point, or fails for a valid reason. A
+// check reports an intact archive only if a restore succeeds.
 //
-//	go test ./feature/backup -run TestModel -histories 2000
+// For a longer run, use 'go test ./feature/backup -run TestModel -histories 2000'.
 func TestModel(t *testing.T) {
 	first := sample.Seed(t)
 	for seed := first; seed < first+*histories; seed++ {
@@ -126,7 +126,7 @@ func (m *model) run() {
 	m.checkAgrees()
 }
 
-// pick returns an event of a user whose data is there.
+// pick returns a random application event that still has its payload.
 func (m *model) pick(s *site) (e event.Event, ok bool) {
 	all := slices.DeleteFunc(s.events(), func(e event.Event) bool {
 		return event.IsSystem(e.Stream) || e.Erased || s.machine.Deletions().Gone(e.Position) || s.machine.Erasures().Erased(e.Position)
@@ -193,7 +193,7 @@ func (m *model) harm() {
 	}
 }
 
-// startCopy starts a copy with the settings of production, which stays quiet.
+// startCopy starts a restored copy that uses production's archive while production is idle.
 func (m *model) startCopy() {
 	if s, _ := m.restoreAt(m.moment()); s != nil {
 		m.tell("%s is a copy", s.log)
@@ -202,7 +202,7 @@ func (m *model) startCopy() {
 	}
 }
 
-// replaceProduction ends production and restores it. It reports whether that was possible.
+// replaceProduction stops or kills production and restores it. It reports whether the restore succeeded.
 func (m *model) replaceProduction() bool {
 	old := m.production()
 	if old.all = old.events(); m.random.IntN(2) == 0 {
@@ -228,7 +228,7 @@ func (m *model) replaceProduction() bool {
 	return true
 }
 
-// moment returns a moment of the past, or zero for the end.
+// moment returns a random restore time, or zero for the end of the log.
 func (m *model) moment() time.Time {
 	if m.random.IntN(3) == 0 {
 		return time.Time{}
@@ -245,7 +245,7 @@ func (e *era) known() []event.Event {
 	return e.events()
 }
 
-// restoreFlaky restores from a store that cuts downloads off: each of them a few times, or all from some point on.
+// restoreFlaky restores from a store whose downloads may fail briefly or permanently.
 func (m *model) restoreFlaky() {
 	m.store.calls.Store(0)
 	switch from := int64(m.random.IntN(60)); m.random.IntN(3) {
@@ -262,7 +262,8 @@ func (m *model) restoreFlaky() {
 	}
 }
 
-// restoreAt restores a moment, answers a question rightly, and holds the result against the truth. It returns nil after a refusal.
+// restoreAt restores to the given time, selects the correct log if there are several, and compares the result with the model. It
+// returns nil if the restore is rejected.
 func (m *model) restoreAt(at time.Time) (*site, *Restored) {
 	live := m.real[0]
 	for _, e := range m.real {
@@ -293,7 +294,7 @@ func (m *model) restoreAt(at time.Time) (*site, *Restored) {
 	return s, r
 }
 
-// followAdvice restores as far as a refusal has said it can. Lost erasures may need one more flag, which the next refusal names.
+// followAdvice checks that a restore to the position suggested by a DamagedError succeeds.
 func (m *model) followAdvice(d *DamagedError) {
 	s, r, err := m.restore(RestoreOptions{Position: d.Position, WithoutLost: true}, d.Name)
 	if err != nil || r.Position != d.Position {
@@ -302,7 +303,7 @@ func (m *model) followAdvice(d *DamagedError) {
 	s.kill()
 }
 
-// mayForget reports whether a restore has said that it may lack later erasures and revocations.
+// mayForget reports whether the restore warned that later erasures and revocations may be missing.
 func (m *model) mayForget(r *Restored) bool {
 	if len(r.Rivals) > 0 && len(m.copies) == 0 || (len(r.Damaged) > 0 || r.Unseen != "") && !m.damaged {
 		m.t.Fatalf("a warning without a reason: %+v", r)
@@ -310,7 +311,7 @@ func (m *model) mayForget(r *Restored) bool {
 	return len(r.Rivals) > 0 || len(r.Damaged) > 0 || r.Unseen != ""
 }
 
-// compare holds a restored node against the log that was live at a moment.
+// compare compares a restored node with the log that served production at the given time.
 func (m *model) compare(s *site, r *Restored, live *era, at time.Time) {
 	want := slices.DeleteFunc(slices.Clone(live.known()), func(e event.Event) bool { return !at.IsZero() && e.Time > at.UnixNano() })
 	got := s.events()[:r.Position]
@@ -342,7 +343,7 @@ func (m *model) compare(s *site, r *Restored, live *era, at time.Time) {
 	}
 }
 
-// checkAgrees holds what a check says against a restore.
+// checkAgrees verifies that a check predicts the result of a restore.
 func (m *model) checkAgrees() {
 	live := m.production()
 	c, err := m.check(live.log)

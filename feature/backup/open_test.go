@@ -19,7 +19,7 @@ import (
 	"cairn/internal/sample"
 )
 
-// archived returns the archive of a node, and what stores the rest.
+// archived archives a node. It returns the directory and a function that uploads later events.
 func archived(t *testing.T, n *source) (dir string, upload func()) {
 	t.Helper()
 	dir = t.TempDir()
@@ -45,8 +45,8 @@ func openAndCheck(t *testing.T, place string) *Checked {
 	return c
 }
 
-// An archive is checked and restored like a backup, with its newest events, also as a copy of the
-// log's own directory.
+// An archive can be checked and restored like a backup, from its root, from the log's directory, or from a copy of that
+// directory.
 func TestOpen_Archive(t *testing.T) {
 	n := newSource(t, testLogID)
 	place, upload := archived(t, n)
@@ -75,7 +75,7 @@ func TestOpen_Archive(t *testing.T) {
 	}
 }
 
-// A copy that has a backup's name for its directory is one, too.
+// A renamed copy of a log's directory is still recognized as an archive.
 func TestOpen_RenamedCopy(t *testing.T) {
 	n := newSource(t, testLogID)
 	n.fill(t, 1, 50)
@@ -108,7 +108,7 @@ func TestOpen_ArchiveWithoutMark(t *testing.T) {
 	}
 }
 
-// Each file that is lost or damaged is found, and a restore can end before it.
+// A check detects each missing or corrupt file, and a restore can stop before it.
 func TestOpen_DamagedArchive(t *testing.T) {
 	sample.Scenario(t, 3)
 	n := newSource(t, testLogID)
@@ -142,7 +142,7 @@ func TestOpen_DamagedArchive(t *testing.T) {
 					t.Errorf("%s is %s, but the finding names %s", d.Name(), what, f.File)
 				}
 			}
-			if files%6 != 1 && !strings.Contains(path, "recent") { // each takes a while
+			if files%6 != 1 && !strings.Contains(path, "recent") { // restores are slow, so test only some files
 				must(t, os.WriteFile(path, whole, 0o600))
 				continue
 			}
@@ -185,8 +185,8 @@ func TestOpen_SeveralLogs(t *testing.T) {
 	}
 }
 
-// After a restore or a recovery the archive has two logs. The newest is meant if it continues the other;
-// if that goes on, people must choose, and see the times.
+// After a restore or recovery, the archive has two logs, and Open selects the successor. If the ancestor has later events, the
+// error lists both logs with their times so that the operator can choose.
 func TestOpen_NewestLog(t *testing.T) {
 	n := newSource(t, testLogID)
 	place, upload := archived(t, n)
@@ -218,7 +218,7 @@ func TestOpen_NewestLog(t *testing.T) {
 	}
 }
 
-// The nodes have marked the directory, and then all of them were lost before they stored an event.
+// All nodes are lost after creating the archive directory but before uploading an event.
 func TestOpen_NoEventsYet(t *testing.T) {
 	dir, _ := archived(t, newSource(t, testLogID))
 	for _, sub := range []string{"log", "recent"} {

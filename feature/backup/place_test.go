@@ -17,7 +17,7 @@ import (
 	eventlog "cairn/log"
 )
 
-// expect restores, and checks the log and the position. The new node runs.
+// expect restores, checks the source log and position, and returns the running node.
 func (w *world) expect(o RestoreOptions, name string, from *site, position uint64) *site {
 	w.t.Helper()
 	s, r, err := w.restore(o, name)
@@ -35,7 +35,7 @@ func (w *world) expectQuestion(o RestoreOptions, logs int) {
 	}
 }
 
-// Somebody has restored too far back, and started that log. A later moment is still that of the old log.
+// After a restore that went too far back, a later point can still be restored from the old log.
 func TestPlace_TooFarBack(t *testing.T) {
 	inWorld(t, func(w *world, old *site) {
 		old.append(34)
@@ -56,7 +56,7 @@ func TestPlace_TooFarBack(t *testing.T) {
 	})
 }
 
-// A copy has run with the settings of production, and has the newest event.
+// If a restored copy has the newest event in production's archive, the operator must choose which log to restore.
 func TestPlace_ACopyAppendsLast(t *testing.T) {
 	for name, position := range map[string]uint64{"production is quiet": 40, "production is lost before its next heartbeat": 10} {
 		t.Run(name, func(t *testing.T) {
@@ -82,7 +82,7 @@ func TestPlace_ACopyAppendsLast(t *testing.T) {
 	}
 }
 
-// A backup by hand and an archive share a directory. The one that has more counts.
+// If a manual backup and an archive share a directory, a restore uses the one with more events.
 func TestPlace_BackupAndArchive(t *testing.T) {
 	inWorld(t, func(w *world, real *site) {
 		real.append(9)
@@ -106,7 +106,7 @@ func TestPlace_BackupAndArchive(t *testing.T) {
 	})
 }
 
-// An erasure in a copy changes no file of production, and none of the log before it. It does not count in a restore either.
+// An erasure in a restored copy does not modify the files of production or its ancestor, and does not apply to their restores.
 func TestPlace_ACopyErases(t *testing.T) {
 	inWorld(t, func(w *world, old *site) {
 		old.append(20)
@@ -129,7 +129,8 @@ func TestPlace_ACopyErases(t *testing.T) {
 	})
 }
 
-// What a later log has erased and revoked stays so in a restore of an earlier one. Without that log the restore does not pretend.
+// Erasures and revocations in a successor log apply to a restore of its ancestor. If the successor's directory is missing, the
+// restore fails.
 func TestPlace_LaterLogErasesAndRevokes(t *testing.T) {
 	inWorld(t, func(w *world, old *site) {
 		old.requireTokens()
@@ -147,13 +148,13 @@ func TestPlace_LaterLogErasesAndRevokes(t *testing.T) {
 			s.kill()
 			must(t, checkDir(s.fs, testData))
 		}
-		valid(w.expect(RestoreOptions{Time: moment}, "", old, 24), kept, there) // the files stay
+		valid(w.expect(RestoreOptions{Time: moment}, "", old, 24), kept, there) // reuses the segments
 		real := w.expect(RestoreOptions{}, "", old, 25)
 		real.revoke(there)
 		if left := real.erase(10); left != nil || len(w.having(id)) > 0 {
 			t.Errorf("%q still have it: %v", w.having(id), left)
 		}
-		s := w.expect(RestoreOptions{Time: moment}, "", old, 24) // the events are written anew
+		s := w.expect(RestoreOptions{Time: moment}, "", old, 24) // rewrites the events
 		if !s.machine.Erasures().Erased(10) {
 			t.Error("the event is not erased")
 		}
@@ -166,7 +167,7 @@ func TestPlace_LaterLogErasesAndRevokes(t *testing.T) {
 	})
 }
 
-// Users who came after the restored moment stay revoked, unless they were admitted again or erased.
+// Users who were added and revoked after the restore point stay revoked, unless they were readmitted or erased.
 func TestPlace_LaterUsersStayRevoked(t *testing.T) {
 	inWorld(t, func(w *world, old *site) {
 		banned := func(s *site, want ...string) {
@@ -189,18 +190,18 @@ func TestPlace_LaterUsersStayRevoked(t *testing.T) {
 		old.revoke(old.addUser("back"))
 		old.addUser("back")
 		old.stop()
-		banned(w.expect(RestoreOptions{Time: moment}, "", old, last), "left") // the files stay
+		banned(w.expect(RestoreOptions{Time: moment}, "", old, last), "left") // reuses the segments
 		real := w.expect(RestoreOptions{}, "", old, old.stored)
 		real.revoke(real.addUser("elsewhere"))
 		erased := real.addUser("erased")
 		real.revoke(erased)
 		must(t, errors.Join(real.erase(erased), real.erase(10)))
-		banned(w.expect(RestoreOptions{Time: moment}, "", old, last), "left", "elsewhere") // the events are written anew
+		banned(w.expect(RestoreOptions{Time: moment}, "", old, last), "left", "elsewhere") // rewrites the events
 	})
 }
 
-// The name of a revoked user stays away when it is erased, in whichever log that happens.
-func TestPlace_ErasedUsersStayAway(t *testing.T) {
+// A restore does not bring back the name of a revoked user that was erased, whichever log contains the erasure.
+func TestPlace_ErasedUserNamesAreNotRestored(t *testing.T) {
 	for name, erase := range map[string]func(w *world, old *site, moment time.Time, user uint64) (RestoreOptions, string){
 		"in its own log": func(w *world, old *site, moment time.Time, user uint64) (RestoreOptions, string) {
 			must(w.t, old.erase(user))
@@ -242,8 +243,9 @@ func TestPlace_ErasedUsersStayAway(t *testing.T) {
 	}
 }
 
-// One later log has a revoked user. The next one erases it, and has not changed the files of the first yet.
-func TestPlace_ErasedUsersStayAwayAcrossLaterLogs(t *testing.T) {
+// The second log revokes a user, and the third erases that user but has not yet cleaned the second's files. A restore of the
+// first log must not contain the name.
+func TestPlace_UserErasedInThirdLogIsNotRestored(t *testing.T) {
 	inWorld(t, func(w *world, old *site) {
 		old.requireTokens()
 		old.append(20)
@@ -264,7 +266,7 @@ func TestPlace_ErasedUsersStayAwayAcrossLaterLogs(t *testing.T) {
 	})
 }
 
-// The end of an archive is lost. The check says how far a restore comes, and a restore of everything refuses.
+// If the end of an archive is lost, a full restore fails and the check reports the last restorable position.
 func TestPlace_LostEnd(t *testing.T) {
 	for name, harm := range map[string]func(w *world, dir string){
 		"the last segment is cut": func(w *world, dir string) {
@@ -299,12 +301,12 @@ func TestPlace_LostEnd(t *testing.T) {
 	}
 }
 
-// A download that is cut off is tried again. If that doesn't help, nothing is called damaged, wherever the restore is then.
+// Interrupted downloads are retried. A persistent failure at any stage of a restore is not reported as corruption.
 func TestPlace_BrokenDownloads(t *testing.T) {
 	inWorld(t, func(w *world, real *site) {
 		real.append(20)
 		must(t, real.erase(3))
-		o := RestoreOptions{Position: 15} // so the events are written anew
+		o := RestoreOptions{Position: 15} // forces the events to be rewritten
 		w.store.fails = func(call int64) bool { return call%20 < 2 }
 		w.expect(o, "", real, 15).kill()
 		for from := int64(1); ; from += 2 {
@@ -321,7 +323,8 @@ func TestPlace_BrokenDownloads(t *testing.T) {
 	})
 }
 
-// A restore says if the archive is not known to reach what was asked for. A heartbeat shows that a quiet log was complete.
+// A restore reports when the archive may end before the requested point. A heartbeat proves that an idle log was complete at that
+// time.
 func TestPlace_EndsEarly(t *testing.T) {
 	inWorld(t, func(w *world, old *site) {
 		old.append(5)
@@ -348,7 +351,7 @@ func TestPlace_EndsEarly(t *testing.T) {
 		says(RestoreOptions{Position: 6, Time: late}, false, "")
 		says(RestoreOptions{Position: 7}, true, beat)
 
-		// A node that has no majority is alive, but knows nothing of the events that are missing.
+		// A heartbeat from a node without a quorum does not prove completeness.
 		must(t, behind.Beat(t.Context(), beatEvery, time.Time{}, time.Time{}))
 		says(RestoreOptions{Time: late}, true, beat)
 
@@ -361,8 +364,8 @@ func TestPlace_EndsEarly(t *testing.T) {
 	})
 }
 
-// A log has inherited a segment that is damaged, and with it the event that began the log. What a restore advises then works, and the
-// check blames only that file.
+// An inherited segment is corrupt, so the event that started the log is unreachable. The restore position suggested by the error
+// works, and the check reports only that file.
 func TestPlace_InheritedDamage(t *testing.T) {
 	inWorld(t, func(w *world, old *site) {
 		old.append(30)
@@ -398,7 +401,7 @@ func TestPlace_InheritedDamage(t *testing.T) {
 	})
 }
 
-// Damage in a borrowed segment is named where the file is: in the directory of the earlier log.
+// Corruption in a borrowed segment is reported with its path in the ancestor log's directory.
 func TestPlace_BorrowedDamage(t *testing.T) {
 	inWorld(t, func(w *world, old *site) {
 		old.append(100)
@@ -428,7 +431,7 @@ func TestPlace_BorrowedDamage(t *testing.T) {
 	})
 }
 
-// A copy of a segment under the name of another one is the file that a check names. The restore has all events.
+// A check reports a misnamed copy of a segment, and a restore still returns all events.
 func TestPlace_StraySegment(t *testing.T) {
 	inWorld(t, func(w *world, s *site) {
 		s.append(100)
@@ -443,7 +446,7 @@ func TestPlace_StraySegment(t *testing.T) {
 	})
 }
 
-// A backup by hand in a directory that is named after its log is not the archive of a later release, whatever its format.
+// A manual backup in a directory named after its log is not mistaken for an archive from a later release.
 func TestPlace_BackupNamedAfterALog(t *testing.T) {
 	inWorld(t, func(w *world, s *site) {
 		s.append(5)
@@ -454,7 +457,7 @@ func TestPlace_BackupNamedAfterALog(t *testing.T) {
 	})
 }
 
-// A backup by hand has no other note of its ancestors than its events. What comes before the damage can be restored even so.
+// A manual backup records its ancestors only in its events. If those events are lost, the earlier ones can still be restored.
 func TestRestore_HistoryLost(t *testing.T) {
 	inWorld(t, func(w *world, old *site) {
 		old.append(30)

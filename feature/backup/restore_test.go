@@ -46,7 +46,7 @@ func testOptions(fs vfs.FS, data string, o RestoreOptions) RestoreOptions {
 	return o
 }
 
-// checkDirectory reads every byte of a restored directory.
+// checkDir runs a full offline check of a restored directory.
 func checkDir(fs vfs.FS, data string) error {
 	c, err := offline.Check(context.Background(), offline.CheckOptions{FS: fs, Dir: data})
 	if err != nil {
@@ -58,7 +58,7 @@ func checkDir(fs vfs.FS, data string) error {
 	return nil
 }
 
-// checkRestored holds a restored directory against the node that the backup is of.
+// checkRestored compares a restored directory with the records of the source node.
 func checkRestored(t *testing.T, fs vfs.FS, data string, from []record, r *Restored) {
 	t.Helper()
 	must(t, checkDir(fs, data))
@@ -91,7 +91,7 @@ func checkRestored(t *testing.T, fs vfs.FS, data string, from []record, r *Resto
 		t.Errorf("node %s of log %s, whose state is of %s, want %+v", nodeid.Of(n.data.Server()), n.data.LogID(), n.machine.LogID(), r)
 	}
 	checkSnapshot(t, fs, n, r)
-	// It knows what was appended before, and goes on after it.
+	// The node deduplicates retries of restored appends, and accepts new ones.
 	if r.Position > 4 {
 		if o := n.apply(t, testNow(), order(1))[0]; o.Code != event.Duplicate || o.First != 2 || o.Last != 4 {
 			t.Errorf("a retry of what the backup holds: %+v", o)
@@ -102,7 +102,7 @@ func checkRestored(t *testing.T, fs vfs.FS, data string, from []record, r *Resto
 	}
 }
 
-// checkSnapshot looks at what Raft will start from: a cluster of one.
+// checkSnapshot checks that Raft will start from a snapshot of a single-node cluster.
 func checkSnapshot(t *testing.T, fs vfs.FS, n *source, r *Restored) {
 	t.Helper()
 	store, err := snapshot.NewStore(snapshot.StoreOptions{FS: fs, Dir: n.data.Snapshots(), Images: n.gens,
@@ -117,8 +117,8 @@ func checkSnapshot(t *testing.T, fs vfs.FS, n *source, r *Restored) {
 	}
 }
 
-// backedUpNode makes a backup of 30 entries, the i-th with the positions
-// 4i-2 to 4i+1: an append of three events and one of one.
+// backedUpNode backs up a node with entries 1 to 29. Entry i has positions 4i-2 to 4i+1: an append of three events and an append
+// of one.
 func backedUpNode(t *testing.T, fs vfs.FS) (*source, []record) {
 	t.Helper()
 	n := newSource(t, testLogID)
@@ -193,7 +193,7 @@ func TestRestore_UpTo(t *testing.T) {
 	}
 }
 
-func TestRestore_RefusesTheDir(t *testing.T) {
+func TestRestore_RejectsNonEmptyDirectory(t *testing.T) {
 	fs := vfs.NewMem()
 	backedUpNode(t, fs)
 	must(t, snapshot.MakeDir(fs, testData, 0o755))
@@ -207,7 +207,7 @@ func TestRestore_RefusesTheDir(t *testing.T) {
 	if got := string(readFile(t, fs, testData+"/thesis.txt")); got != "years" {
 		t.Errorf("the file holds %q", got)
 	}
-	must(t, fs.Remove(testData+"/thesis.txt")) // an empty one makes way
+	must(t, fs.Remove(testData+"/thesis.txt")) // an empty directory is accepted
 	_, err := restoreTo(fs, testData, RestoreOptions{})
 	must(t, err)
 	if _, err := restoreTo(fs, testData, RestoreOptions{}); err == nil || !strings.Contains(err.Error(), "is not empty") {
@@ -216,7 +216,7 @@ func TestRestore_RefusesTheDir(t *testing.T) {
 	must(t, checkDir(fs, testData))
 }
 
-func TestRestore_TwoAtOnce(t *testing.T) {
+func TestRestore_RejectsConcurrentRestore(t *testing.T) {
 	fs := vfs.NewMem()
 	_, records := backedUpNode(t, fs)
 	var second error
@@ -284,8 +284,8 @@ func TestRestore_DamagedBackup(t *testing.T) {
 	}
 }
 
-// Whatever byte is damaged, all before it can be restored, and the damage is named. Who
-// asks for more is told how far he can go, and can go so far.
+// The events before a corrupt byte can be restored, and the result names the corrupt file. A restore beyond it fails and suggests
+// a position that works.
 func TestRestore_BeforeDamage(t *testing.T) {
 	sample.Scenario(t, 2)
 	mem := crashfs.New()
@@ -336,12 +336,12 @@ func TestRestore_BeforeDamage(t *testing.T) {
 		}
 		last := records[until-1].event.Time
 		if last == records[until].event.Time {
-			continue // the damaged one is as old
+			continue // the corrupt event has the same time
 		}
 		err = restore(fs, RestoreOptions{Time: time.Unix(0, last)}, segment.Name)
 		if err == nil {
 			timed++
-		} else if inRecord(t, mem, mem.PathJoin(testDir, logName, segment.Name), int64(at)) { // else nobody knows how old it was
+		} else if inRecord(t, mem, mem.PathJoin(testDir, logName, segment.Name), int64(at)) { // otherwise the event's time may be unreadable
 			t.Errorf("%s: up to a time: %v", what, err)
 		}
 	}
@@ -350,7 +350,7 @@ func TestRestore_BeforeDamage(t *testing.T) {
 	}
 }
 
-// inRecord reports whether a byte of a segment is one of an event.
+// inRecord reports whether a segment offset is inside an event record.
 func inRecord(t *testing.T, fs vfs.FS, path string, at int64) (in bool) {
 	t.Helper()
 	must(t, eventlog.Dump(fs, path, func(p eventlog.Piece) error {
@@ -360,7 +360,7 @@ func inRecord(t *testing.T, fs vfs.FS, path string, at int64) (in bool) {
 	return in
 }
 
-// A damaged BACKUP costs nothing: the segments say what they are.
+// A corrupt BACKUP manifest loses no events, because segments are self-describing.
 func TestRestore_DamagedManifest(t *testing.T) {
 	mem := crashfs.New()
 	n, records := backedUpNode(t, mem)
@@ -392,8 +392,8 @@ func TestRestore_DamagedManifest(t *testing.T) {
 	}
 }
 
-// While a later run is at work, or was broken off, the backup before is restored.
-func TestRestore_BesideABrokenOffRun(t *testing.T) {
+// After an interrupted run, a restore uses the previous backup.
+func TestRestore_AfterInterruptedRun(t *testing.T) {
 	fs := vfs.NewMem()
 	n, records := backedUpNode(t, fs)
 	n.fill(t, 30, 60)
@@ -440,8 +440,8 @@ func TestRestore_OfARestoredLog(t *testing.T) {
 	}
 }
 
-// A recovered log has events that the one before may not have, between the last common
-// one and that which tells of the recovery. Restored up to one of them, it says so.
+// A recovered log may contain events that its ancestor never committed. A restore to one of them records the correct shared
+// position for each ancestor.
 func TestRestore_BeforeARecovery(t *testing.T) {
 	fs, n := vfs.NewMem(), newSource(t, testLogID)
 	version, err := event.SystemCommand(event.StreamLog, event.TypeClusterVersion, event.ClusterVersion{Version: event.ClusterVersionNewest})
@@ -471,7 +471,7 @@ func TestRestore_BeforeARecovery(t *testing.T) {
 	}
 }
 
-// A node that the log has down as removed for good would end at its start.
+// A restore rejects a node ID that was permanently removed, because that node would exit at startup.
 func TestRestore_RemovedNode(t *testing.T) {
 	fs, n := vfs.NewMem(), newSource(t, testLogID)
 	n.fill(t, 1, 5)
@@ -483,7 +483,7 @@ func TestRestore_RemovedNode(t *testing.T) {
 	if _, err := restoreTo(fs, testData, RestoreOptions{NodeID: "n3"}); err == nil || !strings.Contains(err.Error(), "was removed") {
 		t.Errorf("got %v", err)
 	}
-	_, err = restoreTo(fs, testData, RestoreOptions{NodeID: "n3", Position: 17}) // before that
+	_, err = restoreTo(fs, testData, RestoreOptions{NodeID: "n3", Position: 17}) // before the removal
 	must(t, err)
 }
 
@@ -508,7 +508,7 @@ func TestRestore_Cancelled(t *testing.T) {
 	}
 }
 
-// A restore removes nothing beside its directory, whatever the names are.
+// A restore does not delete sibling directories, even if their names look temporary.
 func TestRestore_KeepsItsNeighbours(t *testing.T) {
 	fs := vfs.NewMem()
 	backedUpNode(t, fs)

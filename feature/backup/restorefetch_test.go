@@ -29,8 +29,8 @@ func newestBackup(t *testing.T, fs vfs.FS, n *source) (*Manifest, []record) {
 	return m, records
 }
 
-// A restore that was interrupted goes on with the files that it has. Those that are damaged, or of another backup, are fetched again.
-func TestRestore_GoesOn(t *testing.T) {
+// An interrupted restore reuses the files that it has fetched, unless they are corrupt or belong to another backup.
+func TestRestore_Resumes(t *testing.T) {
 	mem, n := crashfs.New(), newSourceAt(t, testLogID, event.ClusterVersionNewest)
 	n.fill(t, 1, 120)
 	m, records := newestBackup(t, mem, n)
@@ -110,8 +110,8 @@ func TestRestore_CancelledWhileCopying(t *testing.T) {
 	}
 }
 
-// Up to any moment the files stay, also if that is in the middle of an entry or of a packed segment.
-func TestRestore_CutsFiles(t *testing.T) {
+// A point-in-time restore truncates segments instead of rewriting events, even in the middle of an entry or a compressed segment.
+func TestRestore_TruncatesSegments(t *testing.T) {
 	fs, n := vfs.NewMem(), newSourceAt(t, testLogID, event.ClusterVersionNewest)
 	n.fill(t, 1, 16)
 	m, records := newestBackup(t, fs, n)
@@ -139,7 +139,7 @@ func TestRestore_CutsFiles(t *testing.T) {
 	}
 }
 
-// A later erasure applies. Only if it has restored events, they are written anew.
+// An erasure after the restore point still applies. The events are rewritten only if it affects one of them.
 func TestRestore_ErasedLater(t *testing.T) {
 	fs, n := vfs.NewMem(), newSourceAt(t, testLogID, event.ClusterVersionNewest)
 	n.fill(t, 1, 16)

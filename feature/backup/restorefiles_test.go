@@ -17,8 +17,8 @@ import (
 	"cairn/snapshot"
 )
 
-// A restore keeps the files, also packed ones, and needs only room for these. With further erasures, and if a file is damaged, events
-// are copied.
+// A restore reuses segments in their stored form, and needs disk space only for that size. It rewrites the events if additional
+// erasures apply or a file is corrupt.
 func TestRestore_KeepsFiles(t *testing.T) {
 	mem := crashfs.New()
 	n := newSourceAt(t, testLogID, event.ClusterVersionNewest)
@@ -73,7 +73,7 @@ func TestRestore_KeepsFiles(t *testing.T) {
 	}
 }
 
-// An archive may still have the data of events that were deleted or erased. Nobody gets it after a restore that keeps the files.
+// An archive may still contain deleted or erased payloads. A restore that reuses its segments must not serve them.
 func TestRestore_FilesWithRemovedData(t *testing.T) {
 	mem := vfs.NewMem()
 	n := newSourceAt(t, testLogID, event.ClusterVersionNewest)
@@ -104,7 +104,7 @@ func TestRestore_FilesWithRemovedData(t *testing.T) {
 	must(t, err)
 	m, err := Read(mem, testDir)
 	must(t, err)
-	first := m.Segments[0].Name // it lacks the data now: put back what the archive had before
+	first := m.Segments[0].Name // the backup has wiped this segment, so put the original back
 	must(t, writeFile(mem, mem.PathJoin(testDir, logName, first), readFile(t, n.fs, n.fs.PathJoin(n.gens.LogDir(), first))))
 
 	_, err = restoreTo(mem, testData, RestoreOptions{})

@@ -49,7 +49,7 @@ func TestRun_FirstAndIncremental(t *testing.T) {
 		t.Errorf("nothing is new, but it copied %+v: %v", again, pieces)
 	}
 
-	// The last segment goes on where it ended, those before it stay.
+	// The next run fetches only the rest of the last segment and the new segments.
 	n.fill(t, 30, 45)
 	next, err := runBackup(fs, n)
 	must(t, err)
@@ -75,7 +75,7 @@ func TestRun_FirstAndIncremental(t *testing.T) {
 
 var errNoRight = errors.New("the token lacks a right")
 
-// refusingNode is a node that misses a right of the token.
+// refusingNode is a node that rejects requests for lack of a permission.
 type refusingNode struct {
 	*source
 	asked int
@@ -137,9 +137,8 @@ func TestRun_Refuses(t *testing.T) {
 	}
 }
 
-// A run that is broken off has put some segments in place and begun another one;
-// the next run asks for the rest only.
-func TestRun_BrokenOffAndResumed(t *testing.T) {
+// After an interrupted run, the next run fetches only the missing bytes.
+func TestRun_ResumesAfterInterruption(t *testing.T) {
 	fs, n := vfs.NewMem(), newSource(t, testLogID)
 	n.fill(t, 1, 40)
 	files, err := n.Log(t.Context())
@@ -177,8 +176,7 @@ func TestRun_BrokenOffAndResumed(t *testing.T) {
 	}
 }
 
-// What an earlier run left of another log is not mixed with this one's, even
-// where lengths and positions are the same.
+// A run does not reuse leftover files of another log, even if their sizes and positions match.
 func TestRun_LeftoversOfAnotherLog(t *testing.T) {
 	for _, at := range []string{"arriving", "in place"} {
 		fs, n, other := vfs.NewMem(), newSource(t, testLogID), newSource(t, otherLog)
@@ -207,8 +205,8 @@ func TestRun_LeftoversOfAnotherLog(t *testing.T) {
 	}
 }
 
-// One node sends damaged bytes, or ends in the middle; the other one helps out.
-func TestRun_AnotherNodeHelps(t *testing.T) {
+// If one node sends corrupt or truncated data, the run fetches it from another node.
+func TestRun_FallsBackToAnotherNode(t *testing.T) {
 	for name, alter := range map[string]func(string, int64, []byte) ([]byte, error){
 		"damaged": func(_ string, _ int64, b []byte) ([]byte, error) {
 			b[len(b)/2] ^= 1
@@ -257,7 +255,7 @@ func TestRun_NodeDies(t *testing.T) {
 	}
 }
 
-func TestRun_TwoAtOnce(t *testing.T) {
+func TestRun_RejectsConcurrentRun(t *testing.T) {
 	fs, n := vfs.NewMem(), newSource(t, testLogID)
 	n.fill(t, 1, 10)
 	var second error
@@ -274,7 +272,7 @@ func TestRun_TwoAtOnce(t *testing.T) {
 	must(t, err)
 }
 
-// Only a lock that somebody holds is said to be in use.
+// Only lock contention is reported as "in use", not other locking errors.
 func TestRun_CantLock(t *testing.T) {
 	n := newSource(t, testLogID)
 	for cause, inUse := range map[error]bool{
@@ -294,9 +292,8 @@ func TestRun_CantLock(t *testing.T) {
 	}
 }
 
-// A segment of the backup that is lost or damaged comes again, also when nothing else
-// is new, and also the last one.
-func TestRun_DamagedSegmentComesAgain(t *testing.T) {
+// A run fetches any missing or corrupt segment again, even without new events.
+func TestRun_RefetchesCorruptSegment(t *testing.T) {
 	mem, n := crashfs.New(), newSource(t, testLogID)
 	n.fill(t, 1, 30)
 	s, err := runBackup(mem, n)
@@ -323,15 +320,15 @@ func TestRun_DamagedSegmentComesAgain(t *testing.T) {
 	}
 }
 
-// After a disk was set back, a cluster puts other events where the lost ones were. The
-// backup of these is kept, however long the new history is.
+// After a disk rollback, a cluster reuses positions for different events. A run must not overwrite the backup of the original
+// events, however long the new history is.
 func TestRun_AnotherHistory(t *testing.T) {
 	mem, n := crashfs.New(), newSource(t, testLogID)
 	n.fill(t, 1, 30)
 	before, err := runBackup(mem, n)
 	must(t, err)
 	end := before.Segments[len(before.Segments)-1]
-	first := int(end.Base+2)/4 + 1 // the first entry that lies in it wholly
+	first := int(end.Base+2)/4 + 1 // the first entry that is entirely in the last segment
 	if first > 28 {
 		t.Fatalf("the last segment begins with entry %d", first)
 	}
@@ -343,7 +340,7 @@ func TestRun_AnotherHistory(t *testing.T) {
 		"sealed by now":                      {first, 45},
 		"parted in a segment that is sealed": {5, 30},
 	} {
-		for _, old := range []bool{false, true} { // a node that does not tell what the end is
+		for _, old := range []bool{false, true} { // older nodes report no EndHash
 			t.Run(fmt.Sprint(name, ", old node: ", old), func(t *testing.T) {
 				fs, other := clone(mem), newSource(t, testLogID)
 				other.fill(t, 1, tt.parted)
@@ -369,7 +366,7 @@ func TestRun_AnotherHistory(t *testing.T) {
 	}
 }
 
-// A node that does not say what the end of its log is sends that anew, and is believed.
+// Backups also work with older nodes that report no hash for the unsealed segment.
 func TestRun_OldNode(t *testing.T) {
 	fs, n := vfs.NewMem(), newSource(t, testLogID)
 	n.lie = func(f *api.LogFiles) { f.EndHash = "" }
@@ -430,8 +427,8 @@ func TestRead_Refuses(t *testing.T) {
 	}
 }
 
-// A backup or a restore that has no room says so before it copies anything.
-func TestNoRoom(t *testing.T) {
+// A backup or restore checks for free space before it copies anything.
+func TestInsufficientDiskSpace(t *testing.T) {
 	mem, n := vfs.NewMem(), newSource(t, testLogID)
 	n.fill(t, 1, 30)
 	files, err := n.Log(t.Context())
@@ -477,7 +474,7 @@ func TestNoRoom(t *testing.T) {
 	}
 }
 
-// Programs that know no log whose files are of several ids are told so by the format.
+// A recovered log has segments with different log IDs. Its backup uses a newer format, so that older releases reject it.
 func TestRun_RecoveredLog(t *testing.T) {
 	fs, n := vfs.NewMem(), newSource(t, testLogID)
 	n.fill(t, 1, 30)
@@ -487,7 +484,7 @@ func TestRun_RecoveredLog(t *testing.T) {
 		t.Errorf("format %d before", s.Format)
 	}
 	must(t, n.machine.Recover(&raft.Log{Index: n.index + 1, Term: 9}, testNow().UnixNano(), event.LogRestored{LogID: otherLog, From: testLogID, Position: n.last(), Recovered: true}))
-	fs = vfs.NewMem() // the directory of the old log takes no other
+	fs = vfs.NewMem() // the old log's backup directory would reject the new log
 	s, err = runBackup(fs, n)
 	must(t, err)
 	if s.Format != successionFormat || s.Log != otherLog {
@@ -501,8 +498,8 @@ func TestRun_RecoveredLog(t *testing.T) {
 	must(t, err)
 }
 
-// A backup removes nothing that no backup has made.
-func TestRun_KeepsWhatIsNotABackup(t *testing.T) {
+// A run does not delete unrelated files.
+func TestRun_KeepsUnrelatedFiles(t *testing.T) {
 	fs := vfs.NewMem()
 	photo := testDir + "/incoming/photo"
 	must(t, fs.MkdirAll(testDir+"/incoming", 0o755))
@@ -515,7 +512,7 @@ func TestRun_KeepsWhatIsNotABackup(t *testing.T) {
 	}
 }
 
-// The directory with a node's log looks like a backup, but is none, and its files must not be replaced.
+// A node's log directory resembles a backup, but a run must not write to it.
 func TestRun_RefusesANodesLog(t *testing.T) {
 	n, mem := newSource(t, testLogID), vfs.NewMem()
 	n.fill(t, 1, 5)

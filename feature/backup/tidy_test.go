@@ -26,7 +26,7 @@ func (s *source) upgrade(t *testing.T) {
 	}
 }
 
-// delete deletes streams, and releases that.
+// delete deletes streams and releases their payloads.
 func (s *source) delete(t *testing.T, streams ...string) {
 	t.Helper()
 	var targets []removal.DeleteTarget
@@ -60,7 +60,7 @@ func (s *source) say(t *testing.T, stream string) (position uint64) {
 	return s.apply(t, testNow(), c)[0].First
 }
 
-// packed returns how many segments of a backup are packed, and how many bytes all take.
+// packed returns the number of compressed segments in a backup, and the stored size of all segments.
 func packed(t *testing.T, fs vfs.FS) (count int, size int64) {
 	t.Helper()
 	m, err := Read(fs, testDir)
@@ -75,9 +75,8 @@ func packed(t *testing.T, fs vfs.FS) (count int, size int64) {
 	return count, size
 }
 
-// From cluster version 5 on a backup takes as little space as a node: its segments are packed, wherever they come from, and
-// payloads of erased and of deleted events are gone from all of it after the next run. Until then it has the form that released
-// programs know.
+// From cluster version 5, a run compresses the backup's segments and removes erased and deleted payloads. Before that version, it
+// keeps the format that older releases can read.
 func TestRun_Packs(t *testing.T) {
 	fs, n := vfs.NewMem(), newSource(t, testLogID)
 	n.fill(t, 1, 40)
@@ -120,7 +119,7 @@ func TestRun_Packs(t *testing.T) {
 	if _, after := packed(t, fs); after > before+4096 {
 		t.Errorf("%d bytes, and %d before the deletion", after, before)
 	}
-	// A node that has packed its segments sends them so.
+	// A node sends its compressed segments without decompressing them.
 	must(t, n.pack(t))
 	must(t, fs.RemoveAll(testDir))
 	n.sent()
@@ -151,7 +150,7 @@ func (s *source) find(t *testing.T, stream string) uint64 {
 	return c.Event().Position
 }
 
-// pack packs the node's segments.
+// pack compresses the node's sealed segments.
 func (s *source) pack(t *testing.T) error {
 	t.Helper()
 	snap, err := s.machine.Snapshot()

@@ -11,8 +11,8 @@ import (
 	"cairn/feature/rows"
 )
 
-// An erasure that ends while a backup is made takes data from its files, and the backup may lack the event that says so. A restore
-// doesn't take that for a whole log.
+// An erasure that completes during a backup can wipe payloads although the backup lacks the erasure event. A restore must detect
+// the unexplained loss.
 func TestRestore_ErasedWhileBackedUp(t *testing.T) {
 	mem := vfs.NewMem()
 	n := newSourceAt(t, testLogID, event.ClusterVersionNewest)
@@ -32,7 +32,7 @@ func TestRestore_ErasedWhileBackedUp(t *testing.T) {
 	must(t, err)
 	v.Close()
 	listed := false
-	n.lie = func(*api.LogFiles) { // the list is made, and no file was copied yet
+	n.lie = func(*api.LogFiles) { // runs after the listing and before the first copy
 		if listed {
 			return
 		}

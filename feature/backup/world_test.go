@@ -28,20 +28,20 @@ const (
 	beatEvery = time.Minute
 )
 
-// world is the place of an archive, and the clusters that use it, in virtual time.
+// world simulates an archive and the clusters that use it, in virtual time.
 type world struct {
 	t       *testing.T
 	fs      vfs.FS
 	store   *flakyStore
 	running []*site
-	count   int // of all names that were made
+	count   int // used to generate unique names
 }
 
 // flakyStore is a store whose downloads can be cut off.
 type flakyStore struct {
 	archive.Store
 	calls atomic.Int64
-	fails func(call int64) bool // nil = none does
+	fails func(call int64) bool // nil disables failures
 }
 
 func (s *flakyStore) Get(ctx context.Context, name string, offset, size int64) ([]byte, error) {
@@ -61,7 +61,7 @@ type site struct {
 	w        *world
 	archiver *archive.Archiver
 	log      string
-	began    time.Time // zero = it was not restored
+	began    time.Time // when the log was restored; zero for the original log
 	stored   uint64    // last position that it has uploaded
 }
 
@@ -93,7 +93,7 @@ func (w *world) name(prefix string) string {
 	return fmt.Sprint(prefix, w.count)
 }
 
-// pass lets time go by, in which the running clusters store their events and their heartbeats.
+// pass advances time, and then has each running cluster upload its events and a heartbeat.
 func (w *world) pass(d time.Duration) {
 	time.Sleep(d)
 	for _, s := range w.running {
@@ -113,7 +113,7 @@ func (s *site) upload() {
 	must(s.w.t, s.archiver.Beat(s.w.t.Context(), beatEvery, s.began, time.Now()))
 }
 
-// kill ends a cluster without a last upload.
+// kill stops a cluster without a final upload.
 func (s *site) kill() {
 	if i := slices.Index(s.w.running, s); i >= 0 {
 		if s.w.running = slices.Delete(s.w.running, i, i+1); s.data != nil {
@@ -174,7 +174,7 @@ func (s *site) revoke(number uint64) {
 	s.upload()
 }
 
-// remove removes from the node and its archive what the events of a stream have taken away.
+// remove wipes the payloads that the given system stream has removed, on the node and in its archive.
 func (s *site) remove(stream string) archive.Removal {
 	t := s.w.t
 	through, _ := s.machine.Storage().Removable()
@@ -209,7 +209,7 @@ func (s *site) erase(position uint64) (left error) {
 	return left
 }
 
-// delete deletes a stream for good.
+// delete deletes a stream and removes its payloads.
 func (s *site) delete(stream string) {
 	t := s.w.t
 	plan, err := removal.PlanDeletion(t.Context(), s.machine, removal.DeleteTarget{Stream: stream})
@@ -226,13 +226,13 @@ func (s *site) delete(stream string) {
 	}
 }
 
-// backUp makes a backup by hand into the place of the archive.
+// backUp writes a manual backup to the archive's directory.
 func (s *site) backUp() error {
 	_, err := Run(s.w.t.Context(), Options{FS: s.w.fs, Dir: testPlace, Nodes: []Node{s.source}, Now: time.Now, parallel: 1})
 	return err
 }
 
-// find is RestoreOptions.Find.
+// find is like RestoreOptions.Find, but uses the simulated store.
 func (w *world) find(o RestoreOptions, name string) (RestoreOptions, error) {
 	o = testOptions(vfs.NewMem(), testData, o)
 	o.Now, o.KeepTokens, o.FromFS = time.Now, true, eventlog.Unpacked(w.fs)
@@ -243,7 +243,7 @@ func (w *world) find(o RestoreOptions, name string) (RestoreOptions, error) {
 	return o, err
 }
 
-// restore restores a log, and starts its node with the same archive. It stores nothing before time passes.
+// restore restores a log and starts its node with the same archive. The node does not upload until pass or upload is called.
 func (w *world) restore(o RestoreOptions, name string) (*site, *Restored, error) {
 	o, err := w.find(o, name)
 	if err != nil {
@@ -281,7 +281,7 @@ func (s *site) events() (all []event.Event) {
 	return all
 }
 
-// segments returns the files of the archives that have events.
+// segments returns the event files of all archived logs, by path.
 func (w *world) segments() map[string][]byte {
 	files := map[string][]byte{}
 	logs, err := w.store.List(w.t.Context(), "")
@@ -301,14 +301,14 @@ func (w *world) segments() map[string][]byte {
 	return files
 }
 
-// having returns the files of the archives that have the data of an event.
+// having returns the archive files that contain the payload of an event.
 func (w *world) having(id string) []string {
 	files := w.segments()
 	maps.DeleteFunc(files, func(_ string, b []byte) bool { return !bytes.Contains(b, []byte(`"`+id+`."`)) })
 	return slices.Sorted(maps.Keys(files))
 }
 
-// cut cuts a file in half.
+// cut truncates a file to half its size.
 func (w *world) cut(path string) {
 	b := readFile(w.t, w.fs, path)
 	must(w.t, writeFile(w.fs, path, b[:len(b)/2]))
