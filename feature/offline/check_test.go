@@ -94,9 +94,8 @@ func TestCheck_NewNode(t *testing.T) {
 	}
 }
 
-// Each file of a node is damaged, here and there, and each is removed. Pebble has
-// bytes that mean nothing to anyone, such as end marks and notes of its options:
-// where nothing is found in the state, the node must start and answer rightly.
+// Each file is removed, and corrupted at several offsets. Pebble ignores some bytes, such as end markers and recorded options, so
+// if Check finds nothing in the state, the node must start and return correct results.
 func TestCheck_FindsDamageAnywhere(t *testing.T) {
 	mem := crashfs.New()
 	madeNode(t, mem)
@@ -150,8 +149,8 @@ func TestCheck_FindsDamageAnywhere(t *testing.T) {
 	}
 }
 
-// expectedRemedy says what kind of file it is, "" for those without a check of
-// their own, and what a person is told to do about it.
+// expectedRemedy returns the kind of a file and the remedy that Check should suggest. Both are empty for files that are not
+// checked.
 func expectedRemedy(path string) (kind, do string) {
 	base := path[strings.LastIndex(path, "/")+1:]
 	switch {
@@ -173,7 +172,7 @@ func expectedRemedy(path string) (kind, do string) {
 	return path, "?"
 }
 
-func TestCheck_CannotLook(t *testing.T) {
+func TestCheck_CannotRun(t *testing.T) {
 	mem := vfs.NewMem()
 	madeNode(t, mem)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -192,8 +191,7 @@ func TestCheck_CannotLook(t *testing.T) {
 	must(t, n.stop())
 }
 
-// A rebuild that has come to a complete state and not to its place is no damage:
-// the next start puts it there.
+// A rebuilt state that has not been renamed into place is not corruption, because the next startup completes the rename.
 func TestCheck_UnfinishedRebuild(t *testing.T) {
 	mem := vfs.NewMem()
 	madeNode(t, mem)
@@ -206,8 +204,7 @@ func TestCheck_UnfinishedRebuild(t *testing.T) {
 	}
 }
 
-// A row of a projection that is not what the log gives is found by its name, and a
-// rebuild mends it.
+// Check names a projection row that does not match the log, and a rebuild repairs it.
 func TestCheck_FindsAWrongRow(t *testing.T) {
 	fs := vfs.NewMem()
 	must(t, snapshot.MakeDir(fs, "/srv", 0o755))
@@ -242,7 +239,7 @@ func TestCheck_FindsAWrongRow(t *testing.T) {
 		}}}, nil)
 	}
 	_, position := n.machine.Applied()
-	_, err = rows.NewReader(n.machine).Row(context.Background(), "notes", "n1", rows.Moment{}, position) // all is folded
+	_, err = rows.NewReader(n.machine).Row(context.Background(), "notes", "n1", rows.Moment{}, position) // waits for the projection
 	must(t, err)
 	must(t, n.stop())
 	if c := checkNode(t, fs); len(c.Findings)+len(c.Skipped) > 0 {
@@ -264,7 +261,7 @@ func TestCheck_FindsAWrongRow(t *testing.T) {
 	}
 }
 
-// changeRows changes the rows of a stopped node that have some text.
+// changeRows replaces text in the stored rows of a stopped node.
 func changeRows(t testing.TB, fs vfs.FS, from, to string) {
 	t.Helper()
 	x, _, err := index.Open(index.Options{FS: fs, Dir: testState})

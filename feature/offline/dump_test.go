@@ -64,7 +64,7 @@ func TestDump(t *testing.T) {
 	}
 }
 
-// Who has appended an event is named as over HTTP, as far as the file tells.
+// Dump names each event's author as the HTTP API does, if the segment contains the token.
 func TestDump_By(t *testing.T) {
 	mem := vfs.NewMem()
 	log, err := eventlog.Open(eventlog.Options{FS: mem, Dir: "/log"})

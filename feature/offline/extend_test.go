@@ -14,8 +14,8 @@ import (
 	"cairn/snapshot"
 )
 
-// majority continues on a copy of a survivor's directory, as the other nodes did after it had died: it applies
-// these of its entries, and more.
+// majority simulates the nodes that outlived the survivor. On a copy of its directory, it applies the first known entries of its
+// Raft log, and then more new ones.
 func (s *survivor) majority(t *testing.T, known, more int) (fs vfs.FS, all []event.Event) {
 	t.Helper()
 	fs = clone(s.base, 100, 1)
@@ -35,8 +35,8 @@ func (s *survivor) majority(t *testing.T, known, more int) (fs vfs.FS, all []eve
 	return fs, all
 }
 
-// rolledBack makes a node whose log has other events than that of all survivors after the first entries, and
-// returns the last position that both have.
+// rolledBack creates a node whose log diverges from a survivor's after the given number of entries, and returns the last shared
+// position.
 func rolledBack(t *testing.T, same int) (fs vfs.FS, common uint64) {
 	t.Helper()
 	fs = vfs.NewMem()
@@ -56,7 +56,7 @@ func rolledBack(t *testing.T, same int) (fs vfs.FS, common uint64) {
 	return fs, common
 }
 
-// archived returns what an archive would have of a stopped node.
+// archived presents a stopped node's segments as an archive.
 func archived(t *testing.T, fs vfs.FS) Archived {
 	t.Helper()
 	log, err := OpenLog(fs, testDir)
@@ -107,7 +107,7 @@ func (s *survivor) extend(t *testing.T, archives ...Archived) (r *Recovery, even
 	return r, events[:len(events)-1], extended
 }
 
-// What the dead majority had acknowledged comes from the archive.
+// A recovery takes the events that only the lost majority had from the archive.
 func TestRecover_WithArchive(t *testing.T) {
 	for _, version := range []uint32{0, event.ClusterVersionRecovery} {
 		s := newSurvivor(t, version)
@@ -120,7 +120,7 @@ func TestRecover_WithArchive(t *testing.T) {
 	}
 }
 
-// The node and the archive have packed segments. A crash leaves the node as it was, or recovered.
+// A recovery works with compressed segments on the node and in the archive.
 func TestRecover_Packed(t *testing.T) {
 	s := newSurvivor(t, event.ClusterVersionRecovery)
 	fs, all := s.majority(t, len(s.logs), 60)
@@ -129,7 +129,7 @@ func TestRecover_Packed(t *testing.T) {
 		must(t, err)
 		must(t, errors.Join(n.pack(), n.stop()))
 	}
-	for _, files := range []vfs.FS{fs, eventlog.Unpacked(fs)} { // as an archive gives them, and as a backup
+	for _, files := range []vfs.FS{fs, eventlog.Unpacked(fs)} { // as read from an archive, and from a backup
 		_, events, err := s.extend(t, archived(t, files))
 		if err != nil || !reflect.DeepEqual(events, all) {
 			t.Errorf("%d events, %v; want %d", len(events), err, len(all))
@@ -137,7 +137,7 @@ func TestRecover_Packed(t *testing.T) {
 	}
 }
 
-// The archive may be behind. Then it only says what was committed.
+// An archive that is behind the node adds no events, but proves which ones were committed.
 func TestRecover_ArchiveBehind(t *testing.T) {
 	s := newSurvivor(t, event.ClusterVersionRecovery)
 	for _, known := range []int{0, 1, len(s.logs) - 5, len(s.logs)} {
@@ -149,8 +149,8 @@ func TestRecover_ArchiveBehind(t *testing.T) {
 	}
 }
 
-// Nothing is changed if the node and the archive have different events: only people can choose.
-func TestRecover_ArchiveParted(t *testing.T) {
+// If the node and the archive have diverged, the recovery changes nothing, because the operator must choose.
+func TestRecover_ArchiveDiverged(t *testing.T) {
 	s := newSurvivor(t, event.ClusterVersionRecovery)
 	check := func(fs vfs.FS, common uint64) {
 		t.Helper()
@@ -163,13 +163,12 @@ func TestRecover_ArchiveParted(t *testing.T) {
 	fs, _ := s.majority(t, known, 1)
 	_, same := s.majority(t, known, 0)
 	check(fs, uint64(len(same)))
-	for _, same := range []int{1, 12, 30} { // some segments ago
+	for _, same := range []int{1, 12, 30} { // diverges in earlier segments
 		check(rolledBack(t, same))
 	}
 }
 
-// A copy of a machine has used the same archive, so there are two. The one that has the node's events counts.
-// If both have them, only people can choose.
+// A cloned machine has created a second archive. The recovery uses the one that matches the node's events, and fails if both do.
 func TestRecover_ArchivesOfCopies(t *testing.T) {
 	s := newSurvivor(t, event.ClusterVersionRecovery)
 	fs, all := s.majority(t, len(s.logs), 60)
@@ -216,7 +215,7 @@ func TestRecover_ArchiveWithoutItsBeginning(t *testing.T) {
 	}
 }
 
-// A damaged archive gives what it has before the damage.
+// A recovery uses a corrupt archive up to the corruption.
 func TestRecover_ArchiveDamaged(t *testing.T) {
 	s := newSurvivor(t, event.ClusterVersionRecovery)
 	fs, all := s.majority(t, len(s.logs), 60)

@@ -39,8 +39,7 @@ type testNode struct {
 	machine *fsm.Machine
 }
 
-// startNode opens a node's directory as a start does, and builds it if it is not
-// there.
+// startNode opens or creates a data directory, as node startup does.
 func startNode(fs vfs.FS, every uint64) (*testNode, error) {
 	n := &testNode{fs: fs}
 	var err error
@@ -79,7 +78,7 @@ func (n *testNode) open(every uint64) (err error) {
 	return nil
 }
 
-// apply applies entries, and returns what was decided.
+// apply applies entries and returns their outcomes.
 func (n *testNode) apply(logs []*raft.Log) ([]event.Outcome, error) {
 	var all []event.Outcome
 	for _, answer := range n.machine.ApplyBatch(logs) {
@@ -108,7 +107,7 @@ func (n *testNode) take() error {
 	return errors.Join(snap.Persist(sink), sink.Close())
 }
 
-// pack packs all segments before the last one.
+// pack compresses all sealed segments.
 func (n *testNode) pack() error {
 	snap, err := n.machine.Snapshot()
 	if err != nil {
@@ -124,7 +123,6 @@ func (n *testNode) pack() error {
 
 func (n *testNode) stop() error { return errors.Join(n.machine.Close(), n.dir.Close()) }
 
-// events reads all that the node has.
 func (n *testNode) events() ([]event.Event, error) {
 	v := n.machine.View(0)
 	defer v.Close()
@@ -161,7 +159,7 @@ func readFile(t testing.TB, fs vfs.FS, path string) []byte {
 	return b
 }
 
-// birth is the entry a log begins with.
+// birth returns the entry that creates the log.
 func birth() *raft.Log {
 	c, err := event.SystemCommand(event.StreamLog, event.TypeLogCreated,
 		event.LogCreated{LogID: testLogID, SegmentSize: 4096, ClusterVersion: 1})
@@ -172,8 +170,8 @@ func birth() *raft.Log {
 	return &raft.Log{Index: 2, Term: 1, Data: event.EncodeEntry(nil, 1, [][]byte{event.EncodeCommand(nil, &c)})}
 }
 
-// entry is the i-th entry after the birth: an append with a chosen id, tags and
-// a correlation, one without, and a try again of an earlier one.
+// entry returns the i-th entry after birth. It has an append with client-supplied IDs, tags and a correlation ID, an append
+// without them, and a retry of an earlier append.
 func entry(i int) *raft.Log {
 	chosen := func(i int) event.Append {
 		return event.Append{Events: []event.Event{
@@ -205,8 +203,7 @@ func entries(from, to int) (logs []*raft.Log) {
 
 const testEntries = 40
 
-// madeNode leaves the directory of a stopped node that has several segments,
-// savepoints, tables of state and a snapshot.
+// madeNode creates the directory of a stopped node with several segments, savepoints, state tables and a snapshot.
 func madeNode(t testing.TB, fs vfs.FS) {
 	t.Helper()
 	must(t, snapshot.MakeDir(fs, "/srv", 0o755))
@@ -215,7 +212,7 @@ func madeNode(t testing.TB, fs vfs.FS) {
 	_, err = n.apply(append([]*raft.Log{birth()}, entries(0, testEntries/4)...))
 	must(t, err)
 	must(t, n.stop())
-	n, err = startNode(fs, 20) // the state's store makes tables then
+	n, err = startNode(fs, 20) // reopening makes Pebble write tables
 	must(t, err)
 	_, err = n.apply(entries(testEntries/4, testEntries/2))
 	must(t, err)

@@ -22,7 +22,7 @@ import (
 	"cairn/snapshot/datadir"
 )
 
-// read returns what the log of a stopped node has.
+// read returns the matching events of a stopped node.
 func read(t *testing.T, fs vfs.FS, filter event.Filter) (events []event.Event) {
 	t.Helper()
 	l, err := OpenLog(fs, testDir)
@@ -36,9 +36,8 @@ func read(t *testing.T, fs vfs.FS, filter event.Filter) (events []event.Event) {
 	return events
 }
 
-// Of a node that was killed all that it had applied is read, whether or not a
-// savepoint covers it, and also where state and Raft's files are lost; and it is what
-// a backup is made of.
+// OpenLog reads every event that a killed node had applied, even after the last savepoint and without the state or Raft's files.
+// The result can be backed up.
 func TestOpenLog(t *testing.T) {
 	s := newSurvivor(t, 0)
 	fs := clone(s.base, 100, 1)
@@ -64,7 +63,7 @@ func TestOpenLog(t *testing.T) {
 		t.Errorf("saved %+v, which is %+v, %v", saved, c, err)
 	}
 
-	// One that was killed before its first savepoint.
+	// The same holds for a node that was killed before its first savepoint.
 	young := crashfs.New()
 	must(t, snapshot.MakeDir(young, "/srv", 0o755))
 	n, err := startNode(young, 1000)
@@ -79,8 +78,8 @@ func TestOpenLog(t *testing.T) {
 	must(t, n.stop())
 }
 
-// The events before a damaged one can be read. What was erased or deleted of them stays so, also if the damaged event is
-// a deletion that a later event releases.
+// The events before a corrupt one are readable, and later erasures and deletions still apply to them. This holds even if the
+// corrupt event is a deletion that a later event releases.
 func TestOpenLog_RemovalsAfterDamage(t *testing.T) {
 	fs := vfs.NewMem()
 	must(t, snapshot.MakeDir(fs, "/srv", 0o755))

@@ -24,14 +24,13 @@ import (
 
 const testState = testDir + "/logs/main/gen-000001/state"
 
-// expected is what a node that is whole answers: its events, and what it decides
-// about more entries.
+// expected holds a node's events and its outcomes for some further entries.
 type expected struct {
 	events   []event.Event
 	outcomes []event.Outcome
 }
 
-// answers starts what a directory holds, asks, and stops it.
+// answers starts the node, reads its events, applies further entries, and stops it.
 func answers(fs vfs.FS) (expected, error) {
 	n, err := startNode(fs, 1000)
 	if err != nil {
@@ -83,7 +82,7 @@ func TestRebuild_GivesTheSameAnswers(t *testing.T) {
 			if r.LogID != testLogID || r.Version != 1 || r.Position != uint64(len(want.events)) || r.Index != 5+testEntries-1 {
 				t.Errorf("rebuilt %+v", r)
 			}
-			if c := checkNode(t, fs); len(c.Findings) > 0 { // the snapshot is whole as well
+			if c := checkNode(t, fs); len(c.Findings) > 0 { // also checks the snapshot
 				t.Errorf("found %+v", c.Findings)
 			}
 			got, err := answers(fs)
@@ -95,8 +94,7 @@ func TestRebuild_GivesTheSameAnswers(t *testing.T) {
 	}
 }
 
-// A rebuild with a log that ends beyond the savepoint leaves the rest to the
-// start.
+// A rebuild stops at the savepoint, and leaves later events to node startup.
 func TestRebuild_LeavesTheTail(t *testing.T) {
 	mem := crashfs.New()
 	madeNode(t, mem)
@@ -182,10 +180,8 @@ func flip(t testing.TB, fs vfs.FS, path string, at int64) {
 	must(t, writeFile(fs, path, string(b)))
 }
 
-// TestCrash_Rebuild crashes before every operation of a rebuild, with parts of
-// what was not synced kept. Where the old state was whole, the node must start;
-// where it was lost, it must start or be rebuilt. Either way it gives all the
-// answers.
+// TestCrash_Rebuild crashes before each write of a rebuild, keeping some unsynced data. If the old state was intact, the node
+// must start. If it was lost, the node may need another rebuild. In both cases, its results must be unchanged.
 func TestCrash_Rebuild(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		t.Run(fmt.Sprintf("state lost %v", lost), func(t *testing.T) {
@@ -202,7 +198,7 @@ func TestCrash_Rebuild(t *testing.T) {
 				must(t, mem.RemoveAll(testState))
 				must(t, snapshot.SyncDir(mem, testDir+"/logs/main/gen-000001"))
 			}
-			var mu sync.Mutex // the store removes files while others are written
+			var mu sync.Mutex // Pebble removes and writes files concurrently
 			before, after, durable := 0, 0, false
 			var left samefiles.Seen
 			var seed uint64
@@ -226,7 +222,7 @@ func TestCrash_Rebuild(t *testing.T) {
 						got, err = answers(crashed)
 					} else if lost {
 						after++
-						durable = durable || percent == 0 // from here on it is there to stay
+						durable = durable || percent == 0 // the rebuilt state has been synced
 					}
 					if err != nil || !reflect.DeepEqual(got, want) {
 						t.Fatalf("crash before %s, %d%% kept: %v, answers\n%+v, want\n%+v", at, percent, err, got, want)
@@ -249,8 +245,8 @@ func TestCrash_Rebuild(t *testing.T) {
 	}
 }
 
-// TestError_Rebuild lets each operation of a rebuild fail once, reads too.
-// Nothing may be lost by it: the node starts as before.
+// TestError_Rebuild fails each operation of a rebuild in turn, including reads. The node must then start and return the same
+// results.
 func TestError_Rebuild(t *testing.T) {
 	base := crashfs.New()
 	madeNode(t, base)
@@ -273,7 +269,7 @@ func TestError_Rebuild(t *testing.T) {
 		if err != nil {
 			failed++
 		}
-		left := clone(mem, 100, uint64(at)) // what a dead process leaves, without its locks
+		left := clone(mem, 100, uint64(at)) // the clone drops the file locks, as a process exit does
 		got, err := answers(left)
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("operation %d fails: %v, answers\n%+v, want\n%+v", at, err, got, want)

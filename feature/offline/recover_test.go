@@ -34,8 +34,7 @@ const (
 	testStored  = testEntries + 9
 )
 
-// memoryRaft is what Raft keeps of a survivor: entries in memory, and the term in
-// the directory.
+// memoryRaft is a survivor's Raft storage, with the entries in memory and the term in a file.
 type memoryRaft struct {
 	fs   vfs.FS
 	logs []*raft.Log // without a gap
@@ -60,7 +59,7 @@ func (r *memoryRaft) Term() (term uint64, err error) {
 	defer f.Close()
 	b := make([]byte, 20)
 	n, _ := f.Read(b)
-	_, _ = fmt.Sscanf(string(b[:n]), "term %d", &term) // "stable" is no term yet
+	_, _ = fmt.Sscanf(string(b[:n]), "term %d", &term) // the initial contents, "stable", mean term zero
 	return term, nil
 }
 
@@ -68,15 +67,14 @@ func (r *memoryRaft) SetTerm(term uint64) error {
 	return snapshot.ReplaceFile(r.fs, testStable, fmt.Append(nil, "term ", term))
 }
 
-// survivor is the directory of a dead node, and its entries. The last ones are the list
-// of three servers and, if one is given, a cluster version with what it has. With one
-// the node was stopped in order, else killed.
+// survivor is the data directory and Raft log of a stopped node. The log ends with a three-server configuration and, optionally,
+// a cluster version upgrade and entries that use it. With an upgrade, the node was shut down gracefully; otherwise it was killed.
 type survivor struct {
 	base   *crashfs.MemFS
 	logs   []*raft.Log
-	before []event.Event // all that the node had applied
-	all    []event.Event // and what its entries add
-	guards bool          // accounts have no less than nothing, and n9 was removed for good
+	before []event.Event // the events that the node had applied
+	all    []event.Event // before, plus the events of the unapplied entries
+	guards bool          // a guard forbids negative balances, and n9 was permanently removed
 }
 
 func newSurvivor(t *testing.T, version uint32) *survivor {
@@ -146,7 +144,6 @@ func (s *survivor) options(fs vfs.FS) RecoverOptions {
 	}
 }
 
-// recover goes through a whole recovery.
 func (s *survivor) recover(fs vfs.FS) (*Recovery, Recovered, error) {
 	r, err := BeginRecovery(context.Background(), s.options(fs))
 	if err != nil {
@@ -156,8 +153,8 @@ func (s *survivor) recover(fs vfs.FS) (*Recovery, Recovered, error) {
 	return r, done, errors.Join(err, r.Close())
 }
 
-// judge starts what a directory holds, and tells whether it is the old node, which has
-// applied what it had, or the new one with everything.
+// judge starts the node and reports whether it was recovered. It returns an error unless the node is either unchanged or
+// completely recovered.
 func (s *survivor) judge(fs vfs.FS) (recovered bool, err error) {
 	n, err := startNode(fs, 1000)
 	if err != nil {
@@ -198,7 +195,7 @@ func (s *survivor) judge(fs vfs.FS) (recovered bool, err error) {
 	case index != s.logs[len(s.logs)-1].Index+1 || position != uint64(len(events)) || meta.Index != index || meta.Term < 5 || term < meta.Term || !reflect.DeepEqual(meta.Configuration, alone):
 		return true, fmt.Errorf("index %d, position %d, term %d, snapshot %+v", index, position, term, meta)
 	}
-	// A retry is known, also of what was in Raft's log alone; the log goes on.
+	// The node deduplicates retries, even of appends that were only in the Raft log, and accepts new appends.
 	retry, fresh := entry(testStored-1), entry(testStored)
 	retry.Index, fresh.Index = index+1, index+2
 	outcomes, err := n.apply([]*raft.Log{retry, fresh})
@@ -216,8 +213,8 @@ func (s *survivor) judge(fs vfs.FS) (recovered bool, err error) {
 	return true, nil
 }
 
-// What a stopped node has becomes a cluster of one, with all that its log and
-// Raft's hold; from cluster version 3 on its sealed segments stay as they are.
+// A recovery turns a stopped node into a single-node cluster with the events of its event log and Raft log. From cluster version
+// 3, it does not rewrite sealed segments.
 func TestRecover(t *testing.T) {
 	for _, version := range []uint32{0, event.ClusterVersionRecovery} {
 		s := newSurvivor(t, version)
@@ -305,7 +302,7 @@ func TestRecover_Refuses(t *testing.T) {
 			t.Errorf("%s: it has left %v, %v", what, names, err)
 		}
 	}
-	// One that is started while somebody thinks.
+	// Another node starts while the recovery is waiting for confirmation.
 	fs := clone(s.base, 100, 1)
 	o := s.options(fs)
 	var begun atomic.Bool
@@ -330,13 +327,12 @@ func TestRecover_Refuses(t *testing.T) {
 	}
 }
 
-// A crash at any moment leaves the node as it was or the new one, and the recovery
-// can be done again.
+// A crash leaves the node either unchanged or recovered, and the recovery can be repeated.
 func TestCrash_Recover(t *testing.T) {
 	sampled := sample.OneIn(t, 4)
 	for _, version := range []uint32{0, event.ClusterVersionRecovery} {
 		s := newSurvivor(t, version)
-		var mu sync.Mutex // the store removes files while others are written
+		var mu sync.Mutex // Pebble removes and writes files concurrently
 		var seed uint64
 		seen, done := make(map[bool]int), false
 		var left samefiles.Seen
@@ -380,8 +376,7 @@ func TestCrash_Recover(t *testing.T) {
 	}
 }
 
-// With any one operation failing a recovery says so or is done, and the directory is
-// one or the other.
+// If any single operation fails, the recovery returns an error or completes. The node is either unchanged or recovered.
 func TestError_Recover(t *testing.T) {
 	sampled := sample.OneIn(t, 6)
 	s := newSurvivor(t, event.ClusterVersionRecovery)

@@ -38,7 +38,7 @@ type testPeer struct {
 	asked []string
 }
 
-// newPeer is a node with the entries of a test's node, and more.
+// newPeer returns a node that has applied the first entriesOf test entries.
 func newPeer(t testing.TB, entriesOf int) *testPeer {
 	t.Helper()
 	fs := eventlog.Unpacked(vfs.NewMem())
@@ -51,7 +51,6 @@ func newPeer(t testing.TB, entriesOf int) *testPeer {
 	return &testPeer{testNode: n}
 }
 
-// LocalLog describes the files.
 func (p *testPeer) LocalLog(context.Context) (api.LogFiles, error) {
 	if p.down {
 		return api.LogFiles{}, io.ErrClosedPipe
@@ -68,7 +67,7 @@ func (p *testPeer) LocalLog(context.Context) (api.LogFiles, error) {
 	return files, err
 }
 
-// StoredSegment reads a whole file, packed if it is stored so.
+// StoredSegment reads a whole segment in its stored form, which may be compressed.
 func (p *testPeer) StoredSegment(ctx context.Context, name string, size int64) (io.ReadCloser, bool, error) {
 	f, _, err := p.machine.Storage().OpenSegment(name)
 	if err != nil {
@@ -83,7 +82,6 @@ func (p *testPeer) StoredSegment(ctx context.Context, name string, size int64) (
 	return section{io.NewSectionReader(stored, 0, size64), f}, true, nil
 }
 
-// Segment reads a part of a file.
 func (p *testPeer) Segment(_ context.Context, name string, offset, end int64) (io.ReadCloser, error) {
 	p.asked = append(p.asked, name)
 	f, size, err := p.machine.Storage().OpenSegment(name)
@@ -103,8 +101,7 @@ func repairNode(fs vfs.FS, peers ...Peer) (Repaired, error) {
 	return Repair(context.Background(), RepairOptions{FS: fs, Dir: testDir, From: peers})
 }
 
-// stored returns the node's segments: all of them, and the one with the
-// savepoint.
+// stored returns the names of all segments, and the name of the last one, which contains the savepoint.
 func stored(t testing.TB, fs vfs.FS) (names []string, last string) {
 	t.Helper()
 	names, err := fs.List(testSegments)
@@ -114,8 +111,7 @@ func stored(t testing.TB, fs vfs.FS) (names []string, last string) {
 	return names, names[len(names)-1]
 }
 
-// startable is what the start-up checks of a cluster ask of the log: that it can
-// be opened and holds nothing that this node's Raft does not know of.
+// startable performs the startup checks on the event log: it must open, and must not be ahead of the Raft log.
 func startable(fs vfs.FS) error {
 	n, err := startNode(fs, 1000)
 	if err != nil {
@@ -175,7 +171,7 @@ func TestRepair_DamageAnywhere(t *testing.T) {
 		{"two", func(fs vfs.FS) { at(names[0], 700)(fs); at(last, 90)(fs) }, []string{names[0], last}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			for _, more := range []int{0, 5, 40} { // what the peer has beyond this node
+			for _, more := range []int{0, 5, 40} { // how many entries the peer is ahead
 				fs, peer := clone(mem, 100, 1), newPeer(t, testEntries+more)
 				tt.spoil(fs)
 				r, err := repairNode(fs, peer)
@@ -196,7 +192,7 @@ func TestRepair_DamageAnywhere(t *testing.T) {
 	}
 }
 
-// Both nodes have packed segments. Damaged ones are replaced by packed ones, and the last one ends where it did.
+// A repair fetches sealed segments in compressed form, and does not extend the last segment.
 func TestRepair_Packed(t *testing.T) {
 	mem := eventlog.Unpacked(crashfs.New())
 	madeNode(t, mem)
@@ -237,8 +233,7 @@ func TestRepair_Packed(t *testing.T) {
 	}
 }
 
-// Where the state is one savepoint ahead of the file that notes it, the log must
-// reach as far as the state.
+// If the state is ahead of the SAVEPOINT file, the repaired log must reach the state's position.
 func TestRepair_StateAheadOfSavepoint(t *testing.T) {
 	mem := crashfs.New()
 	madeNode(t, mem)
@@ -303,7 +298,7 @@ func TestRepair_Peers(t *testing.T) {
 	}
 }
 
-// What a newer version has written is not repaired away.
+// A frame in a newer format is not treated as corruption.
 func TestRepair_LaterFrame(t *testing.T) {
 	fs := vfs.NewMem()
 	madeNode(t, fs)
@@ -323,7 +318,7 @@ func TestRepair_LaterFrame(t *testing.T) {
 	}
 }
 
-// A segment that is whole is never replaced by another one, whoever has it.
+// An intact segment is never replaced with a peer's different one.
 func TestRepair_AnotherHistory(t *testing.T) {
 	fs := vfs.NewMem()
 	madeNode(t, fs)
@@ -362,7 +357,7 @@ func TestRepair_CannotHelp(t *testing.T) {
 	if _, err := Repair(ctx, RepairOptions{FS: mem, Dir: testDir, From: []Peer{peer}}); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want that it was cancelled", err)
 	}
-	// A newer program has written here: nothing to fetch helps.
+	// Raise the format version without updating the checksum. If the repair succeeds, the node must be intact.
 	names, _ := stored(t, mem)
 	b := readFile(t, mem, testSegments+names[0])
 	newer := append([]byte(nil), b...)
@@ -375,8 +370,8 @@ func TestRepair_CannotHelp(t *testing.T) {
 	}
 }
 
-// A crash leaves each segment as it was or whole; a node starts on the log or is
-// told of the damage, and another repair goes through.
+// A crash leaves each segment either unchanged or repaired. The node starts or reports the corruption, and another repair
+// succeeds.
 func TestCrash_Repair(t *testing.T) {
 	base := crashfs.New()
 	madeNode(t, base)
@@ -437,8 +432,7 @@ func TestCrash_Repair(t *testing.T) {
 	}
 }
 
-// With any one operation failing, a repair says so or has done its work, and
-// another one goes through.
+// If any single operation fails, the repair either completes or returns an error and can be repeated.
 func TestError_Repair(t *testing.T) {
 	base := crashfs.New()
 	madeNode(t, base)
@@ -458,7 +452,7 @@ func TestError_Repair(t *testing.T) {
 			}
 			return nil
 		})), peer)
-		left := clone(mem, 100, uint64(at)) // without the locks of a process that is gone
+		left := clone(mem, 100, uint64(at)) // the clone drops the file locks, as a process exit does
 		if err == nil {
 			must(t, startable(left))
 		} else if _, err := repairNode(left, peer); err != nil {
@@ -473,7 +467,7 @@ func TestError_Repair(t *testing.T) {
 	}
 }
 
-// What the disk can't read comes from a peer, as what is damaged does.
+// A segment with read errors is fetched from a peer, like a corrupt one.
 func TestRepair_Unreadable(t *testing.T) {
 	mem := crashfs.New()
 	madeNode(t, mem)
@@ -483,7 +477,7 @@ func TestRepair_Unreadable(t *testing.T) {
 		fs := errorfs.Wrap(clone(mem, 100, 1), errorfs.InjectorFunc(func(op errorfs.Op) error {
 			switch {
 			case op.Kind == errorfs.OpRename && strings.HasSuffix(op.Path, name):
-				lost = false // the file is another one from here on
+				lost = false // the file has been replaced
 			case op.Kind == errorfs.OpFileReadAt && op.Path == testSegments+name && op.Offset > 0 && lost:
 				return syscall.EIO
 			}
