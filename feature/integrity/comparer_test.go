@@ -9,7 +9,7 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// Events that were changed on the disk are not forgotten because they can't be read for the moment.
+// A range that is suspected of modification stays suspect while it cannot be read.
 func TestComparer_KeepsSuspect(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nil)

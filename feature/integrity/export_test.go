@@ -8,7 +8,7 @@ import (
 	"cairn/fsm"
 )
 
-// The tests that run nodes are in another package, because nodes import this one. This is what they look at.
+// This file exports internals to the tests that run nodes. Those tests are in an external package to avoid an import cycle.
 
 const ScrubPiece = scrubPiece
 

@@ -12,7 +12,7 @@ func TestJudge(t *testing.T) {
 		said   []opinion
 		voters int
 		votes  bool
-		right  string // "" = this node is, or nobody can tell
+		right  string // the correct root; empty if this node is correct or there is no verdict
 		enough bool
 	}{
 		"all the same":                         {[]opinion{a, a, a}, 3, true, "", true},

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/mod/sumdb/note"
 )
 
-// Each witness is asked, whoever counts for the quorum.
+// All witnesses are contacted, including those that do not count towards the quorum.
 func TestNewWitnesses_Quorum(t *testing.T) {
 	policy := ""
 	for _, name := range []string{"one", "two", "three"} {

@@ -43,8 +43,8 @@ func withoutRepairs(o *node.Options) {
 	}
 }
 
-// Damage, a file that is gone, and one that can't be read are found in a running
-// node, fetched from the other one, and counted; readers notice nothing.
+// The scrubber detects corrupt, missing and unreadable segments, counts them, and fetches them from a peer. All events are
+// readable afterwards.
 func TestScrub_RepairsFromAnotherNode(t *testing.T) {
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nil)
@@ -84,7 +84,7 @@ func TestScrub_RepairsFromAnotherNode(t *testing.T) {
 			t.Errorf("repair %d: %d damaged segments were counted", i, damaged)
 		}
 	}
-	s.Close() // it says what it did after it is counted
+	s.Close() // the scrubber logs a repair after counting it
 	if log.Count("segment is damaged") != 3 || log.Count("segment repaired") != 3 {
 		t.Errorf("told %v", log.Counts())
 	}
@@ -133,8 +133,7 @@ func (f brokenFile) ReadAt(_ []byte, off int64) (int, error) {
 	return 0, &os.PathError{Op: "read", Path: "segment", Err: syscall.EIO}
 }
 
-// A damaged segment that nobody can send stays, is told of and counted; so is
-// one for which another node sends something else.
+// A corrupt segment is logged, counted and left in place if no peer has it, or if a peer sends different contents.
 func TestScrub_CannotRepair(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", withoutRepairs)
@@ -188,7 +187,7 @@ func TestScrub_CannotRepair(t *testing.T) {
 		})
 	}
 	sends.Store(&sound)
-	asked := 0 // the other node is not known before the third time, as just after a start
+	asked := 0 // the peer is unknown until the third attempt, as just after startup
 	s := integrity.StartScrubber(integrity.ScrubberOptions{
 		Machine: w.Machine(), FS: vfs.Default, Dir: w.Parts().Dir.Path("logs", "main", "test-repair.tmp"), Dial: w.Cluster().DialPeer, Logger: slog.New(nodetest.NewMessages(t, "node")), Pause: time.Millisecond,
 		Peers: func() map[string]string {
@@ -209,8 +208,8 @@ func TestScrub_CannotRepair(t *testing.T) {
 	}
 }
 
-// A pass at one byte a second would take days; close ends it at once.
-func TestScrub_CloseEndsAPass(t *testing.T) {
+// Close interrupts a pass that is waiting for the rate limiter.
+func TestScrub_CloseInterruptsPass(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nil)
 	w.Append(200)
@@ -218,7 +217,7 @@ func TestScrub_CloseEndsAPass(t *testing.T) {
 	w.Durable()
 	log := nodetest.NewMessages(t, "node")
 	s := integrity.StartScrubber(integrity.ScrubberOptions{Machine: w.Machine(), FS: vfs.Default, Peers: w.Cluster().Peers, Dial: w.Cluster().DialPeer, Tasks: task.NewRunner(slog.New(log)), Logger: slog.New(log), Pause: time.Microsecond, Rate: 1})
-	eventually.True(t, "it to wait", func() bool { return s.Bytes() > integrity.ScrubPiece }) // so much is read at once
+	eventually.True(t, "it to wait", func() bool { return s.Bytes() > integrity.ScrubPiece }) // the limiter's initial burst
 	s.Close()
 	if s.Damaged() != 0 || len(log.Counts()) != 0 {
 		t.Errorf("%d damaged segments, told %v", s.Damaged(), log.Counts())

@@ -13,7 +13,7 @@ import (
 	"cairn/feature/task"
 )
 
-// The rate is that of the bytes read, however they are asked for.
+// The rate limit applies to bytes, regardless of the size of each read.
 func TestScrub_Rate(t *testing.T) {
 	const perSecond, size = 1 << 20, 5<<20 + scrubPiece
 	fs := vfs.NewMem()
@@ -51,7 +51,7 @@ func TestScrub_Rate(t *testing.T) {
 				if err := read(f, make([]byte, size)); err != nil {
 					t.Fatal(err)
 				}
-				// The first piece comes at once.
+				// The first piece is the limiter's initial burst.
 				if took := time.Since(begun); took < 4990*time.Millisecond || took > 5010*time.Millisecond || s.bytes.Load() != size {
 					t.Errorf("%d bytes took %s, want 5s", s.bytes.Load(), took)
 				}
@@ -60,13 +60,13 @@ func TestScrub_Rate(t *testing.T) {
 	}
 }
 
-// While appends wait for the disk an eighth as much is read.
-func TestScrub_GivesWay(t *testing.T) {
+// The scrubber reads at an eighth of its rate while appends are waiting for the disk.
+func TestScrub_YieldsToAppends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		busy := true
 		s := &Scrubber{ctx: t.Context(), limit: rate.NewLimiter(scrubPiece, scrubPiece), busy: func() bool { return busy }}
 		begun := time.Now()
-		for _, want := range []int{task.BusyShare - 1, 2*task.BusyShare - 1, 2 * task.BusyShare} { // the first piece comes at once
+		for _, want := range []int{task.BusyShare - 1, 2*task.BusyShare - 1, 2 * task.BusyShare} { // the first piece is not delayed
 			if err := s.wait(scrubPiece); err != nil {
 				t.Fatal(err)
 			}
@@ -78,12 +78,12 @@ func TestScrub_GivesWay(t *testing.T) {
 	})
 }
 
-// One that is off reads nothing: there is nothing here that it could read.
+// A disabled scrubber reads nothing. It would panic otherwise, because it has no machine.
 func TestScrub_Off(t *testing.T) {
 	synctest.Test(t, func(*testing.T) {
 		tasks := task.NewRunner(slog.New(slog.DiscardHandler))
 		tasks.Intercept = func(k *task.Task) {
-			if k.Name == "repair" { // it always runs, for the other readers
+			if k.Name == "repair" { // this task always runs, for corruption that other readers find
 				k.Step = func(context.Context) error { return task.ErrDone }
 			}
 		}

@@ -11,7 +11,7 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// brittle is a signer's file whose writes may fail, after the disk has them or before.
+// brittle is an in-memory signer file whose writes can fail.
 type brittle struct {
 	disk   []byte
 	fails  bool
@@ -54,8 +54,8 @@ func sign(t *testing.T, s *integrity.Signer, size uint64) *integrity.Signed {
 	return head
 }
 
-// No signature leaves before its head is on the disk, and a signer whose tree is another
-// than the one it has signed signs nothing at all: not one size has two roots.
+// A signer never signs two roots for one tree size. It persists a head before returning the signature, and refuses to sign if its
+// log contradicts that head.
 func TestSigner_NeverTwoRoots(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nil)
@@ -74,7 +74,7 @@ func TestSigner_NeverTwoRoots(t *testing.T) {
 	memory.fails = false
 	newest := sign(t, s, 0)
 
-	// A crash, and the log is another one when the node comes back.
+	// Simulate a restart, first with the same log and then with a different one.
 	restarted := signing(t, w, memory)
 	if again := sign(t, restarted, newest.Size); !again.Key().Equal(newest.Key()) || string(again.Note()) != string(newest.Note()) {
 		t.Error("after a restart the same head is signed in another way")
@@ -86,7 +86,7 @@ func TestSigner_NeverTwoRoots(t *testing.T) {
 			t.Errorf("signed %+v of another log, %v", head, err)
 		}
 	}
-	// What was signed is not applied again yet.
+	// After a restart, the signer waits until the node has reapplied the events that it signed.
 	restarted = signing(t, w, memory)
 	restarted.File().Size += 1000
 	ctx, cancel := context.WithCancel(t.Context())
@@ -96,8 +96,8 @@ func TestSigner_NeverTwoRoots(t *testing.T) {
 	}
 }
 
-// Who has forgotten what it signed, or was another server, has another key.
-func TestSigner_ForgetsItsKey(t *testing.T) {
+// A signer generates a new key if its file is lost, invalid or from another server.
+func TestSigner_NewKeyAfterLostState(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nil)
 	w.Append(10)

@@ -22,13 +22,13 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// fakeWitness signs what goes on from what it has signed, as C2SP tlog-witness says.
+// fakeWitness cosigns heads that extend its last one, following C2SP tlog-witness.
 type fakeWitness struct {
 	signer *cosign.Signer
-	trust  string // the one key of the log that it knows; "" = it takes any
+	trust  string // the only log key that it accepts; empty accepts any
 	mu     sync.Mutex
 	last   proof.Head // under mu
-	race   func()     // called with the next head, before it is looked at; under mu
+	race   func()     // called before the next head is checked; guarded by mu
 }
 
 func (f *fakeWitness) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -82,8 +82,8 @@ func (f *fakeWitness) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(bytes.TrimPrefix(cosigned, []byte(head.Text()+"\n")))
 }
 
-// Witnesses sign the newest heads, also when they know a later one than the node remembers; one
-// that is away, or signs with another key, holds nothing up.
+// A witness cosigns the latest head even if the node has forgotten the witness's last size. Witnesses that are unreachable or use
+// the wrong key do not block this.
 func TestWitness(t *testing.T) {
 	t.Parallel()
 	secret, public, err := note.GenerateKey(nil, "witness.example/w1")
@@ -125,8 +125,8 @@ func TestWitness(t *testing.T) {
 	}
 }
 
-// A witness may know the key of one node alone, and still signs the heads that others give it.
-// When another node was faster with a later head, that one is signed.
+// A witness that trusts only one node's key still cosigns heads submitted by other nodes. If another node submits a later head
+// first, the later head is used.
 func TestWitness_OfACluster(t *testing.T) {
 	t.Parallel()
 	secret, public, err := note.GenerateKey(nil, "witness.example/w1")
