@@ -8,7 +8,7 @@ import (
 	"cairn/event"
 )
 
-// JSON Schema takes 1.0 for an integer, and models send it.
+// JSON Schema treats 1.0 as an integer, and models do send such values.
 func TestArguments_Integers(t *testing.T) {
 	n := node(t)
 	n.Add(event.Event{Stream: "a-1", Type: "Said", Data: []byte(`{"text":"hello"}`)})

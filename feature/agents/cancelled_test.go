@@ -10,7 +10,7 @@ import (
 	"cairn/client"
 )
 
-// A program that has cancelled a call has forgotten it, and gets no answer. All other calls do.
+// A cancelled call gets no response, because the client no longer expects one. Other calls are unaffected.
 func TestServe_CancelledCall(t *testing.T) {
 	n := node(t)
 	c, err := client.New(client.Config{Nodes: []string{n.URL}, Fixed: true})
@@ -43,7 +43,7 @@ func TestServe_CancelledCall(t *testing.T) {
 		say(`{"jsonrpc":"2.0","method":"notifications/cancelled","params":{"requestId":%s}}`, id)
 	}
 	say(`{"jsonrpc":"2.0","method":"notifications/cancelled","params":{"requestId":1}}`) // too late
-	for i := range 20 {                                                                  // meanwhile the answers to the cancelled calls would come
+	for i := range 20 {                                                                  // gives any responses to the cancelled calls time to arrive
 		id := fmt.Sprint(10 + i)
 		say(`{"jsonrpc":"2.0","id":%s,"method":"tools/call","params":{"name":"find_events","arguments":{"stream":"a"}}}`, id)
 		hear(id)

@@ -10,7 +10,7 @@ import (
 	"cairn/httpapi/memserver"
 )
 
-// An agent reads what others said as a person does, also by the case that they worked on.
+// find_events shows checkpoints as readable messages, and can select them by correlation ID.
 func TestFind_Conversation(t *testing.T) {
 	each(t, func(t *testing.T, n *memserver.Server, a *agent) {
 		n.Add(
@@ -36,7 +36,7 @@ func TestFind_Conversation(t *testing.T) {
 	})
 }
 
-// A preview lacks a long meta. The message is shown all the same, in each tool that lists events.
+// Every tool that lists events shows a message, even if its meta is too long for the event preview.
 func TestFind_LongMessage(t *testing.T) {
 	each(t, func(t *testing.T, n *memserver.Server, a *agent) {
 		meta := fmt.Appendf(nil, `{"said":[{"who":"user","text":"A train?%s The end."}]}`, strings.Repeat(" Please.", 200))
@@ -55,8 +55,8 @@ func TestFind_LongMessage(t *testing.T) {
 	})
 }
 
-// Checkpoints in which nothing was said don't push messages out of a list. Events of other programs keep their data.
-func TestFind_OnlyWhatWasSaid(t *testing.T) {
+// Lists omit checkpoint events without messages unless their type is requested. Application events keep their data.
+func TestFind_OmitsCheckpointsWithoutMessages(t *testing.T) {
 	each(t, func(t *testing.T, n *memserver.Server, a *agent) {
 		n.Add(event.Event{Stream: "langgraph-7", Type: "Booked", Data: []byte(`{"seat":14}`), Meta: []byte(`{"said":[{"who":"user","text":"A train?"}]}`)})
 		for range 2 * maxLines {
@@ -76,7 +76,7 @@ func TestFind_OnlyWhatWasSaid(t *testing.T) {
 	})
 }
 
-// A conversation with hundreds of events hides no other type.
+// describe_log shows rare event types even after hundreds of events of another type.
 func TestDescribe_RareTypes(t *testing.T) {
 	each(t, func(t *testing.T, n *memserver.Server, a *agent) {
 		n.Add(event.Event{Stream: "order-1", Type: "OrderPlaced", Tags: []string{"customer:1"}, Data: []byte(`{"total":5}`)})
@@ -89,8 +89,8 @@ func TestDescribe_RareTypes(t *testing.T) {
 	})
 }
 
-// Whoever takes an event from a process stops it: its work is not for agents.
-func TestWork_OfProcesses(t *testing.T) {
+// Agents cannot take or settle events of a workflow's consumer group, because that would stall the workflow.
+func TestWork_RejectsWorkflowGroups(t *testing.T) {
 	each(t, func(t *testing.T, n *memserver.Server, a *agent) {
 		board(t, n, "task-1")
 		c, err := client.New(client.Config{Nodes: []string{n.URL}, Fixed: true})

@@ -12,7 +12,7 @@ import (
 	"cairn/event"
 )
 
-// withToken sends a token along, as the programs of agents do.
+// withToken is a transport that adds a bearer token to each request.
 type withToken string
 
 func (token withToken) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -21,7 +21,7 @@ func (token withToken) RoundTrip(r *http.Request) (*http.Response, error) {
 	return http.DefaultTransport.RoundTrip(r)
 }
 
-// Over HTTP an agent may do what its token allows, and no more than the URL says.
+// Over HTTP, an agent is restricted by its token's permissions, even if the URL allows more.
 func TestHandler_Rights(t *testing.T) {
 	n := board(t, node(t), "task-1", "order-1")
 	operator, err := n.Operator()

@@ -8,11 +8,11 @@ import (
 	"cairn/client"
 )
 
-// A delivery stays with its agent for an hour, and for another one after each time that the agent asks for more.
+// A lease is extended automatically for an hour, and each call to again restarts that hour.
 func TestLeases_Again(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLeases(nil)
-		d := &client.Delivery{Expires: time.Now().Add(1000 * time.Hour)} // so late that nobody is asked
+		d := &client.Delivery{Expires: time.Now().Add(1000 * time.Hour)} // far enough ahead that no extension request is sent
 		held := func() int {
 			synctest.Wait()
 			l.mu.Lock()

@@ -14,8 +14,7 @@ import (
 	"cairn/internal/built"
 )
 
-// Three agents plan a trip. They share nothing but the log: each has a program of its own, which starts `cairn mcp`. They
-// follow a script instead of a model.
+// Three scripted agents plan a trip. Each runs its own 'cairn mcp' process, so they share only the log.
 func TestTrip(t *testing.T) {
 	cairn := filepath.Join(t.TempDir(), "cairn")
 	if err := built.Cairn(cairn); err != nil {
@@ -51,7 +50,7 @@ func TestTrip(t *testing.T) {
 	trip, matter := positionOf(planned), value(t, planned, "correlation_id")
 	tell(ada, "Ada", value(t, planned, "looked_at"), trip, happened("room-sea", "RoomOffered"), happened("room-garden", "RoomOffered"))
 
-	// Two want the last room with a view of the sea. One reads that the other was faster, and takes another room.
+	// Two agents book the same room. The loser sees the conflict and books another.
 	var both sync.WaitGroup
 	refusals := make(chan string, 2)
 	seen := value(t, alan.ask("find_events", arguments{"stream": "room-*"}), "looked_at") // Grace looks at the same moment
@@ -77,7 +76,7 @@ func TestTrip(t *testing.T) {
 	taken := grace.ask("take_work", arguments{"as": "Grace", "group": "agents", "wait": 20})
 	grace.ask("settle_work", arguments{"as": "Grace", "delivery": value(t, taken, "delivery"), "result": "done", "events": []any{happened("task-train", "TaskCompleted")}})
 
-	// Grace takes a wrong fact back. Both events stay.
+	// Grace withdraws an incorrect fact. Both events remain in the log.
 	noted := tell(grace, "Grace", value(t, grace.ask("find_events", arguments{"stream": "trip"}), "looked_at"), trip, happened("trip", "FactNoted"))
 	wrong := positionOf(noted)
 	undone := happened("trip", "FactWithdrawn")

@@ -14,7 +14,7 @@ import (
 
 const lease = time.Second
 
-// board gives a node tasks, and a group that hands them out.
+// board appends task events and defines a consumer group that delivers them.
 func board(t *testing.T, n *memserver.Server, tasks ...string) *memserver.Server {
 	t.Helper()
 	c, err := client.New(client.Config{Nodes: []string{n.URL}, Fixed: true})
@@ -31,8 +31,9 @@ func board(t *testing.T, n *memserver.Server, tasks ...string) *memserver.Server
 	return n
 }
 
-// A model may think for longer than a lease lasts. What it has comes back as soon as its program ends.
-func TestWork_StaysWhileTheProgramLives(t *testing.T) {
+// A model may take longer than the lease duration, so the stdio server extends its leases. Unsettled events are redelivered when
+// the server exits.
+func TestWork_ExtendsLeasesUntilExit(t *testing.T) {
 	var now atomic.Int64
 	now.Store(time.Now().UnixNano())
 	n := board(t, nodeAt(t, now.Load), "task-1", "task-2")
@@ -68,7 +69,7 @@ func TestWork_StaysWhileTheProgramLives(t *testing.T) {
 	}
 }
 
-// awaitLonger waits until the leases of some deliveries were lengthened at a time of the node's clock.
+// awaitLonger waits until the given number of leases have been extended at node time at.
 func awaitLonger(t *testing.T, n *memserver.Server, at int64, deliveries int) {
 	t.Helper()
 	longer := map[uint64]bool{}
@@ -90,8 +91,8 @@ func awaitLonger(t *testing.T, n *memserver.Server, at int64, deliveries int) {
 	}
 }
 
-// Over HTTP nobody knows whether the agent lives. So it has the work for as long as with a program of its own, and
-// learns later who has it.
+// Over HTTP, the node cannot detect that an agent has exited, so the lease lasts the full hour. An agent that settles too late is
+// told which agent has the event now.
 func TestWork_OverHTTP(t *testing.T) {
 	var now atomic.Int64
 	now.Store(time.Now().UnixNano())
@@ -128,7 +129,7 @@ func TestWork_OverHTTP(t *testing.T) {
 	}
 }
 
-// An agent that waits gets what comes, and no more than it asked for.
+// A waiting find_events call returns only for an event that matches its filter.
 func TestFind_Waits(t *testing.T) {
 	each(t, func(t *testing.T, n *memserver.Server, a *agent) {
 		begun := time.Now()
@@ -157,7 +158,7 @@ func TestFind_Waits(t *testing.T) {
 	})
 }
 
-// Page after page, in both directions, an agent gets every event once.
+// Paging in either direction returns every event exactly once.
 func TestFind_Pages(t *testing.T) {
 	n := node(t)
 	for range 100 {
@@ -190,7 +191,7 @@ func TestFind_Pages(t *testing.T) {
 	}
 }
 
-// An agent reads a state, what it was, and who says so.
+// read_state returns current and past states, and the event that set each field.
 func TestState(t *testing.T) {
 	each(t, func(t *testing.T, n *memserver.Server, a *agent) {
 		n.Add(event.Event{Stream: "task-1", Type: "A", Data: []byte(`{"title":"paint","price":1}`)}, event.Event{Stream: "task-1", Type: "B", Data: []byte(`{"price":2}`)})
@@ -215,8 +216,8 @@ func TestState(t *testing.T) {
 	})
 }
 
-// Events that wait behind a parked one are no lack of work: a person has to decide.
-func TestWork_BehindAParkedOne(t *testing.T) {
+// If events are blocked behind a parked event, take_work reports this, because it requires manual intervention.
+func TestWork_BlockedByParkedEvent(t *testing.T) {
 	each(t, func(t *testing.T, n *memserver.Server, a *agent) {
 		board(t, n, "task-1")
 		n.Add(event.Event{Stream: "task-1", Type: "TaskAdded"})
@@ -228,7 +229,7 @@ func TestWork_BehindAParkedOne(t *testing.T) {
 	})
 }
 
-// Models often write the data of an event as a text with JSON. Nothing is stored then: it would stay a text for good.
+// Models often pass event data as a JSON-encoded string. The tool rejects it, because it would be stored permanently as a string.
 func TestAppend_TextWithJSON(t *testing.T) {
 	each(t, func(t *testing.T, n *memserver.Server, a *agent) {
 		add := func(data any) (string, bool) {
