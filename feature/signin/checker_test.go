@@ -25,7 +25,7 @@ type claims = signintest.Claims
 // memoryLog is the stream '$access' of one node.
 type memoryLog struct {
 	known   *access.Registry
-	catchUp func() error // applies what the node has missed; nil = it is current
+	catchUp func() error // applies the events that the node has missed; nil if it is up to date
 
 	mu    sync.Mutex
 	types []string // of the events, under mu
@@ -76,7 +76,7 @@ type company struct {
 	t        *testing.T
 	log      *memoryLog
 	checker  *signin.Checker
-	slowness time.Duration   // how long each reading of the provider takes
+	slowness time.Duration   // the delay of each request for the provider's keys
 	warnings strings.Builder // of the Checker
 }
 
@@ -116,7 +116,7 @@ func (c *company) add(typ string, body any) {
 	}
 }
 
-// set gives the provider other settings.
+// set replaces the provider's settings.
 func (c *company) set(p event.Provider) {
 	c.t.Helper()
 	p.Name, p.Issuer, p.CA = "co", c.Issuer, c.CA
@@ -137,18 +137,18 @@ func (c *company) revoke(name string) {
 	c.add(event.TypeTokenRevoked, event.TokenRevoked{Number: c.log.known.Find(name).Number})
 }
 
-// staff returns a JWT of somebody in the group staff.
+// staff returns a JWT for a member of the group "staff".
 func (c *company) staff(subject string) string { return c.JWT(subject, claims{"groups": "staff"}) }
 
-// The outcomes of a check. Clients give up after a refusal, and try again if the node can't tell.
+// The outcomes of a check. Clients do not retry after a rejection, but do if the node cannot verify the JWT.
 const (
 	letIn     = "let in"
 	refused   = "refused"
 	cannotSay = "can't tell"
 )
 
-// check checks the outcome for a JWT, and a part of the reason. For a caller that is a part of "<co:ann staff billing>".
-// It returns when the provider has answered, unless the provider is slow.
+// check verifies the outcome for a JWT, and that part occurs in the error or in the caller's description, such as "<co:ann staff
+// billing>". It waits for key refreshes unless the provider is slow.
 func (c *company) check(jwt, outcome, part string) {
 	c.t.Helper()
 	caller, err := c.checker.Caller(c.t.Context(), jwt)
@@ -203,8 +203,8 @@ func TestChecker_Refusals(t *testing.T) {
 	})
 }
 
-// The Checker remembers a good JWT. That does not make it last longer.
-func TestChecker_GoodJWTEnds(t *testing.T) {
+// A cached JWT is rejected once it expires, or its user, role or provider no longer allows it.
+func TestChecker_CachedJWTBecomesInvalid(t *testing.T) {
 	for reason, end := range map[string]func(*company){
 		"expired at":                    func(*company) { time.Sleep(time.Hour + time.Minute) },
 		`the user "co:ann" was revoked`: func(c *company) { c.revoke("co:ann") },
@@ -224,7 +224,7 @@ func TestChecker_GoodJWTEnds(t *testing.T) {
 	}
 }
 
-func TestChecker_CallerEndsWithJWTOrRole(t *testing.T) {
+func TestChecker_CallerExpiresWithJWTOrRole(t *testing.T) {
 	inCompany(t, func(t *testing.T, c *company) {
 		soon := time.Now().Add(10 * time.Minute)
 		c.add(event.TypeTokenCreated, event.TokenCreated{
@@ -263,7 +263,7 @@ func TestChecker_AddsUserOnce(t *testing.T) {
 	})
 }
 
-// A node catches up before it refuses. Without a leader it still lets in whom it knows.
+// A node catches up before it rejects a JWT. Without a leader, it still accepts known users.
 func TestChecker_NodeIsBehind(t *testing.T) {
 	inCompany(t, func(t *testing.T, c *company) {
 		c.check(c.staff("ann"), letIn, "<co:ann staff>")

@@ -15,7 +15,7 @@ func TestClaims_PickRole(t *testing.T) {
 		for i, test := range []struct {
 			asks    string
 			has     claims
-			refusal string // "" = the role is picked
+			refusal string // empty if the role matches
 		}{
 			{"team=a", claims{"team": "a"}, ""},
 			{"team=a", claims{"team": []string{"b", "a"}}, ""},
@@ -70,7 +70,7 @@ func TestClaims_NameUser(t *testing.T) {
 	})
 }
 
-// checkError checks that an error has a text; "" = there must be no error.
+// checkError checks that err contains want, or is nil if want is empty.
 func checkError(t *testing.T, err error, want string) {
 	t.Helper()
 	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {

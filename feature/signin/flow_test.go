@@ -17,7 +17,7 @@ import (
 	"cairn/feature/signin/signintest"
 )
 
-// checkFailure checks the text of an error, and whether it says that another attempt does not help.
+// checkFailure checks an error's text and whether the error is permanent.
 func checkFailure(t *testing.T, err error, want string, isFinal bool) {
 	t.Helper()
 	checkError(t, err, want)
@@ -42,7 +42,7 @@ func TestFlow_Browser(t *testing.T) {
 		if got, want := browser.Header().Get("Location"), back+"?code=a+code&state=a+state"; got != want {
 			t.Errorf("the browser comes back to %s, want %s", got, want)
 		}
-		c.IDToken.Store(new(c.staff("ann"))) // the provider's own would have the real time
+		c.IDToken.Store(new(c.staff("ann"))) // the provider's default token would use real instead of virtual time
 		_, err = f.Exchange(t.Context(), "a code", "another verifier", back)
 		checkFailure(t, err, "invalid_grant", true)
 		first, err := f.Exchange(t.Context(), "a code", verifier, back)

@@ -30,7 +30,7 @@ func TestKeys_Changed(t *testing.T) {
 			t.Errorf("one change of keys is %d times in the log", n)
 		}
 
-		// A JWT that is newer than the last reading may be good.
+		// A JWT issued after the last key refresh may use a new key, so it is not rejected permanently.
 		time.Sleep(time.Second)
 		c.ChangeKey()
 		newest := c.staff("ann")
@@ -41,7 +41,7 @@ func TestKeys_Changed(t *testing.T) {
 	})
 }
 
-func TestKeys_NewOneWithOldName(t *testing.T) {
+func TestKeys_NewKeyWithOldID(t *testing.T) {
 	inCompany(t, func(t *testing.T, c *company) {
 		old := c.staff("ann")
 		c.check(old, letIn, "co:ann")
@@ -51,8 +51,8 @@ func TestKeys_NewOneWithOldName(t *testing.T) {
 	})
 }
 
-// A JWT that does not name its key may have a new one. Only the provider can tell.
-func TestKeys_NotNamed(t *testing.T) {
+// A JWT without a key ID may use a new key, so rejecting it requires a key refresh.
+func TestKeys_NoKeyID(t *testing.T) {
 	inCompany(t, func(t *testing.T, c *company) {
 		key := jose.SigningKey{Algorithm: jose.EdDSA, Key: ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))}
 		jwt := signintest.Sign(key, claims{"iss": c.Issuer})
@@ -63,7 +63,7 @@ func TestKeys_NotNamed(t *testing.T) {
 	})
 }
 
-// A key ends although nobody comes with the new one.
+// A withdrawn key stops working even if no client presents the new one.
 func TestKeys_Withdrawn(t *testing.T) {
 	inCompany(t, func(t *testing.T, c *company) {
 		c.slowness = 100 * time.Millisecond
@@ -71,7 +71,7 @@ func TestKeys_Withdrawn(t *testing.T) {
 		c.check(jwt, letIn, "co:ann")
 		c.ChangeKey()
 		time.Sleep(5 * time.Minute)
-		c.check(jwt, letIn, "co:ann") // it begins a reading, and does not wait for it
+		c.check(jwt, letIn, "co:ann") // starts a refresh in the background
 		time.Sleep(time.Second)
 		c.check(jwt, refused, "does not publish")
 
@@ -79,11 +79,11 @@ func TestKeys_Withdrawn(t *testing.T) {
 		c.check(jwt, letIn, "co:ann")
 		c.ChangeKey()
 		time.Sleep(10 * time.Minute)
-		c.check(jwt, refused, "does not publish") // after so long the first request waits
+		c.check(jwt, refused, "does not publish") // the keys are so old that the request waits for a refresh
 	})
 }
 
-func TestKeys_ProviderAway(t *testing.T) {
+func TestKeys_ProviderUnavailable(t *testing.T) {
 	inCompany(t, func(t *testing.T, c *company) {
 		c.ChangeKey()
 		c.check(c.staff("ann"), letIn, "co:ann")
