@@ -15,7 +15,7 @@ import (
 	"cairn/fsm/access"
 )
 
-// world is a book with the tokens of a log.
+// world is a Book with a token registry.
 type world struct {
 	*Book
 	t      *testing.T
@@ -70,7 +70,7 @@ func TestAccount_Rate(t *testing.T) {
 		w := newWorld(t)
 		number := w.create(event.TokenCreated{Name: "wild", Limit: event.Limit{Rate: 10}})
 		a, taken := w.Account(number), 0
-		time.Sleep(time.Hour) // it saves no more than a second
+		time.Sleep(time.Hour) // the burst is limited to one second's allowance
 		for range 10_000 {
 			if !a.Take(1, AtOnce).Refused {
 				taken++
@@ -159,7 +159,7 @@ func TestReport(t *testing.T) {
 }
 
 // A user can't get more than its rate by using other sets of its roles.
-func TestAccount_OneDebtForAUser(t *testing.T) {
+func TestAccount_RateIsSharedAcrossRoles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		role := func(name string, rate uint32) uint64 {
@@ -183,10 +183,10 @@ func TestAccount_OneDebtForAUser(t *testing.T) {
 	})
 }
 
-// A revoked token has no limit any more. That must not set its long responses free.
+// Revoking a token removes its limit, but must not resume its paused streaming responses.
 func TestAccount_RevokedWaits(t *testing.T) {
 	w := newWorld(t)
-	w.apply(event.TypeAuthRequired, event.AuthRequired{}) // the first position is the number of the operator
+	w.apply(event.TypeAuthRequired, event.AuthRequired{}) // skips position 1, which is reserved as the operator's number
 	number := w.create(event.TokenCreated{Name: "leaked", Limit: event.Limit{Paused: true}})
 	a := w.Account(number)
 	w.apply(event.TypeTokenRevoked, event.TokenRevoked{Number: number})
