@@ -16,7 +16,7 @@ import (
 
 var wakeUps = prometheus.NewCounter(prometheus.CounterOpts{Name: "wake_ups"})
 
-// testHub is a hub of a store; its pump waits for a follower.
+// testHub starts a hub, which is idle until the first subscription.
 func testHub(t *testing.T, store *testNode) *Hub {
 	return testHubErased(t, store, func() uint64 { return 0 })
 }
@@ -28,8 +28,7 @@ func testHubErased(t *testing.T, store *testNode, erased func() uint64) *Hub {
 	return h
 }
 
-// drain takes what a subscription is owed, and checks that the ring and the log
-// agree about it.
+// drain returns the positions of a subscription's pending events, and checks their data against the log.
 func (h *Hub) drain(t *testing.T, s *Subscription, store *testNode) (got []uint64) {
 	t.Helper()
 	v := store.Machine.View(0)
@@ -58,7 +57,7 @@ func (h *Hub) drain(t *testing.T, s *Subscription, store *testNode) (got []uint6
 	}
 }
 
-// showsAll waits until the hub has shown everything.
+// showsAll waits until the hub has processed all events.
 func (h *Hub) showsAll(t *testing.T, store *testNode) {
 	t.Helper()
 	eventually.True(t, "the hub has shown everything", func() bool { seen, _ := h.state(); return seen == store.last() })
@@ -70,7 +69,7 @@ func TestHub_LateSubscriber(t *testing.T) {
 	first := h.Subscribe(event.Filter{}, 0, 6)
 	store.add(event.Event{Stream: "a", Type: "T"}, event.Event{Stream: "b", Type: "T"})
 	h.showsAll(t, store)
-	// Its history ended before the hub got on: what lies between is owed.
+	// A subscriber that starts behind the hub receives the events in between.
 	late := h.Subscribe(event.Filter{}, 0, 3)
 	if len(late.Wake) != 1 {
 		t.Error("the late subscriber was not woken")
@@ -83,7 +82,7 @@ func TestHub_LateSubscriber(t *testing.T) {
 	}
 }
 
-// The ring never has a gap, whatever sizes come together.
+// The ring buffer stays contiguous and bounded for any mix of event sizes.
 func TestHub_RingHasNoGap(t *testing.T) {
 	store := filled(t, 1)
 	h := testHub(t, store)
@@ -117,8 +116,8 @@ func TestHub_RingHasNoGap(t *testing.T) {
 	}
 }
 
-// A hub that is far behind does not read what nobody may want.
-func TestHub_Jumps(t *testing.T) {
+// A hub that is far behind skips ahead, and subscribers still receive their events.
+func TestHub_SkipsAheadWhenFarBehind(t *testing.T) {
 	store := filled(t, 1)
 	h := testHub(t, store)
 	rare := h.Subscribe(event.Filter{Category: "rare"}, 0, 2)
@@ -154,7 +153,7 @@ func TestHub_KeysFindWhatFiltersMatch(t *testing.T) {
 	}
 }
 
-// A key alone wakes nobody.
+// An event wakes a subscriber only if it matches the whole filter, not just the wake key.
 func TestHub_WakesOnlyForAMatch(t *testing.T) {
 	store := filled(t, 1)
 	h := testHub(t, store)
@@ -171,8 +170,7 @@ func TestHub_WakesOnlyForAMatch(t *testing.T) {
 	}
 }
 
-// Nobody follows: nothing is read.
-func TestHub_RestsWithoutFollowers(t *testing.T) {
+func TestHub_IdleWithoutSubscribers(t *testing.T) {
 	store := filled(t, 1)
 	h := testHub(t, store)
 	h.Unsubscribe(h.Subscribe(event.Filter{Stream: "x"}, 0, 2))
@@ -192,7 +190,7 @@ func TestHub_RestsWithoutFollowers(t *testing.T) {
 	}
 }
 
-// What the hub holds from before an erasure is given to nobody: it may be erased.
+// The hub does not deliver events that it buffered before an erasure, because their payloads may be erased.
 func TestHub_Erasure(t *testing.T) {
 	store := filled(t, 1)
 	var erased atomic.Uint64
@@ -212,7 +210,7 @@ func TestHub_Erasure(t *testing.T) {
 	}
 }
 
-// A schema wakes every subscriber, but not past the events that were committed with it.
+// A schema change wakes every subscriber without skipping the other events of its entry.
 func TestHub_SchemaAmongEvents(t *testing.T) {
 	store := filled(t, 1)
 	h := testHub(t, store)
@@ -238,12 +236,12 @@ func TestHub_SchemaAmongEvents(t *testing.T) {
 	}
 }
 
-// brokenReads panic when somebody reads the log.
+// brokenReads panics on every read of the log.
 type brokenReads struct{ testReads }
 
 func (brokenReads) View(uint64) *fsm.View { panic("a fault") }
 
-// Subscribers learn of new events although they can't be read for all of them together.
+// If the hub's shared read panics, subscribers are told to read the log themselves.
 func TestPanic_OfTheHub(t *testing.T) {
 	store := filled(t, 5)
 	h := StartHub(brokenReads{store.reads()}, discard, wakeUps)

@@ -24,7 +24,7 @@ type testNode struct {
 	readings atomic.Int64 // views that were opened for reads
 }
 
-// newNode returns a node whose log has nothing but its birth. The test fails if it leaves a view of the log open.
+// newNode returns a node whose log contains only the LogCreated event. The test fails if it leaves a view open.
 func newNode(t *testing.T) *testNode {
 	n, err := memnode.Open(vfs.NewMem())
 	if err == nil {
