@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// The packer and the eraser wait for each other's changes of the segments. If a pause grew with such a wait, each would make the
-// other's longer.
+// The packer and the eraser block each other while changing segments. The pause must be capped, or each task's pause would keep
+// lengthening the other's.
 func TestYieldToAppends_LongWait(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
