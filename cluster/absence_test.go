@@ -12,7 +12,7 @@ import (
 	"cairn/cluster/clustertest"
 )
 
-// A node that was cut off for a minute has everything that was committed as soon as it is back.
+// A node that was partitioned for a minute catches up within a second of reconnecting.
 func TestContactTransport_InACluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3, nil)
@@ -32,9 +32,9 @@ func TestContactTransport_InACluster(t *testing.T) {
 	})
 }
 
-// A node has entries in its log that no other node took. The others' snapshot replaces some or all
-// of them. The node continues after it has installed that snapshot.
-func TestInstall_OverOtherEntries(t *testing.T) {
+// A snapshot from the new leader replaces some or all of a node's uncommitted entries. Replication resumes after the
+// installation.
+func TestInstall_OverUncommittedEntries(t *testing.T) {
 	for beyond := range uint64(3) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3, func(_ int, cfg *Config) {

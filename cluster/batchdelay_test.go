@@ -29,7 +29,7 @@ func TestQueue_DelaysNext(t *testing.T) {
 	for _, tt := range []struct {
 		name             string
 		applied, waiting int
-		more             int // proposals that the next batch waits for; 0 = it is sent at once
+		more             int // further proposals that the next batch waits for; zero sends it immediately
 	}{
 		{"a lone caller", 1, 0, 0},
 		{"two in turn", 1, 1, 1},
@@ -53,8 +53,7 @@ func TestQueue_DelaysNext(t *testing.T) {
 	}
 }
 
-// After useless delays the queue delays batches less and less often, until clients send again at
-// once.
+// The queue backs off exponentially from delays that collect no proposals, and resets the backoff when a delay succeeds.
 func TestQueue_UselessDelays(t *testing.T) {
 	q := afterEntry(t, 0)
 	var between []int
@@ -82,7 +81,7 @@ func TestQueue_UselessDelays(t *testing.T) {
 	}
 }
 
-// Clients that append again at once share entries, although the first append was sent alone.
+// Clients that append in a loop end up sharing entries, although the first append was sent alone.
 func TestProposer_DelaysNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newFakeRaft()
@@ -101,7 +100,7 @@ func TestProposer_DelaysNext(t *testing.T) {
 		entries := 0
 		for left := callers * rounds; left > 0; entries++ {
 			f := r.next(entries)
-			<-time.After(time.Millisecond) // by now all appends that can come are waiting
+			<-time.After(time.Millisecond) // lets every unblocked caller reach the queue
 			left -= f.accept(t)
 		}
 		running.Wait()

@@ -194,7 +194,7 @@ func TestFailover(t *testing.T) {
 				t.Errorf("%s has %d events", nodeID(i), got)
 			}
 		}
-		// Meanwhile the old leader can answer neither reads nor appends.
+		// The partitioned leader cannot serve linearizable reads until it reconnects.
 		short, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
 		defer cancel()
 		if err := dead.ReadIndex(short); !errors.Is(err, wire.ErrNoLeader) && !errors.Is(err, wire.ErrTimeout) {

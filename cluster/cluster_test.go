@@ -33,7 +33,7 @@ type addressBook struct {
 	mu    sync.Mutex
 	addrs map[raft.ServerID]raft.ServerAddress
 
-	lacked atomic.Uint64 // what slowest returns
+	lacked atomic.Uint64 // returned by Slowest
 	full   atomic.Pointer[wire.DiskFullError]
 }
 

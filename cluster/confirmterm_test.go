@@ -89,7 +89,8 @@ func TestConfirmTerm_AsksFew(t *testing.T) {
 	})
 }
 
-// A follower that asks for the read index has answered already, if it is a voter in the leader's term and makes the majority.
+// A follower's ReadIndex request counts as its confirmation, if it is a voter in the leader's term and forms a quorum with the
+// leader.
 func TestConfirmedBy(t *testing.T) {
 	for _, voters := range []int{3, 5} {
 		synctest.Test(t, func(t *testing.T) {

@@ -8,8 +8,7 @@ import (
 	"cairn/cluster/membership"
 )
 
-// Only the first error is passed on. Nothing is stored after a failure, even if that is the second
-// error.
+// Only the first fatal error is reported. A storage failure blocks further writes even if it is not the first error.
 func TestFatal(t *testing.T) {
 	var told []error
 	f := newFatal(func(err error) { told = append(told, err) })

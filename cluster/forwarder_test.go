@@ -151,7 +151,7 @@ func TestForwarder_Errors(t *testing.T) {
 
 // An append from a peer is added to an entry only if every node can decode it and a client may send
 // it.
-func TestServeForward_RefusesWhatWouldEndTheCluster(t *testing.T) {
+func TestServeForward_RejectsInvalidCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 1, nil)
 		defer c.closeAll()

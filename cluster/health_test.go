@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestHealth_SlowLeaderGivesWay(t *testing.T) {
+func TestHealth_SlowLeaderStepsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var slow [3]atomic.Bool
 		c := newMemCluster(t, 3, func(i int, cfg *Config) {
@@ -55,7 +55,7 @@ func TestHealth_SlowLeaderGivesWay(t *testing.T) {
 	})
 }
 
-func TestTransfer_ReportsWhoLeads(t *testing.T) {
+func TestTransfer_ReportsActualLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3, nil)
 		defer c.closeAll()

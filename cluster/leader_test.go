@@ -70,7 +70,7 @@ func TestTransfer_LosesNothing(t *testing.T) {
 }
 
 // A leader that stops does not transfer leadership to a dead node.
-func TestTransfer_PicksOneThatLives(t *testing.T) {
+func TestTransfer_PicksLiveNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for dead := range 2 {
 			c := newMemCluster(t, 3, nil)
@@ -134,7 +134,7 @@ func TestTransfer_UnknownTarget(t *testing.T) {
 	})
 }
 
-func TestTransfer_NobodyElse(t *testing.T) {
+func TestTransfer_SingleNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 1, nil)
 		defer c.closeAll()
@@ -144,12 +144,12 @@ func TestTransfer_NobodyElse(t *testing.T) {
 	})
 }
 
-// A transfer to a node that hangs fails, and the leader continues. If Raft never ends a transfer
-// (hashicorp/raft#696), the process ends, because until then nobody can write.
+// A transfer to a hung node fails, and the leader continues. If Raft never finishes a transfer (hashicorp/raft#696), the process
+// exits, because the transfer blocks all writes.
 func TestTransfer_Watchdog(t *testing.T) {
 	t.Parallel()
-	// This test does not run in a synctest bubble, because the library's goroutine never ends. The
-	// leader must not change while a busy machine stands still.
+	// This test cannot use synctest, because the library's goroutine never exits. Long timeouts prevent elections on a busy
+	// machine.
 	c := newMemCluster(t, 3, func(_ int, cfg *Config) {
 		cfg.StallTimeout, cfg.HeartbeatTimeout, cfg.LeaseTimeout = time.Second, 2*time.Second, 2*time.Second
 	})
@@ -182,7 +182,7 @@ func TestTransfer_Watchdog(t *testing.T) {
 	})
 	ending, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	_ = n.Close(ending) // its Raft can't end cleanly
+	_ = n.Close(ending) // its Raft cannot shut down cleanly
 	c.nodes[l] = nil
 }
 

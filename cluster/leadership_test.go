@@ -66,8 +66,7 @@ func TestLeaderTracker_Since(t *testing.T) {
 	})
 }
 
-// If a node loses leadership and wins it again between two looks at Raft, this counts as another
-// election.
+// Losing and regaining leadership counts as a new election.
 func TestLeaderTracker_CountsElections(t *testing.T) {
 	tr := newLeaderTracker("self", func(raft.ServerAddress, raft.ServerID) *forwarder { return newTestForwarder(nil) }, nil)
 	leads := func(id raft.ServerID, addr raft.ServerAddress) uint64 {

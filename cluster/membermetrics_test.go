@@ -11,7 +11,7 @@ import (
 	"cairn/cluster/membership"
 )
 
-// watchedMembers are members that the leader has seen.
+// watchedMembers is a membership that reports a preset status.
 type watchedMembers struct {
 	fixedMembers
 	seen membership.Status

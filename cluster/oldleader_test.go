@@ -11,8 +11,8 @@ import (
 	"cairn/internal/eventually"
 )
 
-// A node that was cut off hears of the leader again, by a message that leaves it a candidate. Then
-// the leader dies. The node lacks an entry, so only the third one can lead, and needs its vote.
+// A partitioned node receives a message that makes it record the leader but stay a candidate. Then the leader dies. The node
+// lacks an entry, so it must vote for the third node.
 func TestElection_AfterTheLastMessageOfALeader(t *testing.T) {
 	for name, send := range map[string]func(*raft.InmemTransport, raft.ServerAddress, raft.RPCHeader, uint64) error{
 		"snapshot": func(from *raft.InmemTransport, to raft.ServerAddress, h raft.RPCHeader, term uint64) error {

@@ -8,8 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A voter that was cut off does not know that another server is a voter by now. It votes for it all
-// the same: without its vote there may be no majority.
+// A voter that missed a server's promotion must still vote for it, because the quorum may need that vote.
 func TestElection_OfANewVoter(t *testing.T) {
 	for name, change := range map[string]func(r *raft.Raft, id raft.ServerID) raft.IndexFuture{
 		"non-voter": func(r *raft.Raft, id raft.ServerID) raft.IndexFuture { return r.DemoteVoter(id, 0, 0) },
@@ -32,7 +31,7 @@ func TestElection_OfANewVoter(t *testing.T) {
 				time.Sleep(time.Second)
 				c.hub.setCut(nodeID(behind), true)
 				promoted := r.AddVoter(id, raft.ServerAddress(id), 0, 0)
-				done(r.Barrier(0)) // membership.awaitChange says why another entry may be needed
+				done(r.Barrier(0)) // see membership.awaitChange for why another entry may be needed
 				done(promoted)
 				done(r.RemoveServer(raft.ServerID(nodeID(lost)), 0, 0))
 				time.Sleep(time.Second)

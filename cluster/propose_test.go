@@ -114,7 +114,7 @@ func TestPropose_DiskFull(t *testing.T) {
 	})
 }
 
-// A node of the first release knows only five errors for an append that was not decided.
+// The first release knows only five forwarding errors, so a full disk is sent as "overloaded".
 func TestForward_DiskFullToOldNodes(t *testing.T) {
 	if got := statusOf(&wire.DiskFullError{}); got != forwardOverloaded {
 		t.Errorf("status %d, which they may take for an unknown outcome", got)
@@ -124,8 +124,7 @@ func TestForward_DiskFullToOldNodes(t *testing.T) {
 	}
 }
 
-// A node refuses an append because of a schema only when it has applied everything that was
-// committed before. An append that was accepted by old schemas is checked again.
+// A node catches up and checks again before it rejects an append for a schema violation.
 func TestPropose_Check(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3, nil)
@@ -320,7 +319,7 @@ func TestJoinResults(t *testing.T) {
 }
 
 // An append that can't be written in time leaves the queue and is not written later.
-func TestPropose_GivenUpInTheQueue(t *testing.T) {
+func TestPropose_TimesOutInQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3, nil)
 		defer c.closeAll()

@@ -15,7 +15,7 @@ import (
 	"cairn/event"
 )
 
-// fakeRaft takes entries and answers when the test says so.
+// fakeRaft accepts entries, and lets the test complete their futures.
 type fakeRaft struct {
 	mu      sync.Mutex
 	entries []*fakeFuture
@@ -237,7 +237,7 @@ func TestProposer_KeepsOrder(t *testing.T) {
 	}
 }
 
-// Appends that wait when the disks become full are refused, but not what frees space.
+// When the disks become full, queued appends are rejected, but commands that free space are kept.
 func TestQueue_RefuseWaiting(t *testing.T) {
 	q := newQueue(10, 1<<20, 1, entryBytes)
 	appends, refused := groupOfAll([][]byte{{1}, {2}})

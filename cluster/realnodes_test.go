@@ -24,7 +24,7 @@ const patience = time.Minute
 // nodeMemory stores what the membership keeps on a node's disk. It knows every run ID, since these
 // tests roll no disk back.
 type nodeMemory struct {
-	membership.Memory // what these tests don't need
+	membership.Memory // nil; provides the methods that these tests never call
 	mu                sync.Mutex
 	logID             string
 	met               map[string]nodeid.Meeting
@@ -187,7 +187,7 @@ func (c *testCluster) awaitReady(i int) {
 	eventually.True(c.t, nodeID(i)+" to be ready", func() bool { return c.nodes[i].Ready() == nil })
 }
 
-// A node that forms a cluster alone leads at once. It doesn't wait for heartbeats that nobody can send.
+// A node that bootstraps alone becomes leader without waiting for a heartbeat timeout.
 func TestMembership_FormedAlone(t *testing.T) {
 	t.Parallel()
 	c := gossiping(t, 0)
@@ -200,9 +200,8 @@ func TestMembership_FormedAlone(t *testing.T) {
 	c.append(0, "first")
 }
 
-// Membership and replication together, over TCP, UDP and real files. Three nodes form a cluster.
-// One comes back at other ports. One is lost for good, and a fourth node, a non-voter at first,
-// replaces it as a voter. One is removed.
+// This tests membership and replication over TCP, UDP and real files. Of three nodes, one restarts on other ports, one is lost
+// and replaced by a spare, and one is removed.
 func TestMembership_RealNodes(t *testing.T) {
 	t.Parallel()
 	c := gossiping(t, 3)

@@ -14,8 +14,8 @@ import (
 	"cairn/event"
 )
 
-// refuseUntilDeletion makes Precheck refuse the append "again" until the event "deletion" is applied, as a
-// query condition does that only a deleted stream broke.
+// refuseUntilDeletion makes Precheck reject the append "again" until the event "deletion" is applied. This simulates a query
+// condition whose only conflict is then deleted.
 func refuseUntilDeletion(c *memCluster) {
 	for _, m := range c.machines {
 		m.precheck = func(a *event.Append) (uint64, *event.Outcome, error) {
@@ -169,7 +169,7 @@ func TestRefusal_DelaysNoOtherAppend(t *testing.T) {
 	})
 }
 
-// Only a refusal before Apply needs the other voters: one that Apply decides does not, nor an accepted append.
+// Only a rejection by Precheck needs a ReadIndex round. Outcomes decided by Apply need none.
 func TestRefusal_ReadRounds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3, nil)

@@ -46,8 +46,7 @@ func TestReplica_Checks(t *testing.T) {
 	}
 }
 
-// If the state machine can't apply an entry, the node ends: it must not skip what the others have
-// applied.
+// A node that cannot apply an entry exits, because skipping it would make its state diverge.
 func TestReplica_ApplyError(t *testing.T) {
 	r, m, f := newTestReplica()
 	m.onApply = func([]*raft.Log) error { return errors.New("unknown entry format") }

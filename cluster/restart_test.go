@@ -16,7 +16,7 @@ import (
 	"cairn/cluster/wire"
 )
 
-func TestStart_ParentlessNode(t *testing.T) {
+func TestStart_NeedsExpectOrJoin(t *testing.T) {
 	mem := raft.NewInmemStore()
 	cfg := Config{Members: Members{NodeID: "node"}, Stores: &Stores{Log: mem, Stable: mem}, OnFatal: func(err error) { t.Error(err) }}
 	cfg.Raft.Bind, cfg.Gossip.Bind = "127.0.0.1:0", "127.0.0.1:0"
@@ -76,7 +76,7 @@ func TestStart_MissingParts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A StartError would say that no later start can succeed either.
+	// This must not be a StartError, which would mean that retrying is pointless.
 	if err := start(); err == nil || errors.As(err, new(*storage.StartError)) || !strings.Contains(err.Error(), "another process") {
 		t.Errorf("while another process has the stable store: %v", err)
 	}
@@ -110,7 +110,7 @@ func TestStart_Restart(t *testing.T) {
 	}
 }
 
-func TestConfig_SaysAllFaultsAtOnce(t *testing.T) {
+func TestConfig_ReportsAllErrors(t *testing.T) {
 	cfg := Config{Members: Members{Raft: wire.Endpoint{Bind: "0.0.0.0:1"}, Gossip: wire.Endpoint{Bind: "x"}, Expect: 10}, LeaseTimeout: 1, TrailingBytes: -1}
 	cfg = cfg.withDefaults()
 	err := cfg.Validate()

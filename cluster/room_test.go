@@ -31,10 +31,9 @@ func (l *roomyLog) StoreLogs(logs []*raft.Log) error {
 	return l.Log.StoreLogs(logs)
 }
 
-// A leader or follower whose disk is full refuses entries. No node ends, and the others continue.
-// An append that the full node refused is accepted exactly once. The node gets the missing entries
-// as soon as there is space again.
-func TestRoom_EntriesAreRefused(t *testing.T) {
+// A leader or follower with a full disk rejects entries without exiting, and the others continue. Each append is accepted exactly
+// once, and the node catches up when it has space again.
+func TestDiskFull_RejectsEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logs := make([]*roomyLog, 3)
 		c := newMemCluster(t, 3, func(i int, cfg *Config) {

@@ -83,7 +83,7 @@ func TestSlowDisk_OfAVoter(t *testing.T) {
 		c.hub.kill(nodeID(l))
 		c.stop(l)
 		synctest.Wait()
-		stables[slow].write = 200 * time.Millisecond // two writes take longer than an election, and less than a message may
+		stables[slow].write = 200 * time.Millisecond // two writes exceed the election timeout, but not the RPC timeout
 		c.hub.setCut(nodeID(slow), false)
 		if got := c.leader(); got != fast {
 			t.Errorf("%s leads", nodeID(got))

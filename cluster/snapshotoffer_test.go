@@ -220,8 +220,8 @@ func TestOffer_Prepared(t *testing.T) {
 	}
 }
 
-// A lost offer does not end an install.
-func TestOffer_LostQuestion(t *testing.T) {
+// A failed offer RPC is retried without aborting the installation.
+func TestOffer_RetriesFailedCall(t *testing.T) {
 	t.Parallel()
 	answer := answering(&preparer{answers: []Preparation{{}, {Ready: true}}})
 	asked := 0

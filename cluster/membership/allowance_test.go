@@ -11,7 +11,7 @@ func TestSpareBytes(t *testing.T) {
 	rooms := map[string]space.Room{"a": {Free: 900, Reserve: 100}, "b": {Free: 500, Reserve: 100}, "c": {Free: 90, Reserve: 100}}
 	for _, c := range []struct {
 		voters, leader string
-		want           int64 // of disk; 0 = not known
+		want           int64 // disk bytes; zero if unknown
 	}{
 		{"a", "a", 800}, {"a b c", "a", 400}, {"a b c", "c", 40}, {"a b away", "a", 400}, {"a away gone", "a", 0},
 	} {
@@ -21,7 +21,7 @@ func TestSpareBytes(t *testing.T) {
 	}
 }
 
-// Appends that were under way during a poll count against what it allows.
+// Appends that are in flight during a poll count against the renewed allowance.
 func TestAllowance(t *testing.T) {
 	var a allowance
 	for i, step := range []struct {

@@ -105,7 +105,7 @@ func TestForm_OnceUnderRestarts(t *testing.T) {
 
 // The first command needs a time stamp, and the stamp needs the other nodes' clocks. The
 // coordinator must have read them before: this test runs no regular polls.
-func TestForm_BirthHasATime(t *testing.T) {
+func TestForm_FirstEventHasTimestamp(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
 	var nodes []*member
@@ -202,7 +202,7 @@ func TestForm_ExactlyAsManyAsExpected(t *testing.T) {
 	}
 }
 
-func TestForm_AloneAtOnce(t *testing.T) {
+func TestForm_SingleNode(t *testing.T) {
 	t.Parallel()
 	n := startMember(t, newSwitchboard(), memberOptions{id: "a", expect: 1})
 	eventually.True(t, "a cluster of one", func() bool { return oneCluster([]*member{n}) })
@@ -212,7 +212,7 @@ func TestForm_AloneAtOnce(t *testing.T) {
 }
 
 // The node that writes the first configuration calls an election at once. No other node can lead yet.
-func TestForm_ElectsAtOnce(t *testing.T) {
+func TestForm_ElectsImmediately(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
 	a := startMember(t, board, memberOptions{id: "a", expect: 3})
@@ -262,7 +262,7 @@ func TestForm_NeverWithState(t *testing.T) {
 	if a.rf.LastIndex() != 0 || b.bootstrap.promised() != nil {
 		t.Error("a has an entry or b a promise")
 	}
-	// Each of the two steps alone would have been enough.
+	// The promise phase also rejects a node with Raft state, independently of the probe.
 	list, err := a.bootstrapList()
 	if err != nil {
 		t.Fatal(err)
@@ -334,7 +334,7 @@ func TestForm_TornCoordinator(t *testing.T) {
 }
 
 // A node that is bound to a dead coordinator forms no other cluster.
-func TestForm_BoundToTheDead(t *testing.T) {
+func TestForm_PromisedToDeadCoordinator(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
 	d := newDisk()
@@ -364,7 +364,7 @@ func TestForm_BoundToTheDead(t *testing.T) {
 
 // A node agreed to an attempt and was away while others formed a cluster with another log. It is
 // free again when most members of that attempt belong to the other cluster.
-func TestForm_BoundToWhatNeverCame(t *testing.T) {
+func TestForm_PromisedToAbandonedAttempt(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
 	nodes := formThree(t, board)

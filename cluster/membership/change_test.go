@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// slowMain holds up the leader's main goroutine between the moment when it has told others of a new
-// entry and the moment when it takes a new configuration into account. The library measures there.
+// slowMain is a metrics sink that delays the leader's main goroutine after it dispatches an entry and before it adopts the new
+// configuration. The library records a metric at that point.
 type slowMain struct {
 	metrics.BlackholeSink
 	on atomic.Bool
@@ -25,7 +25,7 @@ func (s *slowMain) AddSampleWithLabels(key []string, _ float32, _ []metrics.Labe
 	}
 }
 
-// slowToB is a transport whose entries take longer to server b.
+// slowToB is a transport that delays entries to server b.
 type slowToB struct {
 	*raft.InmemTransport
 	slow *slowMain
@@ -42,8 +42,8 @@ func (s *slowToB) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-// A new voter may confirm the entry that makes it one before the leader counts it. If its voice is
-// needed and nothing else is appended, the change is committed all the same.
+// A new voter may acknowledge its promotion before the leader counts it as a voter. The change must still commit if the quorum
+// needs that voter and no other entry follows.
 func TestAwaitChange_ConfirmedTooEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := &slowMain{}

@@ -91,7 +91,7 @@ func answersAt(now time.Time, off map[string]int64) map[string]answer {
 	return answers
 }
 
-// While the newest event's time is ahead of all clocks, times advance at half speed, whoever leads.
+// While the newest event's time is ahead of all clocks, log time advances at half speed, across leader changes.
 func TestClock_LogAhead(t *testing.T) {
 	base := &wallAndMono{start: time.Now()}
 	c := newClock(base.now)
@@ -133,7 +133,7 @@ func TestClock_HalfTheRoundTrip(t *testing.T) {
 }
 
 // The bound moves forward with the monotonic time, even if our own wall clock is changed.
-func TestClock_GoesOnBetweenRounds(t *testing.T) {
+func TestClock_AdvancesBetweenPolls(t *testing.T) {
 	base := &wallAndMono{start: time.Now()}
 	c := newClock(base.now)
 	voters := []string{"a", "b", "c"}
@@ -197,7 +197,7 @@ func TestClock_HandsOver(t *testing.T) {
 }
 
 // A node whose clock is also wrong would be no better leader.
-func TestClock_HandsOverToARightOne(t *testing.T) {
+func TestClock_HandsOverToCorrectClock(t *testing.T) {
 	m := bareMembership(t, &memberSM{}, &Config{NodeID: "a"})
 	var not []string
 	m.deps.Handover = func(_ context.Context, ids ...string) error { not = ids; return nil }
@@ -215,8 +215,8 @@ func TestClock_HandsOverToARightOne(t *testing.T) {
 	}
 }
 
-// A clock problem is reported for as long as it lasts, in every place where operators look.
-func TestClock_Tells(t *testing.T) {
+// A clock problem is logged, and reported by ClockOffset and TimeAhead.
+func TestClock_ReportsSkew(t *testing.T) {
 	sm, lines := &memberSM{}, &memberLines{}
 	m := bareMembership(t, sm, &Config{NodeID: "a", Logger: slog.New(slog.NewTextHandler(lines, nil))})
 	m.leading.Store(true)

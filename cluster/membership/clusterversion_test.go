@@ -12,7 +12,7 @@ import (
 	"cairn/event"
 )
 
-// What prevents the next cluster version.
+// The cluster version advances one step at a time, after all members have supported the next version for long enough.
 func TestClusterVersion_Next(t *testing.T) {
 	const from = newestClusterVersion - 1
 	knows, older := [2]uint32{1, newestClusterVersion}, [2]uint32{1, from}
@@ -85,7 +85,7 @@ func TestClusterVersion_Next(t *testing.T) {
 	}
 }
 
-// The leader's loop goes on while an operator's upgrade waits for a busy node.
+// The leader loop does not block while a manual upgrade waits for a busy node.
 func TestClusterVersion_DoesNotWait(t *testing.T) {
 	m := bareMembership(t, &memberSM{version: newestClusterVersion}, &Config{NodeID: "a"})
 	m.upgrade.raising.Lock()

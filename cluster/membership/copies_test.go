@@ -9,10 +9,9 @@ import (
 	"cairn/internal/eventually"
 )
 
-// A node runs with a copy of another running node's data directory. No node makes a handshake with
-// it, even if it knows the run ID before its own and gossip does not know it yet. It gets the
-// address of the other node.
-func TestCopies_NotMet(t *testing.T) {
+// Peers reject the handshake of a node that uses a copy of a running node's data directory, even if it knows the previous run ID
+// and has not appeared in gossip. The reply contains the original's address.
+func TestCopies_HandshakeRejected(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
 	nodes := formThree(t, board)
@@ -32,9 +31,9 @@ func TestCopies_NotMet(t *testing.T) {
 	}
 }
 
-// Two nodes run with copies of one data directory. Exactly one ends, whenever they started and
-// whichever connects first. If one started clearly earlier, that one continues.
-func TestCopies_OneEnds(t *testing.T) {
+// If two nodes use copies of one data directory, exactly one exits, whichever connects first. If one started clearly earlier,
+// that one continues.
+func TestCopies_OneExits(t *testing.T) {
 	t.Parallel()
 	for _, apart := range []time.Duration{0, time.Microsecond, time.Millisecond, time.Hour} {
 		for _, names := range [][2]string{{"1-a", "1-b"}, {"1-b", "1-a"}} {

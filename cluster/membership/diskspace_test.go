@@ -10,7 +10,7 @@ import (
 	"cairn/internal/space"
 )
 
-func TestShortOf(t *testing.T) {
+func TestLowDisks(t *testing.T) {
 	ok, low := space.Room{Free: 9, Reserve: 5}, space.Room{Free: 4, Reserve: 5, Low: true}
 	for _, c := range []struct {
 		name   string
@@ -36,7 +36,7 @@ func TestShortOf(t *testing.T) {
 
 // A node with a full disk accepts no entries while the others have space. When they don't, appends
 // are refused, and the node accepts the few entries that still come.
-func TestMembership_Room(t *testing.T) {
+func TestMembership_DiskSpace(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
 	nodes := formThree(t, board)

@@ -6,10 +6,9 @@ import (
 	"cairn/internal/eventually"
 )
 
-// If a node has applied another entry than we have at the same index, it has diverged. There is no
-// handshake, so it gets no votes and no entries from us. If this node leads, it tells the other
-// one, and a node that is told so ends.
-func TestParting(t *testing.T) {
+// A peer that has applied a different entry at the same index has diverged. The handshake fails, so this node neither votes for
+// it nor follows it. A node exits when a leader reports that it has diverged.
+func TestHandshake_DetectsDivergence(t *testing.T) {
 	t.Parallel()
 	n := startMember(t, newSwitchboard(), memberOptions{id: "a", expect: 1})
 	eventually.True(t, "a cluster", func() bool { return oneCluster([]*member{n}) })

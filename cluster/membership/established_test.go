@@ -5,14 +5,14 @@ import (
 	"testing"
 )
 
-// The server x has just come. The next voter may be stopped when x votes, or when its vote isn't needed.
+// Server x has just joined. During a rolling restart, the next voter may stop once x is a voter or is not needed as one.
 func TestEstablished(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		list  string // as in TestPlan: capitals vote
 		size  int
-		alive string // who answers
-		aware string // who has x as a voter in its list
+		alive string // the servers that respond
+		aware string // the servers whose configuration lists x as a voter
 		want  bool
 	}{
 		{name: "a voter", list: "ABX", size: 3, alive: "ABX", aware: "ABX", want: true},

@@ -119,7 +119,7 @@ func TestGossip_CloseWithHangingSeed(t *testing.T) {
 }
 
 // The others see at once that a node has left, without waiting for failed probes.
-func TestGossip_Farewell(t *testing.T) {
+func TestGossip_GracefulLeave(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
 	slow := func(tune *tuning) {
@@ -137,7 +137,7 @@ func TestGossip_Farewell(t *testing.T) {
 
 // If a node changes its data while it refutes a report of its own death, memberlist drops the
 // change. The node must send it again.
-func TestGossip_NewsAreDropped(t *testing.T) {
+func TestGossip_RepublishesDroppedProfile(t *testing.T) {
 	t.Parallel()
 	n := startMember(t, newSwitchboard(), memberOptions{id: "a", expect: 1, tune: func(tune *tuning) { tune.selfTick = 100 * time.Millisecond }})
 	told := func() bool {
@@ -152,7 +152,7 @@ func TestGossip_NewsAreDropped(t *testing.T) {
 	eventually.True(t, "gossip tells the log again", told)
 }
 
-// A node tries its seeds until they are there.
+// A node retries its seeds until one is reachable.
 func TestGossip_SeedComesLater(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
@@ -182,7 +182,7 @@ func TestGossip_SeedComesBack(t *testing.T) {
 
 // All nodes stop, and the only seed never comes back. The other nodes find each other by the
 // addresses in their Raft configuration.
-func TestGossip_SeedGoneForGood(t *testing.T) {
+func TestGossip_SeedPermanentlyLost(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
 	nodes := formThree(t, board)
@@ -245,8 +245,8 @@ func TestRoster_Ignores(t *testing.T) {
 	}
 }
 
-// If two nodes have the same id, the first one counts until it is gone or the other one is chosen.
-func TestRoster_Rivals(t *testing.T) {
+// If two nodes have the same ID, the roster uses the first until the other is chosen.
+func TestRoster_DuplicateIDs(t *testing.T) {
 	r := newRoster(slog.New(slog.DiscardHandler), func() {})
 	first, second := profile{ID: "b", Run: "1", Raft: "r1"}, profile{ID: "b", Run: "2", Raft: "r2"}
 	now := func() string { i, _ := r.get("b"); return i.Raft }

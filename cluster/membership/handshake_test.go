@@ -35,7 +35,7 @@ func (d *diskMemory) Renew(server string) error {
 
 // If a disk lacks a run ID that other nodes know, it was rolled back. The node becomes another
 // server, which has no vote.
-func TestMeet_SetBack(t *testing.T) {
+func TestHandshake_DetectsRollback(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		met  nodeid.Meeting
@@ -78,7 +78,7 @@ func TestMeet_SetBack(t *testing.T) {
 
 // After one handshake both servers give each other their votes. The first election of a new cluster
 // would otherwise fail: nodes without a configuration begin no handshakes.
-func TestMeet_BothMayVote(t *testing.T) {
+func TestHandshake_BothMayVote(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
 	patient := func(tune *tuning) { tune.call = time.Minute }
@@ -91,7 +91,7 @@ func TestMeet_BothMayVote(t *testing.T) {
 }
 
 // A run ID is replaced only by that of a later run on the same disk.
-func TestMeet_RemembersWhatShowsASetBack(t *testing.T) {
+func TestHandshake_KeepsEvidenceOfRollback(t *testing.T) {
 	t.Parallel()
 	n := startMember(t, newSwitchboard(), memberOptions{id: "a", expect: 1})
 	hear := func(run, knows string, applied uint64, want nodeid.Meeting) {
@@ -117,8 +117,8 @@ func TestMeet_RemembersWhatShowsASetBack(t *testing.T) {
 	hear("6-c", "5-a", 41, nodeid.Meeting{Run: "6-c", Reached: 41})
 }
 
-// If two nodes run with copies of one data directory, the one that started later ends.
-func TestMeet_Copy(t *testing.T) {
+// If two nodes use copies of one data directory, the one that started later exits.
+func TestHandshake_CopiedDirectory(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
 	first := startMember(t, board, memberOptions{id: "a", expect: 1})
@@ -136,7 +136,7 @@ func TestMeet_Copy(t *testing.T) {
 }
 
 // A node without a log joins the first log whose node connects to it, and never another one.
-func TestBind_ForLife(t *testing.T) {
+func TestBind_IsPermanent(t *testing.T) {
 	t.Parallel()
 	n := startMember(t, newSwitchboard(), memberOptions{id: "a", expect: 3})
 	if err := n.Bind("one"); err != nil || n.LogID() != "one" {
@@ -167,7 +167,7 @@ func TestBind_ForLife(t *testing.T) {
 	}
 }
 
-// lateJoiner is a node without a log whose -join leads to nobody. It learns that when tried is called.
+// lateJoiner returns a node without a log. The DNS lookup of its -join address blocks until tried is called, and then fails.
 func lateJoiner(t *testing.T) (n *member, tried func()) {
 	waits := make(chan struct{})
 	tried = sync.OnceFunc(func() { close(waits) })
@@ -181,12 +181,11 @@ func lateJoiner(t *testing.T) (n *member, tried func()) {
 			return nil, errors.New("no such host")
 		}
 	}})
-	t.Cleanup(tried) // before the node is stopped, which waits for it
+	t.Cleanup(tried) // runs before the node is stopped, because stopping waits for the lookup
 	return n, tried
 }
 
-// Another cluster's node connects while this one still looks for the addresses of -join. It waits, and
-// joins none until it has tried them.
+// A node does not bind to the log of an incoming connection until it has tried its -join addresses.
 func TestBind_BeforeJoinIsTried(t *testing.T) {
 	t.Parallel()
 	n, tried := lateJoiner(t)
@@ -214,7 +213,7 @@ func TestBind_FounderDoesNotWait(t *testing.T) {
 
 // A node exchanged handshakes with a cluster that no longer exists, and got no entries from it. It
 // may join another cluster.
-func TestBind_GreetedOnly(t *testing.T) {
+func TestBind_HandshakeAloneIsNotPermanent(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
 	a := startMember(t, board, memberOptions{id: "a", expect: 1})
@@ -235,7 +234,7 @@ func TestBind_GreetedOnly(t *testing.T) {
 
 // What a node remembers of a server that is gone does not apply to another server at the same
 // address.
-func TestMeet_AnotherAtTheAddress(t *testing.T) {
+func TestHandshake_OtherServerAtAddress(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
 	n := startMember(t, board, memberOptions{id: "a~2", expect: 1, memory: &diskMemory{runs: []string{"1-new"}}})
@@ -249,8 +248,8 @@ func TestMeet_AnotherAtTheAddress(t *testing.T) {
 	}
 }
 
-// A handshake that the other server has begun counts too, once it knows this run: of the two only one repeats it.
-func TestMeet_BegunByTheOther(t *testing.T) {
+// An incoming handshake also counts once the peer knows this run, because only one of the two servers repeats handshakes.
+func TestHandshake_StartedByPeer(t *testing.T) {
 	t.Parallel()
 	n := startMember(t, newSwitchboard(), memberOptions{id: "a", expect: 1, tune: func(tune *tuning) { tune.handshakeTick = time.Hour }})
 	for _, knows := range []bool{false, true} {

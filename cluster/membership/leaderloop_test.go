@@ -55,8 +55,8 @@ func TestReconcile_Admits(t *testing.T) {
 	}
 }
 
-// A non-voter has caught up only if it is close by both measures in every poll.
-func TestReconcile_Near(t *testing.T) {
+// A non-voter has caught up only if both its applied index and its command index are close to the leader's in consecutive polls.
+func TestReconcile_CaughtUp(t *testing.T) {
 	m := bareMembership(t, &memberSM{index: 9999}, &Config{NodeID: "a"}) // the log has grown since
 	list := []raft.Server{{ID: "a"}, {ID: "b", Suffrage: raft.Nonvoter}}
 	near := map[string]int{}
@@ -108,7 +108,7 @@ func TestReconcile_Spare(t *testing.T) {
 	}
 	back := startMember(t, board, memberOptions{id: gone.id, expect: 3, join: d.seeds(), disk: gone.disk, replace: patience})
 	eventually.True(t, "it is a spare", func() bool { return d.role(gone.id) == "nonvoter" && back.role(gone.id) == "nonvoter" })
-	eventually.True(t, "it leaves the others alone", func() bool { // a busy machine may cost them their leader, too
+	eventually.True(t, "it leaves the others alone", func() bool { // retried, because a busy machine can also cause an election
 		term := d.rf.CurrentTerm()
 		time.Sleep(2 * patience)
 		return d.rf.CurrentTerm() == term

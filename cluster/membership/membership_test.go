@@ -238,7 +238,7 @@ func (s *memberSM) setLogID(id string) {
 	s.logID = id
 }
 
-// Ancestors returns one ancestor, so that tests can see who gets it.
+// Ancestors returns a fixed ancestor, so that tests can check where it is reported.
 func (s *memberSM) Ancestors() []event.Ancestor {
 	return []event.Ancestor{{Log: "before", Position: 7}}
 }
@@ -285,7 +285,7 @@ func (l *memberLines) count(text string) int {
 	return strings.Count(l.b.String(), text)
 }
 
-// disk has what is left when a node has stopped.
+// disk is the state that survives a node's restart.
 type disk struct {
 	logs    *raft.InmemStore
 	stable  *raft.InmemStore

@@ -9,7 +9,7 @@ import (
 	"cairn/internal/nodeid"
 )
 
-// forgetful is the Memory of a node without a disk.
+// forgetful is a Memory that is not persisted.
 type forgetful struct {
 	mu      sync.Mutex
 	logID   string
@@ -17,7 +17,6 @@ type forgetful struct {
 	upgrade []byte
 }
 
-// LogID returns the id that SetLogID has set.
 func (f *forgetful) LogID() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -35,7 +34,6 @@ func (f *forgetful) SetLogID(id string) error {
 	return nil
 }
 
-// ForgetLogID deletes the id that SetLogID has set.
 func (f *forgetful) ForgetLogID() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -43,20 +41,17 @@ func (f *forgetful) ForgetLogID() error {
 	return nil
 }
 
-// Former returns nothing: there is no former log.
 func (f *forgetful) Former() (logID, file string) { return "", "" }
 
 // Knows reports every run ID as known.
 func (f *forgetful) Knows(string) bool { return true }
 
-// Met returns what Meet has stored.
 func (f *forgetful) Met(server string) nodeid.Meeting {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.met[server]
 }
 
-// Meet stores it in memory.
 func (f *forgetful) Meet(met map[string]nodeid.Meeting) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -67,14 +62,12 @@ func (f *forgetful) Meet(met map[string]nodeid.Meeting) error {
 	return nil
 }
 
-// Upgrade returns what SetUpgrade has stored.
 func (f *forgetful) Upgrade() []byte {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.upgrade
 }
 
-// SetUpgrade stores it in memory.
 func (f *forgetful) SetUpgrade(b []byte) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

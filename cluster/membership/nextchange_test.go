@@ -26,7 +26,7 @@ func listOf(ids string) (list []raft.Server) {
 	return list
 }
 
-// All changes that are made to a list, in order. Capital letters are voters.
+// Each case lists the expected configuration changes in order. Capital letters are voters.
 func TestPlan(t *testing.T) {
 	const long, short = time.Hour, 5 * time.Second
 	for _, test := range []struct {
@@ -39,7 +39,7 @@ func TestPlan(t *testing.T) {
 		ghosts      string                   // dead servers that gossip still reports as alive
 		moved       map[string]string        // servers that are alive at another address
 		joins       map[string]string        // servers that are not on the list, with their addresses
-		gone        string                   // removed, as the log says
+		gone        string                   // recorded as removed in the log
 		standbys    string
 		failed      []change
 		want        []change
@@ -124,8 +124,8 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// A node that is back with an empty disk gets its seat, and the spare doesn't, whichever leader makes each change.
-func TestPlan_OwnSeat(t *testing.T) {
+// A node that returns with an empty disk is promoted instead of the spare, whichever leader makes each change.
+func TestPlan_PrefersReturningNode(t *testing.T) {
 	ready := func(addr string) serverState { return serverState{addr: addr, answers: true, near: true} }
 	o := &clusterState{
 		self: "a", size: 3, gone: time.Second, patience: time.Hour,
@@ -141,13 +141,13 @@ func TestPlan_OwnSeat(t *testing.T) {
 	}
 }
 
-// disks is a model of a cluster: whose disks exist, and what Raft's list says.
+// disks models a cluster's data directories and its Raft configuration.
 type disks struct {
 	t     *rapid.T
 	o     clusterState
 	alive map[string]bool
 	since map[string]time.Duration // when each dead server was last heard
-	gone  map[string]bool          // removed, as the log says, even if the others still need the server's vote
+	gone  map[string]bool          // recorded as removed in the log, even if the quorum still needs the server
 	now   time.Duration
 	born  int
 }
@@ -262,7 +262,7 @@ func TestPlan_Model(t *testing.T) {
 			case "return":
 				w.alive[id] = true
 			case "lose":
-				// Only as long as the others have a majority: a lost one does not come back.
+				// Lose a disk only if the other voters have a quorum, because the loss is permanent.
 				all := voters(w.o.list)
 				if rest := slices.DeleteFunc(w.live(all), func(v string) bool { return v == id }); len(rest) > len(all)/2 && len(w.alive) > 1 {
 					delete(w.alive, id)

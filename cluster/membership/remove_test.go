@@ -24,8 +24,7 @@ func offList(nodes []*member, id string) bool {
 	return !slices.ContainsFunc(nodes, func(n *member) bool { return n.role(id) != "" || !n.state.Removed(id) })
 }
 
-// The process of the removed node does not end here. The node learns that it was removed, and it is
-// not added again.
+// The removed node keeps running in this test. It learns of its removal, and the leader does not add it again.
 func TestRemove_StaysOut(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
@@ -107,7 +106,7 @@ func TestRemove_TheLeader(t *testing.T) {
 
 // A node whose disk was rolled back answers for a short time and then has no vote. If a removal
 // counted on its vote, too few voters would be left to commit anything, the removal included.
-func TestRemove_WhileAnotherIsSetBack(t *testing.T) {
+func TestRemove_WhileAnotherIsRolledBack(t *testing.T) {
 	t.Parallel()
 	nodes := formThree(t, newSwitchboard())
 	leader := awaitLeader(t, nodes)
@@ -184,9 +183,8 @@ func TestRemove_TheDeadServerOfANode(t *testing.T) {
 	expectFatal(t, servers[1], ErrRemoved)
 }
 
-// Leaders of earlier versions write a removal to the log while the node is still a voter. The node
-// ends only when it has lost its vote. Otherwise, in a cluster of two, the other node could not
-// take it off the list. A leader that finds itself removed first transfers leadership.
+// Older releases record a removal while the node is still a voter. The node exits only after losing its vote, because otherwise a
+// two-node cluster could not commit the configuration change. A removed leader first transfers leadership.
 func TestRemove_VotesUntilItIsOffTheList(t *testing.T) {
 	t.Parallel()
 	for _, leads := range []bool{false, true} {
@@ -211,7 +209,7 @@ func TestRemove_VotesUntilItIsOffTheList(t *testing.T) {
 }
 
 // If a leader has written a removal to the log, the next leader completes it.
-func TestRemove_FinishedByTheNext(t *testing.T) {
+func TestRemove_CompletedByNextLeader(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
 	nodes := formThree(t, board)

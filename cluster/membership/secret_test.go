@@ -56,8 +56,7 @@ func TestSecret_Change(t *testing.T) {
 	}
 }
 
-// A node talks without encryption only to programs from before cluster version 3, and only until
-// that version is active.
+// A node uses plaintext only with releases that predate cluster version 3, and only until that version is active.
 func TestSecret_Plain(t *testing.T) {
 	for version, want := range map[uint32]map[string]bool{
 		0:                                 {"new": false, "old": true, "unheard of": false, "": true},

@@ -54,7 +54,7 @@ func TestSize_Founding(t *testing.T) {
 
 // A cluster of five that was formed under an earlier version still has the size five after an
 // upgrade.
-func TestSize_NotedByAnUpgrade(t *testing.T) {
+func TestSize_RecordedByUpgrade(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
 	var nodes []*member
@@ -73,8 +73,8 @@ func TestSize_NotedByAnUpgrade(t *testing.T) {
 	})
 }
 
-// Somebody sets the size while the leader notes the one that the cluster has had so far.
-func TestSize_SetWhileNoted(t *testing.T) {
+// A resize is not overwritten when the leader concurrently records the existing size.
+func TestSize_ResizeWhileRecording(t *testing.T) {
 	state := &memberSM{version: newestClusterVersion}
 	m := bareMembership(t, state, &Config{NodeID: "a"})
 	var five raft.Configuration
@@ -91,7 +91,7 @@ func TestSize_SetWhileNoted(t *testing.T) {
 		size := string(c.Append.Events[0].Data)
 		if size == `{"size":5}` {
 			go func() { resized <- m.resizeHere(t.Context(), resizeCall{Size: 4}) }()
-			time.Sleep(100 * time.Millisecond) // in which the other one would overtake it
+			time.Sleep(100 * time.Millisecond) // gives the resize time to overtake this proposal
 		}
 		written <- size
 		return event.Outcome{Code: event.Accepted}, nil

@@ -12,8 +12,8 @@ import (
 
 func asStandby(m *Membership) { m.cfg.Standby = true }
 
-// The standby has the lowest id and expects two nodes like the others, but they form the cluster. It doesn't get the
-// third seat, which a later node gets. Without the setting it is a node like any other.
+// A standby takes no part in bootstrapping, although it has the lowest ID, and a later node becomes the third voter. After a
+// restart without the setting, it can be promoted.
 func TestStandby_NeverVotes(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
@@ -30,7 +30,7 @@ func TestStandby_NeverVotes(t *testing.T) {
 		t.Errorf("the standby is %+v", got)
 	}
 
-	// Leaders of earlier releases promote no node that reports no handshake.
+	// A standby reports "no handshake" to older leaders, which prevents them from promoting it.
 	eventually.True(t, "a handshake", func() bool { return far.HandshakeDone(leader.id) })
 	for _, knows := range []bool{false, true} {
 		if s, err := far.serveStatus(statusRequest{ID: leader.id, Standbys: knows}); err != nil || s.Unmet == knows {
@@ -38,7 +38,7 @@ func TestStandby_NeverVotes(t *testing.T) {
 		}
 	}
 
-	// A node that restarts while the standby is away still knows what it is.
+	// Peers persist the standby flag, so they know it after a restart even if the standby is down.
 	eventually.True(t, "it is stored", func() bool { return leader.cfg.Memory.Met("a").Standby })
 	if !bareMembership(t, &memberSM{}, &Config{NodeID: leader.id, Memory: leader.cfg.Memory}).isStandby("a") {
 		t.Error("after a restart it is no standby")
@@ -63,7 +63,8 @@ func TestStandby_FirstRelease(t *testing.T) {
 	}
 }
 
-// Two nodes of one cluster were recovered, and see each other. A node of the old cluster is no reason to wait.
+// A recovered node does not serve while it sees another recovery of the same cluster. A node of the old cluster does not block
+// it.
 func TestRivals_TwoRecoveries(t *testing.T) {
 	t.Parallel()
 	n := startMember(t, newSwitchboard(), memberOptions{id: "a", expect: 3})

@@ -13,8 +13,8 @@ import (
 	"cairn/internal/eventually"
 )
 
-// A node stores since when all nodes have known the next version. Restarts and new leaders don't
-// reset this time. Only a node that runs an older program does.
+// Each node persists how long all members have supported the next version. Restarts and leader changes do not reset that time,
+// but a downgraded node does.
 func TestUpgrade_Since(t *testing.T) {
 	memory := &forgetful{}
 	now := time.Now()
@@ -87,8 +87,8 @@ func startedRaft(t *testing.T, term uint64) *Raft {
 	return durable(r)
 }
 
-// The cluster version rises by itself after a while, and at once on request. It does not rise while
-// it is held. It does not matter which node leads or gets the request.
+// The cluster version advances on request or after a delay, unless it is held. Any node accepts the request, and a hold survives
+// leader changes.
 func TestUpgrade_HeldAndDone(t *testing.T) {
 	t.Parallel()
 	const after = time.Second

@@ -10,7 +10,7 @@ import (
 
 // A log accepts entries only if the entries before them are the same as the leader's, even where
 // Raft can't see a difference.
-func TestLogStore_Past(t *testing.T) {
+func TestLogStore_ChainedChecksums(t *testing.T) {
 	open := func(chained bool) (*Log, *endings) {
 		s, f := newTestLogStore(&faultyStore{InmemStore: raft.NewInmemStore()})
 		s.chained = func() bool { return chained }

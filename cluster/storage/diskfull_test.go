@@ -101,10 +101,9 @@ func written(t *testing.T, dir string) string {
 	return all.String()
 }
 
-// Entries that don't fit on the disk are refused, in the middle of a file and between two files.
-// They leave nothing behind, in the running log and for the next start. Later entries follow what
-// was stored. No node ends, and none waits.
-func TestLog_RefusesWithoutRoom(t *testing.T) {
+// Entries that do not fit on the disk are rejected, both within a file and during rotation. They leave no partial data, even
+// across a restart. The node neither exits nor blocks, and later writes succeed.
+func TestLog_RejectsEntriesWhenDiskIsFull(t *testing.T) {
 	for _, full := range []error{syscall.ENOSPC, syscall.EDQUOT} {
 		for seed := range uint64(12) {
 			rng := rand.New(rand.NewPCG(seed, 0))
@@ -150,10 +149,9 @@ func TestLog_RefusesWithoutRoom(t *testing.T) {
 	}
 }
 
-// Raft ignores errors for some entries: a change of the servers that this node proposes, and
-// entries that replace removed ones. Such a write waits for free space. If there is none in time,
-// the node ends.
-func TestLog_WaitsWhereRaftCantGoOn(t *testing.T) {
+// Raft ignores write errors for a configuration change that this node proposes, and for entries that replace truncated ones.
+// Those writes wait for free space, and the node exits if the wait times out.
+func TestLog_WaitsForSpaceWhereRaftIgnoresErrors(t *testing.T) {
 	for name, last := range map[string]func(*Log) *raft.Log{
 		"servers": func(*Log) *raft.Log { return &raft.Log{Index: 3, Term: 1, Type: raft.LogConfiguration} },
 		"after a cut": func(s *Log) *raft.Log {

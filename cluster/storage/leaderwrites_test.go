@@ -17,8 +17,7 @@ func commands(first, last uint64) (logs []*raft.Log) {
 	return logs
 }
 
-// leading returns the log of a leader, whose cache has no space, over a disk that needs a token for
-// each write.
+// leading returns a leader's log with a zero-size cache. Each write blocks until it can receive from store.stall.
 func leading(t *testing.T) (*Log, *Cache, *faultyStore) {
 	t.Helper()
 	store := &faultyStore{InmemStore: raft.NewInmemStore(), stall: make(chan struct{}, 10)}
@@ -45,7 +44,7 @@ func blocked(f func()) (is bool, end func()) {
 
 // A leader can send its commands before they are written to its disk. Everything that needs them on
 // disk waits for the write.
-func TestBehind(t *testing.T) {
+func TestLeaderWrites_Asynchronous(t *testing.T) {
 	for name, wait := range map[string]func(*Log, *Cache) error{
 		"apply":   func(s *Log, _ *Cache) error { return s.Await(3) },
 		"no-op":   func(_ *Log, c *Cache) error { return c.StoreLog(&raft.Log{Index: 6, Term: 1, Type: raft.LogNoop}) },
@@ -95,7 +94,7 @@ func TestBehind(t *testing.T) {
 }
 
 // After a failed write no entry is reported as written, and no later entry is stored.
-func TestBehind_Fails(t *testing.T) {
+func TestLeaderWrites_Failure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, c, store := leading(t)
 		store.storeErr = errors.New("input/output error")

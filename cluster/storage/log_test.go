@@ -55,7 +55,7 @@ func (s *faultyStore) GetLog(index uint64, l *raft.Log) error {
 	return err
 }
 
-// endings keeps the errors with which the stores end the node.
+// endings records the fatal errors that the stores report.
 type endings struct {
 	mu   sync.Mutex
 	list []error
@@ -154,7 +154,7 @@ func TestLogStore_EntryInTheWrongPlace(t *testing.T) {
 	}
 }
 
-func TestLogStore_ErrorsEndTheNode(t *testing.T) {
+func TestLogStore_ErrorsAreFatal(t *testing.T) {
 	entry := func() *raft.Log { return &raft.Log{Index: 1, Term: 1, Data: []byte("x")} }
 	t.Run("write", func(t *testing.T) {
 		under := &faultyStore{InmemStore: raft.NewInmemStore(), storeErr: errors.New("no space left")}
@@ -185,7 +185,7 @@ func TestLogStore_ErrorsEndTheNode(t *testing.T) {
 	})
 }
 
-func TestLogStore_StallEndsTheNode(t *testing.T) {
+func TestLogStore_StallIsFatal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		under := &faultyStore{InmemStore: raft.NewInmemStore(), stall: make(chan struct{})}
 		s, f := newTestLogStore(under)
@@ -204,7 +204,7 @@ func TestLogStore_StallEndsTheNode(t *testing.T) {
 	})
 }
 
-func TestLogStore_PassesOnWhatRaftCompares(t *testing.T) {
+func TestLogStore_PreservesNotFoundAndMonotonic(t *testing.T) {
 	under := &faultyStore{InmemStore: raft.NewInmemStore(), missing: fmt.Errorf("wrapped: %w", raft.ErrLogNotFound)}
 	s, _ := newTestLogStore(under)
 	c := NewCache(s, 1<<20)
@@ -282,7 +282,7 @@ func TestLogSizes_KeepsWhatAFollowerNeeds(t *testing.T) {
 	}
 }
 
-// A pace is calculated from the last few writes. Without writes there is none.
+// pace estimates latency and throughput from recent writes, and reports zero when idle.
 func TestPace(t *testing.T) {
 	var p pace
 	now := time.Now()

@@ -118,7 +118,7 @@ func TestRaftStores_TermComesFirst(t *testing.T) {
 	known(8)
 }
 
-// A node never removes entries that it has applied, even if a leader demands it. It ends instead.
+// A node exits instead of truncating entries that it has applied, even if a leader requests it.
 func TestRaftLogs_KeepsWhatWasApplied(t *testing.T) {
 	store, e := clustertest.NewLog(), &endings{}
 	l := raftLogs{NewCache(store, 1<<20), raft.NewInmemSnapshotStore(), &Stable{Under: store, Fatal: e}, func() uint64 { return 7 }}
@@ -140,8 +140,8 @@ func TestRaftLogs_KeepsWhatWasApplied(t *testing.T) {
 	}
 }
 
-// A snapshot that is being installed on a slow disk does not delay the end of a node.
-func TestRaftSnapshots_EndWithTheNode(t *testing.T) {
+// A snapshot installation on a slow disk does not delay shutdown.
+func TestRaftSnapshots_AbortOnShutdown(t *testing.T) {
 	ending := make(chan struct{})
 	stable := &Stable{Under: raft.NewInmemStore(), Fatal: &endings{}}
 	snaps := &RaftSnapshots{SnapshotStore: raft.NewInmemSnapshotStore(), Stable: stable, Ending: ending}

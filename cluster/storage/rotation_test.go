@@ -29,7 +29,7 @@ func store(t *testing.T, wal *WAL, from, to uint64) {
 }
 
 // A file that is far from full is removed with its entries once there is a newer file.
-func TestWAL_Renew(t *testing.T) {
+func TestWAL_Rotate(t *testing.T) {
 	dir, meta := t.TempDir(), &memMeta{}
 	wal := openWithRotate(t, dir, meta)
 	store(t, wal, 1, 5)
@@ -75,9 +75,8 @@ func writtenBytes(t *testing.T, entries uint64) int {
 	return (len(bytes.TrimRight(b, "\x00")) + 7) / 8 * 8
 }
 
-// The power fails while a file is ended early. Wherever that write is torn, all entries are there,
-// and more can be written.
-func TestWAL_RenewTorn(t *testing.T) {
+// The power fails while a file is sealed early. Wherever the write is torn, all entries survive and the log accepts more.
+func TestWAL_RotateTorn(t *testing.T) {
 	dir, meta := t.TempDir(), &memMeta{}
 	wal := openWithRotate(t, dir, meta)
 	store(t, wal, 1, 5)

@@ -73,7 +73,7 @@ func TestStableStore_TornVote(t *testing.T) {
 	}
 }
 
-func TestStableStore_ErrorsEndTheNode(t *testing.T) {
+func TestStableStore_ErrorsAreFatal(t *testing.T) {
 	f := &endings{}
 	s := &Stable{Under: &crashingStable{StableStore: raft.NewInmemStore()}, Fatal: f}
 	if err := s.SetUint64(keyTerm, 1); !errors.Is(err, errCrash) {

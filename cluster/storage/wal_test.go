@@ -119,7 +119,7 @@ func expectLog(t *testing.T, dir string, meta *memMeta, last uint64) {
 	}
 }
 
-func TestRotation_SealNotNoted(t *testing.T) {
+func TestRotation_SealNotRecorded(t *testing.T) {
 	dir, meta := t.TempDir(), &memMeta{}
 	expectLog(t, dir, meta, rotating(t, dir, meta))
 }
@@ -151,10 +151,9 @@ func TestRotation_SealTorn(t *testing.T) {
 	}
 }
 
-// After entries were removed from a log's end, the write that seals its segment has no entries,
-// only the index. If it is torn, the index must not be lost for good, because without it entries
-// that were acknowledged long ago can't be found.
-func TestRotation_SealOfACutTorn(t *testing.T) {
+// After a tail truncation, the write that seals the segment contains only the index. If it is torn, the index must be recovered,
+// because acknowledged entries cannot be found without it.
+func TestRotation_SealAfterTruncationTorn(t *testing.T) {
 	dir, meta := t.TempDir(), &memMeta{}
 	wal := openRotating(t, dir, meta)
 	const entries = 15

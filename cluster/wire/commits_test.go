@@ -92,7 +92,8 @@ func TestCommits(t *testing.T) {
 	})
 }
 
-// Raft learns of a commit before it writes the entries that came with it. It learns nothing about these.
+// A follower passes a message's commit index to Raft before its entries, so that applying need not wait for the write. That early
+// index never covers the new entries.
 func TestVoteTransport_CommitFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		under := &queuedTransport{calls: make(chan raft.RPC)}

@@ -116,7 +116,7 @@ func TestHello_OtherVersion(t *testing.T) {
 }
 
 // These bytes must never change: nodes of different versions must understand each other's hello.
-func TestHello_Form(t *testing.T) {
+func TestHello_GoldenBytes(t *testing.T) {
 	var sent bytes.Buffer
 	conn := struct {
 		io.Reader

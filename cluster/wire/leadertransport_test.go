@@ -124,8 +124,8 @@ func (p keptPipeline) AppendEntries(args *raft.AppendEntriesRequest, _ *raft.App
 
 func (keptPipeline) Close() error { return nil }
 
-// A follower may have different entries after those in a message. It gets no more at a time than it
-// can write soon.
+// A message's commit index never exceeds its last entry, because the follower's later entries may differ. Messages are also
+// limited in size, so that the follower can write them promptly.
 func TestLeaderTransport_Limits(t *testing.T) {
 	kept := &keptMessages{}
 	var written uint64

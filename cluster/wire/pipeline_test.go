@@ -79,10 +79,9 @@ func (s *sentMessages) Consumer() <-chan raft.AppendFuture { return s.responses 
 
 func (s *sentMessages) Close() error { return nil }
 
-// An idle leader sends little and does little. But it sends a new commit index at once, and
-// everything that comes while a message has no response yet, because a caller may wait for that
-// response.
-func TestPipeline_LeavesOutWhatIsKnown(t *testing.T) {
+// An idle leader suppresses redundant messages. It still sends a new commit index immediately, and suppresses nothing while a
+// response is outstanding, because a caller may be waiting for it.
+func TestPipeline_SuppressesRedundantMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sent, news := &sentMessages{responses: make(chan raft.AppendFuture), silent: true}, new(News)
 		p := newPipeline(sent, news)
@@ -90,7 +89,7 @@ func TestPipeline_LeavesOutWhatIsKnown(t *testing.T) {
 		const commitTimeout = 5 * time.Millisecond
 		var commit atomic.Uint64
 		made := 0
-		// step is what the library's sender does between two checks for its end.
+		// step simulates one iteration of the library's replication loop.
 		step := func() {
 			time.Sleep(commitTimeout)
 			made++

@@ -97,8 +97,8 @@ func TestQuickCall(t *testing.T) {
 	p.echo("after a change of the secret", 4)
 }
 
-// An older program gets the same calls over HTTP, and is not asked each time whether it knows better.
-func TestQuickCall_OlderProgram(t *testing.T) {
+// Calls to an older release fall back to HTTP, and the client remembers this instead of probing each time.
+func TestQuickCall_OlderRelease(t *testing.T) {
 	server := newCallServer(Server{CallTerm: func(_ context.Context, body []byte) ([]byte, error) { return body, nil }}.Serve, nil)
 	p := newQuickPair(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == pathQuick {
@@ -118,7 +118,7 @@ type writtenConn struct {
 func (c *writtenConn) Read(b []byte) (int, error)  { return c.Buffer.Read(b) }
 func (c *writtenConn) Write(b []byte) (int, error) { return c.Buffer.Write(b) }
 
-// FuzzQuickCall reads any bytes as a call. What it accepts is sent with the same bytes.
+// FuzzQuickCall checks that every call that decodes successfully encodes to the same bytes.
 func FuzzQuickCall(f *testing.F) {
 	f.Add([]byte("\x04term\x02n1"))
 	f.Fuzz(func(t *testing.T, b []byte) {

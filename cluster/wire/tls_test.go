@@ -41,9 +41,8 @@ func callEcho(n *tcpNetwork, addr string) error {
 	return err
 }
 
-// Whether a connection is encrypted depends only on what the dialer knows of the other node.
-// Connections to an older program are not encrypted. All others are, even after failed attempts.
-// Without a secret nothing is encrypted.
+// The dialer uses plaintext only for a peer that it knows to run an older release, never because TLS failed. Without a cluster
+// secret, nothing is encrypted.
 func TestEncryption(t *testing.T) {
 	always, never := func(string) bool { return true }, func(string) bool { return false }
 	for _, tt := range []struct {
@@ -77,8 +76,7 @@ func TestEncryption(t *testing.T) {
 	}
 }
 
-// If a node expects encryption, an older program, or an attacker who acts like one, gets neither
-// the request nor an unencrypted hello from it.
+// A node that expects encryption sends neither its request nor a plaintext hello to a peer that does not support TLS.
 func TestEncryption_NoFallback(t *testing.T) {
 	old, client := newTestNetwork(t, func(o *Options) { o.Keys = nil }), newTestNetwork(t, nil)
 	echo(old)
@@ -94,8 +92,8 @@ func TestEncryption_NoFallback(t *testing.T) {
 	}
 }
 
-// An unencrypted connection ends soon after the node learns that the other side can encrypt.
-func TestEncryption_PlainEnds(t *testing.T) {
+// A plaintext connection is closed soon after the node learns that the peer supports TLS.
+func TestEncryption_ClosesPlaintextConnections(t *testing.T) {
 	var known atomic.Bool
 	plain := func(string) bool { return !known.Load() }
 	server, client := newTestNetwork(t, func(o *Options) { o.Plain = plain }), newTestNetwork(t, func(o *Options) { o.Plain = plain })
@@ -234,8 +232,8 @@ func (p *pki) issue(name string, ends time.Duration) {
 	}, key)
 }
 
-// files returns the certificate settings of a node: name is its certificate, "" = none, and demand
-// says whether it demands one of others.
+// files returns a node's certificate settings. name selects its certificate, if any, and demand makes it require certificates
+// from peers.
 func (p *pki) files(name string, demand bool) (f CertificateFiles) {
 	if name != "" {
 		f.Cert, f.Key = filepath.Join(p.dir, name+".crt"), filepath.Join(p.dir, name+".key")
@@ -246,9 +244,8 @@ func (p *pki) files(name string, demand bool) (f CertificateFiles) {
 	return f
 }
 
-// A running cluster changes to certificates of a PKI node by node. First the nodes show
-// certificates, then they demand them. In the end a connection needs both the secret and a
-// certificate.
+// A running cluster can adopt a PKI one node at a time: nodes first present certificates, and then require them. A connection
+// then needs both the secret and a certificate.
 func TestCertificates(t *testing.T) {
 	ours, theirs := newPKI(t), newPKI(t)
 	ours.issue("node", time.Hour)
@@ -306,7 +303,7 @@ func TestCertificates_Renewed(t *testing.T) {
 	}
 	lines, err := os.ReadFile(said.Name())
 	for _, want := range []string{"the certificate for other nodes has expired", "-node-ca does not allow its certificate (x509: certificate has expired"} {
-		if !strings.Contains(string(lines), want) { // it is not enough to report that the other node is away
+		if !strings.Contains(string(lines), want) { // reporting only an unreachable peer would hide the cause
 			t.Errorf("nobody says %q: %s %v", want, lines, err)
 		}
 	}

@@ -37,7 +37,7 @@ func (c *contacts) AcceptsLeader(server string) bool { return c.met[server] }
 func (c *contacts) AcceptsEntries() bool             { return !c.met["full"] }
 func (c *contacts) Handshake(string)                 { *c.handshakes++ }
 
-// following is what Raft says about its leader.
+// following is a stub for Raft's current leader and term.
 type following struct {
 	leader raft.ServerID
 	term   uint64
@@ -53,7 +53,8 @@ type noServers struct{ raft.ConfigurationFuture }
 
 func (noServers) Configuration() raft.Configuration { return raft.Configuration{} }
 
-// While Raft is busy, heartbeats of the leader in its term are answered for it, and nothing else.
+// While Raft is busy, the transport itself acknowledges heartbeats from the current leader in the current term. All other
+// messages wait for Raft.
 func TestVoteTransport_RaftIsBusy(t *testing.T) {
 	under := &queuedTransport{calls: make(chan raft.RPC)}
 	v := NewVoteTransport(under, &contacts{map[string]bool{"b~1": true, "c~1": true}, new(int)}, nil)
@@ -72,12 +73,12 @@ func TestVoteTransport_RaftIsBusy(t *testing.T) {
 		return answer
 	}
 	waiting := []chan raft.RPCResponse{
-		beat("b~1", 4, nil), // a new term: only Raft may follow into it
+		beat("b~1", 4, nil), // only Raft may adopt a new term
 		beat("c~1", 3, nil), // not the leader
 		beat("b~1", 3, func(m *raft.AppendEntriesRequest) { m.PrevLogEntry = 1 }),
 		beat("b~1", 3, func(m *raft.AppendEntriesRequest) { m.Entries = []*raft.Log{{Index: 1}} }),
 	}
-	for range 3 { // messages that wait don't hold them up
+	for range 3 { // queued messages do not delay heartbeats
 		r := <-beat("b~1", 3, nil)
 		if got, ok := r.Response.(*raft.AppendEntriesResponse); r.Error != nil || !ok || !got.Success || got.Term != 3 {
 			t.Errorf("a heartbeat was answered with %+v, %v", r.Response, r.Error)
@@ -152,7 +153,7 @@ func TestVoteTransport(t *testing.T) {
 	if errs := ask(); errs[0] != nil || errs[1] != nil || under.asked != 2 || handshakes != 4 || votes != 1 {
 		t.Errorf("did not ask: %v", errs)
 	}
-	// The library compares these values, which it takes for addresses, to know whom it voted for.
+	// The library identifies the candidate that it voted for by Addr, so servers at one address must get different values.
 	noted := map[string]bool{}
 	for _, id := range []string{"b~1", "b~2", "b~1"} {
 		met[id] = true
