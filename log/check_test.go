@@ -23,8 +23,7 @@ func checkAll(t *testing.T, all map[string][]byte, through uint64) (found []stri
 	return found, whole
 }
 
-// Each bit of a log that is flipped is found; in what stands after the
-// savepoint nothing is.
+// Check detects a flipped bit anywhere up to the savepoint, and ignores the bytes after it.
 func TestCheck_EveryBit(t *testing.T) {
 	sampled := sample.OneIn(t, 4)
 	frames := testScript(5, 16, 3)
@@ -53,7 +52,7 @@ func TestCheck_EveryBit(t *testing.T) {
 }
 
 // Damage in one file does not hide that of another.
-func TestCheck_GoesOn(t *testing.T) {
+func TestCheck_ContinuesAfterCorruption(t *testing.T) {
 	frames := testScript(5, 40, 3)
 	all := testFiles(t, 900, frames)
 	names := slices.Sorted(maps.Keys(all))

@@ -7,8 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A wiped copy has the same events, and those that were asked for without payload. What another log has at the
-// same position stays.
+// WipeCopy removes the selected payload without changing the copy's hash. It is idempotent, and rejects a corrupt copy.
 func TestWipeCopy(t *testing.T) {
 	fs := vfs.NewMem()
 	l := createTest(t, fs, 4096, testScript(3, 60, 4))

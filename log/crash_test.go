@@ -17,18 +17,17 @@ import (
 
 var seed = flag.Uint64("seed", 1, "of the scripts and of what survives a crash")
 
-// crashSegmentSize lets every life of a story roll.
+// crashSegmentSize is small enough to make a story roll over to new segments often.
 const crashSegmentSize = 4096
 
-// story is a run of a log that is opened, written, synced and left several
-// times. Its model is the list of events that all its frames hold.
+// story is a scenario that opens, writes, syncs and closes a log several times. Its model is the list of events in its frames.
 type story struct {
 	frames []testFrame
 	events []event.Event
-	final  map[string][]byte // what the files hold in the end
+	final  map[string][]byte // the expected files at the end
 	index  map[uint64]bool   // Raft indexes of the frames
 
-	// What a life has done so far; a crash test looks at it in the middle.
+	// These fields record progress, so that a crash test can inspect it during a run.
 	savepoints []uint64 // positions that a Sync has made durable, ascending
 	seen       struct{ rolls, rewrites, footers, removes, syncs int }
 }
@@ -51,8 +50,7 @@ func newStory(t testing.TB) *story {
 
 func (s *story) savepoint() uint64 { return s.savepoints[len(s.savepoints)-1] }
 
-// run lives the story on fs: four lives, each from the last savepoint on. It
-// ends with the first error.
+// run plays the story on fs. It opens the log four times, each time at the last savepoint, and stops at the first error.
 func (s *story) run(fs vfs.FS) error {
 	s.savepoints = []uint64{0}
 	for life, until := range []int{25, 40, 41, len(s.frames)} {
@@ -128,8 +126,8 @@ func poisoned(l *Log, err error) error {
 	return err
 }
 
-// check opens what a crash or an error has left on fs with the savepoint P, and
-// compares it with the model. Then it goes on to the story's end.
+// check opens the log left by a crash or error at the savepoint through, and compares it with the model. It then appends the
+// remaining frames.
 func (s *story) check(fs vfs.FS, through uint64) error {
 	l, err := Open(Options{FS: fs, Dir: "a/log", Through: through, Flush: -1})
 	if err != nil {
@@ -183,8 +181,8 @@ func filesIn(fs vfs.FS, dir string) map[string][]byte {
 	return all
 }
 
-// checkAll checks what a crash has left with the last savepoint and with the
-// one before it: the sync may be done and the savepoint not yet written.
+// checkAll checks a crashed log at the last two savepoints, because a crash can occur after a sync but before its savepoint is
+// recorded.
 func (s *story) checkAll(crashed *crashfs.MemFS) error {
 	for i := max(0, len(s.savepoints)-2); i < len(s.savepoints); i++ {
 		through := s.savepoints[i]
@@ -203,7 +201,7 @@ func (s *story) checkSeen(t *testing.T) {
 	t.Logf("%+v", s.seen)
 }
 
-// The power goes before and after every single operation that changes files.
+// The log recovers from a power failure before or after any write operation.
 func TestCrash_EveryOperation(t *testing.T) {
 	sampled := sample.OneIn(t, 4)
 	s := newStory(t)
@@ -238,8 +236,8 @@ func TestCrash_EveryOperation(t *testing.T) {
 	t.Logf("%d operations, %d crashes", n, crashes)
 }
 
-// Every single operation, reading ones too, goes wrong once. The log must say
-// so and write nothing more; the process ends and the next one goes on.
+// Each file operation, including reads, fails once. The log must return the error, reject further writes, and recover when it is
+// reopened.
 func TestCrash_EveryOperationFails(t *testing.T) {
 	sampled := sample.OneIn(t, 4)
 	s := newStory(t)

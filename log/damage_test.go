@@ -39,8 +39,7 @@ func promised(t *testing.T, all map[string][]byte, name string, through uint64) 
 	return int(k.off)
 }
 
-// Every bit of a log is flipped, one at a time. What is promised is refused or
-// read as it was written; what is not is cut.
+// Each bit is flipped in turn. Up to the savepoint, reads return an error or the original event. Later bytes are truncated.
 func TestDamage_EveryBit(t *testing.T) {
 	sampled := sample.OneIn(t, 8)
 	frames := testScript(4, 6, 2)
@@ -121,7 +120,7 @@ func openAndRead(all map[string][]byte, through uint64, events []event.Event) er
 	return nil
 }
 
-// A payload whose CRC was made to match is told by its digest.
+// The digest detects a modified payload even if its CRC matches.
 func TestDamage_Digest(t *testing.T) {
 	frames := testScript(4, 9, 2)
 	last := frames[len(frames)-1].last()

@@ -8,8 +8,7 @@ import (
 	"cairn/event"
 )
 
-// The texts of events share blocks of memory, and none is overwritten by those
-// that are decoded later.
+// Decoded strings share blocks of memory, but decoding an event never overwrites an earlier one.
 func TestDecoder_SharedBlocks(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		d := decoder{block: rapid.SampledFrom([]int{0, 256, textBlock}).Draw(t, "block")}

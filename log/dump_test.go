@@ -10,7 +10,7 @@ import (
 	"cairn/event"
 )
 
-// dumped is what a Dump has shown.
+// dumped summarizes the output of Dump.
 type dumped struct {
 	header, footer, frames, spoiled int
 	positions                       []uint64
@@ -67,8 +67,7 @@ func TestDump_ShowsAll(t *testing.T) {
 	}
 }
 
-// Every byte is damaged, one at a time: it is noticed, what is shown is right,
-// and at most the frame with the damage is lost.
+// For each corrupt byte, Dump reports the corruption, shows only correct events, and loses at most the affected frame.
 func TestDump_EveryByteDamaged(t *testing.T) {
 	frames := testScript(5, 16, 3)
 	all, events := testFiles(t, 900, frames), allEvents(frames)
@@ -82,7 +81,7 @@ func TestDump_EveryByteDamaged(t *testing.T) {
 			broken[name][i] ^= 1 << (i % 8)
 			d := dumpAll(t, broken, name, events)
 			table := d.header == 1 && whole.footer == 1 && len(d.positions) == len(whole.positions)
-			if len(d.damage) == 0 && d.spoiled == 0 && !table { // the offsets of a footer are not looked at
+			if len(d.damage) == 0 && d.spoiled == 0 && !table { // Dump does not verify the footer's offset table
 				t.Fatalf("%s, byte %d: unnoticed: %+v", name, i, d)
 			}
 			if lost := len(whole.positions) - len(d.positions); lost > 3 {
@@ -99,7 +98,7 @@ func TestDump_EveryByteDamaged(t *testing.T) {
 	}
 }
 
-// A frame of a later version is passed over, also where the next one is searched for.
+// Dump reports and skips a frame in a newer format, even while it searches for the next frame after corruption.
 func TestDump_LaterFrame(t *testing.T) {
 	frames := testScript(5, 3, 3)
 	all, name := testFiles(t, 1<<20, frames), SegmentName(1)
@@ -132,8 +131,7 @@ func TestDump_NotASegment(t *testing.T) {
 	}
 }
 
-// FuzzDump gives arbitrary bytes to Dump: it ends, and its parts follow each
-// other without a gap but for what is inside a frame.
+// FuzzDump checks that Dump terminates on any input and returns contiguous pieces.
 func FuzzDump(f *testing.F) {
 	frames := testScript(5, 6, 3)
 	for _, b := range testFiles(f, 600, frames) {
@@ -145,7 +143,7 @@ func FuzzDump(f *testing.F) {
 		fs := placeFiles(t, map[string][]byte{"x": b})
 		var at int64 // where the next part begins
 		err := Dump(fs, "log/x", func(p Piece) error {
-			whole := p.Damage != nil && p.Size == 0 // of a frame that was shown before
+			whole := p.Damage != nil && p.Size == 0 // an error about a frame that was already returned
 			if !whole && p.Offset != at {
 				return fmt.Errorf("a part at %d, not at %d", p.Offset, at)
 			}

@@ -14,11 +14,10 @@ import (
 	"cairn/internal/crashfs"
 )
 
-// erasure is a log of which some events are to be erased, each third, and what must
-// come of it.
+// erasure describes a log in which every third event is to be erased, and the expected result.
 type erasure struct {
 	frames    []testFrame
-	events    []event.Event // as they are read afterwards
+	events    []event.Event // the events after the erasure
 	secrets   [][]byte      // payloads that must be gone
 	positions []uint64
 }
@@ -44,7 +43,7 @@ func newErasure() *erasure {
 
 func (e *erasure) has(position uint64) bool { return slices.Contains(e.positions, position) }
 
-// check reads the whole log in each way that there is.
+// check verifies the whole log through every read method.
 func (e *erasure) check(l *Log) error {
 	if err := readAll(l, e.events); err != nil {
 		return err
@@ -61,7 +60,7 @@ func (e *erasure) check(l *Log) error {
 	return err
 }
 
-// gone looks for what was erased in all files.
+// gone returns an error if any file contains an erased payload.
 func (e *erasure) gone(fs vfs.FS) error {
 	for name, b := range filesIn(fs, "log") {
 		for _, secret := range e.secrets {
@@ -73,8 +72,7 @@ func (e *erasure) gone(fs vfs.FS) error {
 	return nil
 }
 
-// The power goes at every operation of a wipe. What is left can be opened and read, the
-// rest as it was, and the next wipe ends the work.
+// After a power failure at any point in a wipe, the log opens, other events are unchanged, and the next wipe completes.
 func TestCrash_Wipe(t *testing.T) {
 	e := newErasure()
 	mem := crashfs.New()
@@ -143,9 +141,8 @@ func TestCrash_Wipe(t *testing.T) {
 	}
 }
 
-// A wiped file is whole for who has nothing but the file, with the same hash, and the
-// headers stay byte for byte.
-func TestWipe_FileAlone(t *testing.T) {
+// A wiped segment verifies on its own, with the same hash and unchanged event headers.
+func TestWipe_PreservesHashes(t *testing.T) {
 	e, fs := newErasure(), vfs.NewMem()
 	l := createTest(t, fs, crashSegmentSize, e.frames)
 	if err := l.Sync(l.Last()); err != nil {
@@ -177,7 +174,7 @@ func TestWipe_FileAlone(t *testing.T) {
 	}
 }
 
-// What is hidden is read without its payload, but for who folds as before.
+// Reads omit hidden payloads, but ScanStored still returns them.
 func TestHide_ScanStored(t *testing.T) {
 	e := newErasure()
 	l := createTest(t, vfs.NewMem(), crashSegmentSize, e.frames)
@@ -195,8 +192,8 @@ func TestHide_ScanStored(t *testing.T) {
 	}
 }
 
-// A file that comes from elsewhere may have what is erased.
-func TestReplace_WipedAgain(t *testing.T) {
+// Replacing a segment resets the wipe progress, because the replacement may contain erased payloads.
+func TestReplace_ResetsWiped(t *testing.T) {
 	d := newDamagedLog(t, vfs.NewMem(), testScript(*seed, 40, 3))
 	if err := d.NoteWiped(9); err != nil {
 		t.Fatal(err)

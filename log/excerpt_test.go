@@ -10,8 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Excerpts that overlap are joined to the bytes of the segment. A whole segment is the file itself.
-// The same events have the same hash, in a file with a footer and in an excerpt.
+// Overlapping excerpts join to the segment's bytes, and a whole-segment excerpt equals the file. The same events have the same
+// hash in both forms.
 func TestExcerpt_JoinsToTheSegment(t *testing.T) {
 	fs := vfs.NewMem()
 	frames := testScript(3, 200, 4)
@@ -76,7 +76,7 @@ func TestExcerpt_JoinsToTheSegment(t *testing.T) {
 	}
 }
 
-// written returns what an excerpt writes, which is also what it reads.
+// written returns an excerpt's bytes, and checks that WriteTo and Read agree.
 func written(e *Excerpt, err error) ([]byte, error) {
 	if err != nil {
 		return nil, err
@@ -92,7 +92,7 @@ func written(e *Excerpt, err error) ([]byte, error) {
 	return read, err
 }
 
-// Damage of the disk is an error of whoever copies the events, and not in the copy.
+// Copying a corrupt segment fails instead of propagating the corruption.
 func TestExcerpt_Damaged(t *testing.T) {
 	d := newDamagedLog(t, vfs.NewMem(), testScript(3, 200, 4))
 	defer closeTest(t, d.Log)

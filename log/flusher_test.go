@@ -42,7 +42,7 @@ func TestFlusher_SyncsInTheBackground(t *testing.T) {
 		if s := l.Stats(); s.Syncs < 5 {
 			t.Errorf("%d syncs of %d bytes", s.Syncs, s.Bytes)
 		}
-		// The directory is left to Sync.
+		// The flusher does not sync the directory; only Sync does.
 		if names, _ := mem.CrashClone(vfs.CrashCloneCfg{}).List("log"); len(names) != 0 {
 			t.Errorf("the file's name is durable: %v", names)
 		}

@@ -6,8 +6,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// countingFS counts reads, their bytes and files that are open, and spoils
-// what it is given to write, as a vfs.File may.
+// countingFS counts reads, bytes read and open files. It also modifies the buffers passed to writes, as a vfs.File may.
 type countingFS struct {
 	vfs.FS
 	read   atomic.Int64

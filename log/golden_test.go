@@ -131,8 +131,7 @@ func TestFormat_Frame(t *testing.T) {
 	}
 }
 
-// laterFrame is a frame of version 2, as far as this program knows one: the header,
-// its CRC over that alone, and 20 bytes of something.
+// laterFrame returns a frame of the future version 2: a header whose CRC covers only the header, and 20 opaque bytes.
 func laterFrame(first uint64) []byte {
 	h := frameHeader{length: frameHeaderSize + 20, index: 77, term: 3, first: first, time: 1 << 62, count: 1, version: 2}
 	b := make([]byte, h.length)
@@ -140,7 +139,7 @@ func laterFrame(first uint64) []byte {
 	return append(b[:frameHeaderSize], "a record of the next"...)
 }
 
-// A frame of a later version is no damage, and damage is no frame of a later version.
+// A frame in a newer format is not mistaken for corruption, nor corruption for a newer format.
 func TestFormat_LaterFrame(t *testing.T) {
 	b := laterFrame(300)
 	golden(t, b[:frameHeaderSize], `
@@ -194,7 +193,7 @@ func TestFormat_Footer(t *testing.T) {
 	}
 }
 
-// How well a node packs may change, but each version must read what earlier ones have packed.
+// The compressor's output may change, but every release must read segments that earlier ones compressed.
 func TestFormat_Packed(t *testing.T) {
 	packed := unhex(t, `
 		636169726e736567 01000000 # magic, version
@@ -248,7 +247,7 @@ func TestFormat_PackedWithDictionary(t *testing.T) {
 func wantPacked(t *testing.T, packed []byte) {
 	t.Helper()
 	var frames []testFrame
-	for i := range uint64(2) { // the second one has the first one's segment sealed
+	for i := range uint64(2) { // the second frame seals the first segment
 		e := goldenEvent()
 		e.Position, e.Version, e.Data = i+1, i+1, bytes.Repeat([]byte("abc"), 400)
 		frames = append(frames, testFrame{index: 10 + i, events: []event.Event{e}})

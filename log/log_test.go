@@ -30,7 +30,7 @@ func testSalt(position uint64) (s [16]byte) {
 	return s
 }
 
-// testScript makes n frames of up to most events. It follows from the seed.
+// testScript generates n frames from seed, each with 1 to most events.
 func testScript(seed uint64, n, most int) []testFrame {
 	r := rand.New(rand.NewPCG(seed, 1))
 	versions := map[string]uint64{}
@@ -63,7 +63,6 @@ func testScript(seed uint64, n, most int) []testFrame {
 	return frames
 }
 
-// build encodes the frame.
 func (f *testFrame) build(b *FrameBuilder) {
 	b.Reset(f.index, f.term, f.events[0].Position, f.events[0].Time)
 	for i := range f.events {
@@ -121,7 +120,7 @@ func allEvents(frames []testFrame) []event.Event {
 	return events
 }
 
-// sameEvent compares as a reader sees it: no tags are nil or empty alike.
+// sameEvent compares two events, treating nil and empty tags as equal.
 func sameEvent(a, b *event.Event) bool {
 	x, y := *a, *b
 	if len(x.Tags)+len(y.Tags) == 0 {
@@ -223,7 +222,7 @@ func TestLog_CloseWithoutSync(t *testing.T) {
 	}
 }
 
-// The same on a real file system, from a folder that does not exist on.
+// Appending, truncating and reopening also work on a real file system, starting without a directory.
 func TestLog_OnDisk(t *testing.T) {
 	dir := vfs.Default.PathJoin(t.TempDir(), "gen-000001", "log")
 	frames := testScript(1, 60, 5)
@@ -289,7 +288,6 @@ func writeFile(t testing.TB, fs vfs.FS, path string, b []byte) {
 	}
 }
 
-// readFile returns what a file holds.
 func readFile(t testing.TB, fs vfs.FS, path string) []byte {
 	t.Helper()
 	f, err := fs.Open(path)
@@ -320,7 +318,7 @@ func filesAt(t testing.TB, fs vfs.FS, dir string) map[string][]byte {
 	return all
 }
 
-// sameFiles says in which file two logs differ.
+// sameFiles returns an error that names a file in which two logs differ.
 func sameFiles(got, want map[string][]byte) error {
 	for name := range got {
 		if _, ok := want[name]; !ok {

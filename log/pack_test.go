@@ -17,11 +17,10 @@ import (
 	"cairn/internal/sample"
 )
 
-// allowSmall says from now on whether a log may be packed with dictionaries.
+// allowSmall enables or disables compression with small blocks and a dictionary.
 func allowSmall(l *Log, small bool) { l.options.SmallBlocks = func() bool { return small } }
 
-// packAll packs what is worth it, with many small blocks. Every second segment gets a dictionary. The segment with the last event
-// stays as it is.
+// packAll compresses the sealed segments with a small block size, using a dictionary for every second one.
 func packAll(l *Log) error {
 	l.block = 300
 	for i, s := range l.Sealed(l.Last()) {
@@ -33,7 +32,7 @@ func packAll(l *Log) error {
 	return nil
 }
 
-// repackAll gives the packed segments a dictionary that have none.
+// repackAll recompresses the segments that have no dictionary.
 func repackAll(l *Log) error {
 	allowSmall(l, true)
 	for _, name := range l.Outdated(l.Last()) {
@@ -44,7 +43,7 @@ func repackAll(l *Log) error {
 	return nil
 }
 
-// packAndWipe packs what is worth it, removes payloads, some of them slowly, and packs again.
+// packAndWipe compresses the segments, wipes payloads with both WipeSlowly and Wipe, and recompresses.
 func packAndWipe(l *Log, positions []uint64) error {
 	if err := packAll(l); err != nil {
 		return err
@@ -58,7 +57,6 @@ func packAndWipe(l *Log, positions []uint64) error {
 	return repackAll(l)
 }
 
-// isPackedFile reports whether a file is packed.
 func isPackedFile(t testing.TB, fs vfs.FS, name string) bool {
 	t.Helper()
 	b := readFile(t, vfs.Root(fs), "log/"+name)
@@ -78,8 +76,7 @@ func newErasedLog(t testing.TB, fs vfs.FS) (*erasure, *Log) {
 	return e, l
 }
 
-// Random logs of which random payloads are gone are read with the same bytes, whether they are packed or
-// not, and in whatever order that happens.
+// A random log with random wiped payloads reads as the same bytes whether it is compressed before the wipe, after it, or never.
 func TestPack_SameBytes(t *testing.T) {
 	for round := range uint64(15) {
 		if !sample.InPart(int(round)) {
@@ -167,7 +164,7 @@ func TestPack_SameBytes(t *testing.T) {
 	}
 }
 
-// Each way to read gives the same events after a segment was packed, and leaves stay.
+// Compression changes neither the result of any read method nor the Merkle leaves.
 func TestPack_SameEvents(t *testing.T) {
 	fs := vfs.NewMem()
 	e, l := newErasedLog(t, fs)
@@ -196,7 +193,7 @@ func TestPack_SameEvents(t *testing.T) {
 	}
 	check(l)
 	stored := allEvents(e.frames)
-	s := l.ScanStored(1) // what is hidden but not wiped yet
+	s := l.ScanStored(1) // includes payloads that are hidden but not yet wiped
 	for _, want := range stored {
 		if !s.Next() || !bytes.Equal(s.Event().Data, want.Data) {
 			t.Fatalf("position %d: got %+v, %v", want.Position, s.Event(), s.Err())
@@ -209,7 +206,7 @@ func TestPack_SameEvents(t *testing.T) {
 	check(l)
 	closeTest(t, l)
 	l = openTest(t, fs, uint64(len(e.events)))
-	check(l) // without Hide the zeros say what is erased
+	check(l) // without Hide, zeroed payloads identify erased events
 	sealed := l.Sealed(l.Last())
 	closeTest(t, l)
 	packed := 0
@@ -233,8 +230,8 @@ func TestPack_SameEvents(t *testing.T) {
 	}
 }
 
-// A segment that hardly gets smaller stays as it is, and is not tried again until payloads go.
-func TestPack_NotWorth(t *testing.T) {
+// An incompressible segment is left unchanged, and is not retried until payloads are wiped from it.
+func TestPack_Incompressible(t *testing.T) {
 	frames := testScript(*seed, 40, 3)
 	rng := rand.New(rand.NewPCG(*seed, 5))
 	for i := range frames {
@@ -283,7 +280,7 @@ func TestPack_NotWorth(t *testing.T) {
 	}
 }
 
-// An erasure does not wait for a segment that is being packed. Nothing of that stays.
+// An erasure interrupts compression instead of waiting for it, and the temporary file is removed.
 func TestPack_Interrupted(t *testing.T) {
 	fs := vfs.NewMem()
 	e, l := newErasedLog(t, fs)
@@ -299,7 +296,7 @@ func TestPack_Interrupted(t *testing.T) {
 			}
 			steps++
 			close(writing)
-			<-ctx.Done() // as if appends kept it from working
+			<-ctx.Done() // simulates throttling by appends
 			return ctx.Err()
 		})
 		result <- err
@@ -321,7 +318,7 @@ func TestPack_Interrupted(t *testing.T) {
 	}
 }
 
-// Payloads of deleted events go no faster than appends allow, from files that are packed and from others. An erasure comes first.
+// WipeSlowly is throttled on both compressed and uncompressed segments, and an erasure preempts it.
 func TestWipeSlowly(t *testing.T) {
 	for _, packed := range []bool{false, true} {
 		fs := vfs.NewMem()
@@ -377,8 +374,8 @@ func TestWipeSlowly(t *testing.T) {
 	}
 }
 
-// The power goes at every operation while segments are packed, and while packed ones are wiped. A start
-// finds each of them, as it was or packed, and nothing else.
+// After a power failure at any point in compressing or wiping, each segment is either unchanged or replaced, and startup leaves
+// no temporary files.
 func TestCrash_Pack(t *testing.T) {
 	sampled := sample.OneIn(t, 7)
 	mem := crashfs.New()
@@ -524,8 +521,7 @@ func packedSegment(t testing.TB, c codec) (name string, packed, unpacked []byte)
 	return name, bytes.Clone(readFile(t, fs, "log/"+name)), bytes.Clone(readFile(t, Unpacked(fs), "log/"+name))
 }
 
-// Every bit of a packed file is flipped, one at a time, and it is cut at each length. That is damage, or
-// the segment is read as it was.
+// With any bit flipped, or truncated to any length, a compressed segment either reads correctly or reports corruption.
 func TestPack_EveryBit(t *testing.T) {
 	t.Run("large blocks", func(t *testing.T) { everyBitOfPacked(t, codecLarge) })
 	t.Run("small blocks", func(t *testing.T) { everyBitOfPacked(t, codecSmall) })
@@ -562,7 +558,7 @@ func everyBitOfPacked(t *testing.T, c codec) {
 	}
 }
 
-// Damage in a block concerns only the events in it, and ends with a repair.
+// A corrupt block affects only its own events, and replacing the segment repairs it.
 func TestPack_DamagedBlock(t *testing.T) {
 	fs := vfs.NewMem()
 	e, l := newErasedLog(t, fs)
@@ -646,8 +642,7 @@ func TestPack_Cut(t *testing.T) {
 	}
 }
 
-// However much is read, the blocks that are kept need a limited amount of memory, and none after their
-// files are closed.
+// The block cache stays within its limit, and drops a file's blocks when the file is closed.
 func TestPack_Memory(t *testing.T) {
 	l := writtenLog(t, vfs.NewMem(), newWriter().kinds()["item"], 256<<10, 3)
 	for _, name := range l.Unpacked(l.Last()) {
@@ -677,7 +672,7 @@ func TestPack_Memory(t *testing.T) {
 	}
 }
 
-// FuzzPacked opens any bytes as a file. It may be refused, but no reader crashes or takes much memory.
+// FuzzPacked checks that no file contents make a reader panic or allocate excessive memory.
 func FuzzPacked(f *testing.F) {
 	name, packed, segment := packedSegment(f, codecSmall)
 	_, large, _ := packedSegment(f, codecLarge)
@@ -686,7 +681,7 @@ func FuzzPacked(f *testing.F) {
 	f.Add(segment)
 	f.Add(packed[:len(packed)/2])
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if len(b) >= segmentHeaderSize { // a fuzzer does not find the CRC
+		if len(b) >= segmentHeaderSize { // fix the CRC, which the fuzzer would not find
 			b = bytes.Clone(b)
 			sum := crc(0, b[:60])
 			b[60], b[61], b[62], b[63] = byte(sum), byte(sum>>8), byte(sum>>16), byte(sum>>24)

@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// writer invents data that can be compressed about as well as real ones.
+// writer generates event data that compresses about as well as real data.
 type writer struct {
 	random *rand.Rand
 	words  []string
@@ -30,7 +30,7 @@ func newWriter() *writer {
 	return w
 }
 
-// text returns so many words. Few of them are frequent, as in any language.
+// text returns the given number of words, with a skewed distribution as in natural language.
 func (w *writer) text(words int) string {
 	all := make([]string, words)
 	for i := range all {
@@ -40,7 +40,7 @@ func (w *writer) text(words int) string {
 	return strings.Join(all, " ")
 }
 
-// kinds are events of different sizes.
+// kinds returns generators for several kinds of event data.
 func (w *writer) kinds() map[string]func() string {
 	return map[string]func() string{
 		"reading": func() string {

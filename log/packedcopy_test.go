@@ -21,7 +21,7 @@ func packedLog(t *testing.T) (fs vfs.FS, l *Log, plain map[string][]byte) {
 	return fs, l, plain
 }
 
-// A copy of a whole packed segment is its file. In memory it can be unpacked, and packed again.
+// The excerpt of a whole compressed segment is its stored file, and survives a round trip through UnpackCopy and PackCopy.
 func TestExcerpt_Packed(t *testing.T) {
 	fs, l, plain := packedLog(t)
 	count := 0
@@ -52,7 +52,7 @@ func TestExcerpt_Packed(t *testing.T) {
 	}
 }
 
-// A copy that has begun before the segment is packed again is an error. So is damage, wherever it is.
+// An excerpt fails if its segment was recompressed after the excerpt was created, or if any byte is corrupt.
 func TestExcerpt_PackedChanges(t *testing.T) {
 	fs, l, _ := packedLog(t)
 	s := l.Sealed(l.Last())[0]

@@ -14,7 +14,7 @@ import (
 	"cairn/event"
 )
 
-// writtenLog returns a durable log with so many sealed segments of a size. Each event has a random stream and salt.
+// writtenLog returns a synced log with the given number and size of sealed segments. Each event has a random stream and salt.
 func writtenLog(t testing.TB, fs vfs.FS, data func() string, size int64, sealed int) *Log {
 	t.Helper()
 	l := openTest(t, fs, 0)
@@ -62,7 +62,7 @@ func storedDictionary(fs vfs.FS, path string) ([]byte, error) {
 	return d.content, nil
 }
 
-// dictionaryIsOfSegment checks that the dictionary of a file has nothing that its segment lacks.
+// dictionaryIsOfSegment checks that a file's dictionary contains only data from its segment.
 func dictionaryIsOfSegment(fs vfs.FS, path string) error {
 	content, err := storedDictionary(fs, path)
 	if err != nil || len(content) == 0 {
@@ -99,7 +99,8 @@ func packFirst(t testing.TB, l *Log, small bool) (packedHeader, int64) {
 	return h, l.segments[0].stored
 }
 
-// Whatever the events are, small blocks take at most a third more space than large ones. Usual events get the smallest.
+// For every kind of event, small blocks use at most a third more space than large ones. Typical events get the smallest block
+// size.
 func TestPacking_Size(t *testing.T) {
 	w := newWriter()
 	kinds := w.kinds()
@@ -126,7 +127,7 @@ func TestPacking_Size(t *testing.T) {
 	}
 }
 
-// Segments with large blocks are packed again when that is allowed, once, and never the other way.
+// A segment with large blocks is recompressed once when small blocks are enabled, and is never converted back.
 func TestPacking_Outdated(t *testing.T) {
 	fs := vfs.NewMem()
 	l := writtenLog(t, fs, newWriter().kinds()["item"], 64<<10, 2)
@@ -152,7 +153,8 @@ func TestPacking_Outdated(t *testing.T) {
 	closeTest(t, l)
 }
 
-// A payload that is in the dictionary leaves it with the segment. Other erasures compress only their own blocks.
+// Wiping a payload also removes it from the dictionary. Wiping one that is not in the dictionary recompresses only its own
+// blocks.
 func TestDictionary_Erased(t *testing.T) {
 	fs := vfs.NewMem()
 	w, n := newWriter(), 0
@@ -178,7 +180,7 @@ func TestDictionary_Erased(t *testing.T) {
 	if len(inside) < 20 || inside[0] < 5 {
 		t.Fatalf("the dictionary has the payloads of %d", inside)
 	}
-	if _, err := l.Read(inside[0]); err != nil { // now it is in memory, too
+	if _, err := l.Read(inside[0]); err != nil { // loads the dictionary into memory
 		t.Fatal(err)
 	}
 
@@ -226,7 +228,7 @@ func (f countedFile) ReadAt(b []byte, off int64) (int, error) {
 	return f.File.ReadAt(b, off)
 }
 
-// A read of one event takes little of the file, and nothing stays in memory but the dictionary.
+// A point read fetches at most two small blocks, and does not cache them.
 func TestPacking_SingleReads(t *testing.T) {
 	fs := &countedFS{FS: vfs.NewMem()}
 	l := writtenLog(t, fs, newWriter().kinds()["item"], 1<<20, 1)
@@ -249,7 +251,7 @@ func TestPacking_SingleReads(t *testing.T) {
 	}
 }
 
-// Any part of a packed segment is read as it was, whatever the size of its blocks.
+// ReadAt returns the original bytes for any range and block size.
 func TestPacked_ReadAt(t *testing.T) {
 	random := rand.New(rand.NewPCG(*seed, 7))
 	for _, block := range []int64{quickBlock, 5000, cachedSize, 2 * runSize} {
@@ -272,7 +274,7 @@ func TestPacked_ReadAt(t *testing.T) {
 	}
 }
 
-// Whatever a read of a packed event takes was asked for beforehand, its entries in the block table too.
+// Prefetch covers every read needed for a compressed event, including its block table entries.
 func TestPacked_Prefetch(t *testing.T) {
 	mem := vfs.NewMem()
 	l := writtenLog(t, mem, newWriter().kinds()["item"], 256<<10, 1)
@@ -299,7 +301,7 @@ func TestPacked_Prefetch(t *testing.T) {
 	}
 }
 
-// Lines of the tables are read once. They are never taken for those of another file, or of another place in the same one.
+// Cache lines of the offset and block tables are read once, and never confused with those of another file or offset.
 func TestTableCache(t *testing.T) {
 	fs := &countedFS{FS: vfs.NewMem()}
 	l := writtenLog(t, fs, newWriter().kinds()["item"], 256<<10, 1)
@@ -329,18 +331,19 @@ func TestTableCache(t *testing.T) {
 	if err := l.Wipe([]uint64{1, 2, 3}); err != nil {
 		t.Fatal(err)
 	}
-	lineIDs.Store(first + tableLines - 1) // the new file gets the same places, but its blocks are elsewhere
+	lineIDs.Store(first + tableLines - 1) // the new file maps to the same cache slots, but has other block offsets
 	readAll()
 }
 
-// A damaged block holds up no erasure in another one. A segment that can't be packed again because of it is not tried for ever.
+// A corrupt block does not prevent wiping another block. A segment that cannot be recompressed because of corruption is not
+// retried.
 func TestPacking_Damage(t *testing.T) {
 	for _, small := range []bool{false, true} {
 		fs := vfs.NewMem()
 		l := writtenLog(t, fs, newWriter().kinds()["item"], 256<<10, 1)
 		h, _ := packFirst(t, l, small)
 		file := bytes.Clone(readFile(t, fs, l.path(1)))
-		for at := h.table / 2; at < h.table; at += 100 { // so also blocks with pieces of the dictionary
+		for at := h.table / 2; at < h.table; at += 100 { // includes blocks that the dictionary was sampled from
 			file[at] ^= 1
 		}
 		writeFile(t, fs, l.path(1), file)

@@ -10,8 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// askedFS notes what its files are asked to read ahead, and how often they read
-// what they were not asked for.
+// askedFS records prefetch hints, and counts the reads that no hint covered.
 type askedFS struct {
 	vfs.FS
 	mu       sync.Mutex
@@ -44,15 +43,14 @@ func (f *askedFile) Prefetch(off, size int64) error {
 
 func (f *askedFile) ReadAt(p []byte, off int64) (int, error) {
 	f.fs.mu.Lock()
-	if off > 0 && f.fs.asked[askedAt{f.name, off}] < int64(len(p)) { // the header says whether a file is packed
+	if off > 0 && f.fs.asked[askedAt{f.name, off}] < int64(len(p)) { // excludes the header, which is read to detect compression
 		f.fs.surprise++
 	}
 	f.fs.mu.Unlock()
 	return f.File.ReadAt(p, off)
 }
 
-// Whatever it takes to read an event was asked for beforehand: its entry in the
-// table of its segment, before that is read to find the record, and the record.
+// Prefetch issues a hint before every read, both for the offset table entry and for the record.
 func TestPoints_Prefetch(t *testing.T) {
 	frames := testScript(5, 400, 3)
 	mem := vfs.NewMem()
@@ -75,7 +73,7 @@ func TestPoints_Prefetch(t *testing.T) {
 	}
 	fs.surprise = 0
 	points := Points{Log: l}
-	points.Prefetch(append(positions, 0, last+1)) // advice about nothing does no harm
+	points.Prefetch(append(positions, 0, last+1)) // positions outside the log are ignored
 	points.readers.Wait()
 	for _, p := range positions {
 		if e, err := points.Read(p); err != nil || e.Position != p {
@@ -90,8 +88,7 @@ func TestPoints_Prefetch(t *testing.T) {
 	}
 }
 
-// Events that were read ahead are those that Read gives, whichever of them are wanted,
-// and large ones are left where they are.
+// Prefetched reads match Log.Read in either direction, when events are skipped, and when an event is too large to prefetch.
 func TestPoints_ReadAhead(t *testing.T) {
 	frames := testScript(6, 100, 3)
 	for i := range frames[50].events {

@@ -48,7 +48,7 @@ func TestPrefixTo(t *testing.T) {
 	if p, err := PrefixTo(fs, "log/"+sealed[0].Name, 0); err != nil || p.Size != segmentHeaderSize {
 		t.Errorf("up to nothing: %+v, %v", p, err)
 	}
-	// What a sealed segment says of itself is the hash of all of it.
+	// HashTo at the end of a sealed segment equals the hash in its footer.
 	for _, s := range []SegmentInfo{sealed[2], sealed[3], sealed[2]} {
 		if hash, err := d.HashTo(s.Last); err != nil || hash != s.Hash {
 			t.Errorf("up to %d: %x, %v, want %x", s.Last, hash, err, s.Hash)

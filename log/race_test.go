@@ -2,6 +2,5 @@
 
 package eventlog
 
-// stride is which of many alike cases are tried: the race detector is slow, and
-// these have one goroutine.
+// stride thins out exhaustive single-goroutine tests, which are slow under the race detector.
 const stride = 31

@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// scanInParts reads the first segment with a new scan for each part of so many events. It returns a checksum of them.
+// scanInParts reads the first segment, starting a new scan after every part events. It returns a checksum of the events.
 func scanInParts(t *testing.T, l *Log, part uint64) (sum uint32) {
 	t.Helper()
 	last := l.Sealed(l.Last())[0].Last
@@ -27,7 +27,7 @@ func scanInParts(t *testing.T, l *Log, part uint64) (sum uint32) {
 	return sum
 }
 
-// A long scan gets the same events with reading ahead as without, also if a record is too long for that.
+// Read-ahead does not change a scan's results, even if a record exceeds the read-ahead buffer.
 func TestScanner_ReadsAhead(t *testing.T) {
 	for _, small := range []bool{false, true} {
 		item, count := newWriter().kinds()["item"], 0
@@ -48,7 +48,8 @@ func TestScanner_ReadsAhead(t *testing.T) {
 	}
 }
 
-// A response over HTTP is made of many short scans. Each may waste its last chunk and what it has read ahead: twice a quarter.
+// An HTTP response consists of many short scans. Each may waste about half of what it reads: a quarter for its last chunk and a
+// quarter for read-ahead.
 func TestScanner_ShortScansWasteLittle(t *testing.T) {
 	fs := &countedFS{FS: vfs.NewMem()}
 	l := writtenLog(t, fs, newWriter().kinds()["item"], 6<<20, 1)

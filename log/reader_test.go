@@ -79,7 +79,7 @@ func spoilChunk() {
 	chunks.Put(c)
 }
 
-// Scans begin at every position and go through every kind of border.
+// Scans can start at any position, and cross frame, chunk and segment boundaries.
 func TestScanner_FromEverywhere(t *testing.T) {
 	frames := testScript(6, 40, 6)
 	big := &frames[17].events[0]
@@ -95,7 +95,7 @@ func TestScanner_FromEverywhere(t *testing.T) {
 				t.Fatalf("Scan(%d): event %d is %+v", from, n, *s.Event())
 			}
 			if n%11 == 0 {
-				s.Release() // at any time; it goes on where it was
+				s.Release() // the scan must resume at the same position
 				spoilChunk()
 			}
 		}
@@ -120,7 +120,7 @@ func TestScanner_FromEverywhere(t *testing.T) {
 	}
 }
 
-// A scan back over more positions than are looked up at once.
+// A backward scan works across several batches of offset lookups.
 func TestScanner_BackOverManyRecords(t *testing.T) {
 	var f testFrame
 	for i := range uint64(3*tablePart + 5) {
@@ -134,7 +134,7 @@ func TestScanner_BackOverManyRecords(t *testing.T) {
 	}
 }
 
-// A scanner that has come to the end goes on when more is appended.
+// A scanner at the end of the log resumes after more events are appended.
 func TestScanner_Follows(t *testing.T) {
 	frames := testScript(8, 60, 3)
 	events := allEvents(frames)
@@ -162,8 +162,7 @@ func TestScanner_Follows(t *testing.T) {
 	}
 }
 
-// crowd are the goroutines that use a log while another one appends. Each ends
-// when it has seen the last event.
+// crowd runs readers and a syncer concurrently with appends. Each returns when it has seen the last event.
 type crowd struct {
 	*testing.T
 	log    *Log
@@ -307,8 +306,8 @@ func TestReader_SeekTime(t *testing.T) {
 	}
 }
 
-// What Sealed and ActiveAt name is a log that ends at that position: a snapshot
-// copies it to another node, which goes on with it.
+// The files listed by Sealed and ActiveAt form a log that ends at the given position. A node that receives them in a snapshot can
+// append to it.
 func TestReader_FilesUpToAPosition(t *testing.T) {
 	frames := testScript(13, 50, 3)
 	events := allEvents(frames)
@@ -341,7 +340,7 @@ func TestReader_FilesUpToAPosition(t *testing.T) {
 		if err := sameFiles(files(t, copied), want); err != nil {
 			t.Errorf("through %d: %v", through, err)
 		}
-		// Whoever asks at once gets the same answer as one who asks later.
+		// The result does not depend on whether later events exist.
 		appendFrames(t, early, frames[i:i+1])
 		first, n, err := early.ActiveAt(through)
 		if first != name || n != length || err != nil || !slices.Equal(early.Sealed(through), infos) {
@@ -364,7 +363,7 @@ func TestReader_FilesUpToAPosition(t *testing.T) {
 	}
 }
 
-// Offsets that lead to other records do not lead to other events.
+// A wrong offset table causes a corruption error instead of returning the wrong event.
 func TestReader_WrongOffsets(t *testing.T) {
 	frames := testScript(4, 12, 2)
 	all := testFiles(t, 1000, frames)
@@ -392,7 +391,7 @@ func TestReader_WrongOffsets(t *testing.T) {
 	}
 }
 
-// A log has more segments than a process may open files.
+// The number of open files is bounded, because a log can have more segments than the descriptor limit.
 func TestHandles_Bounded(t *testing.T) {
 	frames := testScript(3, 800, 1)
 	mem := vfs.NewMem()

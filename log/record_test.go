@@ -89,7 +89,7 @@ func TestRecord_RoundTrip(t *testing.T) {
 	})
 }
 
-// All that an event has is stored, but for what readers note.
+// A record stores every event field except those that are set when reading.
 func TestRecord_Fields(t *testing.T) {
 	want := eventtest.With(eventtest.Content, eventtest.Naming, eventtest.Placing)
 	var b FrameBuilder
@@ -105,7 +105,7 @@ func TestRecord_Fields(t *testing.T) {
 	}
 }
 
-// The strings of an event outlive the next record, Data and Meta do not need to.
+// Decoded strings stay valid after the next record is decoded. Data and Meta need not.
 func TestDecoder_StringsStay(t *testing.T) {
 	var d decoder
 	var e event.Event
@@ -125,7 +125,7 @@ func TestDecoder_StringsStay(t *testing.T) {
 	}
 }
 
-// reencode writes what a header says once more.
+// reencode encodes a decoded header again, with its original digest.
 func reencode(d *decoder, e *event.Event) []byte {
 	b, at := appendHeader(nil, e)
 	copy(b[at:], d.digest())
@@ -146,7 +146,7 @@ func FuzzDecodeHeader(f *testing.F) {
 		if d.event(b, &e) != nil {
 			return
 		}
-		// What is left over are fields that are not known.
+		// Any remaining bytes must be unknown fields.
 		known := reencode(&d, &e)
 		if !bytes.HasPrefix(b, known) {
 			t.Fatalf("decoded %+v\nfrom %x\nwhose encoding is %x", e, b, known)
@@ -188,8 +188,7 @@ func FuzzDecodeRecord(f *testing.F) {
 	})
 }
 
-// mendRecord makes the CRCs of a record match, so that what they would refuse is
-// tried too.
+// mendRecord recomputes a record's CRCs, so that tests reach the checks behind them.
 func mendRecord(b []byte) {
 	head, record, err := recordSizes(b)
 	if err != nil || len(b) < record {
@@ -199,8 +198,8 @@ func mendRecord(b []byte) {
 	binary.LittleEndian.PutUint32(b[head:], crc(0, b[head+4:record]))
 }
 
-// Any bytes may follow a good frame: what was there before is read, the rest is
-// refused or is itself a frame that follows.
+// FuzzDecodeFrame appends arbitrary bytes to a valid frame. That frame must still decode, and the rest must be rejected or be a
+// valid successor.
 func FuzzDecodeFrame(f *testing.F) {
 	script := testScript(7, 3, 3)
 	var b FrameBuilder
@@ -250,7 +249,7 @@ func FuzzDecodeTrailer(f *testing.F) {
 	})
 }
 
-// A file of any bytes is opened, or refused with an error, and read.
+// FuzzOpen checks that opening and reading an arbitrary file succeeds or returns an error.
 func FuzzOpen(f *testing.F) {
 	fs := vfs.NewMem()
 	l := createTest(f, fs, 512, testScript(3, 4, 2))

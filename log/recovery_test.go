@@ -23,7 +23,7 @@ func testFiles(t testing.TB, segmentSize int64, frames []testFrame) map[string][
 	return files(t, fs)
 }
 
-// place puts files on a new file system.
+// placeFiles writes files to a new in-memory file system.
 func placeFiles(t testing.TB, all map[string][]byte) vfs.FS {
 	t.Helper()
 	fs := vfs.NewMem()
@@ -36,8 +36,7 @@ func placeFiles(t testing.TB, all map[string][]byte) vfs.FS {
 	return fs
 }
 
-// The log is cut after each frame and goes on from there: the files are those
-// of a log that was never cut.
+// Truncating after any frame and appending the rest again produces identical files.
 func TestRecovery_CutAnywhere(t *testing.T) {
 	frames := testScript(2, 40, 3)
 	events := allEvents(frames)
@@ -102,8 +101,7 @@ func TestRecovery_CutAnywhere(t *testing.T) {
 	}
 }
 
-// Open finds how far the log was applied after the savepoint: up to where the first frame is missing
-// or torn.
+// Open finds the frames after the savepoint, up to the first missing or torn one.
 func TestRecovery_Tail(t *testing.T) {
 	frames := testScript(2, 40, 3)
 	whole := testFiles(t, 1500, frames)
@@ -124,7 +122,7 @@ func TestRecovery_Tail(t *testing.T) {
 		what     string
 		through  uint64
 		spoil    func(all map[string][]byte)
-		from, to uint64 // where it may end
+		from, to uint64 // the acceptable range for the last position
 	}{
 		{"whole", through, func(map[string][]byte) {}, end, end},
 		{"no savepoint", 0, func(map[string][]byte) {}, end, end},
@@ -154,8 +152,7 @@ func firstOf(t *testing.T, name string) uint64 {
 	return base
 }
 
-// checkNothingLeft checks that the files hold what stands up to through, and no
-// more but a footer.
+// checkNothingLeft checks that the files contain nothing after position through, except possibly a footer.
 func checkNothingLeft(t *testing.T, l *Log, fs vfs.FS, through uint64) {
 	t.Helper()
 	active, length, err := l.ActiveAt(through)
@@ -181,8 +178,7 @@ func checkNothingLeft(t *testing.T, l *Log, fs vfs.FS, through uint64) {
 	}
 }
 
-// A client chooses the last bytes of an active segment: they may look like the
-// footer of it.
+// Event data at the end of the active segment must not be mistaken for a footer.
 func TestRecovery_ForgedFooter(t *testing.T) {
 	frames := testScript(11, 40, 3)
 	const n = 6
@@ -217,8 +213,7 @@ func TestRecovery_ForgedFooter(t *testing.T) {
 	}
 }
 
-// A footer may be read from memory that never reached the disk. The next
-// process that relies on it must write it again.
+// After a process crash, a footer may exist only in the page cache. The next process must write it again before relying on it.
 func TestRecovery_FooterWasNotDurable(t *testing.T) {
 	s := newScene(t)
 	through := s.end(0)
@@ -285,13 +280,13 @@ func newScene(t *testing.T) scene {
 	return s
 }
 
-// ends returns the last position of each segment but the last.
+// end returns the last position of segment i, which must not be the last segment.
 func (s *scene) end(i int) uint64 {
 	base, _ := parseSegmentName(s.names[i+1])
 	return base - 1
 }
 
-// inside returns the end of a frame inside segment i, the first one.
+// inside returns the last position of the first frame in segment i.
 func (s *scene) inside(i int) uint64 {
 	base, _ := parseSegmentName(s.names[i])
 	for _, f := range s.frames {
@@ -339,7 +334,7 @@ func TestRecovery_Damage(t *testing.T) {
 		damage  func(*scene)
 		through func(*scene, int) uint64
 		segment int
-		corrupt string // part of the error; "" = can be cut
+		corrupt string // part of the error; empty if truncation recovers the log
 	}{
 		{"new file is empty", cutShort(2, 0), end, 1, ""},
 		{"header of the new file is torn", cutShort(2, 40), end, 1, ""},
@@ -401,7 +396,7 @@ func TestRecovery_Damage(t *testing.T) {
 	}
 }
 
-// goOn cuts the log, appends the frames after through and compares the files.
+// goOn truncates the log, appends the frames after through, and compares the files.
 func goOn(t *testing.T, l *Log, fs vfs.FS, frames []testFrame, through uint64, want map[string][]byte) {
 	t.Helper()
 	if err := l.Cut(); err != nil {
@@ -420,7 +415,7 @@ func goOn(t *testing.T, l *Log, fs vfs.FS, frames []testFrame, through uint64, w
 	}
 }
 
-// Raft must not have lost a frame that is intact, wherever it stands after P.
+// TailIndex covers every intact frame after the savepoint, even beyond a gap, because the Raft log must contain its entry.
 func TestRecovery_TailIndex(t *testing.T) {
 	s := newScene(t)
 	last := s.frames[len(s.frames)-1].index
@@ -499,8 +494,8 @@ func TestRecovery_FormatFromTheFuture(t *testing.T) {
 	}
 }
 
-// A frame of a later version is refused by name, before the savepoint and after it,
-// and neither cut nor taken for damage.
+// Open rejects a frame in a newer format and names its file, whether it is before or after the savepoint. The frame is neither
+// truncated nor reported as corrupt.
 func TestRecovery_FrameFromTheFuture(t *testing.T) {
 	frames := testScript(11, 4, 3)
 	last := frames[3].last()
@@ -521,7 +516,7 @@ func TestRecovery_FrameFromTheFuture(t *testing.T) {
 	}
 }
 
-// Open reads header and trailer of old segments alone.
+// Open reads only the header and trailer of sealed segments.
 func TestRecovery_OpenReadsLittle(t *testing.T) {
 	s := newScene(t)
 	last := s.frames[len(s.frames)-1].last()
@@ -533,7 +528,7 @@ func TestRecovery_OpenReadsLittle(t *testing.T) {
 	defer closeTest(t, l)
 	sealed := int64(len(s.names) - 1)
 	want := sealed*(segmentHeaderSize+trailerSize) + int64(len(s.all[s.names[sealed]])) + segmentHeaderSize + trailerSize
-	want += int64(len(s.names)) * segmentHeaderSize // is it packed?
+	want += int64(len(s.names)) * segmentHeaderSize // one more read of each header detects compression
 	if got := fs.read.Load(); got > want || got == 0 {
 		t.Errorf("Open read %d bytes, want at most %d", got, want)
 	}

@@ -21,7 +21,7 @@ type damagedLog struct {
 	fs   vfs.FS
 	name string // of the damaged segment
 	base uint64 // position of an event in it
-	good []byte // what it should hold
+	good []byte // the intact contents
 	at   int64  // of the wrong byte
 }
 
@@ -40,7 +40,7 @@ func newDamagedLog(t *testing.T, fs vfs.FS, frames []testFrame) *damagedLog {
 	return d
 }
 
-// damage changes a byte of the file in its place, as a disk does.
+// damage flips a bit of the segment in place.
 func (d *damagedLog) damage(t *testing.T) {
 	t.Helper()
 	f, err := d.fs.OpenReadWrite("log/"+d.name, vfs.WriteCategoryUnspecified)
@@ -53,7 +53,7 @@ func (d *damagedLog) damage(t *testing.T) {
 	}
 }
 
-// arrive puts a file with the segment's name into the folder in.
+// arrive writes a replacement segment to the directory "in", and returns its path.
 func (d *damagedLog) arrive(t *testing.T, b []byte) string {
 	t.Helper()
 	err := d.fs.MkdirAll("in", 0o755)
@@ -97,7 +97,7 @@ func TestReplace_DamagedSegment(t *testing.T) {
 	if err := d.VerifySealed(counting, d.name); !errors.As(err, &damage) || !strings.HasSuffix(damage.File, d.name) {
 		t.Fatalf("verify: %v", err)
 	}
-	// One who has the damaged file open reads on in it; nobody else does.
+	// An open handle keeps reading the corrupt file, but new reads use the replacement.
 	open, err := d.handles.acquire(d.base)
 	if err != nil {
 		t.Fatal(err)
@@ -124,7 +124,7 @@ func TestReplace_DamagedSegment(t *testing.T) {
 	if _, err := counting.Stat("in/" + d.name); err == nil {
 		t.Error("the file is still where it arrived")
 	}
-	if err := d.Replace(d.name, d.arrive(t, d.good)); err != nil { // once more does no harm
+	if err := d.Replace(d.name, d.arrive(t, d.good)); err != nil { // Replace is idempotent
 		t.Error(err)
 	}
 	closeTest(t, d.Log)
@@ -134,9 +134,8 @@ func TestReplace_DamagedSegment(t *testing.T) {
 	}
 }
 
-// A scan that is in the middle of the segment goes on when that is replaced, and
-// meets no damage behind.
-func TestReplace_ScanGoesOn(t *testing.T) {
+// A scan in progress uses the replacement of a corrupt segment that it has not reached yet.
+func TestReplace_DuringScan(t *testing.T) {
 	frames := testScript(11, 60, 3)
 	events := allEvents(frames)
 	fs := vfs.NewMem()
@@ -172,8 +171,7 @@ func (fs *afterOpen) Open(name string, o ...vfs.OpenOption) (vfs.File, error) {
 	return f, err
 }
 
-// A reader that has just opened the damaged file when it is replaced must not
-// keep it for those after him.
+// A handle that is opened concurrently with Replace must not cache the corrupt file for later readers.
 func TestReplace_WhileAReaderOpens(t *testing.T) {
 	fs := &afterOpen{FS: vfs.NewMem()}
 	d := newDamagedLog(t, fs, testScript(11, 60, 3))
@@ -202,7 +200,7 @@ func TestReplace_RefusesTheWrongFile(t *testing.T) {
 	defer closeTest(t, d.Log)
 	sealed := d.Sealed(d.Last())
 	other := testScript(11, 60, 3)
-	for i := range other { // whole, of the same length, but not what was sealed
+	for i := range other { // a valid segment of the same size, with other contents
 		other[i].term += 7
 	}
 	var foreign []byte
@@ -238,8 +236,7 @@ func TestReplace_RefusesTheWrongFile(t *testing.T) {
 	}
 }
 
-// What is sealed but not durable yet is not looked at: its bytes may still be on
-// their way.
+// VerifySealed ignores a sealed segment until it is synced, because its writes may be incomplete.
 func TestReplace_NotDurable(t *testing.T) {
 	fs := vfs.NewMem()
 	l := createTest(t, fs, 700, testScript(11, 60, 3))
@@ -256,8 +253,7 @@ func TestReplace_NotDurable(t *testing.T) {
 	}
 }
 
-// A crash leaves the damaged segment or the whole one, and when Replace has
-// returned, the whole one.
+// Replace is atomic across crashes, and durable once it returns.
 func TestCrash_Replace(t *testing.T) {
 	const seed = 5
 	mem := crashfs.New()

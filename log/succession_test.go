@@ -15,7 +15,7 @@ import (
 
 var nextID = LogID{0xca, 0x1e, 0x4d, 15: 8}
 
-// parting is the frame that follows those of a log and begins another one.
+// parting returns the frame with a LogRestored event that follows before and starts a new log ID.
 func parting(t testing.TB, before *testFrame, r event.LogRestored) testFrame {
 	t.Helper()
 	data, err := json.Marshal(r)
@@ -28,7 +28,7 @@ func parting(t testing.TB, before *testFrame, r event.LogRestored) testFrame {
 	}}}
 }
 
-// succeeded is a log of 40 frames that became another one after 20, and its events.
+// succeeded returns the files and events of a 40-frame log whose ID changes after frame 20.
 func succeeded(t testing.TB, r event.LogRestored) (vfs.FS, []event.Event) {
 	t.Helper()
 	frames := testScript(2, 40, 3)
@@ -51,8 +51,7 @@ func succeeded(t testing.TB, r event.LogRestored) (vfs.FS, []event.Event) {
 	return fs, slices.Concat(allEvents(frames[:20]), allEvents(after))
 }
 
-// A log that became another one keeps its files, and is read through; the new id
-// is the log's.
+// A log keeps its segments when its ID changes, and reports the new ID. The LogRestored event must name both IDs.
 func TestSucceed(t *testing.T) {
 	said := event.LogRestored{LogID: uuid.UUID(nextID).String(), From: uuid.UUID(testID).String(), Position: 9, Recovered: true}
 	fs, events := succeeded(t, said)
@@ -80,7 +79,7 @@ func TestSucceed(t *testing.T) {
 	}
 }
 
-// Segments that are given another id are those that a log of this id would have.
+// Relabel produces the same bytes as writing the segment under the new log ID.
 func TestRelabel(t *testing.T) {
 	frames := testScript(2, 40, 3)
 	fs := placeFiles(t, testFiles(t, 1500, frames))
@@ -111,8 +110,7 @@ func TestRelabel(t *testing.T) {
 	}
 }
 
-// What a stopped node had applied after its savepoint is read as far as nothing of
-// it is missing.
+// OpenApplied reads past the savepoint, up to the first missing or torn data.
 func TestOpenApplied(t *testing.T) {
 	s := newScene(t)
 	last := s.frames[len(s.frames)-1].last()

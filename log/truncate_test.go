@@ -11,8 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A cut takes no room on the disk, unless another generation has the file too: then that
-// one keeps what it has.
+// Cut truncates in place, so it needs no free space. If the file has another hard link, Cut copies it instead.
 func TestCut_InPlace(t *testing.T) {
 	frames := testScript(1, 10, 5)
 	for _, linked := range []bool{false, true} {

@@ -38,8 +38,8 @@ func (f failingFile) ReadAt(p []byte, off int64) (int, error) {
 	return f.File.ReadAt(p, off)
 }
 
-// What a disk has lost beyond the savepoint was not promised: the log opens without it. What
-// it has lost before is damage, whose place is named.
+// An unreadable sector after the savepoint does not prevent opening the log. One before it is reported as corruption, with its
+// location.
 func TestRecovery_Unreadable(t *testing.T) {
 	frames := testScript(2, 40, 3)
 	all := testFiles(t, 1500, frames)

@@ -17,8 +17,8 @@ import (
 	"cairn/event"
 )
 
-// A segment is full when the next frame would take it beyond the segment size,
-// not before; a frame larger than that stands alone.
+// The writer starts a new segment only when the next frame would exceed the segment size. An oversized frame gets its own
+// segment.
 func TestWriter_RollRule(t *testing.T) {
 	frame := func(position uint64, size int) testFrame {
 		e := event.Event{Position: position, Version: 1, Time: 5, Stream: "s", Type: "t"}
@@ -56,9 +56,8 @@ func TestWriter_RollRule(t *testing.T) {
 	}
 }
 
-// Files follow from frames, segment size and log id, not from when the log was
-// synced, closed, opened or read.
-func TestWriter_SameFilesWhateverHappens(t *testing.T) {
+// The files depend only on the frames, segment size and log ID, not on when the log was synced, reopened or read.
+func TestWriter_Deterministic(t *testing.T) {
 	frames := testScript(21, 25, 4)
 	events := allEvents(frames)
 	want := testFiles(t, 1500, frames)
@@ -237,7 +236,7 @@ func TestWriter_Order(t *testing.T) {
 	}
 }
 
-// Time does not go back over a restart, whatever the log ends with.
+// Event times cannot decrease after a restart, whether or not the log ends at a segment boundary.
 func TestWriter_TimeAfterReopen(t *testing.T) {
 	s := newScene(t)
 	for _, through := range []uint64{s.end(1), s.inside(2)} {
@@ -270,7 +269,7 @@ func TestWriter_ShortWrite(t *testing.T) {
 	checkLog(t, l, frames[0].events)
 }
 
-// Last is raised when the events are in place, not before.
+// Last advances only after the events are readable.
 func TestWriter_PublishesInOrder(t *testing.T) {
 	frames := testScript(1, 2, 2)
 	l := createTest(t, vfs.NewMem(), 4096, frames[:1])
@@ -298,8 +297,8 @@ func TestWriter_PublishesInOrder(t *testing.T) {
 	}
 }
 
-// What an unknown file holds must not show through a new segment.
-func TestWriter_FileIsThereAlready(t *testing.T) {
+// The writer refuses to create a segment over an existing file, whose contents could otherwise appear in the log.
+func TestWriter_RejectsExistingFile(t *testing.T) {
 	mem := vfs.NewMem()
 	frames := testScript(1, 3, 2)
 	l := createTest(t, mem, MinSegmentSize, frames[:1])
