@@ -16,8 +16,7 @@ import (
 	"cairn/internal/sample"
 )
 
-// live stands for a crash that loses nothing: what was not synced was written
-// all the same, and removed too, which a CrashClone undoes at any percentage.
+// live simulates a crash that loses nothing, including unsynced removals. CrashClone undoes those at any percentage.
 const live = -1
 
 var allPercents = []int{0, 10, 50, 100, live}
@@ -68,9 +67,8 @@ func crashNow(t testing.TB, mem *crashfs.MemFS, percent int, rng *rand.Rand) *cr
 	return clone.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rng})
 }
 
-// crashEverywhere runs do once, and check on what a crash before each of its
-// file operations that change something, and after the last, may have left. It
-// returns how many crashes there were.
+// crashEverywhere runs do once, and calls check on simulated crashes before each write operation and after the last. It returns
+// the number of crashes.
 func crashEverywhere(t testing.TB, mem *crashfs.MemFS, seed uint64, percents []int, do func(vfs.FS), check func(crashed *crashfs.MemFS, percent int, at string)) int {
 	crashes := 0
 	crash := func(at string) {
@@ -96,9 +94,8 @@ func crashEverywhere(t testing.TB, mem *crashfs.MemFS, seed uint64, percents []i
 	return crashes
 }
 
-// reopen starts a crashed node and gives it to check. Of the crashes that kept
-// half, and of those that kept all, it crashes in the same way at every
-// operation of the start-up too.
+// reopen starts a crashed node and passes it to check. If the crash kept half or all unsynced data, it also crashes at every
+// operation of startup.
 func reopen(t *testing.T, crashed *crashfs.MemFS, percent int, seed uint64, at string, check func(n *node) error) {
 	t.Helper()
 	fail := func(at string, err error) {
@@ -137,7 +134,7 @@ func TestCrash_Local(t *testing.T) {
 	seed := sample.Seed(t)
 	mem, old := oldNode(t)
 	next := newModel(20, []int{6000, 700}, 5000, 4500, map[string]int{"000004.sst": 5000, "000021.sst": 6100, "MANIFEST-000022": 10})
-	// Nothing of the checkpoint is durable but what the state had before.
+	// Create a checkpoint in which only the hard-linked table has been synced.
 	n := mustOpen(t, mem)
 	dir := mem.PathJoin(n.gens.Dir(), StateName(next.index))
 	must(t, mem.MkdirAll(dir, 0o755))
@@ -221,8 +218,8 @@ func TestCrash_Install(t *testing.T) {
 	}
 }
 
-// A superseded snapshot is out of sight, durably, before the first of its files
-// is removed: else a crash might leave half of it under its name.
+// A superseded snapshot is durably renamed before its files are removed. Otherwise a crash could leave a partial snapshot under a
+// valid name.
 func TestCrash_RemovalOrder(t *testing.T) {
 	mem, old := oldNode(t)
 	var trace []string
@@ -246,7 +243,7 @@ func TestCrash_RemovalOrder(t *testing.T) {
 	}
 }
 
-// After a crash an install can be done again, whatever the first try left.
+// An installation can be repeated after a crash at any point.
 func TestCrash_InstallAgain(t *testing.T) {
 	seed := sample.Seed(t)
 	mem, _ := oldNode(t)
@@ -295,9 +292,7 @@ func TestCrash_CreateImages(t *testing.T) {
 	})
 }
 
-// failEverywhere runs do again and again on fresh copies of mem, each time with
-// the next file operation failing once, and then check, until none is left to
-// fail.
+// failEverywhere runs do on a fresh copy of mem for each file operation, fails that operation, and calls the returned check.
 func failEverywhere(t *testing.T, mem *crashfs.MemFS, do func(fs vfs.FS, raw *crashfs.MemFS) (check func(injected bool))) {
 	t.Helper()
 	for k := 0; ; k++ {
@@ -328,15 +323,14 @@ func failEverywhere(t *testing.T, mem *crashfs.MemFS, do func(fs vfs.FS, raw *cr
 	}
 }
 
-// use puts another file system under a node that is open.
+// use replaces the file system of an open node.
 func (n *node) use(fs vfs.FS) {
 	n.fs, n.store.fs, n.store.o.FS, n.gens.fs = fs, fs, fs, fs
 	n.store.o.VerifySegment = verifier(fs)
 }
 
-// afterError checks a node of which something failed: it goes on with what it
-// had, or it has said that it must not, and either way a restart finds a whole
-// state.
+// afterError checks a node after an injected error. The store must either keep working or report a fatal error, and a restart
+// must find a consistent state.
 func afterError(t *testing.T, n *node, raw *crashfs.MemFS, err error, retry func(*node) error, check func(*node) error) {
 	t.Helper()
 	if errors.Is(err, errorfs.ErrInjected) != (err != nil) {
@@ -419,7 +413,7 @@ func TestError_Install(t *testing.T) {
 				if err := n.restore(); err != nil {
 					return err
 				}
-				// What could not be removed goes at the next start.
+				// Startup deletes any files that could not be removed.
 				again := mustOpen(t, raw)
 				return again.check(t, again.gens.Current(), sent, true, sent)
 			}, func(n *node) error {
@@ -432,7 +426,7 @@ func TestError_Install(t *testing.T) {
 	})
 }
 
-// Start-up with an operation failing says so, and the next one goes through.
+// Startup returns an error if any operation fails, and the next startup succeeds.
 func TestError_Start(t *testing.T) {
 	mem, _ := oldNode(t)
 	sent := bigModel(30)

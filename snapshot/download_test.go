@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// A disk that refuses all writes ends a download, although bytes arrive in each attempt.
+// A download gives up if all disk writes fail, even though each attempt receives bytes.
 func TestDownload_DiskRefusesWrites(t *testing.T) {
 	refused := errors.New("no space left on device")
 	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {

@@ -25,7 +25,7 @@ const (
 	sealMark  = "|sealed"
 )
 
-// model is what an image must hold: the oracle of every test here.
+// model describes the expected contents of an image.
 type model struct {
 	index, position uint64
 	segments        []blob
@@ -50,8 +50,7 @@ func noise(seed uint64, size int) []byte {
 
 func segmentName(base uint64) string { return fmt.Sprintf("%020d.seg", base) }
 
-// newModel makes one of the given file sizes. Segments with the same place have
-// the same contents in every model.
+// newModel returns a model with the given file sizes. A segment's contents depend only on its position in the list and its size.
 func newModel(index uint64, segments []int, active, activeSize int, state map[string]int) *model {
 	m := &model{index: index, activeSize: int64(activeSize)}
 	for i, size := range segments {
@@ -66,7 +65,7 @@ func newModel(index uint64, segments []int, active, activeSize int, state map[st
 	for _, name := range slices.Sorted(maps.Keys(state)) {
 		seed := index
 		if immutable(name) {
-			seed = 0 // the same file for ever
+			seed = 0 // an immutable file is identical in every model
 		}
 		m.state = append(m.state, blob{name, noise(seed+uint64(len(name)), state[name])})
 	}
@@ -119,8 +118,7 @@ func (m *model) stream(image string) []byte {
 	return b
 }
 
-// files returns what the folder of an image holds: as it was written here,
-// or as an install makes it.
+// files returns the expected files of an image that was written locally or installed from a snapshot.
 func (m *model) files(installed bool) map[string]string {
 	f := map[string]string{savepointName: string(EncodeSavepoint(m.index, m.position))}
 	for _, s := range m.segments {
@@ -171,7 +169,7 @@ type node struct {
 	fs     vfs.FS
 	gens   *Images
 	store  *Store
-	errors []error // what OnError got
+	errors []error // errors passed to OnError
 }
 
 func openNode(fs vfs.FS) (*node, error) {
@@ -216,8 +214,7 @@ func (n *node) fill(t testing.TB, m *model) {
 	}
 }
 
-// checkpoint does what the state machine does before Persist writes: links to
-// what never changes, copies of the rest.
+// checkpoint prepares a checkpoint as the state machine does: it links immutable files and copies the rest.
 func (n *node) checkpoint(t testing.TB, m *model) {
 	t.Helper()
 	dir := n.fs.PathJoin(n.gens.Dir(), StateName(m.index))
@@ -366,9 +363,8 @@ func sameTree(got, want map[string]string) error {
 	return errors.New(strings.Join(diff, "; "))
 }
 
-// check compares everything on the node's disk with a model: the current
-// image, the newest snapshot as it would be sent, and that there is
-// nothing else. snap is nil where there is no snapshot.
+// check compares the node's current image with m and its newest snapshot with snap, and verifies that no other files exist. snap
+// is nil if there is no snapshot.
 func (n *node) check(t testing.TB, image string, m *model, installed bool, snap *model) error {
 	t.Helper()
 	if got := n.gens.Current(); got != image {

@@ -75,8 +75,7 @@ func hexOf(b []byte) string {
 	return string(s)
 }
 
-// Every flipped bit, every cut and every surplus byte of what stands on disk is
-// an error of its decoder.
+// Each decoder rejects any flipped bit, truncation or trailing byte.
 func TestFormat_Damage(t *testing.T) {
 	for name, c := range map[string]struct {
 		encoded []byte
@@ -112,7 +111,7 @@ func TestFormat_Damage(t *testing.T) {
 	}
 }
 
-// A sound envelope around something that is not what we write.
+// The decoder rejects a non-canonical manifest even if its checksum is valid.
 func TestFormat_Strict(t *testing.T) {
 	js := func(s string) []byte { return encodeEnvelope("manifest", 1, rawJSON(s)) }
 	body := strings.Split(golden["manifest"], "\n")[1]
@@ -228,7 +227,7 @@ func TestReadManifest(t *testing.T) {
 	}
 }
 
-// A manifest that claims to be too large is refused at its head.
+// An oversized manifest is rejected from the length in the stream header.
 func TestSink_HugeManifest(t *testing.T) {
 	n := newNode(t, vfs.NewMem(), smallModel(10))
 	head, err := appendStreamHead(nil, kindFull, nil)
@@ -251,7 +250,7 @@ func FuzzDecodeManifest(f *testing.F) {
 		if err == nil && !bytes.Equal(encodeManifest(m), b) {
 			t.Error("two encodings of one manifest")
 		}
-		// The JSON alone, so that the hash does not stop every mutation.
+		// Also wrap the input in a valid envelope, because the hash would reject almost every mutation.
 		if m, err = decodeFullManifest(encodeEnvelope("manifest", 1, fuzzJSON(b))); err == nil && m.contentSize() < 0 {
 			t.Error("negative size")
 		}

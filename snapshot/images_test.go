@@ -41,7 +41,7 @@ func TestImages_Open(t *testing.T) {
 	}
 }
 
-// What start-up does with what it finds: the table of DESIGN.md.
+// These cases follow the startup recovery table in DESIGN.md.
 func TestImages_Reconcile(t *testing.T) {
 	old, sent := smallModel(10), bigModel(30)
 	received := func(t *testing.T, n *node) { must(t, n.receive(sent, sent.stream("gen-000005"), 1000)) }
@@ -105,7 +105,7 @@ func TestImages_Reconcile(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			mem, _ := oldNode(t)
 			c.prepare(t, mustOpen(t, mem))
-			for range 2 { // what start-up decided it decides again
+			for range 2 { // a second startup reaches the same result
 				n, err := openNode(mem)
 				if !strings.HasPrefix(c.want, "gen-00000") || strings.Contains(c.want, " ") {
 					if err == nil || !strings.Contains(err.Error(), c.want) {
@@ -115,7 +115,7 @@ func TestImages_Reconcile(t *testing.T) {
 				}
 				must(t, err)
 				if name == "staged with manifest, no snapshot" {
-					// Its preparation removed the old snapshot: only the image counts.
+					// This case has no snapshot left, so check only the image.
 					must(t, n.check(t, c.want, old, false, nil))
 				} else if c.want == "gen-000001" {
 					must(t, n.check(t, c.want, old, false, old))

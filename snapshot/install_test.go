@@ -104,7 +104,7 @@ func TestInstall_LinksWhatItHas(t *testing.T) {
 	}
 }
 
-// On the real file system too, and what is linked there is one file.
+// An installation also works on a real file system, where shared segments become hard links.
 func TestInstall_RealFiles(t *testing.T) {
 	t.Chdir(t.TempDir())
 	own, sent := smallModel(10), bigModel(30)
@@ -124,7 +124,7 @@ func TestInstall_RealFiles(t *testing.T) {
 	must(t, n.restore())
 	must(t, n.check(t, "gen-000002", sent, true, sent))
 	must(t, mustOpen(t, vfs.Default).check(t, "gen-000002", sent, true, sent))
-	// The next snapshot is one of this node's own again.
+	// The node can take a local snapshot afterwards.
 	next := bigModel(50)
 	n.fill(t, next)
 	n.checkpoint(t, next)
@@ -140,8 +140,7 @@ func flip(t testing.TB, fs vfs.FS, path string, bit int) {
 	put(t, fs, path, b)
 }
 
-// Every flipped bit, every cut and every surplus byte is refused, and leaves the
-// disk as it was.
+// A stream with a flipped bit, a truncation or a trailing byte is rejected, and leaves the disk unchanged.
 func TestInstall_BadStreams(t *testing.T) {
 	sent := newModel(30, []int{20}, 9, 8, map[string]int{"1.sst": 5, "2": 0})
 	stream := sent.stream("gen-000003")
@@ -156,8 +155,7 @@ func TestInstall_BadStreams(t *testing.T) {
 			t.Fatalf("%s %d: %v", what, at, err)
 		}
 	}
-	// The first segment's bytes are thrown away, because the receiver has it: its
-	// own copy is what was verified.
+	// Skip the first segment: the receiver verifies its own copy and discards those bytes.
 	manifest := len(encodeManifest(sent.manifest("gen-000003")))
 	first := streamHead + manifest
 	for bit := range 8 * len(stream) {
@@ -178,8 +176,7 @@ func TestInstall_BadStreams(t *testing.T) {
 	must(t, n.receive(sent, stream, 100))
 }
 
-// A flipped bit in a segment that is not linked is noticed too, and so is a cut
-// where no file is missing but the end of the last.
+// Corruption and truncation are also detected in segments that the receiver does not already have.
 func TestInstall_BadSegment(t *testing.T) {
 	sent := newModel(30, []int{20}, 9, 8, nil)
 	stream := sent.stream("gen-000003")
@@ -240,7 +237,7 @@ func TestInstall_Refused(t *testing.T) {
 	}
 	n.store.o.Accept = nil
 
-	// One at a time; the first one is not harmed.
+	// A concurrent installation is rejected without affecting the first.
 	s := n.create(t, sent)
 	stream := sent.stream("gen-000003")
 	_, err := s.Write(stream[:len(stream)-1])
@@ -275,7 +272,7 @@ func TestInstall_LeavesCheckpointAlone(t *testing.T) {
 	must(t, n.check(t, "gen-000001", m, false, m))
 }
 
-// An install that Restore never promoted gives way to the next one.
+// An installation that Restore never promoted is superseded by the next one.
 func TestInstall_Twice(t *testing.T) {
 	n := newNode(t, vfs.NewMem(), smallModel(10))
 	first, second := smallModel(30), bigModel(40)
@@ -312,8 +309,7 @@ func TestInstall_RemovesWhatIsBeingSent(t *testing.T) {
 	must(t, n.check(t, "gen-000002", sent, true, sent))
 }
 
-// A segment may be sealed at the receiver and not yet durable: a link to it is
-// made durable before Close returns.
+// The receiver may have sealed a segment without syncing it, so an installation syncs the segments that it links.
 func TestInstall_SyncsWhatItLinks(t *testing.T) {
 	mem := crashfs.New()
 	n := newNode(t, mem, newModel(10, nil, 50, 40, nil))

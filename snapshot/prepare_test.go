@@ -19,8 +19,7 @@ import (
 	"cairn/internal/sample"
 )
 
-// What this node has is linked and all else fetched, both verified; the install
-// that follows is that of a full stream.
+// Prepare links the segments that the node has and fetches the rest. The installed image is the same as from a full stream.
 func TestPrepare_FetchesWhatItLacks(t *testing.T) {
 	sent := bigModel(30)
 	links := 0
@@ -58,10 +57,10 @@ func TestPrepare_FetchesWhatItLacks(t *testing.T) {
 	must(t, mustOpen(t, fs).check(t, "gen-000002", sent, true, sent))
 }
 
-// Several files are on their way at a time.
+// Prepare fetches several files concurrently.
 func TestPrepare_Parallel(t *testing.T) {
 	n := newNode(t, vfs.NewMem(), smallModel(10))
-	sent := bigModel(30) // of whose log it lacks five files
+	sent := bigModel(30) // the node lacks five of its log files
 	src := newSender(sent)
 	var begun atomic.Int32
 	together := make(chan struct{})
@@ -81,8 +80,7 @@ func TestPrepare_Parallel(t *testing.T) {
 	must(t, err)
 }
 
-// Whatever the source does, what is prepared is right; and it gets there when
-// the source does enough.
+// Prepare never accepts wrong data from a faulty source, and succeeds if the faults are transient.
 func TestPrepare_BadSource(t *testing.T) {
 	sent := bigModel(30)
 	broken := errors.New("broken")
@@ -103,7 +101,7 @@ func TestPrepare_BadSource(t *testing.T) {
 	more := func(b []byte) ([]byte, error) { return append(b, b...), nil }
 	for name, c := range map[string]struct {
 		spoil func(string, int, []byte) ([]byte, error)
-		want  error // nil = it is prepared
+		want  error // nil if Prepare succeeds
 	}{
 		"ends early":            {bad(2, half), nil},
 		"always ends early":     {bad(99, half), io.ErrUnexpectedEOF},
@@ -154,7 +152,7 @@ func TestPrepare_BadSource(t *testing.T) {
 	}
 }
 
-// A source that does anything at random, over restarts and crashes.
+// Prepare tolerates random source faults, restarts and crashes.
 func TestPrepare_RandomSource(t *testing.T) {
 	seed := sample.Seed(t)
 	sent := bigModel(30)
@@ -164,7 +162,7 @@ func TestPrepare_RandomSource(t *testing.T) {
 		mem := crashfs.New()
 		newNode(t, mem, smallModel(10))
 		src := newSender(sent)
-		gone := 0 // how often it will not answer
+		gone := 0 // the number of further requests that will fail
 		src.spoil = func(_ string, _ int, b []byte) ([]byte, error) {
 			if gone > 0 {
 				gone--
@@ -207,8 +205,7 @@ func TestPrepare_RandomSource(t *testing.T) {
 	}
 }
 
-// What was fetched is not fetched again, after a restart neither; of a file that
-// was under way the rest comes.
+// After a restart, Prepare keeps complete files and resumes partial ones.
 func TestPrepare_Resumes(t *testing.T) {
 	mem, old := oldNode(t)
 	n := openSerial(t, mem)
@@ -245,8 +242,7 @@ func TestPrepare_Resumes(t *testing.T) {
 	must(t, n.check(t, "gen-000002", sent, true, sent))
 }
 
-// Another snapshot is offered in between: what is a part of it too stays, and
-// nothing else does.
+// Preparing another snapshot keeps the segments that both share, and removes all other files.
 func TestPrepare_AnotherManifest(t *testing.T) {
 	mem, _ := oldNode(t)
 	n := openSerial(t, mem)
@@ -272,8 +268,7 @@ func TestPrepare_AnotherManifest(t *testing.T) {
 	must(t, n.check(t, "gen-000002", next, true, next))
 }
 
-// What a crash left of a file may have its length and not its bytes: its hash
-// shows it, and all of it comes again.
+// After a crash, a partial file may have the right length but wrong bytes. Its hash then fails, and it is fetched again in full.
 func TestPrepare_TornPart(t *testing.T) {
 	sent := bigModel(30)
 	for name, size := range map[string]int{"short": 8000, "whole": 9007, "too long": 9100} {
@@ -321,8 +316,7 @@ func (r waitReader) Read([]byte) (int, error) {
 	return 0, r.ctx.Err()
 }
 
-// A preparation that is cancelled ends at once, tries nothing again, and leaves
-// what has come.
+// A cancelled Prepare returns without retrying, and keeps the data that it has fetched.
 func TestPrepare_Cancelled(t *testing.T) {
 	sent := bigModel(30)
 	n := newNode(t, vfs.NewMem(), smallModel(10))
@@ -347,7 +341,7 @@ func TestPrepare_Cancelled(t *testing.T) {
 	if b := tree(t, n.fs, n.gens.Path(incomingName))[segmentName(21)+partSuffix]; b != string(sent.segments[2].data[:5]) {
 		t.Errorf("%d bytes are left", len(b))
 	}
-	// One that is cancelled before it begins asks for nothing.
+	// With an already cancelled context, Prepare sends no requests.
 	if err := n.store.Prepare(ctx, offered(sent), src, &Progress{}); !errors.Is(err, context.Canceled) || len(src.begun) > 0 {
 		t.Errorf("Prepare = %v, %d files begun", err, len(src.begun))
 	}
@@ -381,13 +375,13 @@ func TestPrepare_Refused(t *testing.T) {
 	}
 	_, err := n.prepare(sent, src)
 	must(t, err)
-	// The manifest of another sender is another one, whatever is in it.
+	// A manifest from another image does not match, even if it lists the same files.
 	b, err := EncodePrepared(encodeManifest(sent.manifest("gen-000008")))
 	must(t, err)
 	if err := n.receive(sent, b, 1000); !errors.Is(err, ErrNotPrepared) {
 		t.Errorf("another manifest: %v", err)
 	}
-	// A stream that goes on after its manifest, or ends within it, is none.
+	// A stream that ends within its manifest is rejected.
 	b, err = EncodePrepared(offered(sent))
 	must(t, err)
 	if err := n.receive(sent, b[:len(b)-1], 1000); err == nil {
@@ -403,8 +397,7 @@ func TestPrepare_Refused(t *testing.T) {
 	}
 }
 
-// A full stream after a preparation is taken as ever, and what was prepared can
-// be removed.
+// A full stream can be installed after Prepare, and the prepared files can then be removed.
 func TestPrepare_FullStreamInstead(t *testing.T) {
 	sent := bigModel(30)
 	n := newNode(t, vfs.NewMem(), smallModel(10))
@@ -421,8 +414,8 @@ func TestPrepare_FullStreamInstead(t *testing.T) {
 	}
 }
 
-// The state is folded where StoreOptions.Fold can, and fetched where it can't or
-// fails: what this node has may be damaged.
+// Prepare computes the state locally if StoreOptions.Fold can. It fetches the state if Fold declines or fails, because local data
+// may be corrupt.
 func TestPrepare_Fold(t *testing.T) {
 	sent := bigModel(30)
 	folded := bigModel(30)
@@ -470,9 +463,8 @@ func TestPrepare_Fold(t *testing.T) {
 	}
 }
 
-// A preparation that begins while another one is being installed does not touch
-// the files that go over.
-func TestPrepare_BesideInstall(t *testing.T) {
+// A Prepare that starts during an installation does not modify the files being installed.
+func TestPrepare_DuringInstall(t *testing.T) {
 	sent, next := bigModel(30), newModel(40, []int{6000}, 100, 90, map[string]int{"000011.sst": 8200})
 	var n *node
 	ended := make(chan error, 1)
@@ -481,7 +473,7 @@ func TestPrepare_BesideInstall(t *testing.T) {
 		if op.Kind == errorfs.OpRename && strings.Contains(op.Path, incomingName) && !strings.HasSuffix(op.Path, partSuffix) && !begun {
 			begun = true
 			go func() { ended <- n.store.Prepare(context.Background(), offered(next), newSender(next), &Progress{}) }()
-			time.Sleep(20 * time.Millisecond) // enough for one that does not wait
+			time.Sleep(20 * time.Millisecond) // gives an unsynchronized Prepare time to interfere
 		}
 		return nil
 	}))

@@ -10,7 +10,7 @@ import (
 	"cairn/internal/sample"
 )
 
-// prepareAndInstall is what a node does that catches up.
+// prepareAndInstall fetches and installs a snapshot, as a lagging node does.
 func (n *node) prepareAndInstall(m *model) error {
 	if _, err := n.prepare(m, newSender(m)); err != nil {
 		return err
@@ -18,8 +18,7 @@ func (n *node) prepareAndInstall(m *model) error {
 	return n.installPrepared(m)
 }
 
-// Crashes in the start-up are those of TestCrash_Install: it does not touch what
-// a preparation leaves.
+// TestCrash_Install covers crashes during startup, which does not touch prepared files.
 func TestCrash_Prepare(t *testing.T) {
 	seed := sample.Seed(t)
 	mem, old := oldNode(t)
@@ -59,7 +58,7 @@ func TestCrash_Prepare(t *testing.T) {
 	}
 }
 
-// After a crash it can be done again, whatever the first try left.
+// Prepare and the installation can be repeated after a crash at any point.
 func TestCrash_PrepareAgain(t *testing.T) {
 	seed := sample.Seed(t)
 	mem, _ := oldNode(t)
@@ -109,7 +108,7 @@ func TestError_Prepare(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				// What could not be removed goes at the next start.
+				// Startup deletes any files that could not be removed.
 				again := mustOpen(t, raw)
 				return again.check(t, again.gens.Current(), sent, true, sent)
 			}, func(n *node) error {

@@ -15,8 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// machine is the least state machine that keeps to the contract: its state at
-// index A is bigModel(A).
+// machine is a minimal state machine whose state at index A is bigModel(A).
 type machine struct {
 	t    *testing.T
 	node *node
@@ -78,7 +77,7 @@ func (p persist) Persist(sink raft.SnapshotSink) error {
 
 func (persist) Release() {}
 
-// member is a Raft node over a store of ours.
+// member is a Raft node that uses a Store.
 type member struct {
 	*machine
 	raft   *raft.Raft
@@ -151,7 +150,7 @@ func TestRaft_SnapshotAndInstall(t *testing.T) {
 		}
 		must(t, b.raft.Shutdown().Error())
 
-		// After a restart Raft takes up from our snapshot.
+		// After a restart, Raft resumes from the installed snapshot.
 		b.node = mustOpen(t, b.node.fs)
 		meta, manifest, err := b.node.store.Newest()
 		must(t, err)
@@ -171,8 +170,7 @@ func TestRaft_SnapshotAndInstall(t *testing.T) {
 	})
 }
 
-// The snapshot's files are those of a database that goes on being written: what
-// is sent must not change with it, on either side.
+// A snapshot shares files with a live Pebble database. Later writes must not change it, on the sender or the receiver.
 func TestStore_WithPebble(t *testing.T) {
 	open := func(fs vfs.FS, dir string) *pebble.DB {
 		db, err := pebble.Open(dir, &pebble.Options{FS: fs, MemTableSize: 64 << 10, Logger: quiet{}, FormatMajorVersion: pebble.FormatNewest})
@@ -229,8 +227,7 @@ func (quiet) Infof(string, ...any)      {}
 func (quiet) Errorf(string, ...any)     {}
 func (quiet) Fatalf(f string, a ...any) { panic(fmt.Sprintf(f, a...)) }
 
-// Readers, listings and snapshots at once, for the race detector; every reader
-// sees one whole snapshot.
+// Each reader sees one complete snapshot while others are listed and taken concurrently.
 func TestStore_Concurrent(t *testing.T) {
 	n := newNode(t, vfs.NewMem(), smallModel(1))
 	n.checkpoint(t, smallModel(1))

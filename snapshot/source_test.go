@@ -93,8 +93,8 @@ func (n *node) sealed() []Segment {
 	return own
 }
 
-// openSerial opens a node that prepares, one file at a time: where the tests
-// that crash it and fail its operations count on their order.
+// openSerial opens a node that fetches one file at a time, because the crash and error tests need a deterministic order of
+// operations.
 func openSerial(t testing.TB, fs vfs.FS) *node {
 	t.Helper()
 	n := mustOpen(t, fs)
@@ -107,7 +107,7 @@ func (n *node) prepare(m *model, s Source) (*Progress, error) {
 	return p, n.store.Prepare(context.Background(), offered(m), s, p)
 }
 
-// installPrepared does what Raft and the state machine do once all is there.
+// installPrepared installs a prepared snapshot, as Raft and the state machine do.
 func (n *node) installPrepared(m *model) error {
 	b, err := EncodePrepared(offered(m))
 	if err != nil {
@@ -119,8 +119,7 @@ func (n *node) installPrepared(m *model) error {
 	return n.restore()
 }
 
-// checkOld is check of a node with the image and the snapshot of newNode,
-// that may have an incoming folder besides.
+// checkOld checks that a node still has its first image and snapshot, ignoring the incoming directory.
 func (n *node) checkOld(t testing.TB, old *model) error {
 	t.Helper()
 	name := n.fs.PathJoin(testLogs, incomingName)

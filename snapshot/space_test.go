@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// setFree makes a file system in memory say how much room it has.
+// setFree sets the free space that an in-memory file system reports.
 func setFree(mem *vfs.MemFS, free int64) {
 	mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: uint64(free), TotalBytes: 1 << 50})
 }
@@ -21,10 +21,9 @@ func noRoom(t testing.TB, what string, err error) {
 	}
 }
 
-// What has no room is refused before a byte of it is there, and the node goes on
-// with what it has. What it has needs no room again, nor does what an earlier
-// preparation has brought.
-func TestPrepare_NoRoom(t *testing.T) {
+// A snapshot that does not fit is rejected before any data is fetched, and the node keeps its image. Files that the node already
+// has or has fetched need no additional space.
+func TestPrepare_InsufficientSpace(t *testing.T) {
 	sent, own := bigModel(30), smallModel(10)
 	mem := vfs.NewMem()
 	newNode(t, mem, own)
@@ -34,7 +33,7 @@ func TestPrepare_NoRoom(t *testing.T) {
 	src := newSender(sent)
 	needed := int64(0)
 	for name, b := range src.files {
-		if name != segmentName(1) && name != segmentName(11) { // which it has
+		if name != segmentName(1) && name != segmentName(11) { // the node already has these two
 			needed += int64(len(b))
 		}
 	}

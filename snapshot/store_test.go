@@ -47,7 +47,7 @@ func TestStore_ListAndOpen(t *testing.T) {
 	_, manifest, _ := n.store.Newest()
 	id := mustID(t, n)
 
-	// The same index again, and a later one: List has the newest, Open no other.
+	// A snapshot at the same or a later index supersedes the previous one, which can no longer be opened.
 	for _, index := range []uint64{10, 20} {
 		m := smallModel(index)
 		n.fill(t, m)
@@ -90,8 +90,8 @@ func mustID(t testing.TB, n *node) string {
 	return metas[0].ID
 }
 
-// A disk may hold two snapshots when the removal of the older one was cut short:
-// the order decides, and an install is newer than what was before it.
+// An interrupted removal can leave two snapshots on disk. Startup keeps the newer, and an installed snapshot is newer than any of
+// an earlier image.
 func TestStore_TwoOnDisk(t *testing.T) {
 	order := []*folder{}
 	for _, o := range []struct {
@@ -151,7 +151,7 @@ func TestStore_ReaderPins(t *testing.T) {
 		t.Errorf("Left = %v, %v; want the superseded snapshot", left, err)
 	}
 	must(t, readers[1].Close())
-	must(t, readers[1].Close()) // once more must not count
+	must(t, readers[1].Close()) // a second Close must not release the other reader's pin
 	rest, err := io.ReadAll(readers[0])
 	must(t, err)
 	if !bytes.Equal(append(half, rest...), first.stream("gen-000001")) {
@@ -168,8 +168,7 @@ func TestStore_ReaderPins(t *testing.T) {
 	must(t, n.check(t, "gen-000001", second, false, second))
 }
 
-// A file that is shorter than the manifest says is found when the snapshot is
-// opened, one that shrinks later when it is read.
+// Open detects a file that is shorter than its manifest entry, and Read detects one that shrinks later.
 func TestStore_ShortFile(t *testing.T) {
 	for _, name := range []string{"log/" + segmentName(1), "log/" + segmentName(21), "state/000004.sst"} {
 		t.Run(name, func(t *testing.T) {
@@ -201,8 +200,8 @@ func TestStore_ShortFile(t *testing.T) {
 	}
 }
 
-// A snapshot hashes and syncs what the one before did not have, and no more.
-func TestStore_LocalCostsWhatIsNew(t *testing.T) {
+// A snapshot does not hash or sync the immutable files of the previous snapshot again.
+func TestStore_LocalSnapshotIsIncremental(t *testing.T) {
 	var opened []string
 	mem := vfs.NewMem()
 	fs := errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
@@ -230,8 +229,7 @@ func TestStore_LocalCostsWhatIsNew(t *testing.T) {
 	}
 	must(t, n.check(t, "gen-000001", m, false, m))
 
-	// Another file of the same name and size, in a state that was built anew, is
-	// hashed anew.
+	// A rebuilt state can have a different file with the same name and size, which must be hashed again.
 	m.index = 30
 	m.state[0].data = noise(99, 5000) // 000004.sst
 	n.fill(t, m)
@@ -272,8 +270,7 @@ func TestStore_LocalRefused(t *testing.T) {
 	}
 }
 
-// A snapshot of this node's own that an install overtakes ends with
-// ErrSuperseded, however far the install is, and is no reason to exit.
+// If an installation overtakes a local snapshot, the snapshot fails with ErrSuperseded, which is not fatal.
 func TestStore_InstallOvertakesLocal(t *testing.T) {
 	for _, after := range []string{"close", "promote", "remove"} {
 		t.Run(after, func(t *testing.T) {
@@ -315,8 +312,7 @@ func TestStore_Options(t *testing.T) {
 	}
 }
 
-// The same at every operation of the snapshot's Close, up to the rename that
-// puts it in place.
+// An installation can overtake a local snapshot at any operation of Close before the final rename.
 func TestStore_InstallDuringClose(t *testing.T) {
 	own, sent := smallModel(10), bigModel(30)
 	stream := sent.stream("gen-000009")
@@ -328,7 +324,7 @@ func TestStore_InstallDuringClose(t *testing.T) {
 				return nil
 			}
 			if op.Kind == errorfs.OpRename && strings.HasPrefix(op.Path, testSnaps) {
-				armed, last = false, true // under the store's lock, and too late
+				armed, last = false, true // the store's lock now excludes installations
 				return nil
 			}
 			if at++; at == k {

@@ -18,7 +18,8 @@ func (packedSource) StoredSegment(context.Context, string, int64) (io.ReadCloser
 	return io.NopCloser(strings.NewReader("packed")), true, nil
 }
 
-// A segment may have been sealed and packed since it was listed. The part of it that was listed comes at the first attempt.
+// A segment may be sealed and compressed after it was listed as active. The first attempt must still fetch only the listed
+// prefix.
 func TestOpenSegment(t *testing.T) {
 	for hash, want := range map[string]string{"": "plain", "ab": "packed"} {
 		body, err := OpenSegment(t.Context(), packedSource{}, Segment{Name: "a", Size: 5, Hash: hash}, 0, 0, func(int) {})

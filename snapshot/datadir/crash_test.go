@@ -14,8 +14,7 @@ import (
 	"cairn/snapshot"
 )
 
-// everywhere runs do, and check on what a crash before each operation and after
-// the last may leave.
+// everywhere runs do, and calls check on simulated crashes before each write operation and after the last.
 func everywhere(mem *crashfs.MemFS, do func(vfs.FS), check func(crashed *crashfs.MemFS, at string)) (crashes int) {
 	crash := func(at string) {
 		for _, percent := range []int{0, 10, 50, 100} {
@@ -34,8 +33,8 @@ func everywhere(mem *crashfs.MemFS, do func(vfs.FS), check func(crashed *crashfs
 	return crashes
 }
 
-// A crash while building leaves nothing or all of it, and the next start builds
-// or goes on; once Open has returned, the directory stays.
+// After a crash while a data directory is created, the next Open restarts or completes the creation. The directory is durable
+// once Open returns.
 func TestCrash_Build(t *testing.T) {
 	mem := crashfs.New()
 	must(t, snapshot.MakeDir(mem, "/srv", 0o755))
@@ -53,7 +52,7 @@ func TestCrash_Build(t *testing.T) {
 			o = Options{ID: opened}
 		case st == ready:
 			moving++
-			o = Options{} // nothing that is whole is thrown away
+			o = Options{} // a complete directory must open without being rebuilt
 		}
 		d, err := Open(crashed, "/srv/data", o)
 		if err != nil {
@@ -73,7 +72,7 @@ func TestCrash_Build(t *testing.T) {
 	}
 }
 
-// The folders above a new directory are durable with it.
+// Open also syncs the parent directories that it creates.
 func TestCrash_Parents(t *testing.T) {
 	mem := crashfs.New()
 	d, err := Open(mem, "/srv/a/b/data", fake(mem))
@@ -104,8 +103,8 @@ func TestCrash_SetLogID(t *testing.T) {
 	})
 }
 
-// With any one operation failing, Open says so or has done its work; the next
-// start goes through, and a failed write of node.json is the last.
+// If any single operation fails, the error is returned and the next Open succeeds. After a failed write of node.json, further
+// writes fail too.
 func TestError_Everywhere(t *testing.T) {
 	for k := 0; ; k++ {
 		mem := crashfs.New()

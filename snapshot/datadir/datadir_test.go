@@ -56,8 +56,7 @@ func newDir(t testing.TB, fs vfs.FS, o Options) {
 	must(t, d.Close())
 }
 
-// realBuild is what cmd does: the libraries make their files with the operating
-// system.
+// realBuild creates Raft's files with the real libraries, as a node does.
 func realBuild(dir string) error {
 	stable, err := raftboltdb.NewBoltStore(filepath.Join(dir, "raft", "stable.db"))
 	if err != nil {
@@ -83,7 +82,7 @@ func TestOpen_RealFiles(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	// The libraries take up what Build has made, and their files are found again.
+	// The libraries can open the files that Build created, at their final paths.
 	stable, err := raftboltdb.NewBoltStore(d.StableDB())
 	must(t, err)
 	must(t, stable.SetUint64([]byte("term"), 7))
@@ -121,7 +120,7 @@ func TestOpen_RealFiles(t *testing.T) {
 	}
 }
 
-// A restore without an id has made the directory, and somebody starts node-1 with it: the refusal names both ways out.
+// If a directory was restored under a generated ID and is started with another, the error suggests both remedies.
 func TestOpen_OfAnotherNode(t *testing.T) {
 	mem := crashfs.New()
 	d, err := Open(mem, "/srv/data", Options{Build: fakeBuild(mem)})
@@ -149,7 +148,7 @@ func TestOpen_EmptyFolder(t *testing.T) {
 	}
 }
 
-// Two nodes that are given no id get two.
+// Generated server IDs are distinct.
 func TestOpen_NewIDs(t *testing.T) {
 	seen := make(map[string]bool)
 	for range 20 {
@@ -163,7 +162,7 @@ func TestOpen_NewIDs(t *testing.T) {
 	}
 }
 
-// Whatever is missing, the error names it, and nothing is changed or made anew.
+// The error names the missing part, and Open does not recreate it.
 func TestOpen_MissingPart(t *testing.T) {
 	for _, part := range []string{"node.json", "raft", "raft/stable.db", "raft/wal", "raft/wal/wal-meta.db", "raft/snapshots", "logs", "logs/main", "logs/main/CURRENT"} {
 		t.Run(part, func(t *testing.T) {
@@ -186,8 +185,7 @@ func TestOpen_MissingPart(t *testing.T) {
 	}
 }
 
-// oneLine checks that a message for people is one line that says what and what
-// to do.
+// oneLine checks that an error message is a single line that contains all parts.
 func oneLine(t testing.TB, err error, parts ...string) {
 	t.Helper()
 	if err == nil {
@@ -270,7 +268,7 @@ func TestOpen_Refused(t *testing.T) {
 			if _, err := fs.Stat("/srv/data/photos"); strings.Contains(name, "else") && err != nil {
 				t.Error("what was there is gone")
 			}
-			// The refusal has let go of the lock.
+			// A failed Open releases the lock.
 			if lock, err := fs.Lock("/srv/data/lock"); err == nil {
 				must(t, lock.Close())
 			} else if !strings.Contains(name, "file") && !errors.Is(err, os.ErrNotExist) {
@@ -325,7 +323,7 @@ func TestOpen_InUse(t *testing.T) {
 	must(t, d.Close())
 	newDir(t, fs, Options{})
 
-	// One that is being built by another process.
+	// A directory that another process is still creating is also in use.
 	fs = vfs.NewMem()
 	must(t, fs.MkdirAll("/srv/data", 0o755))
 	lock, err := fs.Lock("/srv/data/lock")
@@ -337,8 +335,7 @@ func TestOpen_InUse(t *testing.T) {
 	newDir(t, fs, fake(fs))
 }
 
-// The lock holds in one process however the directory is spelled, and between
-// two.
+// The lock works between processes, and within one process for any spelling of the path.
 func TestOpen_InUseReal(t *testing.T) {
 	if dir := os.Getenv("CAIRN_TEST_OPEN"); dir != "" {
 		_, err := Open(vfs.Default, dir, Options{})

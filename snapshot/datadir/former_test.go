@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Who starts on an emptied directory learns which log it had.
+// A node that starts with an emptied directory can find out which log it held.
 func TestFormer(t *testing.T) {
 	fs := vfs.NewMem()
 	d := openMem(t, fs, "/data")

@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-func TestInspect_TellsAllFaults(t *testing.T) {
+func TestInspect_ReportsAllProblems(t *testing.T) {
 	fs := vfs.NewMem()
 	must(t, fs.MkdirAll("/srv", 0o755))
 	newDir(t, fs, fake(fs))

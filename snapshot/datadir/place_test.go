@@ -11,9 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// walled is a file system on which only what is inside of /srv/data may be written, and the
-// folder itself can't be removed or renamed: it is a mount on a read-only root, or a
-// service's folder in one of root's.
+// walled returns a file system that allows writes only inside /srv/data, and forbids removing or renaming that directory. This
+// simulates a mount on a read-only root, or a service directory with a root-owned parent.
 func walled(mem vfs.FS, cause error) vfs.FS {
 	return errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		inside := strings.HasPrefix(op.Path, "/srv/data/")
@@ -27,9 +26,8 @@ func walled(mem vfs.FS, cause error) vfs.FS {
 	}))
 }
 
-// A data directory needs nothing but its own folder, whoever made that and whatever the
-// file system has put there.
-func TestOpen_WherePeoplePutIt(t *testing.T) {
+// Open needs write access only to the data directory, and tolerates entries such as lost+found.
+func TestOpen_ReadOnlyParent(t *testing.T) {
 	for _, cause := range []error{syscall.EACCES, syscall.EROFS, syscall.EPERM} {
 		for _, found := range []string{"", "lost+found", ".snapshot", ".bashrc", "lock"} {
 			mem := vfs.NewMem()
@@ -52,7 +50,7 @@ func TestOpen_WherePeoplePutIt(t *testing.T) {
 	}
 }
 
-// A place that is reserved is nobody else's, and looks as before when it is given up.
+// Reserve locks a directory, and Abandon deletes it only if Reserve created it.
 func TestReserve(t *testing.T) {
 	for _, made := range []bool{true, false} {
 		fs := vfs.NewMem()
@@ -72,7 +70,8 @@ func TestReserve(t *testing.T) {
 	}
 }
 
-// The directory of a node that never had a log counts as empty, unless the node runs. Any other is taken, and stays as it is.
+// Reserve treats the directory of a stopped node that never had a log as empty. It rejects other nodes' directories without
+// clearing them.
 func TestReserve_ANodesDirectory(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(vfs.FS, *Dir) error
@@ -96,8 +95,8 @@ func TestReserve_ANodesDirectory(t *testing.T) {
 	}
 }
 
-// Only what a restore or a new node has made is ever removed.
-func TestReserve_KeepsWhatIsNotCairns(t *testing.T) {
+// Reserve never deletes unrelated files, even in directories with the names that Cairn uses for staging.
+func TestReserve_KeepsUnrelatedFiles(t *testing.T) {
 	for _, name := range []string{"building", "restoring", "new"} {
 		fs := vfs.NewMem()
 		photo := "/srv/data/" + name + "/photo"
@@ -111,8 +110,8 @@ func TestReserve_KeepsWhatIsNotCairns(t *testing.T) {
 	}
 }
 
-// That also holds for a directory that somebody has put beside the data of a node.
-func TestOpen_KeepsWhatIsNotCairns(t *testing.T) {
+// Open never deletes unrelated files from an existing data directory.
+func TestOpen_KeepsUnrelatedFiles(t *testing.T) {
 	fs := vfs.NewMem()
 	for _, name := range []string{"", "building", "restoring", "new"} {
 		photo := "/srv/data/" + name + "/photo"

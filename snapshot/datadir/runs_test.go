@@ -20,8 +20,8 @@ func openMem(t *testing.T, fs vfs.FS, path string) *Dir {
 	return d
 }
 
-// A directory knows its own runs, and none that came after it was copied.
-func TestRuns_SetBack(t *testing.T) {
+// A copy of a directory does not know the runs that started after it was made.
+func TestRuns_DetectRollback(t *testing.T) {
 	fs := vfs.NewMem()
 	d := openMem(t, fs, "/data")
 	begin := func(d *Dir) string {
@@ -62,7 +62,7 @@ func TestRuns_SetBack(t *testing.T) {
 	}
 }
 
-// Of very many runs the old ones are taken for known.
+// The list of runs is bounded, and runs older than the list are assumed to be known.
 func TestRuns_Bounded(t *testing.T) {
 	fs := vfs.NewMem()
 	d := openMem(t, fs, "/data")
@@ -106,7 +106,7 @@ func TestMet_Survives(t *testing.T) {
 	}
 }
 
-// What can't be read says nothing: the others know better.
+// A corrupt runs file is treated as empty, so the peers' records take precedence.
 func TestRuns_Damaged(t *testing.T) {
 	fs := vfs.NewMem()
 	d := openMem(t, fs, "/data")
