@@ -1,10 +1,9 @@
 # Needs Go, make and git; the race detector also needs gcc. Everything else is
 # fetched by the Go tool itself.
 
-# Nothing of ours or that we use needs C: the binaries are static, and all memory
-# is that of Go's runtime, which keeps it within its limit.
+# No package needs cgo. The binaries are static, and the Go runtime's memory limit covers all allocations.
 export CGO_ENABLED := 0
-# Releases and images are built so, too: what is compiled once serves all.
+# Releases and images use the same flags, so all builds share one cache.
 export GOFLAGS := -trimpath $(filter-out -trimpath,$(GOFLAGS))
 
 VERSION   := $(shell scripts/version.sh)
@@ -24,7 +23,7 @@ SCALEFLAGS ?=
 PEERSFLAGS ?=
 BEFORE    ?=
 
-# staticcheck must be at least as new as the Go that go.mod names.
+# staticcheck must support the Go version in go.mod.
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 # These tests repeat a crash, a corruption or a commit many times on one goroutine. They would take minutes under the race
 # detector, which sees the same code in other tests.
@@ -48,7 +47,7 @@ help: ## show this list
 build: ## build bin/cairn-node and bin/cairn
 	@GO_LDFLAGS='$(LDFLAGS)' scripts/build.sh cairn-node cairn
 
-install: build ## install below PREFIX (default /usr/local): programs, manual pages, completions
+install: build ## install binaries, man pages and completions under PREFIX (default /usr/local)
 	install -d '$(DESTDIR)$(PREFIX)/bin' '$(DESTDIR)$(PREFIX)/share/bash-completion/completions' \
 		'$(DESTDIR)$(PREFIX)/share/zsh/site-functions' '$(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d'
 	install -m 755 bin/cairn bin/cairn-node '$(DESTDIR)$(PREFIX)/bin'
@@ -57,7 +56,7 @@ install: build ## install below PREFIX (default /usr/local): programs, manual pa
 	bin/cairn completion zsh >'$(DESTDIR)$(PREFIX)/share/zsh/site-functions/_cairn'
 	bin/cairn completion fish >'$(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d/cairn.fish'
 
-dist: ## make archives, Debian packages and checksums in dist/ (TARGETS=linux/amd64 for less)
+dist: ## build archives, Debian packages and checksums in dist/ (TARGETS=linux/amd64 for one platform)
 	cd deploy/packaging && go run . -version '$(VERSION)' -time "$$(git log -1 --format=%ct 2>/dev/null || date +%s)" $(if $(TARGETS),-targets '$(TARGETS)')
 
 image: ## build the container image cairn, with docker
@@ -66,8 +65,8 @@ image: ## build the container image cairn, with docker
 run: ## start three nodes on this machine, until Ctrl-C
 	@scripts/cluster.sh run 3
 
-# The programs that the tests of many packages start, built once. internal/built builds them for a test
-# that is run by itself. Debuggers alone need what -s leaves out.
+# Build the binaries that many tests start only once. Under a plain 'go test', internal/built builds them instead.
+# -s omits symbols that only debuggers need.
 test race modules test-programs: export TEST_NODE = $(CURDIR)/bin/test/cairn-node
 test race modules test-programs: export TEST_CAIRN = $(CURDIR)/bin/test/cairn
 .PHONY: test-programs
@@ -92,42 +91,42 @@ soak: ## run the exhaustive tests, and the race detector on all concurrent packa
 	TEST_FULL=1 $(MAKE) test TESTFLAGS='-count=1 $(TESTFLAGS)'
 	TEST_FULL=1 $(MAKE) race TESTFLAGS='-count=1 -timeout 40m $(TESTFLAGS)' RACE='$(RACE_ALL)'
 
-# Two at a time: they wait for nodes, and for npm.
-modules: test-programs ## test the modules of their own: examples, and what programs rely on
+# Two modules run at a time, because they mostly wait for nodes and for npm.
+modules: test-programs ## test the separate Go modules, including the examples and the compatibility checks
 	@printf '%s\n' feature/archive/*/go.mod examples/*/go.mod internal/promises/go.mod bench/peers/go.mod deploy/go.mod deploy/*/go.mod | \
 		xargs -P 2 -I {} sh -c 'cd "$$(dirname {})" && go vet && go test -vet=off -ldflags=-s -count=1 -timeout 20m $(TESTFLAGS)'
 
-# The detector clears its notes on a large allocation by mapping new pages, which costs more than overwriting them.
+# The race detector clears the shadow memory of a large allocation by remapping it, which is slower than overwriting it.
 race soak: export TEST_PART := all
 race: export GORACE ?= clear_shadow_mmap_threshold=67108864
 race: test-programs ## run the core packages under the race detector
 	@CGO_ENABLED=1 scripts/test.sh -race -tags pebblegozstd -short -skip '$(NO_RACE)' $(TESTFLAGS) $(RACE)
 
-# The API stands in the routes of httpapi/ and in the types that they name; flags stand in the commands. In this order,
-# because each reads what the one before has written.
-generate: ## write what is made from other files: openapi.json, docs/reference.md, docs/watch.md, docs/speed.svg, types and dist of clients
+# The sources are the routes in httpapi/, their types, and the commands' flags. The order matters, because later steps
+# read the output of earlier ones.
+generate: ## regenerate openapi.json, docs/reference.md, docs/watch.md, docs/speed.svg, and the clients' types and dist
 	go test -vet=off -ldflags=-s ./httpapi -run '^TestOpenAPI_Made$$' -write-openapi
 	go test -vet=off -ldflags=-s ./cmd/cairn -run '^TestReference' -write-reference
 	go run ./bench/picture <bench/README.md >docs/speed.new && mv docs/speed.new docs/speed.svg
 	cd clients/python && python3 make_types.py ../../httpapi/openapi.json >types.new && mv types.new cairn_events/types.py
 	cd clients/typescript && { [ -d node_modules ] || npm ci --no-audit --no-fund; } && npm run types && rm -rf dist && npm run build
 
-lint: ## check format, vet, staticcheck, dependency arrows, scripts
+lint: ## run gofmt, go vet and staticcheck, and check import rules and scripts
 	@scripts/lint.sh '$(STATICCHECK)'
 
 fuzz: ## run every fuzz target for FUZZTIME each: a time (default 10s), or a number of inputs (10000x)
 	@scripts/fuzz.sh '$(FUZZTIME)'
 
-bench: ## measure a local cluster on disk, three nodes with fsync
+bench: ## benchmark three local nodes on disk, with fsync
 	@scripts/bench.sh
 
-bench-peers: bench-programs ## measure Cairn beside Postgres, etcd and NATS JetStream: PEERSFLAGS='-repeat 3'
+bench-peers: bench-programs ## compare Cairn with Postgres, etcd and NATS JetStream (for example PEERSFLAGS='-repeat 3')
 	cd bench/peers && go build -o ../../bin/etcd go.etcd.io/etcd/server/v3
 	cd bench/peers && go build -o ../../bin/nats-server github.com/nats-io/nats-server/v2
 	bin/bench-peers $(if $(BEFORE),-before bin/before) $(PEERSFLAGS)
 
-# What bin/bench-peers needs for Cairn and Postgres. BEFORE is a checkout of an earlier version. Go takes the imports of
-# single files from the module in which it is called, so today's caller gets the client of that version.
+# Build the binaries that bin/bench-peers needs for Cairn and Postgres. BEFORE is a checkout of an earlier release. Go resolves
+# the imports of individual files in the current directory's module, so the current caller links that release's client.
 .PHONY: bench-programs
 bench-programs:
 	go build -ldflags '$(LDFLAGS)' -o bin/cairn-node ./cmd/node
@@ -139,7 +138,7 @@ ifneq ($(BEFORE),)
 	ln -sfn '$(abspath $(BEFORE))/clients' bin/before/clients
 endif
 
-# What -languages needs. Debian's psycopg lacks its part in C, and would be slower than it has to be.
+# Install the dependencies of -languages. Debian's psycopg lacks its C extension, which would make Postgres look slower.
 .PHONY: bench-languages
 bench-languages:
 	[ -d bin/bench-python ] || micromamba create --quiet --yes --prefix '$(CURDIR)/bin/bench-python' --override-channels --channel conda-forge \
@@ -147,20 +146,20 @@ bench-languages:
 	MYPYPATH=clients/python bin/bench-python/bin/mypy --strict --follow-imports silent --cache-dir bin/bench-python/.mypy bench/caller/python
 	cd bench/caller/typescript && { [ -d node_modules ] || npm ci --no-audit --no-fund; } && npm run build
 
-bench-scale: build ## measure up to 20 million events: SCALEFLAGS='-nodes 3 -rows 1000000' for less
+bench-scale: build ## benchmark up to 20 million events (SCALEFLAGS='-nodes 3 -rows 1000000' for a smaller run)
 	go run ./bench/scale $(SCALEFLAGS)
 
-jepsen: ## break five real nodes for two minutes and check the result (JEPSENFLAGS=… for more)
+jepsen: ## inject faults into five real nodes for two minutes and check the history (options in JEPSENFLAGS)
 	@scripts/jepsen.sh $(JEPSENFLAGS)
 
-sim: ## simulate failures in virtual time: SEEDS clusters, from seed SEED on
+sim: ## simulate failures of SEEDS clusters in virtual time, starting at seed SEED
 	go test -vet=off -c -o bin/sim.test ./jepsen-lite/sim
 	cd jepsen-lite/sim && GOGC=400 GOMEMLIMIT=2GiB ../../bin/sim.test -test.run '^Test(Sim|Liveness)$$' -test.timeout $$((10 + $(SEEDS) / 4))m -seed $(SEED) -seeds $(SEEDS) $(SIMFLAGS)
 
 check: export TEST_PART := all
-check: lint test race ## lint, test and race: what CI runs
+check: lint test race ## run the linters, the tests and the race detector
 
-clean: ## delete bin/ and what tests and benchmarks left behind
+clean: ## delete bin/, dist/, and the output of tests and benchmarks
 	rm -rf bin dist .cairn-bench .cairn-bench-peers .cairn-bench-peers-report .cairn-bench-restore .cairn-bench-scale .cairn-bench-scale-report .cairn-smoke jepsen-report cairn-drill-*.html
 	$(if $(LINK_CACHE),rm -f '$(LINK_CACHE)'/*.linked*)
 	go clean -testcache
