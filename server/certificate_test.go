@@ -50,7 +50,7 @@ func put(t *testing.T, file string, content []byte) string {
 	return file
 }
 
-// A renewed certificate is taken up while the node runs, but not the half of it.
+// A running node loads a renewed certificate, but only once its key also matches.
 func TestCertificate_Renewed(t *testing.T) {
 	oldCert, oldKey := pair(t, 1)
 	newCert, newKey := pair(t, 2)
@@ -94,7 +94,7 @@ func TestCertificate_Renewed(t *testing.T) {
 	}
 }
 
-// A certificate that expires while the node runs is named when it is shown.
+// A node logs a warning when it presents a certificate that has expired.
 func TestCertificate_Expires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		crt, key := pair(t, 1) // for an hour
@@ -114,8 +114,7 @@ func TestCertificate_Expires(t *testing.T) {
 	})
 }
 
-// The socket of a process that was killed is replaced, one that somebody serves is not, and
-// neither is what is no socket.
+// A stale socket is replaced, but a socket in use or a regular file is not.
 func TestSocket(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "http.sock")
 	l, err := listenHTTP("unix://" + path)
@@ -146,7 +145,7 @@ func TestSocket(t *testing.T) {
 	}
 }
 
-// Who holds the directory of a socket for long keeps no node from starting.
+// A long-held lock on the socket's directory does not prevent startup.
 func TestSocket_DirIsHeld(t *testing.T) {
 	dir := t.TempDir()
 	defer lockDir(dir)()
@@ -157,8 +156,7 @@ func TestSocket_DirIsHeld(t *testing.T) {
 	_ = l.Close()
 }
 
-// onlyOne has many take the place of a dead socket at once, and returns what the one that got it
-// listens at.
+// onlyOne races many listeners for a stale socket, and returns the single winner.
 func onlyOne(t *testing.T, path string) (got net.Listener) {
 	t.Helper()
 	const many = 20
@@ -184,8 +182,7 @@ func onlyOne(t *testing.T, path string) (got net.Listener) {
 	return got
 }
 
-// Clients go to the address that the cluster tells them: the log warns when the certificate is
-// for another.
+// The node warns if its certificate does not cover the address that it advertises to clients.
 func TestCertificate_OtherName(t *testing.T) {
 	crt, key := pair(t, 1)
 	for address, warned := range map[string]bool{"127.0.0.1:7070": false, "node-1.example:7070": true, "https://node-1.example": true, "http://proxy.example": false} {

@@ -72,7 +72,7 @@ func TestConfig_EverySettingFromEverySource(t *testing.T) {
 		"tls-cert": "/c", "tls-key": "/k", "allow-origin": "https://app.example", "advertise": "cairn-1",
 		"standby": "true",
 	}
-	together := []string{"secret-file", "node-cert", "node-key", "node-ca", "advertise"} // none is right without those before it
+	together := []string{"secret-file", "node-cert", "node-key", "node-ca", "advertise"} // each requires the preceding ones
 	for _, s := range settings {
 		value, ok := example[s.name]
 		if !ok {
@@ -214,7 +214,7 @@ func TestConfig_Advertise(t *testing.T) {
 	}
 }
 
-// A name alone is enough for a container: it listens everywhere, and others dial the name.
+// With only -advertise, a node listens on all interfaces and advertises that host, as a container needs.
 func TestConfig_AdvertiseHost(t *testing.T) {
 	parse := func(args ...string) (*Config, error) {
 		cmd, err := parseCommand(append([]string{"-secret-file", "s"}, args...), environment())
@@ -243,7 +243,7 @@ func TestConfig_AdvertiseHost(t *testing.T) {
 	}
 }
 
-// What is on or off needs no value as a flag, and takes nothing else for one.
+// A boolean flag needs no value, and does not consume the next flag.
 func TestConfig_Toggle(t *testing.T) {
 	for _, args := range [][]string{{"-auth", "-id", "a"}, {"-auth", "true", "-id", "a"}, {"-auth=true", "-id", "a"}, {"-id", "a", "--auth"}} {
 		args = append([]string{"-secret-file", "/s", "-http", "0.0.0.0:7070", "-advertise-http", "https://events.example"}, args...)
@@ -253,7 +253,7 @@ func TestConfig_Toggle(t *testing.T) {
 	}
 }
 
-// 0 is what it says, where there is such a thing.
+// Zero means "off", "unlimited" or "minimum" where that makes sense, and is rejected otherwise.
 func TestConfig_Zero(t *testing.T) {
 	cmd, err := parseCommand([]string{"-config", writeFile(t, "scrub_rate: 0\nfile_rate: 0\ntrailing_bytes: 0\nreplace_after: 0\nleaderless_after: 0s\nupgrade_after: 0\n")}, environment())
 	if err != nil {
@@ -270,7 +270,7 @@ func TestConfig_Zero(t *testing.T) {
 	}
 }
 
-// All of a file counts, or it is refused; however an editor has saved it.
+// A second YAML document is rejected instead of ignored. Byte order marks, CRLF and UTF-16 are accepted.
 func TestConfig_Documents(t *testing.T) {
 	for text, fault := range map[string]string{
 		"id: a\n---\nexpect: 3\n":                 "line 2: a second document begins",
@@ -300,9 +300,8 @@ func TestMisspelt(t *testing.T) {
 	}
 }
 
-// Origins are compared as browsers write them, and may be given one by one.
-// A setting that can have several values gets all that are given: two -join name two nodes.
-func TestConfig_Twice(t *testing.T) {
+// A repeated list flag such as -join accumulates its values. For other flags, the last value wins.
+func TestConfig_RepeatedFlags(t *testing.T) {
 	for _, s := range settings {
 		several := strings.Contains(s.value, "…") || strings.Contains(s.help, "repeatable")
 		flags, err := parseArgs([]string{"-" + s.name + "=a", "-" + s.name + "=b"})
@@ -324,8 +323,8 @@ func TestConfig_AllowOrigin(t *testing.T) {
 	}
 }
 
-// What the environment file of the service proposes is a node of three, with a name of its own and HTTPS.
-func TestConfig_OfService(t *testing.T) {
+// The examples in the systemd environment file configure one of three nodes, with an ID and HTTPS.
+func TestConfig_SystemdEnvironmentFile(t *testing.T) {
 	text, err := os.ReadFile("../deploy/packaging/systemd/node.env")
 	if err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 	"cairn/internal/freeport"
 )
 
-// Three nodes in one process are one cluster, and go on with their data the next time.
+// Three nodes in one process form a cluster, and keep their data across a restart.
 func TestDev(t *testing.T) {
 	dir := t.TempDir()
 	nodes := devNodes(dir)

@@ -18,7 +18,7 @@ import (
 	"cairn/snapshot/datadir"
 )
 
-// Only what no later start can heal ends with the code that the service manager does not try again.
+// Only errors that a restart cannot fix use the exit code that prevents systemd from restarting the node.
 func TestExitCode(t *testing.T) {
 	damaged := fmt.Errorf("open: %w", &eventlog.CorruptError{File: "x.seg"})
 	for _, tt := range []struct {
@@ -51,7 +51,7 @@ func TestMoveWithin_FilesAreReplaced(t *testing.T) {
 		return errors.Join(os.WriteFile(file+".tmp", []byte("x"), 0o600), os.Rename(file+".tmp", file))
 	}
 	for round := range 20 {
-		const others = 50 // they are moved before it, so that it has another name by then
+		const others = 50 // moving these first gives the temporary file time to be renamed
 		for i := range others {
 			if err := replace(fmt.Sprint("a", i)); err != nil {
 				t.Fatal(err)

@@ -14,11 +14,11 @@ import (
 	"cairn/internal/freeport"
 )
 
-// A node is asked where and how its own settings say, and a refusal says why.
+// The health check connects as the node's settings specify, and reports why a node is not ready.
 func TestCheck(t *testing.T) {
 	ready := true
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !ready || r.URL.Path != "/readyz" || r.Host != "localhost" { // the only name that is taken on loopback whatever the settings
+		if !ready || r.URL.Path != "/readyz" || r.Host != "localhost" { // the only host name that is always accepted on loopback
 			w.WriteHeader(http.StatusServiceUnavailable)
 			_, _ = io.WriteString(w, `{"detail":"it has no leader"}`)
 		}
@@ -63,10 +63,10 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// A node that says it is ready is of no use if clients or other nodes refuse its certificate.
+// The health check fails for a ready node whose client or peer certificate has expired.
 func TestCheck_ExpiredCertificate(t *testing.T) {
 	var crt, key []byte
-	synctest.Test(t, func(t *testing.T) { crt, key = pair(t, 1) }) // there it is the year 2000
+	synctest.Test(t, func(t *testing.T) { crt, key = pair(t, 1) }) // virtual time starts in the year 2000
 	expired, err := tls.X509KeyPair(crt, key)
 	if err != nil {
 		t.Fatal(err)

@@ -10,10 +10,9 @@ import (
 	"testing"
 )
 
-// Each warning and error of the code says what to do: it is in hints, or its call gives a hint.
+// Every logged warning and error has a hint, either in the hints table or in the call.
 func TestMessages(t *testing.T) {
-	// Most stand in the call. Others are chosen before it: they are assigned to text, given to warn,
-	// or have their level beside them.
+	// Most messages are literals in the call. Others are assigned to text, passed to warn, or paired with a level.
 	said := regexp.MustCompile(`(?:(?:[lL]ogger|log)\.(?:Warn|Error)\(|\.Log\(ctx, level, )"([^"]+)"|(?:\btext :?= |\.warn\(.*, )"([^"]{2,})"|"([^"]+)", slog\.Level(?:Warn|Error)`)
 	chosenHasHint := regexp.MustCompile(`\.(?:Warn|Error|Log)\(.*\b(?:text|message), .*"hint"`)
 	unknown, messages := regexp.MustCompile(`[lL]ogger\.(?:Warn|Error)\((?:[^"t]|t[^e])`), 0

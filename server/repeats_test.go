@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// A warning comes once, then ever more seldom with a count, each subject for itself.
+// A repeated warning is logged at growing intervals with a count, separately for each subject.
 func TestRepeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
@@ -56,8 +56,7 @@ func TestRepeats(t *testing.T) {
 	})
 }
 
-// A node that is away for a day makes a line an hour. When it is away again after it was back, that
-// is logged at once.
+// A persistent warning is logged about once an hour. If it stops and recurs, it is logged immediately.
 func TestRepeats_Lasting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
@@ -78,7 +77,7 @@ func TestRepeats_Lasting(t *testing.T) {
 	})
 }
 
-// Who looks at everything sees the repeated ones too.
+// Suppressed repeats are still logged at the debug level.
 func TestRepeats_Debug(t *testing.T) {
 	var out bytes.Buffer
 	logger := slog.New(newRepeats(newHandler(&Config{LogFormat: "text", LogLevel: slog.LevelDebug}, &out)))

@@ -44,8 +44,8 @@ func textBetween(t *testing.T, text, before, after string) string {
 	return text
 }
 
-// A token for one type of events appends no others through a follower, whichever way they come. The follower checks
-// that, and the leader decides.
+// A token that is restricted to one event type cannot append other types through a follower, by any route. The follower
+// authorizes the request before it forwards it.
 func TestAccess_TypesThroughAFollower(t *testing.T) {
 	t.Parallel()
 	secret := func(o *node.Options) { o.API.Auth, o.Cluster.Secret = true, []byte("a secret for tests alone") }

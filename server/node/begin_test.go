@@ -18,7 +18,7 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// yearsAgo are events of several years, a thousand at each of ten times.
+// yearsAgo yields a thousand events for each of ten past timestamps, six months apart.
 func yearsAgo(yield func(backup.Past, error) bool) {
 	at := time.Date(2019, 5, 1, 0, 0, 0, 0, time.UTC)
 	for i := range 10_000 {
@@ -29,8 +29,7 @@ func yearsAgo(yield func(backup.Past, error) bool) {
 	}
 }
 
-// A log can begin with events of years ago. A node starts on it, others join, and it can be backed up and
-// restored. New events come after the old ones.
+// A log can be created from historical events. It then supports joins, backups and restores, and new events get the current time.
 func TestBegin_StartsServesAndIsJoined(t *testing.T) {
 	t.Parallel()
 	data := filepath.Join(t.TempDir(), "data")
@@ -70,7 +69,7 @@ func TestBegin_StartsServesAndIsJoined(t *testing.T) {
 	}
 }
 
-// Events that can't be part of a log leave no node behind.
+// If an event is invalid, Begin leaves no data directory contents behind.
 func TestBegin_Refuses(t *testing.T) {
 	one := event.Event{Stream: "a", Type: "T", ID: "1", IDChosen: true, Data: []byte("1")}
 	other, schema := one, one

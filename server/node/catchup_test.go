@@ -13,9 +13,8 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// A node that joins when Raft's log no longer goes back to the beginning fetches
-// segments and state, and Raft sends a manifest alone. One that comes back after
-// the log was compacted fetches what is new and folds its state.
+// A node that joins after log compaction fetches the segments and state itself, so Raft sends only a manifest. A returning node
+// fetches only new segments and computes its state locally.
 func TestCatchUp_JoinAndReturn(t *testing.T) {
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nil)
@@ -33,7 +32,7 @@ func TestCatchUp_JoinAndReturn(t *testing.T) {
 	first.Expect("snapshot not fetched", 0)
 	second.Same(first)
 
-	// The third asks the second first, whose disk has lost a bit.
+	// The third node first fetches from the second, which has a corrupt segment.
 	files, err := second.Machine().Storage().LogFiles()
 	if err != nil {
 		t.Fatal(err)
@@ -82,7 +81,7 @@ func TestCatchUp_JoinAndReturn(t *testing.T) {
 	}
 }
 
-// Where the leader gives no files, the third fetch that fails has Raft send all of it.
+// If the leader serves no files, the node requests a full Raft snapshot after three failed fetches.
 func TestCatchUp_StreamInstead(t *testing.T) {
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nil)

@@ -13,8 +13,8 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// A node that was alone had a clock a year ahead, which nobody could know. When it is right
-// again, times still tell which event came first, and everybody is told why they are wrong.
+// A single node's clock was a year ahead. After it is corrected, event times still increase, and the log and the status report
+// the skew.
 func TestClock_WasAYearAhead(t *testing.T) {
 	t.Parallel()
 	var off atomic.Int64

@@ -18,11 +18,11 @@ import (
 	"cairn/server/node"
 )
 
-// What an append of one event of 256 bytes costs a node that is alone. Unlike times, these
-// hardly differ from machine to machine. Who makes it cheaper notes the new figure here.
+// appendCost is the expected cost of appending one 256-byte event on a single node. Unlike timings, these figures hardly depend
+// on the machine. Update them after an optimization.
 var appendCost = cost{allocations: 110, allocated: 9750, written: 801}
 
-// cost is of one append.
+// cost is the resource usage of one append.
 type cost struct {
 	allocations float64
 	allocated   float64 // bytes
@@ -47,11 +47,11 @@ func TestAppend_Cost(t *testing.T) {
 	for n.Cluster().Ready() != nil {
 		time.Sleep(time.Millisecond)
 	}
-	// What the node does beside appends is taken off by the time that they take, which is the
-	// disk's. It varies: the cheapest round has the least of it.
+	// Measure the idle cost, to subtract it in proportion to each round's duration. Background work varies, so the cheapest round
+	// counts.
 	const watched = 2 * time.Second
 	begin := spent(t)
-	time.Sleep(watched) // it has nothing else to do
+	time.Sleep(watched) // the node is idle
 	idle := spent(t).without(begin, 1)
 	const rounds, appends = 15, 200
 	var least cost
@@ -95,7 +95,7 @@ func TestAppend_Cost(t *testing.T) {
 	}
 }
 
-// spent is what this process has spent so far.
+// spent returns this process's cumulative resource usage.
 func spent(t *testing.T) (c cost) {
 	t.Helper()
 	var m runtime.MemStats

@@ -9,7 +9,7 @@ import (
 	"cairn/internal/space"
 )
 
-// The tests that run nodes are in another package, because package nodetest imports this one. This is what they look at.
+// This file exports internals to the tests that run nodes. Those tests are in an external package to avoid an import cycle.
 
 const MaxFailed = maxFailed
 

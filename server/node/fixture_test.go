@@ -41,11 +41,9 @@ import (
 	"cairn/snapshot/datadir"
 )
 
-// A fixture is the data folder of a node as a released version has left it, in
-// testdata/NAME.tar.gz, the events in it as they were read, in NAME.ndjson, the
-// rows of its projections, if it has any, in NAME.rows, and a backup of it, from
-// the third on, in NAME.backup. From the 14th on NAME.archive is its archive, with a
-// state. Fixtures are made once and never again: every later version must open them.
+// A fixture is data written by a released version. In testdata, NAME.tar.gz is the data directory, NAME.ndjson has its events,
+// and NAME.rows has any projection rows. NAME.backup (from fixture 3) is a backup, and NAME.archive (from fixture 14) is an
+// archive with state. Never regenerate a fixture: every later version must open the original.
 var newFixture = flag.String("new-fixture", "", "write a fixture of this name")
 
 // fixtures returns the files of fixtures with a suffix, oldest first. With -short these are only the oldest and the newest.
@@ -68,9 +66,8 @@ func fixtures(t *testing.T, suffix string) []string {
 	return chosen
 }
 
-// TestFixture_New makes a fixture with this version, when it is asked for. The
-// node is not stopped: the folder is what a kill would leave, with events that
-// no savepoint covers yet.
+// TestFixture_New writes a fixture if -new-fixture is set. It copies the directory of a running node, so the fixture resembles a
+// crash and has events after the last savepoint.
 func TestFixture_New(t *testing.T) {
 	if *newFixture == "" {
 		t.Skip("no -new-fixture")
@@ -156,8 +153,7 @@ func TestFixture_NewArchive(t *testing.T) {
 	}
 }
 
-// defineFixture registers a schema with an upcast and defines two projections:
-// one guards, the other folds the events that the schema is of.
+// defineFixture registers a schema with an upcast, and defines one projection with a guard and one over the upcast events.
 func defineFixture(t *testing.T, n *node.Node) {
 	t.Helper()
 	const placed = `{"schema":{"required":["number"]},"upcast":"{'number': data.n}","examples":[{"old":{"n":1},"new":{"number":1}}]}`
@@ -178,8 +174,8 @@ func defineFixture(t *testing.T, n *node.Node) {
 	}
 }
 
-// appendCopies appends what cluster version 4 has brought: an append with a key, the copy of an erased
-// event, and schemas of which the second helps programs that know only the first.
+// appendCopies uses the features of cluster version 4: an idempotency key, an imported erased event, and a schema with a
+// downcast.
 func appendCopies(t *testing.T, n *node.Node) {
 	t.Helper()
 	for number, schema := range []string{`{"schema":{"required":["amount"]}}`,
@@ -213,7 +209,7 @@ func definePartsFixture(t *testing.T, n *node.Node) {
 	})
 }
 
-// shareInFixture has a worker answer an event of a group, park one and keep one, and sets a timer.
+// shareInFixture leases three events of a consumer group, acknowledges one and parks one. It also sets a timer.
 func shareInFixture(t *testing.T, n *node.Node) {
 	t.Helper()
 	var got api.Leased
@@ -246,8 +242,8 @@ func shareInFixture(t *testing.T, n *node.Node) {
 	}
 }
 
-// returnInFixture has what cluster version 5 has brought: events that a worker gives back, one of which it has begun, and
-// a condition that names a category.
+// returnInFixture uses the features of cluster version 5: retrying leased events, both started and not, and a condition on a
+// category.
 func returnInFixture(t *testing.T, n *node.Node) {
 	t.Helper()
 	var got api.Leased
@@ -283,8 +279,8 @@ func eraseInFixture(t *testing.T, n *node.Node, stream string) {
 	eventually.True(t, "the payloads to be gone", func() bool { return nodetest.Ask(t, n, "GET", "/v1/erasures/"+e.ID, "", &e) == 200 && e.Gone })
 }
 
-// deleteInFixture deletes streams and the first version of another one, and sets a rule that deletes streams. The total of one deleted
-// event needs an extract of it.
+// deleteInFixture deletes streams and a stream prefix, and sets an expiry rule. A total depends on one deleted event, which
+// therefore needs an extract.
 func deleteInFixture(t *testing.T, n *node.Node) {
 	t.Helper()
 	long := event.Append{Events: []event.Event{{Stream: "order-long", Type: "Placed", ID: event.NewID(), Data: fmt.Appendf(nil, `{"n":41,"number":41,"text":"%0400d"}`, 0)}}}
@@ -323,9 +319,8 @@ func startFixture(t *testing.T, dir string) *node.Node {
 	return n
 }
 
-// fixtureAppends appends the i-th part of a fixture: chosen ids and one that is
-// tried again, tags, all optional fields, text, and conditions that hold and
-// that do not. The data of what is placed has what both of its forms ask for.
+// fixtureAppends appends the i-th part of a fixture: client-supplied IDs, a retry, tags, all optional fields, text data, and
+// passing and failing conditions. Placed events are valid with and without their schema's upcast.
 func fixtureAppends(t *testing.T, n *node.Node, i int) {
 	t.Helper()
 	chosen := fixtureChosen(i)
@@ -354,8 +349,7 @@ func fixtureAppends(t *testing.T, n *node.Node, i int) {
 	}
 }
 
-// fixtureChosen is the append of the i-th part whose ids a client chose. It
-// stays as it is: it is a retry to whoever opens a fixture.
+// fixtureChosen returns the i-th append with client-supplied IDs. Do not change it: tests send it to old fixtures as a retry.
 func fixtureChosen(i int) event.Append {
 	account := fmt.Sprintf("account-%d", i%7)
 	return event.Append{Events: []event.Event{
@@ -366,7 +360,7 @@ func fixtureChosen(i int) event.Append {
 	}}
 }
 
-// readEvents reads everything a node has, as it goes over HTTP.
+// readEvents returns all of a node's events in the HTTP API's JSON format.
 func readEvents(t *testing.T, n *node.Node) []byte {
 	t.Helper()
 	v := n.Machine().View(0)
@@ -386,7 +380,7 @@ func readEvents(t *testing.T, n *node.Node) []byte {
 	return all
 }
 
-// readRows reads the rows of all projections, as of all that a node has.
+// readRows returns the rows of all projections at the node's last position.
 func readRows(t *testing.T, n *node.Node) []byte {
 	t.Helper()
 	_, position := n.Machine().Applied()
@@ -403,10 +397,8 @@ func readRows(t *testing.T, n *node.Node) []byte {
 	return all
 }
 
-// TestFixture_Opens opens what every version before has left: all events are
-// read as they were, old ids are known, streams go on at their versions, rows are
-// what they were and guard, and nothing is damaged, before and after. Once the state is rebuilt from the old
-// log, all of that holds again.
+// TestFixture_Opens opens the data directories of earlier releases, with and without rebuilding the state. Events and rows must
+// be unchanged, deduplication, stream versions and guards must work, and offline checks must pass.
 func TestFixture_Opens(t *testing.T) {
 	t.Parallel()
 	for _, archive := range fixtures(t, ".tar.gz") {
@@ -439,7 +431,7 @@ func TestFixture_Opens(t *testing.T) {
 	}
 }
 
-// TestFixture_Restores makes a node of each backup, and goes on with the backup.
+// TestFixture_Restores restores each fixture's backup, and then updates that backup incrementally.
 func TestFixture_Restores(t *testing.T) {
 	t.Parallel()
 	for _, saved := range fixtures(t, ".backup") {
@@ -476,7 +468,8 @@ func TestFixture_Restores(t *testing.T) {
 	}
 }
 
-// TestFixture_RestoresArchive makes a node of each archive. The restore begins with the state that is there, and adds the later events.
+// TestFixture_RestoresArchive restores each fixture's archive. The restore must use the archived state and apply the later
+// events.
 func TestFixture_RestoresArchive(t *testing.T) {
 	t.Parallel()
 	for _, saved := range fixtures(t, ".archive") {
@@ -497,9 +490,8 @@ func TestFixture_RestoresArchive(t *testing.T) {
 	}
 }
 
-// A node refuses to start when Raft has forgotten what it had promised, and a check
-// says so beforehand.
-func TestFixture_RaftForgot(t *testing.T) {
+// A node refuses to start if Raft has lost entries or its term, and an offline check reports the same problem.
+func TestFixture_LostRaftState(t *testing.T) {
 	t.Parallel()
 	for want, forget := range map[string]func(raftDir string) error{
 		"but the event log has events of entry": func(raftDir string) error {
@@ -533,9 +525,9 @@ func TestFixture_RaftForgot(t *testing.T) {
 	}
 }
 
-// Until the cluster version rises, the program that wrote the folder opens it again: for as
-// long as it is told to wait, and no longer than it is asked to.
-func TestFixture_UpgradeCanBeTakenBack(t *testing.T) {
+// The previous release can open the data directory until the cluster version advances, which happens after the configured delay
+// or on request.
+func TestFixture_UpgradeCanBeRolledBack(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
 	if err := unpack("testdata/fixture-3.tar.gz", dir); err != nil {
@@ -565,7 +557,7 @@ func TestFixture_UpgradeCanBeTakenBack(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	asking := 2 * time.Second // how long the answers took: the time they say is as far off
+	asking := 2 * time.Second // tolerance for the reported time; grows with the status calls' latency
 	status := func(n *node.Node) cluster.Status {
 		begun := time.Now()
 		defer func() { asking += time.Since(begun) }()
@@ -620,7 +612,7 @@ func openFixture(t *testing.T, dir string, golden, rows []byte) {
 	if err := n.Machine().WaitPosition(ctx, count); err != nil {
 		t.Fatal(err)
 	}
-	// What this version adds by itself, such as a cluster version, comes after.
+	// This release may append its own events, such as a cluster version upgrade.
 	if got := readEvents(t, n); !bytes.HasPrefix(got, golden) {
 		t.Errorf("events\n%s, want\n%s", got, golden)
 	}
@@ -704,8 +696,7 @@ func pack(dir, archive string) (err error) {
 	return errors.Join(err, w.Close(), zip.Close(), f.Close())
 }
 
-// unpack is the reverse of pack. Zeros are left out of the files: Raft's log is
-// mostly those.
+// unpack is the reverse of pack. It writes sparse files, because Raft's log is mostly zeros.
 func unpack(archive, dir string) error {
 	f, err := os.Open(archive)
 	if err != nil {

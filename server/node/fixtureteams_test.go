@@ -12,8 +12,8 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// teamInFixture has what cluster version 7 has brought for teams: a provider, a role with a limit, its user with an event, a revoked
-// user, and definitions that name their streams.
+// teamInFixture uses the features of cluster version 7: an identity provider, a role with a limit, a user's event, a revoked
+// user, and definitions that list their streams.
 func teamInFixture(t *testing.T, n *node.Node, team string) {
 	t.Helper()
 	do := func(typ string, body any) uint64 {

@@ -17,7 +17,7 @@ import (
 	"cairn/httpapi"
 )
 
-// Who watches a node learns of the certificate that ends first, whoever it is shown to.
+// The metric reports the earlier expiry of the client and peer certificates.
 func TestNode_CertificateExpiry(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "peer.pem")
 	soon, late := ending(t, file, time.Hour), ending(t, file+".late", 2*time.Hour)
@@ -30,7 +30,7 @@ func TestNode_CertificateExpiry(t *testing.T) {
 	for _, tt := range []struct {
 		about string
 		o     Options
-		want  *tls.Certificate // nil = it says 0
+		want  *tls.Certificate // nil if the metric is zero
 	}{
 		{"clients alone", Options{API: httpapi.Options{TLS: secure(late)}}, late},
 		{"nodes alone", Options{Cluster: files(file)}, soon},
@@ -48,7 +48,7 @@ func TestNode_CertificateExpiry(t *testing.T) {
 	}
 }
 
-// ending makes a certificate that ends after a while, in a file with its key.
+// ending writes a key and a certificate that expires after the given duration.
 func ending(t *testing.T, file string, after time.Duration) *tls.Certificate {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(rand.Reader)

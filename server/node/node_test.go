@@ -24,14 +24,14 @@ func options(t *testing.T, dir string) node.Options {
 				Gossip: cluster.Endpoint{Bind: "127.0.0.1:0"},
 				Expect: 1,
 			},
-			HeartbeatTimeout: 100 * time.Millisecond, // it is alone, and leads after that time
+			HeartbeatTimeout: 100 * time.Millisecond, // a single node elects itself after this timeout
 		},
 		OnFatal: func(err error) { t.Errorf("fatal: %v", err) },
 	}
 }
 
-// A node without HTTP, on real files: it takes an append, and has it after a
-// clean stop. A second one on the same folder is refused and harms nothing.
+// A node without HTTP keeps an append across a clean restart. A second node on the same directory is rejected without affecting
+// the first.
 func TestNode_StartStop(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")

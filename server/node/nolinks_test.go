@@ -17,9 +17,7 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// A file system without hard links, as FAT says it or as network shares do, holds all
-// that a node does: it is restored there, takes snapshots, starts from them, and is
-// caught up by one.
+// Restores, snapshots, restarts and catch-up work without hard links, with the errors of both FAT and network shares.
 func TestNode_NoHardLinks(t *testing.T) {
 	t.Parallel()
 	old := nodetest.Start(t, "n1", nil)

@@ -20,8 +20,7 @@ import (
 	"cairn/snapshot"
 )
 
-// A leader whose URL is not known yet is waited for, but not for ever; nor is
-// anything begun by a node that stops.
+// If the leader's URL stays unknown, the node requests a full stream after a timeout. A closed catchUp starts nothing.
 func TestCatchUp_UnknownLeader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -43,9 +42,8 @@ func TestCatchUp_UnknownLeader(t *testing.T) {
 	})
 }
 
-// An offer that is repeated tells how far it is; another one ends it; one that
-// fails is told once, and begun anew by the next; the third that fails in a row
-// asks for the stream, and then the count begins anew.
+// A repeated offer returns the progress, and a different offer cancels the fetch. A failure is reported once, and the next offer
+// retries. After three consecutive failures, the node requests a full stream and resets the count.
 func TestCatchUp_Offers(t *testing.T) {
 	t.Parallel()
 	asked, hang := make(chan string, 100), make(chan struct{})
@@ -73,7 +71,7 @@ func TestCatchUp_Offers(t *testing.T) {
 		}
 	}
 	<-asked
-	short := cluster.Offer{Leader: "n1", Snapshot: "1-1-1"} // of what it has the manifest
+	short := cluster.Offer{Leader: "n1", Snapshot: "1-1-1"} // the manifest can be omitted once the node has it
 	eventually.True(t, "the total to be known", func() bool { return c.Offered(short).Total == 100 })
 	short.Snapshot = "1-9-9"
 	if p := c.Offered(short); p != (cluster.Preparation{}) {
@@ -85,7 +83,7 @@ func TestCatchUp_Offers(t *testing.T) {
 	if len(asked) > 0 {
 		t.Errorf("%d more requests", len(asked))
 	}
-	for len(asked) == 0 { // another one: it ends the first, then it begins
+	for len(asked) == 0 { // a different offer cancels the first fetch, then starts its own
 		if p := c.Offered(offer("1-2-2")); !pending(p) {
 			t.Fatalf("Offered = %+v", p)
 		}
@@ -104,7 +102,7 @@ func TestCatchUp_Offers(t *testing.T) {
 			t.Fatalf("after %d failures: Offered = %+v", maxFailed, p)
 		}
 	}
-	// A disk without room has none for the stream.
+	// Lack of disk space does not cause a fallback, because the stream would not fit either.
 	mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1, TotalBytes: 1 << 40})
 	for i := range 2 * maxFailed {
 		var p cluster.Preparation
@@ -115,7 +113,7 @@ func TestCatchUp_Offers(t *testing.T) {
 	}
 }
 
-// A fetch that no leader asks about any more ends, and its files go.
+// If the leader stops repeating its offer, the fetch is cancelled and its files are deleted.
 func TestCatchUp_Abandoned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
@@ -143,7 +141,7 @@ func TestCatchUp_Abandoned(t *testing.T) {
 			time.Sleep(offerEnd / 3)
 		}
 		time.Sleep(offerEnd / 3)
-		for range 2 { // the first call only tells the fetch to end
+		for range 2 { // the first call only cancels the fetch
 			c.forget()
 			synctest.Wait()
 		}

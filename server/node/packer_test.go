@@ -19,8 +19,7 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// A node packs its segments. It serves them as they were, to clients and to a new node, and opens them
-// again. So do the commands for stopped nodes.
+// Compressed segments read unchanged for clients, joining nodes and offline commands, and after a restart.
 func TestPacker(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nodetest.OnFiles)
@@ -90,7 +89,7 @@ func TestPacker_NewNode(t *testing.T) {
 	}
 }
 
-// Until the cluster version rises, nothing is packed, because older programs can't read that.
+// Segments are not compressed until the cluster version allows it, because older releases cannot read them.
 func TestPacker_ClusterVersion(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
@@ -119,9 +118,9 @@ func TestPacker_ClusterVersion(t *testing.T) {
 	eventually.True(t, "the upgrade", n.MayPack)
 }
 
-// Segments of cluster version 6 stay as they are until the version rises. Then they are packed again if the disk has room, and
-// older programs get them unpacked.
-func TestPacker_Again(t *testing.T) {
+// Segments from cluster version 6 are recompressed only after the upgrade, and only if there is disk space. Older releases then
+// receive them uncompressed.
+func TestPacker_Recompresses(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
 	if err := unpack("testdata/fixture-14.tar.gz", dir); err != nil {
@@ -148,7 +147,7 @@ func TestPacker_Again(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// packed returns how many segments an older program gets packed, and how many this one does.
+	// packed returns how many segments are sent compressed to an older release and to this one.
 	packed := func() (older, now int) {
 		segments, _, err := n.Machine().Sealed()
 		if err != nil {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Files go slower while appends wait for the disk, but never so slowly that a node
-// which catches up falls behind what is appended.
+// File transfers slow down while appends wait for the disk, but stay faster than the append rate so that a lagging node can catch
+// up.
 func TestPatience(t *testing.T) {
 	const rate = 128 << 20
 	for _, test := range []struct {

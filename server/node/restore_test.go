@@ -24,9 +24,8 @@ import (
 	"cairn/snapshot/datadir"
 )
 
-// A backup of a running node becomes a node on real files: it starts alone, at
-// another address than it was given, and serves; who has seen more of the old log
-// is told; a second, empty node joins it.
+// A restored node starts alone, even at a different address, and an empty node can join it. A client that read beyond the restore
+// point gets log-changed.
 func TestRestore_StartsServesAndIsJoined(t *testing.T) {
 	t.Parallel()
 	old := nodetest.Start(t, "n1", nil)
@@ -62,7 +61,7 @@ func TestRestore_StartsServesAndIsJoined(t *testing.T) {
 	first.Stop()
 	first.Start()
 	first.Await(second)
-	// One read it from its savepoint, one installed it.
+	// The first node loads the ancestors from its savepoint, and the second from an installed snapshot.
 	for _, w := range []*nodetest.Node{first, second} {
 		if status, body := w.Get("/v1/cluster", ""); status != 200 || !strings.Contains(body, fmt.Sprintf(`"ancestors":[{"log":%q,"position":%d}]`, saved.Log, position)) {
 			t.Errorf("%s: %d %s", w.Options.ID, status, body)
@@ -70,7 +69,7 @@ func TestRestore_StartsServesAndIsJoined(t *testing.T) {
 	}
 }
 
-// withoutID appends an event without an id and returns it with the one that it got.
+// withoutID appends an event without an ID, and returns it with the assigned ID.
 func withoutID(w *nodetest.Node) event.Event {
 	w.T.Helper()
 	e := event.Event{Stream: "s-3", Type: "T", Data: []byte("1")}
@@ -101,10 +100,9 @@ func (m *moving) RoundTrip(r *http.Request) (*http.Response, error) {
 	return http.DefaultTransport.RoundTrip(r)
 }
 
-// A cluster is restored twice, under the address of the one before. Clients that
-// had seen what was restored go on without noticing, and those that had seen more
-// are told up to where it is the same.
-func TestRestore_ClientsGoOn(t *testing.T) {
+// A cluster is restored twice at the same address. Clients that saw only restored events continue normally. Clients that saw more
+// get an error with the last common position.
+func TestRestore_ClientsContinue(t *testing.T) {
 	t.Parallel()
 	current := nodetest.Start(t, "n1", nil)
 	address := &moving{}
@@ -134,7 +132,7 @@ func TestRestore_ClientsGoOn(t *testing.T) {
 		kept := withoutID(current)
 		dir, saved := current.Save()
 		common := saved.Position
-		current.Append(20) // are lost, as is the next one
+		current.Append(20) // the restore loses these events and the next one
 		gone := withoutID(current)
 		head := common + 21
 		up, lost, behind := newClient(), newClient(), newClient()
@@ -193,13 +191,13 @@ func TestRestore_ClientsGoOn(t *testing.T) {
 		}
 		current = restored
 	}
-	// Of the first of them a checkpoint is still good.
+	// A checkpoint from the first log is still valid.
 	if got, err := follow(newClient(), want[0].Log, want[0].Position, want[0].Position+1); err != nil || len(got) != 1 {
 		t.Errorf("a checkpoint of the first log: %v, %v", got, err)
 	}
 }
 
-// A node whose data directory is moved away ends, before anybody relies on files that are gone.
+// A node exits if its data directory is moved, because it would otherwise write to files that a restart cannot find.
 func TestNode_DirectoryVanishes(t *testing.T) {
 	t.Parallel()
 	ended := make(chan error, 10)
@@ -223,8 +221,8 @@ func TestNode_DirectoryVanishes(t *testing.T) {
 	}
 }
 
-// Somebody has restored on two machines of three. Neither takes appends, and both say what to do. The log that the third, empty node
-// joins takes them, and the other one still doesn't.
+// If a backup is restored on two of three machines, both reject appends and report the remedy. Only the log that the third, empty
+// node joins starts accepting them.
 func TestRestore_OnSeveralMachines(t *testing.T) {
 	t.Parallel()
 	old := nodetest.Start(t, "n1", nil)

@@ -32,9 +32,8 @@ import (
 // scanEvents is how many events the log of BenchmarkScan has.
 const scanEvents = 300_000
 
-// BenchmarkScan reads a whole log as NDJSON over one connection of loopback. One
-// operation is one event. The client is a process of its own that counts lines;
-// what both spend is told apart.
+// BenchmarkScan reads a whole log as NDJSON over one loopback connection. One operation is one event. The client is a separate
+// process, so its CPU time is reported separately.
 func BenchmarkScan(b *testing.B) {
 	url := scanServer(b)
 	for _, query := range []string{"", "order=desc", "type=FundsDeposited", "tag=customer:9"} {
@@ -55,7 +54,7 @@ func BenchmarkScan(b *testing.B) {
 	}
 }
 
-// alone is what a server needs beside the state machine of a node that is only read.
+// alone stubs the dependencies that a read-only server does not use.
 type alone struct {
 	httpapi.Cluster
 	httpapi.Signer
@@ -139,7 +138,7 @@ func fillForScan(b *testing.B, m *fsm.Machine) {
 	}
 }
 
-// cpuTime is what this process has spent.
+// cpuTime returns this process's user and system CPU time.
 func cpuTime(t testing.TB) time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -148,8 +147,7 @@ func cpuTime(t testing.TB) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// countLines has another process read url, and returns how many lines there
-// were, what CPU it took to read them and how long.
+// countLines reads url in a child process, and returns the line count, CPU time and elapsed time.
 func countLines(b *testing.B, url string) (lines int, cpu, took time.Duration) {
 	program, err := os.Executable()
 	if err != nil {
@@ -167,7 +165,7 @@ func countLines(b *testing.B, url string) (lines int, cpu, took time.Duration) {
 	return lines, cpu, took
 }
 
-// TestScanClient is no test but the client of BenchmarkScan.
+// TestScanClient is the child process of BenchmarkScan, not a test.
 func TestScanClient(t *testing.T) {
 	url := os.Getenv("SCAN_URL")
 	if url == "" {

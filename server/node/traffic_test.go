@@ -13,9 +13,8 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// Who listens between the nodes of a cluster with a secret reads nothing of an event: neither
-// in appends, nor in the files that a newcomer fetches, nor in a snapshot that Raft carries. And
-// no node asks another one at the port for clients.
+// With a cluster secret, no event data is readable in peer traffic, including replication, file transfers and Raft snapshots.
+// Nodes never contact each other's client ports.
 func TestTraffic_CannotBeRead(t *testing.T) {
 	t.Parallel()
 	for _, secret := range []string{"a secret of the cluster", ""} {
@@ -70,7 +69,7 @@ func TestTraffic_CannotBeRead(t *testing.T) {
 	}
 }
 
-// counted listens in the place of a node's port for clients and counts who comes.
+// counted stands in for a node's client port and counts connections.
 func counted(t *testing.T, n *atomic.Int32) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -9,7 +9,7 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// A node says after its start which stored definitions have warnings.
+// At startup, a node logs the warnings of stored definitions.
 func TestWarnings_Logged(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", func(o *node.Options) { o.Cluster.HeartbeatTimeout, o.Cluster.LeaseTimeout = 100*time.Millisecond, 0 })
