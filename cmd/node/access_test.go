@@ -16,7 +16,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// asOperator calls a node as one who holds the cluster's secret.
+// asOperator sends a request with an operator token, which is derived from the cluster secret.
 func (p *process) asOperator(o *access.Operator, method, path, body string) answer {
 	p.t.Helper()
 	return p.with(o.Token(time.Now()), method, path, body)
@@ -28,8 +28,8 @@ func (p *process) with(token, method, path, body string) answer {
 	return p.insist(method, path, body, "Authorization", "Bearer "+token, "Content-Type", "application/json", "Idempotency-Key", rand.Text())
 }
 
-// One node that is told to ask has all ask, also one that joins later, and one that is started
-// without the flag. What nodes want of each other goes on.
+// Starting one node with -auth enables authentication on all nodes, including those that join or restart without the flag.
+// Requests between nodes keep working.
 func TestProcess_Auth(t *testing.T) {
 	t.Parallel()
 	secret := filepath.Join(t.TempDir(), "secret")
@@ -69,7 +69,7 @@ func TestProcess_Auth(t *testing.T) {
 			t.Fatalf("append: %s", a)
 		}
 	}
-	// Where the log ends, which is where followers begin, is no secret.
+	// Any token can read the last position, which subscribers need as a starting point.
 	reader, err := client.New(client.Config{Nodes: []string{c.nodes[0].http}, Token: made.Token})
 	must(t, err)
 	defer reader.Close()
@@ -80,7 +80,7 @@ func TestProcess_Auth(t *testing.T) {
 		return strings.Contains(c.nodes[0].with(made.Token, "GET", "/v1/projections/sums", "").String(), `"state":"live"`)
 	})
 
-	// The nodes define the projection anew for it, by themselves.
+	// The schema makes the nodes redefine the projection automatically.
 	if a := c.nodes[2].asOperator(operator, "PUT", "/v1/types/T/schemas/1", `{"schema":{"type":"string"},"upcast":"data","examples":[{"old":"x","new":"x"}]}`); a.status >= 300 {
 		t.Fatalf("register a schema: %s", a)
 	}
@@ -95,7 +95,7 @@ func TestProcess_Auth(t *testing.T) {
 		}
 	}
 
-	// A token that can do nothing else makes a backup.
+	// The backup permission alone is enough to make a backup.
 	a = c.nodes[0].asOperator(operator, "POST", "/v1/tokens", `{"name":"nightly","backup":true}`)
 	nightly := made
 	if err := json.Unmarshal(a.body, &nightly); err != nil || a.status != http.StatusCreated {
@@ -118,7 +118,7 @@ func TestProcess_Auth(t *testing.T) {
 	c.nodes[0].start() // without -auth
 	c.ready()
 	asks(c.nodes[0])
-	for i, p := range c.nodes[:3] { // most of them ask the leader for it
+	for i, p := range c.nodes[:3] { // followers forward the request to the leader
 		if a := p.asOperator(operator, "PUT", "/v1/cluster/size", fmt.Sprintf(`{"size":%d}`, 5-i)); a.status != http.StatusNoContent {
 			t.Fatalf("resize: %s", a)
 		}

@@ -17,7 +17,7 @@ import (
 // openAPI is the OpenAPI document of a node.
 type openAPI map[string]any
 
-// at follows names, and references on the way; nil = there is no such thing.
+// at follows a path of keys, resolving $ref on the way. It returns nil if a key is missing.
 func (d openAPI) at(from any, path ...string) any {
 	m, _ := from.(map[string]any)
 	if ref, ok := m["$ref"].(string); ok {
@@ -29,7 +29,7 @@ func (d openAPI) at(from any, path ...string) any {
 	return d.at(m[path[0]], path[1:]...)
 }
 
-// describes reports how the JSON of an answer is not as it is described for a GET.
+// describes validates the JSON response to a GET against the OpenAPI document.
 func (d openAPI) describes(path string, a answer) error {
 	media, _, _ := strings.Cut(a.header.Get("Content-Type"), ";")
 	if !strings.HasSuffix(media, "json") {
@@ -44,7 +44,7 @@ func (d openAPI) describes(path string, a answer) error {
 		return fmt.Errorf("status %d of type %s is not described", a.status, media)
 	}
 	whole := maps.Clone(schema)
-	whole["components"] = d["components"] // where its references lead
+	whole["components"] = d["components"] // lets the schema's references resolve
 	c := jsonschema.NewCompiler()
 	if err := c.AddResource("answer.json", whole); err != nil {
 		return err
@@ -60,10 +60,9 @@ func (d openAPI) describes(path string, a answer) error {
 	return compiled.Validate(v)
 }
 
-// What a node answers to every GET is JSON as the OpenAPI document describes it,
-// whatever clients have put in the log: rows that stopped at their first event,
-// names full of quotes, content that is no JSON, upcasts that fail.
-func TestAnswers_AsDescribed(t *testing.T) {
+// Every GET response matches the OpenAPI document, even with rows that stopped at their first event, names with quotes, non-JSON
+// data and failing upcasts.
+func TestResponses_MatchOpenAPI(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	c.up()
@@ -91,7 +90,7 @@ func TestAnswers_AsDescribed(t *testing.T) {
 	if err := json.Unmarshal(p.mustGet("/v1/openapi.json").body, &d); err != nil {
 		t.Fatal(err)
 	}
-	values := map[string][]string{ // of the variables of a path
+	values := map[string][]string{ // values for the path parameters
 		"{stream}": {name, "odd-2", "plain", "none"}, "{key}": {name, "odd-2", "B", "none"}, "{name}": {"sums", "types", "none"},
 		"{position}": {"1", "2", "7", "12", "999"}, "{version}": {"1", "2"}, "{type}": {"C", "none"}, "{number}": {"1", "2"}, "{id}": {"none"},
 	}

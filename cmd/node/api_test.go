@@ -14,12 +14,11 @@ import (
 	"cairn/internal/eventually"
 )
 
-// The tests speak HTTP by hand, from openapi.json alone: a fault of the Go client
-// must not hide one of the server.
+// These tests use plain HTTP, so that a bug in the Go client cannot hide a bug in the server.
 
 var httpClient = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64, DisableCompression: true}}
 
-// answer is an HTTP answer, read to its end.
+// answer is a fully read HTTP response.
 type answer struct {
 	status int
 	header http.Header
@@ -62,8 +61,8 @@ func (p *process) get(path string, header ...string) (answer, error) {
 	return p.request(ctx, http.MethodGet, path, "", header...)
 }
 
-// insist repeats a request until its outcome is known: the leader may change meanwhile. An append without
-// ids needs an Idempotency-Key, so that it is written once.
+// insist retries a request until its outcome is known, for example across a leader change. An append without event IDs needs an
+// Idempotency-Key to avoid duplicates.
 func (p *process) insist(method, path, body string, header ...string) answer {
 	p.t.Helper()
 	var a answer
@@ -115,8 +114,7 @@ func (p *process) status() (clusterState, error) {
 	return s, err
 }
 
-// role is the role of the node in what by says of the cluster, "" if it is no
-// member. Of several servers at its address that of the live one counts.
+// role returns the role of p, or "" if it is not a member. If several servers have its address, the live one counts.
 func (s clusterState) role(p *process) (role string) {
 	for _, m := range s.Members {
 		if m.HTTP == "http://"+p.http && (role == "" || m.Alive) {
@@ -126,7 +124,7 @@ func (s clusterState) role(p *process) (role string) {
 	return role
 }
 
-// leader is the node that leads, as a node that runs sees it.
+// leader waits until a running node reports a leader, and returns that leader.
 func (c *group) leader() *process {
 	c.t.Helper()
 	var found *process
@@ -177,15 +175,14 @@ func (p *process) head() uint64 {
 	return n
 }
 
-// record is what the tests need of an event that was read.
+// record holds the event fields that the tests check.
 type record struct {
 	Position, Version uint64
 	Stream, Type, ID  string
 	Time              string
 }
 
-// readAll reads the whole log from what this node has applied, after it has
-// applied position at least.
+// readAll reads this node's local log, after waiting for it to reach position.
 func (p *process) readAll(position uint64) ([]record, []byte) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.t.Context(), hang)
@@ -206,7 +203,7 @@ func (p *process) readAll(position uint64) ([]record, []byte) {
 	return records, a.body
 }
 
-// metrics reads all plain samples of /metrics; labels are summed up.
+// metrics returns the samples of /metrics, summed over their labels.
 func (p *process) metrics() map[string]float64 {
 	values := map[string]float64{}
 	a, err := p.get("/metrics")

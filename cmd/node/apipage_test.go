@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// checkAPIPage looks whether a node's page of the API has every route, and whether its links lead somewhere.
+// checkAPIPage checks that /docs lists every route and has no broken internal links.
 func checkAPIPage(t *testing.T, p *process) {
 	var document struct{ Paths map[string]map[string]any }
 	must(t, json.Unmarshal(p.mustGet("/v1/openapi.json").body, &document))

@@ -14,10 +14,10 @@ import (
 	"cairn/internal/sample"
 )
 
-// patient is what cairn says while a busy node does not respond.
+// patient matches the notice that the CLI prints while it waits for a slow node.
 var patient = regexp.MustCompile(`(?m)^cairn: no response yet .*\n`)
 
-// cairn runs a command of cairn on the cluster of a node, and where its disk is mounted.
+// cairn runs a CLI command against the node, in the node's mount namespace.
 func (p *process) cairn(args ...string) (out string, ok bool) {
 	p.t.Helper()
 	binary, err := commandBinary()
@@ -42,9 +42,9 @@ func (p *process) backUp(dir string) int {
 	return done.New
 }
 
-// A disk is set back, and other events of the same length take the place of those that
-// were backed up: the backup, the only one that has them, is kept.
-func TestBackup_DiskSetBack(t *testing.T) {
+// After a disk rollback, different events of the same size reuse backed-up positions. The backup has the only copy of the
+// originals, so it must not be overwritten.
+func TestBackup_DiskRolledBack(t *testing.T) {
 	sample.Scenario(t, 3)
 	t.Parallel()
 	p := newCluster(t, 1).nodes[0]
@@ -55,7 +55,7 @@ func TestBackup_DiskSetBack(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "backup")
 	appendUntil(t, []*process{p}, "s", "lost1")
 	p.backUp(dir)
-	if n := p.backUp(dir); n != 1 { // the log notes each backup
+	if n := p.backUp(dir); n != 1 { // each backup is recorded as an event
 		t.Errorf("%d events are new", n)
 	}
 	if p.metrics()["cairn_backup_timestamp_seconds"] == 0 {
@@ -69,7 +69,7 @@ func TestBackup_DiskSetBack(t *testing.T) {
 	for _, id := range []string{"other", "more1"} {
 		appendUntil(t, []*process{p}, "s", id)
 		if id == "other" {
-			p.backUp(filepath.Join(t.TempDir(), "backup")) // so that its log notes a backup at the same position
+			p.backUp(filepath.Join(t.TempDir(), "backup")) // records a backup event at the same position
 		}
 		if out, ok := p.cairn("backup", dir); ok || !strings.Contains(out, "another history") {
 			t.Errorf("after %s: it succeeded: %v\n%s", id, ok, out)
@@ -84,7 +84,7 @@ func TestBackup_DiskSetBack(t *testing.T) {
 	}
 }
 
-// wantPrivate checks that nobody but the owner can read what a directory holds.
+// wantPrivate checks that only the owner can access the files in a directory.
 func wantPrivate(t *testing.T, dir string) {
 	t.Helper()
 	files := 0
@@ -104,9 +104,8 @@ func wantPrivate(t *testing.T, dir string) {
 	}
 }
 
-// A data directory may be a link, to an empty directory or to one that is to be made. It stays
-// a link, and nobody else can read what is behind it.
-func TestData_BehindALink(t *testing.T) {
+// The data directory may be a symlink to an empty or missing directory. The link is preserved, and its target is private.
+func TestData_Symlink(t *testing.T) {
 	t.Parallel()
 	p := newCluster(t, 1).nodes[0]
 	disk := t.TempDir()
@@ -125,7 +124,7 @@ func TestData_BehindALink(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "backup")
 	p.backUp(dir)
 	wantPrivate(t, dir)
-	must(t, os.Chmod(filepath.Join(dir, "log"), 0o755)) // as it once was made
+	must(t, os.Chmod(filepath.Join(dir, "log"), 0o755)) // the mode that earlier releases used
 	p.backUp(dir)
 	wantPrivate(t, dir)
 	p.stop()

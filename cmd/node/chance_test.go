@@ -13,8 +13,8 @@ import (
 	"cairn/jepsen-lite/mistakes"
 )
 
-// A node whose program applies entries in another way than the others' ends when its events
-// differ, starts anew with theirs, and ends for good when it happens again: that is no accident.
+// A node with a bug in Apply detects that it has diverged, and rejoins with its peers' data. It exits permanently when it
+// diverges a second time.
 func TestDiverged_WrongProgram(t *testing.T) {
 	sample.Scenario(t, 3)
 	t.Parallel()

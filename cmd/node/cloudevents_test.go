@@ -13,8 +13,7 @@ import (
 	cehttp "github.com/cloudevents/sdk-go/v2/protocol/http"
 )
 
-// cloudSample is a CloudEvent with all that one may have; data of another type than
-// JSON if media is not "".
+// cloudSample returns a CloudEvent with all attributes. Its data has the given media type, or is JSON if media is empty.
 func cloudSample(t *testing.T, id, media string) cloudevents.Event {
 	t.Helper()
 	e := cloudevents.NewEvent()
@@ -39,7 +38,7 @@ func cloudSample(t *testing.T, id, media string) cloudevents.Event {
 	return e
 }
 
-// fetch asks for CloudEvents.
+// fetch sends a GET with the given Accept header.
 func (p *process) fetch(path, accept string) *http.Response {
 	p.t.Helper()
 	req, err := http.NewRequestWithContext(p.t.Context(), http.MethodGet, "http://"+p.http+path, nil)
@@ -55,8 +54,7 @@ func (p *process) fetch(path, accept string) *http.Response {
 	return resp
 }
 
-// sameEvent compares what was sent with what came back, which must say where it
-// stands too.
+// sameEvent checks that got equals sent, plus the position and version extensions.
 func sameEvent(t *testing.T, got, sent cloudevents.Event, position, version int) {
 	t.Helper()
 	if err := got.Validate(); err != nil {
@@ -67,7 +65,7 @@ func sameEvent(t *testing.T, got, sent cloudevents.Event, position, version int)
 	sent.SetExtension("cairnversion", fmt.Sprint(version))
 	var forms [2]string
 	for i, e := range []cloudevents.Event{got, sent} {
-		e.DataBase64 = false // the form in which data travels is not part of it
+		e.DataBase64 = false // ignore the transport encoding
 		b, err := json.Marshal(e)
 		if err != nil {
 			t.Fatal(err)
@@ -84,7 +82,7 @@ func sameEvent(t *testing.T, got, sent cloudevents.Event, position, version int)
 	}
 }
 
-// status is that of the answer to an event that was sent.
+// status extracts the HTTP status from the SDK's send result.
 func status(result error) int {
 	var r *cehttp.Result
 	if !errors.As(result, &r) {
@@ -93,8 +91,7 @@ func status(result error) int {
 	return r.StatusCode
 }
 
-// The official Go SDK as the client of a real node: what it sends in each mode
-// it gets back, and a retry is one.
+// Events sent by the official Go SDK are read back unchanged in each content mode, and retries are deduplicated.
 func TestCloudEvents_SDK(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -114,7 +111,7 @@ func TestCloudEvents_SDK(t *testing.T) {
 	}{{"binary", cloudevents.WithEncodingBinary}, {"structured", cloudevents.WithEncodingStructured}} {
 		for _, media := range []string{"", "image/png"} {
 			sent := cloudSample(t, mode.name+media, media)
-			if mode.name == "structured" { // headers have no types
+			if mode.name == "structured" { // binary mode would turn these values into strings
 				sent.SetExtension("count", int32(3))
 				sent.SetExtension("flag", true)
 			}

@@ -14,8 +14,8 @@ import (
 	"cairn/internal/sample"
 )
 
-// Streams are deleted and data is erased, in packed segments. Then whatever works with copies of the log is tried: the archive, a
-// backup, a node that was away, a repair, a recovery, checks, and restores to now and to before.
+// After deletions and erasures in compressed segments, this test exercises everything that copies the log: archive, backup,
+// catch-up, repair, recovery, checks, and full and point-in-time restores.
 func TestCopies_DeletedErasedPacked(t *testing.T) {
 	sample.Scenario(t, 3)
 	t.Parallel()
@@ -89,14 +89,14 @@ func TestCopies_DeletedErasedPacked(t *testing.T) {
 			}
 		}
 	}
-	// A backup from before has all.
+	// A backup from before the removals still contains the data.
 	restored := filepath.Join(t.TempDir(), "restored")
 	do("", "restore", old, "--data", restored)
 	if out := do("", "export", "--data", restored); strings.Count(out, "confidential") != 200 {
 		t.Errorf("an old backup brings %d events back", strings.Count(out, "confidential"))
 	}
 
-	// A node with damaged and missing segments gets packed ones.
+	// A repair replaces corrupt and missing segments with compressed ones.
 	away.stop()
 	segments, err := filepath.Glob(filepath.Join(away.dir, "logs", "main", "gen-*", "log", "*.seg"))
 	must(t, err)
@@ -114,7 +114,7 @@ func TestCopies_DeletedErasedPacked(t *testing.T) {
 		t.Error("the repair brings the data back")
 	}
 
-	// All others are lost. A directory from before the deletion gets the rest from the archive.
+	// All other nodes are lost. A data directory from before the deletion is recovered with the archive's later events.
 	archived(t, place, first.head())
 	last := first.head()
 	for _, p := range c.nodes[:2] {
@@ -138,7 +138,7 @@ func TestCopies_DeletedErasedPacked(t *testing.T) {
 	eventually.True(t, "the data to leave the recovered node", clean(filepath.Join(away.dir, "logs")))
 }
 
-// hasText reports whether a file below a directory has a text, also if it is a packed segment. Files may come and go meanwhile.
+// hasText reports whether any file under dir contains text, decompressing segments. It tolerates concurrent file removal.
 func hasText(t *testing.T, dir, text string) (found bool) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {

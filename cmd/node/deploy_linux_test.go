@@ -17,8 +17,8 @@ import (
 	"cairn/internal/sample"
 )
 
-// machines stands in for the machines of docs/deploy.md. Each is a directory with its own /etc and /var, and an address on
-// loopback. The folders' scripts run there, and systemctl starts a real node. scripts/systemd.sh runs one under a real systemd.
+// machines simulates the hosts of docs/deploy.md. Each is a directory with its own /etc and /var, and a loopback address. The
+// generated scripts run there, and a stub systemctl starts a real node. scripts/systemd.sh tests the real systemd.
 const machines = `
 set -euo pipefail
 trap 'kill -KILL $(cat machines/*/pid 2>/dev/null) 2>/dev/null || true' EXIT
@@ -62,7 +62,7 @@ sees() {
 set -v
 `
 
-// afterPage is typed after the page. The certificate of db2 is replaced by one that expired in the year 2000.
+// afterPage runs after the page's commands. It includes replacing db2's certificate with one that expired in 2000.
 const afterPage = `
 sees '3 of 3 voters alive: the cluster survives 1 failure' cairn cluster status -o text
 sees '"by":"admin"' cairn read account-42 --node https://db4:7070 --pin --context prod
@@ -125,7 +125,7 @@ func TestDeploy(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "bash", "-c", machines+strings.NewReplacer(places...).Replace(lines+afterPage))
 	cmd.Dir = dir
 	cmd.Env = append(plainEnvironment(), "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"), "HOME="+dir, "XDG_CONFIG_HOME="+dir, "NO_PROXY=*", "no_proxy=*")
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // it ends its nodes
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // lets the script stop its nodes
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("the last of these lines: %v\n%s", err, out)
 	}

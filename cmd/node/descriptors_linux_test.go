@@ -6,9 +6,8 @@ import (
 	"testing"
 )
 
-// Where a process may open few files, followers that are too many are refused, and appends
-// go on.
-func TestProcess_FewFiles(t *testing.T) {
+// With a low file descriptor limit, the node rejects excess subscriptions and keeps accepting appends.
+func TestProcess_DescriptorLimit(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	node := c.nodes[0]

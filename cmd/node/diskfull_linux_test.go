@@ -17,7 +17,7 @@ import (
 	"cairn/internal/sample"
 )
 
-// diskState is what a node says of the disk of another one.
+// diskState returns another node's disk state as reported by p.
 func (p *process) diskState(of *process) string {
 	var status struct {
 		Members []struct {
@@ -47,8 +47,7 @@ func (p *process) awaitPosition(position uint64) {
 	}, func() string { return p.name + " does not read its own log up to there" })
 }
 
-// One full disk stops nobody: its node lives on, reads what it has, also after a restart,
-// and has the rest when there is room again.
+// One full disk does not stop the cluster. That node serves local reads, can restart, and catches up once it has space.
 func TestProcess_DiskFull(t *testing.T) {
 	sample.Scenario(t, 0)
 	t.Parallel()
@@ -78,13 +77,12 @@ func TestProcess_DiskFull(t *testing.T) {
 	l.checkNodes()
 }
 
-// When no disk has room, appends are refused and all else goes on: reads, followers of the
-// log, backups to another disk, starts, the removal of a member. With space again appends do
-// by themselves.
+// When all disks are full, appends are rejected. Reads, subscriptions, backups to another disk, restarts and member removal still
+// work. Appends resume automatically once there is space.
 func TestProcess_DisksFull(t *testing.T) {
 	sample.Scenario(t, 2)
 	t.Parallel()
-	// Beside other tests an election may take so long that subscribers would be sent to another node.
+	// On a busy machine, an election can take long enough for subscribers to be disconnected.
 	c := newCluster(t, 4, append([]string{"-savepoint-bytes", "4MiB", "-leaderless-after", "1m"}, small...)...)
 	var disks []*disk
 	for _, p := range c.nodes {
@@ -103,7 +101,7 @@ func TestProcess_DisksFull(t *testing.T) {
 		followers = append(followers, p.follow(0))
 	}
 
-	// Appends fill the disks until they are refused. Foreign files take most of the room first.
+	// Append until the disks are full, after filler files have taken most of the space.
 	var ids []string
 	appendLarge := func() answer {
 		ids = append(ids, fmt.Sprintf("large-%d", len(ids)))
@@ -132,10 +130,10 @@ func TestProcess_DisksFull(t *testing.T) {
 		followers = append(followers, p.follow(0), p.follow(resumed))
 	}
 
-	// The removal is an event: it reaches everybody who follows.
+	// The removal is an event, which every subscriber must receive.
 	gone := c.nodes[3]
 	var removal answer
-	eventually.TrueOr(t, func() bool { // it is refused while most nodes are too busy to answer
+	eventually.TrueOr(t, func() bool { // rejected while a quorum is too busy to respond
 		removal = c.nodes[0].insist(http.MethodDelete, "/v1/cluster/members/"+gone.name, "")
 		return removal.status == http.StatusNoContent
 	}, func() string { return "removal: " + removal.String() })
@@ -174,7 +172,7 @@ func TestProcess_DisksFull(t *testing.T) {
 	l.checkNodes()
 }
 
-// origin is where an exported event comes from: a restored log has another id.
+// origin matches the origin field of an exported event, which differs after a restore.
 var origin = regexp.MustCompile(`"origin":"[^"]*"`)
 
 // wantRestored restores a backup, which must have the events of a stream that the node has.
@@ -191,9 +189,8 @@ func (p *process) wantRestored(dir, stream string) {
 	}
 }
 
-// Without a reserve, and with a neighbour that takes every byte that is free, nodes live and
-// start on full disks and have current reads. Nothing is written to their logs that they can't
-// keep, and appends go on when there is room.
+// Without a reserve, and with another process taking all free space, nodes still restart and serve linearizable reads. They lose
+// no acknowledged append, and accept more once there is space.
 func TestProcess_NoReserve(t *testing.T) {
 	sample.Scenario(t, 1)
 	t.Parallel()
@@ -240,9 +237,8 @@ func TestProcess_NoReserve(t *testing.T) {
 	l.checkNodes()
 }
 
-// A node that joins on a disk without room for the log says so, with figures,
-// lives on and takes nothing; given more room it joins.
-func TestProcess_NoRoomToJoin(t *testing.T) {
+// A joining node whose disk is too small for the log reports this and keeps running. It joins once it has enough space.
+func TestProcess_NoSpaceToJoin(t *testing.T) {
 	sample.Scenario(t, 3)
 	t.Parallel()
 	disk := newSmallDisk(t, "100m") // of which the node itself takes more than half
@@ -255,7 +251,7 @@ func TestProcess_NoRoomToJoin(t *testing.T) {
 	for i := range 40 {
 		ids = append(ids, fmt.Sprintf("large-%d", i))
 		data := make([]byte, 675<<10)
-		_, _ = rand.Read(data) // packing frees little of it
+		_, _ = rand.Read(data) // random data compresses poorly
 		large := fmt.Sprintf(`{"type":"Large","id":%q,"data":%q}`, ids[i], base64.StdEncoding.EncodeToString(data))
 		if a := first.insist(http.MethodPost, "/v1/streams/large/events", large); a.status >= 300 {
 			t.Fatalf("append: %s", a)
@@ -264,7 +260,7 @@ func TestProcess_NoRoomToJoin(t *testing.T) {
 	if a, err := first.request(t.Context(), http.MethodPost, "/v1/snapshots", "", "Content-Type", "application/json"); err != nil || a.status != 201 {
 		t.Fatalf("snapshot: %s, %v", a, err)
 	}
-	first.stop() // Raft's log answers for what it has dropped until then
+	first.stop() // until a restart, the node can still serve compacted Raft entries
 	first.start()
 	first.waitReady()
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Appends that come as fast as they can stop at the reserve, and reads go on.
+// Even at the maximum rate, appends stop at the disk reserve, and reads continue.
 func TestProcess_ReserveHolds(t *testing.T) {
 	t.Parallel()
 	disk := newSmallDisk(t, "160m")

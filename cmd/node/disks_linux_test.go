@@ -12,8 +12,7 @@ import (
 	"cairn/internal/launch"
 )
 
-// disk is a file system in namespaces of its own, so that nothing of it is left behind. It
-// lives as long as its holder, a sleeping process.
+// disk is a file system in private namespaces, so it leaves nothing behind. It exists as long as its holder process runs.
 type disk struct {
 	t      *testing.T
 	dir    string
@@ -26,8 +25,8 @@ func newSmallDisk(t *testing.T, size string) *disk {
 	return newDisk(t, "mount -t tmpfs -o size="+size+" tmpfs $DIR")
 }
 
-// newDisk mounts a disk on the directory DIR; IMAGE is a file in memory for what it holds. It skips the
-// test where that is not allowed, or a command that it needs is missing.
+// newDisk runs a script that mounts a file system on $DIR, optionally backed by the in-memory file $IMAGE. It skips the test if
+// mounting is not permitted or a required command is missing.
 func newDisk(t *testing.T, mount string, needs ...string) *disk {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -59,7 +58,7 @@ func newDisk(t *testing.T, mount string, needs ...string) *disk {
 	return d
 }
 
-// enter is the command that runs another one where the disk is mounted.
+// enter returns the command prefix for running in the disk's mount namespace.
 func (d *disk) enter() []string {
 	return []string{"nsenter", "-m", "-t", fmt.Sprint(d.holder.PID())}
 }
@@ -72,13 +71,13 @@ func (d *disk) run(line ...string) {
 	}
 }
 
-// fill has a foreign file take all that is left.
+// fill uses up all free space with a filler file.
 func (d *disk) fill() {
 	d.t.Helper()
 	d.run("sh", "-c", fmt.Sprintf("! head -c 4G /dev/zero >> %s/foreign 2> /dev/null", d.dir))
 }
 
-// leave has a foreign file take all that is left but so many bytes.
+// leave fills the disk until the given number of bytes is free.
 func (d *disk) leave(bytes int64) {
 	d.t.Helper()
 	d.run("sh", "-ec", fmt.Sprintf(`more=$(($(df --output=avail -B1 %[1]s | tail -n 1) - %[2]d))
@@ -90,5 +89,5 @@ func (d *disk) free() {
 	d.run("rm", filepath.Join(d.dir, "foreign"))
 }
 
-// on has a node keep its data on the disk.
+// on places a node's data directory on the disk.
 func (d *disk) on(p *process) { p.wrap, p.dir = d.enter(), filepath.Join(d.dir, "data") }

@@ -21,12 +21,9 @@ import (
 	"cairn/internal/sample"
 )
 
-// An event on the disk of a stopped node, and every checksum made right. The node
-// finds out, names the position, stops serving, and gets its data from the others: both when
-// the event still counts in the heads that the nodes compare, and when it is so old that only
-// the scrubber comes by, whether its segment is sealed or the newest. What it had is moved beside
-// its directory, or into a directory there where that can't be: it is a mount, or stands in a directory
-// of root's.
+// An event is modified on a stopped node, with all checksums fixed. The node detects this, logs the position, and replaces its
+// data from its peers. Comparing tree heads finds a recent event, and the scrubber finds an old one, in a sealed or the active
+// segment. The old data moves to a sibling directory, or to a subdirectory if the data directory cannot be renamed.
 func TestDiverged_RepairedFromOthers(t *testing.T) {
 	sample.Scenario(t, 1)
 	t.Parallel()
@@ -40,7 +37,7 @@ func TestDiverged_RepairedFromOthers(t *testing.T) {
 
 func repairsFromOthers(t *testing.T, flags []string) {
 	c := newCluster(t, 3, flags...)
-	c.nodes[1].dir = filepath.Join(filepath.Dir(c.nodes[1].dir), strings.Repeat("n", 250)) // nothing beside it can have a longer name
+	c.nodes[1].dir = filepath.Join(filepath.Dir(c.nodes[1].dir), strings.Repeat("n", 250)) // too long to be renamed with a suffix
 	asides := []string{c.nodes[0].dir + ".diverged", filepath.Join(c.nodes[1].dir, ".diverged")}
 	c.up()
 	events := make([]string, 100)
@@ -67,7 +64,7 @@ func repairsFromOthers(t *testing.T, flags []string) {
 		forge(t, p.dir, position, func(e *event.Event) { e.Data = []byte(`{"n":1000000}`) })
 		if position == last {
 			p.start()
-		} else { // the scrubber finds it while nobody else is there to be asked
+		} else { // the scrubber finds the change while the peers are down
 			others := []*process{c.nodes[0], c.nodes[2]}
 			for _, other := range others {
 				other.stop()
@@ -91,7 +88,7 @@ func repairsFromOthers(t *testing.T, flags []string) {
 	}
 }
 
-// A node that founded the cluster alone waits for the others, too, instead of founding another one.
+// A diverged node that originally bootstrapped alone rejoins its cluster instead of creating a new one.
 func TestDiverged_Founder(t *testing.T) {
 	sample.Scenario(t, 0)
 	t.Parallel()
@@ -121,8 +118,8 @@ func TestDiverged_Founder(t *testing.T) {
 	}
 }
 
-// startedAgain waits until a node that has said something is ready anew. Until its data are moved
-// the old process may answer.
+// startedAgain waits until a node has logged said, restarted and become ready. Readiness alone is not enough, because the old
+// instance may respond until its data is moved.
 func startedAgain(t *testing.T, p *process, said string) {
 	t.Helper()
 	eventually.TrueOr(t, func() bool { _, since, _ := strings.Cut(p.out(), said); return strings.Contains(since, "node is up") },
@@ -130,9 +127,9 @@ func startedAgain(t *testing.T, p *process, said string) {
 	p.waitReady()
 }
 
-// The tree keeps one root of 256 events, and computes that of fewer from the records. As long as
-// the scrubber has not found one that was changed, a node signs no head of them: it would be
-// another one than before, though all later heads are right.
+// The tree stores one hash per 256 events, and computes partial ranges from the records. If a record was modified and the
+// scrubber has not found it yet, the node must refuse to sign a head computed from it, which would contradict an earlier
+// signature.
 func TestDiverged_SignsNoChangedRecords(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, "-scrub-rate", "0")
@@ -159,14 +156,13 @@ func TestDiverged_SignsNoChangedRecords(t *testing.T) {
 			t.Errorf("size %d: status %d: %s", size, a.status, a.body)
 		}
 	}
-	if a := head(300); a.status != 500 || !strings.Contains(string(a.body), "the first 512 events are not those") { // the node ends then
+	if a := head(300); a.status != 500 || !strings.Contains(string(a.body), "the first 512 events are not those") { // the node then exits
 		t.Errorf("status %d: %s, before it was %s", a.status, a.body, old)
 	}
 }
 
-// A row that guards decide by in the state of a stopped node, whose events stay
-// what they are. The node finds out with the first append that the row is folded with, says
-// at which position, stops serving, and gets its data from the others.
+// A guarded row is modified on a stopped node, while its events stay intact. The node detects this at the next append to that
+// row, logs the position, and replaces its data from its peers.
 func TestDiverged_Rows(t *testing.T) {
 	sample.Scenario(t, 2)
 	t.Parallel()
@@ -189,7 +185,7 @@ func TestDiverged_Rows(t *testing.T) {
 	pay("account-1", 100)
 	eventually.True(t, "the nodes don't all vote", func() bool { return strings.Contains(string(c.nodes[2].mustGet("/v1/cluster").body), `"survives":1`) })
 	p := c.nodes[0]
-	eventually.True(t, "no snapshot", func() bool { // what is behind the savepoint is folded again
+	eventually.True(t, "no snapshot", func() bool { // otherwise the restart would recompute the row
 		a, err := p.request(within(t), http.MethodPost, "/v1/snapshots", "", "Content-Type", "application/json")
 		return err == nil && a.status == http.StatusCreated
 	})

@@ -18,7 +18,7 @@ import (
 	sources "cairn/internal/version"
 )
 
-// elsewhere are commands in documents that this test can't run, and what does.
+// elsewhere lists documented commands that this test cannot run, and what tests them instead.
 var elsewhere = []struct{ command, by string }{
 	{"docker ", "scripts/containers.sh"},
 	{"make ", "scripts/smoke.sh and the other steps of CI"},
@@ -39,7 +39,7 @@ var elsewhere = []struct{ command, by string }{
 	{"go mod ", "TestFirstProgram of internal/promises"},
 }
 
-// before is what has to be so when a line is typed, which the text around it says.
+// before maps a documented command to the setup that the surrounding prose describes.
 var before = map[string]string{
 	"cairn check --data .cairn/node-1": `kill $FIRST; while kill -0 $FIRST 2>/dev/null; do sleep 0.05; done`,
 	"cairn read '$erasures'":           `cairn backup /backup/orders`,
@@ -60,9 +60,8 @@ var slowPages = map[string]int{
 	"security.md": 3, "examples-account-README.md": 3,
 }
 
-// typing is how the lines of a page are typed: a node goes on while others are typed, one
-// without an address of its own is the one that cairn asks, and takes the place of the one
-// before. Who follows looks for a second.
+// typing is the shell prelude for a page's commands. Nodes run in the background. A node without -http uses the CLI's default
+// address and replaces the previous such node. Subscriptions stop after a second.
 const typing = `
 set -euo pipefail
 trap 'kill $(jobs -p) 2>/dev/null || true; wait' EXIT
@@ -96,8 +95,7 @@ curl() {
 set -v
 `
 
-// What the README and the pages of docs/ say that one can type works, from top to bottom. Each
-// page is typed in a directory of its own, and all on one cluster.
+// The commands in the README and docs/ work when run in order. Each page has its own directory, and all share one cluster.
 func TestDocuments(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("curl"); err != nil {
@@ -130,12 +128,12 @@ func TestDocuments(t *testing.T) {
 	}
 }
 
-// page is what a document has one type, and the files that it shows.
+// page holds a document's shell commands and the files that it shows.
 type page struct {
 	name  string
 	lines strings.Builder
 	files map[string]string
-	// refused is how many lines are said to fail, said what cairn answers.
+	// refused is the number of commands that must fail, and said is the output that the page quotes.
 	refused int
 	said    []string
 }
@@ -158,7 +156,7 @@ func readPage(t *testing.T, name, text string) *page {
 	for _, m := range shownEvent.FindAllStringSubmatch(text, -1) {
 		p.said = append(p.said, `"type":"`+m[1]+`"`, `"data":`+m[2]) // without a terminal, the output is JSON
 	}
-	skipped := false // the last lines to type are typed elsewhere
+	skipped := false // another test covers the previous shell block
 	for _, m := range fence.FindAllStringSubmatch(text, -1) {
 		indent, kind, block := m[1], m[2], m[3]
 		block = strings.TrimPrefix(strings.ReplaceAll("\n"+block, "\n"+indent, "\n"), "\n")
@@ -187,7 +185,7 @@ func readPage(t *testing.T, name, text string) *page {
 	return p
 }
 
-// runsElsewhere returns what types the lines of a block, "" if this test does.
+// runsElsewhere returns the test or script that covers a block, or "" if this test runs it.
 func runsElsewhere(t *testing.T, name, text, block string) string {
 	if name == "deploy.md" { // its lines are for several machines
 		return "TestDeploy, and in part scripts/systemd.sh"
@@ -207,7 +205,7 @@ func runsElsewhere(t *testing.T, name, text, block string) string {
 				return file
 			}
 		}
-		if heading != "Damaged data" { // a whole cluster will do for these
+		if heading != "Damaged data" { // these commands work on a healthy cluster
 			t.Errorf("%s: nobody types the lines under %q", name, heading)
 		}
 	}
@@ -258,10 +256,10 @@ func (p *page) run(t *testing.T, c *group) {
 	cmd.Dir = dir
 	cmd.Env = append(plainEnvironment(), "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"), "HOME="+dir, "XDG_CONFIG_HOME="+dir,
 		"CAIRN_HTTP="+usual, "PORTS="+strings.Join(between, " "), fmt.Sprint("FIRST=", first.pid()))
-	if p.name != "security.md" { // its nodes are its own
+	if p.name != "security.md" { // that page starts its own nodes
 		cmd.Env = append(cmd.Env, "CAIRN_NODE="+first.http+","+c.nodes[1].http+","+c.nodes[2].http)
 	}
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // it ends its nodes
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // lets the script stop its nodes
 	out, err := cmd.CombinedOutput()
 	screen := string(out)
 	if err != nil {

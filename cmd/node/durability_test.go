@@ -7,8 +7,7 @@ import (
 	"cairn/internal/sample"
 )
 
-// counters adds up counters over the lives of processes, which begin at zero
-// each.
+// counters accumulates metrics across restarts, which reset them to zero.
 type counters struct {
 	sum  map[string]float64
 	last map[*process]map[string]float64
@@ -18,7 +17,7 @@ func newCounters() *counters {
 	return &counters{map[string]float64{}, map[*process]map[string]float64{}}
 }
 
-// look notes the counters of the nodes that run.
+// look adds each node's counter increases since the last call.
 func (c *counters) look(nodes []*process) {
 	for _, p := range nodes {
 		now := p.metrics()
@@ -31,11 +30,11 @@ func (c *counters) look(nodes []*process) {
 	}
 }
 
-// ended forgets where a node's counters stood.
+// ended resets the baseline of a node that has exited.
 func (c *counters) ended(p *process) { delete(c.last, p) }
 
-// The leader is killed again and again under load, then all three nodes at
-// once. Nothing that was acknowledged may be lost, doubled or moved.
+// The leader is killed repeatedly under load, and then all three nodes together. No acknowledged event may be lost, duplicated or
+// moved.
 func TestProcess_KillLeaderUnderLoad(t *testing.T) {
 	t.Parallel()
 	rounds := sample.Size(3, 10)

@@ -39,13 +39,13 @@ func appendUntil(t *testing.T, nodes []*process, stream, id string) time.Duratio
 	return time.Since(begin)
 }
 
-// others are the nodes that run, without p.
+// others returns the running nodes except p.
 func (c *group) others(p *process) []*process {
 	return slices.DeleteFunc(slices.Clone(c.nodes), func(o *process) bool { return o == p || !o.running() })
 }
 
-// After a SIGKILL of the leader appends go on. How soon is logged, since machines differ;
-// cluster's TestFailover_KilledLeader knows how soon it has to be.
+// Appends resume after the leader is killed. The delay depends on the machine, so it is only logged; TestFailover_KilledLeader in
+// package cluster checks it in virtual time.
 func TestProcess_Failover(t *testing.T) {
 	t.Parallel()
 	rounds := sample.Size(3, 10)
@@ -64,8 +64,8 @@ func TestProcess_Failover(t *testing.T) {
 	t.Logf("SIGKILL of the leader to the next append: median %s, all %s", took[len(took)/2], took)
 }
 
-// A stop hands leadership over first, and appends on the other nodes go on. That there is
-// next to no gap is for cluster's TestClose_HandsOver to say.
+// A leader transfers leadership before it shuts down, so appends continue. TestClose_HandsOver in package cluster checks the
+// length of the gap.
 func TestProcess_StopHandsOver(t *testing.T) {
 	t.Parallel()
 	rounds := sample.Size(2, 5)
@@ -100,12 +100,12 @@ func TestProcess_StopHandsOver(t *testing.T) {
 	}
 	slices.Sort(gaps)
 	t.Logf("longest gap of a stop: median %s, all %s", gaps[len(gaps)/2], gaps)
-	if handed == 0 { // once nobody may be there to take it: all nodes share a busy machine
+	if handed == 0 { // an individual transfer may fail on a busy machine
 		t.Errorf("none of %d leaders that were stopped handed leadership over", rounds)
 	}
 }
 
-// A node that stands still for a while and wakes must not answer from the past.
+// A leader that is paused and resumed must not serve stale reads.
 func TestProcess_PausedLeader(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -115,7 +115,7 @@ func TestProcess_PausedLeader(t *testing.T) {
 	pause(leader)
 	appendUntil(t, c.others(leader), "pause", "during")
 	resume(leader)
-	// Its own view may still be the old one; a linearizable read must not be.
+	// The node may still consider itself the leader, but a linearizable read must include the new event.
 	var a answer
 	eventually.TrueOr(t, func() bool {
 		var err error

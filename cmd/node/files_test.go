@@ -12,7 +12,7 @@ import (
 	eventlog "cairn/log"
 )
 
-// logDirectory is where the node's current data generation keeps the event log.
+// logDir returns the event log directory of the node's current image.
 func (p *process) logDir() string {
 	p.t.Helper()
 	current, err := os.ReadFile(filepath.Join(p.dir, "logs", "main", "CURRENT"))
@@ -70,7 +70,7 @@ func sameLogs(t *testing.T, nodes []*process) int {
 	return len(names)
 }
 
-// readUnpacked reads a file as a node does, also if it is a packed segment.
+// readUnpacked reads a file, decompressing it if it is a compressed segment.
 func readUnpacked(path string) ([]byte, error) {
 	f, err := eventlog.Disk.Open(path)
 	if err != nil {

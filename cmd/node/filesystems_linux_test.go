@@ -11,9 +11,8 @@ import (
 	"cairn/internal/sample"
 )
 
-// A file system of the FAT family has no hard links, no owners, no modes and no blocks in
-// advance. Nodes on it take snapshots, live through crashes and catch up from each other, and
-// a backup there can be made, continued and restored.
+// exFAT has no hard links, owners, modes or preallocation. Snapshots, crash recovery, catch-up, incremental backups and restores
+// must still work on it.
 func TestProcess_FileSystemWithoutLinks(t *testing.T) {
 	sample.Scenario(t, 2)
 	t.Parallel()
@@ -22,7 +21,7 @@ func TestProcess_FileSystemWithoutLinks(t *testing.T) {
 		device=$(losetup --find --show $IMAGE)
 		mount.exfat-fuse $device $DIR
 		losetup --detach $device # when it is unmounted`, "mkfs.exfat", "mount.exfat-fuse")
-	// If the program of FUSE were killed while its disk is mounted, it would wait for its own answer, and never end.
+	// Unmount first, because a FUSE daemon that is killed while mounted deadlocks on its own request.
 	t.Cleanup(func() { disk.run("umount", "--lazy", disk.dir) })
 	c := newCluster(t, 1, append([]string{"-trailing-bytes", "4KiB"}, small...)...)
 	first := c.nodes[0]
@@ -38,7 +37,7 @@ func TestProcess_FileSystemWithoutLinks(t *testing.T) {
 	if a, err := first.request(t.Context(), http.MethodPost, "/v1/snapshots", "", "Content-Type", "application/json"); err != nil || a.status != http.StatusCreated {
 		t.Fatalf("snapshot: %s, %v", a, err)
 	}
-	first.stop() // Raft's log answers for what it has dropped until then
+	first.stop() // until a restart, the node can still serve compacted Raft entries
 	first.start()
 	first.waitReady()
 
@@ -51,7 +50,7 @@ func TestProcess_FileSystemWithoutLinks(t *testing.T) {
 	l.stop()
 	l.checkNodes()
 	for _, p := range c.nodes {
-		if out := p.out(); strings.Contains(out, "operation not") { // permitted, supported
+		if out := p.out(); strings.Contains(out, "operation not") { // "operation not permitted" or "operation not supported"
 			t.Errorf("%s lacks something:\n%s", p.name, out)
 		}
 	}
@@ -60,8 +59,7 @@ func TestProcess_FileSystemWithoutLinks(t *testing.T) {
 	first.wantRestored(backup, "load-1")
 }
 
-// A quota is used up while the file system says that half of it is free: it counts as a full
-// disk, until there is room in it again.
+// An exhausted quota is treated as a full disk, even though the file system reports free space.
 func TestProcess_Quota(t *testing.T) {
 	sample.Scenario(t, 0)
 	t.Parallel()
@@ -82,7 +80,7 @@ func TestProcess_Quota(t *testing.T) {
 	refused := func() {
 		t.Helper()
 		eventually.True(t, "no append is refused", func() bool {
-			disk.fill() // also what a start gives back, and btrfs a while after that
+			disk.fill() // also takes the space that a restart frees, which btrfs releases with a delay
 			a, err := p.request(t.Context(), http.MethodPost, "/v1/streams/other/events", `{"type":"Other","id":"other"}`)
 			return err == nil && a.problem() == "disk-full"
 		})

@@ -12,15 +12,15 @@ import (
 	"cairn/internal/eventually"
 )
 
-// follower follows the whole log of one node, as long as the connection lives.
+// follower is a subscription to one node's log, without reconnection.
 type follower struct {
 	t    *testing.T
 	node *process
 	at   atomic.Uint64         // position of its newest event
-	end  atomic.Pointer[error] // why it has ended; nil = it has not
+	end  atomic.Pointer[error] // why the subscription ended; nil while it runs
 }
 
-// follow begins to follow a node's log behind a position.
+// follow subscribes to a node's log after the given position.
 func (p *process) follow(after uint64) *follower {
 	p.t.Helper()
 	req, err := http.NewRequestWithContext(p.t.Context(), http.MethodGet, fmt.Sprintf("http://%s/v1/events?follow=true&after=%d", p.http, after), nil)
@@ -39,7 +39,7 @@ func (p *process) follow(after uint64) *follower {
 	return f
 }
 
-// read takes in what comes, which must leave nothing out.
+// read consumes the subscription, and fails if a position is skipped.
 func (f *follower) read(from *bufio.Reader) error {
 	for {
 		line, err := from.ReadBytes('\n')
@@ -54,7 +54,7 @@ func (f *follower) read(from *bufio.Reader) error {
 			return fmt.Errorf("the node ended it: %s", line)
 		}
 		if e.Position == 0 {
-			continue // it tells how far it is
+			continue // a progress notice
 		}
 		if at := f.at.Load(); e.Position != at+1 {
 			return fmt.Errorf("position %d came after %d", e.Position, at)
@@ -63,7 +63,7 @@ func (f *follower) read(from *bufio.Reader) error {
 	}
 }
 
-// await waits until the follower has got all up to a position.
+// await waits until the subscription has reached position.
 func (f *follower) await(position uint64) {
 	f.t.Helper()
 	eventually.TrueOr(f.t, func() bool {

@@ -47,11 +47,10 @@ func testMain(m *testing.M) int {
 	return m.Run()
 }
 
-// small makes a cluster that rolls, saves and snapshots many times in a second
-// of load.
+// small makes nodes roll segments, write savepoints and take snapshots frequently.
 var small = []string{"-segment-size", "16KiB", "-savepoint-bytes", "64KiB", "-snapshot-bytes", "512KiB"}
 
-// group is some nodes on free ports of loopback, each a real process.
+// group is a cluster of node processes on loopback ports.
 type group struct {
 	t      *testing.T
 	nodes  []*process
@@ -59,8 +58,7 @@ type group struct {
 	flags  []string
 }
 
-// newCluster makes n nodes with empty data that expect each other, and starts
-// none. They are killed when the test ends.
+// newCluster configures n empty nodes without starting them. They are killed when the test ends.
 func newCluster(t *testing.T, n int, flags ...string) *group {
 	t.Helper()
 	c := &group{t: t, expect: n, flags: flags}
@@ -70,8 +68,7 @@ func newCluster(t *testing.T, n int, flags ...string) *group {
 	return c
 }
 
-// add makes one more node, with empty data. Who is started after that joins it
-// and it joins who is there.
+// add configures another empty node. Nodes that start afterwards have it in their -join list.
 func (c *group) add() *process {
 	c.t.Helper()
 	n := len(c.nodes) + 1
@@ -101,8 +98,7 @@ func (c *group) ready() {
 	}
 }
 
-// process is one node: its place on disk and on the network, which stay, and
-// the process, which comes and goes.
+// process is one node. Its directory and addresses persist across restarts.
 type process struct {
 	t                  *testing.T
 	cluster            *group
@@ -119,7 +115,7 @@ type nodeRun struct {
 	output lockedBytes
 }
 
-// start runs the node with its own flags and more.
+// start starts the node with its usual flags plus more.
 func (p *process) start(more ...string) {
 	p.t.Helper()
 	var join []string
@@ -127,7 +123,7 @@ func (p *process) start(more ...string) {
 		join = append(join, o.gossip)
 	}
 	n := launch.Node{Data: p.dir, HTTP: p.http, Raft: p.raft, Gossip: p.gossip}
-	if _, err := os.Stat(filepath.Join(p.dir, "node.json")); err != nil { // else it knows its name
+	if _, err := os.Stat(filepath.Join(p.dir, "node.json")); err != nil { // an existing data directory already has an ID
 		n.ID = p.name
 	}
 	p.exec(slices.Concat(n.Args(p.cluster.expect, join), p.cluster.flags, more)...)
@@ -156,14 +152,14 @@ func (p *process) running() bool { return p.last.Load().Running() }
 
 func (p *process) pid() int { return p.last.Load().PID() }
 
-// kill is SIGKILL; it returns when the process is gone.
+// kill sends SIGKILL and waits for the process to exit.
 func (p *process) kill() {
 	p.t.Helper()
 	p.signal(syscall.SIGKILL)
 	p.waitExit()
 }
 
-// stop is SIGTERM; the process must end with exit code 0.
+// stop sends SIGTERM and requires exit code 0.
 func (p *process) stop() {
 	p.t.Helper()
 	p.signal(syscall.SIGTERM)
@@ -172,7 +168,7 @@ func (p *process) stop() {
 	}
 }
 
-// waitExit waits for the end of the process and returns its exit code; -1 = by a signal.
+// waitExit waits for the process to exit. It returns the exit code, or -1 after a signal.
 func (p *process) waitExit() int {
 	p.t.Helper()
 	r := p.last.Load()
@@ -202,17 +198,17 @@ func (p *process) cleanup() {
 	}
 }
 
-// hang is how long nothing takes that ends at all, on the slowest machine.
+// hang is the timeout after which an operation counts as hung, even on a slow machine.
 const hang = time.Minute
 
-// within returns the context of one call.
+// within returns a context that times out after hang.
 func within(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), hang)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// sleep pauses between two tries; it reports whether ctx lives on.
+// sleep waits for d, and returns false if ctx is done first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -222,7 +218,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// plainEnvironment is the environment without anything that sets up a node.
+// plainEnvironment returns the environment without the variables that configure a node.
 func plainEnvironment() []string { return launch.Environment() }
 
 // tail is the end of a log, for a failure message.

@@ -11,9 +11,8 @@ import (
 	"cairn/event"
 )
 
-// Events that came without ids are read and sent again with those that they got, in every
-// way in which events can be sent, on every node: none is there twice.
-func TestProcess_IDsThatWereRead(t *testing.T) {
+// Events that are read and sent again with their server-assigned IDs are deduplicated, on every node and in every append format.
+func TestProcess_DeduplicatesAssignedIDs(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.up()

@@ -14,10 +14,9 @@ import (
 	"cairn/internal/eventually"
 )
 
-// load is clients that append, each to streams of its own, with ids they chose and
-// the version they expect. A client repeats an append until it has a definite answer,
-// on whichever node has one. While the test waits for appends it pauses for pace
-// between two, else for longer: each one takes processor time from the nodes.
+// load runs clients that append to their own streams, with event IDs and expected versions. Each retries on any node until it has
+// a definite outcome. Clients pause for pace between appends while the test waits for progress, and longer otherwise, to save
+// CPU.
 type load struct {
 	t       *testing.T
 	pace    time.Duration
@@ -29,13 +28,12 @@ type load struct {
 	acked   atomic.Uint64 // appends, of all writers
 }
 
-// writer is one client. Its fields are its goroutine's until the load is
-// stopped.
+// writer is one client. Its goroutine owns the fields until the load stops.
 type writer struct {
 	number  int
 	steps   uint64   // appends acknowledged
-	acked   []record // events acknowledged, as the answers told
-	pending []string // ids of the append whose fate was open at the end
+	acked   []record // acknowledged events, with the positions from the responses
+	pending []string // event IDs of the last append, if its outcome is unknown
 	retried int
 }
 
@@ -62,7 +60,7 @@ func (l *load) pause() time.Duration {
 	return 5 * l.pace
 }
 
-// stop ends the clients, at the latest after what they have under way.
+// stop stops the clients and waits for their in-flight requests.
 func (l *load) stop() {
 	l.cancel()
 	l.wg.Wait()
@@ -110,8 +108,7 @@ func (w *writer) request() (path, body string, header []string, want []record) {
 	return "/v1/streams/" + main + "/events", "{" + event(main, "") + "}", header, want
 }
 
-// step appends once, until it knows the outcome. It reports whether the writer
-// may go on.
+// step retries one append until its outcome is known. It reports whether the writer should continue.
 func (w *writer) step(ctx context.Context, l *load) bool {
 	path, body, header, want := w.request()
 	pause := 10 * time.Millisecond
@@ -125,8 +122,7 @@ func (w *writer) step(ctx context.Context, l *load) bool {
 			l.acked.Add(1)
 			return true
 		}
-		// A refusal can't be right: nobody else writes to these streams, and a
-		// repeated append is known by its ids.
+		// A rejection is a bug, because no other client writes to these streams and retries are deduplicated.
 		if err == nil && a.status < 500 {
 			l.t.Errorf("writer %d, %s to %s: %s", w.number, want[0].ID, node.name, a)
 			return false
@@ -142,7 +138,7 @@ func (w *writer) step(ctx context.Context, l *load) bool {
 	}
 }
 
-// take notes what an answer acknowledges.
+// take records the events that a response acknowledges.
 func (w *writer) take(t *testing.T, a answer, want []record) {
 	var got struct {
 		FirstPosition uint64            `json:"first_position"`
@@ -167,9 +163,8 @@ func (w *writer) take(t *testing.T, a answer, want []record) {
 	w.steps++
 }
 
-// check compares a log that was read with what was acknowledged: no gaps, every
-// acknowledged event exactly once where the answer said, and nothing that
-// nobody appended.
+// check verifies that a log has no gaps, has each acknowledged event exactly once at its reported position, and has no unexpected
+// events.
 func (l *load) check(log []record) error {
 	byID := map[string]record{}
 	versions := map[string]uint64{}
@@ -244,7 +239,7 @@ func (l *load) retried() (n int) {
 	return n
 }
 
-// A check that cannot fail proves nothing: each kind of fault must be seen.
+// load.check must detect each kind of anomaly.
 func TestCheck_SeesFaults(t *testing.T) {
 	at := func(position, version uint64, id string) record {
 		return record{Position: position, Version: version, Stream: "load-0", ID: id, Time: "2026-01-01T00:00:00Z"}

@@ -24,8 +24,8 @@ func archived(t *testing.T, place string, position uint64) {
 	}, func() string { return fmt.Sprintf("position %d is not archived: %+v, %v", position, logs, err) })
 }
 
-// The node that is left was down while the others went on. What they had acknowledged comes from the archive,
-// whose place the node has noted.
+// The only surviving node was down while the others accepted appends. The recovery fetches those events from the archive recorded
+// in its data directory.
 func TestRecover_FromTheArchive(t *testing.T) {
 	sample.Scenario(t, 0)
 	t.Parallel()
@@ -74,7 +74,7 @@ func TestRecover_FromTheArchive(t *testing.T) {
 		t.Errorf("it has %v, acknowledged were %v", got, want)
 	}
 
-	// Another old directory turns up when all nodes of the new cluster are gone.
+	// Recovering another old directory reports the earlier recovery, even when all of its nodes are down.
 	archived(t, place, survivor.head())
 	for _, p := range c.nodes {
 		p.kill()
@@ -84,7 +84,7 @@ func TestRecover_FromTheArchive(t *testing.T) {
 	}
 }
 
-// All disks are lost, and with the settings of the nodes the lines of the document bring the cluster back.
+// The documented procedure restores the cluster from the archive after all disks are lost.
 func TestRestore_AllMachines(t *testing.T) {
 	sample.Scenario(t, 2)
 	t.Parallel()
@@ -98,7 +98,7 @@ func TestRestore_AllMachines(t *testing.T) {
 		must(t, os.RemoveAll(p.dir))
 	}
 	o := newOperator(t, "recovery.md", "Lost all machines")
-	o.env = append(o.env, "CAIRN_ARCHIVE="+place) // as node.env says
+	o.env = append(o.env, "CAIRN_ARCHIVE="+place) // as set in node.env
 	first := c.nodes[0]
 	o.service("stop")
 	o.does(first, o.next("cairn restore"), "", "is node "+first.name+" of the new log")

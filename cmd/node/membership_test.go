@@ -23,8 +23,8 @@ func roleOf(by, p *process) string {
 	return s.role(p)
 }
 
-// Three machines are replaced by empty ones, each as soon as the last one says that it is ready, as Kubernetes does.
-// Each is a new server under its old name, at its old address, and votes in a moment. So no majority is ever lost, and no event.
+// All three nodes are replaced with empty ones, each as soon as the previous one is ready, as in a Kubernetes rollout. Each
+// rejoins as a new server with its old name and address. Neither the quorum nor any event is lost.
 func TestProcess_ReplacedInTurn(t *testing.T) {
 	sample.Scenario(t, 1)
 	t.Parallel()
@@ -53,7 +53,7 @@ func TestProcess_ReplacedInTurn(t *testing.T) {
 	sameLogs(t, c.nodes)
 }
 
-// With two disks the majority is lost. Both nodes run, so the status says what became of their votes.
+// Losing two disks loses the quorum. Both nodes are running, so the status must explain why they cannot vote.
 func TestProcess_TwoDisksLost(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -71,8 +71,7 @@ func TestProcess_TwoDisksLost(t *testing.T) {
 	}, func() string { return said })
 }
 
-// awaitVoters waits until every node that runs lists so many voters and as many servers,
-// all of them alive.
+// awaitVoters waits until every running node lists the given numbers of voters and servers, all alive.
 func (c *group) awaitVoters(voters, servers int) {
 	c.t.Helper()
 	last := ""
@@ -99,8 +98,8 @@ func (c *group) awaitVoters(voters, servers int) {
 	}, func() string { return fmt.Sprintf("want %d voters, %d servers; %s", voters, servers, last) })
 }
 
-// A fourth node is a spare. It votes when the cluster will have more voters, or when one
-// of them has been dead for long; that one is a spare when it comes back.
+// A fourth node is a spare. It is promoted when the cluster is resized or a voter stays dead. A replaced voter returns as a
+// spare.
 func TestProcess_Spare(t *testing.T) {
 	sample.Scenario(t, 0)
 	t.Parallel()
@@ -138,8 +137,7 @@ func TestProcess_Spare(t *testing.T) {
 	sameLogs(t, c.nodes)
 }
 
-// disturbed reports whether a node, which logs all, made others hold an election: it asked
-// for their votes, not just whether they would vote for it.
+// disturbed reports whether a node went beyond pre-vote and requested real votes. It needs debug logging.
 func (p *process) disturbed() bool { return strings.Contains(p.out(), "asking for vote") }
 
 func (c *group) resize(size int) {
@@ -165,7 +163,7 @@ func TestProcess_RemovedNodeStaysOut(t *testing.T) {
 	}
 	out := func() bool { return roleOf(stays[0], removed) == "" && roleOf(stays[1], removed) == "" }
 	eventually.TrueOr(t, out, func() string { s, _ := stays[0].status(); return fmt.Sprintf("still a member: %+v", s) })
-	// It may have learned of it and ended by itself already.
+	// The node may already have exited.
 	removed.kill()
 	removed.start("-log-level", "debug")
 	for i := range 20 { // two seconds of appends while it tries

@@ -12,12 +12,11 @@ import (
 	"cairn/internal/sample"
 )
 
-// moveTo gives a node that does not run other addresses.
+// moveTo changes the addresses of a stopped node.
 func (p *process) moveTo(http, raft, gossip string) { p.http, p.raft, p.gossip = http, raft, gossip }
 
-// All nodes come back at the address of another one, as after a power cut that made them
-// ask for addresses anew. Nobody takes one for another.
-func TestProcess_AddressesChangeHands(t *testing.T) {
+// Nodes keep their identities when they restart at each other's addresses, as can happen after a power failure.
+func TestProcess_SwappedAddresses(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.up()
@@ -52,8 +51,8 @@ func (p *process) servers() []string {
 	return ids
 }
 
-// One node after the other moves, each told to join where all were at first. A Go client
-// that knew one of these places goes on.
+// The nodes move to new addresses one at a time, with only the old addresses in -join. A Go client configured with one old
+// address keeps working.
 func TestProcess_AllMove(t *testing.T) {
 	sample.Scenario(t, 2)
 	t.Parallel()
@@ -89,7 +88,7 @@ func TestProcess_AllMove(t *testing.T) {
 	}
 }
 
-// Nodes that are restarted with the flags of another cluster, of one node and where nobody is to join, find each other again.
+// Nodes find each other after a restart, even with -expect 1 and an unreachable -join address.
 func TestProcess_StaleFlags(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)

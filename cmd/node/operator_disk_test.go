@@ -14,7 +14,7 @@ import (
 	"cairn/internal/sample"
 )
 
-// copyDisk copies the data of a node that is stopped, and starts it again.
+// copyDisk stops the node, copies its data directory, and restarts it.
 func (p *process) copyDisk() string {
 	p.t.Helper()
 	to := filepath.Join(p.t.TempDir(), "copy")
@@ -25,7 +25,7 @@ func (p *process) copyDisk() string {
 	return to
 }
 
-// ids are those of a stream's events, as a node has them.
+// ids returns the event IDs of a stream from the node's local log.
 func (p *process) ids(stream string, position uint64) []string {
 	p.t.Helper()
 	var ids []string
@@ -38,7 +38,7 @@ func (p *process) ids(stream string, position uint64) []string {
 	return ids
 }
 
-// applied is how far a node is, 0 if nobody can say.
+// applied returns the applied position of p, or 0 if p is not alive.
 func (s clusterState) applied(p *process) uint64 {
 	for _, m := range s.Members {
 		if m.HTTP == "http://"+p.http && m.Alive {
@@ -48,10 +48,9 @@ func (s clusterState) applied(p *process) uint64 {
 	return 0
 }
 
-// A disk is set back in time. With the node that was down since then it would make
-// a majority that knows nothing of what was acknowledged meanwhile. A copy of it beside
-// the node ends. Where nobody knows, nothing is thrown away, and people put it together.
-func TestOperator_DiskSetBack(t *testing.T) {
+// A rolled-back node must not form a quorum with a lagging node, because they would lose acknowledged events. A clone of a
+// running node exits. If no peer can detect the rollback, the diverged data is kept for the operator to merge.
+func TestOperator_DiskRolledBack(t *testing.T) {
 	sample.Scenario(t, 2)
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -108,7 +107,7 @@ func TestOperator_DiskSetBack(t *testing.T) {
 
 	o.sees(away, "cairn cluster status", "3 of 3 voters alive")
 
-	// Nobody is left who could know: two go on without what the third has.
+	// No running node has evidence of this rollback, so two nodes continue without the third's events.
 	third := c.leader()
 	pair := c.others(third)
 	pair[1].stop()
@@ -127,7 +126,7 @@ func TestOperator_DiskSetBack(t *testing.T) {
 	const without = "the cluster continues without entries that this node has"
 	kept := filepath.Join(t.TempDir(), "kept")
 	must(t, copyData(kept, third.dir))
-	for { // if the nodes compare their events first, it gets the data of the others at once
+	for { // repeat if the tree comparison finds the divergence first and replaces the data
 		third.start()
 		eventually.True(t, "it notices", func() bool {
 			return strings.Contains(third.out(), without) || strings.Contains(third.out(), "events differ from those of the majority")
@@ -153,9 +152,8 @@ func TestOperator_DiskSetBack(t *testing.T) {
 	o.done()
 }
 
-// A node whose disk was replaced is taken in again, under its old name and with its
-// old flags. When all were, nothing is founded in the place of the old cluster until
-// somebody says so, and it is there again when directories are.
+// A node with a replaced disk rejoins with its old name and flags. If all disks are replaced, the nodes do not create a new
+// cluster without the operator's consent, and restoring the directories brings the old one back.
 func TestOperator_DiskReplaced(t *testing.T) {
 	sample.Scenario(t, 0)
 	t.Parallel()
@@ -172,7 +170,7 @@ func TestOperator_DiskReplaced(t *testing.T) {
 	node.start()
 	node.waitReady()
 	o.sees(node, o.next("cairn cluster status"), "3 of 3 voters alive: the cluster survives 1 failure")
-	// Three nodes survive one, and the new disk counts as one of them.
+	// Once the new server votes, the cluster again tolerates one failure.
 	eventually.TrueOr(t, func() bool { return roleOf(c.nodes[1], node) == "voter" },
 		func() string { s, err := c.nodes[1].status(); return fmt.Sprintf("no voter: %+v, %v", s, err) })
 	c.nodes[2].kill()

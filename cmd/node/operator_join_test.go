@@ -11,7 +11,7 @@ import (
 	"cairn/internal/sample"
 )
 
-// neighbours are two clusters of so many nodes, each with an event of its own.
+// neighbours starts two clusters of the given size, and appends an event to each.
 func neighbours(t *testing.T, size int) (ours, theirs *group) {
 	t.Helper()
 	ours, theirs = newCluster(t, size), newCluster(t, size)
@@ -25,8 +25,7 @@ func neighbours(t *testing.T, size int) (ours, theirs *group) {
 	return ours, theirs
 }
 
-// whole checks that a cluster takes appends, has so many events of its own, and
-// none of the other's.
+// whole checks that a cluster accepts appends, has the expected number of its own events, and has none from other.
 func (c *group) whole(other *group, events int) {
 	c.t.Helper()
 	appendUntil(c.t, c.nodes, c.nodes[0].name, "last")
@@ -47,7 +46,7 @@ func (c *group) whole(other *group, events int) {
 	}
 }
 
-// goOn lets clusters go on for three seconds, with 30 events each.
+// goOn appends 30 events to each cluster over about three seconds.
 func goOn(t *testing.T, clusters ...*group) {
 	t.Helper()
 	for range 30 {
@@ -58,8 +57,7 @@ func goOn(t *testing.T, clusters ...*group) {
 	}
 }
 
-// An empty node that is told to join two clusters becomes part of one at the most. From
-// the wrong one it goes to the right one.
+// An empty node whose -join lists two clusters joins at most one. The documented procedure moves it to the other.
 func TestOperator_EmptyNodeJoinsTwoClusters(t *testing.T) {
 	sample.Scenario(t, 3)
 	t.Parallel()
@@ -93,8 +91,8 @@ func TestOperator_EmptyNodeJoinsTwoClusters(t *testing.T) {
 	o.done()
 }
 
-// Two clusters that are joined to each other by mistake stay two, and go on, also if
-// a node meets the other cluster before its own.
+// Two clusters that are accidentally joined stay separate and keep working, even if a node contacts the other cluster before its
+// own.
 func TestOperator_TwoClustersJoined(t *testing.T) {
 	sample.Scenario(t, 1)
 	t.Parallel()
@@ -112,9 +110,8 @@ func TestOperator_TwoClustersJoined(t *testing.T) {
 	theirs.whole(ours, 31)
 }
 
-// Two empty nodes that are told to join each other, and each to expect only
-// itself, become a cluster or say what is wrong with their flags.
-func TestOperator_NobodyFounds(t *testing.T) {
+// Two empty nodes with -expect 1 that join each other either form a cluster or report the problem with -expect.
+func TestOperator_NeitherNodeBootstraps(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	for _, p := range c.nodes {

@@ -16,7 +16,7 @@ import (
 
 var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 takes a new one")
 
-// remove asks a node to remove a member for good.
+// remove asks a node to remove a member permanently.
 func (p *process) remove(id string) (answer, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), hang)
 	defer cancel()
@@ -31,9 +31,8 @@ type departure struct {
 	err                error
 }
 
-// Of two nodes one is removed: the other goes on alone, whichever it was and
-// whichever was asked. Many clusters do so at once, since it must not matter how
-// long each step takes.
+// When one of two nodes is removed, the other continues, whichever leads or receives the request. Several clusters run
+// concurrently to vary the timing.
 func TestOperator_RemoveOneOfTwo(t *testing.T) {
 	seed := cmp.Or(*seedFlag, rand.Uint64())
 	rng := rand.New(rand.NewPCG(seed, 0))
@@ -72,8 +71,8 @@ func TestOperator_RemoveOneOfTwo(t *testing.T) {
 	}
 }
 
-// A lost node is replaced by another. Then the cluster shrinks to its last node: what
-// would end it is refused, with the reason, and it takes appends after every removal.
+// A lost node is replaced, and then the cluster shrinks to one node. Removals that would lose the quorum are rejected with a
+// reason, and appends work after each step.
 func TestOperator_RemoveAllButOne(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -89,7 +88,7 @@ func TestOperator_RemoveAllButOne(t *testing.T) {
 	o.sees(last, status, "2 of 3 voters alive: one more failure stops the cluster; dead: node-3")
 	dead := c.add()
 	dead.start()
-	eventually.True(t, "the new node is a member", func() bool { return roleOf(last, dead) != "" }) // it is ready when it votes
+	eventually.True(t, "the new node is a member", func() bool { return roleOf(last, dead) != "" }) // it is not ready until it votes
 	o.does(last, o.next("cairn cluster remove node-3"), "", "removed ")
 	dead.waitReady()
 	o.sees(last, status, "3 of 3 voters alive")
@@ -98,7 +97,7 @@ func TestOperator_RemoveAllButOne(t *testing.T) {
 	dead.kill()
 	for _, step := range []struct {
 		what, id string
-		refusal  string // what it says; "" = it is done
+		refusal  string // part of the error; empty if the removal succeeds
 	}{
 		{"one that never was", "nobody", "nobody"},
 		{"one of the two that are left of three", ids[second], "too few"},

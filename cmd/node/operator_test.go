@@ -15,17 +15,17 @@ import (
 	"cairn/internal/eventually"
 )
 
-// operator follows a section of a document at a terminal: types its shell lines, as they
-// stand, and reads what it quotes, which are the words in italics and the other blocks.
+// operator executes a section of the manual on a terminal. It runs the shell commands, and checks that the quoted output appears.
+// Italic text and non-shell code blocks count as quotes.
 type operator struct {
 	t      *testing.T
-	lines  []string // still to type
-	quotes []string // not read yet
-	places []string // pairs: a path or name in the document, and what it is here
+	lines  []string // commands not yet run
+	quotes []string // quotes not yet seen
+	places []string // pairs of a documented path or name and its replacement
 	env    []string
 }
 
-// commandBinary is the cairn that operators type.
+// commandBinary builds the CLI once and returns its path.
 var commandBinary = sync.OnceValues(func() (string, error) {
 	name := filepath.Join(filepath.Dir(nodeBinary), "cairn")
 	return name, built.Cairn(name)
@@ -36,7 +36,7 @@ var (
 	italics = regexp.MustCompile(`\*([^*]+)\*`)
 )
 
-// newOperator opens a document at a heading. Some paths in it are others here, in pairs.
+// newOperator loads the section of a document under heading. places lists pairs of a documented path and its replacement.
 func newOperator(t *testing.T, document, heading string, places ...string) *operator {
 	t.Helper()
 	binary, err := commandBinary()
@@ -57,7 +57,7 @@ func newOperator(t *testing.T, document, heading string, places ...string) *oper
 				o.quotes = append(o.quotes, strings.Join(strings.Fields(words[1]), " "))
 			}
 		case kind == "sh":
-			for line := range strings.Lines(block + "\n") { // whoever runs the tests owns the directories
+			for line := range strings.Lines(block + "\n") { // sudo is unnecessary, because the test owns the directories
 				o.lines = append(o.lines, strings.TrimSuffix(strings.TrimPrefix(strings.TrimSuffix(line, "\n"), "sudo "), " &&"))
 			}
 		default:
@@ -67,12 +67,12 @@ func newOperator(t *testing.T, document, heading string, places ...string) *oper
 	return o
 }
 
-// here is a text of the document as it has to be at the machine of a node.
+// here replaces the documented paths in text with those of node p.
 func (o *operator) here(p *process, text string) string {
 	return strings.NewReplacer(append(slices.Clone(o.places), "/var/lib/cairn", p.dir)...).Replace(text)
 }
 
-// next takes the next line, which must begin so.
+// next returns the next documented command, which must start with command.
 func (o *operator) next(command string) string {
 	o.t.Helper()
 	if len(o.lines) == 0 || !strings.HasPrefix(o.lines[0], command) {
@@ -83,13 +83,13 @@ func (o *operator) next(command string) string {
 	return line
 }
 
-// service takes the line by which systemd is to stop or start a node. The test does it.
+// service consumes the next command, which must be a systemctl call. The caller starts or stops the node itself.
 func (o *operator) service(verb string) {
 	o.t.Helper()
 	o.next("systemctl " + verb + " cairn-node")
 }
 
-// aside returns the directory that a line of the document has made of a node's data, and its time.
+// aside returns the newest timestamped directory to which a documented command moved the node's data.
 func aside(p *process) string {
 	p.t.Helper()
 	found, err := filepath.Glob(p.dir + ".20*")
@@ -99,8 +99,7 @@ func aside(p *process) string {
 	return found[len(found)-1]
 }
 
-// run types a line at the machine of a node, and answers a question. It returns what is
-// on the screen, and whether the line succeeded.
+// run runs a command for node p, with answer as terminal input. It returns the output and whether the command succeeded.
 func (o *operator) run(p *process, line, answer string) (screen string, ok bool) {
 	o.t.Helper()
 	cmd := exec.CommandContext(o.t.Context(), "sh", "-c", o.here(p, line))
@@ -110,7 +109,7 @@ func (o *operator) run(p *process, line, answer string) (screen string, ok bool)
 	return screen, err == nil
 }
 
-// does types a line that must succeed and say something.
+// does runs a command that must succeed and print want.
 func (o *operator) does(p *process, line, answer, want string) {
 	o.t.Helper()
 	if screen, ok := o.run(p, line, answer); !ok || !strings.Contains(screen, want) {
@@ -118,7 +117,7 @@ func (o *operator) does(p *process, line, answer, want string) {
 	}
 }
 
-// fails types a line that must be refused, with a reason.
+// fails runs a command that must fail and print want.
 func (o *operator) fails(p *process, line, answer, want string) {
 	o.t.Helper()
 	if screen, ok := o.run(p, line, answer); ok || !strings.Contains(screen, want) {
@@ -126,7 +125,7 @@ func (o *operator) fails(p *process, line, answer, want string) {
 	}
 }
 
-// sees types a line until it says something.
+// sees repeats a command until it prints want.
 func (o *operator) sees(p *process, line, want string) {
 	o.t.Helper()
 	screen := ""
@@ -136,10 +135,10 @@ func (o *operator) sees(p *process, line, want string) {
 	}, func() string { return fmt.Sprintf("%s: no %q in\n%s", line, want, screen) })
 }
 
-// example is a number or an id in a quote, which is another one each time.
+// example matches the numbers and IDs in a quote, which vary between runs.
 var example = regexp.MustCompile(`[0-9a-f]*[0-9][0-9a-f]*`)
 
-// reads strikes out the quotes that stand in what a node has said.
+// reads marks the quotes that occur in text as seen.
 func (o *operator) reads(p *process, text string) {
 	o.quotes = slices.DeleteFunc(o.quotes, func(quote string) bool {
 		pattern := example.ReplaceAllString(regexp.QuoteMeta(o.here(p, quote)), "[0-9a-f]+")
@@ -147,7 +146,7 @@ func (o *operator) reads(p *process, text string) {
 	})
 }
 
-// hears waits until the log of a node has the quote that begins so.
+// hears waits until the node logs the quote that starts with begin.
 func (o *operator) hears(p *process, begin string) {
 	o.t.Helper()
 	quoted := func(quote string) bool { return strings.HasPrefix(quote, begin) }
@@ -160,7 +159,7 @@ func (o *operator) hears(p *process, begin string) {
 	}, func() string { return fmt.Sprintf("%s does not say %q:\n%s", p.name, o.quotes, tail(p.out())) })
 }
 
-// done checks that nothing of the section is left.
+// done checks that all commands were run and all quotes were seen.
 func (o *operator) done() {
 	o.t.Helper()
 	if len(o.lines) > 0 || len(o.quotes) > 0 {

@@ -18,10 +18,10 @@ import (
 	"cairn/internal/sample"
 )
 
-// provider is a payment provider. It does each thing once for each key.
+// provider is a fake payment provider that deduplicates requests by idempotency key.
 type provider struct {
 	mu   sync.Mutex
-	done map[string]string // what, by key
+	done map[string]string // operations by idempotency key
 }
 
 func (p *provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -35,7 +35,7 @@ func (p *provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprint(w, "r-1")
 }
 
-// asked returns how often something was done.
+// asked returns the number of distinct keys for an operation.
 func (p *provider) asked(what string) (n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -47,7 +47,8 @@ func (p *provider) asked(what string) (n int) {
 	return n
 }
 
-// Workers of examples/shop and nodes are killed while they fulfil orders. Each order ends, and has each effect once.
+// Nodes and the workers of examples/shop are killed while they fulfil orders. Every workflow finishes, with each side effect
+// applied once.
 func TestOrders_SurviveKills(t *testing.T) {
 	sample.Scenario(t, 2)
 	t.Parallel()

@@ -8,9 +8,8 @@ import (
 	"testing"
 )
 
-// The data directory of a service is a disk of its own, with lost+found, in a directory that the
-// service may not write to; all else is read-only. A node begins there, and so does one
-// that root makes of a backup.
+// The service's data directory is a mount point with lost+found, under a read-only parent. A node can start there, both empty and
+// after root restores a backup into it.
 func TestProcess_ServiceDir(t *testing.T) {
 	t.Parallel()
 	disk := newDisk(t, `truncate -s 1G $IMAGE
@@ -21,7 +20,7 @@ func TestProcess_ServiceDir(t *testing.T) {
 		mount -o loop $IMAGE $DIR/data
 		chown 4711:4711 $DIR/data
 		mount -o remount,bind,ro $DIR`, "mkfs.ext4", "setpriv")
-	for _, dir := range []string{nodeBinary, disk.dir} { // the service must get there
+	for _, dir := range []string{nodeBinary, disk.dir} { // the service user must be able to traverse these
 		must(t, os.Chmod(filepath.Dir(dir), 0o755))
 	}
 	p := newCluster(t, 1).nodes[0]

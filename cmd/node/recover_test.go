@@ -12,10 +12,8 @@ import (
 	"cairn/internal/sample"
 )
 
-// Two of three disks are lost, and with them the majority. The third goes on as a
-// cluster of one while clients still try: it has all that was acknowledged, and what
-// they try again is not there twice. Two empty nodes join it, with the flags that they
-// had, and there is a majority again.
+// Two of three disks are lost. The survivor is recovered as a single-node cluster while clients keep retrying, without losing or
+// duplicating acknowledged events. Two empty nodes then join with their original flags.
 func TestRecover_LostMajority(t *testing.T) {
 	sample.Scenario(t, 1)
 	t.Parallel()
@@ -24,14 +22,14 @@ func TestRecover_LostMajority(t *testing.T) {
 	c.up()
 	l := startLoad(t, c, 4, 10*time.Millisecond)
 	l.progress(400)
-	survivor := c.leader() // whatever was acknowledged is in its log
+	survivor := c.leader() // the leader has every acknowledged event
 	lost := c.others(survivor)
 	old := survivor.mustGet("/v1/events?limit=1").header.Get("Cairn-Log")
 	for _, p := range append(lost, survivor) {
 		p.kill()
 	}
 	o := newOperator(t, "recovery.md", "Lost the majority", "/var/tmp", t.TempDir())
-	o.env = append(o.env, "CAIRN_SECRET_FILE="+secret) // as node.env says
+	o.env = append(o.env, "CAIRN_SECRET_FILE="+secret) // as set in node.env
 
 	o.service("stop")
 	typed := o.next("cairn recover")
@@ -48,7 +46,7 @@ func TestRecover_LostMajority(t *testing.T) {
 	o.service("start")
 	survivor.start()
 	survivor.waitReady()
-	survivor.mustGet("/v1/events?limit=1&after=7@" + old) // who was there goes on in the new log
+	survivor.mustGet("/v1/events?limit=1&after=7@" + old) // positions of the old log remain valid
 	l.progress(100)
 	lost[0].start()
 	o.sees(lost[0], "cairn cluster status", "1 of 3 voters alive: this node's log is superseded: "+survivor.name+" was recovered as log ")
@@ -71,9 +69,9 @@ func TestRecover_LostMajority(t *testing.T) {
 	l.stop()
 	l.checkNodes()
 	o.reads(survivor, survivor.mustGet("/v1/streams/$log/events").String())
-	appendUntil(t, lost, "a-1", "the last but one") // damage of the last would pass for a torn write
+	appendUntil(t, lost, "a-1", "the last but one") // corruption of the last entry could look like a torn write
 	appendUntil(t, lost, "a-1", "the last one")
-	lost[0].mustGet("/v1/streams/a-1/events") // it has it
+	lost[0].mustGet("/v1/streams/a-1/events") // waits until the node has both events
 	for _, p := range c.nodes {
 		p.stop()
 		o.does(p, "cairn check --data /var/lib/cairn", "", " is intact: ")
@@ -96,7 +94,7 @@ func TestRecover_LostMajority(t *testing.T) {
 	o.done()
 }
 
-// emptyWAL puts the Raft log of a node that has just begun in the place of another's.
+// emptyWAL replaces the Raft log in dir with that of a new node.
 func emptyWAL(t *testing.T, dir string) {
 	t.Helper()
 	c := newCluster(t, 1)

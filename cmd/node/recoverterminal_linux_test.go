@@ -12,8 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// onTerminal runs a command whose user sits at a terminal and types a line, and
-// returns what is on the screen.
+// onTerminal runs a command on a pseudo-terminal with line as input, and returns its output.
 func onTerminal(t *testing.T, cmd *exec.Cmd, line string) (screen string, err error) {
 	t.Helper()
 	user, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
@@ -35,6 +34,6 @@ func onTerminal(t *testing.T, cmd *exec.Cmd, line string) (screen string, err er
 	}
 	err = errors.Join(cmd.Run(), tty.Close())
 	var seen bytes.Buffer
-	_, _ = io.Copy(&seen, user) // ends with an error when nobody has the terminal open
+	_, _ = io.Copy(&seen, user) // always fails once the terminal's other end is closed
 	return seen.String(), err
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// 'cairn serve' is cairn-node: what it says, how it ends, and how it stops.
+// 'cairn serve' has the same output, exit codes and shutdown behaviour as cairn-node.
 func TestServe_IsCairnNode(t *testing.T) {
 	t.Parallel()
 	binary, err := commandBinary()

@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// On a terminal, a schema that disturbs somebody is registered after a yes only. One that disturbs nobody
-// is registered without a question.
+// On a terminal, 'cairn schema put' asks for confirmation only if the schema would be disruptive.
 func TestSchemaPut_AsksOnATerminal(t *testing.T) {
 	c := newCluster(t, 1)
 	c.up()

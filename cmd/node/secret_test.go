@@ -15,10 +15,9 @@ import (
 	"cairn/internal/sample"
 )
 
-// The secret of a running cluster by giving each node another file, in whatever way
-// nodes learn of it: while they run, by a restart, or while one is away. Clients notice
-// nothing, and everybody is asked how far it is.
-func TestProcess_ChangeOfTheSecret(t *testing.T) {
+// The cluster secret is rotated by replacing each node's file, whether the node is running, restarting or down. Clients are
+// unaffected, and the status reports the progress.
+func TestProcess_SecretRotation(t *testing.T) {
 	sample.Scenario(t, 0)
 	t.Parallel()
 	c := newCluster(t, 3, small...)

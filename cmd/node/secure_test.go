@@ -15,8 +15,8 @@ import (
 	"cairn/internal/eventually"
 )
 
-// A node serves clients with TLS, tells others so, and at a socket, also after it was killed.
-func TestProcess_SecureAndSocket(t *testing.T) {
+// A node can serve and advertise HTTPS. It can also serve on a Unix socket, even one left behind by a killed process.
+func TestProcess_TLSAndUnixSocket(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	p := c.nodes[0]
@@ -49,7 +49,7 @@ func TestProcess_SecureAndSocket(t *testing.T) {
 	}
 }
 
-// waitAnswer waits until a node that is asked so says something.
+// waitAnswer polls url until the response contains want.
 func waitAnswer(t *testing.T, p *process, transport *http.Transport, url, want string) {
 	t.Helper()
 	last := ""

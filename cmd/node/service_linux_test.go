@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// The service manager learns that a node serves, though the others of its cluster are not
-// there yet, when it is ready, that it lives, and that it stops; or why it can't start.
-func TestProcess_TellsServiceManager(t *testing.T) {
+// A node notifies systemd when it starts serving, even before its peers are up. It also reports readiness, watchdog pings,
+// shutdown and startup errors.
+func TestProcess_NotifiesSystemd(t *testing.T) {
 	t.Parallel()
 	socket := filepath.Join(t.TempDir(), "notify")
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})

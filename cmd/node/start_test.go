@@ -22,8 +22,7 @@ func lastLine(log string) string {
 	return lines[len(lines)-1]
 }
 
-// Whatever keeps a node from starting is told in one line that says what is
-// wrong and what to do, and in the exit code.
+// Each startup failure has the right exit code and a one-line message with the cause and the remedy.
 func TestProcess_StartMessages(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -117,7 +116,7 @@ func TestProcess_StartMessages(t *testing.T) {
 	}
 }
 
-// Two clusters that are joined to each other stay two. Both say so, once, and go on.
+// Two clusters that are joined to each other stay separate. Each logs one warning and keeps working.
 func TestProcess_TwoClustersMeet(t *testing.T) {
 	t.Parallel()
 	ours, theirs := newCluster(t, 1), newCluster(t, 1)
@@ -157,7 +156,7 @@ func TestProcess_VersionAndHelp(t *testing.T) {
 	}
 }
 
-// SIGINT is as clean as SIGTERM, and what was there before is there after.
+// SIGINT and SIGTERM both shut the node down cleanly, and events survive a restart.
 func TestProcess_StopsCleanly(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -179,8 +178,7 @@ func TestProcess_StopsCleanly(t *testing.T) {
 	}
 }
 
-// A load balancer sees that the node is stopping before the port is closed, and what it still sends
-// there is served.
+// While draining, the node fails /readyz but still serves requests, so a load balancer can react before the port closes.
 func TestProcess_Drains(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -196,8 +194,7 @@ func TestProcess_Drains(t *testing.T) {
 	}
 }
 
-// A second signal does not wait for the clean stop, here one that waits for a
-// client which does not send what it promised.
+// A second signal aborts a graceful shutdown, which here is waiting for an incomplete request body.
 func TestProcess_SecondSignal(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -217,7 +214,7 @@ func TestProcess_SecondSignal(t *testing.T) {
 	}
 }
 
-// A terminal that closes, and a program that no longer reads the log, stop no node.
+// Neither SIGHUP nor a closed log pipe stops a node.
 func TestProcess_HangUp(t *testing.T) {
 	t.Parallel()
 	p := newCluster(t, 1).nodes[0]
@@ -240,13 +237,12 @@ func TestProcess_HangUp(t *testing.T) {
 	}
 }
 
-// Of a cluster whose nodes were all killed, one alone answers local reads from what it
-// has, and the others bring the rest back.
-func TestProcess_AloneAfterTheEnd(t *testing.T) {
+// After all nodes are killed, one restarted node serves local reads. It becomes ready when the others return.
+func TestProcess_LocalReadsWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.up()
-	for _, id := range []string{"one", "two"} { // the last entry that was applied comes back from Raft alone
+	for _, id := range []string{"one", "two"} { // two events, because the last applied entry is not replayed without a leader
 		appendUntil(t, c.nodes, "a-1", id)
 	}
 	p := c.leader()
@@ -293,8 +289,7 @@ func replaceFile(t *testing.T, name string, b []byte) {
 	must(t, os.WriteFile(name, b, 0o600))
 }
 
-// editNode sets a number in node.json, and its checksum to what it has to be
-// then: crc32c of all that stands before it.
+// editNode sets a numeric field in node.json and updates the checksum.
 func editNode(t *testing.T, p *process, member string, value int) {
 	t.Helper()
 	name := filepath.Join(p.dir, "node.json")

@@ -17,7 +17,7 @@ import (
 	"cairn/internal/freeport"
 )
 
-// says waits until the log has n lines with a text, of any level.
+// says waits until the node has logged text at least n times.
 func (p *process) says(text string, n int) {
 	p.t.Helper()
 	eventually.TrueOr(p.t, func() bool { return strings.Count(p.out(), text) >= n },
@@ -36,11 +36,10 @@ func (p *process) warned(pattern string) string {
 	return found
 }
 
-// changing is what differs between two lines that say the same.
+// changing matches the log fields that vary between repeats of a message.
 var changing = regexp.MustCompile(` (?:time|for|error|repeated)=(?:"[^"]*"|\S+)`)
 
-// tellsOnce checks that a node, which has run since then, warned of so many things, each in one line,
-// and not more than once a minute.
+// tellsOnce checks that a node started at since has logged the given number of distinct warnings, each at most once a minute.
 func (p *process) tellsOnce(since time.Time, things int) {
 	p.t.Helper()
 	most, told := 1+int(time.Since(since)/time.Minute), map[string]int{}
@@ -58,21 +57,20 @@ func (p *process) tellsOnce(since time.Time, things int) {
 	}
 }
 
-// secretFile is a new secret.
+// secretFile writes a secret file and returns its path.
 func secretFile(t *testing.T, secret string) string {
 	name := filepath.Join(t.TempDir(), "secret")
 	must(t, os.WriteFile(name, []byte(strings.Repeat(secret, 32)), 0o600))
 	return name
 }
 
-// What keeps a node out of its cluster, or a cluster from working, is told in one line
-// that says what to do, and not again and again.
-func TestProcess_Tells(t *testing.T) {
+// Each problem that keeps a node from joining, or a cluster from working, is logged as one rate-limited line with a remedy.
+func TestProcess_LogsClusterProblems(t *testing.T) {
 	t.Parallel()
 	t.Run("a node is away, and a majority", func(t *testing.T) {
 		t.Parallel()
 		begun := time.Now()
-		c := newCluster(t, 3, "-log-level", "debug") // at which all can be counted
+		c := newCluster(t, 3, "-log-level", "debug") // the debug level also shows suppressed repeats
 		c.up()
 		leader := c.leader()
 		others := c.others(leader)
@@ -87,7 +85,7 @@ func TestProcess_Tells(t *testing.T) {
 			!strings.Contains(line, others[0].name) || !strings.Contains(line, others[1].name) {
 			t.Errorf("it does not say who is missing and what to do: %s", line)
 		}
-		// Who follows is told too, and sent away: the others may have events that don't come here.
+		// Subscribers are disconnected with an error, because other nodes may have newer events.
 		if lines, err := io.ReadAll(follower.Body); err != nil || !strings.Contains(string(lines), `"problem":{"type":"urn:cairn:error:no-leader"`) {
 			t.Errorf("a follower got %s, %v", lines, err)
 		}

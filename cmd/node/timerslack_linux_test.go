@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// All threads of a node have coarse timers, also the oldest one of Go's runtime. The process keeps its name, for ps and ss.
+// Every thread has the increased timer slack, including the Go runtime's first. The process keeps its name in ps and ss.
 func TestProcess_CoarseTimers(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A stream is deleted by mistake, and the lines of the document bring it back.
+// The documented procedure restores an accidentally deleted stream.
 func TestUndoDeletion(t *testing.T) {
 	t.Parallel()
 	place, work := t.TempDir(), t.TempDir()

@@ -21,7 +21,7 @@ import (
 	eventlog "cairn/log"
 )
 
-// auditor types commands, and remembers what was verified.
+// auditor runs CLI commands with its own file of verified tree heads.
 type auditor struct {
 	t     *testing.T
 	known string
@@ -41,7 +41,7 @@ func (a *auditor) cairn(args ...string) (string, int) {
 	return patient.ReplaceAllString(string(out), ""), cmd.ProcessState.ExitCode()
 }
 
-// wants runs a command line that must end with a code and say something.
+// wants runs a command that must exit with code and print text.
 func (a *auditor) wants(code int, text string, args ...string) string {
 	a.t.Helper()
 	out, got := a.cairn(args...)
@@ -51,7 +51,7 @@ func (a *auditor) wants(code int, text string, args ...string) string {
 	return out
 }
 
-// forge changes an event in the log of a stopped node, and makes every checksum right.
+// forge modifies an event in the log of a stopped node, and recomputes all checksums.
 func forge(t *testing.T, data string, position uint64, change func(*event.Event)) {
 	t.Helper()
 	stopped, err := offline.OpenLog(vfs.Default, data)
@@ -93,9 +93,8 @@ func forge(t *testing.T, data string, position uint64, change func(*event.Event)
 	must(t, os.Rename(dir+".forged", dir))
 }
 
-// What an auditor does: a verdict about a running cluster, again after more was written,
-// with receipts and backups, on a machine that has no server; and one about a log in which
-// somebody has changed an event and made every checksum right.
+// 'cairn verify' accepts a running cluster before and after more appends, and verifies receipts and backups offline. It detects a
+// modified event even if all checksums are valid.
 func TestVerify(t *testing.T) {
 	t.Parallel()
 	archive := t.TempDir()
@@ -142,7 +141,7 @@ func TestVerify(t *testing.T) {
 	backup := filepath.Join(dir, "backup")
 	a.wants(0, "position", "backup", backup, node)
 	a.wants(0, `"sound":true`, "verify", backup)
-	trusted := writeFile(t, string(c.nodes[0].mustGet("/v1/keys").body)) // but nobody has kept a head
+	trusted := writeFile(t, string(c.nodes[0].mustGet("/v1/keys").body)) // trusted keys, but no previously verified head
 	said := ""
 	eventually.TrueOr(t, func() (proved bool) {
 		said, _ = a.cairn("verify", archive, "--known", filepath.Join(dir, "nothing.json"), "--keys", trusted)
@@ -166,8 +165,8 @@ func TestVerify(t *testing.T) {
 	a.wants(1, "don't match the signed head", "verify", "--data", c.nodes[0].dir)
 }
 
-// What is said of directories: how far somebody has signed for what is in them, and what they are
-// when there is no such head, or no key to trust.
+// For a backup or data directory, 'cairn verify' reports how many events a signed head covers, or that a head or trusted key is
+// missing.
 func TestVerify_Dirs(t *testing.T) {
 	sample.Scenario(t, 0)
 	t.Parallel()
@@ -191,28 +190,28 @@ func TestVerify_Dirs(t *testing.T) {
 	for range 5 {
 		appendUntil(t, c.nodes, "account-1", event.NewID())
 	}
-	c.nodes[0].mustGet("/v1/tree/head") // it has all of them then
+	c.nodes[0].mustGet("/v1/tree/head") // waits until this node has all events
 	for _, p := range c.nodes {
 		p.stop()
 	}
 	data := c.nodes[0].dir
 	a.wants(0, "the last 5 events are newer than the newest signed head", "verify", "--data", data)
 
-	// A log that goes on as another one is held against the heads of the one before.
+	// A recovered log is verified against the heads of its ancestor.
 	a.wants(0, `"common_position"`, "recover", "--data", data, "--yes")
 	a.wants(0, `"goes_on_from":[27]`, "verify", "--data", data)
 	c.nodes[0].start("-expect", "1", "-join", "")
 	c.nodes[0].waitReady()
 	node = "--node=" + c.nodes[0].http
 	a.wants(0, `"goes_on_from":[27]`, "verify", node)
-	other := &auditor{t, filepath.Join(dir, "other.json")} // who has never seen the old log
+	other := &auditor{t, filepath.Join(dir, "other.json")} // has never verified the old log
 	other.wants(0, `"goes_on_from":[]`, "verify", node)
 	other.wants(0, `"type":"Tick"`, "verify", "--receipt", receipt)
 	c.nodes[0].stop()
 	a.wants(0, `"log"`, "restore", backup, "--data", restored, "--at-position", "10")
 	a.wants(1, "restored without some events", "verify", "--data", restored)
 
-	// Payloads can be made zero, as an erasure does. The log has to say that there was one.
+	// A zeroed payload fails verification unless the log records its erasure.
 	dirs, err := filepath.Glob(filepath.Join(data, "logs", "main", "gen-*", "log"))
 	must(t, err)
 	log, err := eventlog.Open(eventlog.Options{FS: vfs.Default, Dir: dirs[len(dirs)-1], Through: 33})
