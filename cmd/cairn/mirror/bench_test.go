@@ -20,7 +20,7 @@ func BenchmarkMirror(b *testing.B) {
 		for _, test := range []struct {
 			name       string
 			definition string
-			streams    int // 0 = each event has its own
+			streams    int // zero gives each event its own stream
 			isNew      bool
 		}{
 			{"new table", plainOrders, 0, true},
@@ -51,7 +51,7 @@ func BenchmarkMirror(b *testing.B) {
 					}
 					s.Add(events...)
 				}
-				for _, err := range s.c.Rows(b.Context(), "orders", client.RowsOptions{Limit: 1}) { // when all is folded
+				for _, err := range s.c.Rows(b.Context(), "orders", client.RowsOptions{Limit: 1}) { // waits for the projection
 					if err != nil {
 						b.Fatal(err)
 					}

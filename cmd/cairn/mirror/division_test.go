@@ -27,7 +27,7 @@ func quotients(t *testing.T, db *sql.DB, query string) (all []string) {
 	return all
 }
 
-// A division has the same result in `cairn sql` and Postgres, however senders wrote the numbers.
+// A division has the same result in `cairn sql` and Postgres, regardless of how the JSON numbers are written.
 func TestMirror_DividesAsPostgres(t *testing.T) {
 	s, file, server := openShop(t), openStore(t, filepath.Join(t.TempDir(), "shop.sqlite"), nil), openStore(t, startPostgres(t).url(), nil)
 	for i, total := range []string{"81", "81.0", "8.1e1", "81.5", "-7"} {

@@ -12,8 +12,8 @@ import (
 	"cairn/internal/eventually"
 )
 
-// With once a mirror that has begun to write ends when only a person can help, and says how.
-func TestMirror_OnceEndsWithoutHope(t *testing.T) {
+// A one-shot mirror exits on an error that requires manual intervention, and names the remedy.
+func TestMirror_OnceExitsOnPermanentError(t *testing.T) {
 	for name, test := range map[string]struct {
 		hinder func(db *store)
 		want   []string

@@ -19,21 +19,21 @@ import (
 	"cairn/internal/eventually"
 )
 
-// line is the way to a Postgres, which can be slow or fail.
+// line is a proxy to Postgres that injects delays and connection failures.
 type line struct {
-	dir string // has its socket
+	dir string // the directory of its socket
 
 	mu     sync.Mutex
 	delay  time.Duration             // before each request
-	handle func(request string) fate // nil = all pass
+	handle func(request string) fate // nil forwards all requests
 }
 
-// fate is what becomes of a request.
+// fate is the fault that the proxy applies to a request.
 type fate int
 
 const (
 	passes   fate = iota
-	isLost        // with the connection, before Postgres gets it
+	isLost        // the connection is cut before Postgres receives the request
 	isSilent      // Postgres executes it, and the connection is cut before the response
 	hangs         // Postgres executes it, and doesn't learn that the client has gone
 )
@@ -69,7 +69,7 @@ func openLine(t *testing.T, p *postgresServer) *line {
 	return l
 }
 
-// pass passes requests on. The client sends the next one when it has the response.
+// pass forwards requests. It assumes that the client waits for each response before it sends the next request.
 func (l *line) pass(client, server net.Conn) {
 	defer client.Close()
 	b := make([]byte, 1<<20)
@@ -105,16 +105,16 @@ func (l *line) set(delay time.Duration, handle func(request string) fate) {
 	l.delay, l.handle = delay, handle
 }
 
-// following is a mirror that goes on until the test ends.
+// following is a mirror that runs until the test ends.
 type following struct {
 	*shop
-	db *store // past the line
+	db *store // bypasses the proxy
 
 	mu   sync.Mutex
 	said []string
 }
 
-// follow mirrors to a Postgres over a line.
+// follow starts a mirror that connects to Postgres through the proxy.
 func follow(t *testing.T, p *postgresServer, l *line, limits limits) *following {
 	t.Helper()
 	f := &following{shop: openShop(t), db: openStore(t, p.url(), nil)}
@@ -158,7 +158,7 @@ func (f *following) await(position uint64) {
 	}
 }
 
-// heard returns what the mirror has said with a text in it.
+// heard returns the mirror's log messages that contain text.
 func (f *following) heard(text string) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -167,8 +167,8 @@ func (f *following) heard(text string) []string {
 
 var usual = limits{notice: time.Minute, lock: time.Minute, idle: time.Minute}
 
-// A connection that is cut at any request of a transaction loses no row, and brings none twice.
-func TestMirror_CutLine(t *testing.T) {
+// A connection failure at any request of a transaction neither loses nor duplicates rows.
+func TestMirror_ConnectionLost(t *testing.T) {
 	p := startPostgres(t)
 	l := openLine(t, p)
 	f := follow(t, p, l, usual)
@@ -193,8 +193,8 @@ func TestMirror_CutLine(t *testing.T) {
 	}
 }
 
-// Postgres may not learn that a mirror has gone in a transaction. Its locks end soon all the same.
-func TestMirror_LineWithoutEnd(t *testing.T) {
+// If a mirror disconnects during a transaction and Postgres does not notice, the idle timeout releases its locks.
+func TestMirror_HalfOpenConnection(t *testing.T) {
 	p := startPostgres(t)
 	l := openLine(t, p)
 	limits := usual
@@ -210,7 +210,7 @@ func TestMirror_LineWithoutEnd(t *testing.T) {
 	f.await(f.add("order-0", `{"new":2}`))
 }
 
-// A mirror waits for a slow database and for a locked table, and a person hears of it.
+// A mirror waits for a slow database or a locked table, and logs that it is waiting.
 func TestMirror_SlowDatabase(t *testing.T) {
 	p := startPostgres(t)
 	l := openLine(t, p)
@@ -242,8 +242,8 @@ func TestMirror_SlowDatabase(t *testing.T) {
 	}
 }
 
-// While a long report reads the table, a new column waits for it, but other readers don't.
-func TestMirror_LetsReadersPass(t *testing.T) {
+// Adding a column waits for a long-running query, but a lock timeout keeps it from blocking other readers.
+func TestMirror_DoesNotBlockReaders(t *testing.T) {
 	p := startPostgres(t)
 	limits := usual
 	limits.lock = 50 * time.Millisecond
@@ -270,8 +270,8 @@ func TestMirror_LetsReadersPass(t *testing.T) {
 	f.await(last)
 }
 
-// A mirror whose table was up to date at its start goes on after the database was away, too.
-func TestMirror_DatabaseIsAway(t *testing.T) {
+// A mirror survives a database outage, even if it had no rows to write at startup.
+func TestMirror_DatabaseOutage(t *testing.T) {
 	p := startPostgres(t)
 	db, s := openStore(t, p.url(), nil), openShop(t)
 	s.add("order-1", `{"total":1}`)
@@ -306,7 +306,7 @@ func TestMirror_DatabaseIsAway(t *testing.T) {
 	<-ended
 }
 
-// A database that was read-only for a while, as during a failover, is used again when others can write.
+// A mirror resumes after the database was temporarily read-only, as during a failover.
 func TestMirror_ReadOnlyForAWhile(t *testing.T) {
 	p := startPostgres(t)
 	f := follow(t, p, openLine(t, p), usual)

@@ -23,7 +23,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// mirrorProcess has what the test binary mirrors instead of testing: node, database and projection.
+// mirrorProcess is the environment variable that makes the test binary run a mirror. It holds the node, database and projection.
 const mirrorProcess = "CAIRN_TEST_MIRROR"
 
 func TestMain(m *testing.M) {
@@ -73,10 +73,10 @@ func openStore(t testing.TB, target string, crash func()) *store {
 	if err != nil {
 		t.Fatal(err)
 	}
-	db.SetMaxIdleConns(2) // new ones take time, and tests need many
+	db.SetMaxIdleConns(2) // reuse connections, because opening them is slow
 	t.Cleanup(func() { _ = db.Close() })
 	return &store{t: t, target: target, Database: db, crash: func() {
-		db.SetMaxIdleConns(0) // none is kept from before
+		db.SetMaxIdleConns(0) // drop the connections that the crash will break
 		crash()
 		db.SetMaxIdleConns(2)
 	}}
@@ -172,8 +172,8 @@ func (s *shop) mustMirror(db *store) {
 	}
 }
 
-// expectRows compares the table with the rows as of its checkpoint. It returns false if the table is as of a
-// moment that can't be asked for any more.
+// expectRows compares the table with the projection at the table's checkpoint. It returns false if there is no checkpoint or the
+// node can no longer serve it.
 func (s *shop) expectRows(db *store) bool {
 	s.t.Helper()
 	tx, err := db.BeginTx(s.t.Context(), nil)
@@ -231,7 +231,7 @@ func (s *shop) expectRows(db *store) bool {
 	return true
 }
 
-// tableRows returns the rows of the table, each as its members.
+// tableRows returns the fields of each table row, by key.
 func tableRows(t testing.TB, db *store, q querier) map[string]string {
 	t.Helper()
 	columns, err := db.dialect.columns(t.Context(), q, "orders")
@@ -264,7 +264,7 @@ func tableRows(t testing.TB, db *store, q querier) map[string]string {
 			switch {
 			case columns[i].name == keyColumn:
 				key = *cell
-			case cell != nil && columns[i].typ == "jsonb": // also a text, if the column was widened
+			case cell != nil && columns[i].typ == "jsonb": // a widened column may hold a JSON string
 				v := jsontext.Value(*cell)
 				if err := v.Compact(); err != nil {
 					t.Fatal(err)
@@ -282,7 +282,7 @@ func tableRows(t testing.TB, db *store, q querier) map[string]string {
 	return all
 }
 
-// Whatever is killed, and while two mirrors keep a table, it has the rows as of its checkpoint.
+// The table always matches its checkpoint, with two concurrent mirrors and with crashes of the mirrors and the database.
 func TestMirror_Killed(t *testing.T) {
 	eachStore(t, func(t *testing.T, db *store) {
 		seed := rand.Uint64()
@@ -350,11 +350,11 @@ func TestMirror_Killed(t *testing.T) {
 			case 4, 5:
 				kill()
 			}
-			time.Sleep(time.Duration(random.IntN(60)) * time.Millisecond) // any moment is a good one to look
+			time.Sleep(time.Duration(random.IntN(60)) * time.Millisecond) // the invariant must hold at any moment
 			if s.expectRows(db) {
 				checked++
 			}
-			if round%10 == 9 { // now they may go on until there is something to compare
+			if round%10 == 9 { // ensures that some comparisons take place
 				kill()
 				start()
 				eventually.True(t, "a mirror that goes on", func() bool { return s.expectRows(db) })
@@ -369,7 +369,6 @@ func TestMirror_Killed(t *testing.T) {
 	})
 }
 
-// marshal returns JSON of v.
 func marshal(t *testing.T, v any) string {
 	t.Helper()
 	b, err := json.Marshal(v, json.Deterministic(true))
@@ -379,7 +378,7 @@ func marshal(t *testing.T, v any) string {
 	return string(b)
 }
 
-// Members become columns, and every value is there.
+// Fields become columns. Fields that cannot have a column are stored in "more".
 func TestMirror_Columns(t *testing.T) {
 	eachStore(t, func(t *testing.T, db *store) {
 		s := openShop(t)
@@ -408,8 +407,8 @@ func TestMirror_Columns(t *testing.T) {
 	})
 }
 
-// A table that people have made keeps its columns, types, indexes and views, also when all rows are compared.
-// A value that a column can't store stops the mirror.
+// A user-created table keeps its columns, types, indexes and views, even during a full comparison. A value that its column cannot
+// store stops the mirror.
 func TestMirror_KeepsTable(t *testing.T) {
 	eachStore(t, func(t *testing.T, db *store) {
 		s := openShop(t)
@@ -462,7 +461,7 @@ func TestMirror_UnusableTable(t *testing.T) {
 	})
 }
 
-// A column that the mirror has made takes values of other kinds. If a view needs its type, the mirror stops.
+// The mirror widens its own columns for values of another type. It stops if a view depends on the column's type.
 func TestMirror_Widens(t *testing.T) {
 	p := startPostgres(t)
 	db, s := openStore(t, p.url(), nil), openShop(t)
@@ -490,8 +489,8 @@ func TestMirror_Widens(t *testing.T) {
 	s.expectRows(db)
 }
 
-// A column of days, as those of spreadsheets are, is one of dates until another text or a time comes.
-func TestMirror_Days(t *testing.T) {
+// A field with only dates gets a date column, which is widened when any other value arrives.
+func TestMirror_Dates(t *testing.T) {
 	p := startPostgres(t)
 	db, s := openStore(t, p.url(), nil), openShop(t)
 	types := func(want string) {
@@ -515,8 +514,8 @@ func TestMirror_Days(t *testing.T) {
 	types("text text jsonb text text text")
 }
 
-// Members whose names differ only in case share a column, unless a row has both.
-func TestMirror_NamesInOneCase(t *testing.T) {
+// Fields whose names differ only in case share a column, unless a row has both.
+func TestMirror_CaseInsensitiveNames(t *testing.T) {
 	eachStore(t, func(t *testing.T, db *store) {
 		s := openShop(t)
 		s.add("order-1", `{"customerId":"a"}`)
@@ -530,7 +529,7 @@ func TestMirror_NamesInOneCase(t *testing.T) {
 	})
 }
 
-// Erased data leave the files of SQLite with their rows, while the mirror runs on, and also if a killed one had left them.
+// A running mirror removes erased data from the SQLite file and its write-ahead log.
 func TestMirror_ErasedWhileItRuns(t *testing.T) {
 	db, s := openStore(t, filepath.Join(t.TempDir(), "shop.sqlite"), nil), openShop(t)
 	has := func() bool {
@@ -577,8 +576,8 @@ func TestCheckTables(t *testing.T) {
 	}
 }
 
-// A table belongs to one projection, also if another one's name makes the same table.
-func TestMirror_TableOfAnother(t *testing.T) {
+// A table belongs to one projection, even if another projection's name maps to the same table name.
+func TestMirror_TableOfAnotherProjection(t *testing.T) {
 	eachStore(t, func(t *testing.T, db *store) {
 		s := openShop(t)
 		s.add("order-1", `{"total":1}`)
@@ -605,9 +604,8 @@ func TestMirror_TableOfAnother(t *testing.T) {
 	})
 }
 
-// The first copy of all rows begins again if the cluster gets another log or the projection another definition
-// meanwhile.
-func TestMirror_BeginsAgain(t *testing.T) {
+// The initial copy restarts if the cluster is restored or the projection is redefined during it.
+func TestMirror_RestartsInitialCopy(t *testing.T) {
 	for name, change := range map[string]func(s *shop){
 		"restore":    func(s *shop) { s.Restore("0192f0c1-0000-7000-8000-000000000101", 600) },
 		"definition": func(s *shop) { s.define(`{"match":{"category":"order"},"init":{"v":2}}`) },
@@ -632,7 +630,7 @@ func TestMirror_BeginsAgain(t *testing.T) {
 	}
 }
 
-// With once a mirror ends while the log grows.
+// A one-shot mirror finishes even if events keep arriving.
 func TestMirror_OnceEnds(t *testing.T) {
 	db, s := openStore(t, filepath.Join(t.TempDir(), "shop.sqlite"), nil), openShop(t)
 	s.mustMirror(db)

@@ -21,12 +21,12 @@ func (s *shop) expectMisfit(db *store, want ...string) {
 	}
 }
 
-// If a value can't be stored, the message names the row, the value, its member and what helps.
+// If a value cannot be stored, the error names the row, the field, the value and the remedy.
 func TestMirror_NamesValue(t *testing.T) {
 	p := startPostgres(t)
 	db := openStore(t, p.url(), nil)
 	for _, test := range []struct {
-		columns string // of a table that people have made
+		columns string // the columns of a user-created table
 		bad     string // data of one order of many
 		want    []string
 	}{
@@ -67,7 +67,7 @@ func TestMirror_NamesValue(t *testing.T) {
 	}
 }
 
-// A constraint refuses a row of the first copy, too, and a value in any batch.
+// The error names the row that violates a constraint, both in the initial copy and in later batches.
 func TestMirror_NamesRefusedRow(t *testing.T) {
 	eachStore(t, func(t *testing.T, db *store) {
 		s := openShop(t)
@@ -84,8 +84,8 @@ func TestMirror_NamesRefusedRow(t *testing.T) {
 	})
 }
 
-// A row may take over the unique value of a row that has ended. It isn't blamed for what another row has.
-func TestMirror_NamesNoGoodRow(t *testing.T) {
+// A row may reuse the unique value of a deleted row. It must not be blamed for another row's error.
+func TestMirror_BlamesOnlyInvalidRow(t *testing.T) {
 	eachStore(t, func(t *testing.T, db *store) {
 		for _, test := range []struct{ bad, want string }{
 			{`{"total":11,"name":"Cid"}`, `row "order-2" has 11 in "total"`},
@@ -144,9 +144,8 @@ func TestMirror_TwoColumnsInViews(t *testing.T) {
 	}
 }
 
-// What the message about a character advises helps. A row with the character in its key that has ended already
-// is no trouble.
-func TestMirror_CharacterThatPostgresLacks(t *testing.T) {
+// The remedy that the error suggests for a NUL character works. A deleted row with NUL in its key causes no error.
+func TestMirror_NULCharacter(t *testing.T) {
 	p := startPostgres(t)
 	db, s := openStore(t, p.url(), nil), openShop(t)
 	byName := `{"match":{"category":"order"},"key":"event.data.name","ends":{"Closed":"true"},"when":{"T":"{'name': %s}"}}`
@@ -169,9 +168,9 @@ func (s *shop) close(stream, data string) {
 	s.Add(event.Event{Stream: stream, Type: "Closed", Data: []byte(data)})
 }
 
-// Postgres keeps times to the microsecond. A person hears of the first one that loses digits, once for a table, and
-// what the message advises keeps them.
-func TestMirror_SaysWhatTimesLose(t *testing.T) {
+// Postgres stores times to the microsecond. The mirror warns once per table about lost digits, and the suggested remedy preserves
+// them.
+func TestMirror_WarnsOfLostTimePrecision(t *testing.T) {
 	p := startPostgres(t)
 	db, s := openStore(t, p.url(), nil), openShop(t)
 	said := func() (all []string) {

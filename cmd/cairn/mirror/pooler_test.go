@@ -59,12 +59,12 @@ func startPooler(p *postgresServer, settings ...string) string {
 	return "postgres://shop@/postgres?host=" + dir
 }
 
-// Behind a pooler each transaction may have another session. Each table has its own rows all the same, and no
-// session keeps anything.
+// Behind a pooler, each transaction may use a different session. Concurrent mirrors must not mix their rows or leave session
+// state.
 func TestMirror_Pooler(t *testing.T) {
 	const rows = compareBatch + 1000
 	p := startPostgres(t)
-	// With one session for all, none may wait for another while it has it.
+	// With a single session, a mirror that needs a second one would deadlock.
 	targets := []string{startPooler(p), startPooler(p, "default_pool_size = 1")}
 	var shops []*shop
 	for n := range 2 {
@@ -103,7 +103,7 @@ func TestMirror_Pooler(t *testing.T) {
 	}
 }
 
-// A pooler doesn't pass a search_path on. The tables would be in another schema.
+// Open rejects a search_path behind a pooler, which would drop it and put the tables in the wrong schema.
 func TestOpen_PoolerWithSearchPath(t *testing.T) {
 	p := startPostgres(t)
 	for _, target := range []string{startPooler(p), startPooler(p, "ignore_startup_parameters = search_path")} {

@@ -86,7 +86,7 @@ func (p *postgresServer) makeDir() string {
 	return dir
 }
 
-// owner returns as whom Postgres runs, because it does not as root. nil = as the test.
+// owner returns the user to run Postgres as, because it refuses to run as root. Nil means the current user.
 func (p *postgresServer) owner() (*syscall.Credential, error) {
 	if os.Getuid() != 0 {
 		return nil, nil
@@ -130,7 +130,7 @@ func (p *postgresServer) start() {
 	}, func() string { return fmt.Sprintf("Postgres does not start: %v\n%s", err, &p.output) })
 }
 
-// crash ends it at once, without a checkpoint.
+// crash stops Postgres immediately, without a checkpoint.
 func (p *postgresServer) crash() {
 	if p.running != nil {
 		_ = p.running.Process.Signal(syscall.SIGQUIT)

@@ -17,7 +17,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// statuses collects what some mirrors tell.
+// statuses collects the status changes and log messages of mirrors.
 type statuses struct {
 	mu   sync.Mutex
 	all  []Status
@@ -48,7 +48,7 @@ func (s *statuses) await(t *testing.T, table, state string) {
 	})
 }
 
-// A projection that is deleted ends its own table alone.
+// Deleting a projection stops only its own table.
 func TestRunAll_OneIsDeleted(t *testing.T) {
 	eachStore(t, func(t *testing.T, db *store) {
 		s := openShop(t)
@@ -79,8 +79,8 @@ func TestRunAll_OneIsDeleted(t *testing.T) {
 	})
 }
 
-// A fault that comes again after somebody has mended it is said again, and otherwise once.
-func TestRunAll_SaysEachStop(t *testing.T) {
+// A persistent error is logged once, and again if it recurs after being fixed.
+func TestRunAll_LogsEachStop(t *testing.T) {
 	s, db := openShop(t), openStore(t, filepath.Join(t.TempDir(), "shop.sqlite"), func() {})
 	db.limits.retry = time.Millisecond
 	var heard statuses
@@ -114,7 +114,7 @@ func TestRunAll_SaysEachStop(t *testing.T) {
 	}
 }
 
-// With once, each table gets what it can, and the error names those that stopped.
+// In a one-shot run, a failing table does not affect the others, and the error names each failure.
 func TestRunAll_Once(t *testing.T) {
 	eachStore(t, func(t *testing.T, db *store) {
 		s := openShop(t)
@@ -146,7 +146,8 @@ func (s *shop) changeSchema() {
 	}
 }
 
-// Rows that a schema stops keep their last values, and the mirror names them. What is erased later goes all the same.
+// Rows stopped by a schema change keep their last values, and the mirror reports them. A later erasure still removes those
+// values.
 func TestMirror_StoppedRows(t *testing.T) {
 	eachStore(t, func(t *testing.T, db *store) {
 		s := openShop(t)
@@ -172,20 +173,20 @@ func TestMirror_StoppedRows(t *testing.T) {
 		s.changeSchema()
 		s.Add(event.Event{Stream: "order-3", Type: "Paid", Data: []byte("{}")})
 		expect(true, "order-1|1", "order-2|2", "order-3|<nil>")
-		expect(true, "order-1|1", "order-2|2", "order-3|<nil>") // a later run says it again
+		expect(true, "order-1|1", "order-2|2", "order-3|<nil>") // a later run reports it again
 		if got := db.lines("SELECT state FROM cairn_tables"); !slices.Equal(got, []string{StateIncomplete}) {
 			t.Errorf("the state is %q", got)
 		}
 		if _, err := s.c.Erase(t.Context(), client.ErasureRequest{Positions: []uint64{last}, Reason: "test"}); err != nil {
 			t.Fatal(err)
 		}
-		expect(true, "order-1|<nil>", "order-3|<nil>") // nobody knows from which events the last values were
+		expect(true, "order-1|<nil>", "order-3|<nil>") // the kept values may have come from erased events
 		s.define(`{"match":{"category":"order"},"when":{"T":"{'total': event.data.cents / 100}","Paid":"{'paid': true}"}}`)
 		expect(false, "order-1|1", "order-3|<nil>")
 	})
 }
 
-// A column that a new definition empties is named, once.
+// The mirror reports once that a schema change has emptied a column.
 func TestMirror_EmptiedColumn(t *testing.T) {
 	eachStore(t, func(t *testing.T, db *store) {
 		s := openShop(t)
@@ -200,8 +201,8 @@ func TestMirror_EmptiedColumn(t *testing.T) {
 	})
 }
 
-// SQLite has long numbers as numbers, because it takes any text for greater. A column for texts has each digit. A table
-// that an earlier mirror has filled gets numbers, too.
+// In SQLite, long numbers are stored as numbers, because text would sort after every number. A TEXT column keeps all digits.
+// Tables written by earlier releases are converted.
 func TestMirror_LongNumbers(t *testing.T) {
 	db, s := openStore(t, filepath.Join(t.TempDir(), "shop.sqlite"), nil), openShop(t)
 	db.exec(`CREATE TABLE orders ("key" TEXT PRIMARY KEY, exact TEXT)`)
@@ -224,7 +225,7 @@ func TestMirror_LongNumbers(t *testing.T) {
 	expect()
 }
 
-// After somebody has removed the file of a running mirror, there is a new one with all rows.
+// If the SQLite file of a running mirror is deleted, the mirror recreates it with all rows.
 func TestMirror_FileIsReplaced(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "shop.sqlite")
 	db, s := openStore(t, path, nil), openShop(t)
@@ -254,8 +255,8 @@ func TestMirror_FileIsReplaced(t *testing.T) {
 	})
 }
 
-// A column of SQLite that gets texts beside numbers is named.
-func TestMirror_Mixture(t *testing.T) {
+// The mirror warns when an existing SQLite column of numbers receives a string.
+func TestMirror_MixedTypes(t *testing.T) {
 	db, s := openStore(t, filepath.Join(t.TempDir(), "shop.sqlite"), nil), openShop(t)
 	s.add("order-1", `{"total":1}`)
 	s.mustMirror(db)
@@ -269,8 +270,8 @@ func TestMirror_Mixture(t *testing.T) {
 	}
 }
 
-// So is one that has both from the beginning.
-func TestMirror_MixtureAtOnce(t *testing.T) {
+// The mirror warns about a column that has both numbers and strings in the initial copy.
+func TestMirror_MixedTypesInInitialCopy(t *testing.T) {
 	db, s := openStore(t, filepath.Join(t.TempDir(), "shop.sqlite"), nil), openShop(t)
 	s.add("order-1", `{"total":12,"paid":true,"notes":"a"}`)
 	s.add("order-2", `{"total":"7","paid":0,"notes":[]}`)
@@ -284,8 +285,8 @@ func TestMirror_MixtureAtOnce(t *testing.T) {
 	}
 }
 
-// So is one that the same mirror has made.
-func TestMirror_MixtureLater(t *testing.T) {
+// The mirror warns once about mixed types in a column that it created during the same run.
+func TestMirror_MixedTypesInNewColumn(t *testing.T) {
 	db, s := openStore(t, filepath.Join(t.TempDir(), "shop.sqlite"), nil), openShop(t)
 	var heard statuses
 	ctx, cancel := context.WithCancel(t.Context())
@@ -304,7 +305,7 @@ func TestMirror_MixtureLater(t *testing.T) {
 	}
 }
 
-// Members whose names a database has for itself have no column of their own.
+// A field with a reserved or overlong name is still stored, in "more" if necessary.
 func TestMirror_ReservedNames(t *testing.T) {
 	eachStore(t, func(t *testing.T, db *store) {
 		for _, name := range []string{"rowid", "ROWID", "oid", "_rowid_", "ctid", "xmin", "tableoid", "KEY", "More", keepColumn, strings.Repeat("x", maxName+1)} {
@@ -321,7 +322,7 @@ func TestMirror_ReservedNames(t *testing.T) {
 	})
 }
 
-// hasMember reports whether a member is in a column, or in more.
+// hasMember reports whether a field is stored, either in its own column or in "more".
 func (s *shop) hasMember(db *store, name string) bool {
 	s.t.Helper()
 	columns, err := db.dialect.columns(s.t.Context(), db, "orders")

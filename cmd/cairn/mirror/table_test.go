@@ -8,7 +8,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// meanwhile is a dialect during whose first look at the table orders something else happens.
+// meanwhile is a dialect that runs callbacks around its first listing of the columns of orders.
 type meanwhile struct {
 	dialect
 	before, after func()
@@ -24,8 +24,8 @@ func (d *meanwhile) columns(ctx context.Context, q querier, table string) ([]col
 	return d.dialect.columns(ctx, q, table)
 }
 
-// A mirror that starts while another one makes columns doesn't take them for dropped, or for a person's.
-func TestTable_ColumnsMadeMeanwhile(t *testing.T) {
+// A mirror that starts while another adds columns must not treat them as dropped or as user-created.
+func TestTable_ColumnsAddedConcurrently(t *testing.T) {
 	eachStore(t, func(t *testing.T, db *store) {
 		first, err := openTable(t.Context(), db.Database, "orders", t.Logf)
 		if err != nil {
