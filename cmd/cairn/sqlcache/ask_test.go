@@ -19,7 +19,7 @@ import (
 	"cairn/httpapi/memserver"
 )
 
-// shop is a node, and a directory for the files of those who ask about it.
+// shop is a node and a directory for cache files.
 type shop struct {
 	*memserver.Server
 	t         *testing.T
@@ -28,7 +28,7 @@ type shop struct {
 	onRequest func()
 }
 
-// beforeRequests has each request call f first, one after the other.
+// beforeRequests runs f before each request. The calls are serialized.
 func (s *shop) beforeRequests(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -78,7 +78,7 @@ func (s *shop) add(stream, typ, data string) uint64 {
 	return s.Add(event.Event{Stream: stream, Type: typ, Data: []byte(data), Tags: []string{"tag:" + stream}})
 }
 
-// try asks, and returns the rows, each on a line, and the warnings.
+// try runs a query, and returns its rows and warnings as text.
 func (s *shop) try(ctx context.Context, q Question) (rows, warnings string, err error) {
 	c := s.client(q.Token)
 	q.Client, q.Dir = c, s.dir
@@ -128,7 +128,7 @@ func (s *shop) refused(q Question, why string) {
 	}
 }
 
-// has reports whether a file of those who ask has a text.
+// has returns the cache files that contain text, and checks that the databases are private.
 func (s *shop) has(text string) (files []string) {
 	s.t.Helper()
 	entries, err := os.ReadDir(s.dir)
@@ -199,7 +199,8 @@ func TestAsk(t *testing.T) {
 	}
 }
 
-// Each token has a file of its own, from which the questions of others remove what was erased. All get answers meanwhile.
+// Each token has its own cache file, but a query with any token purges erased data from all of them. Concurrent queries still
+// succeed.
 func TestAsk_ManyTokens(t *testing.T) {
 	s := openShop(t)
 	tokens := []string{"", "second", "third", "fourth"}
@@ -224,7 +225,7 @@ func TestAsk_ManyTokens(t *testing.T) {
 	}
 }
 
-// A question leaves a file from which somebody reads an answer. The next one removes what was erased.
+// A purge skips a cache file whose result is still being read. The next query purges it.
 func TestAsk_RemovedWhileRead(t *testing.T) {
 	s := openShop(t)
 	s.add("order-1", "Placed", `{"customer":"Annabel Example"}`)
@@ -257,8 +258,8 @@ func TestAsk_RemovedWhileRead(t *testing.T) {
 	}
 }
 
-// A category chooses events. It does not make the other tables older.
-func TestAsk_CategoryThen(t *testing.T) {
+// A category filter on events does not change the position at which other tables are read.
+func TestAsk_CategoryAtTime(t *testing.T) {
 	s := openShop(t)
 	s.add("customer-1", "Registered", `{}`)
 	then := s.add("order-1", "Placed", `{}`)
@@ -266,7 +267,7 @@ func TestAsk_CategoryThen(t *testing.T) {
 		Events: event.Filter{Category: "customer"}}, "1 1;")
 }
 
-// However many events arrive, and whoever asks at the same time, all tables are as of one position.
+// All tables of a query are at the same position, despite concurrent appends and queries.
 func TestAsk_OnePosition(t *testing.T) {
 	s := openShop(t)
 	s.define("all", `{"key":"'all'","init":{"n":0},"when":{"*":"{'n': state.n + 1}"}}`)
@@ -284,7 +285,7 @@ func TestAsk_OnePosition(t *testing.T) {
 	asking.Wait()
 }
 
-// What was erased or deleted is gone from all files with the next question, whatever that is about.
+// The next query removes erased or deleted data from all cache files, whichever tables it uses.
 func TestAsk_Removed(t *testing.T) {
 	for what, remove := range map[string]func(c *client.Client) error{
 		"erased": func(c *client.Client) error {
@@ -322,7 +323,7 @@ func TestAsk_Removed(t *testing.T) {
 	}
 }
 
-// Tokens that ask in turn keep their files, also if something was erased long ago.
+// An erasure that predates the cache files does not make one token's query discard the others' files.
 func TestAsk_RemovedBefore(t *testing.T) {
 	s := openShop(t)
 	s.add("order-1", "Placed", `{"customer":"Ann"}`)
@@ -346,8 +347,8 @@ func TestAsk_RemovedBefore(t *testing.T) {
 	}
 }
 
-// A first question with a mistake may have filled a table. What is erased later is gone from it all the same.
-func TestAsk_RemovedAfterMistake(t *testing.T) {
+// A failed first query may already have filled a table. A later erasure must still purge it.
+func TestAsk_RemovedAfterFailedQuery(t *testing.T) {
 	s := openShop(t)
 	s.add("order-1", "Placed", `{"customer":"Annabel Example"}`)
 	s.add("order-2", "Placed", `{"customer":"Ben"}`)
@@ -380,7 +381,7 @@ func TestAsk_Restored(t *testing.T) {
 	}
 }
 
-// A table follows its projection: its definition, its end, and another one with the same name in SQL.
+// A cached table follows its projection through redefinition, deletion, and replacement by one with the same SQL name.
 func TestAsk_Redefined(t *testing.T) {
 	s := openShop(t)
 	s.add("order-1", "Placed", `{"customer":"Ann","total":5}`)
@@ -411,7 +412,7 @@ func TestAsk_StoppedRows(t *testing.T) {
 	}
 }
 
-// A token gets what it may read, in a file of its own.
+// A token sees only the data that it may read, in its own cache file.
 func TestAsk_NarrowToken(t *testing.T) {
 	s := openShop(t)
 	s.add("other-1", "Placed", `{"customer":"Ben"}`)
@@ -454,7 +455,7 @@ func TestAsk_NarrowToken(t *testing.T) {
 	s.expectOf(orders, "<nil>;<nil>;")
 }
 
-// SQLite has another local time than Go where it finds no time zones.
+// Queries that use local time are rejected if SQLite's time zone differs from Go's, as when SQLite finds no zone data.
 func TestCheckLocalTime(t *testing.T) {
 	db, err := sql.Open("sqlite", ":memory:")
 	if err != nil {
@@ -476,7 +477,7 @@ func TestCheckLocalTime(t *testing.T) {
 	}
 }
 
-// A damaged file begins anew, and so does one in which a question was interrupted.
+// The cache recovers from a corrupt file and from an interrupted query.
 func TestAsk_Damaged(t *testing.T) {
 	s := openShop(t)
 	s.add("order-1", "Placed", `{"customer":"Ann"}`)
@@ -495,7 +496,7 @@ func TestAsk_Damaged(t *testing.T) {
 		s.expect("select customer from orders", "Ann;")
 	}
 	s.add("order-2", "Placed", `{"customer":"Ben"}`)
-	for n := 1; ; n++ { // each request may be the last one before Ctrl-C
+	for n := 1; ; n++ { // interrupts the query at each request in turn
 		ctx, interrupt := context.WithCancel(t.Context())
 		requests := 0
 		s.beforeRequests(func() {

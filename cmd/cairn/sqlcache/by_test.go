@@ -10,7 +10,7 @@ import (
 	"cairn/event"
 )
 
-// The column by is added to the tables of earlier releases, and loses a name that is erased.
+// Cached tables from earlier releases gain the "by" column, and an erased name is removed from it.
 func TestAsk_By(t *testing.T) {
 	s, ctx := openShop(t), t.Context()
 	check := func(err error) {
