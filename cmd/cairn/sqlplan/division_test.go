@@ -15,13 +15,13 @@ var (
 	expressions = flag.Int("expressions", 40, "how many random expressions are tried, each in several spellings")
 )
 
-// expression is a random calculation about the only row of the table one, with its exact result by the rule.
+// expression is a random calculation on the single row of table "one", with its exact result under the package's division rule.
 type expression struct {
 	forms    []string // ways to write it, with %s for each part
 	parts    []*expression
 	value    *big.Rat
 	fraction bool // its divisions keep their fraction
-	cuts     bool // it has a division of whole numbers
+	cuts     bool // contains an integer division
 }
 
 func leaf(value string, fraction bool, forms ...string) *expression {
@@ -73,7 +73,7 @@ func randomExpression(r *rand.Rand, depth int) *expression {
 	return e
 }
 
-// passes are ways to pass a value through a query of its own: %[1]s is the value, %[2]s its name, %[3]s the table.
+// passes are subqueries that pass a value through unchanged: %[1]s is the value, %[2]s its name, and %[3]s the table.
 var passes = []string{
 	"select *, %[1]s as %[2]s from %[3]s",
 	"select %[1]s %[2]s, * from %[3]s limit 5",
@@ -90,7 +90,7 @@ var passes = []string{
 	"select t.* from (select 1 as x) left join (select *, %[1]s as %[2]s from %[3]s) as t on t.version > x",
 }
 
-// speller writes an expression in one of its ways. Some parts become columns of queries in WITH, or of subqueries.
+// speller writes an expression in a random equivalent form, moving some parts into common table expressions or subqueries.
 type speller struct {
 	*rand.Rand
 	table string
@@ -117,7 +117,7 @@ func (s *speller) spell(e *expression) string {
 	return name
 }
 
-// However an expression is written, it has the result of the rule, and a warning if and only if it divides whole numbers.
+// Every equivalent form of an expression has the same result, and a warning if and only if it contains an integer division.
 func TestMake_AnySpelling(t *testing.T) {
 	s, r := openShop(t), rand.New(rand.NewPCG(*seed, 0))
 	for range *expressions {

@@ -34,7 +34,7 @@ func openShop(t *testing.T) shop {
 	return shop{conn}
 }
 
-// ask returns the first column of an answer, and the warnings.
+// ask returns the first column of a query's result, and the warnings.
 func (s shop) ask(t *testing.T, query string) (answer []any, warnings string, err error) {
 	isField := func(column string) bool { return column != "key" && column != "version" }
 	checkText := func(column, text string) error {
