@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// recorder is a test that notes why it was ended.
+// recorder is a testing.TB that records its fatal message.
 type recorder struct {
 	testing.TB
 	fatal string
@@ -18,7 +18,7 @@ type recorder struct {
 func (r *recorder) Helper()                           {}
 func (r *recorder) Fatalf(format string, args ...any) { r.fatal = fmt.Sprintf(format, args...) }
 
-// What comes late is waited for, and what never comes ends the test with its reason.
+// Each function waits for a late condition, and fails the test with its description if the condition is never met.
 func TestEventually(t *testing.T) {
 	for _, c := range []struct {
 		name string

@@ -14,7 +14,7 @@ func address(t *testing.T, p *Ports) string {
 	return address
 }
 
-// No address is given twice, neither by one program nor by two.
+// No address is allocated twice, by one Ports or by several.
 func TestPorts_GivenOnce(t *testing.T) {
 	given := map[string]bool{}
 	for _, p := range []*Ports{ManyPorts(), ManyPorts(), SinglePorts(), SinglePorts()} {
@@ -33,7 +33,7 @@ func TestPorts_GivenOnce(t *testing.T) {
 	}
 }
 
-// A port that somebody uses is left out, also if that is over UDP alone.
+// A port that is in use is skipped, even if only for UDP.
 func TestPorts_InUse(t *testing.T) {
 	p := ManyPorts()
 	defer p.Close()
@@ -48,7 +48,7 @@ func TestPorts_InUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer udp.Close()
-	p.next = p.end - p.blockSize + 1 // it tries them again
+	p.next = p.end - p.blockSize + 1 // rewind to the start of the block
 	if got := address(t, p); got == first || got == second {
 		t.Errorf("got %s, which is in use", got)
 	}

@@ -33,7 +33,7 @@ func start(t *testing.T, cmd *exec.Cmd) (*Process, io.Reader) {
 	return p, output
 }
 
-// A process that ignores the signal is killed. One that was never started is left out.
+// Stop kills a process that ignores the signal, and skips nil processes.
 func TestStop(t *testing.T) {
 	polite, _ := start(t, exec.Command("sh", "-c", "echo; exec sleep 200"))
 	deaf, _ := start(t, exec.Command("sh", "-c", "trap '' TERM; echo; exec sleep 200"))
@@ -74,7 +74,7 @@ func TestStartAfter_Fails(t *testing.T) {
 	}
 }
 
-// Nobody waits for a process that has ended, or longer than the limit for one that runs.
+// AwaitReady returns when the process exits or the time limit expires.
 func TestAwaitReady(t *testing.T) {
 	ports := ManyPorts()
 	defer ports.Close()

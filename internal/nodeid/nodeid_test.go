@@ -9,7 +9,7 @@ func TestServer(t *testing.T) {
 			t.Errorf("two servers of node %q are both %s", id, one)
 		}
 		if id == "" {
-			id = one // it has no other name
+			id = one // without a node ID, the server ID serves as one
 		}
 		if Of(one) != id || !Valid(Of(one)) {
 			t.Errorf("server %s is node %q, want %q", one, Of(one), id)

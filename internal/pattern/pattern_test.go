@@ -6,7 +6,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Each function is compared with what its patterns cover among all short names.
+// Both, Either and Beyond agree with the corresponding set operations over all short names.
 func TestPatterns_AsSetsOfNames(t *testing.T) {
 	names := []string{"a", "b", "-", "$"}
 	for i := 0; len(names[i]) < 4; i++ {

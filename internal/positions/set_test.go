@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A Set answers like a sorted list, and the sets before it stay as they were.
-func TestSet_LikeAList(t *testing.T) {
+// A Set behaves like a sorted list, and deriving a new set leaves the earlier ones unchanged.
+func TestSet_MatchesSortedList(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		near := rapid.OneOf(rapid.Uint64Range(1, 200), rapid.Uint64Range(4000, 4200), rapid.Uint64Range(1<<21-70, 1<<21+70), rapid.Uint64Range(5<<21, 5<<21+9000))
 		type pair struct {
@@ -19,7 +19,7 @@ func TestSet_LikeAList(t *testing.T) {
 		for range rapid.IntRange(1, 6).Draw(t, "sets") {
 			last := all[len(all)-1]
 			added := rapid.SliceOfN(near, 0, 40).Draw(t, "added")
-			if len(added) > 0 { // runs, as a stream alone on the log leaves them
+			if len(added) > 0 { // a run of consecutive positions, as from a single busy stream
 				for p := range uint64(rapid.IntRange(0, 9000).Draw(t, "run")) {
 					added = append(added, added[0]+p)
 				}

@@ -19,7 +19,7 @@ import (
 
 var newRelease = flag.String("new", "", "write down what this version promises, under this name")
 
-// apiFile is where the API of a package stands, as of a release.
+// apiFile returns the file that records a package's API in a release.
 func apiFile(release, pkg string) string {
 	return filepath.Join(release, strings.ReplaceAll(pkg, "/", "-")+".api")
 }
@@ -31,7 +31,7 @@ func TestGoAPI(t *testing.T) {
 			writeAPI(t, apiFile(*newRelease, pkg), now)
 		}
 		files, err := filepath.Glob(apiFile("*", pkg))
-		if err != nil || len(files) == 0 && pkg != "client/process" { // the next release is its first one
+		if err != nil || len(files) == 0 && pkg != "client/process" { // early releases lack this package
 			t.Fatalf("no release has package %s: %v", pkg, err)
 		}
 		for _, file := range files {
@@ -44,7 +44,7 @@ func TestGoAPI(t *testing.T) {
 	}
 }
 
-// load returns a package as programs see it.
+// load returns a package's API as its importers see it.
 func load(t *testing.T, pkg string) *types.Package {
 	t.Helper()
 	loaded, err := packages.Load(&packages.Config{
@@ -59,12 +59,11 @@ func load(t *testing.T, pkg string) *types.Package {
 	return loaded[0].Types
 }
 
-// formsPath is the package whose types and constants package client has by alias.
+// formsPath is the package whose types and constants package client re-exports as aliases.
 const formsPath = "cairn/client/api"
 
-// merge type-checks both packages as one, in which each alias is replaced by the declaration that it
-// names. To a program an alias is the same type; apidiff takes it for another one, because it compares
-// the packages that types are declared in.
+// merge type-checks both packages as one, replacing each alias with its declaration. Moving a type behind an alias is compatible,
+// but apidiff reports it because it compares the declaring packages.
 func merge(t *testing.T, pkg, forms *packages.Package) *types.Package {
 	t.Helper()
 	isAlias := func(name string, value ast.Expr) bool {

@@ -19,7 +19,7 @@ import (
 func TestClients(t *testing.T) {
 	onlyAdded(t, "python.txt", python(t), func(now, then string) bool { return keeps(now, then, true) })
 	onlyAdded(t, "typescript.txt", typescript(t), func(now, then string) bool {
-		// No program could import the document Failure, so an error has its name now. Only the error has methods.
+		// The Failure document was never importable, so an error class could take its name. Only the class has methods.
 		if strings.HasPrefix(then, "Failure.") && !strings.Contains(then, "(") {
 			then = "api." + then
 		}
@@ -57,8 +57,8 @@ func TestKeeps(t *testing.T) {
 	}
 }
 
-// keeps tells whether a program that uses the line then works with the line now. named: any argument may be
-// passed by its name.
+// keeps reports whether code written against the signature then also works with now. If named is set, any argument may be passed
+// by name.
 func keeps(now, then string, named bool) bool {
 	if now == then || now+"?" == then {
 		return true

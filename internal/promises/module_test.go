@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// The first program in Go, in a module of its own, by the lines of docs/start.md: it runs with a clone of
-// Cairn, and builds with Cairn's git repository.
+// The Go program in docs/start.md works in its own module. It runs with a local clone of Cairn, and builds from a git repository.
 func TestFirstProgram(t *testing.T) {
 	page, err := os.ReadFile("../../docs/start.md")
 	if err != nil {
@@ -34,7 +33,7 @@ func TestFirstProgram(t *testing.T) {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), name, args...)
 		cmd.Dir = program
-		// The address is that of a host which isn't there; git knows a better one.
+		// Redirect the example URL to the local repository.
 		cmd.Env = append(os.Environ(), "GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+repository+".insteadOf",
 			"GIT_CONFIG_VALUE_0=https://git.example.com/team/cairn", "GIT_TERMINAL_PROMPT=0", "PATH="+dir+":"+os.Getenv("PATH"))
 		out, err := cmd.CombinedOutput()

@@ -11,15 +11,15 @@ import (
 	"testing"
 )
 
-// TestSurface compares what the commands and the HTTP interface take: a line each.
+// TestSurface checks that no released flag, route or route parameter has been removed.
 func TestSurface(t *testing.T) {
 	now := slices.Concat(flags(t), routes(t))
 	slices.Sort(now)
 	onlyAdded(t, "surface.txt", now, func(now, then string) bool { return now == then })
 }
 
-// onlyAdded compares the lines of a file with those of each release: keeps tells whether a line of now does what
-// one of then did. With -new, it writes them down.
+// onlyAdded checks that each line recorded for a release has a compatible line in now, according to keeps. With -new, it first
+// records now.
 func onlyAdded(t *testing.T, name string, now []string, keeps func(now, then string) bool) {
 	t.Helper()
 	if *newRelease != "" {
@@ -50,7 +50,7 @@ var (
 	commandLine = regexp.MustCompile(`(?m)^  ([\w-]+) +\S`)
 )
 
-// flags returns those of both commands, as their help shows them.
+// flags returns the flags of both binaries, as listed in their help.
 func flags(t *testing.T) []string {
 	t.Helper()
 	bin := t.TempDir()
@@ -80,7 +80,7 @@ func flags(t *testing.T) []string {
 		if !strings.Contains(description, " [command]\n") {
 			return
 		}
-		// Commands stand in one list or more, each with a title.
+		// Subcommands appear in one or more titled lists.
 		for list := range strings.SplitSeq(description, "\n\n") {
 			title, commands, _ := strings.Cut(list, "\n")
 			if !strings.HasSuffix(title, ":") || title == "Usage:" || title == "Examples:" {
@@ -94,7 +94,7 @@ func flags(t *testing.T) []string {
 		}
 	}
 	walk("cairn")
-	// The first help leaves out the short names of commands, but completion knows them all.
+	// The top-level help omits the commands' short names, but shell completion lists them.
 	names, err := exec.Command(filepath.Join(bin, "cairn"), "__complete", "").Output()
 	if err != nil {
 		t.Fatal(err)
@@ -135,7 +135,7 @@ func routes(t *testing.T) []string {
 			if p.Ref != "" {
 				p = doc.Components.Parameters[strings.TrimPrefix(p.Ref, "#/components/parameters/")]
 			}
-			if p.In != "path" && p.Name != "Accept" { // generators are to ignore that one
+			if p.In != "path" && p.Name != "Accept" { // OpenAPI ignores a header parameter named Accept
 				all = append(all, " "+p.In+" "+p.Name)
 			}
 		}

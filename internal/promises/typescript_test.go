@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// The compiler writes declarations in one form, so they can be read without it.
+// The TypeScript compiler emits declarations in a regular format, so this file can parse them without it.
 
 // declaration is a class, an interface or another type.
 type declaration struct {
@@ -28,8 +28,8 @@ var (
 	modifier = regexp.MustCompile(`^(static|readonly|abstract) `)
 )
 
-// programsMake are types with required members, of which programs make the objects. Objects of types
-// without required members are options.
+// programsMake lists the types with required members that applications construct. Types without required members are treated as
+// options.
 var programsMake = []string{"CheckpointStore", "Decider", "NewStreamEvent", "Condition", "QueryItem", "GroupDefinition"}
 
 func typescript(t *testing.T) []string {
@@ -47,7 +47,7 @@ func typescript(t *testing.T) []string {
 			t.Fatal(err)
 		}
 		name := strings.TrimSuffix(filepath.Base(path), ".d.ts")
-		// An arrow is no bracket.
+		// Replace arrows, so that their > is not parsed as a closing bracket.
 		files[name] = strings.ReplaceAll(comments.ReplaceAllString(string(b), ""), "=>", "→")
 		own[name] = declarationsOf(files[name])
 		if name != "api" {
@@ -95,7 +95,7 @@ func declarationsOf(file string) declarations {
 	return found
 }
 
-// exportsOf returns what a file exports, also of others.
+// exportsOf returns a file's exports, including re-exports.
 func exportsOf(name string, files map[string]string, own map[string]declarations) declarations {
 	all := maps.Clone(own[name])
 	for _, m := range exported.FindAllStringSubmatch(files[name], -1) {
@@ -130,7 +130,7 @@ func addParts(exports, everything, api declarations) {
 		}
 		delete(api, names[i])
 		names = append(names, word.FindAllString(d.body, -1)...)
-		if exports[names[i]].kind == "class" { // the error for this document
+		if exports[names[i]].kind == "class" { // an error class has the same name as this document
 			names[i] = "api." + names[i]
 		}
 		exports[names[i]] = d
@@ -143,7 +143,7 @@ func (d declaration) base() string {
 	if d.kind == "class" || !strings.Contains(d.head, "<") {
 		return word.FindString(of)
 	}
-	return "" // that of a type parameter
+	return "" // "extends" may be a type parameter's constraint here
 }
 
 // lines returns the members of a type, with those that it inherits.
@@ -171,7 +171,7 @@ func (d declaration) lines(name string, all declarations) (lines []string) {
 	return lines
 }
 
-// members returns a line for each member. If programs make such objects, one line has them all.
+// members returns a line for each member. For a type that applications construct, one line lists all members.
 func members(name, body string, object bool) []string {
 	var lines, names []string
 	needed := false
@@ -215,7 +215,7 @@ func arguments(text string) string {
 	return strings.Join(names, ", ")
 }
 
-// split cuts a text where the separator stands outside of brackets.
+// split splits text at each separator outside brackets.
 func split(text string, separator rune) []string {
 	depth, begin := 0, 0
 	var parts []string

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// A client whose code differs from that of a release has another version. Otherwise pip keeps the installed one, and says nothing.
-// Each release has a file with the version and the digest, so that the test needs no history of git.
+// A client whose code has changed since a release must have a new version, or pip would silently keep the installed one. Each
+// release records its version and digest, so the test needs no git history.
 func TestClientVersions(t *testing.T) {
 	for _, c := range []struct{ client, description, version, code string }{
 		{"python", "pyproject.toml", `(?m)^version = "(.*)"$`, "cairn_events/*.py"},

@@ -33,7 +33,7 @@ func TestRoom_Seen(t *testing.T) {
 	}
 }
 
-// limited is a file system whose files may have so many bytes more.
+// limited is a file system with a limited number of free bytes.
 type limited struct {
 	vfs.FS
 	left *atomic.Int64
@@ -50,7 +50,7 @@ func (l limited) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) 
 	return limitedFile{f, l.left, nil}, err
 }
 
-// Write writes what there is room for.
+// Write writes as much as fits, and returns ENOSPC if that is not all.
 func (f limitedFile) Write(p []byte) (int, error) {
 	n := min(int64(len(p)), f.left.Load())
 	f.left.Add(-n)
@@ -69,7 +69,7 @@ func open(t *testing.T, free int64) (*Disk, limited, *vfs.MemFS) {
 }
 
 // A disk is checked often only if it may be full soon. A write that finds no space has it checked at once.
-func TestDisk_Rests(t *testing.T) {
+func TestDisk_CheckInterval(t *testing.T) {
 	const gib = 1 << 30
 	for _, test := range []struct {
 		room Room
@@ -98,9 +98,9 @@ func TestDisk_Rests(t *testing.T) {
 	})
 }
 
-// What is held back is given up, piece by piece, before a write has to wait; then it waits,
-// and in the end everything is there once.
-func TestDisk_WritesWaitForRoom(t *testing.T) {
+// On a full disk, a write first releases the ballast piece by piece and then waits. Once there is space, it completes without
+// duplicating bytes.
+func TestDisk_WritesWaitForSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, fs, mem := open(t, 300*mib)
 		d.Watch()
@@ -145,8 +145,8 @@ func TestDisk_WritesWaitForRoom(t *testing.T) {
 	})
 }
 
-// A node that ends waits for no room.
-func TestDisk_Hurry(t *testing.T) {
+// StopWaiting fails blocked writes, so that a full disk does not delay shutdown.
+func TestDisk_StopWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, _, _ := open(t, 0)
 		f, err := d.FS().Create("f", vfs.WriteCategoryUnspecified)
@@ -186,7 +186,7 @@ func TestCanRepeat(t *testing.T) {
 	}
 }
 
-// The disk is warned of long before, once, and then at most once a minute.
+// The low-space warning starts before the reserve is reached, and repeats once a minute or when the state worsens.
 func TestDisk_Warns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, _, mem := open(t, 300*mib)
@@ -212,14 +212,13 @@ func TestDisk_Warns(t *testing.T) {
 	})
 }
 
-// A quota is seen by no other sign than writes that fail: they count more than what the file
-// system says, until the room that is to be held back is there again.
+// An exhausted quota shows only as failing writes. These override the reported free space until the ballast can be recreated.
 func TestDisk_Quota(t *testing.T) {
 	for _, reserve := range []int64{512 * mib, 0} {
 		synctest.Test(t, func(t *testing.T) {
 			mem := vfs.NewMem()
 			mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 300 * mib, TotalBytes: 400 * mib})
-			var quota atomic.Bool // is used up
+			var quota atomic.Bool // true while the quota is exhausted
 			fs := errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
 				if quota.Load() && (op.Kind == errorfs.OpFileWrite || op.Kind == errorfs.OpFilePreallocate) {
 					return &os.PathError{Op: "write", Path: op.Path, Err: syscall.EDQUOT}

@@ -6,7 +6,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// What is written means the same when it is read, and is how a person would write it.
+// Write produces idiomatic YAML that parses back to the same value.
 func TestWrite(t *testing.T) {
 	const object = `{"ends":{"Paid":"true"},"init":{"limit":12345678901234567890,"n":0.5},"key":"event.stream","match":{"types":["A","B"]},"name":"a","when":{"Placed":"{'n': state.n + 1, 'note': event.data.note + \": yes\"}","Sent":"event.data\n"}}`
 	text, err := Write([]byte(object), "name", "match", "key")

@@ -34,7 +34,7 @@ func TestSplit(t *testing.T) {
 	}
 }
 
-// YAML reads numbers with leading zeros in its own way, so nobody can tell what was meant.
+// Invalid or ambiguous YAML is rejected, including numbers with leading zeros, which YAML may read as octal.
 func TestSplit_Refuses(t *testing.T) {
 	for document, want := range map[string]string{
 		"a: 1\nzip: 01234": "can't be written as JSON: line 2: the number 01234: write it in decimal, or quote it if it is a text: '01234'",
@@ -60,7 +60,7 @@ func TestSplit_Refuses(t *testing.T) {
 	}
 }
 
-// A short file that becomes long ends early, and each value is converted once.
+// Expanding aliases stops at the size limit, without allocating the full expansion.
 func TestSplit_Limit(t *testing.T) {
 	aliases := strings.Repeat(", *a", 1_000)
 	for name, document := range map[string]string{
