@@ -12,8 +12,7 @@ import (
 // Limit is far longer than anything takes that works.
 const Limit = 5 * time.Minute
 
-// True waits until ok returns true. what says in the failure what did not come, such as "three voters", or what is
-// wrong instead.
+// True waits until ok returns true. what describes the awaited condition, such as "three voters", for the failure message.
 func True(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	TrueOr(t, ok, func() string { return what })
