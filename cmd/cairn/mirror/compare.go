@@ -14,11 +14,12 @@ import (
 	"cairn/event"
 )
 
-// compare brings all rows into the stage, and changes what differs. It returns which values the table has lost.
+// compare loads all rows into the staging table and applies the differences. It returns descriptions of the values that the table
+// lost.
 func (m *Mirror) compare(ctx context.Context, t *table, changes *client.RowChanges, tries *tries) (lost []string, err error) {
 	begun, n, stopped := time.Now(), 0, 0
 	t.ended = nil
-	defer t.dropStage(ctx) // before ctx ends, with which its transaction would end the connection
+	defer t.dropStage(ctx) // must run before ctx is cancelled, which would close the transaction's connection
 	keep := uint64(0)
 	if m.isExact() {
 		err = t.restart(ctx, client.Checkpoint{}, "DELETE FROM "+quote(t.name))
@@ -44,9 +45,9 @@ func (m *Mirror) compare(ctx context.Context, t *table, changes *client.RowChang
 		late.statements = append(late.statements, needed.all()...)
 		maps.Copy(late.misfits, needed.misfits)
 		switch {
-		case len(late.statements) > 0 && !t.staged: // nothing is lost
+		case len(late.statements) > 0 && !t.staged: // nothing is staged yet, so restarting is cheap
 			return &late
-		case len(late.statements) > 0: // later rows may need more; then all are written again
+		case len(late.statements) > 0: // collect the changes that later rows need, then restart once
 			return nil
 		case !t.staged:
 			if err := t.openStage(ctx); err != nil {
@@ -89,8 +90,8 @@ func (m *Mirror) compare(ctx context.Context, t *table, changes *client.RowChang
 	return lost, nil
 }
 
-// keepStoppedThrough returns the position as of which the table has values that a stopped row may keep: one that a new
-// definition or schema has stopped earlier would lose them. It is 0 if the table may have data that was erased since.
+// keepStoppedThrough returns the position of the table's current values. A row that a new definition or schema stops before that
+// position keeps them. The result is 0 if the table may contain data that has since been erased.
 func (m *Mirror) keepStoppedThrough(ctx context.Context, t *table, changes *client.RowChanges) (uint64, error) {
 	at, reason := t.at, changes.Compare
 	if at == (client.Checkpoint{}) && t.before != at {
@@ -105,18 +106,18 @@ func (m *Mirror) keepStoppedThrough(ctx context.Context, t *table, changes *clie
 		return 0, nil
 	}
 	cluster, err := m.Client.Cluster(ctx)
-	if err != nil || cluster.ClusterVersion < event.ClusterVersionRedelivered { // then "definition" may hide an erasure
+	if err != nil || cluster.ClusterVersion < event.ClusterVersionRedelivered { // older clusters may report an erasure as "definition"
 		return 0, err
 	}
 	return at.Position, nil
 }
 
-// each calls visit with all rows as of a checkpoint, some at a time.
+// each calls visit with batches of all rows at a checkpoint.
 func (m *Mirror) each(ctx context.Context, as client.Checkpoint, visit func(rows []row) error) error {
 	var gone client.DeletedRows
 	o := client.RowsOptions{StateOptions: client.StateOptions{AtPosition: as.Position, Log: as.Log}, Deleted: &gone}
 	for batch, err := range batches(m.Client.Rows(ctx, m.Projection, o), compareBatch) {
-		if client.IsLogChanged(err) { // by a restore meanwhile
+		if client.IsLogChanged(err) { // the cluster was restored during the read
 			return &rewriteError{}
 		}
 		if err != nil {
@@ -136,7 +137,7 @@ func (m *Mirror) each(ctx context.Context, as client.Checkpoint, visit func(rows
 	return nil
 }
 
-// MissingRows says which rows a list as of an earlier moment lacks.
+// MissingRows describes the rows that a point-in-time listing lacks because their streams were deleted.
 func MissingRows(gone client.DeletedRows) string {
 	if gone.Streams == 1 {
 		return fmt.Sprintf("the row of %s is missing, because this stream was deleted since", gone.Stream)
@@ -150,8 +151,8 @@ var reasons = map[string]string{
 	"history": "the cluster has another log", "absence": "much has happened since",
 }
 
-// batches returns the rows of a sequence, up to size at a time, or fewer if they are large. The next ones are
-// read while the last ones are used.
+// batches groups rows into batches of up to size, or fewer if they are large. It reads the next batch while the caller processes
+// the current one.
 func batches(rows iter.Seq2[client.Row, error], size int) iter.Seq2[[]client.Row, error] {
 	type read struct {
 		rows []client.Row

@@ -11,24 +11,24 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// rewriteError says that the table must be changed, and then all rows must be written again. Without statements
-// the cluster says what to do.
+// rewriteError reports that the table must be altered and all rows rewritten. If it has no statements, the mirror only requests
+// the changes again.
 type rewriteError struct {
 	statements []string
-	misfits    map[string]*MisfitError // by statement that gives a column another type: why it needs that
-	compared   bool                    // a comparison needs the change
+	misfits    map[string]*MisfitError // for each statement that changes a column's type, the value that requires it
+	compared   bool                    // the error occurred during a full comparison
 }
 
 func (e *rewriteError) Error() string {
 	return "the table changes: " + strings.Join(e.statements, "; ")
 }
 
-// use is what rows have in a member.
+// use summarizes the values of one field in a batch of rows.
 type use struct {
 	kind  kind
 	row   string // an example of the widest kind
 	value jsontext.Value
-	// classes has the first value that SQLite takes for a number, and the first text, in the order of the rows.
+	// classes holds the first value that SQLite treats as a number and the first that it treats as text, in row order.
 	classes []example
 }
 
@@ -38,7 +38,7 @@ type example struct {
 	value jsontext.Value
 }
 
-// usesOf returns the members of rows.
+// usesOf summarizes each field of rows, by name.
 func usesOf(rows []row) map[string]*use {
 	uses := make(map[string]*use)
 	for i := range rows {
@@ -60,7 +60,7 @@ func usesOf(rows []row) map[string]*use {
 	return uses
 }
 
-// needs are the changes of a table that rows need.
+// needs lists the schema changes required to store a batch of rows.
 type needs struct {
 	columns []string                // statements that make new columns
 	rewrite []string                // statements after which all rows must be written again
@@ -69,8 +69,8 @@ type needs struct {
 
 func (n *needs) all() []string { return slices.Concat(n.columns, n.rewrite) }
 
-// fit returns rows with the members without a column in one object, and what the table needs before it can take
-// them. It widens columns that a mirror has made. From then on t.columns has them as if the table had been changed.
+// fit moves the fields that have no column into moreColumn, and returns the schema changes that the rows require. It widens only
+// columns that a mirror created. It updates t.columns as if those changes had been applied.
 func (t *table) fit(rows []row) ([]row, needs, error) {
 	rows = t.inOneCase(rows)
 	uses, n := usesOf(rows), needs{misfits: make(map[string]*MisfitError)}
@@ -98,7 +98,7 @@ func (t *table) fit(rows []row) ([]row, needs, error) {
 		n.rewrite = append(n.rewrite, widen)
 		c.kind, c.typ = wider, t.db.dialect.typeOf(wider)
 	}
-	rest := false // some members have no column
+	rest := false // some fields have no column
 	for _, name := range slices.SortedFunc(maps.Keys(uses), byName) {
 		u := uses[name]
 		if own[name] || u.kind == null {
@@ -125,8 +125,8 @@ func (t *table) fit(rows []row) ([]row, needs, error) {
 	return gathered, n, err
 }
 
-// inOneCase gives members whose names differ only in case one name, because SQL doesn't tell such columns apart: that of the
-// column, or the first one of these rows. In a row that has several, the others keep theirs.
+// inOneCase unifies field names that differ only in case, because SQL column names are case-insensitive. It uses the existing
+// column's name, or else the first in byName order. If a row has several spellings, the others stay unchanged.
 func (t *table) inOneCase(rows []row) []row {
 	names, differ := make(map[string]string), false
 	for i := range rows {
@@ -163,7 +163,7 @@ func (t *table) inOneCase(rows []row) []row {
 	return rows
 }
 
-// warnMixedKinds warns when a column of SQLite gets texts and numbers.
+// warnMixedKinds warns when an untyped SQLite column receives both strings and numbers.
 func (t *table) warnMixedKinds(c *column, u *use) {
 	if c.typ != "" || t.mixed == nil {
 		return
@@ -193,14 +193,14 @@ func classOf(v jsontext.Value) kind {
 	return text
 }
 
-// byName orders names by their letters. Of two that differ only in case, the one in lower case comes first.
+// byName orders names case-insensitively, and breaks ties with lower case first.
 func byName(a, b string) int {
 	return cmp.Or(strings.Compare(strings.ToLower(a), strings.ToLower(b)), strings.Compare(b, a))
 }
 
 func isMore(c column) bool { return c.name == moreColumn }
 
-// isFree reports whether a member can have a column of its own.
+// isFree reports whether a field can get its own column.
 func (t *table) isFree(name string) bool {
 	own := len(t.columns) - 1
 	if slices.ContainsFunc(t.columns, isMore) {
@@ -209,7 +209,7 @@ func (t *table) isFree(name string) bool {
 	if own >= maxColumns || name == "" || len(name) > maxName || strings.Contains(name, "\x00") || name == keepColumn {
 		return false
 	}
-	// SQLite doesn't tell upper case from lower case.
+	// SQLite column names are case-insensitive.
 	c, there := t.others[strings.ToLower(name)]
 	if there && c.name != name || !there && slices.Contains(t.db.dialect.reserved(), strings.ToLower(name)) {
 		return false
@@ -217,7 +217,7 @@ func (t *table) isFree(name string) bool {
 	return !strings.EqualFold(name, moreColumn) && !slices.ContainsFunc(t.columns, func(c column) bool { return strings.EqualFold(c.name, name) })
 }
 
-// add adds a column, or takes one that people have made. Rows that are stored already may have values there.
+// add creates a column or adopts a user-created one. Adopting requires a rewrite, because existing rows may have values in it.
 func (t *table) add(name string, u *use, n *needs) error {
 	c, there := t.others[strings.ToLower(name)]
 	if there {
@@ -228,7 +228,7 @@ func (t *table) add(name string, u *use, n *needs) error {
 		n.rewrite = append(n.rewrite, t.registerColumn(name, 0))
 	} else {
 		c = column{name: name, typ: t.db.dialect.typeOf(u.kind), kind: u.kind, made: true}
-		if c.typ == "" { // it takes anything
+		if c.typ == "" { // an untyped column accepts any value
 			c.kind = document
 		}
 		n.columns = append(n.columns, t.registerColumn(name, 1), "ALTER TABLE "+quote(t.name)+" ADD COLUMN "+quote(name)+" "+c.typ)
@@ -238,12 +238,12 @@ func (t *table) add(name string, u *use, n *needs) error {
 	return nil
 }
 
-// registerColumn returns the statement that says that mirrors write a column. made is 1 if a mirror makes it.
+// registerColumn returns the statement that records a column as mirrored. made is 1 if a mirror created it.
 func (t *table) registerColumn(name string, made int) string {
 	return fmt.Sprintf("INSERT INTO %s (of_table, name, made, projection) VALUES (%s, %s, %d, %s)", columnsTable, literal(t.name), literal(name), made, literal(t.projection))
 }
 
-// gather returns rows whose members without a column of their own are in the column for them.
+// gather returns a copy of rows in which the fields without their own column are combined in moreColumn.
 func gather(rows []row, own map[string]bool) ([]row, error) {
 	gathered := slices.Clone(rows)
 	for i := range gathered {

@@ -12,11 +12,11 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// MisfitError says that a table can't store a value as it is, or a row.
+// MisfitError reports a value or row that a table cannot store unchanged.
 type MisfitError struct {
 	Row           string
-	Column, Value string // "" = the row as a whole is refused
-	Reason        string // and what a person can do
+	Column, Value string // empty if the whole row is rejected
+	Reason        string // the cause and the remedy
 }
 
 func (e *MisfitError) Error() string {
@@ -31,16 +31,16 @@ func misfitOf(row string, c *column, v jsontext.Value) *MisfitError {
 	return &MisfitError{row, c.name, clip(v), fmt.Sprintf("and the column's type %s can't store that as it is: change the type, or drop the column so that it is made again", c.typ)}
 }
 
-// refusedError says that a database refuses one of some rows because of a value. Without rows it can be any.
+// refusedError reports that the database rejected a value in one of rows. If rows is empty, any row may be the cause.
 type refusedError struct {
 	rows   []row
 	err    error
-	staged bool // the stage refuses it
+	staged bool // the write was to the staging table
 }
 
 func (e *refusedError) Error() string { return e.err.Error() }
 
-// ofRows returns the error of a statement that writes rows.
+// ofRows wraps err in a *refusedError if the database rejected a value.
 func ofRows(err error, rows []row) error {
 	if isOfValues(err) {
 		return &refusedError{rows: rows, err: err}
@@ -48,9 +48,9 @@ func ofRows(err error, rows []row) error {
 	return err
 }
 
-// explain finds the row that a database refuses, and its value.
+// explain identifies the rejected row and field by retrying parts of the batch.
 func (t *table) explain(ctx context.Context, e *refusedError) error {
-	if !e.staged { // the columns that the transaction made are gone
+	if !e.staged { // the rollback removed any columns that the transaction added
 		if err := t.load(ctx); err != nil {
 			return err
 		}
@@ -62,7 +62,7 @@ func (t *table) explain(ctx context.Context, e *refusedError) error {
 		return refusal
 	}
 	cause := e.err
-	n := sort.Search(len(e.rows), func(i int) bool { // the row before which all are taken
+	n := sort.Search(len(e.rows), func(i int) bool { // the first rejected row
 		err := refuses(e.rows[:i+1]...)
 		if err != nil {
 			cause = err
@@ -76,7 +76,7 @@ func (t *table) explain(ctx context.Context, e *refusedError) error {
 		return t.refused(cause)
 	}
 	r := &e.rows[n]
-	if !isSameRefusal(refuses(row{key: r.key}), cause) { // it is not because of the key, or of a missing value
+	if !isSameRefusal(refuses(row{key: r.key}), cause) { // neither the key nor a missing value is the cause
 		for _, name := range slices.Sorted(maps.Keys(r.members)) {
 			v := r.members[name]
 			if isSameRefusal(refuses(row{key: r.key, members: map[string]jsontext.Value{name: v}}), cause) {
@@ -105,20 +105,20 @@ func (t *table) misfit(row, member string, v jsontext.Value, cause error) error 
 	return &MisfitError{row, member, clip(v), fmt.Sprintf("which the database refuses: %v; change the table, or the projection", cause)}
 }
 
-// refused returns the error for rows of which none is refused alone.
+// refused returns the error for a rejection that cannot be attributed to one row.
 func (t *table) refused(err error) error {
 	return &TableError{t.name, fmt.Sprintf("can't take a row: %s; change the table, or the projection", withDetail(err))}
 }
 
-// try returns the error with which a database refuses rows, nil if it takes them. It stores nothing. Ended rows are
-// removed first, as in the transaction that failed: others may have taken over their unique values. With staged it
-// tries a stage instead.
+// try writes rows in a transaction that it rolls back, and returns the database's rejection, if any. Like the failed transaction,
+// it first deletes the ended rows, whose unique values may have been reused. If staged is set, it writes to a staging table
+// instead.
 func (t *table) try(ctx context.Context, rows []row, staged bool) (refusal, err error) {
 	tx, err := t.begin(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer func(columns []column) { // new ones are gone after it
+	defer func(columns []column) { // the rollback removes any new columns
 		_ = tx.Rollback()
 		t.columns = columns
 	}(slices.Clip(t.columns))
@@ -139,8 +139,8 @@ func (t *table) try(ctx context.Context, rows []row, staged bool) (refusal, err 
 	return nil, err
 }
 
-// isSameRefusal reports whether a database refuses a part of a row for the reason for which it refuses the row.
-// Where the part makes a new column, its type may be another one, and so the text of the error.
+// isSameRefusal reports whether part of a row is rejected for the same reason as the whole row. All type errors count as equal,
+// because the part may create a column of another type, which changes the message.
 func isSameRefusal(part, whole error) bool {
 	return part != nil && (part.Error() == whole.Error() || isOfType(part) && isOfType(whole))
 }
@@ -151,7 +151,7 @@ func isOfType(err error) bool {
 	return isOfClass(postgres, "22")
 }
 
-// withoutCharacter helps where lacksCharacter is true.
+// withoutCharacter is the remedy for errors that match lacksCharacter.
 const withoutCharacter = `replace the character in the projection, as event.data.name.replace('\u0000', '') does`
 
 // lacksCharacter reports whether Postgres refuses a text because of a character: \u0000, or one that the encoding of
@@ -161,7 +161,7 @@ func lacksCharacter(err error) bool {
 	return postgres == "22021" || postgres == "22P05"
 }
 
-// withDetail returns the text of an error with the values that Postgres names beside it.
+// withDetail returns an error's text followed by Postgres's DETAIL field, which names the offending values.
 func withDetail(err error) string {
 	if p, ok := errors.AsType[*pgconn.PgError](err); ok && p.Detail != "" {
 		return err.Error() + ": " + p.Detail

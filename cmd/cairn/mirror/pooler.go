@@ -12,9 +12,9 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 )
 
-// A pooler, such as PgBouncer, may give each transaction another session of Postgres. So nothing here relies on
-// what an earlier transaction has set, prepared or created in its session. What only a session can have, a
-// search_path that the URL names, is checked.
+// A pooler such as PgBouncer may use a different Postgres session for each transaction, so this package relies on no session
+// state: settings, prepared statements or temporary tables. The exception is a search_path in the URL, which checkSearchPath
+// verifies.
 
 func openPostgres(ctx context.Context, target string) (*sql.DB, error) {
 	config, err := pgx.ParseConfig(target)

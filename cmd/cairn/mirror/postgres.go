@@ -18,7 +18,7 @@ func (postgres) alter(l *limits) string {
 	return fmt.Sprintf("SET LOCAL lock_timeout = %d", l.lock.Milliseconds())
 }
 
-// reserved are the names that each table has already.
+// reserved returns the names of Postgres's system columns.
 func (postgres) reserved() []string {
 	return []string{"tableoid", "xmin", "cmin", "xmax", "cmax", "ctid"}
 }

@@ -4,9 +4,8 @@ import (
 	"context"
 )
 
-// sqlite is the dialect of SQLite. The columns that mirrors make have no type, so that each value keeps its
-// own: text, whole number or floating-point number. true and false are 1 and 0, and arrays and objects are
-// JSON.
+// sqlite is the dialect of SQLite. Mirrors create untyped columns, so each value keeps its own type: text, integer or real.
+// Booleans are stored as 1 and 0, and arrays and objects as JSON.
 type sqlite struct{}
 
 func (sqlite) begin(*limits) string               { return "" }
@@ -14,7 +13,7 @@ func (sqlite) alter(*limits) string               { return "" }
 func (sqlite) typeOf(kind) string                 { return "" }
 func (sqlite) widen(string, *column, kind) string { return "" }
 
-// reserved are the names of the row's number. SQLite adds no such column.
+// reserved returns the aliases of SQLite's row ID.
 func (sqlite) reserved() []string { return []string{"rowid", "oid", "_rowid_"} }
 
 func (sqlite) columns(ctx context.Context, q querier, table string) ([]column, error) {
@@ -25,7 +24,7 @@ func (sqlite) columns(ctx context.Context, q querier, table string) ([]column, e
 		return nil, err
 	}
 	for i, c := range all {
-		if c.typ != "" { // it converts values
+		if c.typ != "" { // a typed column converts its values
 			continue
 		}
 		class, err := QueryTexts(ctx, q, "SELECT typeof("+quote(c.name)+") FROM "+quote(table)+" WHERE "+quote(c.name)+" IS NOT NULL LIMIT 1")
@@ -47,5 +46,5 @@ func (sqlite) stageIndex() string {
 	return "CREATE UNIQUE INDEX temp.cairn_stage_key ON " + stage + ` ("key")`
 }
 
-// A transaction keeps others from writing to the file.
+// stagesAtOnce returns false, because a long transaction would block other writers of the file.
 func (sqlite) stagesAtOnce() bool { return false }

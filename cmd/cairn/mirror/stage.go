@@ -10,14 +10,12 @@ import (
 	"cairn/client"
 )
 
-// stage is a temporary table for all rows of a comparison.
-//
-// In Postgres one transaction creates, fills and takes it, because a pooler may give each transaction another
-// session: that lacks the stage, or has the one of another mirror. The transaction locks nothing before it takes the
-// rows.
+// stage is the temporary staging table of a full comparison. In Postgres, one transaction creates, fills and merges it, because
+// behind a pooler the next transaction's session may lack the table or have another mirror's. That transaction does not lock the
+// target table until the merge.
 const stage = "cairn_stage"
 
-// keepColumn is a column of the stage. It is true for rows that stay in the table as they are.
+// keepColumn is a column of the staging table. It is true for rows whose existing values must be kept.
 const keepColumn = "cairn_kept"
 
 func (t *table) stageColumns() []column {
@@ -36,7 +34,7 @@ func (t *table) createStage() string {
 	return create
 }
 
-// openStage creates an empty stage with the columns of the table.
+// openStage creates an empty staging table with the target table's columns.
 func (t *table) openStage(ctx context.Context) (err error) {
 	defer t.warnSlow()()
 	t.dropStage(ctx)
@@ -49,7 +47,7 @@ func (t *table) openStage(ctx context.Context) (err error) {
 	return execute(ctx, t.onStage(), t.createStage())
 }
 
-// onStage is for single statements that use the stage.
+// onStage returns the transaction or connection that owns the staging table.
 func (t *table) onStage() querier {
 	if t.staging != nil {
 		return t.staging
@@ -60,14 +58,14 @@ func (t *table) onStage() querier {
 func (t *table) dropStage(ctx context.Context) {
 	switch {
 	case t.staging != nil:
-		_ = t.staging.Rollback() // after an error the connection is not used again, and ends with it
+		_ = t.staging.Rollback() // if this fails, closing the connection drops the table
 	case t.staged:
 		_ = execute(ctx, t.conn, "DROP TABLE IF EXISTS "+stage)
 	}
 	t.staging, t.staged = nil, false
 }
 
-// writeStage inserts rows into the stage. fitted are the same rows, as fit has returned them.
+// writeStage inserts rows into the staging table. fitted is the result of fit for those rows.
 func (t *table) writeStage(ctx context.Context, rows, fitted []row) error {
 	if len(rows) == 0 {
 		return nil
@@ -94,8 +92,8 @@ func (t *table) writeStage(ctx context.Context, rows, fitted []row) error {
 	return err
 }
 
-// applyStage changes what differs between the table and the stage. So the table keeps its rows, indexes,
-// rights and views.
+// applyStage merges the staging table into the target table. Merging instead of replacing preserves unchanged rows, indexes,
+// permissions and views.
 func (t *table) applyStage(ctx context.Context, to client.Checkpoint) error {
 	defer t.warnSlow()()
 	if err := execute(ctx, t.onStage(), t.db.dialect.stageIndex(), "ANALYZE "+stage); err != nil {
@@ -111,7 +109,7 @@ func (t *table) applyStage(ctx context.Context, to client.Checkpoint) error {
 	return ofRows(t.moveIn(ctx, tx, func(tx *sql.Tx) (client.Checkpoint, error) { return to, t.mergeStage(ctx, tx) }), nil)
 }
 
-// losses says in which columns rows of the table would lose their values.
+// losses describes the columns in which the merge would remove existing values.
 func (t *table) losses(ctx context.Context) (texts []string, err error) {
 	defer t.warnSlow()()
 	columns := t.columns[1:]
@@ -148,7 +146,7 @@ func (t *table) mergeStage(ctx context.Context, tx *sql.Tx) error {
 	for _, c := range t.columns[1:] {
 		column, as := quote(c.name), ""
 		if c.typ == "json" {
-			as = "::text" // it can't be compared otherwise
+			as = "::text" // json has no equality operator
 		}
 		set = append(set, column+" = s."+column)
 		differs = append(differs, "t."+column+as+" IS DISTINCT FROM s."+column+as)

@@ -6,7 +6,7 @@ import (
 	"errors"
 )
 
-// Tables returns the projections whose tables a database has, by the name of the table.
+// Tables maps each mirrored table's name to its projection.
 func (d *Database) Tables(ctx context.Context) (projections map[string]string, err error) {
 	projections = make(map[string]string)
 	known, err := d.dialect.columns(ctx, d, columnsTable)
@@ -19,7 +19,7 @@ func (d *Database) Tables(ctx context.Context) (projections map[string]string, e
 	return projections, err
 }
 
-// Drop removes the table of a projection, and all that mirrors know of it.
+// Drop deletes a mirrored table with its status, column registry entries and checkpoints.
 func (d *Database) Drop(ctx context.Context, table string) error {
 	forget := ""
 	known, err := d.dialect.columns(ctx, d, statusTable)
@@ -27,7 +27,7 @@ func (d *Database) Drop(ctx context.Context, table string) error {
 		return err
 	}
 	if known != nil {
-		forget = "DELETE FROM " + statusTable + " WHERE name = " + literal(table) // its reason may name rows
+		forget = "DELETE FROM " + statusTable + " WHERE name = " + literal(table) // the stored reason may contain row keys
 	}
 	tx, err := d.BeginTx(ctx, &sql.TxOptions{})
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"cairn/internal/jsonparts"
 )
 
-// kind is what the values of a member are.
+// kind classifies the JSON values of a field.
 type kind uint8
 
 const (
@@ -25,7 +25,7 @@ const (
 	document // any JSON
 )
 
-// with returns the kind that takes the values of both.
+// with returns the narrowest kind that includes both k and other.
 func (k kind) with(other kind) kind {
 	switch {
 	case k == other || other == null:
@@ -59,7 +59,7 @@ func kindOf(v jsontext.Value) kind {
 	return document
 }
 
-// moment is the form of event.time. time.Parse alone also takes others, such as 09:30:00,5Z, which Postgres refuses.
+// moment matches the format of event.time. time.Parse alone would also accept times such as 09:30:00,5Z, which Postgres rejects.
 var moment = regexp.MustCompile(`^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z$`)
 
 // isMoment reports whether a text is a time in UTC, as event.time is.
@@ -71,21 +71,21 @@ func isMoment(s string) bool {
 	return err == nil && t.Year() > 0
 }
 
-// microseconds returns a time in UTC as Postgres keeps it, and the digits that it then lacks.
+// microseconds truncates a UTC time to Postgres's precision, and returns the dropped digits.
 func microseconds(s string) (kept, lost string) {
 	whole, fraction, _ := strings.Cut(strings.TrimSuffix(s, "Z"), ".")
 	n := min(len(fraction), 6)
 	return whole + "." + fraction[:n] + "0Z", strings.TrimRight(fraction[n:], "0")
 }
 
-// row is a row of a projection, as it is written.
+// row is a projection row with its state split into fields.
 type row struct {
 	key     string
 	members map[string]jsontext.Value
 
-	position uint64 // of the last event that made it
+	position uint64 // the position of the row's last event
 	stopped  bool   // a later event could not be folded
-	keep     bool   // if the table has the row, it stays as it is
+	keep     bool   // an existing table row keeps its values
 }
 
 // rowsOf decodes the states of rows.
@@ -104,12 +104,12 @@ func rowsOf(from []client.Row) ([]row, error) {
 	return rows, nil
 }
 
-// plain returns a value as a text without quotes, as databases read them.
+// plain returns the unquoted contents of a JSON string, or the JSON text of any other value.
 func plain(v jsontext.Value) string {
 	if v.Kind() != '"' {
 		return string(v)
 	}
-	b, _ := jsontext.AppendUnquote(nil, v) // a node has checked it
+	b, _ := jsontext.AppendUnquote(nil, v) // the node has validated the JSON
 	return string(b)
 }
 
