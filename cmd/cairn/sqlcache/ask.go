@@ -22,27 +22,27 @@ import (
 	"cairn/event"
 )
 
-// Question is a query, and what it is about.
+// Question is a SQL query with its data source and options.
 type Question struct {
 	Query   string
 	Client  *client.Client
-	Cluster client.Cluster // as the client has found it
-	Token   string         // of the client
-	Dir     string         // for the files; it is created for its owner alone
+	Cluster client.Cluster // the cluster status, as fetched with Client
+	Token   string         // the token that Client uses
+	Dir     string         // the cache directory; created with mode 0700
 
-	// At and AtPosition say as of when the tables are; without them as of now. Set at most one.
+	// At and AtPosition select a point in time. Set at most one; the default is the current state.
 	At         time.Time
 	AtPosition uint64
-	// Events says which events the table of events has, by Category, FromTime and ToTime.
+	// Events filters the events table by Category, FromTime and ToTime.
 	Events event.Filter
 
-	// Warn is called with what a person should know about the answer.
+	// Warn receives warnings about the result.
 	Warn func(format string, args ...any)
-	// Explain returns a better text for an error of a projection.
+	// Explain rewrites an error about a projection for the user.
 	Explain func(projection string, err error) error
 }
 
-// Answer is the result of a query. It keeps the tables as they are, until it is closed.
+// Answer is the result of a query. It holds a snapshot of the tables until it is closed.
 type Answer struct {
 	Columns []string
 	Rows    *sql.Rows
@@ -50,14 +50,15 @@ type Answer struct {
 	conn    *sql.Conn
 
 	warn      func(format string, args ...any)
-	isRounded bool // a person knows that numbers are
+	isRounded bool // the rounding warning has been issued
 }
 
-// digits is how many a number with a fraction has in an answer. More would show that it is binary: 0.1 + 0.2 is 0.3.
+// digits is the number of significant digits of a floating-point result. More would expose binary rounding errors, as in 0.1 +
+// 0.2.
 const digits = 15
 
-// Values returns the values of the row at which Rows stands. Whole numbers are exact. The others are rounded, and the first that
-// this changes causes a warning.
+// Values returns the current row of Rows. Integers are exact. Other numbers are rounded, with a warning the first time that this
+// loses precision.
 func (a *Answer) Values() ([]any, error) {
 	values, places := make([]any, len(a.Columns)), make([]any, len(a.Columns))
 	for i := range values {
@@ -83,13 +84,13 @@ func (a *Answer) Values() ([]any, error) {
 	return values, nil
 }
 
-// Rounded is a number with a fraction or an exponent, as JSON has it.
+// Rounded is a rounded floating-point number in JSON syntax.
 type Rounded string
 
-// Close ends the answer.
+// Close releases the result and its cache file.
 func (a *Answer) Close() error { return errors.Join(a.Rows.Close(), a.conn.Close(), a.file.close()) }
 
-// Ask answers a question.
+// Ask updates the cached tables that a query uses, and runs it. The caller must close the result.
 func Ask(ctx context.Context, q Question) (*Answer, error) {
 	if q.Events.Category != "" {
 		if err := q.checkName("category", q.Events.Category); err != nil {
@@ -133,7 +134,7 @@ func (q *Question) ask(ctx context.Context, path string, once bool) (answer *Ans
 		}
 	}()
 	now := time.Now()
-	if err := os.Chtimes(lockOf(path), now, now); err != nil { // for sweep
+	if err := os.Chtimes(lockOf(path), now, now); err != nil { // records the last use for sweep
 		return nil, err
 	}
 	t := &tables{Question: q, file: f}
@@ -149,7 +150,7 @@ func (q *Question) ask(ctx context.Context, path string, once bool) (answer *Ans
 			err = errors.Join(err, conn.Close())
 		}
 	}()
-	statements := []string{"BEGIN", "SELECT count(*) FROM sqlite_schema"} // from here on it reads what there is now
+	statements := []string{"BEGIN", "SELECT count(*) FROM sqlite_schema"} // the first read establishes the snapshot
 	if t.events != "" {
 		statements = slices.Insert(statements, 0, "CREATE TEMP VIEW "+eventsTable+" AS SELECT * FROM "+t.events)
 	}
@@ -166,7 +167,7 @@ func (q *Question) ask(ctx context.Context, path string, once bool) (answer *Ans
 	if spelling, ok := errors.AsType[*sqlplan.SpellingError](err); ok {
 		return nil, &QueryError{spelling.Advice}
 	}
-	if codeOf(err) == lib.SQLITE_ERROR { // only its rows show it, such as malformed JSON
+	if codeOf(err) == lib.SQLITE_ERROR { // a runtime error, such as malformed JSON
 		return nil, &QueryError{reasonOf(err)}
 	}
 	if err != nil {
@@ -175,7 +176,7 @@ func (q *Question) ask(ctx context.Context, path string, once bool) (answer *Ans
 	return &Answer{Columns: columns, Rows: rows, file: f, conn: conn, warn: q.Warn}, nil
 }
 
-// run warns of what can mislead in the answer, and begins to find its rows.
+// run plans the query, issues the plan's warnings, and starts executing it.
 func (t *tables) run(ctx context.Context, conn *sql.Conn) (rows *sql.Rows, columns []string, err error) {
 	var all []sqlplan.Table
 	for name := range t.named {
@@ -200,7 +201,7 @@ func (t *tables) run(ctx context.Context, conn *sql.Conn) (rows *sql.Rows, colum
 	return rows, plan.Columns, err
 }
 
-// onlyReads has a connection refuse all that is not reading.
+// onlyReads installs an authorizer that makes a connection read-only.
 func onlyReads(conn any) error {
 	c, ok := conn.(driver.AuthorizerRegisterer)
 	if !ok {
@@ -219,12 +220,12 @@ func onlyReads(conn any) error {
 	})
 }
 
-// QueryError says what is wrong with a query.
+// QueryError reports an invalid query.
 type QueryError struct{ Reason string }
 
 func (e *QueryError) Error() string { return e.Reason }
 
-// reasonOf returns the text of an error as SQLite has it.
+// reasonOf returns SQLite's error message without the driver's prefix and error code.
 func reasonOf(err error) string {
 	text := strings.TrimPrefix(err.Error(), "SQL logic error: ")
 	if i := strings.LastIndex(text, " ("); i > 0 && strings.HasSuffix(text, ")") {
