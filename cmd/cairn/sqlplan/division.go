@@ -9,17 +9,18 @@ import (
 	"strings"
 )
 
-// keepsFraction makes a number before a division one with a fraction. The comment tells it from what people write.
+// keepsFraction converts a dividend to floating point. The empty SQL comment distinguishes it from the user's own text.
 const keepsFraction = "*1.0/**/"
 
-// divisions are those of a query. To find them in its program, each gets a parameter as a mark: a/b is compiled as a*?1/b.
+// divisions holds the division operators of a query. Each is marked with a parameter so that it can be found in the bytecode: a/b
+// is compiled as a*?1/b.
 type divisions struct {
 	query  string
-	places []int // of each '/'
-	marks  []int // for each place the number of its parameter
+	places []int // the offset of each '/'
+	marks  []int // the parameter number of each '/'
 }
 
-// slashes matches a '/', and all in which one is no division: texts, quoted names and comments.
+// slashes matches a '/', and the tokens in which '/' is not an operator: strings, quoted names and comments.
 var slashes = regexp.MustCompile(`(?s)'[^']*'|"[^"]*"|` + "`[^`]*`" + `|\[[^\]]*\]|--[^\n]*|/\*.*?(?:\*/|$)|/`)
 
 func divisionsOf(query string) *divisions {
@@ -33,7 +34,7 @@ func divisionsOf(query string) *divisions {
 	return d
 }
 
-// with returns the query with a text before each '/'.
+// with returns the query with the result of before inserted ahead of each '/'.
 func (d *divisions) with(before func(mark int) string) string {
 	var query strings.Builder
 	done := 0
@@ -46,7 +47,7 @@ func (d *divisions) with(before func(mark int) string) string {
 
 var errUnnamed = &SpellingError{"the query refers to a column by repeating its division: give the column a name with AS, and use that name"}
 
-// compile returns the program of the query with marks.
+// compile compiles the query with its divisions marked.
 func (d *divisions) compile(ctx context.Context, db *sql.DB, tables map[int]*table) (*program, error) {
 	marked := func(mark int) string { return fmt.Sprint("*?", mark) }
 	p, err := compile(ctx, db, d.with(marked), len(d.marks), tables)
@@ -61,7 +62,7 @@ func (d *divisions) compile(ctx context.Context, db *sql.DB, tables map[int]*tab
 	return p, err
 }
 
-// decide returns the query in which divisions follow the rule, and warns of those that drop a fraction.
+// decide rewrites the divisions that must keep their fraction, and warns about those that truncate.
 func (d *divisions) decide(p *program) (plan Plan, err error) {
 	keeps, drops := make(map[int]bool), make(map[int]bool) // by mark; SQLite may compile a division several times
 	for _, in := range p.all {
@@ -119,11 +120,11 @@ func (p *program) markOf(division *instruction) int {
 	return 0
 }
 
-// The columns of json_each and json_tree that have a value of the JSON.
+// These are the indexes of the value and atom columns of json_each and json_tree.
 const eachValue, eachAtom = 1, 3
 
-// hasFraction reports whether a part of a value comes from a field, or has a fraction by itself. seen are the instructions
-// that were asked already, because a recursive query makes a value of itself.
+// hasFraction reports whether a value derives from a field or a floating-point number. seen holds the visited instructions,
+// because a recursive query can define a value in terms of itself.
 func (p *program) hasFraction(in *instruction, seen map[*instruction]bool) bool {
 	if seen[in] {
 		return false

@@ -14,28 +14,28 @@ import (
 // Table is a table that a query names.
 type Table struct {
 	Name string
-	// IsField reports whether a column has a field of rows, or the data of events.
+	// IsField reports whether a column holds a projection field or event data.
 	IsField func(column string) bool
-	// CheckText returns why a column never has a text, or nil if it can have it. It may be nil.
+	// CheckText, if set, returns an error if the column can never contain text.
 	CheckText func(column, text string) error
 	// TimeColumn optionally names a column of UTC times with nine fractional digits, which saves scanning it.
 	TimeColumn string
 }
 
-// Plan says how to answer a query.
+// Plan is a rewritten query with its warnings.
 type Plan struct {
-	Query    string   // to be run in place of the person's
+	Query    string   // replaces the user's query
 	Columns  []string // names of the result columns in the original query
 	Warnings []string
 }
 
-// SpellingError says that a valid query must be written in another way.
+// SpellingError reports a valid query that the user must rephrase before it can be analysed.
 type SpellingError struct{ Advice string }
 
 func (e *SpellingError) Error() string { return e.Advice }
 
-// Make returns the plan for a valid query. It reads the tables through conn, so that must see what the query will see. Each
-// column without a type that the query compares or calculates with may be read once more for that.
+// Make returns the plan for a valid query. It reads the tables through conn, which must see the same snapshot as the query. It
+// may scan each untyped column that the query uses in a comparison or calculation.
 func Make(ctx context.Context, conn *sql.Conn, query string, tables []Table) (Plan, error) {
 	empty, err := sql.Open("sqlite", ":memory:?_dqs=0&_pragma=automatic_index(0)")
 	if err != nil {
@@ -108,8 +108,8 @@ type column struct {
 	name, typ string
 }
 
-// copyTable creates a table without rows and indexes, so that a program reads each value from its column and compares it
-// itself. It returns the number by which programs know the table.
+// copyTable creates an empty copy of a table without indexes, so that the bytecode reads and compares each value explicitly. It
+// returns the root page number, which identifies the table in bytecode.
 func copyTable(ctx context.Context, from *sql.Conn, to *sql.DB, of Table) (page int, t *table, err error) {
 	rows, err := from.QueryContext(ctx, "SELECT name, type FROM pragma_table_info(?)", of.Name)
 	if err != nil {

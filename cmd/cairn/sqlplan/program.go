@@ -237,8 +237,8 @@ func (p *program) inputs(in *instruction) (all []operand) {
 	return all
 }
 
-// arguments returns how many arguments a call has. EXPLAIN doesn't say that if the function takes any number. But they are in
-// the registers from p2 on, and each is written after the one before it, unless its bit in p1 says that it is a constant.
+// arguments returns the argument count of a call. EXPLAIN omits it for variadic functions, so it is inferred: the arguments
+// occupy consecutive registers from p2 and are written in order, except for constants, which are flagged in p1.
 func (p *program) arguments(call *instruction) int {
 	_, declared, _ := strings.Cut(strings.TrimSuffix(call.p4, ")"), "(")
 	if n, err := strconv.Atoi(declared); err == nil && n >= 0 {

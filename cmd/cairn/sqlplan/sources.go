@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// sources returns the instructions that make the values of some operands. It looks through all that only passes a value on:
-// copies, subqueries, sorting, and functions that choose one of their arguments.
+// sources returns the instructions that produce the operands' values. It traces through operations that only pass a value on:
+// copies, subqueries, sorting, and functions that return one of their arguments.
 func (p *program) sources(operands ...operand) []*instruction {
 	s := search{program: p, seen: make(map[string]bool)}
 	for _, o := range operands {
@@ -22,14 +22,14 @@ func (p *program) stored(cursor, column int) []*instruction {
 	return s.found
 }
 
-// search follows a value back. If it is in a record, fields says where: the field of the outermost record comes first.
+// search traces a value back to its sources. For a value inside nested records, the fields argument is its path, outermost first.
 type search struct {
 	*program
 	seen  map[string]bool
 	found []*instruction
 }
 
-// deepest limits records in records. The queue of a recursive query has two levels.
+// deepest limits the nesting of records. The queue of a recursive query has two levels.
 const deepest = 4
 
 func (s *search) register(o operand, fields []int) {
@@ -62,7 +62,7 @@ func (s *search) register(o operand, fields []int) {
 	}
 }
 
-// cursor follows the records of a temporary table back.
+// cursor traces the records of a temporary table back to their sources.
 func (s *search) cursor(cursor int, fields []int) {
 	key := fmt.Sprint("cursor ", cursor, fields)
 	if s.seen[key] {

@@ -10,28 +10,28 @@ import (
 	"strings"
 )
 
-// kind is a kind of values, as the condition that finds one in a column v.
+// kind is a class of values, expressed as a SQL condition on the column v.
 type kind string
 
 const (
 	number kind = "typeof(v) IN ('integer', 'real')"
 	text   kind = "typeof(v) = 'text'"
-	word   kind = "typeof(v) = 'text' AND CAST(v AS NUMERIC) <> v" // a text that is no number
+	word   kind = "typeof(v) = 'text' AND CAST(v AS NUMERIC) <> v" // a non-numeric string
 	// huge is a number that has lost digits, or would lose them if 1 were added.
 	huge kind = "typeof(v) = 'real' AND abs(v) >= 9007199254740992"
-	// unusual is all but ordinary numbers. It names v once, because each time JSON is read again.
+	// unusual matches strings, blobs and huge numbers. It mentions v only once, because each mention may parse JSON again.
 	unusual kind = "v NOT BETWEEN -9007199254740991 AND 9007199254740991"
 )
 
-// value is what an instruction makes.
+// value describes the result of an instruction.
 type value struct {
-	name   string // for people
-	kinds  []kind // that it is known to have
-	query  string // that returns all its values as v, if only the rows show their kinds
-	isText bool   // the rows have only texts
+	name   string // used in warnings
+	kinds  []kind // the kinds that are known without reading rows
+	query  string // selects all its values as v; set if the kinds depend on the data
+	isText bool   // the column contains only strings
 }
 
-// needsRows reports whether only the rows show if a value can be of a kind.
+// needsRows reports whether rows must be read to determine if v can be of kind k.
 func (v value) needsRows(k kind) bool { return v.query != "" && (!v.isText || k == text || k == word) }
 
 type values []value
@@ -87,8 +87,8 @@ func (p *program) value(in *instruction) value {
 	return value{}
 }
 
-// path returns the column that an instruction reads, also if it takes a value from its JSON. name says which value that is, and
-// expression returns it. The column is nil for other instructions.
+// path returns the column that an instruction reads, directly or through a JSON path, with a display name and a SQL expression
+// for the value. The column is nil for other instructions.
 func (p *program) path(in *instruction) (c *column, name, expression string) {
 	if c := p.column(in); c != nil {
 		return c, c.name, quote(c.name)
@@ -98,7 +98,7 @@ func (p *program) path(in *instruction) (c *column, name, expression string) {
 		return nil, "", ""
 	}
 	of, at := p.sources(inputs[0]), p.sources(inputs[1])
-	if len(of) != 1 || len(at) != 1 || of[0].at >= in.at { // a recursive query makes a value of itself
+	if len(of) != 1 || len(at) != 1 || of[0].at >= in.at { // a recursive query can define a value in terms of itself
 		return nil, "", ""
 	}
 	step := literal(at[0].p4)
@@ -115,7 +115,7 @@ func (p *program) path(in *instruction) (c *column, name, expression string) {
 	return c, name + operator + step, fmt.Sprintf("CASE WHEN json_valid(%[1]s) THEN (%[1]s) %s %s END", expression, operator, step)
 }
 
-// example names one of some values that can be of a kind. It returns "" if there is none.
+// example describes one of vs that is of kind k, or returns "" if there is none.
 func (c *checker) example(ctx context.Context, vs values, k kind) (string, error) {
 	for _, v := range vs {
 		if slices.Contains(v.kinds, k) {
@@ -137,11 +137,11 @@ func (c *checker) example(ctx context.Context, vs values, k kind) (string, error
 	return "", nil
 }
 
-// search returns the first value of a kind in the rows. Most columns have only texts or only ordinary numbers. It asks for wider
-// kinds first, so that such a column is read to its end only once.
+// search returns the first stored value of kind k. Most columns contain only strings or only ordinary numbers, so it tests
+// broader kinds first. Their cached results limit such a column to one full scan.
 func (c *checker) search(ctx context.Context, v value, k kind) (found sql.NullString, err error) {
 	kinds := map[kind][]kind{number: {number}, text: {unusual, text}, word: {unusual, word}, huge: {number, unusual, huge}}[k]
-	if v.isText { // it would compare the bounds of unusual as texts
+	if v.isText { // a TEXT column would compare the bounds of unusual as strings
 		kinds = []kind{k}
 	}
 	for _, k := range kinds {
@@ -152,7 +152,7 @@ func (c *checker) search(ctx context.Context, v value, k kind) (found sql.NullSt
 	return found, err
 }
 
-// find reads the rows up to the first value of a kind, unless it has done that before.
+// find scans for the first value of kind k, and caches the result.
 func (c *checker) find(ctx context.Context, v value, k kind) (sql.NullString, error) {
 	query := "SELECT quote(v) FROM (" + v.query + ") WHERE " + string(k) + " LIMIT 1"
 	found, known := c.examples[query]
