@@ -1,11 +1,16 @@
+import { type StateFactory } from "./begin.js";
 import type { AnyEvent, Recorded } from "./events.js";
 import type { Cursor } from "./model.js";
-export interface AggregateOptions<E extends AnyEvent, S> {
-    /** Returns a new initial state. */
-    begin: () => S;
+import type { Snapshot } from "./snapshot.js";
+export interface AggregateOptions<E extends AnyEvent, S, B = () => S> {
+    /** Creates the state before the first event: a function without side effects, or a class. */
+    begin: B;
     /** Returns the state after an event. It may modify the state, which must depend only on the events. */
     fold: (state: S, event: Recorded<E>) => S | Promise<S>;
-    /** Returns a deep copy. The default is `structuredClone`, so a state with class instances requires this function. */
+    /**
+     * Returns a deep copy that keeps constants that are compared with ===. It is required for class instances, and to cache a
+     * state with getters. Without it, each event is folded twice to find the constants, unless the state is a primitive.
+     */
     clone?: (state: S) => S;
     cache?: {
         /** The number of states to keep, 1,000 by default. The least recently used one is evicted first. */
@@ -18,20 +23,22 @@ export interface AggregateOptions<E extends AnyEvent, S> {
  * Returns a fold with an in-memory cache of its results, so that `decide` and `load` read only new events. They fold all
  * events again after an erasure, a deletion, a schema change or a restore, and always with nodes before release 0.6.
  */
-export declare function aggregate<E extends AnyEvent, S>(options: AggregateOptions<E, S>): Aggregate<E, S>;
+export declare function aggregate<E extends AnyEvent, S>(options: AggregateOptions<E, S, StateFactory<S>>): Aggregate<E, S>;
 /** The result of {@link aggregate}. Create one per fold and share it. */
 export declare class Aggregate<E extends AnyEvent, S> {
     #private;
     readonly begin: () => S;
     readonly fold: (state: S, event: Recorded<E>) => S | Promise<S>;
-    constructor(options: AggregateOptions<E, S>);
+    /** @internal */
+    readonly clone: ((state: S) => S) | undefined;
+    constructor(options: AggregateOptions<E, S, StateFactory<S>>);
     /** @internal */
     get(key: string): {
-        state: S;
+        state: Snapshot<S>;
         cursor: Cursor;
     } | undefined;
     /** @internal */
-    put(key: string, state: S, cursor: Cursor): void;
+    put(key: string, state: Snapshot<S>, cursor: Cursor): void;
     /** @internal */
     drop(key: string): void;
 }

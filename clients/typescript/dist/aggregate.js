@@ -1,7 +1,7 @@
 import { startTimer, unref } from "./attempt.js";
+import { createState } from "./begin.js";
 import { checkStrictly } from "./options.js";
 import { milliseconds } from "./settling.js";
-import { isPlain } from "./state.js";
 /**
  * Returns a fold with an in-memory cache of its results, so that `decide` and `load` read only new events. They fold all
  * events again after an erasure, a deletion, a schema change or a restore, and always with nodes before release 0.6.
@@ -13,20 +13,21 @@ export function aggregate(options) {
 export class Aggregate {
     begin;
     fold;
-    #clone;
+    /** @internal */
+    clone;
     #entries;
     #maxAge;
     /** Least recently used first. */
     #states = new Map();
     constructor(options) {
         checkStrictly("aggregate", options, ["begin", "fold", "clone", "cache"]);
-        const { begin, fold, clone = clonePlain, cache = {} } = options;
+        const { begin, fold, clone, cache = {} } = options;
         checkStrictly("aggregate cache", cache, ["entries", "maxAge"]);
         if (typeof begin !== "function" || typeof fold !== "function")
             throw new TypeError("aggregate: begin and fold must be functions");
-        this.begin = begin;
+        this.begin = () => createState({ begin });
         this.fold = fold;
-        this.#clone = clone;
+        this.clone = clone;
         this.#entries = cache.entries ?? 1_000;
         this.#maxAge = milliseconds(cache.maxAge ?? "10m");
         if (!(this.#entries >= 0 && this.#maxAge > 0))
@@ -35,12 +36,12 @@ export class Aggregate {
     /** @internal */
     get(key) {
         const cached = this.#states.get(key);
-        return cached && { state: this.#clone(cached.state), cursor: cached.cursor };
+        return cached?.state.isModified?.() ? undefined : cached;
     }
     /** @internal */
     put(key, state, cursor) {
         this.drop(key);
-        const cached = { state: this.#clone(state), cursor, expiry: startTimer(() => this.drop(key), this.#maxAge) };
+        const cached = { state, cursor, expiry: startTimer(() => this.drop(key), this.#maxAge) };
         unref(cached.expiry);
         this.#states.set(key, cached);
         if (this.#states.size > this.#entries)
@@ -51,10 +52,4 @@ export class Aggregate {
         clearTimeout(this.#states.get(key)?.expiry);
         this.#states.delete(key);
     }
-}
-function clonePlain(state) {
-    // structuredClone would silently drop methods and private fields.
-    if (!isPlain(state))
-        throw new TypeError("aggregate: the state contains a class instance, so clone is required");
-    return structuredClone(state);
 }

@@ -1,7 +1,7 @@
 import type { Aggregate } from "./aggregate.js";
 import type * as api from "./api.js";
 import type { CheckpointStore } from "./checkpoint.js";
-import { type AnyDecider, type Decision, type LoadOptions } from "./decide.js";
+import type { AnyDecider, Decision, LoadOptions } from "./decider.js";
 import { type CallOptions } from "./endpoints.js";
 import { type AnyEvent, type Filter, type NewEvent, type OfRow, type ReadOptions, type Recorded } from "./events.js";
 import { type FollowOptions } from "./follow.js";

@@ -2,7 +2,7 @@ import { Appends } from "./appends.js";
 import { Cluster } from "./cluster.js";
 import { decide, load } from "./decide.js";
 import { apiPath, list, send, signalOf, wholeList } from "./endpoints.js";
-import { eventsOf, filterNames, filterOf, queryOf, readCall, readOptionNames, rowOf, schemasOf, streamPath, } from "./events.js";
+import { addressedTo, eventsOf, filterNames, filterOf, queryOf, readCall, readOptionNames, rowOf, schemasOf, streamPath, } from "./events.js";
 import { follow } from "./follow.js";
 import { followRows } from "./followrows.js";
 import { GroupEndpoints } from "./groups.js";
@@ -71,8 +71,10 @@ export class Client extends GroupEndpoints {
         }
         const positions = all.map((condition) => ("query" in condition ? part(condition.after).position : 0));
         const place = latest(this.#cluster.history, { position: Math.max(0, ...positions), log: "" }, settles);
+        const listed = [events].flat();
+        const addressed = stream === undefined ? listed : listed.map((event) => addressedTo(stream, event));
         // The node makes the ids of the key.
-        const answers = (key === undefined ? answering : tagged)(settles, [events].flat());
+        const answers = (key === undefined ? answering : tagged)(settles, addressed);
         const completed = complete(this.#cluster, answers, stream, key === undefined);
         const append = { events: completed, ...(all.length > 0 && { conditions: all }), ...settling(settles) };
         return { append, key, place, signal, settles };

@@ -2,19 +2,20 @@ import { Aggregate } from "./aggregate.js";
 import { pause } from "./attempt.js";
 import { RowSource } from "./deciderow.js";
 import { ConditionFailed, OutcomeUnknown, Problem, Unavailable } from "./errors.js";
-import { Folded, hasFold } from "./folded.js";
+import { runCommand } from "./fold.js";
+import { Folded } from "./folded.js";
 import { complete, newId } from "./ids.js";
 import { rewriting } from "./model.js";
+import { watch } from "./objects.js";
 import { checkOptions } from "./options.js";
 import { answering, latest, settling } from "./settling.js";
-import { preserving, watch } from "./state.js";
 import { QueuePlace } from "./turns.js";
 /** Returns the current state of an aggregate, and the position at which it was read. */
 export async function load(cluster, aggregate, options) {
     checkOptions("load", options, ["streams", "query", "failOnErased", "signal"]);
     const source = new Folded(cluster, { ...options, aggregate }, false);
     await source.refresh(true);
-    return { state: source.state, position: source.model.place.position };
+    return { state: source.held.state, position: source.model.place.position };
 }
 function sourceOf(cluster, decider) {
     const all = decider;
@@ -44,19 +45,18 @@ function sourceOf(cluster, decider) {
     return new Folded(cluster, decider, local);
 }
 async function outcomeOf(decider, source) {
-    const folded = source.state;
+    const folded = source.held.state;
     const isModified = watch(folded);
-    const begin = hasFold(decider) ? decider.begin : undefined;
     try {
-        const [state, events] = await runCommand({ begin, decide: (given) => decider.decide(given) }, folded);
-        source.state = state;
+        const [state, events] = await runCommand((given) => decider.decide(given), source.held);
+        source.held.state = state;
         return { events };
     }
     catch (refusal) {
         return { events: [], refusal };
     }
     finally {
-        source.modified = !Object.is(source.state, folded) || isModified(); // modifying a part of begin yields a copy
+        source.modified = !Object.is(source.held.state, folded) || isModified(); // modifying a part of begin yields a copy
     }
 }
 /**
@@ -79,7 +79,7 @@ export async function decide(cluster, appends, decider) {
                 tried++;
                 outcome = await outcomeOf(decider, source);
             }
-            const { state } = source;
+            const { state } = source.held;
             const decided = outcome.events;
             const ownIds = decided.every((event) => event.id !== undefined);
             // Events with the caller's ids may duplicate an earlier append, which succeeds regardless of the conditions.
@@ -90,7 +90,7 @@ export async function decide(cluster, appends, decider) {
             if ("refusal" in outcome)
                 throw outcome.refusal;
             if (decided.length === 0)
-                return { state, appended: undefined };
+                return { state, appended: undefined, position: model.place.position };
             const contested = queued.hasQueued || !mayTryAgain() ? undefined : model.contested(decided);
             if (contested !== undefined) {
                 await queued.takeTurn(contested, signal); // it must not overtake those that wait
@@ -103,7 +103,8 @@ export async function decide(cluster, appends, decider) {
                 const added = complete(cluster, answering(settles, decided), model.first, true);
                 const append = { events: added, conditions: source.conditions(), ...settling(settles) };
                 const place = latest(cluster.history, model.place, settles);
-                return { state, appended: await appends.untilKnown(append, { key, place, signal, settles }) };
+                const appended = await appends.untilKnown(append, { key, place, signal, settles });
+                return { state, appended, position: Math.max(model.place.position, appended.last_position) };
             }
             catch (error) {
                 if (error instanceof OutcomeUnknown || error instanceof Unavailable || signal?.aborted)
@@ -136,20 +137,6 @@ export async function decide(cluster, appends, decider) {
     finally {
         queued.leave();
     }
-}
-/** Returns the state after `decider.decide`, which may have modified it, and the new events. */
-export async function runCommand(decider, state) {
-    const withState = (events) => {
-        if (!Array.isArray(events))
-            throw new TypeError("decide must return an array of events, or [] if there is nothing to do");
-        return [state, events];
-    };
-    return preserving(decider.begin, () => {
-        const events = decider.decide(state);
-        return "then" in Object(events)
-            ? Promise.resolve(events).then(withState)
-            : withState(events);
-    });
 }
 /** For how many tries of other programs a decision pauses at most. */
 const crowd = 16;

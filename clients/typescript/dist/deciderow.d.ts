@@ -1,16 +1,14 @@
 import type * as api from "./api.js";
 import type { Cluster } from "./cluster.js";
+import type { RowKey } from "./decider.js";
 import type { StateSource } from "./folded.js";
 import { Model } from "./model.js";
-/** A row of a projection that is keyed by stream. */
-export interface RowKey {
-    projection: string;
-    key: string;
-}
 /** A state that is read from a row. */
 export declare class RowSource<S> implements StateSource<S> {
     #private;
-    state: S;
+    readonly held: {
+        state: S;
+    };
     modified: boolean;
     readonly model: Model;
     constructor(cluster: Cluster, row: RowKey, signal: AbortSignal | undefined);

@@ -5,7 +5,7 @@ import { parse } from "./json.js";
 import { Model } from "./model.js";
 /** A state that is read from a row. */
 export class RowSource {
-    state = undefined;
+    held = { state: undefined };
     modified = false;
     model;
     #cluster;
@@ -40,7 +40,7 @@ export class RowSource {
         if (row?.failed)
             throw new RowStopped(projection, key, row.failed);
         this.#exists = row !== undefined;
-        this.state = (row ? row.state : definition.init);
+        this.held.state = (row ? row.state : definition.init);
         return true;
     }
     conditions() {

@@ -87,6 +87,10 @@ export declare function filterOf({ category, streamPrefix, type, tag, correlatio
 export declare function rowOf({ projection, row }: OfRow): object;
 /** Returns a query, of which items alone may be given. */
 export declare function queryOf(given: readonly api.QueryItem[] | api.Query): api.Query;
+/** Removes the fields that nodes add to an event, so that it can be appended again. */
+export declare function withoutRecordedFields(event: NewEvent): NewEvent;
+/** Prepares an event for `append(stream, …)`. One that was read becomes a copy for that stream. */
+export declare function addressedTo(stream: string, event: NewEvent): NewEvent;
 export declare function streamPath(stream: string): string;
 /** Fetches pages of events. */
 export declare function eventPages(cluster: Cluster, first: Call): AsyncGenerator<Page<EventPage>, void, void>;

@@ -1,6 +1,7 @@
 import { part } from "./history.js";
 import { stringify } from "./json.js";
 import { invalid } from "./names.js";
+import { warnOnce } from "./options.js";
 import { pages, withQuery } from "./reading.js";
 export const filterNames = ["category", "streamPrefix", "type", "tag", "correlationId", "causationId"];
 export const readOptionNames = ["limit", "descending", "atPosition", "minPosition", "local", "raw", "signal"];
@@ -46,6 +47,21 @@ export function queryOf(given) {
     if (query.category === "" || query.streams?.includes(""))
         throw invalid(`the query names a category or stream "": is a variable empty?`);
     return query;
+}
+/** Removes the fields that nodes add to an event, so that it can be appended again. */
+export function withoutRecordedFields(event) {
+    const { position, version, time, by, settles, upcast_error, ...sent } = event;
+    return sent;
+}
+/** Prepares an event for `append(stream, …)`. One that was read becomes a copy for that stream. */
+export function addressedTo(stream, event) {
+    if (event.stream === undefined)
+        return event;
+    if ("position" in event && "version" in event)
+        return { ...withoutRecordedFields(event), stream };
+    if (event.stream !== stream)
+        warnOnce("append(stream, events): an event that names another stream is stored there; use append(events) for several streams");
+    return event;
 }
 export function streamPath(stream) {
     return `/v1/streams/${encodeURIComponent(stream)}`;

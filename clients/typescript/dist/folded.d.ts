@@ -1,11 +1,15 @@
 import type * as api from "./api.js";
 import type { Cluster } from "./cluster.js";
-import type { AggregateDecider, Decider, DecisionModel } from "./decide.js";
-import { type AnyEvent, type Recorded } from "./events.js";
+import type { AnyModel, LoadOptions } from "./decider.js";
+import { type AnyEvent } from "./events.js";
+import { Fold } from "./fold.js";
 import { Model } from "./model.js";
 /** The state of one decision, and the append conditions that validate it. */
 export interface StateSource<S> {
-    state: S;
+    readonly held: {
+        state: S;
+        shared?: S | undefined;
+    };
     /** `decide` has modified the state, so it is no longer the fold of the events. */
     modified: boolean;
     readonly model: Model;
@@ -16,14 +20,10 @@ export interface StateSource<S> {
 /** A state that the client folds from events. */
 export declare class Folded<E extends AnyEvent, S> implements StateSource<S> {
     #private;
-    state: S;
+    readonly held: Fold<E, S>;
     modified: boolean;
     readonly model: Model;
-    constructor(cluster: Cluster, given: Decider<E, S> | Omit<AggregateDecider<E, S>, "decide">, local: boolean);
+    constructor(cluster: Cluster, given: AnyModel<E, S> & LoadOptions, local: boolean);
     refresh(needed: boolean): Promise<boolean>;
     conditions(): api.Condition[];
 }
-/** Reports whether a decider has its own fold. */
-export declare function hasFold<E extends AnyEvent, S>(decider: object): decider is Decider<E, S>;
-/** Returns the state after the events, without modifying `decider.begin`. */
-export declare function foldEvents<E extends AnyEvent, S>(decider: DecisionModel<E, S>, from: S, events: readonly Recorded[]): Promise<S>;

@@ -4,6 +4,8 @@ export declare function parse(text: string): unknown;
  * Writes JSON on one line. It throws for numbers that JSON does not have, instead of writing null.
  */
 export declare function stringify(value: unknown): string;
+/** Returns a deep copy of a result of `parse`. */
+export declare function copyJson<T>(value: T): T;
 /** What is read after a value of the type `T` was written. */
 export type Json<T> = unknown extends T ? T : T extends string | number | boolean | null ? T : T extends bigint ? number | bigint : T extends {
     toJSON(): infer J;

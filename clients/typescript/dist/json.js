@@ -43,3 +43,15 @@ export function stringify(value) {
     });
     return found ? text.replace(marked, "$1") : text;
 }
+/** Returns a deep copy of a result of `parse`. */
+export function copyJson(value) {
+    if (typeof value !== "object" || value === null)
+        return value;
+    if (Array.isArray(value))
+        return value.map(copyJson);
+    const copy = { ...value };
+    for (const key in copy)
+        if (typeof copy[key] === "object")
+            copy[key] = copyJson(copy[key]);
+    return copy;
+}

@@ -1,3 +1,4 @@
+export declare function warnOnce(message: string): void;
 /** Throws a TypeError for any unknown member, even if its value is undefined. */
 export declare function checkStrictly<T extends object>(method: string, options: T, known: readonly (keyof T & string)[]): void;
 /**

@@ -20,6 +20,7 @@ const normalized = (name) => name.toLowerCase().replace(/_|s$/g, "");
 /** Methods that remove or replace data, definitions or progress, and their previews. */
 const destructive = new Set([
     "delete",
+    "truncate",
     "planDeletion",
     "expire",
     "planExpiry",
@@ -44,6 +45,11 @@ const harmless = new Set([
     "batchSize",
 ]);
 const warned = new Set();
+export function warnOnce(message) {
+    if (!warned.has(message))
+        console.warn(`cairn: ${message}`);
+    warned.add(message);
+}
 /** Throws a TypeError for any unknown member, even if its value is undefined. */
 export function checkStrictly(method, options, known) {
     const [name] = unknownNames(method, options, known);
@@ -66,9 +72,7 @@ export function checkOptions(method, options, known) {
         const eventAsOptions = method === "append" && name === "type";
         if (misspelled || eventAsOptions)
             throw new TypeError(message);
-        if (!warned.has(message))
-            console.warn(`cairn: ${message}`);
-        warned.add(message);
+        warnOnce(message);
     }
 }
 function unknownNames(method, options, known) {

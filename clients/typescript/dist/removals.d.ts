@@ -3,10 +3,15 @@ import { type CallOptions } from "./endpoints.js";
 import { SchemaEndpoints } from "./schemas.js";
 /** Options of `delete` and `planDeletion`. */
 export interface DeleteOptions extends CallOptions {
-    /** Deletes only the versions below this one. Default: the whole stream. */
+    /** Deletes only the versions below this one. Prefer `truncate`, because an undefined value here deletes the whole stream. */
     before?: number | undefined;
     /** The expected version of the stream. If it differs, the call throws `ConditionFailed`. */
     version?: number | undefined;
+}
+/** Options of `truncate`. */
+export interface TruncateOptions extends DeleteOptions {
+    /** The first version to keep. */
+    before: number;
 }
 /** Options of `planErasure` and `erase`. */
 export interface PlanErasureOptions extends CallOptions {
@@ -25,9 +30,11 @@ export interface EraseOptions extends PlanErasureOptions {
 }
 /** Deletion and expiry of streams, and erasure of payloads. */
 export declare abstract class RemovalEndpoints extends SchemaEndpoints {
-    /** Permanently deletes a stream, or its oldest events. */
+    /** Permanently deletes a stream. Use `truncate` to delete only its oldest events. */
     delete(stream: string, options?: DeleteOptions): Promise<api.Deletion>;
-    /** Reports what `delete` would remove. It changes nothing. */
+    /** Permanently deletes the events of a stream whose versions are below `before`. */
+    truncate(stream: string, options: TruncateOptions): Promise<api.Deletion>;
+    /** Reports what `delete` or `truncate` would remove. It changes nothing. */
     planDeletion(stream: string, options?: DeleteOptions): Promise<api.DeletionPlan>;
     /**
      * Deletes each stream of a category a duration after its last event, such as `"30d"`. `null` removes the rule. It requires

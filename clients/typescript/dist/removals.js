@@ -4,16 +4,26 @@ import { InvalidRequest } from "./errors.js";
 import { highest } from "./history.js";
 import { newId } from "./ids.js";
 import { invalid } from "./names.js";
-import { checkOptions } from "./options.js";
+import { checkOptions, warnOnce } from "./options.js";
 import { withQuery } from "./reading.js";
 import { SchemaEndpoints } from "./schemas.js";
 /** Deletion and expiry of streams, and erasure of payloads. */
 export class RemovalEndpoints extends SchemaEndpoints {
-    /** Permanently deletes a stream, or its oldest events. */
+    /** Permanently deletes a stream. Use `truncate` to delete only its oldest events. */
     async delete(stream, options = {}) {
+        const call = deleteCall(stream, options, false);
+        if ("before" in options && options.before === undefined)
+            warnOnce("delete: before is undefined, so the whole stream is deleted; use truncate to delete only old events");
+        return send(this, call);
+    }
+    /** Permanently deletes the events of a stream whose versions are below `before`. */
+    async truncate(stream, options) {
+        checkOptions("truncate", options ?? {}, ["before", "version", "signal"]);
+        if (!Number.isSafeInteger(options?.before) || options.before < 1)
+            throw new TypeError(`truncate: before must be the first version to keep, a positive integer; got ${options?.before}`);
         return send(this, deleteCall(stream, options, false));
     }
-    /** Reports what `delete` would remove. It changes nothing. */
+    /** Reports what `delete` or `truncate` would remove. It changes nothing. */
     async planDeletion(stream, options = {}) {
         return send(this, deleteCall(stream, options, true));
     }

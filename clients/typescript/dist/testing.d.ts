@@ -1,3 +1,3 @@
-export type { DecisionModel as TestedDecider } from "./decide.js";
+export type { DecisionModel as TestedDecider } from "./decider.js";
 export { erased, type Given, given, type Scenario } from "./scenario.js";
 export { startCairn, type TestCairn } from "./testnode.js";

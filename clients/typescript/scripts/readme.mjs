@@ -1,4 +1,4 @@
-// Writes test/readme.ts, the code of README.md and docs/patterns.md as a program that ends,
+// Writes test/readme.ts, the code of README.md and docs/patterns.md as a terminating program,
 // and test/page.ts, graphs of docs/agents.md.
 import { readFile, writeFile } from "node:fs/promises";
 
@@ -9,18 +9,20 @@ const blocks = [...(text + patterns).matchAll(/```ts\n(.*?)```/gs)]
   .map(([, code]) => code)
   .filter((code) => !elsewhere.includes(code));
 const [begin, ...tasks] = blocks;
-// Nobody has paid into this account.
+// This account has no deposits.
 const poor = tasks.find((code) => code.includes("cairn.decide"))?.replace('"account-7"', '"account-9"');
+// The only event of this account is erased.
+const reading = /^for await .*?^}/ms.exec(text)[0].replace('"account-7"', '"account-0"');
 const types = [...new Set(tasks.flatMap((code) => code.match(/^(type|import) .*$/gm) ?? []))];
 
 await writeFile(
   new URL("../test/readme.ts", import.meta.url),
-  `// Made of README.md by scripts/readme.mjs.
+  `// Generated from README.md by scripts/readme.mjs.
 ${begin.replace('"http://127.0.0.1:7010"', 'process.env["CAIRN_NODE"]')}
 ${types.join("\n")}
 let stop = new AbortController();
 const end = new Error("the example ends");
-// They stand for what a program does with its events. The loop ends with the first one.
+// Stubs for application code. Each loop exits after its first event.
 const index = async (event: { type: string }) => {
   console.log("indexed", event.type);
   stop.abort(end);
@@ -34,6 +36,9 @@ const refund = async (_deposit: string, _key: string) => undefined;
 const ship = async (_deposit: string, _key: string) => stop.abort(end);
 const types = ["OrderPlaced", "PaymentReceived", "fulfil.Woken"];
 await cairn.defineGroup("fulfil", { match: { types }, key: "tag:order", start: "beginning" });
+await cairn.append("account-0", { type: "FundsDeposited", data: { amount: 1 } });
+await cairn.erase({ stream: "account-0", reason: "test" });
+${reading}
 await cairn.append("order-1", { type: "OrderPlaced", data: { total: 90 }, tags: ["order:1"] });
 await cairn.append("payment-1", { type: "PaymentReceived", tags: ["order:1"] });
 ${tasks
@@ -61,7 +66,7 @@ const graph = [...page.matchAll(/```ts\n(.*?)```/gs)].find(([, code]) => code.in
 
 await writeFile(
   new URL("../test/page.ts", import.meta.url),
-  `// Made of docs/agents.md by scripts/readme.mjs.
+  `// Generated from docs/agents.md by scripts/readme.mjs.
 import { AIMessage, HumanMessage } from "@langchain/core/messages";
 import { Command, END, interrupt, MessagesAnnotation, START, StateGraph } from "@langchain/langgraph";
 import type { Process } from "cairn-events";

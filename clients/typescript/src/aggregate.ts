@@ -1,16 +1,20 @@
 import { startTimer, unref } from "./attempt.js";
+import { createState, type StateFactory } from "./begin.js";
 import type { AnyEvent, Recorded } from "./events.js";
 import type { Cursor } from "./model.js";
 import { checkStrictly } from "./options.js";
 import { milliseconds } from "./settling.js";
-import { isPlain } from "./state.js";
+import type { Snapshot } from "./snapshot.js";
 
-export interface AggregateOptions<E extends AnyEvent, S> {
-  /** Returns a new initial state. */
-  begin: () => S;
+export interface AggregateOptions<E extends AnyEvent, S, B = () => S> {
+  /** Creates the state before the first event: a function without side effects, or a class. */
+  begin: B;
   /** Returns the state after an event. It may modify the state, which must depend only on the events. */
   fold: (state: S, event: Recorded<E>) => S | Promise<S>;
-  /** Returns a deep copy. The default is `structuredClone`, so a state with class instances requires this function. */
+  /**
+   * Returns a deep copy that keeps constants that are compared with ===. It is required for class instances, and to cache a
+   * state with getters. Without it, each event is folded twice to find the constants, unless the state is a primitive.
+   */
   clone?: (state: S) => S;
   cache?: {
     /** The number of states to keep, 1,000 by default. The least recently used one is evicted first. */
@@ -24,7 +28,7 @@ export interface AggregateOptions<E extends AnyEvent, S> {
  * Returns a fold with an in-memory cache of its results, so that `decide` and `load` read only new events. They fold all
  * events again after an erasure, a deletion, a schema change or a restore, and always with nodes before release 0.6.
  */
-export function aggregate<E extends AnyEvent, S>(options: AggregateOptions<E, S>): Aggregate<E, S> {
+export function aggregate<E extends AnyEvent, S>(options: AggregateOptions<E, S, StateFactory<S>>): Aggregate<E, S> {
   return new Aggregate(options);
 }
 
@@ -32,21 +36,22 @@ export function aggregate<E extends AnyEvent, S>(options: AggregateOptions<E, S>
 export class Aggregate<E extends AnyEvent, S> {
   readonly begin: () => S;
   readonly fold: (state: S, event: Recorded<E>) => S | Promise<S>;
-  readonly #clone: (state: S) => S;
+  /** @internal */
+  readonly clone: ((state: S) => S) | undefined;
   readonly #entries: number;
   readonly #maxAge: number;
   /** Least recently used first. */
-  readonly #states = new Map<string, { state: S; cursor: Cursor; expiry: ReturnType<typeof setTimeout> }>();
+  readonly #states = new Map<string, { state: Snapshot<S>; cursor: Cursor; expiry: ReturnType<typeof setTimeout> }>();
 
-  constructor(options: AggregateOptions<E, S>) {
+  constructor(options: AggregateOptions<E, S, StateFactory<S>>) {
     checkStrictly("aggregate", options, ["begin", "fold", "clone", "cache"]);
-    const { begin, fold, clone = clonePlain, cache = {} } = options;
+    const { begin, fold, clone, cache = {} } = options;
     checkStrictly("aggregate cache", cache, ["entries", "maxAge"]);
     if (typeof begin !== "function" || typeof fold !== "function")
       throw new TypeError("aggregate: begin and fold must be functions");
-    this.begin = begin;
+    this.begin = () => createState({ begin });
     this.fold = fold;
-    this.#clone = clone;
+    this.clone = clone;
     this.#entries = cache.entries ?? 1_000;
     this.#maxAge = milliseconds(cache.maxAge ?? "10m");
     if (!(this.#entries >= 0 && this.#maxAge > 0))
@@ -54,15 +59,15 @@ export class Aggregate<E extends AnyEvent, S> {
   }
 
   /** @internal */
-  get(key: string): { state: S; cursor: Cursor } | undefined {
+  get(key: string): { state: Snapshot<S>; cursor: Cursor } | undefined {
     const cached = this.#states.get(key);
-    return cached && { state: this.#clone(cached.state), cursor: cached.cursor };
+    return cached?.state.isModified?.() ? undefined : cached;
   }
 
   /** @internal */
-  put(key: string, state: S, cursor: Cursor): void {
+  put(key: string, state: Snapshot<S>, cursor: Cursor): void {
     this.drop(key);
-    const cached = { state: this.#clone(state), cursor, expiry: startTimer(() => this.drop(key), this.#maxAge) };
+    const cached = { state, cursor, expiry: startTimer(() => this.drop(key), this.#maxAge) };
     unref(cached.expiry);
     this.#states.set(key, cached);
     if (this.#states.size > this.#entries) this.drop(this.#states.keys().next().value as string);
@@ -73,10 +78,4 @@ export class Aggregate<E extends AnyEvent, S> {
     clearTimeout(this.#states.get(key)?.expiry);
     this.#states.delete(key);
   }
-}
-
-function clonePlain<S>(state: S): S {
-  // structuredClone would silently drop methods and private fields.
-  if (!isPlain(state)) throw new TypeError("aggregate: the state contains a class instance, so clone is required");
-  return structuredClone(state);
 }

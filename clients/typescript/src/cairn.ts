@@ -3,10 +3,12 @@ import type * as api from "./api.js";
 import { Appends } from "./appends.js";
 import type { CheckpointStore } from "./checkpoint.js";
 import { Cluster } from "./cluster.js";
-import { type AnyDecider, type Decision, decide, type LoadOptions, load } from "./decide.js";
+import { decide, load } from "./decide.js";
+import type { AnyDecider, Decision, LoadOptions } from "./decider.js";
 import { apiPath, type CallOptions, list, send, signalOf, wholeList } from "./endpoints.js";
 import {
   type AnyEvent,
+  addressedTo,
   eventsOf,
   type Filter,
   filterNames,
@@ -174,8 +176,10 @@ export abstract class Client extends GroupEndpoints {
     }
     const positions = all.map((condition) => ("query" in condition ? part(condition.after).position : 0));
     const place = latest(this.#cluster.history, { position: Math.max(0, ...positions), log: "" }, settles);
+    const listed = [events].flat() as NewEvent[];
+    const addressed = stream === undefined ? listed : listed.map((event) => addressedTo(stream, event));
     // The node makes the ids of the key.
-    const answers = (key === undefined ? answering : tagged)(settles, [events].flat() as NewEvent[]);
+    const answers = (key === undefined ? answering : tagged)(settles, addressed);
     const completed = complete(this.#cluster, answers, stream, key === undefined);
     const append = { events: completed, ...(all.length > 0 && { conditions: all }), ...settling(settles) };
     return { append, key, place, signal, settles };

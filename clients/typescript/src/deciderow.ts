@@ -1,5 +1,6 @@
 import type * as api from "./api.js";
 import type { Cluster } from "./cluster.js";
+import type { RowKey } from "./decider.js";
 import { apiPath } from "./endpoints.js";
 import { NotFound, RowStopped } from "./errors.js";
 import { readCall } from "./events.js";
@@ -7,15 +8,9 @@ import type { StateSource } from "./folded.js";
 import { parse } from "./json.js";
 import { Model } from "./model.js";
 
-/** A row of a projection that is keyed by stream. */
-export interface RowKey {
-  projection: string;
-  key: string;
-}
-
 /** A state that is read from a row. */
 export class RowSource<S> implements StateSource<S> {
-  state = undefined as S;
+  readonly held: { state: S } = { state: undefined as S };
   modified = false;
   readonly model: Model;
   readonly #cluster: Cluster;
@@ -47,7 +42,7 @@ export class RowSource<S> implements StateSource<S> {
       throw new TypeError(`decide: projection ${projection} must be keyed by event.stream and match stream ${key}`);
     if (row?.failed) throw new RowStopped(projection, key, row.failed);
     this.#exists = row !== undefined;
-    this.state = (row ? row.state : definition.init) as S;
+    this.held.state = (row ? row.state : definition.init) as S;
     return true;
   }
 

@@ -3,6 +3,7 @@ import type { Call, Cluster } from "./cluster.js";
 import { type Place, part } from "./history.js";
 import { stringify } from "./json.js";
 import { invalid } from "./names.js";
+import { warnOnce } from "./options.js";
 import { type Note, type Page, pages, withQuery } from "./reading.js";
 
 /** What a program knows of its events: their types, and the data of each. */
@@ -130,6 +131,23 @@ export function queryOf(given: readonly api.QueryItem[] | api.Query): api.Query 
   if (query.category === "" || query.streams?.includes(""))
     throw invalid(`the query names a category or stream "": is a variable empty?`);
   return query;
+}
+
+/** Removes the fields that nodes add to an event, so that it can be appended again. */
+export function withoutRecordedFields(event: NewEvent): NewEvent {
+  const { position, version, time, by, settles, upcast_error, ...sent } = event as Recorded;
+  return sent;
+}
+
+/** Prepares an event for `append(stream, …)`. One that was read becomes a copy for that stream. */
+export function addressedTo(stream: string, event: NewEvent): NewEvent {
+  if (event.stream === undefined) return event;
+  if ("position" in event && "version" in event) return { ...withoutRecordedFields(event), stream };
+  if (event.stream !== stream)
+    warnOnce(
+      "append(stream, events): an event that names another stream is stored there; use append(events) for several streams",
+    );
+  return event;
 }
 
 export function streamPath(stream: string): string {

@@ -30,10 +30,10 @@ export type {
   Timer,
   TimerSet,
 } from "./api.js";
+export type { StateFactory } from "./begin.js";
 export type { AppendOptions, Options } from "./cairn.js";
 export type { CheckpointStore } from "./checkpoint.js";
-export type { AggregateDecider, Decider, Decision, DecisionModel, LoadOptions, RowDecider } from "./decide.js";
-export type { RowKey } from "./deciderow.js";
+export type { AggregateDecider, Decider, Decision, DecisionModel, LoadOptions, RowDecider, RowKey } from "./decider.js";
 export type { CallOptions } from "./endpoints.js";
 export * from "./errors.js";
 export type { AnyEvent, Erasable, Filter, NewEvent, OfRow, ReadOptions, Recorded } from "./events.js";
@@ -51,7 +51,7 @@ export { ProcessTest } from "./processtest.js";
 export type { DefineOptions, TryOptions } from "./projections.js";
 export type { RequestOptions } from "./rawcall.js";
 export type { DeletedRows, FailedRows, Found, FoundInStream, FoundRows } from "./reading.js";
-export type { DeleteOptions, EraseOptions, PlanErasureOptions } from "./removals.js";
+export type { DeleteOptions, EraseOptions, PlanErasureOptions, TruncateOptions } from "./removals.js";
 export type { RowOf, RowsOptions, RowsPage, StateOptions } from "./rows.js";
 export { type Delivery, Park, RetryIn } from "./settling.js";
 export type { Handler, WorkOptions } from "./work.js";

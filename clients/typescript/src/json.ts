@@ -50,6 +50,15 @@ export function stringify(value: unknown): string {
   return found ? text.replace(marked, "$1") : text;
 }
 
+/** Returns a deep copy of a result of `parse`. */
+export function copyJson<T>(value: T): T {
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return value.map(copyJson) as T;
+  const copy: T = { ...value };
+  for (const key in copy) if (typeof copy[key] === "object") copy[key] = copyJson(copy[key]);
+  return copy;
+}
+
 /** What is read after a value of the type `T` was written. */
 export type Json<T> = unknown extends T
   ? T

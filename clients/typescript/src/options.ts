@@ -23,6 +23,7 @@ const normalized = (name: string) => name.toLowerCase().replace(/_|s$/g, "");
 /** Methods that remove or replace data, definitions or progress, and their previews. */
 const destructive = new Set([
   "delete",
+  "truncate",
   "planDeletion",
   "expire",
   "planExpiry",
@@ -50,6 +51,11 @@ const harmless = new Set([
 
 const warned = new Set<string>();
 
+export function warnOnce(message: string): void {
+  if (!warned.has(message)) console.warn(`cairn: ${message}`);
+  warned.add(message);
+}
+
 /** Throws a TypeError for any unknown member, even if its value is undefined. */
 export function checkStrictly<T extends object>(
   method: string,
@@ -73,8 +79,7 @@ export function checkOptions<T extends object>(method: string, options: T, known
     const misspelled = intended !== undefined && !(intended in options) && !harmless.has(intended);
     const eventAsOptions = method === "append" && name === "type";
     if (misspelled || eventAsOptions) throw new TypeError(message);
-    if (!warned.has(message)) console.warn(`cairn: ${message}`);
-    warned.add(message);
+    warnOnce(message);
   }
 }
 

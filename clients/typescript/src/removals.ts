@@ -6,16 +6,22 @@ import { InvalidRequest } from "./errors.js";
 import { highest } from "./history.js";
 import { newId } from "./ids.js";
 import { invalid } from "./names.js";
-import { checkOptions } from "./options.js";
+import { checkOptions, warnOnce } from "./options.js";
 import { withQuery } from "./reading.js";
 import { SchemaEndpoints } from "./schemas.js";
 
 /** Options of `delete` and `planDeletion`. */
 export interface DeleteOptions extends CallOptions {
-  /** Deletes only the versions below this one. Default: the whole stream. */
+  /** Deletes only the versions below this one. Prefer `truncate`, because an undefined value here deletes the whole stream. */
   before?: number | undefined;
   /** The expected version of the stream. If it differs, the call throws `ConditionFailed`. */
   version?: number | undefined;
+}
+
+/** Options of `truncate`. */
+export interface TruncateOptions extends DeleteOptions {
+  /** The first version to keep. */
+  before: number;
 }
 
 /** Options of `planErasure` and `erase`. */
@@ -37,12 +43,25 @@ export interface EraseOptions extends PlanErasureOptions {
 
 /** Deletion and expiry of streams, and erasure of payloads. */
 export abstract class RemovalEndpoints extends SchemaEndpoints {
-  /** Permanently deletes a stream, or its oldest events. */
+  /** Permanently deletes a stream. Use `truncate` to delete only its oldest events. */
   async delete(stream: string, options: DeleteOptions = {}): Promise<api.Deletion> {
+    const call = deleteCall(stream, options, false);
+    if ("before" in options && options.before === undefined)
+      warnOnce("delete: before is undefined, so the whole stream is deleted; use truncate to delete only old events");
+    return send(this, call);
+  }
+
+  /** Permanently deletes the events of a stream whose versions are below `before`. */
+  async truncate(stream: string, options: TruncateOptions): Promise<api.Deletion> {
+    checkOptions("truncate", options ?? {}, ["before", "version", "signal"]);
+    if (!Number.isSafeInteger(options?.before) || options.before < 1)
+      throw new TypeError(
+        `truncate: before must be the first version to keep, a positive integer; got ${options?.before}`,
+      );
     return send(this, deleteCall(stream, options, false));
   }
 
-  /** Reports what `delete` would remove. It changes nothing. */
+  /** Reports what `delete` or `truncate` would remove. It changes nothing. */
   async planDeletion(stream: string, options: DeleteOptions = {}): Promise<api.DeletionPlan> {
     return send(this, deleteCall(stream, options, true));
   }

@@ -1,12 +1,14 @@
 // Given/when/then tests of deciders, without a cluster.
 import assert from "node:assert/strict";
 import { Aggregate } from "./aggregate.js";
-import type { Query } from "./api.js";
-import { type AggregateDecider, type Decider, type DecisionModel, runCommand } from "./decide.js";
-import { type AnyEvent, type NewEvent, queryOf, type Recorded } from "./events.js";
-import { foldEvents } from "./folded.js";
+import type { NewStreamEvent } from "./api.js";
+import type { AnyModel, Decider } from "./decider.js";
+import { Erased } from "./errors.js";
+import { type AnyEvent, type NewEvent, queryOf, type Recorded, withoutRecordedFields } from "./events.js";
+import { Fold, runCommand } from "./fold.js";
+import { newId } from "./ids.js";
 import { parse, stringify } from "./json.js";
-import { checkStrictly } from "./options.js";
+import { checkAppend, checkEvent, checkSelection } from "./rules.js";
 
 /** A decider with a history. */
 export interface Given<E extends AnyEvent, S> {
@@ -18,7 +20,7 @@ export interface Given<E extends AnyEvent, S> {
 export interface Scenario<E extends AnyEvent> {
   /** Asserts the new events: their type and data, and any other member that the expected event sets. */
   thenEvents(expected: readonly NewEvent<E>[]): Promise<void>;
-  /** Asserts an error of this class, or with a matching message. */
+  /** Asserts that the command, or `failOnErased`, throws an error of this class or with a matching message. */
   thenThrows(expected: RegExp | (new (...args: never[]) => Error)): Promise<void>;
 }
 
@@ -30,75 +32,86 @@ export function erased<const T extends AnyEvent>(event: T): T {
 /**
  * Starts a test of a decider. As in a cluster, the events get positions, versions and times, their data passes through
  * JSON, and `fold` receives only those that `streams` or `query` select. Each test runs twice to detect impure functions.
- * Without `streams` and `query`, `fold` receives all given events.
+ * Without `streams` and `query`, `fold` receives all given events. A test fails if `fold` throws, or if nodes would reject
+ * the events for a reason other than schemas, guards and permissions.
  */
 export function given<E extends AnyEvent, S>(
-  model: Aggregate<E, S> | DecisionModel<E, S> | Omit<AggregateDecider<E, S>, "decide">,
+  model: Aggregate<E, S> | AnyModel<E, S>,
   history: readonly NoInfer<NewEvent<E>>[],
 ): Given<E, S> {
   if (model instanceof Aggregate) return given<E, S>({ aggregate: model }, history);
-  const withFold = (): DecisionModel<E, S> =>
-    "fold" in model ? model : { ...model, begin: model.aggregate.begin(), fold: model.aggregate.fold };
-  const { query = [] } = model;
-  checkQuery(queryOf(query));
-  const stream = model.streams?.[0] ?? ("length" in query && query.length === 0 ? "test" : undefined);
+  const { streams = [], query = [] } = model;
+  checkSelection(streams, queryOf(query));
+  const stream = streams[0] ?? ("length" in query && query.length === 0 ? "test" : undefined);
+
+  /** Throws if the test is invalid. Otherwise it returns a function that returns or throws the outcome of the command. */
+  async function run(decide: Decider<E, S>["decide"], fold: Fold<E, S>, cached: boolean): Promise<() => NewEvent[]> {
+    const recorded = () => record(history, stream ?? "test");
+    let rejected = false;
+    const note = (error: unknown): never => {
+      rejected = true;
+      throw error;
+    };
+    try {
+      fold.start();
+      await fold.apply(recorded().filter((event) => selects({ streams, query }, event)));
+      if (cached && fold.snapshot) fold.start(fold.snapshot);
+      const [, decided] = await runCommand<E, S>((state) => observing(() => decide(state), note), fold);
+      const events = decided.map((event) => inStream(throughJson(event), stream));
+      checkAppend(
+        events.map((event) => ({ ...event, id: event.id ?? newId() })),
+        recorded(),
+      );
+      return () => events.map(withData);
+    } catch (error) {
+      if (!rejected && !(error instanceof Erased)) throw error;
+      return () => note(error);
+    }
+  }
+
   return {
-    when(decide) {
-      const run = async () => {
-        const decider = withFold();
-        const events = record(history, stream ?? "test").filter((event) => selects(decider, event));
-        const [, decided] = await runCommand(
-          { begin: decider.begin, decide },
-          await foldEvents(decider, decider.begin, events),
-        );
-        return decided.map((event) => checkedEvent(throughJson(event), stream));
-      };
-      return {
-        async thenEvents(expected) {
-          const wanted = expected.map(throughJson);
-          const compared = async () => (await run()).map((event, i) => withMembersOf(wanted[i] ?? event, event));
-          assert.deepEqual(await compared(), wanted);
-          assert.deepEqual(await compared(), wanted, impure);
-        },
-        async thenThrows(expected) {
-          await assert.rejects(run, expected);
-          await assert.rejects(run, expected, impure);
-        },
-      };
-    },
+    when: (decide) => ({
+      async thenEvents(expected) {
+        const wanted = expected.map(throughJson).map(withData);
+        for (const second of [false, true]) {
+          const outcome = await run(decide, new Fold(model), second);
+          const actual = outcome().map((event, i) => withMembersOf(wanted[i] ?? event, event));
+          assert.deepEqual(actual, wanted, second ? impure : undefined);
+        }
+      },
+      async thenThrows(expected) {
+        assert.throws(await run(decide, new Fold(model), false), expected);
+        assert.throws(await run(decide, new Fold(model), true), expected, impure);
+      },
+    }),
   };
 }
 
-const impure = "a second run had a different result: fold and decide must be deterministic and free of side effects";
+const impure =
+  "a second run had a different result: fold and decide must be deterministic and free of side effects, and clone must be exact";
 
-function checkNames(field: string, names: unknown): void {
-  if (!Array.isArray(names) || !names.every((name) => typeof name === "string" && /^\P{Cc}+$/u.test(name)))
-    throw new TypeError(
-      `${field}: expected an array of non-empty strings without control characters, got ${stringify(names)}`,
-    );
-}
-
-function checkQuery(query: Query): void {
-  checkStrictly("query", query, ["items", "category", "streams"]);
-  checkNames("query streams", query.streams ?? []);
-  for (const item of query.items ?? []) {
-    checkStrictly("query item", item, ["types", "tags"]);
-    checkNames("query types", item.types ?? []);
-    checkNames("query tags", item.tags ?? []);
+/** Passes the error of a callback to `failed`. A synchronous callback remains synchronous. */
+function observing<T>(callback: () => T | Promise<T>, failed: (error: unknown) => never): T | Promise<T> {
+  try {
+    const result = callback();
+    return "then" in Object(result) ? Promise.resolve(result).catch(failed) : result;
+  } catch (error) {
+    return failed(error);
   }
 }
 
-function checkedEvent(event: NewEvent, defaultStream: string | undefined): NewEvent {
-  const { stream = defaultStream, type, tags = [] } = event;
-  if (stream === undefined) throw new TypeError(`the event ${type} has no stream`);
-  checkNames("stream and type", [stream, type]);
-  checkNames("tags", tags);
-  if (new Set(tags).size < tags.length) throw new TypeError(`tags: remove the duplicate from ${stringify(tags)}`);
+function inStream(event: NewEvent, defaultStream: string | undefined): NewStreamEvent {
+  const stream = event.stream ?? defaultStream;
+  if (stream === undefined) throw new TypeError(`the event ${event.type} has no stream`);
   return { ...event, stream };
 }
 
 function throughJson(event: NewEvent): NewEvent {
-  return { data: null, ...(parse(stringify(event)) as NewEvent) };
+  return parse(stringify({ ...event })) as NewEvent;
+}
+
+function withData(event: NewEvent): NewEvent {
+  return event.data_base64 === undefined ? { data: null, ...event } : event;
 }
 
 function withMembersOf(pattern: object, event: object): object {
@@ -107,23 +120,32 @@ function withMembersOf(pattern: object, event: object): object {
 
 function record(history: readonly NewEvent[], defaultStream: string): Recorded[] {
   const versions = new Map<string, number>();
-  return history.map(throughJson).map((event, i) => {
-    const { stream = defaultStream, id = `event-${i + 1}` } = event;
-    const version = (versions.get(stream) ?? 0) + 1;
-    versions.set(stream, version);
-    if (event.erased) {
-      event.data = null;
-      delete event.meta;
-    }
-    return {
-      time: new Date(Date.UTC(2030, 0, 1, 0, 0, i)).toISOString(),
-      ...event,
-      stream,
-      id,
-      version,
-      position: i + 1,
-    };
-  });
+  const ids = new Set<string>();
+  return history
+    .map(throughJson)
+    .map(withData)
+    .map((event, i) => {
+      const { stream = defaultStream, id = `event-${i + 1}` } = event;
+      const version = (versions.get(stream) ?? 0) + 1;
+      versions.set(stream, version);
+      if (event.erased) {
+        event.data = null;
+        delete event.meta;
+        delete event.data_base64;
+        delete event.content_type;
+      }
+      checkEvent({ ...withoutRecordedFields(event), stream, id });
+      if (ids.has(`${stream}\0${id}`)) throw new TypeError(`id: two given events of ${stream} have the ID ${id}`);
+      ids.add(`${stream}\0${id}`);
+      return {
+        time: new Date(Date.UTC(2030, 0, 1, 0, 0, i)).toISOString(),
+        ...event,
+        stream,
+        id,
+        version,
+        position: i + 1,
+      };
+    });
 }
 
 function selects(

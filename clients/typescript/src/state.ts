@@ -1,13 +1,7 @@
-// Isolates the initial state of a decision from the callbacks that modify it. A callback receives the original objects,
+// Isolates a `begin` that is a value from the callbacks that modify it. A callback receives the original objects,
 // because applications compare them with ===. If it modifies some, the decision continues with copies of those, and the
 // originals are restored.
-
-/** A shallow snapshot of an object. */
-interface Contents {
-  properties: [string | symbol, PropertyDescriptor][];
-  /** The entries of a map or a set, or the time of a date. */
-  entries: [unknown, unknown][];
-}
+import { type Contents, contentsOf, differs, isPlain, membersOf, reachable, restore, withCopies } from "./objects.js";
 
 /** An object that running callbacks can reach. */
 interface Loan {
@@ -21,15 +15,12 @@ interface Loan {
 /** Process-wide, because clients can share an initial state. */
 const loans = new WeakMap<object, Loan>();
 
-/** Class instances are not tracked, because their private fields can be neither copied nor restored. */
-const tracked = new Set<unknown>([null, ...[Object, Array, Map, Set, Date].map((kind) => kind.prototype)]);
-
 const overlap =
-  "an async fold or decide modified begin while another decision was using it: pass a new begin to each decision";
+  "an async fold or decide modified begin while another decision was using it: make begin a function that returns a new state";
 
 /** Runs a callback and undoes its modifications of `begin`, but keeps them in the result. */
 export function preserving<T>(begin: unknown, callback: () => T | Promise<T>): T | Promise<T> {
-  if (!isTracked(begin)) return callback();
+  if (!isPlain(begin)) return callback();
   const borrowed = borrow(begin);
   const fail = (error: unknown, awaited: boolean): never => {
     release(borrowed, undefined, awaited);
@@ -48,22 +39,8 @@ export function preserving<T>(begin: unknown, callback: () => T | Promise<T>): T
   );
 }
 
-/**
- * Returns a function that reports whether an object in `root` has been modified since this call. It also inspects class
- * instances, except for their private fields.
- */
-export function watch(root: unknown): () => boolean {
-  const snapshots = [...reachable(root, isObject)];
-  return () => snapshots.some(([owner, original]) => isModified({ owner, original }));
-}
-
-/** Reports whether a value contains no class instances, other than arrays, maps, sets and dates. */
-export function isPlain(root: unknown): boolean {
-  return [...reachable(root, isObject).keys()].every(isTracked);
-}
-
 function borrow(begin: object): Loan[] {
-  const borrowed = [...reachable(begin)].map(
+  const borrowed = [...reachable(begin, isPlain)].map(
     ([owner, original]) => loans.get(owner) ?? { owner, original, users: 0, spoiled: false },
   );
   if (borrowed.some((loan) => loan.users > 0 && isModified(loan))) throw new TypeError(overlap);
@@ -80,80 +57,22 @@ function release<T>(borrowed: Loan[], result: T, awaited: boolean): T {
   const kept = modified.length > 0 ? detached(result, modified) : result;
   for (const loan of modified) {
     loan.spoiled ||= awaited && loan.users > 0;
-    fill(loan.owner, loan.original, (member) => member);
+    restore(loan.owner, loan.original);
   }
   if (awaited && borrowed.some((loan) => loan.spoiled)) throw new TypeError(overlap);
   return kept;
 }
 
-function isObject(value: unknown): value is object {
-  return typeof value === "object" && value !== null;
-}
-
-function isTracked(value: unknown): value is object {
-  return isObject(value) && tracked.has(Object.getPrototypeOf(value));
-}
-
-function contentsOf(value: object): Contents {
-  const entries: Contents["entries"] = value instanceof Map || value instanceof Set ? [...value.entries()] : [];
-  if (value instanceof Date) entries.push(["time", value.getTime()]);
-  return {
-    entries,
-    properties: Reflect.ownKeys(value).map((key) => [key, Object.getOwnPropertyDescriptor(value, key) ?? {}]),
-  };
-}
-
-function membersOf({ properties, entries }: Contents): unknown[] {
-  const members: unknown[] = [];
-  for (const [key, { value }] of properties) members.push(key, value);
-  for (const [key, value] of entries) members.push(key, value);
-  return members;
-}
-
-function isModified({ owner, original }: Pick<Loan, "owner" | "original">): boolean {
-  const before = membersOf(original);
-  const now = membersOf(contentsOf(owner));
-  return before.length !== now.length || before.some((member, i) => !Object.is(member, now[i]));
-}
-
-function reachable(root: unknown, includes = isTracked): Map<object, Contents> {
-  const found = new Map<object, Contents>(includes(root) ? [[root, contentsOf(root)]] : []);
-  for (const contents of found.values())
-    for (const member of membersOf(contents))
-      if (includes(member) && !found.has(member)) found.set(member, contentsOf(member));
-  return found;
+function isModified({ owner, original }: Loan): boolean {
+  return differs(owner, original);
 }
 
 /** Returns `root` with copies of the modified objects and of those that contain them. All others keep their identity. */
 function detached<T>(root: T, modified: Loan[]): T {
-  const parts = reachable(root);
+  const parts = reachable(root, isPlain);
   const parents = new Map<unknown, object[]>([...parts.keys()].map((part) => [part, []]));
   for (const [part, contents] of parts) for (const member of membersOf(contents)) parents.get(member)?.push(part);
-  const copies = new Map(modified.map(({ owner }) => [owner, emptyLike(owner)]));
-  for (const part of copies.keys()) for (const parent of parents.get(part) ?? []) copies.set(parent, emptyLike(parent));
-  const replace = (member: unknown) => copies.get(member as object) ?? member;
-  for (const [part, copy] of copies) fill(copy, contentsOf(part), replace);
-  return replace(root) as T;
-}
-
-function emptyLike(value: object): object {
-  const prototype = Object.getPrototypeOf(value);
-  return prototype ? new prototype.constructor() : Object.create(null);
-}
-
-/** Overwrites the contents of `target`, passing each member through `replace`. Accessors remain accessors. */
-function fill(target: object, { properties, entries }: Contents, replace: (member: unknown) => unknown): void {
-  for (const key of Reflect.ownKeys(target)) Reflect.deleteProperty(target, key);
-  for (const [key, property] of properties)
-    Object.defineProperty(
-      target,
-      key,
-      "value" in property ? { ...property, value: replace(property.value) } : property,
-    );
-  if (target instanceof Map || target instanceof Set) target.clear();
-  for (const [key, value] of entries) {
-    if (target instanceof Map) target.set(replace(key), replace(value));
-    else if (target instanceof Set) target.add(replace(value));
-    else (target as Date).setTime(value as number);
-  }
+  const copied = new Set(modified.map(({ owner }) => owner));
+  for (const part of copied) for (const parent of parents.get(part) ?? []) copied.add(parent);
+  return withCopies(root, new Map([...copied].map((part) => [part, contentsOf(part)])));
 }

@@ -1,5 +1,5 @@
 // Test helpers: import { given, startCairn } from "cairn-events/testing".
 
-export type { DecisionModel as TestedDecider } from "./decide.js";
+export type { DecisionModel as TestedDecider } from "./decider.js";
 export { erased, type Given, given, type Scenario } from "./scenario.js";
 export { startCairn, type TestCairn } from "./testnode.js";

@@ -84,7 +84,7 @@ test("modifications of an initial state move to a copy", async () => {
   assert.deepEqual([copy.byKey.get("a"), +copy.date, copy.shallow.list], [[1, 2], 1, [1, 2]]);
   const later = async () => preserving(begin, () => setImmediate().then(modify));
   assert.deepEqual(await later(), copy);
-  await Promise.all([later(), later()].map((overlapping) => assert.rejects(overlapping, /pass a new begin/)));
+  await Promise.all([later(), later()].map((overlapping) => assert.rejects(overlapping, /make begin a function/)));
   assert.throws(() => preserving(begin, () => assert.ok(!modify(), "refused")), /refused/);
   assert.deepEqual([begin.byKey.get("a"), begin.size, copy.size, +begin.date, begin.shallow.list], [[1], 1, 2, 0, [1]]);
   assert.ok(copy.constant === begin.constant && copy.instance === begin.instance);
@@ -221,4 +221,32 @@ test("read needs no arguments, but rejects an undefined stream", async () => {
   for await (const event of cairn.read()) types.push(event.type);
   assert.deepEqual(types, ["log-created", "Booked"]);
   assert.throws(() => cairn.read(untyped(undefined)), /must be an object/);
+});
+
+test("truncate requires a version, and delete warns about an undefined one", async (t) => {
+  const warn = t.mock.method(console, "warn", () => undefined);
+  using cairn = new Cairn(await faulty.begin("{}"));
+  await cairn.append("a-1", [{ type: "A" }, { type: "B" }]);
+  for (const options of [undefined, 2, {}, ...[undefined, null, "", 0, 1.5, Number.NaN].map((before) => ({ before }))])
+    await assert.rejects(cairn.truncate("a-1", untyped(options)), /TypeError: truncate/);
+  await assert.rejects(cairn.truncate("a-1", untyped({ before: 2, dryRun: true })), /unknown option/);
+  await assert.rejects(cairn.truncate("a-1", { before: 2, version: 1 }), { code: "condition-failed" });
+  await cairn.truncate("a-1", { before: 2 });
+  assert.deepEqual(
+    (await cairn.read("a-1").toArray()).map(({ type }) => type),
+    ["B"],
+  );
+  await cairn.delete("a-1", { before: undefined });
+  await assert.rejects(cairn.read("a-1").toArray(), { code: "not-found" });
+  assert.equal(warn.mock.callCount(), 1);
+});
+
+test("append copies events that were read, and never redirects a new event", async (t) => {
+  const warn = t.mock.method(console, "warn", () => undefined);
+  using cairn = new Cairn(await faulty.begin("{}"));
+  await cairn.append("a-1", { type: "A", stream: "a-1" });
+  assert.deepEqual((await cairn.append("a-2", await cairn.read("a-1").toArray())).versions, { "a-2": 1 });
+  assert.equal(warn.mock.callCount(), 0);
+  assert.deepEqual((await cairn.append("a-1", { type: "A", stream: "a-3" })).versions, { "a-3": 1 });
+  assert.equal(warn.mock.callCount(), 1);
 });

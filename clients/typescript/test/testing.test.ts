@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Cairn, Erased, type Recorded, Unavailable } from "cairn-events";
+import { aggregate, Cairn, Erased, type Recorded, Unavailable } from "cairn-events";
 import { erased, given, startCairn } from "cairn-events/testing";
 
 const collector = { begin: [] as Recorded[], fold: (seen: Recorded[], event: Recorded) => [...seen, event] };
@@ -57,8 +57,29 @@ test("given rejects what decide rejects", async () => {
   for (const query of [[{ type: ["A"] }], [{ tags: "a:b" }], { tags: "a:b" }])
     assert.throws(() => given({ ...collector, query: query as never }, []), /query/);
   const empty = given({ ...collector, query: [{ tags: ["t"] }] }, []);
-  await empty.when(() => [{ type: "A" }]).thenThrows(/no stream/);
-  await empty.when(() => undefined as never).thenThrows(/must return an array/);
-  for (const tags of [[7], [""], ["t", "t"]] as string[][])
-    await empty.when(() => [{ type: "A", stream: "a-1", tags }]).thenThrows(/tags/);
+  await assert.rejects(empty.when(() => [{ type: "A" }]).thenThrows(Error), /no stream/);
+  await assert.rejects(empty.when(() => undefined as never).thenThrows(Error), /must return an array/);
+  await assert.rejects(empty.when(() => [{ type: "A", stream: "a-1", tags: [""] }]).thenThrows(Error), /tags/);
+});
+
+test("only an error of the command satisfies thenThrows", async () => {
+  const refuse = async () => assert.fail("refused");
+  const event = { type: "A", id: "a" };
+  await given(collector, [event])
+    .when(refuse)
+    .thenThrows(/refused/);
+  const invalid = [
+    [given({ begin: () => 0, fold: () => assert.fail("broken fold") }, [event]), /broken fold/],
+    [given(aggregate({ begin: URLSearchParams, fold: (state) => state }), []), /clone is required/],
+    [given(collector, [event, event]), /two given events/],
+    [given(collector, [{ type: "" }]), /type:/],
+  ] as const;
+  for (const [history, message] of invalid) await assert.rejects(history.when(refuse).thenThrows(Error), message);
+});
+
+test("given detects a clone that changes the decision", async () => {
+  const open = {};
+  const account = aggregate({ begin: () => [open], fold: (state) => state, clone: (state) => structuredClone(state) });
+  const scenario = given(account, []).when(([status]) => (status === open ? [] : [{ type: "Reopened" }]));
+  await assert.rejects(scenario.thenEvents([]), /clone must be exact/);
 });

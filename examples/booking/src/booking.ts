@@ -22,11 +22,11 @@ interface State {
 export const streamOf = (id: string) => `booking-${id}`;
 
 /** Selects and folds the events that determine whether a booking may take a slot. */
-export function boundary(id: string, slot: string): DecisionModel<BookingEvent, State> {
+export function boundary(id: string, slot: string): DecisionModel<BookingEvent, State, () => State> {
   return {
     streams: [streamOf(id)],
     query: [{ types: ["AppointmentBooked", "AppointmentMoved"], tags: [`slot:${slot}`] }],
-    begin: { moves: new Map(), holders: new Set(), erased: false },
+    begin: () => ({ moves: new Map(), holders: new Set(), erased: false }),
     fold(state, event) {
       if (event.stream !== streamOf(id)) {
         if (!event.erased && event.data.slot === slot) state.holders.add(event.stream);

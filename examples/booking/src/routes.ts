@@ -39,20 +39,19 @@ async function putBooking(cairn: Cairn, id: string, request: IncomingMessage): P
   const body = await readBody(request);
   const details = { patient: parseId(body.patient, "patient"), name: parseName(body.name), slot: parseSlot(body.slot) };
   const decision = await cairn.decide({ ...boundary(id, details.slot), decide: book(details) });
-  return acknowledge(cairn, decision);
+  return acknowledge(decision);
 }
 
 async function postMove(cairn: Cairn, id: string, request: IncomingMessage): Promise<Reply> {
   const key = parseId(request.headers["idempotency-key"], "the Idempotency-Key header");
   const slot = parseSlot((await readBody(request)).slot);
   const decision = await cairn.decide({ ...boundary(id, slot), decide: move(slot, key) });
-  return acknowledge(cairn, decision);
+  return acknowledge(decision);
 }
 
 /** Returns a log position that includes the write, even if an earlier attempt made it. */
-async function acknowledge(cairn: Cairn, { appended }: Decision<unknown>): Promise<Reply> {
-  const position = String(appended?.last_position ?? (await cairn.position()));
-  return { status: appended ? 201 : 200, body: { position } };
+function acknowledge({ appended, position }: Decision<unknown>): Reply {
+  return { status: appended ? 201 : 200, body: { position: String(position) } };
 }
 
 async function getBooking(cairn: Cairn, id: string, position: string | null): Promise<Reply> {

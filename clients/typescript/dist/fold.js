@@ -1,0 +1,95 @@
+import { createState, guardShared } from "./begin.js";
+import { Erased } from "./errors.js";
+import { copyJson } from "./json.js";
+import { isObject, isPlain, isReference, reachable, watch } from "./objects.js";
+import { snapshotByClone, snapshotOfTwin } from "./snapshot.js";
+import { preserving } from "./state.js";
+/** The state of one decision while events are applied to it. It does no I/O, so the test kit uses it too. */
+export class Fold {
+    state = undefined;
+    /** The state after the last call of `apply`, if it belongs to an aggregate and can be cached. */
+    snapshot;
+    aggregate;
+    /** `begin`, if it is a value rather than a factory. Other decisions may use the same objects. */
+    shared;
+    /** Reports whether a class instance in `shared` was modified, which makes a restart impossible. */
+    beginIsLost;
+    #create;
+    #reducer;
+    #failOnErased;
+    #initial = true;
+    constructor(model) {
+        this.aggregate = "aggregate" in model && !("fold" in model && model.fold) ? model.aggregate : undefined;
+        const reducer = this.aggregate ?? model;
+        if (!reducer.fold)
+            throw new TypeError("a decision needs fold, aggregate or row");
+        if (typeof reducer.begin === "function")
+            this.#create = () => createState(reducer);
+        else
+            this.shared = reducer.begin;
+        this.beginIsLost = watch(this.shared);
+        this.#reducer = reducer;
+        this.#failOnErased = model.failOnErased ?? false;
+    }
+    /** Reports whether a restart is possible whatever the callbacks modify. */
+    get restartable() {
+        return [...reachable(this.shared, isObject).keys()].every(isPlain);
+    }
+    /** Starts or restarts from a cached state, or from the initial one. */
+    start(cached) {
+        const create = cached?.copy ?? this.#create;
+        this.state = create ? create() : this.shared;
+        this.snapshot = cached ?? (this.aggregate && { copy: this.aggregate.begin });
+        this.#initial = !cached;
+    }
+    async apply(events) {
+        if (events.length === 0 && !this.#initial)
+            return;
+        const before = this.snapshot;
+        const clone = this.aggregate?.clone;
+        // The fold may keep or modify the data of an event, so the twin needs its own.
+        const copies = before && !clone ? copyJson(events) : [];
+        const check = this.#create && isObject(this.state) ? guardShared(this.#create(), this.#create()) : undefined;
+        const state = await this.#reduce(this.state, events, check);
+        this.state = state;
+        this.#initial = false;
+        if (!before)
+            return;
+        if (clone)
+            this.snapshot = snapshotByClone(state, clone);
+        else if (isReference(state))
+            this.snapshot = snapshotOfTwin(state, await this.#reduce(before.copy(), copies));
+        else
+            this.snapshot = { copy: () => state };
+    }
+    async #reduce(from, events, check) {
+        let state = from;
+        try {
+            for (const event of events) {
+                if (this.#failOnErased && event.erased)
+                    throw new Erased(event);
+                // Every event needs the protection, because a fold may return `begin` to reset the state.
+                const next = preserving(this.shared, () => this.#reducer.fold(state, event));
+                state = next instanceof Promise ? await next : next;
+            }
+        }
+        finally {
+            check?.();
+        }
+        return state;
+    }
+}
+/** Returns the state after `decide`, which may have modified it, and the new events. It leaves `shared` unchanged. */
+export async function runCommand(decide, { state, shared }) {
+    const withState = (events) => {
+        if (!Array.isArray(events))
+            throw new TypeError("decide must return an array of events, or [] if there is nothing to do");
+        return [state, events];
+    };
+    return preserving(shared, () => {
+        const events = decide(state);
+        return "then" in Object(events)
+            ? Promise.resolve(events).then(withState)
+            : withState(events);
+    });
+}

@@ -1,0 +1,98 @@
+import type { Aggregate } from "./aggregate.js";
+import { createState, guardShared, type StateFactory } from "./begin.js";
+import type { AnyModel, Decider } from "./decider.js";
+import { Erased } from "./errors.js";
+import type { AnyEvent, NewEvent, Recorded } from "./events.js";
+import { copyJson } from "./json.js";
+import { isObject, isPlain, isReference, reachable, watch } from "./objects.js";
+import { type Snapshot, snapshotByClone, snapshotOfTwin } from "./snapshot.js";
+import { preserving } from "./state.js";
+
+/** The state of one decision while events are applied to it. It does no I/O, so the test kit uses it too. */
+export class Fold<E extends AnyEvent, S> {
+  state = undefined as S;
+  /** The state after the last call of `apply`, if it belongs to an aggregate and can be cached. */
+  snapshot: Snapshot<S> | undefined;
+  readonly aggregate: Aggregate<E, S> | undefined;
+  /** `begin`, if it is a value rather than a factory. Other decisions may use the same objects. */
+  readonly shared: S | undefined;
+  /** Reports whether a class instance in `shared` was modified, which makes a restart impossible. */
+  readonly beginIsLost: () => boolean;
+  readonly #create: (() => S) | undefined;
+  readonly #reducer: Pick<Decider<E, S>, "fold">;
+  readonly #failOnErased: boolean;
+  #initial = true;
+
+  constructor(model: AnyModel<E, S>) {
+    this.aggregate = "aggregate" in model && !("fold" in model && model.fold) ? model.aggregate : undefined;
+    const reducer = this.aggregate ?? (model as Decider<E, S>);
+    if (!reducer.fold) throw new TypeError("a decision needs fold, aggregate or row");
+    if (typeof reducer.begin === "function") this.#create = () => createState(reducer as { begin: StateFactory<S> });
+    else this.shared = reducer.begin;
+    this.beginIsLost = watch(this.shared);
+    this.#reducer = reducer;
+    this.#failOnErased = model.failOnErased ?? false;
+  }
+
+  /** Reports whether a restart is possible whatever the callbacks modify. */
+  get restartable(): boolean {
+    return [...reachable(this.shared, isObject).keys()].every(isPlain);
+  }
+
+  /** Starts or restarts from a cached state, or from the initial one. */
+  start(cached?: Snapshot<S>): void {
+    const create = cached?.copy ?? this.#create;
+    this.state = create ? create() : (this.shared as S);
+    this.snapshot = cached ?? (this.aggregate && { copy: this.aggregate.begin });
+    this.#initial = !cached;
+  }
+
+  async apply(events: readonly Recorded[]): Promise<void> {
+    if (events.length === 0 && !this.#initial) return;
+    const before = this.snapshot;
+    const clone = this.aggregate?.clone;
+    // The fold may keep or modify the data of an event, so the twin needs its own.
+    const copies = before && !clone ? copyJson(events) : [];
+    const check = this.#create && isObject(this.state) ? guardShared(this.#create(), this.#create()) : undefined;
+    const state = await this.#reduce(this.state, events, check);
+    this.state = state;
+    this.#initial = false;
+    if (!before) return;
+    if (clone) this.snapshot = snapshotByClone(state, clone);
+    else if (isReference(state)) this.snapshot = snapshotOfTwin(state, await this.#reduce(before.copy(), copies));
+    else this.snapshot = { copy: () => state };
+  }
+
+  async #reduce(from: S, events: readonly Recorded[], check?: () => void): Promise<S> {
+    let state = from;
+    try {
+      for (const event of events) {
+        if (this.#failOnErased && event.erased) throw new Erased(event);
+        // Every event needs the protection, because a fold may return `begin` to reset the state.
+        const next = preserving(this.shared, () => this.#reducer.fold(state, event as Recorded<E>));
+        state = next instanceof Promise ? await next : next;
+      }
+    } finally {
+      check?.();
+    }
+    return state;
+  }
+}
+
+/** Returns the state after `decide`, which may have modified it, and the new events. It leaves `shared` unchanged. */
+export async function runCommand<E extends AnyEvent, S>(
+  decide: Decider<E, S>["decide"],
+  { state, shared }: { state: S; shared?: S | undefined },
+): Promise<[S, readonly NewEvent<E>[]]> {
+  const withState = (events: readonly NewEvent<E>[]): [S, readonly NewEvent<E>[]] => {
+    if (!Array.isArray(events))
+      throw new TypeError("decide must return an array of events, or [] if there is nothing to do");
+    return [state, events];
+  };
+  return preserving(shared, () => {
+    const events = decide(state);
+    return "then" in Object(events)
+      ? Promise.resolve(events).then(withState)
+      : withState(events as readonly NewEvent<E>[]);
+  });
+}

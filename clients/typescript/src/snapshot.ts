@@ -1,0 +1,60 @@
+// Snapshots of folded state, for the cache of an aggregate. A copy must behave exactly like the original, so a state for
+// which that is doubtful gets no snapshot.
+import { contentsOf, haveSameClass, isObject, isPlain, isReference, reachable, watch, withCopies } from "./objects.js";
+import { warnOnce } from "./options.js";
+
+export interface Snapshot<S> {
+  /** Returns a state that the caller may modify. */
+  copy(): S;
+  /** Reports whether the snapshot was modified through a copy, which a shallow `clone` allows. */
+  isModified?(): boolean;
+}
+
+/**
+ * Returns a snapshot of `twin`, which was folded from the same events as `state` but independently. An object that occurs in
+ * both was not created by the fold. It is a constant that the application may compare with ===, so copies share it.
+ */
+export function snapshotOfTwin<S>(state: S, twin: S): Snapshot<S> | undefined {
+  const inState = reachable(state, isReference);
+  const parts = reachable(twin, (value): value is object => isReference(value) && !inState.has(value));
+  for (const [part, { properties }] of parts) {
+    if (!isPlain(part))
+      throw new TypeError("aggregate: the state contains a class instance or a function, so clone is required");
+    // A getter may be a closure over the original's objects.
+    if (properties.some(([, property]) => !("value" in property)))
+      return uncached("it has a getter or a setter; pass clone, or compute the value in a function");
+  }
+  return { copy: () => withCopies(twin, parts) };
+}
+
+/** Returns a snapshot that uses the application's `clone`. */
+export function snapshotByClone<S>(state: S, clone: (state: S) => S): Snapshot<S> | undefined {
+  const kept = clone(state);
+  if (!isFaithful(state, kept))
+    return uncached("clone lost a value, a getter or the class of an object; return an exact, deep copy");
+  return { copy: () => clone(kept), isModified: watch(kept) };
+}
+
+function uncached(reason: string): undefined {
+  warnOnce(`aggregate: the state is not cached, because ${reason}`);
+  return undefined;
+}
+
+/** Reports whether a copy has all values, accessors and classes of the original. */
+function isFaithful(original: unknown, copy: unknown): boolean {
+  const pairs = [[original, copy]];
+  const seen = new Set<object>();
+  for (const [a, b] of pairs) {
+    if (Object.is(a, b) || (typeof a === "function" && typeof b === "function")) continue;
+    if (!isObject(a) || !isObject(b) || !haveSameClass(a, b)) return false;
+    if (seen.has(a)) continue;
+    seen.add(a);
+    const { properties, entries } = contentsOf(a);
+    for (const [key, { value, get }] of properties) {
+      const copied = Object.getOwnPropertyDescriptor(b, key);
+      pairs.push(get ? [get, copied?.get] : [value, copied?.value]);
+    }
+    if (entries.length > 0) pairs.push([entries.flat(), contentsOf(b).entries.flat()]);
+  }
+  return true;
+}
