@@ -4,7 +4,8 @@ import { Batches } from "./batches.js";
 import { AlreadySettled, ConditionFailed, IdReused, LeaseLost, OutcomeUnknown } from "./errors.js";
 import { parse, stringify } from "./json.js";
 import { Lines } from "./lines.js";
-import { mayHoldLater, Refusal } from "./retries.js";
+import { Refusal } from "./refusal.js";
+import { mayHoldLater } from "./retries.js";
 import { isUnderWay } from "./settling.js";
 import { currentTrace } from "./trace.js";
 /**

@@ -1,6 +1,6 @@
 import { problemOf } from "./errors.js";
 import { parse } from "./json.js";
-import { BadResponse, Refusal } from "./retries.js";
+import { BadResponse, Refusal } from "./refusal.js";
 /** Runs a function when all callers have run that can run now. Browsers have only timers for that. */
 const soon = globalThis.setImmediate ?? setTimeout;
 /** A batch ends with the append that makes it longer than so many characters. */

@@ -1,59 +1,10 @@
 import type * as api from "./api.js";
-import { History, type Parted } from "./history.js";
+import type { Answer, Call, Settings } from "./call.js";
+import { History } from "./history.js";
 import { Nodes } from "./nodes.js";
-import { Refusal } from "./retries.js";
 import { SharedReads } from "./sharedreads.js";
 import type { Request, Response, Transport } from "./transport.js";
 import type { Turns } from "./turns.js";
-/** A request to the cluster, which is sent to one node after the other until one serves it. */
-export interface Call {
-    readonly method?: string;
-    readonly path: string;
-    readonly headers?: Readonly<Record<string, string>>;
-    readonly body?: string | undefined;
-    /** The highest position in the request. */
-    readonly place?: Parted;
-    /**
-     * It changes something: the leader serves it best, and if an attempt fails the outcome is
-     * unknown.
-     */
-    readonly write?: boolean;
-    /** It must not be sent again if an attempt may have succeeded. */
-    readonly once?: boolean;
-    /** It is tried again for as long as that takes. */
-    readonly endless?: boolean;
-    /** Of the events that it appends. */
-    readonly ids?: readonly string[];
-    /** How long a node may send nothing, in milliseconds. */
-    readonly limit?: number | undefined;
-    /** It reads a stream from its start or from a later version, so it may use a shared connection. */
-    readonly shares?: "start" | "tail" | undefined;
-    readonly signal?: AbortSignal | undefined;
-}
-/** A response that was read to its end. */
-export interface Answer {
-    readonly node: string;
-    readonly text: string;
-    readonly log: string;
-    /** The position as of which the node responded; 0 = it does not say. */
-    readonly position: number;
-    readonly leader: string | undefined;
-    readonly refusal: Refusal | undefined;
-    /** The parsed body, which replaces `text` on a shared connection. */
-    readonly body?: unknown;
-    /** The headers Cairn-Rewritten and Cairn-System-Versions. */
-    readonly rewritten: number | undefined;
-    readonly systemVersions: string | undefined;
-}
-/** Settings of the client, complete. Times are in milliseconds. */
-export interface Settings {
-    readonly nodes: readonly string[];
-    readonly fixed: boolean;
-    readonly token: string | (() => string | Promise<string>);
-    readonly schemas: Readonly<Record<string, number>>;
-    readonly attemptTimeout: number;
-    readonly retryFor: number;
-}
 /** The cluster as the client sees it: its nodes, its log, and how requests reach it. */
 export declare class Cluster {
     #private;
@@ -92,5 +43,3 @@ export declare class Cluster {
     /** Keeps what is known of the nodes current, beside the calls. No call waits for it. */
     tend(): void;
 }
-/** Returns the error for a response that is not a success. */
-export declare function refusalOf(node: string, response: Response, text: string): Refusal;

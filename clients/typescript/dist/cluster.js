@@ -1,10 +1,11 @@
 import { Attempt, abortable } from "./attempt.js";
-import { LogChanged, problemOf, Unauthenticated } from "./errors.js";
+import { LogChanged, Unauthenticated } from "./errors.js";
 import { History } from "./history.js";
 import { parse } from "./json.js";
 import { checkedHeader, checkNames } from "./names.js";
 import { Nodes } from "./nodes.js";
-import { BadResponse, messageOf, OtherLog, Refusal, Retries } from "./retries.js";
+import { BadResponse, OtherLog, Refusal, refusalOf } from "./refusal.js";
+import { messageOf, Retries } from "./retries.js";
 import { SharedReads } from "./sharedreads.js";
 /**
  * How many bytes of a request a healthy connection transfers in a millisecond. The time limit grows
@@ -189,28 +190,4 @@ async function textOf(response, arrived) {
         arrived();
     }
     return text;
-}
-/** Returns the error for a response that is not a success. */
-export function refusalOf(node, response, text) {
-    let document;
-    try {
-        document = parse(text);
-    }
-    catch {
-        document = undefined; // it is a proxy's page
-    }
-    const problem = problemOf(document, {
-        node,
-        log: response.header("cairn-log") ?? "",
-        position: Number(response.header("cairn-position") ?? 0),
-    });
-    if (problem)
-        return new Refusal(problem, response.header);
-    const detail = `${node} or a proxy in front of it rejected the request as too large (status ${response.status})`;
-    const tooLarge = [413, 414, 431].includes(response.status) &&
-        problemOf({ type: "urn:cairn:error:too-large", title: "Too large", status: 413, detail });
-    if (tooLarge)
-        return new Refusal(tooLarge);
-    const to = response.header("location");
-    throw new BadResponse(`the server at ${node} is not a Cairn node: status ${response.status}${to ? `, redirects to ${to}` : `: ${text.slice(0, 200)}`}`);
 }

@@ -1,4 +1,5 @@
-import type { Call, Cluster } from "./cluster.js";
+import type { Call } from "./call.js";
+import type { Cluster } from "./cluster.js";
 import { Found } from "./reading.js";
 /** Options of a call that can only be cancelled. */
 export interface CallOptions {

@@ -1,5 +1,6 @@
 import type * as api from "./api.js";
-import type { Call, Cluster } from "./cluster.js";
+import type { Call } from "./call.js";
+import type { Cluster } from "./cluster.js";
 import { type Place } from "./history.js";
 import { type Note, type Page } from "./reading.js";
 /** What a program knows of its events: their types, and the data of each. */

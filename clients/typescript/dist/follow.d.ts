@@ -1,6 +1,6 @@
 import type * as api from "./api.js";
 import { type CheckpointStore } from "./checkpoint.js";
-import { type Cluster } from "./cluster.js";
+import type { Cluster } from "./cluster.js";
 import { type AnyEvent, type Filter, type Recorded } from "./events.js";
 import { type Place } from "./history.js";
 /** Which events to follow, and from where. */

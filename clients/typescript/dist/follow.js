@@ -1,6 +1,5 @@
 import { Attempt, abortable } from "./attempt.js";
 import { Progress } from "./checkpoint.js";
-import { refusalOf } from "./cluster.js";
 import { problemOf } from "./errors.js";
 import { filterNames, filterOf, queryOf, schemasOf, streamPath, } from "./events.js";
 import { followersOf } from "./followers.js";
@@ -10,7 +9,8 @@ import { checkNames } from "./names.js";
 import { checkOptions } from "./options.js";
 import { Outage } from "./outage.js";
 import { withQuery } from "./reading.js";
-import { BadResponse, Refusal, Retries } from "./retries.js";
+import { BadResponse, Refusal, refusalOf } from "./refusal.js";
+import { Retries } from "./retries.js";
 /** Nodes send something every 10 seconds. */
 const silence = 25_000;
 /** Why a stream ends that its web page can't keep open: the page is hidden, or has other loops. */

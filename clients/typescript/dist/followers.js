@@ -1,5 +1,5 @@
 import { Attempt, pause } from "./attempt.js";
-import { BadResponse } from "./retries.js";
+import { BadResponse } from "./refusal.js";
 /** While the log keeps growing, waiting loops look for their events so often, in milliseconds. */
 const lookEvery = 500;
 /** Waiting loops look for their events after so many milliseconds, even if the log seems not to grow. */

@@ -245,7 +245,6 @@ export class CairnSaver extends BaseCheckpointSaver {
             saving: new Map(),
             empty: new Set(),
             refused: new WeakSet(),
-            turns: new Map(),
             heard: new Heard(),
             tags: [],
         };

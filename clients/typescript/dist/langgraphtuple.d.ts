@@ -3,7 +3,6 @@ import { type ChannelVersions, type Checkpoint, type CheckpointMetadata, type Ch
 import type { Recorded } from "./events.js";
 import type { Heard } from "./langgraphsaid.js";
 import { type ThreadStream } from "./langgraphthread.js";
-import type { Turn } from "./langgraphturn.js";
 export interface Value {
     /** Without the values of channels that an earlier checkpoint has. */
     checkpoint: Checkpoint;
@@ -48,8 +47,6 @@ export interface Thread {
     tags: readonly string[];
     /** The correlation id that programs have given; left out: the thread is a case of its own. */
     caseId?: string | undefined;
-    /** What runs write for the checkpoints that they have. */
-    readonly turns: Map<string, Turn>;
 }
 /** Returns a checkpoint with all its values. `seen` says how far the log was read for it, and `chosen` that it was asked for by its id. */
 export declare function load(thread: Thread, event: Recorded, seen: number, chosen?: boolean): Promise<CheckpointTuple>;

@@ -4,18 +4,26 @@ import { saved, tagOf, written } from "./langgraphthread.js";
 import { aroundOf, loadOf, remember, writerOf } from "./langgraphtuple.js";
 /** So many turns of a thread are remembered. Most of them end with the next checkpoint. */
 const mostTurns = 10_000;
+const turnsByThread = new WeakMap();
+function turnsOf(thread) {
+    const turns = turnsByThread.get(thread) ?? new Map();
+    turnsByThread.set(thread, turns);
+    return turns;
+}
 /** Returns the turn of a run at a checkpoint. */
 export function turnOf(thread, config, namespace, checkpoint) {
     const name = nameOf(config, namespace, checkpoint);
     const seen = loadOf(config, namespace)?.seen ?? 0;
-    const turn = thread.turns.get(name) ?? new Turn(thread, name, namespace, checkpoint, seen);
-    remember(thread.turns, name, turn, mostTurns);
+    const turn = turnsOf(thread).get(name) ?? new Turn(thread, name, namespace, checkpoint, seen);
+    remember(turnsOf(thread), name, turn, mostTurns);
     return turn;
 }
 /** Waits for what a run writes in the graphs around one. If they were refused, nothing in this one may follow. */
 export async function settledAround(thread, config, namespace) {
     for (const [around, checkpoint] of aroundOf(namespace, config.configurable?.["checkpoint_map"]))
-        await thread.turns.get(nameOf(config, around, checkpoint))?.settled();
+        await turnsOf(thread)
+            .get(nameOf(config, around, checkpoint))
+            ?.settled();
 }
 function nameOf(config, namespace, checkpoint) {
     return `${runOf(config, namespace)} ${tagOf("turn", checkpoint, namespace)}`;
@@ -105,7 +113,7 @@ export class Turn {
     }
     /** The run has the next checkpoint, at `position`. Runs that have not seen it can't go on with the graph: they end, too. */
     end(position) {
-        const { turns } = this.#thread;
+        const turns = turnsOf(this.#thread);
         turns.delete(this.#name);
         for (const [name, one] of turns) {
             const isOver = one.namespace === this.namespace && one.#seen < position;

@@ -1,5 +1,5 @@
 import type * as api from "./api.js";
-import { type Cluster } from "./cluster.js";
+import type { Sender } from "./call.js";
 /**
  * One endless request, whose lines are the appends, or the reads, of the whole program. The node answers each line
  * as soon as it is decided, in any order. That costs both sides a fraction of what separate
@@ -13,7 +13,7 @@ export declare class Lines<T = api.Appended> {
     /** Lines may be sent. */
     usable: boolean;
     over: boolean;
-    constructor(cluster: Cluster, node: string, carries?: "appends" | "reads");
+    constructor(cluster: Sender, node: string, carries?: "appends" | "reads");
     /** Opens the connection, and reads answers until it ends. Throws if it could not be opened. */
     run(onOpen?: () => void): Promise<void>;
     /**

@@ -1,8 +1,7 @@
 import { Attempt, startTimer, unref } from "./attempt.js";
-import { refusalOf } from "./cluster.js";
 import { problemOf } from "./errors.js";
 import { parse } from "./json.js";
-import { BadResponse, Broken, Refusal } from "./retries.js";
+import { BadResponse, Broken, Refusal, refusalOf } from "./refusal.js";
 /** A connection without appends is closed after so many milliseconds. */
 const idleFor = 10_000;
 /**

@@ -1,5 +1,5 @@
 import type * as api from "./api.js";
-import type { Call } from "./cluster.js";
+import type { Call } from "./call.js";
 /** What became of a step of which nobody knew whether it has happened. */
 export type StepVerdict = {
     result: unknown;

@@ -1,6 +1,6 @@
 import type * as api from "./api.js";
 import type { Recorded } from "./events.js";
-import type { Process, Step } from "./process.js";
+import type { Process, Step } from "./processapi.js";
 import type { Ways } from "./processways.js";
 import { type Delivery } from "./settling.js";
 /** What runs the processes of one definition. */

@@ -1,5 +1,6 @@
 import type { AnyEvent, NewEvent, Recorded } from "./events.js";
-import { type Process, type ProcessOptions } from "./process.js";
+import { type ProcessOptions } from "./process.js";
+import type { Process } from "./processapi.js";
 /**
  * Runs processes without a cluster, for tests. The events are in memory, and the clock is moved on by the test.
  * It starts `cairn process test`, which has the rules of the nodes: from PATH, or the program that CAIRN_BIN names.

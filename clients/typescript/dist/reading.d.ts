@@ -1,4 +1,5 @@
-import type { Answer, Call, Cluster } from "./cluster.js";
+import type { Answer, Call } from "./call.js";
+import type { Cluster } from "./cluster.js";
 /** Gets the position as of which a page was read, and the version that its stream had then. */
 export type Note = (position: number, version?: number) => void;
 /** What a read found. Pages are fetched while the loop goes on, all as of the same position. */

@@ -1,36 +1,12 @@
-import type { Call, Cluster } from "./cluster.js";
+import type { Call, Sender } from "./call.js";
 import { Problem } from "./errors.js";
-/** A node refused the request. */
-export declare class Refusal extends Error {
-    readonly problem: Problem;
-    readonly leader: string | undefined;
-    /** So many milliseconds the node asks for before the next attempt. */
-    readonly wait: number;
-    constructor(problem: Problem, header?: (name: string) => string | undefined);
-}
-/**
- * The response is about a log that does not continue the known one, or this could not be found out.
- */
-export declare class OtherLog extends Error {
-    /**
-     * The node did what was asked. Only nodes of the first release do that when the log is another.
-     */
-    readonly done: boolean;
-    constructor(cause: Problem, done: boolean);
-}
-/** The response is not that of a node. */
-export declare class BadResponse extends Error {
-}
-/** A shared connection broke. The client has noted already that the node failed. */
-export declare class Broken extends Error {
-}
 /**
  * Chooses nodes and pauses for the attempts of one call, and remembers what these attempts have
  * shown.
  */
 export declare class Retries {
     #private;
-    constructor(cluster: Cluster, call: Call);
+    constructor(cluster: Sender, call: Call);
     /** Returns the node for the next attempt. An attempt at `made` has been made already. */
     next(made?: string): string;
     /**

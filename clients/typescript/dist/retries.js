@@ -1,38 +1,7 @@
 import { pause } from "./attempt.js";
 import { CairnError, OutcomeUnknown, Problem, Unavailable } from "./errors.js";
+import { Broken, OtherLog, Refusal } from "./refusal.js";
 import { NotSent } from "./transport.js";
-/** A node refused the request. */
-export class Refusal extends Error {
-    problem;
-    leader;
-    /** So many milliseconds the node asks for before the next attempt. */
-    wait;
-    constructor(problem, header = () => undefined) {
-        super(problem.message);
-        this.problem = problem;
-        this.leader = header("cairn-leader");
-        this.wait = 1_000 * (Number(header("retry-after") ?? problem.document.retry_after) || 0);
-    }
-}
-/**
- * The response is about a log that does not continue the known one, or this could not be found out.
- */
-export class OtherLog extends Error {
-    /**
-     * The node did what was asked. Only nodes of the first release do that when the log is another.
-     */
-    done;
-    constructor(cause, done) {
-        super(cause.message, { cause });
-        this.done = done;
-    }
-}
-/** The response is not that of a node. */
-export class BadResponse extends Error {
-}
-/** A shared connection broke. The client has noted already that the node failed. */
-export class Broken extends Error {
-}
 const shortestPause = 20;
 const longestPause = 1_000;
 /** After so long a client asks again, whatever the node has said. The limit may have been lifted. */

@@ -1,7 +1,7 @@
 import { abortable } from "./attempt.js";
 import { problemOf } from "./errors.js";
 import { Lines } from "./lines.js";
-import { BadResponse, Refusal } from "./retries.js";
+import { BadResponse, Refusal } from "./refusal.js";
 /** The number of separate reads after which a connection is opened. */
 const manyReads = 100;
 /** The longest path that shares the connection. */

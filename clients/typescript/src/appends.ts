@@ -7,7 +7,8 @@ import { AlreadySettled, ConditionFailed, IdReused, LeaseLost, OutcomeUnknown, t
 import type { Parted } from "./history.js";
 import { parse, stringify } from "./json.js";
 import { Lines } from "./lines.js";
-import { mayHoldLater, Refusal } from "./retries.js";
+import { Refusal } from "./refusal.js";
+import { mayHoldLater } from "./retries.js";
 import { type Delivery, isUnderWay } from "./settling.js";
 import { currentTrace } from "./trace.js";
 

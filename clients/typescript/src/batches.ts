@@ -2,7 +2,7 @@ import type * as api from "./api.js";
 import type { Cluster } from "./cluster.js";
 import { problemOf } from "./errors.js";
 import { parse } from "./json.js";
-import { BadResponse, Refusal } from "./retries.js";
+import { BadResponse, Refusal } from "./refusal.js";
 
 /** Runs a function when all callers have run that can run now. Browsers have only timers for that. */
 const soon = globalThis.setImmediate ?? setTimeout;

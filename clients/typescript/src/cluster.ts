@@ -1,66 +1,16 @@
 import type * as api from "./api.js";
 import { Attempt, abortable } from "./attempt.js";
-import { LogChanged, problemOf, Unauthenticated } from "./errors.js";
-import { History, type Parted } from "./history.js";
+import type { Answer, Call, Settings } from "./call.js";
+import { LogChanged, Unauthenticated } from "./errors.js";
+import { History } from "./history.js";
 import { parse } from "./json.js";
 import { checkedHeader, checkNames } from "./names.js";
 import { Nodes } from "./nodes.js";
-import { BadResponse, messageOf, OtherLog, Refusal, Retries } from "./retries.js";
+import { BadResponse, OtherLog, Refusal, refusalOf } from "./refusal.js";
+import { messageOf, Retries } from "./retries.js";
 import { SharedReads } from "./sharedreads.js";
 import type { Request, Response, Transport } from "./transport.js";
 import type { Turns } from "./turns.js";
-
-/** A request to the cluster, which is sent to one node after the other until one serves it. */
-export interface Call {
-  readonly method?: string;
-  readonly path: string;
-  readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: string | undefined;
-  /** The highest position in the request. */
-  readonly place?: Parted;
-  /**
-   * It changes something: the leader serves it best, and if an attempt fails the outcome is
-   * unknown.
-   */
-  readonly write?: boolean;
-  /** It must not be sent again if an attempt may have succeeded. */
-  readonly once?: boolean;
-  /** It is tried again for as long as that takes. */
-  readonly endless?: boolean;
-  /** Of the events that it appends. */
-  readonly ids?: readonly string[];
-  /** How long a node may send nothing, in milliseconds. */
-  readonly limit?: number | undefined;
-  /** It reads a stream from its start or from a later version, so it may use a shared connection. */
-  readonly shares?: "start" | "tail" | undefined;
-  readonly signal?: AbortSignal | undefined;
-}
-
-/** A response that was read to its end. */
-export interface Answer {
-  readonly node: string;
-  readonly text: string;
-  readonly log: string;
-  /** The position as of which the node responded; 0 = it does not say. */
-  readonly position: number;
-  readonly leader: string | undefined;
-  readonly refusal: Refusal | undefined;
-  /** The parsed body, which replaces `text` on a shared connection. */
-  readonly body?: unknown;
-  /** The headers Cairn-Rewritten and Cairn-System-Versions. */
-  readonly rewritten: number | undefined;
-  readonly systemVersions: string | undefined;
-}
-
-/** Settings of the client, complete. Times are in milliseconds. */
-export interface Settings {
-  readonly nodes: readonly string[];
-  readonly fixed: boolean;
-  readonly token: string | (() => string | Promise<string>);
-  readonly schemas: Readonly<Record<string, number>>;
-  readonly attemptTimeout: number;
-  readonly retryFor: number;
-}
 
 /**
  * How many bytes of a request a healthy connection transfers in a millisecond. The time limit grows
@@ -241,29 +191,4 @@ async function textOf(response: Response, arrived: () => void): Promise<string> 
     arrived();
   }
   return text;
-}
-
-/** Returns the error for a response that is not a success. */
-export function refusalOf(node: string, response: Response, text: string): Refusal {
-  let document: unknown;
-  try {
-    document = parse(text);
-  } catch {
-    document = undefined; // it is a proxy's page
-  }
-  const problem = problemOf(document, {
-    node,
-    log: response.header("cairn-log") ?? "",
-    position: Number(response.header("cairn-position") ?? 0),
-  });
-  if (problem) return new Refusal(problem, response.header);
-  const detail = `${node} or a proxy in front of it rejected the request as too large (status ${response.status})`;
-  const tooLarge =
-    [413, 414, 431].includes(response.status) &&
-    problemOf({ type: "urn:cairn:error:too-large", title: "Too large", status: 413, detail });
-  if (tooLarge) return new Refusal(tooLarge);
-  const to = response.header("location");
-  throw new BadResponse(
-    `the server at ${node} is not a Cairn node: status ${response.status}${to ? `, redirects to ${to}` : `: ${text.slice(0, 200)}`}`,
-  );
 }

@@ -1,5 +1,6 @@
 import { pause } from "./attempt.js";
-import type { Call, Cluster } from "./cluster.js";
+import type { Call } from "./call.js";
+import type { Cluster } from "./cluster.js";
 import { InvalidRequest } from "./errors.js";
 import { nextPageCall } from "./events.js";
 import { parse, stringify } from "./json.js";

@@ -1,8 +1,12 @@
 // Waiting for an erasure, and verifying its result.
 import type * as api from "./api.js";
-import { poll } from "./endpoints.js";
+import { type CallOptions, poll } from "./endpoints.js";
 import { ErasureIncomplete } from "./errors.js";
-import type { RemovalEndpoints } from "./removals.js";
+
+interface Client {
+  erasure(id: string, options: CallOptions): Promise<api.Erasure>;
+  planErasure(request: api.ErasureRequest, options: CallOptions): Promise<api.ErasurePlan>;
+}
 
 /** The maximum number of streams that nodes accept in one erasure request. */
 const maxStreams = 100;
@@ -11,7 +15,7 @@ const maxWhole = 1000;
 
 /** Waits until the payloads are gone from all files, and plans the request again to verify that nothing remains. */
 export async function awaitErasure(
-  client: RemovalEndpoints,
+  client: Client,
   request: api.ErasureRequest,
   first: api.Erasure,
   signal: AbortSignal | undefined,

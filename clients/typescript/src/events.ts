@@ -1,5 +1,6 @@
 import type * as api from "./api.js";
-import type { Call, Cluster } from "./cluster.js";
+import type { Call } from "./call.js";
+import type { Cluster } from "./cluster.js";
 import { type Place, part } from "./history.js";
 import { stringify } from "./json.js";
 import { invalid } from "./names.js";

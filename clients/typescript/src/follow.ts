@@ -1,7 +1,7 @@
 import type * as api from "./api.js";
 import { Attempt, abortable } from "./attempt.js";
 import { type CheckpointStore, Progress } from "./checkpoint.js";
-import { type Cluster, refusalOf } from "./cluster.js";
+import type { Cluster } from "./cluster.js";
 import { problemOf } from "./errors.js";
 import {
   type AnyEvent,
@@ -20,7 +20,8 @@ import { checkNames } from "./names.js";
 import { checkOptions } from "./options.js";
 import { Outage } from "./outage.js";
 import { withQuery } from "./reading.js";
-import { BadResponse, Refusal, Retries } from "./retries.js";
+import { BadResponse, Refusal, refusalOf } from "./refusal.js";
+import { Retries } from "./retries.js";
 
 /** Which events to follow, and from where. */
 export interface FollowOptions extends Filter {

@@ -1,6 +1,6 @@
 import { Attempt, pause } from "./attempt.js";
 import type { Cluster } from "./cluster.js";
-import { BadResponse } from "./retries.js";
+import { BadResponse } from "./refusal.js";
 
 /** While the log keeps growing, waiting loops look for their events so often, in milliseconds. */
 const lookEvery = 500;

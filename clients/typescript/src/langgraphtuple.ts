@@ -18,7 +18,6 @@ import type { Recorded } from "./events.js";
 import { newId } from "./ids.js";
 import type { Heard } from "./langgraphsaid.js";
 import { givenTags, type Head, saved, type ThreadStream, tagOf, written } from "./langgraphthread.js";
-import type { Turn } from "./langgraphturn.js";
 import { part } from "./parts.js";
 
 export interface Value {
@@ -65,8 +64,6 @@ export interface Thread {
   tags: readonly string[];
   /** The correlation id that programs have given; left out: the thread is a case of its own. */
   caseId?: string | undefined;
-  /** What runs write for the checkpoints that they have. */
-  readonly turns: Map<string, Turn>;
 }
 
 /** So many checkpoints of a thread are remembered. Others are read again. */

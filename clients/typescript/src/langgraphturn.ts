@@ -9,19 +9,29 @@ import { aroundOf, loadOf, remember, type Thread, writerOf } from "./langgraphtu
 /** So many turns of a thread are remembered. Most of them end with the next checkpoint. */
 const mostTurns = 10_000;
 
+const turnsByThread = new WeakMap<Thread, Map<string, Turn>>();
+
+function turnsOf(thread: Thread): Map<string, Turn> {
+  const turns = turnsByThread.get(thread) ?? new Map();
+  turnsByThread.set(thread, turns);
+  return turns;
+}
+
 /** Returns the turn of a run at a checkpoint. */
 export function turnOf(thread: Thread, config: RunnableConfig, namespace: string, checkpoint: string): Turn {
   const name = nameOf(config, namespace, checkpoint);
   const seen = loadOf(config, namespace)?.seen ?? 0;
-  const turn = thread.turns.get(name) ?? new Turn(thread, name, namespace, checkpoint, seen);
-  remember(thread.turns, name, turn, mostTurns);
+  const turn = turnsOf(thread).get(name) ?? new Turn(thread, name, namespace, checkpoint, seen);
+  remember(turnsOf(thread), name, turn, mostTurns);
   return turn;
 }
 
 /** Waits for what a run writes in the graphs around one. If they were refused, nothing in this one may follow. */
 export async function settledAround(thread: Thread, config: RunnableConfig, namespace: string): Promise<void> {
   for (const [around, checkpoint] of aroundOf(namespace, config.configurable?.["checkpoint_map"]))
-    await thread.turns.get(nameOf(config, around, checkpoint))?.settled();
+    await turnsOf(thread)
+      .get(nameOf(config, around, checkpoint))
+      ?.settled();
 }
 
 function nameOf(config: RunnableConfig, namespace: string, checkpoint: string): string {
@@ -115,7 +125,7 @@ export class Turn {
 
   /** The run has the next checkpoint, at `position`. Runs that have not seen it can't go on with the graph: they end, too. */
   end(position: number): void {
-    const { turns } = this.#thread;
+    const turns = turnsOf(this.#thread);
     turns.delete(this.#name);
     for (const [name, one] of turns) {
       const isOver = one.namespace === this.namespace && one.#seen < position;

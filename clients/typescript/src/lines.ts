@@ -1,9 +1,9 @@
 import type * as api from "./api.js";
 import { Attempt, startTimer, unref } from "./attempt.js";
-import { type Cluster, refusalOf } from "./cluster.js";
+import type { Sender } from "./call.js";
 import { problemOf } from "./errors.js";
 import { parse } from "./json.js";
-import { BadResponse, Broken, Refusal } from "./retries.js";
+import { BadResponse, Broken, Refusal, refusalOf } from "./refusal.js";
 import type { Exchange } from "./transport.js";
 
 /** A line that waits for its response. */
@@ -34,7 +34,7 @@ export class Lines<T = api.Appended> {
   /** Lines may be sent. */
   usable = false;
   over = false;
-  readonly #cluster: Cluster;
+  readonly #cluster: Sender;
   readonly #reads: boolean;
   readonly #attempt: Attempt;
   readonly #waiting = new Map<number, Waiting<T>>();
@@ -45,7 +45,7 @@ export class Lines<T = api.Appended> {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #retired = false;
 
-  constructor(cluster: Cluster, node: string, carries: "appends" | "reads" = "appends") {
+  constructor(cluster: Sender, node: string, carries: "appends" | "reads" = "appends") {
     this.#reads = carries === "reads";
     this.#cluster = cluster;
     this.node = node;

@@ -1,5 +1,5 @@
 import type * as api from "./api.js";
-import type { Call } from "./cluster.js";
+import type { Call } from "./call.js";
 import { apiPath, type CallOptions, clusterOf, Endpoints, list, send, signalOf } from "./endpoints.js";
 import { NotFound } from "./errors.js";
 import {

@@ -1,5 +1,6 @@
 import type * as api from "./api.js";
-import type { Answer, Cluster } from "./cluster.js";
+import type { Answer } from "./call.js";
+import type { Cluster } from "./cluster.js";
 import { Deleted, NotFound } from "./errors.js";
 import { eventPages, type NewEvent, type Recorded, readCall, schemasOf, streamPath } from "./events.js";
 import type { Parted } from "./history.js";

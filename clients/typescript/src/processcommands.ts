@@ -1,5 +1,5 @@
 import type * as api from "./api.js";
-import type { Call } from "./cluster.js";
+import type { Call } from "./call.js";
 import { newId } from "./ids.js";
 import { stringify } from "./json.js";
 

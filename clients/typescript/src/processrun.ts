@@ -3,7 +3,7 @@ import { InvalidEvent, InvalidRequest, TooLarge } from "./errors.js";
 import type { Recorded } from "./events.js";
 import { reactionId } from "./ids.js";
 import { stringify } from "./json.js";
-import type { Process, Step } from "./process.js";
+import type { Process, Step } from "./processapi.js";
 import { Failure, restored, stored } from "./processfailure.js";
 import type { Ways } from "./processways.js";
 import { type Delivery, Park, RetryIn, reasonOf, textOf } from "./settling.js";

@@ -1,6 +1,7 @@
 import type * as api from "./api.js";
 import type { AnyEvent, NewEvent, Recorded } from "./events.js";
-import { type Process, type ProcessOptions, workerOf } from "./process.js";
+import { type ProcessOptions, workerOf } from "./process.js";
+import type { Process } from "./processapi.js";
 import { Program } from "./processprogram.js";
 import { Run, type Worker } from "./processrun.js";
 import { Park, resultOf } from "./settling.js";

@@ -1,4 +1,5 @@
-import type { Call, Cluster } from "./cluster.js";
+import type { Call } from "./call.js";
+import type { Cluster } from "./cluster.js";
 import { writeTimeout } from "./endpoints.js";
 import { stringify } from "./json.js";
 import { checkOptions } from "./options.js";

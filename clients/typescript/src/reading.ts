@@ -1,4 +1,5 @@
-import type { Answer, Call, Cluster } from "./cluster.js";
+import type { Answer, Call } from "./call.js";
+import type { Cluster } from "./cluster.js";
 import { parse } from "./json.js";
 
 /** Gets the position as of which a page was read, and the version that its stream had then. */

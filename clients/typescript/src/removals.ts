@@ -1,5 +1,5 @@
 import type * as api from "./api.js";
-import type { Call } from "./cluster.js";
+import type { Call } from "./call.js";
 import { apiPath, type CallOptions, send, signalOf, slowWriteCall, wholeList } from "./endpoints.js";
 import { awaitErasure } from "./erasurewait.js";
 import { InvalidRequest } from "./errors.js";

@@ -1,43 +1,8 @@
 import { pause } from "./attempt.js";
-import type { Call, Cluster } from "./cluster.js";
+import type { Call, Sender } from "./call.js";
 import { CairnError, OutcomeUnknown, Problem, Unavailable } from "./errors.js";
+import { Broken, OtherLog, Refusal } from "./refusal.js";
 import { NotSent } from "./transport.js";
-
-/** A node refused the request. */
-export class Refusal extends Error {
-  readonly problem: Problem;
-  readonly leader: string | undefined;
-  /** So many milliseconds the node asks for before the next attempt. */
-  readonly wait: number;
-
-  constructor(problem: Problem, header: (name: string) => string | undefined = () => undefined) {
-    super(problem.message);
-    this.problem = problem;
-    this.leader = header("cairn-leader");
-    this.wait = 1_000 * (Number(header("retry-after") ?? problem.document.retry_after) || 0);
-  }
-}
-
-/**
- * The response is about a log that does not continue the known one, or this could not be found out.
- */
-export class OtherLog extends Error {
-  /**
-   * The node did what was asked. Only nodes of the first release do that when the log is another.
-   */
-  readonly done: boolean;
-
-  constructor(cause: Problem, done: boolean) {
-    super(cause.message, { cause });
-    this.done = done;
-  }
-}
-
-/** The response is not that of a node. */
-export class BadResponse extends Error {}
-
-/** A shared connection broke. The client has noted already that the node failed. */
-export class Broken extends Error {}
 
 const shortestPause = 20;
 const longestPause = 1_000;
@@ -49,7 +14,7 @@ const longestLimitPause = 10_000;
  * shown.
  */
 export class Retries {
-  readonly #cluster: Cluster;
+  readonly #cluster: Sender;
   readonly #call: Call;
   #start = Date.now();
   /** Nodes tried in this round. A pause follows each round. */
@@ -64,7 +29,7 @@ export class Retries {
   #refusal: Problem | undefined;
   #tokenRefused = false;
 
-  constructor(cluster: Cluster, call: Call) {
+  constructor(cluster: Sender, call: Call) {
     this.#cluster = cluster;
     this.#call = call;
   }

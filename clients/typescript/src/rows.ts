@@ -1,5 +1,6 @@
 import type * as api from "./api.js";
-import type { Call, Cluster } from "./cluster.js";
+import type { Call } from "./call.js";
+import type { Cluster } from "./cluster.js";
 import { apiPath, clusterOf, send } from "./endpoints.js";
 import { readCall, schemasOf } from "./events.js";
 import type { Place } from "./history.js";

@@ -1,8 +1,8 @@
 import { abortable } from "./attempt.js";
-import type { Answer, Call, Cluster } from "./cluster.js";
+import type { Answer, Call, Sender } from "./call.js";
 import { problemOf } from "./errors.js";
 import { Lines } from "./lines.js";
-import { BadResponse, Refusal } from "./retries.js";
+import { BadResponse, Refusal } from "./refusal.js";
 
 /** A response line of POST /v1/reads. */
 interface ReadLine {
@@ -27,7 +27,7 @@ const probeDelay = 190;
 
 /** Multiplexes stream reads over one connection. Each read is as consistent as a separate request. */
 export class SharedReads {
-  readonly #cluster: Cluster;
+  readonly #cluster: Sender;
   #lines: Lines<ReadLine> | undefined;
   /** The last connection that passed its probe. */
   #probed: Lines<ReadLine> | undefined;
@@ -36,7 +36,7 @@ export class SharedReads {
   /** By node, the time until which reads are not shared. */
   readonly #unshared = new Map<string, number>();
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Sender) {
     this.#cluster = cluster;
   }
 
