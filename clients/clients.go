@@ -18,11 +18,11 @@ var sources embed.FS
 // tarball is the file name of the TypeScript client.
 const tarball = "cairn-events.tgz"
 
-// earlierWheels are the versions in the addresses from which earlier releases served the Python client. Programs have these
-// addresses in their requirements, so each of them stays. It serves today's code, under the version that pip expects of its name.
+// earlierWheels are the versions of earlier Python clients. Applications have their URLs in requirements files, so each URL
+// still serves the current code, labelled with the version that pip expects from the file name.
 var earlierWheels = []string{"0.3.0", "0.5.0", "0.6.0"}
 
-// packages makes each package when it is first asked for. The same program always makes the same bytes.
+// packages builds each package on first use. The bytes are reproducible.
 var packages = func() map[string]func() []byte {
 	all := map[string]func() []byte{tarball: sync.OnceValue(forNPM)}
 	for _, number := range append([]string{pyproject("version")}, earlierWheels...) {
@@ -42,28 +42,38 @@ func Package(name string) []byte {
 	return nil
 }
 
-// forNPM returns what `npm pack` makes of the TypeScript client: its files below the folder package.
+// forNPM returns the TypeScript client in the format of `npm pack`, with a CommonJS version of dist in cjs.
 func forNPM() []byte {
 	var b bytes.Buffer
 	zipped := gzip.NewWriter(&b)
 	archive := tar.NewWriter(zipped)
+	add := func(name, content string) {
+		must(archive.WriteHeader(&tar.Header{Name: "package/" + name, Mode: 0o644, Size: int64(len(content))}))
+		_, err := archive.Write([]byte(content))
+		must(err)
+	}
+	add("cjs/package.json", `{"type":"commonjs","sideEffects":false}`)
 	must(fs.WalkDir(sources, "typescript", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
 		content, err := sources.ReadFile(path)
 		must(err)
-		name := "package/" + strings.TrimPrefix(path, "typescript/")
-		must(archive.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: int64(len(content))}))
-		_, err = archive.Write(content)
-		return err
+		if name, ok := strings.CutPrefix(path, "typescript/dist/"); ok {
+			esm, cjs := bothFormats(name, string(content))
+			add("dist/"+name, esm)
+			add("cjs/"+name, cjs)
+		} else {
+			add(entry.Name(), string(content))
+		}
+		return nil
 	}))
 	must(archive.Close())
 	must(zipped.Close())
 	return b.Bytes()
 }
 
-// must panics if memory can't be read or written.
+// must panics on an error, which cannot occur with embedded files and in-memory buffers.
 func must(err error) {
 	if err != nil {
 		panic(err)

@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -31,7 +33,7 @@ func TestForNPM(t *testing.T) {
 	}
 	var description struct {
 		Name    string
-		Exports map[string]map[string]string
+		Exports map[string]map[string]any
 	}
 	if err := json.Unmarshal(files["package/package.json"], &description); err != nil {
 		t.Fatal(err)
@@ -39,9 +41,15 @@ func TestForNPM(t *testing.T) {
 	if description.Name != "cairn-events" || len(description.Exports["."]) < 3 || len(files["package/README.md"]) == 0 {
 		t.Errorf("got %+v", description)
 	}
-	for _, name := range description.Exports["."] {
-		if len(files["package/"+name[2:]]) == 0 {
-			t.Errorf("%s is missing", name)
+	for _, m := range regexp.MustCompile(`"\./(\w+/[^"]+)"`).FindAllSubmatch(files["package/package.json"], -1) {
+		if len(files["package/"+string(m[1])]) == 0 {
+			t.Errorf("%s is missing", m[1])
+		}
+	}
+	moduleSyntax := regexp.MustCompile(`(?m)^(import|export) .*|\bimport(\(|\.meta)`)
+	for name, content := range files {
+		if strings.HasPrefix(name, "package/cjs/") && strings.HasSuffix(name, ".js") && moduleSyntax.Match(content) {
+			t.Errorf("%s: commonJS did not convert %s", name, moduleSyntax.Find(content))
 		}
 	}
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { copyFile, cp, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -64,6 +64,30 @@ test("a CommonJS project can require the client and resolve its types", async ()
   assert.deepEqual([manifest.main, manifest.types], [root.default, root.types]);
   for (const path of Object.keys(subpaths))
     assert.deepEqual(manifest.typesVersions["*"][path.slice(2)], [subpaths[path].types]);
+});
+
+test("require and import return the same classes where Node.js supports it", async () => {
+  const code = `import("cairn-events").then(({ Problem }) => console.log(String(Problem === require("cairn-events").Problem)));`;
+  await writeFile(join(folder, "both.cjs"), code);
+  assert.equal(await output("node", "both.cjs", ""), "true\n");
+});
+
+// TOOLS is a directory with the executables of Jest and TypeScript 5, which scripts/typescript.sh installs.
+const tools = process.env["TOOLS"] ?? "";
+
+test("a project with module node16 compiles, and its tests pass in Jest", { skip: !tools }, async () => {
+  const project = join(folder, "commonjs");
+  await cp(new URL("../test/commonjs", import.meta.url), project, { recursive: true });
+  await writeFile(join(project, "package.json"), "{}");
+  await run("npm", ["install", "--no-audit", "--no-fund", "--offline", "../cairn-events.tgz"], { cwd: project });
+  for (const scope of ["@types", "@langchain", "@openai"])
+    await symlink(new URL(`../node_modules/${scope}`, import.meta.url), join(project, "node_modules", scope));
+  const flags = ["--module", "node16", "--strict", "--types", "node"];
+  await run(join(tools, "tsc"), [...flags, "account.test.ts", "mixed.mts"], { cwd: project });
+  await rm(join(project, "account.test.ts"));
+  await run(join(tools, "jest"), [], { cwd: project });
+  const adapters = `require("cairn-events/langgraph"); require("cairn-events/openai-agents");`;
+  await run("node", ["--no-experimental-require-module", "-e", adapters], { cwd: project });
 });
 
 // RUNTIMES names the programs that this machine has, as node,deno,bun.
