@@ -1,15 +1,14 @@
 import type { NewEvent } from "./events.js";
-/** What a handler has returned. */
 export interface Returned {
     readonly events: readonly NewEvent[];
-    /** Something that is no event; undefined = there is nothing of that kind. */
+    /** The first returned value that is not an event, if any. */
     readonly other: unknown;
 }
-/** Finds the events in what a handler has returned. A generator has not run yet, so it does now. */
+/** Extracts the events from a handler's result. If the result is a generator, this runs it. */
 export declare function eventsIn(value: unknown): Promise<Returned>;
-/** Reports whether the same request may succeed later, however long that takes. */
+/** Reports whether an error is transient, so that the same request may eventually succeed. */
 export declare function mayStillSucceed(error: unknown): boolean;
-/** Notes the error of an append that answers a delivery. */
+/** Records the error of an append that acknowledges a delivery, if it is permanent. */
 export declare function noteRefused(error: unknown): void;
-/** Reports whether a handler would only get the same error again. */
+/** Reports whether `noteRefused` recorded an error or one of its causes, in which case a redelivery would fail again. */
 export declare function isRefused(error: unknown): boolean;

@@ -2,34 +2,31 @@ import type * as api from "./api.js";
 import type { Cluster } from "./cluster.js";
 import type { Parted } from "./history.js";
 import { type Delivery } from "./settling.js";
-/** An append in the form in which it is sent. */
+/** The request body of an append. */
 export interface Append {
     readonly events: readonly api.NewStreamEvent[];
     readonly conditions?: readonly api.Condition[];
     readonly settles?: readonly api.Settlement[];
 }
-/** What belongs to an append, and is not in it. */
+/** The parameters of an append that are not part of its body. */
 export interface AppendContext {
     readonly key?: string | undefined;
     readonly place?: Parted;
     readonly signal?: AbortSignal | undefined;
-    /** What it answers. */
+    /** The deliveries that the append acknowledges. */
     readonly settles?: readonly Delivery[];
 }
-/** Has events appended: each by a request of its own, or on a connection that all appends share. */
+/** Sends appends, either as separate requests or over a shared connection. */
 export declare class Appends {
     #private;
     constructor(cluster: Cluster);
     /**
-     * Appends. What answers a delivery is tried for as long as the handler may go on: its work would be
-     * lost otherwise.
+     * An append that acknowledges a delivery is retried while the worker has the lease, so that the handler's work is not
+     * lost.
      */
     append(append: Append, context: AppendContext): Promise<api.Appended>;
-    /**
-     * Appends. While the outcome is unknown, it repeats the append: only an answer to the same append
-     * tells what became of it.
-     */
+    /** Repeats an append while its outcome is unknown, because only a response to the same append reveals the outcome. */
     untilKnown(append: Append, context: AppendContext): Promise<api.Appended>;
-    /** Ends the shared connection when all its appends are answered. */
+    /** Closes the shared connection once its appends have completed. */
     close(): void;
 }

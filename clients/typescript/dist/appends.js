@@ -8,42 +8,36 @@ import { Refusal } from "./refusal.js";
 import { mayHoldLater } from "./retries.js";
 import { isUnderWay } from "./settling.js";
 import { currentTrace } from "./trace.js";
-/**
- * The largest append that shares a connection. A larger one gains nothing by it, and would delay
- * the others.
- */
+/** The largest append that uses a shared connection. A larger one would gain nothing and delay the others. */
 const largestShared = 64 << 10;
-/** So many appends, one after the other, justify a shared connection too. */
+/** The number of sequential appends after which a shared connection is opened. */
 const manyAppends = 100;
-/**
- * After a node, or a proxy before it, has refused a shared connection, it is tried again after so
- * many milliseconds.
- */
+/** Milliseconds until a shared connection is tried again after a node or a proxy has rejected one. */
 const tryAgain = 30_000;
 /**
- * So many appends are in progress at once: as requests of their own, and on a shared connection. The others wait for their
- * turn, and no time limit runs meanwhile.
+ * The maximum number of appends in flight, as separate requests and on a shared connection. Further appends are queued,
+ * and their timeouts start when they leave the queue.
  */
 const mostRequests = 64;
 const mostLines = 256;
-/** Has events appended: each by a request of its own, or on a connection that all appends share. */
+/** Sends appends, either as separate requests or over a shared connection. */
 export class Appends {
     #cluster;
-    /** In progress. */
+    /** The number of appends in flight. */
     #open = 0;
-    /** Appends that wait for their turn, each with the function that begins it. */
+    /** The functions that start the queued appends. */
     #waiting = new Set();
     #total = 0;
     #lines;
     #batches;
-    /** Nodes to which no connection can be shared, and until when. */
+    /** By node, the time until which appends do not share a connection. */
     #unshared = new Map();
     constructor(cluster) {
         this.#cluster = cluster;
     }
     /**
-     * Appends. What answers a delivery is tried for as long as the handler may go on: its work would be
-     * lost otherwise.
+     * An append that acknowledges a delivery is retried while the worker has the lease, so that the handler's work is not
+     * lost.
      */
     async append(append, context) {
         const { settles = [], signal } = context;
@@ -64,7 +58,7 @@ export class Appends {
         signal?.throwIfAborted();
         const body = stringify(append);
         const ids = append.events.flatMap((event) => event.id ?? []);
-        // Until it is known whether nodes accept the trace in the events, it is in the header.
+        // The header carries the trace context until the client knows that nodes accept it in events.
         const headers = { ...currentTrace(), ...(key !== undefined && { "idempotency-key": key }) };
         const call = {
             method: "POST",
@@ -92,8 +86,8 @@ export class Appends {
             }
             catch (error) {
                 signal?.throwIfAborted();
-                // The problem of a wrong append names its place among the lines. That of a request of its
-                // own says more.
+                // An invalid append is resent separately, because the error would otherwise refer to a line of the shared
+                // request.
                 const wrong = error instanceof Refusal && [400, 413].includes(error.problem.document.status);
                 if (!wrong)
                     first = { node, error };
@@ -104,7 +98,7 @@ export class Appends {
             this.#leave();
         }
     }
-    /** Waits until few enough appends are in progress. */
+    /** Waits for a free slot. */
     async #turn(signal) {
         if (this.#open < this.#most) {
             this.#open++;
@@ -127,7 +121,7 @@ export class Appends {
     get #most() {
         return this.#lines?.usable ? mostLines : mostRequests;
     }
-    /** Ends an append: the next ones take its place. */
+    /** Releases a slot, and starts queued appends. */
     #leave() {
         this.#open--;
         for (const next of this.#waiting) {
@@ -138,10 +132,7 @@ export class Appends {
             next();
         }
     }
-    /**
-     * Appends. While the outcome is unknown, it repeats the append: only an answer to the same append
-     * tells what became of it.
-     */
+    /** Repeats an append while its outcome is unknown, because only a response to the same append reveals the outcome. */
     async untilKnown(append, context) {
         const begun = Date.now();
         let unknown;
@@ -160,7 +151,7 @@ export class Appends {
             await pause(wait * (1 + Math.random()), context.signal);
         }
     }
-    /** Returns what concurrent appends share; undefined = this one is a request of its own. */
+    /** Returns the shared connection or batch for an append, or undefined if it needs a separate request. */
     #shared(node, log, append) {
         const lines = this.#lines;
         if (lines?.usable && lines.node === node && lines.log === log)
@@ -173,7 +164,7 @@ export class Appends {
                 this.#connect(node);
             return undefined;
         }
-        // A query can take long to decide, and would hold up the others.
+        // A query condition can be slow, and would delay the whole batch.
         if (!concurrent || append.conditions?.some((condition) => "query" in condition))
             return undefined;
         if (!this.#batches?.fits(node, log))
@@ -186,7 +177,7 @@ export class Appends {
         this.#lines = lines;
         lines.run().catch(() => this.#unshared.set(node, Date.now() + tryAgain));
     }
-    /** Ends the shared connection when all its appends are answered. */
+    /** Closes the shared connection once its appends have completed. */
     close() {
         this.#lines?.retire();
     }

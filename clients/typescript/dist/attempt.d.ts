@@ -1,30 +1,24 @@
-/**
- * The time limit of one attempt: a node may send nothing for only so long, however long the whole
- * response takes.
- */
+/** The inactivity timeout of one attempt. It does not limit the duration of the whole response. */
 export declare class Attempt {
     #private;
     constructor(node: string, limit: number, caller?: AbortSignal);
     get signal(): AbortSignal;
-    /**
-     * Breaks the attempt off after so many milliseconds from now. Without a reason it is that the
-     * node has sent nothing.
-     */
+    /** Restarts the timeout with `limit` milliseconds. `reason` replaces the default timeout error. */
     expect(limit: number, reason?: unknown): void;
-    /** Lets the node take any time, while the program is busy with what has arrived. */
+    /** Suspends the timeout while the application processes what it has received. */
     rest(): void;
-    /** Ends the request. */
+    /** Aborts the request. */
     breakOff(reason: unknown): void;
-    /** Says that the response was read to its end. */
+    /** Releases the timer and the listener once the response is complete. */
     done(): void;
 }
-/** Waits for a promise. It throws the reason of the signal if that ends the wait. */
+/** Awaits a promise, or throws the signal's reason when it is aborted. */
 export declare function abortable<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T>;
-/** Yields what arrives until the signal ends it, with its reason. */
+/** Yields items, or throws the signal's reason when it is aborted. */
 export declare function untilAborted<T>(items: AsyncIterable<T>, signal: AbortSignal): AsyncGenerator<T, void, void>;
-/** Waits. It throws the reason of the signal if that ends the wait. */
+/** Sleeps, or throws the signal's reason when it is aborted. */
 export declare function pause(ms: number, signal?: AbortSignal): Promise<void>;
-/** Is setTimeout for any time, also Infinity. */
+/** Like setTimeout, but caps the delay, so that Infinity is safe. */
 export declare function startTimer(run: () => void, ms: number): ReturnType<typeof setTimeout>;
-/** Lets the process end before a timer fires. Browsers have no process. */
+/** Prevents a timer from keeping the process alive. It does nothing in browsers. */
 export declare function unref(timer: ReturnType<typeof setTimeout>): void;

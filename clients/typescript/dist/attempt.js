@@ -1,7 +1,4 @@
-/**
- * The time limit of one attempt: a node may send nothing for only so long, however long the whole
- * response takes.
- */
+/** The inactivity timeout of one attempt. It does not limit the duration of the whole response. */
 export class Attempt {
     #end = new AbortController();
     #node;
@@ -19,32 +16,29 @@ export class Attempt {
     get signal() {
         return this.#end.signal;
     }
-    /**
-     * Breaks the attempt off after so many milliseconds from now. Without a reason it is that the
-     * node has sent nothing.
-     */
+    /** Restarts the timeout with `limit` milliseconds. `reason` replaces the default timeout error. */
     expect(limit, reason) {
         clearTimeout(this.#timer);
         this.#timer = startTimer(() => this.breakOff(reason ?? new Error(`${this.#node} sent nothing for ${Math.round(limit)} ms`)), limit);
         unref(this.#timer); // the connection keeps the process alive
     }
-    /** Lets the node take any time, while the program is busy with what has arrived. */
+    /** Suspends the timeout while the application processes what it has received. */
     rest() {
         clearTimeout(this.#timer);
     }
-    /** Ends the request. */
+    /** Aborts the request. */
     breakOff(reason) {
         this.done();
         this.#end.abort(reason);
     }
-    /** Says that the response was read to its end. */
+    /** Releases the timer and the listener once the response is complete. */
     done() {
         clearTimeout(this.#timer);
         this.#caller?.removeEventListener("abort", this.#follow);
     }
     #follow = () => this.breakOff(this.#caller?.reason);
 }
-/** Waits for a promise. It throws the reason of the signal if that ends the wait. */
+/** Awaits a promise, or throws the signal's reason when it is aborted. */
 export async function abortable(promise, signal) {
     if (!signal)
         return promise;
@@ -63,7 +57,7 @@ export async function abortable(promise, signal) {
         signal.removeEventListener("abort", stop);
     }
 }
-/** Yields what arrives until the signal ends it, with its reason. */
+/** Yields items, or throws the signal's reason when it is aborted. */
 export async function* untilAborted(items, signal) {
     const all = items[Symbol.asyncIterator]();
     try {
@@ -71,10 +65,10 @@ export async function* untilAborted(items, signal) {
             yield next.value;
     }
     finally {
-        void all.return?.()?.catch(() => undefined); // it may still wait for what never arrives
+        void all.return?.()?.catch(() => undefined); // not awaited, because the iterator may be blocked
     }
 }
-/** Waits. It throws the reason of the signal if that ends the wait. */
+/** Sleeps, or throws the signal's reason when it is aborted. */
 export function pause(ms, signal) {
     return new Promise((resolve, reject) => {
         const stop = () => {
@@ -91,13 +85,13 @@ export function pause(ms, signal) {
             signal?.addEventListener("abort", stop, { once: true });
     });
 }
-/** The longest timer that JavaScript has: 24 days. With more, setTimeout would call at once. */
+/** The longest delay of setTimeout, about 24 days. A longer one would fire immediately. */
 const longestTimer = 2 ** 31 - 1;
-/** Is setTimeout for any time, also Infinity. */
+/** Like setTimeout, but caps the delay, so that Infinity is safe. */
 export function startTimer(run, ms) {
     return setTimeout(run, Math.min(ms, longestTimer));
 }
-/** Lets the process end before a timer fires. Browsers have no process. */
+/** Prevents a timer from keeping the process alive. It does nothing in browsers. */
 export function unref(timer) {
     if (typeof timer === "object")
         timer.unref();

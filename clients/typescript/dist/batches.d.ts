@@ -1,15 +1,13 @@
 import type * as api from "./api.js";
 import type { Cluster } from "./cluster.js";
 /**
- * Sends appends together where no connection can answer each by itself: those that are made while a
- * batch is under way are the next.
+ * Batches appends when a multiplexed connection is unavailable. Appends made while one batch is in flight form the
+ * next.
  */
 export declare class Batches {
     #private;
     constructor(cluster: Cluster, node: string);
     fits(node: string, log: string): boolean;
-    /**
-     * Sends an append, and waits for the answer. `body` is the JSON object of a request of its own.
-     */
+    /** Queues an append, given as its JSON request body, and waits for its response. */
     send(body: string): Promise<api.Appended>;
 }

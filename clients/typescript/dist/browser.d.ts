@@ -1,6 +1,6 @@
 import { Client, type Options } from "./cairn.js";
 export * from "./exports.js";
-/** A client of one cluster. Without options it is the one from which the page comes. */
+/** A client of one cluster. By default, it connects to the page's origin. */
 export declare class Cairn extends Client {
     constructor(options?: string | Options);
 }

@@ -10,7 +10,7 @@ const platform = {
         save: (place) => localStorage.setItem(name, place),
     }),
 };
-/** A client of one cluster. Without options it is the one from which the page comes. */
+/** A client of one cluster. By default, it connects to the page's origin. */
 export class Cairn extends Client {
     constructor(options) {
         super(platform, options);

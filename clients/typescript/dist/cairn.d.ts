@@ -17,89 +17,83 @@ import { Found, FoundInStream } from "./reading.js";
 import { type Delivery } from "./settling.js";
 import type { Transport } from "./transport.js";
 import { type Handler, type WorkOptions } from "./work.js";
-/** How to reach a cluster. Everything may be left out. */
+/** Connection options. */
 export interface Options {
     /**
-     * Addresses of some nodes. The client learns the others from them. `unix:/run/cairn.sock` is a
+     * The addresses of one or more nodes, from which the client discovers the others. `unix:/run/cairn.sock` is a Unix
      * socket.
      */
     nodes?: string | readonly string[];
     /**
-     * For a token that changes while the program runs, give a function. It is called for each
-     * request, and should be quick. If it fails, the call throws Unauthenticated.
+     * The access token, or a function that returns a rotating one. The function is called for each request, so keep it
+     * fast. If it throws, the call throws `Unauthenticated`.
      */
     token?: string | (() => string | Promise<string>) | undefined;
-    /**
-     * The certificates, as PEM, of the authorities that issue those of the nodes. Browsers trust
-     * those of the system.
-     */
+    /** The CA certificates to trust, in PEM format. Browsers always use the system's. */
     ca?: string | undefined;
     /**
-     * The schemas that the program was written for: their numbers, by event type. It then goes on
-     * when a newer program writes another form.
+     * The schema versions that the application reads and writes, by event type. Pinning them keeps it working when newer
+     * applications write later versions.
      */
     schemas?: Readonly<Record<string, number>>;
-    /** Use no other nodes than these, in their order. */
+    /** Disables discovery, so that the client uses only `nodes`, in the given order. */
     fixed?: boolean;
-    /**
-     * How long a node may send nothing until another one is tried, in milliseconds. Left out: 3,000.
-     */
+    /** How long a node may stay silent before the client tries another, in milliseconds. Default: 3,000. */
     attemptTimeout?: number;
     /**
-     * How long a call is tried again, in milliseconds. Left out: 30,000. While the token is over its
-     * rate or paused, a call waits until its signal ends it.
+     * How long a call is retried, in milliseconds. Default: 30,000. While the token is rate-limited or paused, a call
+     * waits until its signal is aborted.
      */
     retryFor?: number;
 }
-/** What the place where the program runs provides. */
+/** The parts of the client that differ between browsers and server runtimes. */
 export interface Platform {
-    /** Options that the environment has. */
+    /** Returns the options that the environment specifies. */
     defaults(): Options;
     transport(ca: string | undefined): Transport;
-    /** The store for a checkpoint with this name. */
+    /** Returns the store for a named checkpoint. */
     checkpoint(name: string): CheckpointStore;
 }
-/** The events of an append, and what must hold for it. */
+/** The conditions and options of an append. */
 export interface AppendOptions {
     /**
-     * The stream has this version; 0 = it does not exist. `3@<log id>` also says in which log it was
+     * The expected version of the stream, or 0 if it must not exist. `3@<log id>` also names the log in which it was
      * read.
      */
     version?: Place | undefined;
-    /** The stream exists, or does not. */
+    /** Requires the stream to exist (true) or not to exist (false). */
     exists?: boolean | undefined;
-    /** All of these hold. */
+    /** Further append conditions, all of which must hold. */
     conditions?: readonly api.Condition[] | undefined;
     /**
-     * Events of groups that the append answers. It is refused if another worker has one of them now.
-     * The handler of `work` gets what this needs.
+     * Consumer group deliveries to acknowledge atomically with the append, which is rejected if one was redelivered to
+     * another worker. A `work` handler receives its delivery.
      */
     settles?: readonly Delivery[] | undefined;
-    /**
-     * A program that was restarted repeats its append with the same key, and the events are in the
-     * log once.
-     */
+    /** An idempotency key. Repeating the append with the same key, even after a restart, stores the events only once. */
     key?: string | undefined;
     signal?: AbortSignal | undefined;
 }
-/**
- * A client of one cluster. Any number of calls may run at once. A process ends without closing it.
- */
+/** A client of one cluster. It supports concurrent calls, and does not keep the process alive while it is idle. */
 export declare abstract class Client extends GroupEndpoints {
     #private;
     protected constructor(platform: Platform, given?: string | Options);
     /**
-     * Appends one event or several, all or none. It returns when they are on the disks of a majority.
-     * It is safe to repeat: an event is in its stream once.
+     * Appends events atomically, and returns once a quorum has synced them to disk. The client's retries never duplicate
+     * events. To make your own retries idempotent, pass event IDs or a `key`.
+     *
+     * Events that were read are copied to `stream`. A new event that names another stream is stored there, with a
+     * warning.
      */
     append<E extends AnyEvent>(stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.Appended>;
-    /** Appends events that name their streams. */
+    /** Appends events atomically, each to the stream that it names. */
     append<E extends AnyEvent>(events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.Appended>;
     /**
-     * Has an append wait until a time, or for a duration such as `15m` or `2d`. The cluster appends the
-     * events then, once, if the conditions hold, even if the program has ended. With the same key
-     * there is one timer, however often this is called. Reusing the key with a different date throws `IdReused`
-     * (see `rescheduleTimer`), or `AlreadySettled` once the timer has finished. A retry that computes `now + delay` again is
+     * Schedules an append (a timer) for a date, or after a duration such as `15m` or `2d`. The cluster appends the events
+     * once, if the conditions hold at that time, even if the application has exited.
+     *
+     * Calls with the same key create one timer. Reusing the key with a different date throws `IdReused` (see
+     * `rescheduleTimer`), or `AlreadySettled` once the timer has finished. A retry that computes `now + delay` again is
      * an exception: if the new date is not earlier, and the delay is within one minute of the first call's, the result is
      * the existing timer with its original date.
      */
@@ -115,22 +109,23 @@ export declare abstract class Client extends GroupEndpoints {
      */
     rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: Omit<AppendOptions, "key">): Promise<api.TimerSet>;
     rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, events: NewEvent<E> | readonly NewEvent<E>[], options?: Omit<AppendOptions, "key">): Promise<api.TimerSet>;
-    /** The timers that wait, the earliest first. */
+    /** Lists the pending timers, earliest first. */
     timers(signal?: AbortSignal): Found<api.Timer>;
-    /** A timer, also one that has ended. */
+    /** Returns a pending or finished timer. */
     timer(id: string): Promise<api.Timer>;
-    /** Cancels a timer. It is {@link AlreadySettled} if the timer has ended. */
+    /** Cancels a timer. It throws {@link AlreadySettled} if the timer has finished. */
     cancelTimer(id: string): Promise<api.Timer>;
     /**
-     * Has the process with a tag such as `order:71` fail: no new step starts, and those that were done are undone. The
-     * answer says what will happen. It is {@link ConditionFailed} if this doesn't fit the state of the process.
+     * Cancels the process with a tag such as `order:71`: no new step starts, and its compensations run. The response
+     * describes what will happen. It throws {@link ConditionFailed} if the process cannot be cancelled in its current
+     * state.
      */
     cancelProcess(name: string, tag: string, reason: string): Promise<api.ProcessAnswer>;
-    /** Ends a process for good, and undoes nothing. */
+    /** Terminates a process permanently, without running its compensations. */
     endProcess(name: string, tag: string, reason?: string): Promise<api.ProcessAnswer>;
-    /** Wakes a process that sleeps. If its wait has a limit, the time is up. */
+    /** Wakes a sleeping process. A wait with a time limit times out. */
     wakeProcess(name: string, tag: string): Promise<api.ProcessAnswer>;
-    /** Has a process go on that needs a person, or waits after a failure. */
+    /** Resumes a process that is parked or waiting for a retry. `step` resolves a `doOnce` step with an unknown outcome. */
     retryProcess(name: string, tag: string, step?: StepVerdict): Promise<api.ProcessAnswer>;
     /**
      * Returns the status of the process with a tag such as `order:7`, scanning its group's parked and delayed events. It throws
@@ -140,28 +135,28 @@ export declare abstract class Client extends GroupEndpoints {
     /** Lists the processes that were cancelled and have not finished their compensations. */
     processCancellations(name: string, options?: CallOptions): Promise<api.ProcessCancellations["cancellations"]>;
     /**
-     * Reads the events of a stream, from version `from` on. It is {@link NotFound} if there is no
-     * such stream. `version` of the result is that of the stream.
+     * Reads the events of a stream, starting at version `from`. Iteration throws {@link NotFound} if the stream does not
+     * exist. The result's `version` is the version of the stream.
      */
     read<E extends AnyEvent = AnyEvent>(stream: string, options?: ReadOptions & {
         from?: number;
     }): FoundInStream<Recorded<E>>;
     /** Reads the events of all streams. */
     read<E extends AnyEvent = AnyEvent>(): Found<Recorded<E>>;
-    /** Reads the events of all streams that a filter chooses. */
+    /** Reads the events of all streams that match a filter. */
     read<E extends AnyEvent = AnyEvent>(filter: Filter & OfRow & ReadOptions & {
         after?: Place;
     }): Found<Recorded<E>>;
     /**
-     * Reads the events that one of the items matches. `{ items, streams }` and `{ items, category }` look
-     * only there: then a token needs the right to read only that.
+     * Reads the events that match any item. `{ items, streams }` and `{ items, category }` restrict the search, so that
+     * the token needs read permission only for those streams.
      */
     query<E extends AnyEvent = AnyEvent>(items: readonly api.QueryItem[] | api.Query, options?: ReadOptions & {
         after?: Place;
     }): Found<Recorded<E>>;
     /**
-     * Follows events: first those that there are, then new ones as they are appended. The loop ends
-     * only by `break` or an exception.
+     * Subscribes to events: yields the stored ones, then new ones as they are appended. The loop ends only by `break` or
+     * an exception.
      */
     follow<E extends AnyEvent = AnyEvent>(options?: FollowOptions): AsyncGenerator<Recorded<E>, never, void>;
     /**
@@ -170,10 +165,11 @@ export declare abstract class Client extends GroupEndpoints {
      */
     followRows<S = unknown>(projection: string, options?: FollowRowsOptions): AsyncGenerator<RowBatch<S>, never, void>;
     /**
-     * Appends events that depend on others, only if no such event was added meanwhile. Otherwise it
-     * reads the new ones and decides again. Decisions that compete for a stream, or for the same query,
-     * take turns in the order in which they came. If one takes longer than a second, the others go on
-     * without it.
+     * Handles a command: folds the selected events into a state, calls `decide`, and appends its events if the selection
+     * is unchanged. After a conflict, it reads and decides again.
+     *
+     * This client's decisions that compete for a stream or a query run in arrival order. If one takes longer than a
+     * second, the others stop waiting for it.
      */
     decide<E extends AnyEvent, S>(decider: AnyDecider<E, S>): Promise<Decision<S>>;
     /** Returns the state of an aggregate, and the position at which it was read. The read is linearizable. */
@@ -182,40 +178,38 @@ export declare abstract class Client extends GroupEndpoints {
         position: number;
     }>;
     /**
-     * Handles the events of a group, together with all its other workers. The events that the handler
-     * returns are appended, exactly once, even if the same event is handled again after a crash. If
-     * they can never be appended, the event is parked: a person reads why. After an exception it is
-     * handed out again. `work` ends with an exception: the reason of the signal, or that the cluster
-     * refuses.
+     * Runs a worker of a consumer group. The events that the handler returns are appended exactly once, even if a crash
+     * causes a redelivery. If they are rejected permanently, the delivered event is parked (dead-lettered). If the
+     * handler throws, the event is redelivered.
+     *
+     * The call never returns. It throws the signal's reason, or a permanent error from the cluster.
      */
     work<E extends AnyEvent = AnyEvent>(group: string, handle: Handler<E>, options?: WorkOptions<E>): Promise<never>;
     /**
-     * Defines processes, and returns. From then on each event of the type `begins` has its process, also if no worker
-     * runs yet. `process` does that too, but it doesn't return, and earlier events begin nothing. So await this before
-     * the program takes requests. It takes the options of `process`.
+     * Defines a durable workflow (process) without running a worker. Only events that are appended after the first
+     * definition start a process, so await this before the application accepts requests. It takes the options of
+     * `process`, which also creates the definition but does not return.
      */
     defineProcess<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent>(name: string, options: ProcessOptions<B, H>): Promise<void>;
     /**
-     * Runs a function for each tag such as `order:7`, together with all other workers. It survives crashes: the
-     * result of each step is an event, and when something happens that the process waits for, the function runs
-     * from its beginning, while steps that have an event only return it. So outside of steps it must not depend on
-     * the time, on chance or on settings that change. If it throws a {@link Failure}, the process has ended; after any
-     * other exception it runs again. `process` ends as `work` does.
+     * Runs a worker for a durable workflow (process), with one instance per tag such as `order:7`. Each step's result is
+     * stored as an event. After a crash or a wait, the function is replayed from the start, and completed steps return
+     * their stored results. Code outside steps must therefore not depend on the clock, random values or mutable
+     * configuration.
+     *
+     * A {@link Failure} ends the process, and any other exception causes a retry. Like `work`, the call never returns.
      */
     process<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent>(name: string, run: (p: Process<B, H>) => Promise<unknown>, options: ProcessOptions<B, H>): Promise<never>;
-    /**
-     * The position of the newest event, with its log. To follow only what comes from now on, pass it
-     * as `after`.
-     */
+    /** Returns the position of the latest event, as `position@log`. Pass it as `after` to subscribe to new events only. */
     position(): Promise<string>;
-    /** The state of the cluster, as one node sees it. */
+    /** Returns the status of the cluster, as one node sees it. */
     cluster(): Promise<api.Cluster>;
     /**
      * Sends any other request of the API, such as `request("GET", "/v1/projections")`, and returns the
      * response. A POST that may have succeeded is not repeated, unless it has an Idempotency-Key header.
      */
     request<T = unknown>(method: "GET" | "PUT" | "POST" | "DELETE", path: string, body?: unknown, options?: RequestOptions): Promise<T>;
-    /** Closes idle connections. Calls that still run are not disturbed. */
+    /** Closes idle connections. */
     close(): void;
     [Symbol.dispose](): void;
 }

@@ -22,9 +22,7 @@ import { answering, latest, settling, tagged } from "./settling.js";
 import { timerTime } from "./times.js";
 import { currentTrace } from "./trace.js";
 import { Work, workerOptionNames } from "./work.js";
-/**
- * A client of one cluster. Any number of calls may run at once. A process ends without closing it.
- */
+/** A client of one cluster. It supports concurrent calls, and does not keep the process alive while it is idle. */
 export class Client extends GroupEndpoints {
     #cluster;
     #appends;
@@ -63,7 +61,7 @@ export class Client extends GroupEndpoints {
         if (version !== undefined || exists !== undefined) {
             if (stream === undefined)
                 throw new TypeError("version and exists need a stream; use conditions for several");
-            // 3@log: the API takes such a version as a text.
+            // The API also accepts a string such as 3@log.
             if (version !== undefined)
                 all.push({ stream, version: version });
             if (exists !== undefined)
@@ -73,7 +71,7 @@ export class Client extends GroupEndpoints {
         const place = latest(this.#cluster.history, { position: Math.max(0, ...positions), log: "" }, settles);
         const listed = [events].flat();
         const addressed = stream === undefined ? listed : listed.map((event) => addressedTo(stream, event));
-        // The node makes the ids of the key.
+        // With a key, the node derives the event IDs from it.
         const answers = (key === undefined ? answering : tagged)(settles, addressed);
         const completed = complete(this.#cluster, answers, stream, key === undefined);
         const append = { events: completed, ...(all.length > 0 && { conditions: all }), ...settling(settles) };
@@ -100,34 +98,35 @@ export class Client extends GroupEndpoints {
             signal,
         });
     }
-    /** The timers that wait, the earliest first. */
+    /** Lists the pending timers, earliest first. */
     timers(signal) {
         return list(this, "timers", { path: "/v1/timers", signal });
     }
-    /** A timer, also one that has ended. */
+    /** Returns a pending or finished timer. */
     timer(id) {
         return send(this, { path: `/v1/timers/${encodeURIComponent(id)}` });
     }
-    /** Cancels a timer. It is {@link AlreadySettled} if the timer has ended. */
+    /** Cancels a timer. It throws {@link AlreadySettled} if the timer has finished. */
     cancelTimer(id) {
         return send(this, { method: "DELETE", path: `/v1/timers/${encodeURIComponent(id)}`, write: true });
     }
     /**
-     * Has the process with a tag such as `order:71` fail: no new step starts, and those that were done are undone. The
-     * answer says what will happen. It is {@link ConditionFailed} if this doesn't fit the state of the process.
+     * Cancels the process with a tag such as `order:71`: no new step starts, and its compensations run. The response
+     * describes what will happen. It throws {@link ConditionFailed} if the process cannot be cancelled in its current
+     * state.
      */
     cancelProcess(name, tag, reason) {
         return send(this, processCommand(name, "cancel", { process: tag, reason }));
     }
-    /** Ends a process for good, and undoes nothing. */
+    /** Terminates a process permanently, without running its compensations. */
     endProcess(name, tag, reason = "") {
         return send(this, processCommand(name, "end", { process: tag, reason }));
     }
-    /** Wakes a process that sleeps. If its wait has a limit, the time is up. */
+    /** Wakes a sleeping process. A wait with a time limit times out. */
     wakeProcess(name, tag) {
         return send(this, processCommand(name, "wake", { process: tag }));
     }
-    /** Has a process go on that needs a person, or waits after a failure. */
+    /** Resumes a process that is parked or waiting for a retry. `step` resolves a `doOnce` step with an unknown outcome. */
     retryProcess(name, tag, step) {
         return send(this, processCommand(name, "retry", { process: tag, ...step }));
     }
@@ -161,8 +160,8 @@ export class Client extends GroupEndpoints {
         return new FoundInStream(this.#events(`${streamPath(what)}/events`, more, { from: more.from }));
     }
     /**
-     * Reads the events that one of the items matches. `{ items, streams }` and `{ items, category }` look
-     * only there: then a token needs the right to read only that.
+     * Reads the events that match any item. `{ items, streams }` and `{ items, category }` restrict the search, so that
+     * the token needs read permission only for those streams.
      */
     query(items, options = {}) {
         checkOptions("query", options, ["after", ...readOptionNames]);
@@ -175,8 +174,8 @@ export class Client extends GroupEndpoints {
         return (note) => eventsOf(this.#cluster, readCall(this.#cluster, path, page, { ...parameters, schema }, body), limit, note);
     }
     /**
-     * Follows events: first those that there are, then new ones as they are appended. The loop ends
-     * only by `break` or an exception.
+     * Subscribes to events: yields the stored ones, then new ones as they are appended. The loop ends only by `break` or
+     * an exception.
      */
     follow(options = {}) {
         return follow(this.#cluster, options, this.#store(options.checkpoint));
@@ -192,10 +191,11 @@ export class Client extends GroupEndpoints {
         return typeof checkpoint === "string" ? this.#platform.checkpoint(checkpoint) : checkpoint;
     }
     /**
-     * Appends events that depend on others, only if no such event was added meanwhile. Otherwise it
-     * reads the new ones and decides again. Decisions that compete for a stream, or for the same query,
-     * take turns in the order in which they came. If one takes longer than a second, the others go on
-     * without it.
+     * Handles a command: folds the selected events into a state, calls `decide`, and appends its events if the selection
+     * is unchanged. After a conflict, it reads and decides again.
+     *
+     * This client's decisions that compete for a stream or a query run in arrival order. If one takes longer than a
+     * second, the others stop waiting for it.
      */
     decide(decider) {
         return decide(this.#cluster, this.#appends, decider);
@@ -205,43 +205,41 @@ export class Client extends GroupEndpoints {
         return load(this.#cluster, aggregate, options);
     }
     /**
-     * Handles the events of a group, together with all its other workers. The events that the handler
-     * returns are appended, exactly once, even if the same event is handled again after a crash. If
-     * they can never be appended, the event is parked: a person reads why. After an exception it is
-     * handed out again. `work` ends with an exception: the reason of the signal, or that the cluster
-     * refuses.
+     * Runs a worker of a consumer group. The events that the handler returns are appended exactly once, even if a crash
+     * causes a redelivery. If they are rejected permanently, the delivered event is parked (dead-lettered). If the
+     * handler throws, the event is redelivered.
+     *
+     * The call never returns. It throws the signal's reason, or a permanent error from the cluster.
      */
     async work(group, handle, options = {}) {
         checkOptions("work", options, [...workerOptionNames, "erased", "inheritTags"]);
         return new Work(this.#cluster, this.#appends, group, handle, options).run();
     }
     /**
-     * Defines processes, and returns. From then on each event of the type `begins` has its process, also if no worker
-     * runs yet. `process` does that too, but it doesn't return, and earlier events begin nothing. So await this before
-     * the program takes requests. It takes the options of `process`.
+     * Defines a durable workflow (process) without running a worker. Only events that are appended after the first
+     * definition start a process, so await this before the application accepts requests. It takes the options of
+     * `process`, which also creates the definition but does not return.
      */
     defineProcess(name, options) {
         return define(this, name, options);
     }
     /**
-     * Runs a function for each tag such as `order:7`, together with all other workers. It survives crashes: the
-     * result of each step is an event, and when something happens that the process waits for, the function runs
-     * from its beginning, while steps that have an event only return it. So outside of steps it must not depend on
-     * the time, on chance or on settings that change. If it throws a {@link Failure}, the process has ended; after any
-     * other exception it runs again. `process` ends as `work` does.
+     * Runs a worker for a durable workflow (process), with one instance per tag such as `order:7`. Each step's result is
+     * stored as an event. After a crash or a wait, the function is replayed from the start, and completed steps return
+     * their stored results. Code outside steps must therefore not depend on the clock, random values or mutable
+     * configuration.
+     *
+     * A {@link Failure} ends the process, and any other exception causes a retry. Like `work`, the call never returns.
      */
     process(name, run, options) {
         return work(this, this.#cluster, name, run, options);
     }
-    /**
-     * The position of the newest event, with its log. To follow only what comes from now on, pass it
-     * as `after`.
-     */
+    /** Returns the position of the latest event, as `position@log`. Pass it as `after` to subscribe to new events only. */
     async position() {
-        const { position, log } = await this.#cluster.request({ path: "/v1/types" }); // this read needs no right
+        const { position, log } = await this.#cluster.request({ path: "/v1/types" }); // this route requires no permission
         return `${position}@${log}`;
     }
-    /** The state of the cluster, as one node sees it. */
+    /** Returns the status of the cluster, as one node sees it. */
     cluster() {
         return send(this, { path: "/v1/cluster" });
     }
@@ -252,7 +250,7 @@ export class Client extends GroupEndpoints {
     async request(method, path, body, options = {}) {
         return send(this, rawCall(this.#cluster, method, path, body, options));
     }
-    /** Closes idle connections. Calls that still run are not disturbed. */
+    /** Closes idle connections. */
     close() {
         this.#appends.close();
         this.#cluster.reads.close();

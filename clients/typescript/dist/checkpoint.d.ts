@@ -1,17 +1,17 @@
 import type { Parted } from "./history.js";
-/** Where a program keeps how far it has come. The place is a text: position@log. */
+/** Stores the progress of a subscription, as a string of the form `position@log`. */
 export interface CheckpointStore {
-    /** Returns the place that was saved last, or undefined. */
+    /** Returns the last saved checkpoint, or undefined if there is none. */
     load(): Promise<string | undefined> | string | undefined;
-    /** Replaces the place. */
+    /** Replaces the checkpoint. */
     save(place: string): Promise<void> | void;
 }
-/** Saves how far a loop has come: at once when it waits for events, else now and then. */
+/** Saves the progress of a subscription periodically, and whenever it waits for events. */
 export declare class Progress {
     #private;
     constructor(store: CheckpointStore);
     load(): Promise<string | undefined>;
-    /** Saves if that is due. */
+    /** Saves the checkpoint if the interval has elapsed. */
     reach(place: Parted): Promise<void>;
     save({ position, log }: Parted): Promise<void>;
 }

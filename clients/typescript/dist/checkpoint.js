@@ -1,6 +1,6 @@
-/** While events come fast, a checkpoint is saved so often, in milliseconds. */
+/** The interval between checkpoints while events keep arriving, in milliseconds. */
 const saveEvery = 100;
-/** Saves how far a loop has come: at once when it waits for events, else now and then. */
+/** Saves the progress of a subscription periodically, and whenever it waits for events. */
 export class Progress {
     #store;
     #saved = "";
@@ -12,7 +12,7 @@ export class Progress {
         this.#saved = (await this.#store.load()) ?? "";
         return this.#saved || undefined;
     }
-    /** Saves if that is due. */
+    /** Saves the checkpoint if the interval has elapsed. */
     async reach(place) {
         if (Date.now() - this.#savedAt >= saveEvery)
             await this.save(place);

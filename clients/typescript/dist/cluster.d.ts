@@ -5,7 +5,7 @@ import { Nodes } from "./nodes.js";
 import { SharedReads } from "./sharedreads.js";
 import type { Request, Response, Transport } from "./transport.js";
 import type { Turns } from "./turns.js";
-/** The cluster as the client sees it: its nodes, its log, and how requests reach it. */
+/** Routes requests to nodes, and holds the state that all calls of a client share. */
 export declare class Cluster {
     #private;
     readonly settings: Settings;
@@ -21,25 +21,22 @@ export declare class Cluster {
     /** Decisions read linearizably until this time, because a local read would probably be wasted. */
     localAfter: number;
     constructor(settings: Settings, transport: Transport);
-    /**
-     * Sends a request until a node serves it. It is a problem if a node refuses it. `first` is the
-     * error of an attempt that was made already, if there was one.
-     */
+    /** Sends a request, with retries and failover. `first` is a failed attempt that the caller has already made. */
     request(call: Call, first?: {
         node: string;
         error: unknown;
     }): Promise<Answer>;
-    /** Sends a request to one node, and checks which log its response is about. */
+    /** Sends a request to one node, and checks the log ID of its response. */
     attempt(node: string, call: Call, log: string): Promise<Answer>;
     /**
-     * Compares the log of a response with the known one. `written`: the node did a change in this
+     * Checks that a response's log continues the known one. `written` means that the node has performed a write in that
      * log.
      */
     meet(node: string, log: string | undefined, named: string, written?: boolean): Promise<void>;
-    /** Sends a request whose response has no end. The caller must have checked the log. */
+    /** Sends a request, and returns once the response headers arrive. The caller must check the log ID. */
     open(node: string, request: Request): Promise<Response>;
-    /** The header of a request that names a log; "" = none. */
+    /** Returns the request headers. An empty `log` omits Cairn-Log. */
     headers(log: string, call: Pick<Call, "body" | "headers" | "signal">): Promise<Record<string, string>>;
-    /** Keeps what is known of the nodes current, beside the calls. No call waits for it. */
+    /** Refreshes the membership and probes failed nodes in the background. */
     tend(): void;
 }

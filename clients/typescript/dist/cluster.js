@@ -7,12 +7,9 @@ import { Nodes } from "./nodes.js";
 import { BadResponse, OtherLog, Refusal, refusalOf } from "./refusal.js";
 import { messageOf, Retries } from "./retries.js";
 import { SharedReads } from "./sharedreads.js";
-/**
- * How many bytes of a request a healthy connection transfers in a millisecond. The time limit grows
- * by it.
- */
+/** The slowest acceptable upload, in bytes per millisecond. It extends the timeout of large requests. */
 const uploadRate = 256;
-/** The cluster as the client sees it: its nodes, its log, and how requests reach it. */
+/** Routes requests to nodes, and holds the state that all calls of a client share. */
 export class Cluster {
     settings;
     nodes;
@@ -31,10 +28,7 @@ export class Cluster {
         this.transport = transport;
         this.nodes = new Nodes(settings.nodes, settings.fixed);
     }
-    /**
-     * Sends a request until a node serves it. It is a problem if a node refuses it. `first` is the
-     * error of an attempt that was made already, if there was one.
-     */
+    /** Sends a request, with retries and failover. `first` is a failed attempt that the caller has already made. */
     async request(call, first) {
         checkNames(call.path);
         this.tend();
@@ -56,7 +50,7 @@ export class Cluster {
             }
         }
     }
-    /** Sends a request to one node, and checks which log its response is about. */
+    /** Sends a request to one node, and checks the log ID of its response. */
     async attempt(node, call, log) {
         const answer = (call.shares && (await this.reads.read(node, call, log))) || (await this.#exchange(node, call, log));
         const { refusal } = answer;
@@ -67,7 +61,7 @@ export class Cluster {
         return answer;
     }
     /**
-     * Compares the log of a response with the known one. `written`: the node did a change in this
+     * Checks that a response's log continues the known one. `written` means that the node has performed a write in that
      * log.
      */
     async meet(node, log, named, written = false) {
@@ -80,13 +74,10 @@ export class Cluster {
             throw new BadResponse(`${node} did not report the ancestors of its log: ${messageOf(error)}`, { cause: error });
         }
     }
-    /**
-     * Sends a request to one node, and reads the response. The process does not wait for one in the
-     * background.
-     */
+    /** Performs one HTTP exchange. A `background` request does not keep the process alive. */
     async #exchange(node, call, log = "", background = false) {
         const limit = call.limit ?? this.settings.attemptTimeout;
-        const headers = await this.headers(log, call); // the node's time has not begun yet
+        const headers = await this.headers(log, call); // a token callback must not count towards the timeout
         const attempt = new Attempt(node, limit + (call.body?.length ?? 0) / uploadRate, call.signal);
         const { method = "GET", path, body } = call;
         try {
@@ -113,27 +104,27 @@ export class Cluster {
             };
         }
         catch (error) {
-            // The transport has its own error for a request that was broken off.
+            // The abort reason is more specific than the transport's error.
             if (attempt.signal.aborted)
                 throw attempt.signal.reason;
             attempt.breakOff(error);
             throw error;
         }
     }
-    /** Sends a request whose response has no end. The caller must have checked the log. */
+    /** Sends a request, and returns once the response headers arrive. The caller must check the log ID. */
     async open(node, request) {
         const name = Math.random().toString(36).slice(2);
         const response = await this.transport.send(node, {
             ...request,
             headers: { ...request.headers, "cairn-request": name },
         });
-        // A broken proxy may send the response to another request.
+        // A faulty proxy may deliver the response to a different request.
         const other = response.header("cairn-request");
         if (other !== undefined && other !== name)
             throw new BadResponse(`${node} sent the response to another request`);
         return response;
     }
-    /** The header of a request that names a log; "" = none. */
+    /** Returns the request headers. An empty `log` omits Cairn-Log. */
     async headers(log, call) {
         const given = this.settings.token;
         const token = typeof given === "function" ? await abortable(tokenFrom(given), call.signal) : given;
@@ -148,13 +139,12 @@ export class Cluster {
             headers[name] = checkedHeader(name, value);
         return headers;
     }
-    /** Keeps what is known of the nodes current, beside the calls. No call waits for it. */
+    /** Refreshes the membership and probes failed nodes in the background. */
     tend() {
         for (const node of this.nodes.due()) {
             this.#state(node).catch(() => this.nodes.failed(node));
         }
     }
-    /** Asks a node for the state of the cluster. */
     async #state(node) {
         const limit = Math.min(this.settings.attemptTimeout, 2_000);
         const answer = await this.#exchange(node, { path: "/v1/cluster", limit }, "", true);
@@ -166,7 +156,7 @@ export class Cluster {
         return state;
     }
 }
-/** Returns what the program's function gives. Its failure is a refusal, because other errors blame the node. */
+/** Calls the token callback. Its errors become rejections, because other errors would mark the node as failed. */
 async function tokenFrom(source) {
     try {
         const token = await source();
@@ -180,7 +170,7 @@ async function tokenFrom(source) {
         throw new Refusal(Object.assign(new Unauthenticated(document), { cause }));
     }
 }
-/** Reads a body to its end. It calls `arrived` after each piece. */
+/** Reads a whole body, and calls `arrived` after each chunk. */
 async function textOf(response, arrived) {
     if (response.text)
         return response.text(arrived);

@@ -1,15 +1,14 @@
 import type * as api from "./api.js";
 import type { NewEvent } from "./events.js";
 import type { AppendOptions, Cairn } from "./index.js";
-/** Appends events to a stream. */
 export type Append = (stream: string, events: NewEvent | readonly NewEvent[], options: AppendOptions) => Promise<api.Appended>;
 /**
- * Appends what agents make of events that they have read. A running agent must not write back what was erased meanwhile: if
- * there was any erasure, those events are looked at again before anything is appended.
+ * Prevents a running agent from storing data again that was erased after the agent read it. After any erasure, the
+ * events that it read are checked before the next append.
  */
 export declare class SinceRead {
     #private;
     constructor(cairn: Cairn);
-    /** Returns an append that throws what `check` throws: that something was erased which the agent has read. */
+    /** Returns an append function that calls `check` after each new erasure. `check` must throw if the agent is affected. */
     unlessErased(check: () => Promise<void>): Append;
 }

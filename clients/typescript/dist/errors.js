@@ -1,4 +1,4 @@
-/** The error of a call that Cairn did not do. `code` says why. */
+/** The base class of the client's errors. `code` identifies the cause. */
 export class CairnError extends Error {
     code;
     constructor(code, message, options) {
@@ -13,10 +13,7 @@ export class Unavailable extends CairnError {
         super("unavailable", message, options);
     }
 }
-/**
- * It is not known whether a change happened. Appends are safe to repeat with the same ids: `ids`
- * has them.
- */
+/** The write may or may not have committed. An append is safe to retry with the event IDs in `ids`. */
 export class OutcomeUnknown extends CairnError {
     ids;
     constructor(message, ids, options) {
@@ -59,15 +56,13 @@ export class RowStopped extends CairnError {
         this.reason = reason;
     }
 }
-/**
- * A node refused the request. There is a class for each reason, such as {@link ConditionFailed}.
- */
+/** A node rejected the request. Subclasses, such as {@link ConditionFailed}, identify the reason. */
 export class Problem extends CairnError {
     /** The problem document (RFC 9457). Its members depend on the code. */
     document;
-    /** Address of the node that refused. */
+    /** The address of the node. */
     node;
-    /** Id of the log, and the position as of which the node refused; "" and 0 = it does not say. */
+    /** The log ID and the position at which the request was rejected, or "" and 0 if the node reported none. */
     log;
     position;
     constructor(document, { node = "", log = "", position = 0 } = {}) {
@@ -79,40 +74,40 @@ export class Problem extends CairnError {
         this.position = position;
     }
 }
-/** An append was refused because of events in the log. Read again, and decide again. */
+/** An append conflicts with events in the log. Read and decide again. */
 export class Conflict extends Problem {
 }
-/** A condition does not hold. */
+/** An append condition, such as the expected version, does not hold. */
 export class ConditionFailed extends Conflict {
 }
-/** A guard of a projection refuses the events. */
+/** The events violate an invariant (guard) of a projection. */
 export class GuardFailed extends Conflict {
 }
-/** Another append has used the id in the same stream. */
+/** A different append has used the event ID in the same stream. */
 export class IdReused extends Conflict {
 }
-/** The stream, event, row or other thing does not exist. */
+/** The stream, event, row or other resource does not exist. */
 export class NotFound extends Problem {
 }
 /**
- * Events of a stream were deleted that the program goes on from. What it has made of them is out of
- * date: begin anew, and read the stream without `from`.
+ * A read tried to continue from events that have been deleted. Discard the state derived from them, and read the stream
+ * without `from`.
  */
 export class Deleted extends Problem {
 }
-/** The request is wrong, as `message` says. */
+/** The request is invalid. `message` has the details. */
 export class InvalidRequest extends Problem {
 }
-/** An event is wrong, as `message` says. */
+/** An event is invalid. `message` has the details. */
 export class InvalidEvent extends Problem {
 }
 /** The request or its result is too large. */
 export class TooLarge extends Problem {
 }
-/** The cluster asks for a token, or does not know this one. */
+/** The token is missing or invalid. */
 export class Unauthenticated extends Problem {
 }
-/** The token lacks a right: `document.right`. */
+/** The token lacks the permission in `document.right`. */
 export class Forbidden extends Problem {
 }
 /**
@@ -124,25 +119,25 @@ export class LogChanged extends Problem {
 /** A position is beyond the end of the log. */
 export class BeyondEnd extends Problem {
 }
-/** The program can't read an event of a later schema. Start its newer version. */
+/** A schema version is unknown, or an event cannot be converted to the pinned one. Upgrade the application. */
 export class SchemaUnknown extends Problem {
 }
-/** Data does not fit the schema of its type. */
+/** The data does not match the schema of its event type. */
 export class SchemaViolation extends Problem {
 }
-/** A projection can't take up the events. */
+/** A projection cannot apply the events. */
 export class FoldFailed extends Problem {
 }
-/** A definition of a projection, schema or group is wrong. */
+/** The definition of a projection, schema or consumer group is invalid. */
 export class BadDefinition extends Problem {
 }
 /** The projection is being built. */
 export class ProjectionBuilding extends Problem {
 }
-/** Another worker has the event now. */
+/** The worker has lost its lease, and another worker may have the event. */
 export class LeaseLost extends Problem {
 }
-/** The event or timer is settled already. */
+/** The delivery was already acknowledged, or the timer has finished. */
 export class AlreadySettled extends Problem {
 }
 /** Too few nodes have free disk space. Nothing was written. */
@@ -171,7 +166,7 @@ const classes = Object.fromEntries(Object.entries({
     AlreadySettled,
     DiskFull,
 }).map(([name, type]) => [name.replace(/\B[A-Z]/g, "-$&").toLowerCase(), type]));
-/** Returns the error for a problem document, or undefined if the document is not a node's. */
+/** Returns the error for a problem document, or undefined if the value is not one of Cairn's. */
 export function problemOf(document, source) {
     const problem = document;
     if (typeof problem !== "object" || !problem?.type?.startsWith?.(codePrefix))

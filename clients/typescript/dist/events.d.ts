@@ -3,14 +3,14 @@ import type { Call } from "./call.js";
 import type { Cluster } from "./cluster.js";
 import { type Place } from "./history.js";
 import { type Note, type Page } from "./reading.js";
-/** What a program knows of its events: their types, and the data of each. */
+/** The shape of an application's event types. */
 export interface AnyEvent {
     type: string;
     data?: any;
 }
 /**
- * An event as it is read. `E` is a type of events, or a union of several: `type` then tells which
- * `data` it has.
+ * A stored event. If `E` is a union, checking `type` narrows `data`. An erased event has null as its data: use
+ * {@link Erasable} to make the compiler require a check.
  */
 export type Recorded<E extends AnyEvent = AnyEvent> = E extends AnyEvent ? Omit<api.Event, "type" | "data"> & E : never;
 /**
@@ -34,37 +34,37 @@ type Unerased<E extends AnyEvent> = "erased" extends keyof E ? E extends {
 } ? never : Omit<E, "erased"> & {
     type: string;
 } : never;
-/** Which events of all streams are meant. All that is given must hold. */
+/** Selects events across streams. An event must match every field that is set. */
 export interface Filter {
-    /** What stands before the first `-` of the streams' names. */
+    /** The part of the stream name before the first `-`. */
     category?: string | undefined;
     streamPrefix?: string | undefined;
-    /** Any of them. */
+    /** Matches events with any of these types. */
     type?: string | readonly string[] | undefined;
-    /** All of them. */
+    /** Matches events with all of these tags. */
     tag?: string | readonly string[] | undefined;
     correlationId?: string | undefined;
     causationId?: string | undefined;
 }
-/** The events that were folded into a row of a projection, whose rows are not streams. */
+/** Selects the events that were applied to one row of a projection that is not keyed by stream. */
 export interface OfRow {
     projection?: string | undefined;
     /** The key of the row. */
     row?: string | undefined;
 }
-/** How events are read. */
+/** Options of `read` and `query`. */
 export interface ReadOptions {
-    /** Most events; all if it is left out. */
+    /** The maximum number of events. Default: all. */
     limit?: number | undefined;
-    /** Newest first. */
+    /** Returns the newest events first. */
     descending?: boolean | undefined;
-    /** As of this position. */
+    /** Ignores events after this position. */
     atPosition?: Place | undefined;
-    /** Waits until the node has this position. */
+    /** Waits until the node has applied this position, which guarantees that you read your own write. */
     minPosition?: Place | undefined;
-    /** Reads what the node has, without asking the others whether that is everything. */
+    /** Skips the check with the leader, so the result may be stale. */
     local?: boolean | undefined;
-    /** Events as they are stored, not in the form of the newest schema. */
+    /** Returns events as stored, without upcasting. */
     raw?: boolean | undefined;
     signal?: AbortSignal | undefined;
 }
@@ -76,29 +76,25 @@ type EventPage = {
     next?: string;
     head?: number;
 };
-/** Returns the call that reads a path with these options, and more parameters. */
 export declare function readCall(cluster: Cluster, path: string, options: ReadOptions & {
     after?: Place | undefined;
 }, parameters: object, body?: object): Call;
-/** The schemas in whose form events are read, as parameters. */
+/** Returns the pinned schema versions as values of the `schema` parameter. */
 export declare function schemasOf(cluster: Cluster, raw?: boolean): string[];
-/** The parameters for a filter. An empty name is an error: without it, the filter would choose all events. */
+/** Returns the query parameters of a filter. An empty name is rejected, because omitting it would select all events. */
 export declare function filterOf({ category, streamPrefix, type, tag, correlationId, causationId }: Filter): object;
-/** The parameters for the events of a row. */
 export declare function rowOf({ projection, row }: OfRow): object;
-/** Returns a query, of which items alone may be given. */
+/** Normalizes a query, which may be given as an array of items. */
 export declare function queryOf(given: readonly api.QueryItem[] | api.Query): api.Query;
 /** Removes the fields that nodes add to an event, so that it can be appended again. */
 export declare function withoutRecordedFields(event: NewEvent): NewEvent;
 /** Prepares an event for `append(stream, …)`. One that was read becomes a copy for that stream. */
 export declare function addressedTo(stream: string, event: NewEvent): NewEvent;
 export declare function streamPath(stream: string): string;
-/** Fetches pages of events. */
 export declare function eventPages(cluster: Cluster, first: Call): AsyncGenerator<Page<EventPage>, void, void>;
 /** Returns the call for the page that `next` links to, or undefined after the last page. */
 export declare function nextPageCall(first: Call, { next, answer: { node, position, log } }: Page<{
     next?: string;
 }>): Call | undefined;
-/** Yields events, at most `limit`. */
 export declare function eventsOf<E extends AnyEvent>(cluster: Cluster, first: Call, limit?: number, note?: Note): AsyncGenerator<Recorded<E>, void, void>;
 export {};

@@ -5,7 +5,6 @@ import { warnOnce } from "./options.js";
 import { pages, withQuery } from "./reading.js";
 export const filterNames = ["category", "streamPrefix", "type", "tag", "correlationId", "causationId"];
 export const readOptionNames = ["limit", "descending", "atPosition", "minPosition", "local", "raw", "signal"];
-/** Returns the call that reads a path with these options, and more parameters. */
 export function readCall(cluster, path, options, parameters, body) {
     const { limit, descending, atPosition, minPosition, after, local, raw, signal } = options;
     const places = [part(after), part(atPosition), part(minPosition)];
@@ -18,30 +17,29 @@ export function readCall(cluster, path, options, parameters, body) {
         min_position: minPosition,
         order: descending ? "desc" : undefined,
         consistency: local ? "local" : undefined,
-        // The node gives up before the client does, so that it can say why.
+        // The node must time out before the client does, so that it can report the cause.
         timeout: `${Math.min(Math.round(cluster.settings.attemptTimeout * 0.8), 60_000)}ms`,
         ...parameters,
     });
     return { path: target, place: last, signal, ...(body && { method: "POST", body: stringify(body) }) };
 }
-/** The schemas in whose form events are read, as parameters. */
+/** Returns the pinned schema versions as values of the `schema` parameter. */
 export function schemasOf(cluster, raw) {
     return raw ? [] : Object.entries(cluster.settings.schemas).map(([type, number]) => `${type}:${number}`);
 }
-/** The parameters for a filter. An empty name is an error: without it, the filter would choose all events. */
+/** Returns the query parameters of a filter. An empty name is rejected, because omitting it would select all events. */
 export function filterOf({ category, streamPrefix, type, tag, correlationId, causationId }) {
     for (const [name, value] of Object.entries({ category, type, tag, correlationId, causationId }))
         if ([value].flat().includes(""))
             throw invalid(`${name} can't be "": is a variable empty?`);
     return { category, stream_prefix: streamPrefix, type, tag, correlation_id: correlationId, causation_id: causationId };
 }
-/** The parameters for the events of a row. */
 export function rowOf({ projection, row }) {
     if (projection === "" || row === "")
         throw invalid(`projection and row can't be "": is a variable empty?`);
     return { projection, row };
 }
-/** Returns a query, of which items alone may be given. */
+/** Normalizes a query, which may be given as an array of items. */
 export function queryOf(given) {
     const query = "length" in given ? { items: [...given] } : given;
     if (query.category === "" || query.streams?.includes(""))
@@ -66,7 +64,6 @@ export function addressedTo(stream, event) {
 export function streamPath(stream) {
     return `/v1/streams/${encodeURIComponent(stream)}`;
 }
-/** Fetches pages of events. */
 export function eventPages(cluster, first) {
     const shares = /[?&]from=(?!1\b)/.test(first.path) ? "tail" : "start";
     const call = first.path.startsWith("/v1/streams/") ? { ...first, shares } : first;
@@ -80,7 +77,6 @@ export function nextPageCall(first, { next, answer: { node, position, log } }) {
     const prefix = node.startsWith("unix:") ? "" : new URL(node).pathname.replace(/\/$/, "");
     return { ...first, path: next.startsWith(prefix) ? next.slice(prefix.length) : next, place: { position, log } };
 }
-/** Yields events, at most `limit`. */
 export async function* eventsOf(cluster, first, limit = Number.POSITIVE_INFINITY, note) {
     let left = limit;
     for await (const { events, version, answer } of eventPages(cluster, first)) {

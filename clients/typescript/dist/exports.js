@@ -1,4 +1,4 @@
-// What programs may import, wherever they run.
+// The public API that all runtimes share.
 export { aggregate } from "./aggregate.js";
 export * from "./errors.js";
 export { reactionId } from "./ids.js";

@@ -1,4 +1,4 @@
-/** How requests reach the nodes from browsers. */
+/** The transport for browsers. */
 export class FetchTransport {
     few = true;
     async send(node, { method, path, headers, body, signal }) {
@@ -15,9 +15,9 @@ export class FetchTransport {
             pieces: pieces(response),
         };
     }
-    /** A browser has few connections for all pages of an address, so a hidden page uses none. */
+    /** All tabs share a few connections per origin, so a hidden page releases its own. */
     async visible(hide) {
-        const page = globalThis.document; // workers have none
+        const page = globalThis.document; // undefined in web workers
         while (page?.hidden) {
             await new Promise((resolve) => page.addEventListener("visibilitychange", resolve, { once: true }));
         }
@@ -25,7 +25,7 @@ export class FetchTransport {
     }
     close() { }
 }
-/** Reads a body. Not all browsers can iterate over one. */
+/** Yields the chunks of a body. Some browsers cannot iterate over a ReadableStream. */
 async function* pieces(response) {
     const reader = response.body?.getReader();
     const decoder = new TextDecoder();
@@ -35,6 +35,6 @@ async function* pieces(response) {
         }
     }
     finally {
-        await reader?.cancel().catch(() => undefined); // a caller that reads no more does not want the rest
+        await reader?.cancel().catch(() => undefined); // frees the connection if the caller stops early
     }
 }

@@ -3,31 +3,27 @@ import { type CheckpointStore } from "./checkpoint.js";
 import type { Cluster } from "./cluster.js";
 import { type AnyEvent, type Filter, type Recorded } from "./events.js";
 import { type Place } from "./history.js";
-/** Which events to follow, and from where. */
+/** Options of `follow`. */
 export interface FollowOptions extends Filter {
-    /** Only this stream, which need not exist yet. No other filter is possible then. */
+    /** Subscribes to one stream, which need not exist yet. It cannot be combined with another filter. */
     stream?: string | undefined;
     /** Only events that match this query, as in `query`. It cannot be combined with another filter. */
     query?: readonly api.QueryItem[] | api.Query | undefined;
-    /** Begin with this version of `stream`, such as `version + 1` of what you have read. */
+    /** Starts at this version of `stream`, such as `version + 1` of an earlier read. */
     from?: number | undefined;
-    /** Begin after this position. Left out: with the first event. */
+    /** Starts after this position. Default: at the first event. */
     after?: Place | undefined;
     /**
-     * Go on where an earlier loop ended: a file, in browsers an entry of localStorage, or a store of
-     * your own. An event counts as done when the loop asks for the next one. After `break`, an
-     * exception or a crash the last event comes again.
+     * Saves progress and resumes from it: a file name, a localStorage key in browsers, or your own store. An event counts
+     * as processed when the loop requests the next, so events can be redelivered after `break`, an exception or a crash.
      */
     checkpoint?: string | CheckpointStore | undefined;
-    /** Ends the loop with an exception: the reason of the signal. */
+    /** Aborting it makes the loop throw the signal's reason. */
     signal?: AbortSignal | undefined;
     /** Called when the connection is lost, before the next node is tried. By default, outages over 10 s are logged. */
     interrupted?: ((error: unknown) => void) | undefined;
-    /** Events as they are stored, not in the form of the newest schema. */
+    /** Yields events as stored, without upcasting. */
     raw?: boolean | undefined;
 }
-/**
- * Yields events as they are appended, each once and in order, over as many connections as that
- * takes.
- */
+/** Yields each event once and in order, reconnecting as needed. */
 export declare function follow<E extends AnyEvent>(cluster: Cluster, options: FollowOptions, store?: CheckpointStore): AsyncGenerator<Recorded<E>, never, void>;

@@ -11,16 +11,13 @@ import { Outage } from "./outage.js";
 import { withQuery } from "./reading.js";
 import { BadResponse, Refusal, refusalOf } from "./refusal.js";
 import { Retries } from "./retries.js";
-/** Nodes send something every 10 seconds. */
+/** The inactivity timeout in milliseconds. Nodes send a heartbeat every 10 seconds. */
 const silence = 25_000;
-/** Why a stream ends that its web page can't keep open: the page is hidden, or has other loops. */
+/** The abort reason when a web page releases a connection, because it is hidden or has other subscriptions. */
 const released = new Error("the page needs the connection");
-/** In a page with several loops, a stream with a long history ends after so many milliseconds. The next one goes on. */
+/** In a page with several subscriptions, one that is catching up releases its connection after this many milliseconds. */
 const turn = 250;
-/**
- * Yields events as they are appended, each once and in order, over as many connections as that
- * takes.
- */
+/** Yields each event once and in order, reconnecting as needed. */
 export async function* follow(cluster, options, store) {
     checkOptions("follow", options, [
         ...filterNames,
@@ -55,9 +52,9 @@ export async function* follow(cluster, options, store) {
         await progress?.save(subscription.reached);
     }
 }
-/** Receives events from one node after the other. */
+/** Receives events, and fails over between nodes. */
 class Subscription {
-    /** The loop is done with all events up to here. */
+    /** The application has processed all events up to this position. */
     reached;
     #cluster;
     #options;
@@ -69,7 +66,7 @@ class Subscription {
     #connection;
     #attempt;
     #followers;
-    /** The stream was closed because there was nothing more. */
+    /** The connection was released because the subscription had caught up. */
     #waits = false;
     constructor(cluster, options, from) {
         this.#cluster = cluster;
@@ -98,7 +95,6 @@ class Subscription {
         this.reached = { position, log: this.reached.log };
         this.#cluster.history.see(this.reached.log, position);
     }
-    /** Returns the events that arrive next, from whichever node. */
     async next() {
         for (;;) {
             this.#connection ??= this.#connect();
@@ -124,7 +120,7 @@ class Subscription {
         this.#followers?.leave(this.#release);
         await this.#connection?.return();
     }
-    /** Waits until a web page needs a stream for this loop. */
+    /** In a browser, waits until the page is visible and there may be new events. */
     async #needed() {
         if (this.#waits)
             await this.#followers?.growth(this.#cluster, this.#path, this.reached.position, this.#body);
@@ -181,7 +177,7 @@ class Subscription {
                     if (arrived.caughtUp || (further && left <= 0))
                         attempt.breakOff(released);
                     else if (further)
-                        attempt.expect(left, released); // the program may be slow
+                        attempt.expect(left, released); // a slow consumer must not hold the connection
                 }
                 yield arrived;
                 attempt.signal.throwIfAborted();
@@ -208,7 +204,7 @@ class Subscription {
             if (problem) {
                 refusal = new Refusal(problem);
                 if (events.length === 0)
-                    throw refusal; // the connection has brought nothing
+                    throw refusal; // no progress, so the backoff must not be reset
                 break;
             }
             caughtUp ||= line.caught_up !== undefined;

@@ -1,22 +1,18 @@
 import type { Cluster } from "./cluster.js";
-/** Returns the loops that share connections with those of this client; undefined = it has enough connections. */
+/** Returns the subscriptions that share connections with this client, or undefined if connections are not limited. */
 export declare function followersOf({ transport, settings }: Cluster): Followers | undefined;
 /**
- * The follow loops of a web page. Over HTTP/1.1 a browser has six connections to a node. So a loop
- * keeps its stream open only while it is alone. Several loops close theirs when they have
- * everything, and share one request that lasts until the log grows. Then each opens its stream
- * again, to see whether there is something for it.
+ * Coordinates the subscriptions of a web page. Over HTTP/1.1, a browser allows six connections per node, so a
+ * subscription stays connected only if it is the only one. Otherwise subscriptions disconnect once they have caught up,
+ * and share one long poll. When the log grows, each reconnects to check for its events.
  */
 export declare class Followers {
     #private;
     get several(): boolean;
     join(letGo: () => void): void;
     leave(letGo: () => void): void;
-    /** Waits until a loop may open its stream. `closed` ends with the stream. */
+    /** Acquires a connection slot, which is released when `closed` is aborted. */
     open(closed: AbortSignal): Promise<void>;
-    /**
-     * Waits until there may be events after a position, up to which a loop has everything. `path` and
-     * `body` are those of its stream.
-     */
+    /** Waits until there may be events after a position. `path` and `body` are those of the subscription's request. */
     growth(cluster: Cluster, path: string, after: number, body?: string): Promise<void>;
 }

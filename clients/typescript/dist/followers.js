@@ -1,14 +1,14 @@
 import { Attempt, pause } from "./attempt.js";
 import { BadResponse } from "./refusal.js";
-/** While the log keeps growing, waiting loops look for their events so often, in milliseconds. */
+/** The polling interval while the log keeps growing, in milliseconds. */
 const lookEvery = 500;
-/** Waiting loops look for their events after so many milliseconds, even if the log seems not to grow. */
+/** The polling interval while the log appears idle, in milliseconds. */
 const lookAnyway = 25_000;
-/** The loops of a page have so many streams at once. So other requests find a connection, whatever the loops wait for. */
+/** The maximum number of subscription connections per page, which leaves connections for other requests. */
 const mostStreams = 3;
-/** By the addresses of a cluster, the loops of this page. A page may have several clients. */
+/** The subscriptions of this page, by node addresses, because a page may have several clients. */
 const pages = new Map();
-/** Returns the loops that share connections with those of this client; undefined = it has enough connections. */
+/** Returns the subscriptions that share connections with this client, or undefined if connections are not limited. */
 export function followersOf({ transport, settings }) {
     if (!transport.few)
         return undefined;
@@ -18,18 +18,17 @@ export function followersOf({ transport, settings }) {
     return followers;
 }
 /**
- * The follow loops of a web page. Over HTTP/1.1 a browser has six connections to a node. So a loop
- * keeps its stream open only while it is alone. Several loops close theirs when they have
- * everything, and share one request that lasts until the log grows. Then each opens its stream
- * again, to see whether there is something for it.
+ * Coordinates the subscriptions of a web page. Over HTTP/1.1, a browser allows six connections per node, so a
+ * subscription stays connected only if it is the only one. Otherwise subscriptions disconnect once they have caught up,
+ * and share one long poll. When the log grows, each reconnects to check for its events.
  */
 export class Followers {
-    /** Each loop's function that closes its stream. */
+    /** The function that disconnects each subscription. */
     #loops = new Set();
     #streams = 0;
-    /** Loops that wait until another one closes its stream. */
+    /** Subscriptions that wait for a free connection. */
     #waiting = [];
-    /** Ends with the shared request. */
+    /** Resolves when the shared long poll completes. */
     #growth;
     /** The shared request waits for an event after this position. */
     #after = 0;
@@ -49,7 +48,7 @@ export class Followers {
         if (this.#loops.size === 0)
             this.#end();
     }
-    /** Waits until a loop may open its stream. `closed` ends with the stream. */
+    /** Acquires a connection slot, which is released when `closed` is aborted. */
     async open(closed) {
         if (this.#streams < mostStreams)
             this.#streams++;
@@ -60,7 +59,7 @@ export class Followers {
         else
             closed.addEventListener("abort", this.#next);
     }
-    /** Lets the next loop open its stream. */
+    /** Passes a slot to the next subscription. */
     #next = () => {
         const next = this.#waiting.shift();
         if (next)
@@ -68,13 +67,10 @@ export class Followers {
         else
             this.#streams--;
     };
-    /**
-     * Waits until there may be events after a position, up to which a loop has everything. `path` and
-     * `body` are those of its stream.
-     */
+    /** Waits until there may be events after a position. `path` and `body` are those of the subscription's request. */
     growth(cluster, path, after, body) {
         if (this.#growth && after < this.#after)
-            return pause(lookEvery); // there are some already
+            return pause(lookEvery); // the log has already grown
         if (!this.#growth) {
             this.#after = after;
             this.#growth = this.#wait(cluster, path, body).finally(() => {
@@ -89,11 +85,11 @@ export class Followers {
         await cluster.transport.visible?.(this.#end);
         if (this.#loops.size === 0)
             return;
-        const node = cluster.nodes.pick(false); // there is at least the configured one
+        const node = cluster.nodes.pick(false); // at least one node is configured
         const attempt = new Attempt(node, lookAnyway);
         this.#attempt = attempt;
         try {
-            // The response begins when the node has the position.
+            // The node sends the headers once it has applied the position.
             await cluster.open(node, {
                 method: body ? "POST" : "GET",
                 body,
@@ -103,7 +99,7 @@ export class Followers {
             });
         }
         catch {
-            // Each loop finds out for itself what is wrong.
+            // Each subscription handles the error when it reconnects.
         }
         finally {
             this.#end();

@@ -11,20 +11,19 @@ export function highest(positions = []) {
     return { position: positions.reduce((a, b) => Math.max(a, b), 0), log: "" };
 }
 /**
- * What the client knows of the logs that its cluster has had. A restore or a recovery begins a new
- * log, which has the events of the old one up to some position.
+ * Tracks the logs that the cluster has had. A restore or a recovery starts a new log, which shares the events of the
+ * old one up to some position.
  *
- * A position or version means something in one log only, but programs pass them as plain numbers.
- * So each request names the newest log in which the program has seen such a position. When the
- * cluster has a log that continues the known one, the client moves to it. It never moves back, and
- * uses no nodes that still serve an older log, or a foreign one.
+ * Positions and versions are only meaningful within one log, but applications pass them as plain numbers. Each request
+ * therefore names the newest log in which the client has seen its position. The client switches to a log that continues
+ * the known one. It never switches back, and avoids nodes that serve an older or unrelated log.
  */
 export class History {
-    /** The newest log; "" = none is known yet. */
+    /** The ID of the newest log, or "" before the first response. */
     newest = "";
-    /** By log, the last position that the program has seen. */
+    /** By log, the highest position that the application has seen. */
     #seen = new Map();
-    /** By log, those that it continues. They never change. */
+    /** By log, its ancestors, which never change. */
     #ancestors = new Map();
     /** The highest position of the newest log at which a request was rejected. */
     #rejected = 0;
@@ -32,7 +31,6 @@ export class History {
     constructor(ask) {
         this.#ask = ask;
     }
-    /** Notes that the program sees a position. */
     see(log, position) {
         if (log && position > (this.#seen.get(log) ?? 0))
             this.#seen.set(log, position);
@@ -47,9 +45,9 @@ export class History {
         return Math.max(this.#seen.get(this.newest) ?? 0, this.#rejected);
     }
     /**
-     * Returns the log that a request must name if its positions, and its versions, are of `log` and
-     * not above `position`. A change always names the newest log, so that no node takes it that still
-     * serves an older one. Throws {@link LogChanged} if the newest log does not have the position.
+     * Returns the Cairn-Log header for a request whose highest position is `position` of `log`. A write always names the
+     * newest log, so that a node with an older one rejects it. Throws {@link LogChanged} if the newest log lacks the
+     * position.
      */
     logFor({ log, position }, write) {
         const ancestors = this.#ancestors.get(this.newest) ?? [];
@@ -62,10 +60,7 @@ export class History {
             throw changed(this.newest, from, ancestor.position);
         return log && !(ancestor && write) ? log : this.newest;
     }
-    /**
-     * Compares the log of a response with the known one, and moves to it if it is newer. Throws
-     * {@link LogChanged} if it does not continue the known one.
-     */
+    /** Switches to the log of a response if it continues the known one, and otherwise throws {@link LogChanged}. */
     async meet(node, log, named = "") {
         while (log && log !== this.newest) {
             const known = this.newest;
@@ -73,12 +68,12 @@ export class History {
             if (before && before !== log)
                 await this.common(node, log, before);
             if (this.newest !== known)
-                continue; // another call was faster
+                continue; // a concurrent call has switched logs
             this.newest = log;
             this.#rejected = 0;
         }
     }
-    /** Throws {@link LogChanged} if `log`, which a node has, lacks a place of another log. */
+    /** Throws {@link LogChanged} unless the node's `log` contains `place`, which may be from an earlier log. */
     async check(node, log, place) {
         if (!place.log || !log || place.log === log)
             return;

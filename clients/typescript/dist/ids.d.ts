@@ -1,21 +1,18 @@
 import type * as api from "./api.js";
 import type { Cluster } from "./cluster.js";
 import type { NewEvent } from "./events.js";
-/** Returns a new UUIDv7, which begins with the time. */
+/** Returns a new UUIDv7. */
 export declare function newId(): string;
 /**
- * Returns an id for an event that a program appends in reaction to another one. `name` names the
- * reaction, and `n` numbers its events from 0.
+ * Returns a deterministic ID for an event that is appended in reaction to `event`. `name` identifies the reaction, and
+ * `n` numbers its events from 0.
  *
- * The same arguments always give the same id, in all languages. So a program that does not know
- * whether it has reacted can react again, in the same stream: the event is stored once.
+ * All clients derive the same ID from the same arguments, so repeating a reaction in the same stream stores its event
+ * only once.
  */
 export declare function reactionId(event: {
     stream: string;
     id: string;
 }, name: string, n?: number): Promise<string>;
-/**
- * Completes events: each gets an id, if it has none and `ids` is true, a stream, the schema that the
- * program was written for, and the trace that the program is in.
- */
+/** Fills in each event's default stream, pinned schema version and trace context, and its ID if `ids` is true. */
 export declare function complete({ settings: { schemas }, nodes }: Cluster, events: readonly NewEvent[], stream: string | undefined, ids: boolean): api.NewStreamEvent[];

@@ -1,7 +1,7 @@
 import { currentTrace } from "./trace.js";
-/** Random hexadecimal digits. They are made many at a time, which takes a tenth of the time. */
+/** A buffer of random hexadecimal digits. Generating them in bulk is ten times faster. */
 let digits = "";
-/** Returns a new UUIDv7, which begins with the time. */
+/** Returns a new UUIDv7. */
 export function newId() {
     if (digits.length < 19) {
         const bytes = crypto.getRandomValues(new Uint8Array(2_000));
@@ -14,11 +14,11 @@ export function newId() {
     return `${time.slice(0, 8)}-${time.slice(8)}-7${random.slice(1, 4)}-${variant}${random.slice(4, 7)}-${random.slice(7)}`;
 }
 /**
- * Returns an id for an event that a program appends in reaction to another one. `name` names the
- * reaction, and `n` numbers its events from 0.
+ * Returns a deterministic ID for an event that is appended in reaction to `event`. `name` identifies the reaction, and
+ * `n` numbers its events from 0.
  *
- * The same arguments always give the same id, in all languages. So a program that does not know
- * whether it has reacted can react again, in the same stream: the event is stored once.
+ * All clients derive the same ID from the same arguments, so repeating a reaction in the same stream stores its event
+ * only once.
  */
 export async function reactionId(event, name, n = 0) {
     const texts = [event.stream, event.id, name].map((text) => new TextEncoder().encode(text));
@@ -37,10 +37,7 @@ export async function reactionId(event, name, n = 0) {
         .replaceAll("/", "_")
         .replace("=", "");
 }
-/**
- * Completes events: each gets an id, if it has none and `ids` is true, a stream, the schema that the
- * program was written for, and the trace that the program is in.
- */
+/** Fills in each event's default stream, pinned schema version and trace context, and its ID if `ids` is true. */
 export function complete({ settings: { schemas }, nodes }, events, stream, ids) {
     const trace = nodes.clusterVersion >= traceVersion ? currentTrace() : {};
     return events.map((event) => {
@@ -58,5 +55,5 @@ export function complete({ settings: { schemas }, nodes }, events, stream, ids) 
         };
     });
 }
-/** Nodes accept traces of events from this cluster version on. */
+/** The first cluster version in which events can have a trace context. */
 const traceVersion = 4;

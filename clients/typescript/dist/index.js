@@ -19,18 +19,15 @@ const platform = {
     checkpoint: (name) => new CheckpointFile(name),
 };
 /**
- * A client of one cluster, such as `new Cairn("http://127.0.0.1:7010")`. What is left out comes
- * from CAIRN_NODE, CAIRN_TOKEN and CAIRN_CA.
+ * A client of one cluster, such as `new Cairn("http://127.0.0.1:7010")`. Options default to CAIRN_NODE, CAIRN_TOKEN and
+ * CAIRN_CA.
  */
 export class Cairn extends Client {
     constructor(options) {
         super(platform, options);
     }
 }
-/**
- * A file with one line: position@log. It is replaced as a whole, so a crash leaves the old or the
- * new one.
- */
+/** A file that contains `position@log`. It is replaced atomically, so a crash leaves the old or the new checkpoint. */
 class CheckpointFile {
     #name;
     constructor(name) {

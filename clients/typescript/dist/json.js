@@ -1,9 +1,8 @@
-// JSON in which no number changes: integers beyond 2^53 are read as BigInt, and written as their
-// digits.
-/** Marks a text that stands for an integer. No other text begins with it, because it is random. */
+// JSON with exact integers: those beyond 2^53 are parsed as BigInt, and BigInt is encoded as a number.
+/** The prefix of strings that temporarily represent a BigInt. It is random, so that it cannot collide with data. */
 const mark = `${Array.from(crypto.getRandomValues(new Uint32Array(3)), String).join("-")}:`;
 const texts = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
-/** Finds each number that may be too large. It hardly ever finds digits in a text, such as an id. */
+/** Matches every integer that may be unsafe, but rarely digits inside a string such as an ID. */
 const longNumber = /(?:^|[:,[])\s*-?\d{16}/;
 const marked = new RegExp(`"${mark}(-?\\d+)"`, "g");
 /** Searches each window from its end, which skips most characters, unlike a regular expression. */
@@ -19,20 +18,17 @@ function hasSixteenDigits(text) {
     }
     return false;
 }
-/** Reads JSON. */
 export function parse(text) {
     if (!hasSixteenDigits(text) || !longNumber.test(text))
         return JSON.parse(text);
     const safe = text.replace(texts, (token) => token[0] === '"' || !/^-?\d+$/.test(token) || Number.isSafeInteger(Number(token)) ? token : `"${mark}${token}"`);
     return JSON.parse(safe, (_, value) => typeof value === "string" && value.startsWith(mark) ? BigInt(value.slice(mark.length)) : value);
 }
-/**
- * Writes JSON on one line. It throws for numbers that JSON does not have, instead of writing null.
- */
+/** Encodes JSON on one line. It throws for NaN and infinities instead of writing null. */
 export function stringify(value) {
     let found = false;
     const text = JSON.stringify(value, function (name, replaced) {
-        const original = this[name]; // a program may have given BigInt a toJSON that returns a text
+        const original = this[name]; // the application may have defined BigInt.prototype.toJSON
         if (typeof original === "bigint") {
             found = true;
             return `${mark}${original}`;

@@ -3,50 +3,51 @@ import { BaseCheckpointSaver, type ChannelVersions, type Checkpoint, type Checkp
 import { Cairn } from "./index.js";
 export { CairnStore, type CairnStoreOptions } from "./langgraphstore.js";
 /**
- * What `configurable` of a run may have for the saver:
- * `{ configurable: { thread_id: "7", tags: ["customer:4001"] } satisfies CairnThread }`.
+ * The fields of `configurable` that the saver uses, as in
+ * `{ thread_id: "7", tags: ["customer:4001"] } satisfies CairnThread`.
  */
 export interface CairnThread {
     thread_id: string;
-    /** All events of the thread have them from then on, also if later runs name none. So an erasure by a person's tag finds them. */
+    /** Tags for all further events of the thread, including those of later runs, so that an erasure by tag covers them. */
     tags?: readonly string[];
-    /** The case that the conversation belongs to. The thread keeps it, too. Left out: the thread is a case of its own. */
+    /** The correlation ID of the conversation, which later runs keep. Default: the name of the thread's stream. */
     correlation_id?: string;
-    /** The id of the event that made the run begin. */
+    /** The ID of the event that caused the run. */
     causation_id?: string;
 }
 export interface CairnSaverOptions {
-    /** What the names of the streams begin with: thread 7 is in the stream `langgraph-7`, unless this says otherwise. */
+    /** The category of the streams. By default, thread 7 is the stream `langgraph-7`. */
     category?: string;
     serde?: SerializerProtocol;
 }
 /**
- * Keeps the threads of LangGraph in Cairn, each as a stream. If two runs carry on one thread at the same time, the
- * second gets a {@link ConditionFailed}: it has not seen what the first one has added. A run that begins at an earlier
- * checkpoint on purpose goes on. {@link CairnThread} says what a run can tell about its thread.
+ * A LangGraph checkpointer that stores each thread as a stream.
  *
- * A token needs the rights to read, append to and delete `langgraph-*`. The cluster needs version 5.
+ * If two runs continue a thread concurrently, the second throws {@link ConditionFailed}, because it has not seen the
+ * first one's changes. A run may still start explicitly from an earlier checkpoint. {@link CairnThread} lists the
+ * options of a run.
+ *
+ * It requires cluster version 5, and read, append and delete permissions for `langgraph-*`.
  */
 export declare class CairnSaver extends BaseCheckpointSaver {
     #private;
     constructor(cairn?: Cairn, { category, serde }?: CairnSaverOptions);
     /**
-     * Returns the input and the config for a run in a step of a process. `key` is `step.key`:
-     * `graph.invoke(...(await saver.once(input, config, step.key)))`.
+     * Makes a run inside a process step idempotent: `graph.invoke(...(await saver.once(input, config, step.key)))`. A
+     * retried step resumes the run without duplicating messages.
      *
-     * If the step is done again, the run goes on where it was, and nothing is said twice. A `Command` must name the questions
-     * that it answers by their ids. No other run may carry on the thread until the step is done.
+     * A `Command` must resume interrupts by their IDs. No other run may modify the thread until the step completes.
      */
     once<I, C extends RunnableConfig>(input: I, config: C, key: string): Promise<[I | null, C]>;
     getTuple(config: RunnableConfig): Promise<CheckpointTuple | undefined>;
     list(config: RunnableConfig, { limit, before, filter }?: CheckpointListOptions): AsyncGenerator<CheckpointTuple>;
     put(config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, newVersions: ChannelVersions): Promise<RunnableConfig>;
     putWrites(config: RunnableConfig, writes: PendingWrite[], task: string, path?: string): Promise<void>;
-    /** Rebuilds channels of which a checkpoint keeps only what is new: `MessagesDeltaValue` is such a one. */
+    /** Rebuilds delta channels, such as `MessagesDeltaValue`, for which a checkpoint stores only the changes. */
     getDeltaChannelHistory({ config, channels, }: {
         config: RunnableConfig;
         channels: string[];
     }): Promise<Record<string, DeltaChannelHistory>>;
-    /** Deletes the stream of the thread: no node returns its events any more. */
+    /** Deletes the thread's stream. */
     deleteThread(threadId: string): Promise<void>;
 }

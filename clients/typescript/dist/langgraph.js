@@ -11,23 +11,25 @@ import { hearInner, know, load, remember, seenBy, writerOf, writesFor, } from ".
 import { settledAround, turnOf } from "./langgraphturn.js";
 import { saidIn } from "./said.js";
 export { CairnStore } from "./langgraphstore.js";
-/** A program remembers so many threads on which no run works. */
+/** The number of idle threads that are cached. */
 const mostThreads = 1_000;
 /**
- * Keeps the threads of LangGraph in Cairn, each as a stream. If two runs carry on one thread at the same time, the
- * second gets a {@link ConditionFailed}: it has not seen what the first one has added. A run that begins at an earlier
- * checkpoint on purpose goes on. {@link CairnThread} says what a run can tell about its thread.
+ * A LangGraph checkpointer that stores each thread as a stream.
  *
- * A token needs the rights to read, append to and delete `langgraph-*`. The cluster needs version 5.
+ * If two runs continue a thread concurrently, the second throws {@link ConditionFailed}, because it has not seen the
+ * first one's changes. A run may still start explicitly from an earlier checkpoint. {@link CairnThread} lists the
+ * options of a run.
+ *
+ * It requires cluster version 5, and read, append and delete permissions for `langgraph-*`.
  */
 export class CairnSaver extends BaseCheckpointSaver {
     #cairn;
     #category;
-    /** The threads that were used last. */
+    /** The most recently used threads. */
     #recent = new Map();
-    /** Those on which a run works, by its writer: it would take its own writes for those of another run otherwise. */
+    /** Pins the threads of each active run, by its writer. After an eviction, a run would conflict with its own writes. */
     #runs = new WeakMap();
-    /** All that are in use. */
+    /** All threads that are still referenced. */
     #threads = new Map();
     #unused = new FinalizationRegistry((name) => {
         if (!this.#threads.get(name)?.deref())
@@ -41,11 +43,10 @@ export class CairnSaver extends BaseCheckpointSaver {
         this.#category = category;
     }
     /**
-     * Returns the input and the config for a run in a step of a process. `key` is `step.key`:
-     * `graph.invoke(...(await saver.once(input, config, step.key)))`.
+     * Makes a run inside a process step idempotent: `graph.invoke(...(await saver.once(input, config, step.key)))`. A
+     * retried step resumes the run without duplicating messages.
      *
-     * If the step is done again, the run goes on where it was, and nothing is said twice. A `Command` must name the questions
-     * that it answers by their ids. No other run may carry on the thread until the step is done.
+     * A `Command` must resume interrupts by their IDs. No other run may modify the thread until the step completes.
      */
     async once(input, config, key) {
         const { thread_id } = config.configurable ?? {};
@@ -84,11 +85,11 @@ export class CairnSaver extends BaseCheckpointSaver {
         const tags = namespace === undefined ? [] : [tagOf("namespace", namespace)];
         const items = [{ types: [saved], tags }];
         const where = thread_id === undefined ? { category: this.#category } : { streams: [this.#thread(thread_id).stream.name] };
-        // Each event may be large, so no more are read than are needed.
+        // Events may be large, so the node applies the limit unless the client has to filter.
         const exact = Number.isFinite(limit) && !id && !end && wanted.length === 0;
         const found = this.#cairn.query({ items, ...where }, { raw: true, descending: true, ...(exact && { limit }) });
         for await (const event of found) {
-            // Threads that can't be loaded must not hide the others.
+            // An unreadable thread must not prevent listing the others.
             if (thread_id === undefined && (event.erased || isForeign(event.data)))
                 continue;
             if ((id && event.data?.checkpoint !== id) || (end && event.data?.checkpoint >= end))
@@ -113,13 +114,13 @@ export class CairnSaver extends BaseCheckpointSaver {
     async #save(thread, config, checkpoint, metadata, newVersions) {
         const { checkpoint_ns: namespace = "", checkpoint_id: parent } = config.configurable ?? {};
         const { id, channel_versions: versions } = checkpoint;
-        // A run knows the parent, so it doesn't wait before the snapshot.
+        // During a run the parent is cached, so nothing is awaited before the snapshot.
         const last = parent === undefined
             ? undefined
             : (thread.known.get(tagOf("checkpoint", parent, namespace)) ?? (await this.#find(thread, namespace, parent)));
         if (parent !== undefined && !last)
             throw overtaken(thread.stream.thread);
-        const again = thread.known.get(tagOf("checkpoint", id, namespace)); // the same checkpoint is saved once more
+        const again = thread.known.get(tagOf("checkpoint", id, namespace)); // set if the checkpoint is being saved again
         const { from, values } = changed(checkpoint, metadata, newVersions, last, again);
         const kept = { checkpoint: { ...checkpoint, channel_values: values }, metadata };
         const snapshot = thread.stream.snapshot(kept);
@@ -138,12 +139,12 @@ export class CairnSaver extends BaseCheckpointSaver {
         const correlation_id = caseOf(thread, config);
         const time = Date.parse(checkpoint.ts);
         const took = last?.time !== undefined && run !== event ? time - last.time : undefined;
-        // Only the writes have what is new in a channel without a value. An earlier run may have written some of them.
+        // Changes to a delta channel are only in the writes, some of which may be from an earlier run.
         const writes = parent && last?.hasWrites ? await writesFor(thread.stream, namespace, parent) : (turn?.writes ?? []);
         const unsaved = writes.filter(([name]) => Object.hasOwn(newVersions, name) && !Object.hasOwn(values, name));
         const { heard } = thread;
         const news = heard.news([...unsaved, ...Object.entries(values)], took);
-        // A trace of a conversation leaves out steps in which nothing is said, unless a run begins there.
+        // A conversation's trace omits steps without messages, except for the first step of a run.
         const isTold = news.said.length > 0 || run === event || !heard.any;
         const position = await thread.stream
             .append({
@@ -186,12 +187,12 @@ export class CairnSaver extends BaseCheckpointSaver {
         ]);
         const snapshot = stream.snapshot({ task, path, writes: all });
         await settledAround(thread, config, namespace);
-        // Nothing of a run that was overtaken may come back, nor of a deleted thread.
+        // Writes need a stored checkpoint, so that neither a rejected run nor a deleted thread leaves any.
         await settle(thread, { [namespace]: id });
         const checkpoint = await this.#find(thread, namespace, id);
         if (!checkpoint)
             throw overtaken(stream.thread);
-        const news = heard.questions(writes, task); // the rest is said with the next checkpoint
+        const news = heard.questions(writes, task); // the next checkpoint records the other messages
         const event = {
             type: written,
             ...((heard.any || news.said.length > 0) && { meta: saidIn(news.said) }),
@@ -203,14 +204,14 @@ export class CairnSaver extends BaseCheckpointSaver {
             return explain(stream)(error);
         });
     }
-    /** Rebuilds channels of which a checkpoint keeps only what is new: `MessagesDeltaValue` is such a one. */
+    /** Rebuilds delta channels, such as `MessagesDeltaValue`, for which a checkpoint stores only the changes. */
     async getDeltaChannelHistory({ config, channels, }) {
         const { thread_id, checkpoint_ns: namespace = "" } = config.configurable ?? {};
         if (channels.length === 0)
             return {};
         return historyOf(this.#thread(thread_id), namespace, getCheckpointId(config) || undefined, channels);
     }
-    /** Deletes the stream of the thread: no node returns its events any more. */
+    /** Deletes the thread's stream. */
     async deleteThread(threadId) {
         const thread = this.#thread(threadId);
         await this.#cairn.delete(thread.stream.name).catch((error) => {
@@ -219,7 +220,7 @@ export class CairnSaver extends BaseCheckpointSaver {
         });
         thread.heard = new Heard();
     }
-    /** Returns what is known of a checkpoint that a run goes on from. */
+    /** Returns the cached summary of a checkpoint, loading it if necessary. */
     async #find(thread, namespace, id) {
         const tag = tagOf("checkpoint", id, namespace);
         if (!thread.known.has(tag)) {

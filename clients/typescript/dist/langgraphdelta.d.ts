@@ -1,7 +1,7 @@
 import type { DeltaChannelHistory } from "@langchain/langgraph-checkpoint";
 import { type Thread } from "./langgraphtuple.js";
 /**
- * Returns what the ancestors of a checkpoint have written to some channels, since the last one that has their values.
- * It reads the thread once, backwards, and no further than is needed. Without an id, the newest checkpoint is meant.
+ * Returns the writes of a checkpoint's ancestors to some channels, back to the last full value of each. It reads the
+ * thread backwards once, only as far as needed. `id` defaults to the latest checkpoint.
  */
 export declare function historyOf(thread: Thread, namespace: string, id: string | undefined, channels: readonly string[]): Promise<Record<string, DeltaChannelHistory>>;

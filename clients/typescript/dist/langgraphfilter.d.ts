@@ -1,2 +1,2 @@
-/** Reports whether a value passes a filter. An object in a filter has operators such as `$gt`, or some members of the value. */
+/** Reports whether a value matches a filter. A filter object contains operators such as `$gt`, or fields to match. */
 export declare function matches(value: unknown, filter: unknown): boolean;

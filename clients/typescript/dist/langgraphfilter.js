@@ -1,12 +1,12 @@
-// The filters of a search in the long-term memory of LangGraph.
+// The filters of `CairnStore.search`.
 import { isDeepStrictEqual } from "node:util";
-/** Reports whether a value passes a filter. An object in a filter has operators such as `$gt`, or some members of the value. */
+/** Reports whether a value matches a filter. A filter object contains operators such as `$gt`, or fields to match. */
 export function matches(value, filter) {
     if (!isObject(filter))
         return isEqual(value, filter);
     return Object.entries(filter).every(([name, wanted]) => name.startsWith("$") ? holds(value, name, wanted) : isObject(value) && matches(memberOf(value, name), wanted));
 }
-/** Returns a member of a value, or null. A name such as `address.city` is a path, unless a member has that name. */
+/** Returns a field, or null. A name such as `address.city` is a path, unless a field has exactly that name. */
 function memberOf(value, name) {
     if (!isObject(value))
         return null;
@@ -40,7 +40,9 @@ function holds(value, operator, wanted) {
 function isEqual(value, wanted) {
     return value === (asJson(wanted) ?? null) || isDeepStrictEqual(value, wanted);
 }
-/** Orders numbers, also if texts spell them, and other texts by their letters. NaN = neither is larger, and they are not equal. */
+/**
+ * Compares numbers and numeric strings by value, and other strings by their bytes. Returns NaN for incomparable values.
+ */
 function compare(value, wanted) {
     const bound = asJson(wanted);
     const [a, b] = [numberOf(value), numberOf(bound)];
@@ -49,14 +51,13 @@ function compare(value, wanted) {
     const areTexts = typeof value === "string" && typeof bound === "string";
     return areTexts ? Buffer.compare(Buffer.from(value), Buffer.from(bound)) : Number.NaN;
 }
-/** Returns the number that a value is, or that a text spells. */
 function numberOf(value) {
     const isNumeric = typeof value === "string"
         ? /^\s*[-+]?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?\s*$/i.test(value)
         : ["number", "bigint", "boolean"].includes(typeof value);
     return isNumeric ? Number(value) : undefined;
 }
-/** The store keeps a Date as a text. */
+/** Dates are stored as strings. */
 function asJson(value) {
     return value instanceof Date ? value.toJSON() : value;
 }

@@ -4,7 +4,7 @@ import { isQuestionId } from "./langgraphsaid.js";
 import { overtaken } from "./langgraphsave.js";
 import { saved, tagOf, written } from "./langgraphthread.js";
 const member = "__cairn_attempt";
-/** Returns what is left of an input after the earlier attempts of a step, and the config of this attempt. */
+/** Returns the part of the input that earlier attempts have not consumed, and the config for this attempt. */
 export async function once(stream, input, config, key) {
     if (!key)
         throw new TypeError("once needs the key of the step: step.key");
@@ -16,7 +16,7 @@ export async function once(stream, input, config, key) {
         return [input, marked];
     if ((own.at(-1)?.position ?? 0) < (attempt.seen ?? 0))
         throw new CairnError("thread-shared", `the step cannot be retried, because another run has modified thread ${stream.thread} since. Give each process a thread of its own`);
-    // A checkpoint of the outermost graph has the input, or all that the answers have led to.
+    // A checkpoint of the root graph means that the input, or all resume values, were consumed.
     if (own.some(({ type, tags }) => type === saved && tags?.includes(tagOf("namespace", ""))))
         return [null, marked];
     if (!answers)
@@ -28,12 +28,15 @@ export async function once(stream, input, config, key) {
     const command = Object.create(Object.getPrototypeOf(input));
     return [Object.assign(command, input, { resume: Object.fromEntries(left) }), marked];
 }
-/** Returns the tags that say to which step the events of a run belong. */
+/** Returns the tag of the step that a run belongs to, if any. */
 export function stepTags({ configurable }) {
     const attempt = configurable?.[member];
     return attempt ? [attempt.tag] : [];
 }
-/** Throws if the thread has changed between the choice of the input and the first load. An earlier attempt may still run. */
+/**
+ * Throws if the thread changed between choosing the input and the first load, because an earlier attempt may still be
+ * running.
+ */
 export async function checkAttempt(stream, { configurable }) {
     const attempt = configurable?.[member];
     if (attempt?.seen === undefined)
@@ -46,8 +49,8 @@ async function newest(stream) {
     return (await stream.newest({ types: [saved, written] })).event?.position ?? 0;
 }
 /**
- * Returns the answers of a Command, by the ids of their questions; undefined = the input is no Command. LangGraph keeps an
- * answer without an id, and would give it to the next question after a crash.
+ * Returns the resume values of a Command by interrupt ID, or undefined for other input. IDs are required, because after
+ * a crash LangGraph would pass a stored value without one to the next interrupt.
  */
 function answersIn(input) {
     const { lg_name, resume, update, goto = [] } = (input ?? {});
@@ -58,7 +61,7 @@ function answersIn(input) {
         throw new TypeError("in a step, a Command may only answer questions by their ids: new Command({ resume: { [question.id]: answer } })");
     return resume;
 }
-/** Returns the ids of the questions whose tasks have taken an answer in an attempt of the step. */
+/** Returns the IDs of the interrupts that an attempt of the step has resumed. */
 async function answered(stream, own, tag) {
     const places = new Set(own.flatMap(({ tags = [] }) => tags.filter((one) => one.startsWith("writes:"))));
     const events = await stream.findAll([...places].map((place) => ({ tags: [place] })));

@@ -1,24 +1,24 @@
 import { type PendingWrite } from "@langchain/langgraph-checkpoint";
 import { type Said } from "./said.js";
-/** Which messages of a thread were said already, as far as this program knows. */
+/** Tracks which messages of a thread are known to be in its transcript. */
 export declare class Heard {
     #private;
     /** The thread has messages. */
     get any(): boolean;
-    /** Returns what is new in the values of channels. The graph needed `took` milliseconds for it. */
+    /** Returns the new messages in channel values. `took` is the duration of the graph's step in milliseconds. */
     news(values: readonly (readonly [channel: string, value: unknown])[], took?: number): News;
-    /** Returns the answers of a person that a task has taken, and what it asks next. */
+    /** Returns the new resume values and interrupts in a task's writes. */
     questions(writes: readonly PendingWrite[], task: string): News;
 }
-/** What an event says for the first time. It counts as heard at once, because another event may be about to say it, too. */
+/** The new transcript entries of an event. They are marked before it is saved, so that a concurrent event omits them. */
 export declare class News {
     #private;
     readonly said: Said[];
     constructor(heard: Set<string>);
-    /** Notes whether something was heard. Reports whether that is new. */
+    /** Marks or unmarks a message, and reports whether that changed anything. */
     note(id: string, heard: boolean): boolean;
-    /** Takes everything back, because the event could not be saved. The next one says it. */
+    /** Reverts the marks after a failed save, so that the next event includes these entries. */
     takeBack(): void;
 }
-/** Reports whether a text is the id of an interrupt. LangGraph notes an answer with such an id in its name. */
+/** Reports whether a string is an interrupt ID, which LangGraph also uses as the task ID of the resume value. */
 export declare function isQuestionId(text: string): boolean;

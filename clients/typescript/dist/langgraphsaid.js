@@ -1,39 +1,39 @@
 import { AIMessage, BaseMessage, coerceMessageLikeToMessage, ToolMessage } from "@langchain/core/messages";
 import { INTERRUPT, isDeltaSnapshot, RESUME } from "@langchain/langgraph-checkpoint";
 import { durationOf, wordsOf } from "./said.js";
-/** The names of those who have none of their own. */
+/** The default speaker of each message type. */
 const roles = { human: "user", ai: "assistant" };
-/** Which messages of a thread were said already, as far as this program knows. */
+/** Tracks which messages of a thread are known to be in its transcript. */
 export class Heard {
     #ids = new Set();
     /** The thread has messages. */
     get any() {
         return this.#ids.size > 0;
     }
-    /** Returns what is new in the values of channels. The graph needed `took` milliseconds for it. */
+    /** Returns the new messages in channel values. `took` is the duration of the graph's step in milliseconds. */
     news(values, took) {
         const news = new News(this.#ids);
         for (const [channel, value] of values) {
             for (const message of messagesIn(channel, value)) {
                 try {
-                    // The input has no ids yet. They come with the next checkpoint.
+                    // Input messages get their IDs only in the next checkpoint, so they are first identified by their text.
                     const words = `${message.type}: ${message.text}`;
                     const isNew = news.note(message.id ?? words, true) && !(message.id !== undefined && news.note(words, false));
                     if (isNew)
                         news.said.push(...saidBy(message, took));
                 }
                 catch {
-                    // Programs change messages freely, so a field may have anything. What can't be shown is saved all the same.
+                    // Applications can put any value into a message. It is still saved, but omitted from the transcript.
                 }
             }
         }
         return news;
     }
-    /** Returns the answers of a person that a task has taken, and what it asks next. */
+    /** Returns the new resume values and interrupts in a task's writes. */
     questions(writes, task) {
         const news = new News(this.#ids);
         for (const [channel, value] of writes) {
-            // A task writes all its answers, however they were given.
+            // The task that consumes resume values writes all of them, so other copies are skipped.
             if (channel !== RESUME || task === person || isQuestionId(task))
                 continue;
             for (const [i, answer] of [value].flat().entries())
@@ -44,14 +44,14 @@ export class Heard {
             if (channel !== INTERRUPT)
                 continue;
             const all = [value].flat();
-            for (const asked of all) // a graph around this one asks the same
+            for (const asked of all) // a parent graph repeats the interrupt
                 if (news.note(asked.id ?? "", true))
                     news.said.push({ who: "assistant", text: wordsOf(asked.value) });
         }
         return news;
     }
 }
-/** What an event says for the first time. It counts as heard at once, because another event may be about to say it, too. */
+/** The new transcript entries of an event. They are marked before it is saved, so that a concurrent event omits them. */
 export class News {
     said = [];
     #heard;
@@ -59,7 +59,7 @@ export class News {
     constructor(heard) {
         this.#heard = heard;
     }
-    /** Notes whether something was heard. Reports whether that is new. */
+    /** Marks or unmarks a message, and reports whether that changed anything. */
     note(id, heard) {
         if (this.#heard.has(id) === heard)
             return false;
@@ -67,19 +67,19 @@ export class News {
         this.#changes.push([id, heard]);
         return true;
     }
-    /** Takes everything back, because the event could not be saved. The next one says it. */
+    /** Reverts the marks after a failed save, so that the next event includes these entries. */
     takeBack() {
         for (const [id, heard] of this.#changes.reverse())
             this.#heard[heard ? "delete" : "add"](id);
     }
 }
-/** The task in whose name LangGraph notes what it is told. */
+/** The task ID under which LangGraph stores external input. */
 const person = "00000000-0000-0000-0000-000000000000";
-/** Reports whether a text is the id of an interrupt. LangGraph notes an answer with such an id in its name. */
+/** Reports whether a string is an interrupt ID, which LangGraph also uses as the task ID of the resume value. */
 export function isQuestionId(text) {
     return /^[0-9a-f]{32}$/.test(text);
 }
-/** Returns the messages in a channel, which may be one, or a list. */
+/** Returns the messages in a channel, which may hold one message or a list. */
 function messagesIn(channel, value) {
     if (isDeltaSnapshot(value))
         return messagesIn(channel, value.value);
@@ -95,7 +95,7 @@ function messagesIn(channel, value) {
             return [coerceMessageLikeToMessage({ role, content, id })];
         }
         catch {
-            return []; // it is something else, such as a cook with a soup
+            return []; // an unrelated object that has a role and content
         }
     });
 }

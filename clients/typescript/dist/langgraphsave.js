@@ -3,8 +3,8 @@ import { saved, tagOf } from "./langgraphthread.js";
 import { aroundOf, belonging, loadOf, writerOf } from "./langgraphtuple.js";
 import { overtaken as wasOvertaken } from "./overtaken.js";
 /**
- * Waits until one of these checkpoints is saved, given by their graphs, or none of their graphs saves anything. LangGraph
- * goes on while it saves.
+ * Reports whether one of these checkpoints, given by namespace, is saved. It waits for pending saves in those
+ * namespaces, because LangGraph continues while it saves.
  */
 export async function settle({ known, saving }, checkpoints) {
     const tags = Object.entries(checkpoints).map(([namespace, id]) => tagOf("checkpoint", id, namespace));
@@ -12,17 +12,17 @@ export async function settle({ known, saving }, checkpoints) {
         if (tags.some((tag) => known.has(tag)))
             return true;
         await scheduled();
-        // Whatever goes on from a checkpoint has found it saved.
+        // A save that builds on a checkpoint implies that the checkpoint is stored.
         if ([...saving.values()].some(({ from }) => tags.includes(from)))
             return true;
         const [one] = [...saving].find(([, { namespace }]) => Object.hasOwn(checkpoints, namespace)) ?? [];
         if (!one)
             return tags.some((tag) => known.has(tag)); // it may have been saved just now
-        await one.catch(() => undefined); // its run hears of that
+        await one.catch(() => undefined); // the run that started the save handles the error
     }
     return false;
 }
-/** Notes what is being saved, and waits for it. */
+/** Registers a pending save, and awaits it. */
 export async function underWay(thread, config, saving) {
     const { checkpoint_ns: namespace = "", checkpoint_id: from = "" } = config.configurable ?? {};
     thread.saving.set(saving, { namespace, from: tagOf("checkpoint", from, namespace) });
@@ -39,22 +39,22 @@ export async function underWay(thread, config, saving) {
         thread.saving.delete(saving);
     }
 }
-/** Reports whether something of a run was refused. */
+/** Reports whether a save of this run has failed. */
 export function wasRefused({ refused }, config) {
     return refused.has(writerOf(config) ?? refused);
 }
-/** Lets LangGraph begin to save what it has to save. */
+/** Yields to the event loop, so that LangGraph starts its queued saves. */
 function scheduled() {
     return new Promise((resolve) => setImmediate(resolve));
 }
-/** Returns the condition that nobody else has gone on with a graph since a run has `seen` the log. */
+/** Returns the condition that no checkpoint was saved in a namespace after the position `seen`. */
 export function alone({ stream, empty }, namespace, seen) {
     if (seen === 0 && !empty.has(namespace))
-        return []; // whoever has not looked begins something of its own
+        return []; // the caller has read nothing, so it cannot conflict
     const items = [{ types: [saved], tags: [tagOf("namespace", namespace)] }];
     return [{ query: { items, streams: [stream.name] }, after: seen }];
 }
-/** Returns a function that throws if data were erased that a run has read: those of the checkpoints that it goes on from. */
+/** Returns a function that throws if a checkpoint on which the run builds has been erased. */
 export function unerased(thread, config, namespace) {
     const { stream } = thread;
     const { checkpoint_id: from, checkpoint_map } = config.configurable ?? {};
@@ -62,9 +62,9 @@ export function unerased(thread, config, namespace) {
     return async () => {
         for (const [graph, id] of places) {
             const item = { types: [saved], tags: [tagOf("checkpoint", id, graph)] };
-            let { event } = await stream.newest(item); // other conditions notice that one was deleted
+            let { event } = await stream.newest(item); // other conditions detect a deletion
             if (!event) {
-                // A graph around this one saves it just now. If that is refused, this graph has the same data.
+                // A parent graph is still saving it. If that fails, this subgraph must not store the same data.
                 await settle(thread, { [graph]: id });
                 event = (await stream.newest(item)).event;
                 if (!event && wasRefused(thread, config))
@@ -75,7 +75,7 @@ export function unerased(thread, config, namespace) {
         }
     };
 }
-/** Returns the tags that programs have given to a thread. */
+/** Adds the config's tags to the thread, and returns all its application tags. */
 export function tagsOf(thread, { configurable: { tags = [] } = {} }) {
     thread.tags = [...new Set([...thread.tags, ...[tags].flat()])];
     return thread.tags;
@@ -85,7 +85,7 @@ export function caseOf(thread, { configurable: { correlation_id } = {} }) {
     thread.caseId = correlation_id ?? thread.caseId;
     return thread.caseId ?? thread.stream.name;
 }
-/** Returns the event with which the run of this one began, and the event that it comes from. */
+/** Returns the ID of the run's first event, and the causation ID for `event`. */
 export function originOf({ known }, config, { source, parents = {} }, last, event) {
     const { checkpoint_ns: namespace = "", causation_id } = config.configurable ?? {};
     const begins = loadOf(config, namespace);
@@ -93,18 +93,18 @@ export function originOf({ known }, config, { source, parents = {} }, last, even
         return { run: event, cause: last.event };
     if (last && source === "loop")
         return { run: last.run, cause: last.run };
-    // A graph in a graph belongs to the run of the one around it.
+    // A subgraph is caused by the run of its parent.
     const around = aroundOf(namespace, parents).map(([graph, id]) => known.get(tagOf("checkpoint", id, graph))?.run);
     return { run: event, cause: causation_id ?? around.findLast((run) => run !== undefined) };
 }
-/** Returns the values that a checkpoint has to keep, and for each channel which checkpoint has its value. */
+/** Returns the values that a checkpoint must store, and for each channel the checkpoint that stores its value. */
 export function changed({ id, channel_values, channel_versions }, { source }, newVersions, last, again) {
     const from = {};
     const values = {};
     for (const [channel, value] of Object.entries(channel_values)) {
         const before = [again, last].find((one) => one?.from[channel] && one.versions[channel] === channel_versions[channel]);
         const other = Object.hasOwn(newVersions, channel) ? id : before?.from[channel];
-        // A copy has the parent of the original, which lacks what the original has changed.
+        // A fork has the same parent as its original, so it must store the values that the original changed.
         if (other === undefined && !last && source !== "fork")
             continue;
         from[channel] = other ?? id;
@@ -113,7 +113,7 @@ export function changed({ id, channel_values, channel_versions }, { source }, ne
     }
     return { from, values };
 }
-/** Explains the refusal of a run that was overtaken. */
+/** Returns an error handler that explains a conflict with another run. */
 export function explain({ thread }) {
     return (error) => {
         throw error instanceof ConditionFailed ? overtaken(thread, error) : error;

@@ -1,24 +1,26 @@
 import { BaseStore, type Operation, type OperationResults } from "@langchain/langgraph-checkpoint";
 import { Cairn } from "./index.js";
 export interface CairnStoreOptions {
-    /** What the names of the streams begin with: `store`, unless this says otherwise. */
+    /** The category of the streams. Default: `store`. */
     category?: string;
-    /** Returns the tags of the items in a namespace, such as `customer:4001`. So an erasure by a person's tag finds them. */
+    /** Returns tags such as `customer:4001` for the items of a namespace, so that an erasure by tag covers them. */
     tags?: (namespace: readonly string[]) => readonly string[];
-    /** The category of the saver: `langgraph`, unless this says otherwise. The store looks there whether a person was erased. */
+    /** The category of the saver, in which the store checks whether a person was erased. Default: `langgraph`. */
     threads?: string;
 }
 /**
- * Keeps the long-term memory of LangGraph in Cairn. Each item is a stream, and its newest event has the value, as JSON.
- * A search returns the items that were changed last first. It has no index of meanings, so it ignores `query`.
+ * A LangGraph store for long-term memory. Each item is a stream whose latest event has the value as JSON.
  *
- * A token needs the rights to read, append to and delete `store-*`. The cluster needs version 5.
+ * A search returns the most recently updated items first. It ignores `query`, because there is no semantic index. It
+ * requires cluster version 5, and read, append and delete permissions for `store-*`.
  */
 export declare class CairnStore extends BaseStore {
     #private;
     constructor(cairn?: Cairn, { category, threads, tags }?: CairnStoreOptions);
-    /** Does the operations one after the other. If one fails, those before it are done. */
+    /** Performs the operations in order. If one fails, earlier ones are not rolled back. */
     batch<Op extends Operation[]>(operations: Op): Promise<OperationResults<Op>>;
-    /** Deletes the erased items of a namespace. Until then it takes no new ones, so that no running agent writes them back. */
+    /**
+     * Deletes the erased items of a namespace. Until then it rejects writes, so that a running agent cannot restore them.
+     */
     deleteErased(namespace: readonly string[]): Promise<void>;
 }

@@ -1,4 +1,4 @@
-// The long-term memory of LangGraph. The client for Python stores it in the same form.
+// LangGraph's long-term memory. The Python client uses the same storage format.
 import { createHash } from "node:crypto";
 import { BaseStore, } from "@langchain/langgraph-checkpoint";
 import { SinceRead } from "./erasures.js";
@@ -6,13 +6,13 @@ import { CairnError, Forbidden, NotFound } from "./errors.js";
 import { Cairn } from "./index.js";
 import { matches } from "./langgraphfilter.js";
 const stored = "ItemStored";
-/** An item has a tag for each beginning of its namespace, up to so many labels. */
+/** An item has a tag for each prefix of its namespace, up to this number of labels. */
 const mostLabels = 8;
 /**
- * Keeps the long-term memory of LangGraph in Cairn. Each item is a stream, and its newest event has the value, as JSON.
- * A search returns the items that were changed last first. It has no index of meanings, so it ignores `query`.
+ * A LangGraph store for long-term memory. Each item is a stream whose latest event has the value as JSON.
  *
- * A token needs the rights to read, append to and delete `store-*`. The cluster needs version 5.
+ * A search returns the most recently updated items first. It ignores `query`, because there is no semantic index. It
+ * requires cluster version 5, and read, append and delete permissions for `store-*`.
  */
 export class CairnStore extends BaseStore {
     #cairn;
@@ -28,14 +28,16 @@ export class CairnStore extends BaseStore {
         this.#threads = threads;
         this.#tags = tags;
     }
-    /** Does the operations one after the other. If one fails, those before it are done. */
+    /** Performs the operations in order. If one fails, earlier ones are not rolled back. */
     async batch(operations) {
         const results = [];
         for (const operation of operations)
             results.push(await this.#do(operation));
         return results;
     }
-    /** Deletes the erased items of a namespace. Until then it takes no new ones, so that no running agent writes them back. */
+    /**
+     * Deletes the erased items of a namespace. Until then it rejects writes, so that a running agent cannot restore them.
+     */
     async deleteErased(namespace) {
         for await (const { erased, stream } of this.#newestOfEach([`in:${digest(namespace)}`]))
             if (erased)
@@ -70,7 +72,7 @@ export class CairnStore extends BaseStore {
         const append = new SinceRead(this.#cairn).unlessErased(async () => void (await unerased()));
         const { last, before } = await unerased();
         const below = namespace.slice(0, mostLabels).map((_, i) => `below:${digest(namespace.slice(0, i + 1))}`);
-        // A namespace keeps its tags, also if another program names none.
+        // A namespace keeps its tags, even if another application specifies none.
         const tags = [...new Set([within, ...below, ...(last?.tags ?? []), ...given])];
         const data = { namespace, key, value, ...(before && { created: before.data.created ?? before.time }) };
         await append(stream, { type: stored, data, tags }, {});
@@ -83,7 +85,7 @@ export class CairnStore extends BaseStore {
             .toArray()
             .catch((error) => {
             if (error instanceof Forbidden)
-                return []; // a program that may not read threads runs none
+                return []; // an application without this permission runs no threads
             throw error;
         });
         if (last?.erased)
@@ -117,7 +119,7 @@ export class CairnStore extends BaseStore {
         const sorted = [...found].sort(([a], [b]) => (a < b ? -1 : 1));
         return sorted.slice(offset, offset + limit).map(([, namespace]) => namespace);
     }
-    /** Yields the items whose namespaces begin with these labels, the one that was changed last first. */
+    /** Yields the items under a namespace prefix, most recently updated first. */
     async *#items(prefix) {
         const tags = prefix.length > 0 ? [`below:${digest(prefix.slice(0, mostLabels))}`] : [];
         for await (const event of this.#newestOfEach(tags))

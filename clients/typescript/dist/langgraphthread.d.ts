@@ -4,30 +4,30 @@ import { CairnError } from "./errors.js";
 import type { NewEvent, ReadOptions, Recorded } from "./events.js";
 import type { AppendOptions, Cairn } from "./index.js";
 import { type Parts } from "./parts.js";
-/** A checkpoint with the values that it changed. */
+/** The event type of a checkpoint, which contains the values that changed. */
 export declare const saved = "CheckpointSaved";
-/** What tasks have written since a checkpoint. */
+/** The event type of a task's pending writes. */
 export declare const written = "WritesSaved";
-/** What an event says besides its value. */
+/** The fields of an event's data other than the serialized value. */
 export interface Head {
     thread: string;
-    /** Of the graph: "" is the outermost one. */
+    /** Identifies the subgraph. It is "" for the root graph. */
     namespace: string;
     checkpoint: string;
     parent?: string;
-    /** The id of the event with which the run began; left out: this one. */
+    /** The ID of the run's first event, which itself omits the field. */
     run?: string;
-    /** By channel, which checkpoint has its value. */
+    /** By channel, the checkpoint that stores its value. */
     from?: Record<string, string>;
 }
-/** `format` is that of the serializer. */
+/** `format` is the serializer's type name. */
 type Data = Head & ({
     value: unknown;
 } | {
     parts: Parts;
     format: string;
 });
-/** A value as the serializer has written it. */
+/** A serialized value. */
 type Snapshot = Promise<[format: string, bytes: Uint8Array]>;
 /** The stream of one thread of LangGraph. */
 export declare class ThreadStream {
@@ -35,51 +35,50 @@ export declare class ThreadStream {
     readonly name: string;
     readonly thread: string;
     constructor(cairn: Cairn, serde: SerializerProtocol, category: string, thread: string);
-    /** Finds events that one of the items matches. A token needs no more than the right to read the stream. */
+    /** Returns the events that match any item. It only requires read permission for this stream. */
     find(items: readonly QueryItem[], options?: ReadOptions & {
         after?: number;
     }): Promise<Recorded<{
         type: string;
         data: Data;
     }>[]>;
-    /** Finds the newest event that the item matches, and says how far the log was read. */
+    /** Returns the latest matching event, and the position of the read. */
     newest(item: QueryItem): Promise<{
         event: Recorded | undefined;
         seen: number;
     }>;
-    /** Finds events by many items. One request is enough for most checkpoints. */
+    /** Like `find`, but splits a long list of items into several queries. */
     findAll(items: readonly QueryItem[]): Promise<Recorded<{
         type: string;
         data: Data;
     }>[]>;
     /** Yields all events of a graph, the newest first. */
     backwards(namespace: string): AsyncIterable<Recorded>;
-    /**
-     * Throws if the thread has lost its beginning. Then it is not known what was in it, and a program that found nothing
-     * would take it for new.
-     */
+    /** Throws if the thread was truncated, because it could otherwise be mistaken for a new one. */
     checkBeginning(): Promise<void>;
-    /** Returns the error of a thread that can't be loaded. */
     lost(why: string): CairnError;
-    /** Returns the error of a thread that a program in another language has begun. */
+    /** Returns the error for a thread that the Python saver created. */
     foreign(): CairnError;
     /**
-     * Serializes a value as it is now. Call it before any wait: LangGraph goes on while it saves, and a node may change the
-     * value in place. An error is kept for `append`, so that what came earlier is still saved.
+     * Serializes a value. Call it before any await, because LangGraph continues while it saves, and a graph node may
+     * modify the value. Errors are deferred to `append`, so that earlier saves still complete.
      */
     snapshot(value: unknown): Snapshot;
-    /** Appends an event with a value of any size, and returns its position. `check` throws if something was erased that the run has read. */
+    /**
+     * Appends an event with a value of any size, and returns its position. `check` must throw if the run has read data
+     * that is now erased.
+     */
     append(event: NewEvent, head: Head, value: Snapshot, options: AppendOptions, check: () => Promise<void>): Promise<number>;
-    /** Returns the value of an event. `others` has its parts. */
+    /** Deserializes the value of an event. `others` must include its parts. */
     valueOf<T>({ data, erased, position }: Recorded, others: readonly Recorded[]): Promise<T>;
 }
-/** Reports whether data are of the saver for Python, which packs values in another way. */
+/** Reports whether the data was written by the Python saver, which uses another serialization. */
 export declare function isForeign(data: object & {
     format?: string;
 }): boolean;
 declare const kinds: readonly ["namespace", "checkpoint", "writes", "turn", "once"];
-/** Returns the tags of an event that a program has given. */
+/** Returns the application's tags of an event, without the saver's own. */
 export declare function givenTags({ tags }: Recorded): string[];
-/** Returns the tag of what belongs to a graph or a checkpoint. It may have 256 bytes. */
+/** Returns one of the saver's tags. It uses a digest if the names would not form a valid tag. */
 export declare function tagOf(kind: (typeof kinds)[number], ...names: string[]): string;
 export {};

@@ -3,13 +3,13 @@ import { SinceRead } from "./erasures.js";
 import { CairnError, NotFound } from "./errors.js";
 import { stringify } from "./json.js";
 import { appendParts, fits, joined } from "./parts.js";
-/** A checkpoint with the values that it changed. */
+/** The event type of a checkpoint, which contains the values that changed. */
 export const saved = "CheckpointSaved";
-/** What tasks have written since a checkpoint. */
+/** The event type of a task's pending writes. */
 export const written = "WritesSaved";
-/** A query may have 256 terms. */
+/** Keeps a query below the limit of 256 terms. */
 const mostItems = 100;
-/** LangGraph's serializer writes this instead of a value that has, for example, a bigint somewhere. */
+/** LangGraph's serializer returns this placeholder for a value that contains, for example, a bigint. */
 const unwritable = '"[unable to serialize';
 /** The stream of one thread of LangGraph. */
 export class ThreadStream {
@@ -27,19 +27,19 @@ export class ThreadStream {
         this.#serde = serde;
         this.#sinceRead = new SinceRead(cairn);
     }
-    /** Finds events that one of the items matches. A token needs no more than the right to read the stream. */
+    /** Returns the events that match any item. It only requires read permission for this stream. */
     find(items, options = {}) {
         return this.#cairn
             .query({ items: [...items], streams: [this.name] }, { raw: true, ...options })
             .toArray();
     }
-    /** Finds the newest event that the item matches, and says how far the log was read. */
+    /** Returns the latest matching event, and the position of the read. */
     async newest(item) {
         const found = this.#cairn.query({ items: [item], streams: [this.name] }, { raw: true, descending: true, limit: 1 });
         const [event] = await found.toArray();
         return { event, seen: found.position };
     }
-    /** Finds events by many items. One request is enough for most checkpoints. */
+    /** Like `find`, but splits a long list of items into several queries. */
     async findAll(items) {
         const some = Array.from({ length: Math.ceil(items.length / mostItems) }, (_, i) => this.find(items.slice(i * mostItems, (i + 1) * mostItems)));
         return (await Promise.all(some)).flat();
@@ -49,10 +49,7 @@ export class ThreadStream {
         const items = [{ tags: [tagOf("namespace", namespace)] }];
         return this.#cairn.query({ items, streams: [this.name] }, { raw: true, descending: true });
     }
-    /**
-     * Throws if the thread has lost its beginning. Then it is not known what was in it, and a program that found nothing
-     * would take it for new.
-     */
+    /** Throws if the thread was truncated, because it could otherwise be mistaken for a new one. */
     async checkBeginning() {
         const [first] = await this.#cairn
             .read(this.name, { limit: 1, raw: true })
@@ -66,26 +63,28 @@ export class ThreadStream {
         if (first && first.version > 1 && !begins)
             throw this.lost("the beginning of the thread was deleted");
     }
-    /** Returns the error of a thread that can't be loaded. */
     lost(why) {
         const how = `To start over, delete the whole thread: deleteThread(${JSON.stringify(this.thread)})`;
         return new CairnError("thread-lost", `thread ${this.thread} can't be loaded: ${why}. ${how}`);
     }
-    /** Returns the error of a thread that a program in another language has begun. */
+    /** Returns the error for a thread that the Python saver created. */
     foreign() {
         const how = "Use another thread_id, or give each application its own category: new CairnSaver(cairn, { category })";
         return new CairnError("thread-foreign", `thread ${this.thread} was saved by LangGraph for Python, and only a Python application can resume it. ${how}`);
     }
     /**
-     * Serializes a value as it is now. Call it before any wait: LangGraph goes on while it saves, and a node may change the
-     * value in place. An error is kept for `append`, so that what came earlier is still saved.
+     * Serializes a value. Call it before any await, because LangGraph continues while it saves, and a graph node may
+     * modify the value. Errors are deferred to `append`, so that earlier saves still complete.
      */
     snapshot(value) {
         const taken = (async () => this.#serde.dumpsTyped(value))();
         taken.catch(() => undefined);
         return taken;
     }
-    /** Appends an event with a value of any size, and returns its position. `check` throws if something was erased that the run has read. */
+    /**
+     * Appends an event with a value of any size, and returns its position. `check` must throw if the run has read data
+     * that is now erased.
+     */
     async append(event, head, value, options, check) {
         const append = this.#sinceRead.unlessErased(check);
         const [format, bytes] = await value;
@@ -102,7 +101,7 @@ export class ThreadStream {
         }
         return (await append(this.name, { ...event, data }, options)).last_position;
     }
-    /** Returns the value of an event. `others` has its parts. */
+    /** Deserializes the value of an event. `others` must include its parts. */
     async valueOf({ data, erased, position }, others) {
         if (erased)
             throw this.lost(`the data of the event at position ${position} were erased`);
@@ -120,16 +119,16 @@ export class ThreadStream {
         return this.#serde.loadsTyped(data.format, bytes);
     }
 }
-/** Reports whether data are of the saver for Python, which packs values in another way. */
+/** Reports whether the data was written by the Python saver, which uses another serialization. */
 export function isForeign(data) {
     return "bytes" in data || data.format?.endsWith("+zlib") === true || data.format?.startsWith("msgpack") === true;
 }
 const kinds = ["namespace", "checkpoint", "writes", "turn", "once"];
-/** Returns the tags of an event that a program has given. */
+/** Returns the application's tags of an event, without the saver's own. */
 export function givenTags({ tags = [] }) {
     return tags.filter((tag) => !kinds.some((kind) => tag.startsWith(`${kind}:`)));
 }
-/** Returns the tag of what belongs to a graph or a checkpoint. It may have 256 bytes. */
+/** Returns one of the saver's tags. It uses a digest if the names would not form a valid tag. */
 export function tagOf(kind, ...names) {
     const tag = `${kind}:${names.join(" ").trimEnd()}`;
     return new TextEncoder().encode(tag).length <= 256 && !/\p{Surrogate}/u.test(tag) ? tag : `${kind}:${digest(tag)}`;

@@ -4,82 +4,91 @@ import type { Recorded } from "./events.js";
 import type { Heard } from "./langgraphsaid.js";
 import { type ThreadStream } from "./langgraphthread.js";
 export interface Value {
-    /** Without the values of channels that an earlier checkpoint has. */
+    /** Omits the channel values that an earlier checkpoint stores. */
     checkpoint: Checkpoint;
     metadata: CheckpointMetadata;
 }
-/** What a task has written. */
+/** The pending writes of one task. */
 export interface Writes {
     task: string;
     path: string;
     writes: [channel: string, index: number, value: unknown][];
 }
-/** What is known of a checkpoint that this program has loaded or saved. */
+/** A summary of a checkpoint that this saver has loaded or saved. */
 export interface Known {
     readonly position: number;
     /** The id of its event. */
     readonly event: string;
-    /** The id of the event with which its run began. */
+    /** The ID of its run's first event. */
     readonly run: string;
     readonly from: Readonly<Record<string, string>>;
     readonly versions: ChannelVersions;
-    /** When the run had it, in milliseconds; left out: an earlier run has saved it. */
+    /** Its creation time in milliseconds. A loaded checkpoint has none. */
     readonly time?: number;
-    /** Tasks had written for it when it was loaded. */
+    /** It had pending writes when it was loaded. */
     readonly hasWrites?: boolean;
 }
-/** What this program knows of a thread. */
+/** The saver's in-memory state of a thread. */
 export interface Thread {
     readonly stream: ThreadStream;
     /** The newest checkpoints, by their tags. */
     readonly known: Map<string, Known>;
-    /** What is being saved, with its graph and the tag of the checkpoint that it goes on from. */
+    /** The pending saves, each with its namespace and the tag of the checkpoint on which it builds. */
     readonly saving: Map<Promise<unknown>, {
         namespace: string;
         from: string;
     }>;
-    /** Graphs in which somebody has looked for a checkpoint, and found none. */
+    /** The namespaces in which a lookup found no checkpoint. */
     readonly empty: Set<string>;
-    /** The writers of runs that were refused. What their graphs still save must not begin the thread anew. */
+    /** The writers of runs with a failed save. Their later saves must not recreate the thread. */
     readonly refused: WeakSet<object>;
     heard: Heard;
-    /** Those that programs have given. */
+    /** The application's tags. */
     tags: readonly string[];
-    /** The correlation id that programs have given; left out: the thread is a case of its own. */
+    /** The application's correlation ID. Default: the name of the stream. */
     caseId?: string | undefined;
 }
-/** Returns a checkpoint with all its values. `seen` says how far the log was read for it, and `chosen` that it was asked for by its id. */
+/**
+ * Loads a checkpoint with all its values. `seen` is the position of the read, and `chosen` means that it was requested
+ * by ID.
+ */
 export declare function load(thread: Thread, event: Recorded, seen: number, chosen?: boolean): Promise<CheckpointTuple>;
-/** Learns what was said in the graphs of tasks that are done. They don't run again, and the next checkpoint gets their messages. */
+/**
+ * Marks the messages of completed subgraphs as recorded. Those do not run again, but the next checkpoint contains their
+ * messages.
+ */
 export declare function hearInner(thread: Thread, checkpoint: Recorded, { pendingWrites }: CheckpointTuple): Promise<void>;
-/** Returns the events with what a checkpoint has besides its own event: parts, values of earlier ones, and writes. */
+/** Returns the other events that a checkpoint needs: its parts, its writes, and earlier checkpoints with its values. */
 export declare function belonging(stream: ThreadStream, event: Recorded): Promise<Recorded[]>;
-/** Notes a checkpoint that was loaded or saved. */
+/** Caches the summary of a checkpoint. */
 export declare function know(thread: Thread, namespace: string, id: string, known: Known): void;
-/** How a run has begun with a graph. */
+/** Describes how a run loaded its first checkpoint in a namespace. */
 interface Load {
     readonly namespace: string;
-    /** How far the log was read for it. */
+    /** The position of the read. */
     readonly seen: number;
-    /** Tells it apart from other runs that begin at the same place. */
+    /** Distinguishes runs that start from the same checkpoint. */
     readonly id: string;
-    /** The run has chosen the checkpoint by its id: it may be an earlier one. */
+    /** The checkpoint was requested by ID, so it may not be the latest. */
     readonly chosen: boolean;
 }
-/** Returns how a run has begun with a graph; undefined = the thread was new. */
+/** Returns the latest load in a namespace, or undefined if the thread was new. */
 export declare function loadOf(config: RunnableConfig, namespace: string): Load | undefined;
-/** LangGraph gives all graphs of a run the same writer, and each run its own. A change by hand has none. */
+/** Identifies a run: LangGraph creates one writer per run, which subgraphs share. A manual state update has none. */
 export declare function writerOf(config: RunnableConfig & {
     writer?: object;
 }): object | undefined;
-/** Returns the checkpoints of the graphs around a graph, the outermost first. The map may have others, too. */
+/** Returns the checkpoints of a subgraph's ancestors, root first. The map may contain unrelated entries. */
 export declare function aroundOf(namespace: string, checkpoints?: Readonly<Record<string, string>>): [string, string][];
-/** Returns how far the log was read for a config; 0 = the thread was new. */
+/** Returns the position of a config's latest load, or 0 if the thread was new. */
 export declare function seenBy(config: RunnableConfig): number;
-/** Returns what tasks of all runs have written for a checkpoint. */
+/** Returns the pending writes of a checkpoint, from all runs. */
 export declare function writesFor(stream: ThreadStream, namespace: string, checkpoint: string): Promise<PendingWrite[]>;
-/** Returns the writes in their order. A repeated one changes nothing, unless it is an error, an interrupt or the like. */
+/**
+ * Returns the writes in LangGraph's order. Of duplicates the first wins, except for special writes such as errors and
+ * interrupts.
+ */
 export declare function pending(stream: ThreadStream, events: readonly Recorded[]): Promise<CheckpointPendingWrite[]>;
-/** Notes something as the newest, and forgets the oldest. */
+/** Inserts an entry into an LRU cache of `most` entries. */
 export declare function remember<T>(all: Map<string, T>, name: string, one: T, most: number): void;
 export {};

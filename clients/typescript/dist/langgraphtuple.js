@@ -2,9 +2,12 @@ import { compareWritesSortKeys, INTERRUPT, maxChannelVersion, RESUME, TASKS, wri
 import { newId } from "./ids.js";
 import { givenTags, saved, tagOf, written } from "./langgraphthread.js";
 import { part } from "./parts.js";
-/** So many checkpoints of a thread are remembered. Others are read again. */
+/** The number of cached checkpoints per thread. */
 const mostKnown = 100;
-/** Returns a checkpoint with all its values. `seen` says how far the log was read for it, and `chosen` that it was asked for by its id. */
+/**
+ * Loads a checkpoint with all its values. `seen` is the position of the read, and `chosen` means that it was requested
+ * by ID.
+ */
 export async function load(thread, event, seen, chosen = true) {
     const { stream } = thread;
     if (event.erased)
@@ -24,7 +27,7 @@ export async function load(thread, event, seen, chosen = true) {
         if (!found)
             throw stream.lost(`the event with the value of "${channel}" was deleted`);
         if (Object.hasOwn(found, channel))
-            values[channel] = found[channel]; // the serializer leaves out functions
+            values[channel] = found[channel]; // the serializer omits functions
     }
     thread.tags = [...new Set([...thread.tags, ...givenTags(event)])];
     thread.caseId ??= [event, ...events].find(({ correlation_id = stream.name }) => correlation_id !== stream.name)?.correlation_id;
@@ -58,7 +61,10 @@ export async function load(thread, event, seen, chosen = true) {
         ...(parent !== undefined && { parentConfig: { configurable: { ...place, checkpoint_id: parent } } }),
     };
 }
-/** Learns what was said in the graphs of tasks that are done. They don't run again, and the next checkpoint gets their messages. */
+/**
+ * Marks the messages of completed subgraphs as recorded. Those do not run again, but the next checkpoint contains their
+ * messages.
+ */
 export async function hearInner(thread, checkpoint, { pendingWrites = [] }) {
     if (pendingWrites.every(([, channel]) => channel === INTERRUPT || channel === RESUME))
         return;
@@ -67,7 +73,7 @@ export async function hearInner(thread, checkpoint, { pendingWrites = [] }) {
     for (const event of later.filter(({ type, erased }) => type === saved && !erased)) {
         const { namespace, parent } = event.data;
         const { channel_values: values } = (await stream.valueOf(event, later)).checkpoint;
-        // Only the writes have what is new in a channel without a value.
+        // Changes to a delta channel are only in the writes.
         const writes = await pending(stream, later.filter(({ tags }) => tags?.includes(tagOf("writes", parent ?? "", namespace))));
         heard.news([
             ...writes.map(([, ...write]) => write).filter(([name]) => !Object.hasOwn(values, name)),
@@ -75,7 +81,7 @@ export async function hearInner(thread, checkpoint, { pendingWrites = [] }) {
         ]);
     }
 }
-/** Returns the events with what a checkpoint has besides its own event: parts, values of earlier ones, and writes. */
+/** Returns the other events that a checkpoint needs: its parts, its writes, and earlier checkpoints with its values. */
 export function belonging(stream, event) {
     const { namespace, checkpoint: id, from = {} } = event.data;
     const items = [{ tags: [tagOf("writes", id, namespace)] }];
@@ -86,46 +92,49 @@ export function belonging(stream, event) {
         items.push({ tags: [tagOf("checkpoint", other, namespace)] });
     return stream.findAll(items);
 }
-/** Notes a checkpoint that was loaded or saved. */
+/** Caches the summary of a checkpoint. */
 export function know(thread, namespace, id, known) {
     remember(thread.known, tagOf("checkpoint", id, namespace), known, mostKnown);
 }
 /**
- * Returns a member for a config that says how a run has begun. LangGraph copies it to all that the graph saves. Its value
- * is undefined: the config still equals, and prints as, one without this member.
+ * Encodes a load as a config key, which LangGraph passes to every save. Its value is undefined, so the config still
+ * compares and prints as it would without the key.
  */
 function noted(load) {
     return { [loadPrefix + JSON.stringify(load)]: undefined };
 }
-/** Returns how runs have begun that this config was in, the last one at the end. */
+/** Returns the loads that a config records, oldest first. */
 function loadsOf({ configurable = {} }) {
     const names = Object.keys(configurable).filter((name) => name.startsWith(loadPrefix));
     return names.map((name) => JSON.parse(name.slice(loadPrefix.length)));
 }
-/** Returns how a run has begun with a graph; undefined = the thread was new. */
+/** Returns the latest load in a namespace, or undefined if the thread was new. */
 export function loadOf(config, namespace) {
     return loadsOf(config).findLast((load) => load.namespace === namespace);
 }
-/** LangGraph gives all graphs of a run the same writer, and each run its own. A change by hand has none. */
+/** Identifies a run: LangGraph creates one writer per run, which subgraphs share. A manual state update has none. */
 export function writerOf(config) {
     return config.writer;
 }
-/** Returns the checkpoints of the graphs around a graph, the outermost first. The map may have others, too. */
+/** Returns the checkpoints of a subgraph's ancestors, root first. The map may contain unrelated entries. */
 export function aroundOf(namespace, checkpoints = {}) {
     const isAround = (graph) => graph !== namespace && (graph === "" || namespace.startsWith(`${graph}|`));
     return Object.entries(checkpoints).filter(([graph]) => isAround(graph));
 }
-/** Returns how far the log was read for a config; 0 = the thread was new. */
+/** Returns the position of a config's latest load, or 0 if the thread was new. */
 export function seenBy(config) {
     return Math.max(0, ...loadsOf(config).map(({ seen }) => seen));
 }
 const loadPrefix = "cairn_load_";
-/** Returns what tasks of all runs have written for a checkpoint. */
+/** Returns the pending writes of a checkpoint, from all runs. */
 export async function writesFor(stream, namespace, checkpoint) {
     const events = await stream.find([{ tags: [tagOf("writes", checkpoint, namespace)] }]);
     return (await pending(stream, events)).map(([, ...write]) => write);
 }
-/** Returns the writes in their order. A repeated one changes nothing, unless it is an error, an interrupt or the like. */
+/**
+ * Returns the writes in LangGraph's order. Of duplicates the first wins, except for special writes such as errors and
+ * interrupts.
+ */
 export async function pending(stream, events) {
     const found = new Map();
     for (const event of events.filter(({ type }) => type === written)) {
@@ -138,7 +147,7 @@ export async function pending(stream, events) {
     }
     return [...found.values()].sort((a, b) => compareWritesSortKeys(a.key, b.key)).map(({ write }) => write);
 }
-/** Notes something as the newest, and forgets the oldest. */
+/** Inserts an entry into an LRU cache of `most` entries. */
 export function remember(all, name, one, most) {
     all.delete(name);
     all.set(name, one);

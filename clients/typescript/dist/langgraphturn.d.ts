@@ -4,30 +4,32 @@ import type { Condition } from "./api.js";
 import { type Thread } from "./langgraphtuple.js";
 /** Returns the turn of a run at a checkpoint. */
 export declare function turnOf(thread: Thread, config: RunnableConfig, namespace: string, checkpoint: string): Turn;
-/** Waits for what a run writes in the graphs around one. If they were refused, nothing in this one may follow. */
+/**
+ * Waits for the run's writes in parent graphs, and throws if one was rejected, because the subgraph must then save
+ * nothing.
+ */
 export declare function settledAround(thread: Thread, config: RunnableConfig, namespace: string): Promise<void>;
 /**
- * What one run writes for a checkpoint. Its first write keeps other runs out: if two answer the same question, the thread
- * must not get a bit of each.
+ * The pending writes of one run for one checkpoint. The first write excludes other runs, so that two runs that resume
+ * the same interrupt cannot interleave.
  */
 export declare class Turn {
     #private;
     readonly namespace: string;
     readonly checkpoint: string;
-    /** What tasks have written. */
     readonly writes: PendingWrite[];
     constructor(thread: Thread, name: string, namespace: string, checkpoint: string, seen: number);
-    /** Notes what a task has written, and that it is being saved. */
+    /** Registers a task's writes, and awaits their save. */
     take(writes: readonly PendingWrite[], saving: Promise<void>): Promise<void>;
-    /** Appends what a task has written. The checkpoint is at `position`. */
+    /** Appends a task's writes. `position` is that of the checkpoint. */
     append(position: number, save: (tags: string[], alone: Condition) => Promise<number>): Promise<void>;
     /**
-     * Returns the condition that no other run has gone on with the graph, or has written for the checkpoint, since this one
-     * has seen it.
+     * Returns the condition that no other run has saved a checkpoint in this namespace, or writes for this checkpoint,
+     * since this run loaded it.
      */
     alone(position: number): Promise<Condition>;
-    /** Waits for what is being saved. Throws if it was refused: nothing of the run may follow then. */
+    /** Waits for pending saves, and throws if one conflicted, because the run must then save nothing more. */
     settled(): Promise<void>;
-    /** The run has the next checkpoint, at `position`. Runs that have not seen it can't go on with the graph: they end, too. */
+    /** Removes this turn once the next checkpoint is at `position`, and the idle turns of runs that it supersedes. */
     end(position: number): void;
 }

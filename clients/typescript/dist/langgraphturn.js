@@ -2,7 +2,7 @@ import { ConditionFailed } from "./errors.js";
 import { newId } from "./ids.js";
 import { saved, tagOf, written } from "./langgraphthread.js";
 import { aroundOf, loadOf, remember, writerOf } from "./langgraphtuple.js";
-/** So many turns of a thread are remembered. Most of them end with the next checkpoint. */
+/** The maximum number of turns kept per thread. Most are removed at the next checkpoint. */
 const mostTurns = 10_000;
 const turnsByThread = new WeakMap();
 function turnsOf(thread) {
@@ -18,7 +18,10 @@ export function turnOf(thread, config, namespace, checkpoint) {
     remember(turnsOf(thread), name, turn, mostTurns);
     return turn;
 }
-/** Waits for what a run writes in the graphs around one. If they were refused, nothing in this one may follow. */
+/**
+ * Waits for the run's writes in parent graphs, and throws if one was rejected, because the subgraph must then save
+ * nothing.
+ */
 export async function settledAround(thread, config, namespace) {
     for (const [around, checkpoint] of aroundOf(namespace, config.configurable?.["checkpoint_map"]))
         await turnsOf(thread)
@@ -29,7 +32,7 @@ function nameOf(config, namespace, checkpoint) {
     return `${runOf(config, namespace)} ${tagOf("turn", checkpoint, namespace)}`;
 }
 const runs = new WeakMap();
-/** Tells runs apart. A change by hand is told by what it has loaded. */
+/** Returns an ID for a run. A manual state update is identified by its load. */
 function runOf(config, namespace) {
     const writer = writerOf(config);
     if (!writer)
@@ -39,17 +42,16 @@ function runOf(config, namespace) {
     return id;
 }
 /**
- * What one run writes for a checkpoint. Its first write keeps other runs out: if two answer the same question, the thread
- * must not get a bit of each.
+ * The pending writes of one run for one checkpoint. The first write excludes other runs, so that two runs that resume
+ * the same interrupt cannot interleave.
  */
 export class Turn {
     namespace;
     checkpoint;
-    /** What tasks have written. */
     writes = [];
     #thread;
     #name;
-    /** How far the log was read when the run began. */
+    /** The position at which the run loaded the thread. */
     #seen;
     /** The position of the first write. */
     #first;
@@ -62,7 +64,7 @@ export class Turn {
         this.checkpoint = checkpoint;
         this.#seen = seen;
     }
-    /** Notes what a task has written, and that it is being saved. */
+    /** Registers a task's writes, and awaits their save. */
     async take(writes, saving) {
         this.writes.push(...writes);
         this.#saving.add(saving);
@@ -78,7 +80,7 @@ export class Turn {
             this.#saving.delete(saving);
         }
     }
-    /** Appends what a task has written. The checkpoint is at `position`. */
+    /** Appends a task's writes. `position` is that of the checkpoint. */
     async append(position, save) {
         const tags = [this.#tag("writes"), ...(this.#first ? [] : [this.#tag("turn")])];
         const saving = this.alone(position).then((alone) => save(tags, alone));
@@ -93,8 +95,8 @@ export class Turn {
         }
     }
     /**
-     * Returns the condition that no other run has gone on with the graph, or has written for the checkpoint, since this one
-     * has seen it.
+     * Returns the condition that no other run has saved a checkpoint in this namespace, or writes for this checkpoint,
+     * since this run loaded it.
      */
     async alone(position) {
         const others = { types: [written], tags: [this.#tag(this.#first ? "turn" : "writes")] };
@@ -105,13 +107,13 @@ export class Turn {
     #tag(kind) {
         return tagOf(kind, this.checkpoint, this.namespace);
     }
-    /** Waits for what is being saved. Throws if it was refused: nothing of the run may follow then. */
+    /** Waits for pending saves, and throws if one conflicted, because the run must then save nothing more. */
     async settled() {
         await Promise.allSettled(this.#saving);
         if (this.#refusal)
             throw this.#refusal;
     }
-    /** The run has the next checkpoint, at `position`. Runs that have not seen it can't go on with the graph: they end, too. */
+    /** Removes this turn once the next checkpoint is at `position`, and the idle turns of runs that it supersedes. */
     end(position) {
         const turns = turnsOf(this.#thread);
         turns.delete(this.#name);

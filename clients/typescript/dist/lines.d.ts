@@ -1,9 +1,8 @@
 import type * as api from "./api.js";
 import type { Sender } from "./call.js";
 /**
- * One endless request, whose lines are the appends, or the reads, of the whole program. The node answers each line
- * as soon as it is decided, in any order. That costs both sides a fraction of what separate
- * requests do.
+ * A long-lived NDJSON request that multiplexes a client's appends or reads, one per line. The node responds to the
+ * lines in any order. This costs both sides much less than separate requests.
  */
 export declare class Lines<T = api.Appended> {
     #private;
@@ -14,12 +13,10 @@ export declare class Lines<T = api.Appended> {
     usable: boolean;
     over: boolean;
     constructor(cluster: Sender, node: string, carries?: "appends" | "reads");
-    /** Opens the connection, and reads answers until it ends. Throws if it could not be opened. */
+    /** Opens the connection, and reads responses until it closes. It throws only if opening fails. */
     run(onOpen?: () => void): Promise<void>;
-    /**
-     * Sends a JSON object as a line, and waits for the response. The process does not wait for a line in the `background`.
-     */
+    /** Sends a JSON object and waits for the response. A `background` line does not keep the process alive. */
     send(body: string, background?: boolean): Promise<T>;
-    /** Accepts no more appends, and ends when those that wait are answered. */
+    /** Stops accepting lines, and closes the connection once the pending ones have completed. */
     retire(): void;
 }

@@ -1,29 +1,29 @@
 import type { Client } from "./cairn.js";
 export interface LiveAnswerOptions {
-    /** What the name of the stream begins with; left out: `answer`. */
+    /** The category of the stream. Default: `answer`. */
     category?: string;
-    /** Such as `customer:4001`: an erasure by a person's tag finds the answer. */
+    /** Tags such as `customer:4001`, so that an erasure by tag covers the answer. */
     tags?: readonly string[];
 }
 /**
- * Passes an answer on while a model writes it, in a stream of its own: that of `7` is `answer-7`. If the worker dies, the
- * next one makes a new `LiveAnswer` of this name, and readers begin anew.
+ * Publishes an answer while a model generates it. The answer `7` uses the stream `answer-7`. If the worker crashes, its
+ * successor creates a `LiveAnswer` with the same name, and readers start over.
  *
- * The stream is for those who watch. Keep the whole answer elsewhere, and let the cluster delete these streams:
- * `cairn expire answer --after 1h`. They have no correlation id, so that no trace has them.
+ * The stream is only for live readers. Store the final answer elsewhere, and expire these streams:
+ * `cairn expire answer --after 1h`. Their events have no correlation ID, so they do not appear in traces.
  */
 export declare class LiveAnswer {
     #private;
-    /** A text instead of options is the category. */
+    /** A string as `options` specifies the category. */
     constructor(cairn: Pick<Client, "append">, name: string, options?: string | LiveAnswerOptions);
-    /** Adds to the answer. It never throws: an answer that nobody can watch is still an answer. */
+    /** Adds text to the answer. It never throws, because a failure to publish must not fail the agent. */
     write(text: string): void;
-    /** Says that the answer is whole, and returns it. */
+    /** Marks the answer as complete, and returns its text. */
     end(): Promise<string>;
 }
 /**
- * Yields the text of an answer whenever there is more of it, each time from its beginning, and ends with the whole one. If it was
- * written again, the last one counts. The answer need not have begun.
+ * Yields the whole text so far whenever an answer grows, and returns once it is complete. If the answer is restarted,
+ * the latest attempt replaces the text. The answer need not have started.
  */
 export declare function followAnswer(cairn: Pick<Client, "follow"> & Partial<Pick<Client, "read">>, name: string, { category, signal }?: {
     category?: string;

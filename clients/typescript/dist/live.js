@@ -1,14 +1,14 @@
-// Answers of a model while they are written: import { LiveAnswer, followAnswer } from "cairn-events/live".
+// Streams a model's answer to live readers: import { LiveAnswer, followAnswer } from "cairn-events/live".
 import { pause } from "./attempt.js";
 import { newId } from "./ids.js";
-/** An event leaves 60 bytes for good, so an answer is sent so often, in milliseconds. */
+/** The interval between chunks, in milliseconds. Each event permanently occupies 60 bytes, even after deletion. */
 const every = 500;
 /**
- * Passes an answer on while a model writes it, in a stream of its own: that of `7` is `answer-7`. If the worker dies, the
- * next one makes a new `LiveAnswer` of this name, and readers begin anew.
+ * Publishes an answer while a model generates it. The answer `7` uses the stream `answer-7`. If the worker crashes, its
+ * successor creates a `LiveAnswer` with the same name, and readers start over.
  *
- * The stream is for those who watch. Keep the whole answer elsewhere, and let the cluster delete these streams:
- * `cairn expire answer --after 1h`. They have no correlation id, so that no trace has them.
+ * The stream is only for live readers. Store the final answer elsewhere, and expire these streams:
+ * `cairn expire answer --after 1h`. Their events have no correlation ID, so they do not appear in traces.
  */
 export class LiveAnswer {
     #cairn;
@@ -17,25 +17,25 @@ export class LiveAnswer {
     #attempt = newId();
     #end = new AbortController();
     #text = "";
-    /** So much of the text is in the stream. */
+    /** The length of the text that has been appended. */
     #sent = 0;
     #sending = Promise.resolve();
     #busy = false;
     #warned = false;
-    /** A text instead of options is the category. */
+    /** A string as `options` specifies the category. */
     constructor(cairn, name, options = {}) {
         const { category = "answer", tags = [] } = typeof options === "string" ? { category: options } : options;
         this.#cairn = cairn;
         this.#stream = `${category}-${name}`;
         this.#tags = [...tags];
     }
-    /** Adds to the answer. It never throws: an answer that nobody can watch is still an answer. */
+    /** Adds text to the answer. It never throws, because a failure to publish must not fail the agent. */
     write(text) {
         this.#text += text;
         if (!this.#busy)
             this.#sending = this.#send();
     }
-    /** Says that the answer is whole, and returns it. */
+    /** Marks the answer as complete, and returns its text. */
     async end() {
         this.#end.abort();
         await this.#sending;
@@ -49,11 +49,11 @@ export class LiveAnswer {
             const isSent = await this.#append("AnswerWritten", next);
             await pause(every, signal).catch(() => undefined);
             if (!isSent)
-                break; // the next piece tries again
+                break; // the next write retries
         }
         this.#busy = false;
     }
-    /** Returns how much can be sent: a model may have written only half of an emoji. */
+    /** Returns the length that can be sent without splitting a surrogate pair. */
     #next() {
         return this.#text.length - (/[\ud800-\udbff]$/.test(this.#text) ? 1 : 0);
     }
@@ -74,21 +74,21 @@ export class LiveAnswer {
     }
 }
 /**
- * Yields the text of an answer whenever there is more of it, each time from its beginning, and ends with the whole one. If it was
- * written again, the last one counts. The answer need not have begun.
+ * Yields the whole text so far whenever an answer grows, and returns once it is complete. If the answer is restarted,
+ * the latest attempt replaces the text. The answer need not have started.
  */
 export async function* followAnswer(cairn, name, { category = "answer", signal } = {}) {
     const stream = `${category}-${name}`;
     const attempts = new Set();
     let [current, text] = ["", ""];
-    /** The answer is whole if no other one begins up to this version. */
+    /** The answer is final unless another attempt starts at or before this version. */
     let last = Number.POSITIVE_INFINITY;
     for await (const { type, data, version } of cairn.follow({ stream, signal })) {
         if (data && !attempts.has(data.attempt)) {
             attempts.add(data.attempt);
             [current, text, last] = [data.attempt, "", Number.POSITIVE_INFINITY];
         }
-        // Without data it was erased. A worker that was overtaken may still write.
+        // Skip erased events, and those of a superseded writer.
         if (data?.attempt === current && last === Number.POSITIVE_INFINITY) {
             text = text.slice(0, data.at) + data.text;
             yield text;

@@ -4,8 +4,8 @@ export function invalid(detail) {
     return new InvalidRequest({ type: "urn:cairn:error:invalid-request", title: "Invalid request", status: 400, detail });
 }
 /**
- * Throws if a name in a path is empty, `.` or `..`. Servers, proxies and browsers take such a path
- * for another one, such as that of all events.
+ * Throws if a path segment is empty, `.` or `..`. Servers, proxies and browsers would normalize such a path to a
+ * different resource, such as all events.
  */
 export function checkNames(path) {
     const parts = path.replace(/\?.*/s, "").split("/").slice(1);
@@ -13,10 +13,7 @@ export function checkNames(path) {
     if (wrong >= 0)
         throw invalid(`a name in ${parts[wrong - 1] ?? path} can't be ${JSON.stringify(parts[wrong])}: is a variable empty?`);
 }
-/**
- * Returns a value for the header of a request, such as a key of the program. A header has bytes, one for each
- * character, so other characters are written as their UTF-8 bytes.
- */
+/** Validates a header value, and encodes it as UTF-8, because HTTP libraries send one byte per character. */
 export function checkedHeader(name, value) {
     if (/[^\P{Cc}\t]/u.test(value))
         throw invalid(`${name} must not contain a newline or another control character`);

@@ -1,31 +1,28 @@
 import type * as api from "./api.js";
-/** What the client knows of the nodes. */
+/** Tracks the addresses and the health of the nodes, and the leader. */
 export declare class Nodes {
     #private;
-    /** What all nodes know; 0 = that is not known yet. */
+    /** The active cluster version, or 0 until it is known. */
     clusterVersion: number;
-    /** With `fixed` no other nodes than the seeds are used, in their order. */
+    /** With `fixed`, only the seeds are used, in the given order. */
     constructor(seeds: readonly string[], fixed: boolean);
-    /** All known nodes, the best first. */
+    /** Returns all known nodes in order of preference. */
     all(leaderFirst?: boolean): string[];
     /**
      * The node to try next. Nodes that have failed come last. Returns undefined if all were tried.
      */
     pick(leaderFirst: boolean, tried?: readonly string[]): string | undefined;
-    /** Notes that a node responded, and the leader that it named. */
+    /** Records a response, and the leader that it named. */
     answered(node: string, leader?: string): void;
-    /** Notes that a node did not respond, or can't serve. */
+    /** Starts or extends the cooldown of a node. */
     failed(node: string): void;
-    /** Takes the members from the state of the cluster. */
+    /** Updates the members and the leader from a cluster status. */
     learn(cluster: api.Cluster): void;
-    /**
-     * Returns the nodes that should be asked for the members now, because that was long ago, or
-     * because they may work again.
-     */
+    /** Returns the nodes to query for the cluster status now, to probe them or to refresh the membership. */
     due(): string[];
 }
 /**
- * Returns the one form of a node's address, without a slash at its end: http://host:port or
- * unix:/path.
+ * Normalizes an address to http://host:port or unix:/path, without a trailing slash. Returns undefined if it is
+ * invalid.
  */
 export declare function address(text: string): string | undefined;

@@ -1,14 +1,11 @@
 const shortestCooldown = 250;
 const longestCooldown = 10_000;
-/**
- * After so long the client asks for the members again; sooner if a node has failed or the leader
- * has changed.
- */
+/** The interval between membership refreshes in milliseconds, and the shorter one after a failure or a leader change. */
 const learnEvery = 5_000;
 const learnAgain = 1_000;
-/** What the client knows of the nodes. */
+/** Tracks the addresses and the health of the nodes, and the leader. */
 export class Nodes {
-    /** What all nodes know; 0 = that is not known yet. */
+    /** The active cluster version, or 0 until it is known. */
     clusterVersion = 0;
     #seeds;
     #fixed;
@@ -19,12 +16,12 @@ export class Nodes {
     #failing = new Map();
     #learned = 0;
     #changed = false;
-    /** With `fixed` no other nodes than the seeds are used, in their order. */
+    /** With `fixed`, only the seeds are used, in the given order. */
     constructor(seeds, fixed) {
         this.#seeds = seeds;
         this.#fixed = fixed;
     }
-    /** All known nodes, the best first. */
+    /** Returns all known nodes in order of preference. */
     all(leaderFirst = false) {
         if (this.#fixed)
             return [...this.#seeds];
@@ -39,7 +36,7 @@ export class Nodes {
         const until = (node) => this.#failing.get(node)?.until ?? 0;
         return left.reduce((best, node) => (best === undefined || until(node) < until(best) ? node : best), undefined);
     }
-    /** Notes that a node responded, and the leader that it named. */
+    /** Records a response, and the leader that it named. */
     answered(node, leader) {
         this.#failing.delete(node);
         this.#current = node;
@@ -49,7 +46,7 @@ export class Nodes {
             this.#changed = true;
         }
     }
-    /** Notes that a node did not respond, or can't serve. */
+    /** Starts or extends the cooldown of a node. */
     failed(node) {
         this.#changed = true;
         if (this.#leader === node)
@@ -59,7 +56,7 @@ export class Nodes {
         const length = Math.min(2 * (this.#failing.get(node)?.length ?? shortestCooldown / 2), longestCooldown);
         this.#failing.set(node, { length, until: Date.now() + length, asked: false });
     }
-    /** Takes the members from the state of the cluster. */
+    /** Updates the members and the leader from a cluster status. */
     learn(cluster) {
         this.clusterVersion = cluster.cluster_version;
         const http = (member) => address(member.http);
@@ -71,10 +68,7 @@ export class Nodes {
                 .map(http)
                 .find(usable) ?? "";
     }
-    /**
-     * Returns the nodes that should be asked for the members now, because that was long ago, or
-     * because they may work again.
-     */
+    /** Returns the nodes to query for the cluster status now, to probe them or to refresh the membership. */
     due() {
         const now = Date.now();
         const ask = [];
@@ -94,9 +88,8 @@ export class Nodes {
         return ask;
     }
     /**
-     * If all configured nodes have TLS, no other node gets a request: it would carry the token as
-     * plain text. Sockets are used only if one was configured: on another machine the same path is
-     * another socket.
+     * Reports whether a discovered address is safe to use. If all seeds use TLS, plain HTTP would expose the token. A
+     * Unix socket is used only if a seed is one, because its path may refer to another machine.
      */
     #mayAsk(node) {
         if (node.startsWith("unix:"))
@@ -105,8 +98,8 @@ export class Nodes {
     }
 }
 /**
- * Returns the one form of a node's address, without a slash at its end: http://host:port or
- * unix:/path.
+ * Normalizes an address to http://host:port or unix:/path, without a trailing slash. Returns undefined if it is
+ * invalid.
  */
 export function address(text) {
     const trimmed = text.trim();

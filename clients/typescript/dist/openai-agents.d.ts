@@ -1,37 +1,35 @@
 import { type AgentInputItem, type RunContext, type RunContextAwareSession, type SessionHistoryTransactionArgs, type SessionHistoryTransactionAwareSession } from "@openai/agents";
 import { Cairn } from "./index.js";
 export interface CairnSessionOptions {
-    /** What the names of the streams begin with: session 7 is the stream `openai-7`, unless this says otherwise. */
+    /** The category of the stream. By default, session 7 is the stream `openai-7`. */
     category?: string;
-    /** All events of the session have them from then on, such as `customer:4001`. So an erasure by a person's tag finds them. */
+    /** Tags such as `customer:4001` for all further events of the session, so that an erasure by tag covers them. */
     tags?: readonly string[];
-    /** The case that the conversation belongs to. The session keeps it. Left out: the session is a case of its own. */
+    /** The correlation ID of the conversation, which later runs keep. Default: the name of the stream. */
     correlationId?: string;
-    /** The id of the event that made the agent begin. */
+    /** The ID of the event that caused the run. */
     causationId?: string;
     /**
-     * `step.key`, if the agent runs in a step of a process. When the step is done again, the agent begins with what was there before
-     * the first time, and what it says then replaces what it has said, unless another run has carried on the session. Make a new
-     * session for each attempt.
+     * Pass `step.key` if the agent runs in a process step, and create a new session for each attempt. A retry then starts
+     * from the history before the first attempt, and replaces that attempt's items unless another run has continued the
+     * session.
      */
     key?: string;
 }
-/** What the runner says about its run; nothing if a program calls the session itself. */
+/** The runner's context, which is empty if the application calls the session directly. */
 type Run = Partial<Pick<RunContext, "usage">>;
 /**
- * Keeps the history of one conversation in Cairn: session 7 is the stream `openai-7`, and each item an event. What is
- * taken back or cleared stays in the log, until the stream is deleted.
+ * Stores a conversation as a stream, such as `openai-7`, with one event per item. Removed and cleared items remain in
+ * the log until the stream is deleted.
  *
- * If two agents carry on one session at the same time, the second gets a {@link ConditionFailed}: it has not seen what the first
- * one has added.
- *
- * A token needs the rights to read and append to `openai-*`.
+ * If two agents continue a session concurrently, the second throws {@link ConditionFailed}, because it has not seen the
+ * first one's items. It requires read and append permissions for `openai-*`.
  */
 export declare class CairnSession implements RunContextAwareSession, SessionHistoryTransactionAwareSession {
     #private;
-    /** Tells the runner to say which run asks. */
+    /** Makes the runner pass its context to each call. */
     readonly acceptsRunContext: true;
-    /** A text instead of options is the category. */
+    /** A string as `options` specifies the category. */
     constructor(id?: string, cairn?: Cairn, options?: string | CairnSessionOptions);
     getSessionId(): Promise<string>;
     getItems(limit?: number, { usage: run }?: Run): Promise<AgentInputItem[]>;
@@ -39,11 +37,11 @@ export declare class CairnSession implements RunContextAwareSession, SessionHist
     popItem({ usage: run }?: Run): Promise<AgentInputItem | undefined>;
     clearSession({ usage: run }?: Run): Promise<void>;
     /**
-     * Replaces the history in one step, so that a crash leaves the old or the new one. It is {@link ConditionFailed} if
-     * another program has changed the session since `getItems`: the new history would lack that.
+     * Replaces the history atomically. It throws {@link ConditionFailed} if another client has modified the session since
+     * `getItems`, because that change would be lost.
      */
     replaceHistoryWithCompaction(items: AgentInputItem[], { usage: run }?: Run): Promise<void>;
-    /** Changes the history once for each `operationId`, also if the program has ended meanwhile. */
+    /** Applies a transaction at most once per `operationId`, even across restarts. */
     applyHistoryTransaction({ operationId, transaction }: SessionHistoryTransactionArgs, { usage: run }?: Run): Promise<void>;
 }
 export {};

@@ -10,23 +10,21 @@ import { currentAgent, saidBy } from "./openaisaid.js";
 import { overtaken } from "./overtaken.js";
 import { appendParts, fits, joined, part } from "./parts.js";
 import { durationOf, saidIn } from "./said.js";
-/** An append may have 2 MiB. Items that are too large for it go in parts before it. */
+/** Keeps an append below the limit of 2 MiB. Items that do not fit are first stored in parts. */
 const mostBytes = 2_000_000;
-/** What an event needs besides its item, the names of its stream and what was said. */
+/** The overhead of an event, excluding its item, stream name and transcript. */
 const fewestBytes = 250;
 /** Events with these types change the history. */
 const changes = ["ItemAdded", "ItemsRemoved", "SessionCleared"];
 /**
- * Keeps the history of one conversation in Cairn: session 7 is the stream `openai-7`, and each item an event. What is
- * taken back or cleared stays in the log, until the stream is deleted.
+ * Stores a conversation as a stream, such as `openai-7`, with one event per item. Removed and cleared items remain in
+ * the log until the stream is deleted.
  *
- * If two agents carry on one session at the same time, the second gets a {@link ConditionFailed}: it has not seen what the first
- * one has added.
- *
- * A token needs the rights to read and append to `openai-*`.
+ * If two agents continue a session concurrently, the second throws {@link ConditionFailed}, because it has not seen the
+ * first one's items. It requires read and append permissions for `openai-*`.
  */
 export class CairnSession {
-    /** Tells the runner to say which run asks. */
+    /** Makes the runner pass its context to each call. */
     acceptsRunContext = true;
     #id;
     #cairn;
@@ -34,31 +32,34 @@ export class CairnSession {
     #stream;
     #tags;
     #caseId;
-    /** An event of the session was read for its tags and its case. */
+    /** The session's tags and correlation ID have been read from a stored event. */
     #hasLearned = false;
     #causationId;
     #key;
-    /** Ends when it is known what earlier attempts of the step have done. */
+    /** Resolves once the step's earlier attempts have been read. */
     #beginning;
     #redo;
-    /** What an earlier attempt has added and this one has not repeated yet, if another run has carried on since. It stays. */
+    /**
+     * Items of an earlier attempt that this one has not repeated yet. They are kept, because another run has continued
+     * since.
+     */
     #earlier = [];
-    /** By trace, the position of the last event that was appended in it. The SDK's compaction doesn't say which run it serves. */
+    /** By trace, the position of its last append. The SDK's compaction passes no run context. */
     #traces = new WeakMap();
-    /** The stream was there when the runner last looked. If it is deleted, nothing of the run must come back. */
+    /** The stream is known to have existed. If it is deleted, the run must not recreate it. */
     #begun = false;
-    /** So many items were asked for last; 0 = none. */
+    /** The limit of the last `getItems` call, or 0. */
     #asked = 0;
-    /** The position of the last event that was read; undefined = the session was changed here since. */
+    /** The position of the last event read. A write by this object clears it. */
     #seen;
     /**
-     * By run, the position of the last event that it knows; -1 = it was refused. A run is told by where it counts its usage: agents
-     * that it uses as tools count there, too.
+     * By run, the position of the last event that it has seen, or -1 after a conflict. A run is identified by its usage
+     * object, which agents that it calls as tools share.
      */
     #runs = new WeakMap();
-    /** When the runner had the history last, in milliseconds. */
+    /** The time of the last read or write, in milliseconds. */
     #since = Date.now();
-    /** A text instead of options is the category. */
+    /** A string as `options` specifies the category. */
     constructor(id = newId(), cairn = new Cairn(), options = {}) {
         if (id === "")
             throw new TypeError('the id of a session can\'t be "": is a variable empty?');
@@ -81,20 +82,20 @@ export class CairnSession {
         await this.#begin();
         const redo = this.#redo;
         if (redo)
-            await this.#before(redo.first); // it may have been erased since
+            await this.#before(redo.first); // throws if the history has since been erased
         const { items, version, position } = redo
             ? { ...redo.stored, items: structuredClone(redo.shown) }
             : await this.#last(limit);
         this.#begun = version > 0;
         this.#asked = limit;
         this.#seen = position;
-        // The runner may look again before it adds something. What came since, its model has not seen.
+        // Keep the first position: the runner may read again before it writes, but its model has not seen the newer items.
         if (run && (this.#runs.get(run) ?? -1) < 0)
             this.#runs.set(run, position);
         this.#since = Date.now();
         return items.slice(Math.max(items.length - limit, 0));
     }
-    /** Finds out once what earlier attempts of the step have done. */
+    /** Reads the step's earlier attempts on first use. */
     async #begin() {
         if (this.#key === undefined)
             return;
@@ -127,10 +128,11 @@ export class CairnSession {
     async addItems(items, context = {}) {
         const { usage: run } = context;
         const took = Date.now() - this.#since;
-        // A run that goes on after an approval has its history from its state. Somebody else may have approved the same call.
+        // A run that resumes after an approval takes its history from its saved state, so it would miss a concurrent
+        // approval.
         const history = approved(items).length > 0 ? await this.getItems(Infinity, context) : [];
         await this.#begin();
-        // A result that can't be replaced any more stays the only one.
+        // If a stored tool result can no longer be replaced, a second result for that call is dropped.
         const isRepeated = (item, old) => old !== undefined &&
             (canonical(old) === canonical(item) || (resultOf(item) !== undefined && resultOf(old) === resultOf(item)));
         const first = items.findIndex((item, i) => !isRepeated(item, this.#earlier[i]));
@@ -146,12 +148,12 @@ export class CairnSession {
         await this.#learnOnce();
         await this.#append(await this.#added(fresh, { took, run, step: this.#key }), {}, run);
     }
-    /** Gives the session these items instead of those that earlier attempts of the step have left. */
+    /** Replaces the items of the step's earlier attempts. */
     async #replace(redo, kept, fresh, { took = 0, run }) {
         const [wanted, { items: stored, position }] = [[...kept, ...fresh], redo.stored];
         const other = wanted.findIndex((item, i) => i >= stored.length || canonical(item) !== canonical(stored[i]));
         const same = other < 0 ? wanted.length : other;
-        // What an earlier attempt has added next may be repeated, too.
+        // Nothing is removed yet, because this attempt may also repeat the following items.
         if (other < 0 && (fresh.length > 0 || same === stored.length)) {
             redo.shown = stored.slice(0, same);
             return;
@@ -165,7 +167,7 @@ export class CairnSession {
     #unchanged(after) {
         return after === undefined ? [] : [{ query: { items: [{ types: changes }], streams: [this.#stream] }, after }];
     }
-    /** Appends what a run adds, unless the session was deleted, erased or carried on since the run began. */
+    /** Appends a run's events, unless the session was deleted, erased or modified since the run started. */
     async #append(events, options = {}, run) {
         const tagged = events.map((event) => ({ ...event, tags: [...this.#tags] }));
         const { last_position } = await this.#alone(run, ({ conditions, exists }) => this.#sinceRead.unlessErased(this.#unerased)(this.#stream, tagged, {
@@ -182,14 +184,14 @@ export class CairnSession {
         this.#begun = true;
         this.#since = Date.now();
     }
-    /** Notes that the session was changed here. From now on, earlier attempts of the step don't matter. */
+    /** Records a write by this object, after which earlier attempts of the step are irrelevant. */
     #changed() {
         this.#beginning = Promise.resolve();
         this.#redo = undefined;
         this.#earlier = [];
         this.#seen = undefined;
     }
-    /** Appends something under the conditions that keep out other runs. If they don't hold, the run can't add anything any more. */
+    /** Appends with conditions that exclude other runs. After a conflict, the run cannot append again. */
     async #alone(run, append) {
         const after = run && this.#runs.get(run);
         if (after !== undefined && after < 0)
@@ -204,7 +206,7 @@ export class CairnSession {
             throw this.#overtaken(error);
         }
     }
-    /** Throws if something was erased that an agent has read here. */
+    /** Throws if items that the agent has read were erased. */
     #unerased = async () => {
         if (this.#asked === 0 && !this.#redo)
             return;
@@ -230,7 +232,7 @@ export class CairnSession {
             }
             catch (error) {
                 if (!(error instanceof ConditionFailed) || run)
-                    throw error; // somebody was faster: look again
+                    throw error; // otherwise retry after the conflict
             }
         }
     }
@@ -242,14 +244,14 @@ export class CairnSession {
         if (written === undefined)
             await this.#cairn.append(this.#stream, { ...cleared, tags: [...this.#tags] });
         else {
-            // A compaction must not drop items that it doesn't know.
+            // A compaction must not drop items that it has not seen.
             await this.#append([cleared], { conditions: this.#unchanged(written) }).catch((error) => {
                 if (trace)
                     this.#traces.delete(trace);
                 throw error instanceof ConditionFailed ? this.#overtaken(error) : error;
             });
         }
-        // A compaction adds its summary next. If another run could keep that out, the whole conversation would be lost.
+        // A compaction appends its summary next. A conflict at that point would lose the whole conversation.
         if (run)
             this.#runs.delete(run);
         this.#changed();
@@ -258,23 +260,23 @@ export class CairnSession {
         return { type: "SessionCleared", ...(this.#key !== undefined && { data: { key: this.#key } }) };
     }
     /**
-     * Replaces the history in one step, so that a crash leaves the old or the new one. It is {@link ConditionFailed} if
-     * another program has changed the session since `getItems`: the new history would lack that.
+     * Replaces the history atomically. It throws {@link ConditionFailed} if another client has modified the session since
+     * `getItems`, because that change would be lost.
      */
     async replaceHistoryWithCompaction(items, { usage: run } = {}) {
         await this.#learnOnce();
-        // What stays was said before.
+        // The retained items are already in the transcript.
         const kept = await this.#added(items, { run, step: this.#key, old: items.length });
         await this.#append([this.#cleared(), ...kept], { conditions: this.#unchanged(this.#seen) }, run);
     }
-    /** Changes the history once for each `operationId`, also if the program has ended meanwhile. */
+    /** Applies a transaction at most once per `operationId`, even across restarts. */
     async applyHistoryTransaction({ operationId, transaction }, { usage: run } = {}) {
         const replaces = transaction.type === "replace_suffix";
         const suffix = replaces ? transaction.expectedSuffix : [];
         const key = digest(operationId);
-        await this.#last(1); // the events have the tags of the newest one, whoever repeats this
+        await this.#last(1); // loads the session's tags, so that every retry has the same ones
         const added = await this.#added(replaces ? transaction.replacement : transaction.items, { key });
-        // The same id with another transaction is refused, because the events differ.
+        // The digest makes nodes reject a different transaction with the same ID.
         const operation = digest(canonical(transaction));
         const events = [...removing(suffix.length), ...added].map((event) => ({
             ...event,
@@ -286,7 +288,7 @@ export class CairnSession {
             const { items, version } = replaces ? await this.#last(suffix.length) : { items: [], version: undefined };
             const matches = canonical(items) === canonical(suffix);
             try {
-                // Done before, it succeeds, whatever the session has now. No stream has the version 2^53-1.
+                // No stream has the version 2^53-1, so after a mismatch only a duplicate of an earlier append succeeds.
                 const options = { key, version: matches ? version : Number.MAX_SAFE_INTEGER };
                 return await this.#append(events, options, replaces ? undefined : run);
             }
@@ -305,12 +307,12 @@ export class CairnSession {
         }
     }
     /**
-     * Returns the events that add items. They `took` so many milliseconds, if one item stands for all that time.
-     * The first `old` ones were said before.
+     * Returns the events that add items. `took`, in milliseconds, is recorded if there is exactly one response. The first
+     * `old` items are already in the transcript.
      */
     async #added(items, { key, took = 0, run, step, old = 0, } = {}) {
         const events = [];
-        // A transaction has the same events each time, whoever repeats it.
+        // A transaction omits the agent's name, because every retry must have identical events.
         const said = saidBy(items, key === undefined ? currentAgent() : undefined).fill([], 0, old);
         const answers = said.flat().filter(({ who }) => who !== "user" && who !== "system");
         if (took > 0 && answers.length === 1)
@@ -368,7 +370,7 @@ export class CairnSession {
                 if (event.type === part)
                     pieces.unshift(event);
                 else if (cleared)
-                    continue; // a compaction has the parts of its items before it
+                    continue; // the parts of compacted items precede the clearing event
                 else if (event.erased)
                     throw this.#lost(`the data of the event at position ${event.position} were erased`);
                 else if (event.type === "ItemsRemoved")
@@ -393,7 +395,7 @@ export class CairnSession {
             throw this.#lost("parts of an item were erased or deleted");
         return { added, items: added.map(({ data }) => itemOf(data, pieces)), changed, version, position };
     }
-    /** Learns the tags and the case of the session from one of its events. */
+    /** Adopts the tags and the correlation ID of a stored event. */
     #learn({ tags = [], correlation_id }) {
         for (const tag of tags)
             this.#tags.add(tag);
@@ -401,7 +403,7 @@ export class CairnSession {
             this.#caseId ??= correlation_id;
         this.#hasLearned = true;
     }
-    /** Learns them from the newest event, if the program adds something before it has read anything. */
+    /** Calls `#learn` with the latest event if the application writes before it has read. */
     async #learnOnce() {
         if (this.#hasLearned)
             return;
@@ -425,7 +427,7 @@ export class CairnSession {
         return new CairnError("session-foreign", `session ${this.#id} was saved by OpenAI Agents for Python, and only a Python application can resume it. ${how}`);
     }
 }
-/** Returns the event that takes back so many items, if there are any. */
+/** Returns the event that removes the last `count` items, or no event for 0. */
 function removing(count, key) {
     return count > 0 ? [{ type: "ItemsRemoved", data: { count, ...(key !== undefined && { key }) } }] : [];
 }

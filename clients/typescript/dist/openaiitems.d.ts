@@ -1,7 +1,7 @@
 import type { AgentInputItem } from "@openai/agents";
 import type { Recorded } from "./events.js";
 import { type Parts } from "./parts.js";
-/** An item as an event has it. `key` is that of the step of a process that has added it. */
+/** The event data of an item. `key` identifies the process step that added it. */
 export type ItemData = ({
     item: unknown;
 } | {
@@ -9,15 +9,14 @@ export type ItemData = ({
 }) & {
     key?: string;
 };
-/** Returns the item of an event. */
 export declare function itemOf(data: ItemData, pieces: readonly Recorded[]): AgentInputItem;
-/** Returns the JSON of an item. Files and images may be bytes, which JSON lacks. */
+/** Encodes an item as JSON, with binary content in base64. */
 export declare function textOf(item: unknown): string;
-/** Returns the same text for equal values, in whatever order their members are. */
+/** Encodes a value as JSON with sorted keys. */
 export declare function canonical(value: unknown): string;
-/** Returns the id of the call of a tool whose result an item is; undefined = it is something else. */
+/** Returns the call ID if the item is a tool result. */
 export declare function resultOf(item: AgentInputItem | undefined): string | undefined;
-/** Returns the calls that have a result among the items, but were made before them. A person had to approve these. */
+/** Returns the IDs of calls whose result is among the items but whose call is not, because it waited for approval. */
 export declare function approved(items: readonly AgentInputItem[]): string[];
-/** Reports whether a call has its result. Some models use an id again, so the last call with it counts. */
+/** Reports whether a call has a result. Some models reuse IDs, so only the last call with the ID is checked. */
 export declare function hasResult(items: readonly AgentInputItem[], call: string): boolean;

@@ -1,9 +1,9 @@
 import { type AgentInputItem } from "@openai/agents";
 import { type Said } from "./said.js";
 /**
- * Returns what each item says. Some say nothing, such as what a model thinks for itself. `agent` is the one that has the
- * conversation at the end: after a handoff, another one than before.
+ * Returns the transcript entries of each item. Some items, such as reasoning, have none. `agent` is the active agent
+ * after the last item, so it does not apply before a handoff.
  */
 export declare function saidBy(items: readonly AgentInputItem[], agent?: string): Said[][];
-/** Returns the name of the agent that the runner runs, if it says so. Its span has the name, also if nothing is traced. */
+/** Returns the name of the running agent from its span, which exists even if tracing is disabled. */
 export declare function currentAgent(): string | undefined;

@@ -1,8 +1,8 @@
 import { getCurrentSpan } from "@openai/agents";
 import { wordsOf } from "./said.js";
 /**
- * Returns what each item says. Some say nothing, such as what a model thinks for itself. `agent` is the one that has the
- * conversation at the end: after a handoff, another one than before.
+ * Returns the transcript entries of each item. Some items, such as reasoning, have none. `agent` is the active agent
+ * after the last item, so it does not apply before a handoff.
  */
 export function saidBy(items, agent = "assistant") {
     let who = items.some(successor) ? "assistant" : agent;
@@ -19,7 +19,7 @@ function saidOf(item, agent) {
         case undefined:
         case "message":
             if (!item.role)
-                return []; // such as what a wrapper has encrypted
+                return []; // for example, an item that a wrapper has encrypted
             return [{ ...(item.role === "assistant" ? by : { who: item.role }), text: textOf(item.content) }];
         case "function_call":
             return [{ ...by, tool: item.name, text: item.arguments }];
@@ -31,20 +31,20 @@ function saidOf(item, agent) {
             return [];
     }
 }
-/** Returns the name of the agent that the runner runs, if it says so. Its span has the name, also if nothing is traced. */
+/** Returns the name of the running agent from its span, which exists even if tracing is disabled. */
 export function currentAgent() {
     let span = getCurrentSpan();
     while (span && span.spanData.type !== "agent")
         span = span.previousSpan ?? null;
     return span?.spanData["name"];
 }
-/** Returns the name of the agent that gets the conversation with this item, if it is the result of a handoff. */
+/** Returns the name of the target agent if the item is the result of a handoff. */
 function successor(item) {
     if (item.type !== "function_call_result")
         return undefined;
     return /^\{"assistant":"([^"\\]+)"\}$/.exec(textOf(item.output))?.[1];
 }
-/** Returns the text of a message or a result. Anything else is named. */
+/** Returns the text of a message or a result. Other content is represented by its type. */
 function textOf(content) {
     if (typeof content === "string")
         return content;

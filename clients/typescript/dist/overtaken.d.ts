@@ -1,3 +1,3 @@
 import { ConditionFailed } from "./errors.js";
-/** Returns the error of a run that has not seen all of its conversation. `again` says what to do. */
+/** Returns the error for an agent run whose conversation was modified concurrently. `again` is the remedy. */
 export declare function overtaken(conversation: string, again: string, refusal?: ConditionFailed): ConditionFailed;

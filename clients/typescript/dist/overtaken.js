@@ -1,5 +1,5 @@
 import { ConditionFailed } from "./errors.js";
-/** Returns the error of a run that has not seen all of its conversation. `again` says what to do. */
+/** Returns the error for an agent run whose conversation was modified concurrently. `again` is the remedy. */
 export function overtaken(conversation, again, refusal) {
     const detail = `another run has modified ${conversation} concurrently, or it was deleted or erased: ${again} to continue from the current state`;
     const document = { type: "urn:cairn:error:condition-failed", title: "Concurrent modification", status: 409 };

@@ -1,11 +1,11 @@
 import { newId } from "./ids.js";
-/** The type of an event with a piece of a value that is too large for one event. It stands before that event. */
+/** The event type for one part of an oversized value. The parts precede the event that refers to them. */
 export const part = "PartSaved";
-/** Bytes of a value in one event, which may have 1 MiB. */
+/** The maximum size of a value in one event, which leaves a margin below the limit of 1 MiB. */
 export const largest = 1_000_000;
-/** A node takes JSON of 128 levels. */
+/** Leaves a margin below the nodes' limit of 128 levels of JSON. */
 const deepest = 100;
-/** Reports whether an event can have a JSON text as its data. Half an emoji is no text for a node. */
+/** Reports whether nodes accept this JSON as event data. They reject unpaired surrogates. */
 export function fits(json) {
     if (new TextEncoder().encode(json).length > largest || /\\ud[89a-f]/i.test(json))
         return false;
@@ -20,7 +20,7 @@ export function fits(json) {
     }
     return true;
 }
-/** Appends a value in parts. `like` is what all of them have. With an `id` of its own it is safe to repeat. */
+/** Appends a value in parts, each with the fields of `like`. It is idempotent if `id` is given. */
 export async function appendParts(append, stream, bytes, like = {}, { id = newId(), ...options } = {}) {
     const count = Math.ceil(bytes.length / largest);
     for (let i = 0; i < count; i++) {
@@ -30,7 +30,7 @@ export async function appendParts(append, stream, bytes, like = {}, { id = newId
     }
     return { id, count };
 }
-/** Returns a value whose parts are among these events, in the order of the log; undefined = some are missing. */
+/** Reassembles a value from events in log order. Returns undefined if parts are missing. */
 export function joined({ id, count }, events) {
     const pieces = events.filter(({ type, meta }) => type === part && meta?.["of"] === id);
     if (pieces.length < count)

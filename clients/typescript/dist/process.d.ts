@@ -5,11 +5,11 @@ import type { Process } from "./processapi.js";
 import { type Worker } from "./processrun.js";
 import { type Handler, type WorkOptions } from "./work.js";
 export interface ProcessOptions<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent> extends Omit<WorkOptions<B | H>, "erased" | "inheritTags"> {
-    /** What the tags of the processes begin with: `order` for `order:7`. Each tag has one process, for good. */
+    /** The prefix of the tags that identify processes: `order` for `order:7`. Each tag runs only once. */
     key: string;
-    /** The type of the event that begins a process. */
+    /** The event type that starts a process. */
     begins: B["type"];
-    /** The types of events that a process can wait for. Those that no wait names any more stay here. */
+    /** The event types that a process can wait for. Keep a type here even after removing the last wait for it. */
     hears?: readonly H["type"][];
 }
 /** The methods of the client that processes use. */
@@ -18,9 +18,8 @@ interface Client {
     request(method: "PUT", path: string, body: unknown): Promise<unknown>;
     work<E extends AnyEvent>(group: string, handle: Handler<E>, options: WorkOptions<E>): Promise<never>;
 }
-/** Makes sure that the group hands out what the processes hear. */
+/** Creates or updates the consumer group that delivers the events of the processes. */
 export declare function define<B extends AnyEvent, H extends AnyEvent>(cairn: Client, name: string, options: ProcessOptions<B, H>): Promise<void>;
-/** Defines processes, and runs them. */
 export declare function work<B extends AnyEvent, H extends AnyEvent>(cairn: Client, cluster: Cluster, name: string, run: (p: Process<B, H>) => unknown, options: ProcessOptions<B, H>): Promise<never>;
 export declare function workerOf<B extends AnyEvent, H extends AnyEvent>(name: string, run: (p: Process<B, H>) => unknown, options: ProcessOptions<B, H>): Worker;
 export {};

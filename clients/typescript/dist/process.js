@@ -12,7 +12,7 @@ import { noteSettled } from "./settling.js";
 import { currentTrace } from "./trace.js";
 import { workerOptionNames } from "./work.js";
 const pathOf = (name) => `/v1/processes/${encodeURIComponent(name)}`;
-/** Makes sure that the group hands out what the processes hear. */
+/** Creates or updates the consumer group that delivers the events of the processes. */
 export async function define(cairn, name, options) {
     const definition = definitionOf(name, options);
     const before = await cairn.group(name).catch((error) => {
@@ -31,7 +31,6 @@ export async function define(cairn, name, options) {
     if (before && added.length > 0)
         console.warn(`cairn: this worker added ${added.join(", ")} to the definition of process ${name}; update your definitions folder, if any`);
 }
-/** Defines processes, and runs them. */
 export async function work(cairn, cluster, name, run, options) {
     const worker = workerOf(name, run, options);
     await define(cairn, name, options);
@@ -57,9 +56,9 @@ function definitionOf(name, options) {
         throw new TypeError(`process ${name}: a name can't have a "-"`);
     return { key, begins, hears: [...hears] };
 }
-/** Sends a report. While the cluster can't decide, it tries again: the effect of a step would be repeated otherwise. */
+/** Sends a report, and retries through outages, because a lost report would repeat the step's side effect. */
 async function send(cluster, path, { fence, log, signal: lost }, report) {
-    // A step may end after the work has. What came of it still gets one attempt.
+    // A step may complete after the worker has stopped. Its result still gets one attempt.
     const signal = report.did && lost.aborted ? AbortSignal.timeout(cluster.settings.attemptTimeout) : lost;
     const also = report.did?.also && complete(cluster, report.did.also, undefined, false);
     const call = {

@@ -1,14 +1,14 @@
 /**
- * Thrown by a step of a process, or by its function: no other attempt would change it, for example because a card is
- * blocked. It is stored, and the process goes on with it.
+ * A permanent error of a step or a process, such as a blocked card. It is stored instead of being retried, and the
+ * process can catch it.
  *
- * If a step throws a subclass, `instanceof` holds for what the function gets. The class is known by its name, so keep
- * names when you bundle the program. The message is stored, and other fields are not.
+ * `instanceof` works for subclasses, also in replays. Classes are stored by name, so do not minify their names. The
+ * message is stored, but other fields are not.
  */
 export declare class Failure extends Error {
     static [Symbol.hasInstance](value: unknown): boolean;
 }
 /** Returns the text that is stored for the failure of a step. */
 export declare function stored(failure: Failure): string;
-/** Returns the failure that a stored text stands for. */
+/** Reverses {@link stored}. */
 export declare function restored(text: string): Failure;

@@ -1,7 +1,9 @@
-/** `cairn process test`, which answers each line with a line. It starts with the first request. */
+/**
+ * A `cairn process test` child process, which responds to each JSON line with one line. It starts on the first request.
+ */
 export declare class Program {
     #private;
     ask(request: object): Promise<unknown>;
-    /** The program ends with its input. */
+    /** The child exits when its input closes. */
     close(): void;
 }

@@ -1,8 +1,10 @@
 import { parse, stringify } from "./json.js";
-/** `cairn process test`, which answers each line with a line. It starts with the first request. */
+/**
+ * A `cairn process test` child process, which responds to each JSON line with one line. It starts on the first request.
+ */
 export class Program {
     #child;
-    /** Requests without an answer, the oldest first. Only they keep Node.js from exiting. */
+    /** Pending requests, oldest first. The child keeps Node.js alive only while there are some. */
     #open = [];
     #held = true;
     #ended;
@@ -19,10 +21,10 @@ export class Program {
         child.stdin.write(line);
         return parse(await answer.finally(() => this.#hold(child)));
     }
-    /** The program ends with its input. */
+    /** The child exits when its input closes. */
     close() {
         this.#ended ??= new Error("the ProcessTest is closed");
-        this.#child?.then(({ stdin }) => stdin.end()).catch(() => undefined); // `ask` has thrown why it did not start
+        this.#child?.then(({ stdin }) => stdin.end()).catch(() => undefined); // `ask` reports a failed start
     }
     #hold(child) {
         const needed = this.#open.length > 0;
@@ -38,7 +40,7 @@ export class Program {
     async #start() {
         if (!globalThis.process?.versions)
             throw new Error("ProcessTest starts a program: run it in Node.js, Deno or Bun");
-        const module = ["node", "child_process"].join(":"); // bundlers for browsers must not follow it
+        const module = ["node", "child_process"].join(":"); // hides the import from browser bundlers
         const { spawn } = await import(
         /* webpackIgnore: true */ /* @vite-ignore */ module);
         const program = process.env["CAIRN_BIN"] || "cairn";
@@ -67,7 +69,7 @@ export class Program {
         child.stderr.setEncoding("utf8").on("data", (piece) => {
             said += piece;
         });
-        child.stdin.on("error", () => undefined); // the end of the program says more
+        child.stdin.on("error", () => undefined); // the close handler reports a better error
         return child;
     }
 }

@@ -3,12 +3,12 @@ import type { Recorded } from "./events.js";
 import type { Process, Step } from "./processapi.js";
 import type { Ways } from "./processways.js";
 import { type Delivery } from "./settling.js";
-/** What runs the processes of one definition. */
+/** The state that all runs of one process definition share. */
 export interface Worker {
     readonly name: string;
     readonly definition: api.ProcessDefinition;
     readonly run: (p: Process) => unknown;
-    /** A random text, by which nodes know what this worker has seen. */
+    /** A random ID, by which nodes track what this worker has seen. */
     readonly id: string;
     readonly ways: Ways;
 }
@@ -20,7 +20,10 @@ export declare class Run implements Process {
     #private;
     begun: Recorded;
     constructor(worker: Worker, delivery: Delivery, send: Send);
-    /** Runs the function until it ends or sleeps. It throws as a handler does, or says who settles the delivery. */
+    /**
+     * Runs the function until it finishes or sleeps. Returns "settled" if the node has acknowledged the delivery, and
+     * throws like a handler.
+     */
     run(): Promise<"done" | "settled">;
     now(): Date;
     do(type: string, effect: Effect): Result;

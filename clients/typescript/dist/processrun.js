@@ -4,7 +4,7 @@ import { stringify } from "./json.js";
 import { Failure, restored, stored } from "./processfailure.js";
 import { Park, RetryIn, reasonOf, textOf } from "./settling.js";
 import { parseTime, timeFormats } from "./times.js";
-/** The node has the worker leave the function, and nothing went wrong. */
+/** The node's instruction to stop running the function. It does not indicate an error. */
 class Leave extends Error {
     how;
     constructor(how, reason) {
@@ -13,8 +13,8 @@ class Leave extends Error {
     }
 }
 /**
- * A function that was left has so many milliseconds for its `finally` blocks until the worker goes on. So many of its
- * calls throw. Later ones never return, which stops a loop that catches everything.
+ * A suspended function has `patience` milliseconds for its `finally` blocks. Its first `refusals` calls throw. Later
+ * ones never return, which stops a loop that catches every exception.
  */
 const patience = 1_000;
 const refusals = 100;
@@ -26,7 +26,7 @@ export class Run {
     #send;
     #reply = { last: 0 };
     #past = [];
-    /** Indexes in `#past`: of steps by their number and type, and by position of all that the function has not come to. */
+    /** Indexes into `#past`: of steps by number and type, and of outcomes that the replay has not reached by position. */
     #steps = new Map();
     #ahead = new Map();
     /** The index after the last outcome that the function took from `#past`. */
@@ -38,27 +38,30 @@ export class Run {
     #changes = new Map();
     #counts = new Map();
     #undo = [];
-    /** What the function came to, also in earlier runs of this worker, and how much of it in this run. */
+    /** The sequence of calls, including those of this worker's earlier runs, and how many of them this run has made. */
     #way = [];
     #came = 0;
-    /** The call that is under way. */
+    /** The call in progress. */
     #doing;
     /** The step whose effect is running. */
     #inStep;
-    /** Why the function was left. From then on nothing is done or reported for it. */
+    /** Why the function was suspended. Once this is set, its calls have no effect. */
     #left;
-    /** The function still runs, but the worker has gone on without it, and may be undoing its steps. */
+    /** The worker has abandoned the function, which is still running, and may be running its compensations. */
     #over = false;
     #refusals = 0;
     #timer;
-    /** Has the worker go on without waiting for the function. */
+    /** Makes the worker stop waiting for the function. */
     #letGo = () => undefined;
     constructor(worker, delivery, send) {
         this.#worker = worker;
         this.#delivery = delivery;
         this.#send = send;
     }
-    /** Runs the function until it ends or sleeps. It throws as a handler does, or says who settles the delivery. */
+    /**
+     * Runs the function until it finishes or sleeps. Returns "settled" if the node has acknowledged the delivery, and
+     * throws like a handler.
+     */
     async run() {
         let running = false;
         let why = await this.#untilLeft(async () => {
@@ -75,14 +78,14 @@ export class Run {
         this.#over = running;
         const cancelled = why instanceof Leave && why.how === "undo";
         if (cancelled)
-            this.#way.length = this.#came; // an earlier run may have come further
+            this.#way.length = this.#came; // an earlier run may have made more calls
         if (cancelled || why instanceof Failure)
             why = await this.#untilLeft(() => this.#fail(textOf(why)));
         if (why instanceof Leave && why.how !== "undo")
             return why.how;
         throw why;
     }
-    /** Calls a function that only ends by an exception, and returns why it was left. */
+    /** Calls a function that always throws, and returns the reason for the suspension. */
     async #untilLeft(run) {
         this.#left = undefined;
         const thrown = await new Promise((resolve) => {
@@ -106,11 +109,11 @@ export class Run {
         }
         this.#way = this.#worker.ways.find(this.#place);
     }
-    /** Where the process began. */
+    /** Identifies the process by the position of its start event. */
     get #place() {
         return `${this.begun.position}@${this.#delivery.log}`;
     }
-    /** Tells the node what the function came to. It throws if the node has the worker leave. */
+    /** Reports progress to the node, and throws if the node suspends the run. */
     async #report(what) {
         if (this.#left)
             throw this.#left.why;
@@ -135,19 +138,19 @@ export class Run {
             throw new Leave(leave.how, leave.reason);
         throw leave.in ? new RetryIn(leave.in, leave.reason) : new Error(leave.reason);
     }
-    /** Answers a call of the function. One that comes after the worker has gone on never returns. */
+    /** Handles a call from the function. A call from an abandoned function never returns. */
     #call(what, run) {
         return this.#over ? new Promise(() => undefined) : this.#come(what, run);
     }
-    /** Does what the function has come to. Any exception but a failure ends its run. */
+    /** Performs an operation. Any exception other than a `Failure` suspends the run. */
     #come(what, run) {
         const done = this.#left ? this.#refuse() : this.#one(what, run);
-        done.catch(() => undefined); // an exception that the function doesn't await would end the program
+        done.catch(() => undefined); // an unhandled rejection would terminate the application
         return done;
     }
     async #one(what, run) {
         if (this.#doing !== undefined) {
-            // Neither call throws, because one of them may be in a function that nobody awaits.
+            // Neither call throws, because one of them may be in a function that is not awaited.
             this.#left = {
                 why: new Park(`the function reached ${what} before ${this.#doing} had completed: await that first`),
             };
@@ -155,7 +158,7 @@ export class Run {
         }
         this.#doing = what;
         try {
-            await Promise.resolve().then(); // a second call that follows at once is noticed before this one does anything
+            await Promise.resolve().then(); // detects a concurrent call before this one has any effect
             const before = this.#way[this.#came++];
             if (before === undefined)
                 this.#way.push(what);
@@ -177,20 +180,20 @@ export class Run {
             this.#doing = undefined;
         }
     }
-    /** Answers a call of a function that was left. */
+    /** Handles a call from a suspended function. */
     #refuse() {
         if (this.#refusals-- > 0)
             return Promise.reject(new Error("this run of the process was suspended; the function is replayed when the process resumes"));
         this.#letGo();
         return new Promise(() => undefined);
     }
-    /** Returns how often this was counted before. */
+    /** Increments a counter, and returns its previous value. */
     #count(what) {
         const n = this.#counts.get(what) ?? 0;
         this.#counts.set(what, n + 1);
         return n;
     }
-    /** Notes that the function gets an outcome. */
+    /** Advances the replay past an outcome. */
     #take(outcome) {
         if (!outcome)
             throw new Error("the node's reply has no outcome");
@@ -229,18 +232,18 @@ export class Run {
             throw restored(failure);
         return data;
     }
-    /** Does a step that has no outcome, and reports what came of it. */
+    /** Runs a step that has no stored outcome, and reports its result. */
     async #do(which, effect) {
         const { name } = this.#worker;
         const { type, n, once } = which;
         const { attempt, signal } = this.#delivery;
         const step = { key: await reactionId(this.begun, `${name}/${type}`, n), attempt, also: [], signal };
-        // The node refuses the types of its own events, and has to do so before the effect.
+        // The node rejects reserved event types, and must do so before the side effect.
         if (once || !this.#reply.ahead || type.startsWith(`${name}.`))
             await this.#report({ starts: which });
         if (this.#left)
             throw this.#left.why;
-        signal.throwIfAborted(); // no effect may happen beside those of another worker
+        signal.throwIfAborted(); // another worker may be running the step
         let data;
         try {
             this.#inStep = type;
@@ -266,7 +269,7 @@ export class Run {
         return this.#report({ did: { ...which, data, also: step.also } }).catch((error) => {
             if (![TypeError, InvalidRequest, InvalidEvent, TooLarge].some((kind) => error instanceof kind))
                 throw error;
-            return this.#report({ did: { ...which, unstorable: reasonOf(error) } }); // the effect must not be forgotten
+            return this.#report({ did: { ...which, unstorable: reasonOf(error) } }); // records that the step ran
         });
     }
     named(name) {
@@ -311,7 +314,7 @@ export class Run {
             return this.#end({ restarts: { state: state ?? null } });
         });
     }
-    /** Undoes the steps, and ends the process. */
+    /** Runs the compensations, and ends the process. */
     #fail(failure) {
         const undo = this.#undo.map(({ type }) => type);
         return this.#come(`a failure with [${undo}] to undo`, async () => {
@@ -319,7 +322,7 @@ export class Run {
             for (const { type, effect } of this.#undo)
                 await this.#step({ type, undoes: true }, effect).catch((error) => {
                     if (!(error instanceof Failure))
-                        throw error; // only a person can have stored that a step can't be undone
+                        throw error; // a stored failure means that an operator skipped it
                 });
             return this.#end({ ends: { failure } });
         });
@@ -331,7 +334,7 @@ export class Run {
         throw new Leave("done");
     }
 }
-/** Reports whether an outcome is surely that of a wait. The node decides about all others. */
+/** Reports whether a stored outcome certainly belongs to a wait. The node resolves all other cases. */
 function fits(outcome, { for: types = [], limit, row, name }) {
     if (row || outcome.step || (types.length === 0 && !limit))
         return false;
@@ -343,7 +346,7 @@ function limitOf(time) {
         throw new Park(`wait takes ${timeFormats}, not ${time}`);
     return "at" in parsed ? parsed.at : parsed.in;
 }
-/** Returns why a value can't be written, or undefined. */
+/** Returns why a value cannot be encoded as JSON, or undefined if it can. */
 function whyNoJson(value) {
     try {
         return stringify(value) === undefined ? `it is not JSON-serializable: it is a ${typeof value}` : undefined;

@@ -2,37 +2,37 @@ import type { AnyEvent, NewEvent, Recorded } from "./events.js";
 import { type ProcessOptions } from "./process.js";
 import type { Process } from "./processapi.js";
 /**
- * Runs processes without a cluster, for tests. The events are in memory, and the clock is moved on by the test.
- * It starts `cairn process test`, which has the rules of the nodes: from PATH, or the program that CAIRN_BIN names.
+ * Tests processes without a cluster, with events in memory and a simulated clock. It runs `cairn process test`, from
+ * CAIRN_BIN or the PATH, which applies the same rules as a node.
  *
- * The worker crashes after the first steps and waits that a process has stored, and goes on from there. So a function
- * that depends on the time or on chance outside of steps is found here.
+ * It simulates a crash after each of a process's first steps and waits, so it detects a function that depends on the
+ * clock or on random values outside steps.
  */
 export declare class ProcessTest<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent> {
     #private;
     /** The arguments are those of `process`. */
     constructor(name: string, run: (p: Process<B, H>) => Promise<unknown>, options: ProcessOptions<B, H>);
     /**
-     * Appends events, and runs the processes that they wake until all wait or have ended. It throws the error of a
-     * process that is to be tried again later, or needs a person.
+     * Appends events, and runs the processes until all are waiting or finished. It throws the error of a process that is
+     * parked or awaits a retry.
      */
     append(...events: NewEvent[]): Promise<void>;
-    /** Moves the clock on, for a duration such as `15m`. Whatever falls due happens in its order. Throws as `append` does. */
+    /** Advances the clock by a duration such as `15m`, firing timers in order. It throws like `append`. */
     advance(duration: string): Promise<void>;
     /**
-     * Plays a deploy: from now on a new worker runs this function. Without options, they stay as they are. Processes that
-     * sleep meet the new function when they wake.
+     * Simulates a deployment of a new function, which sleeping processes use when they wake. By default, the options are
+     * unchanged.
      */
     deploy<B2 extends AnyEvent = B, H2 extends AnyEvent = H>(run: (p: Process<B2, H2>) => Promise<unknown>, options?: ProcessOptions<B2, H2>): Promise<void>;
-    /** Has a row fulfil the condition of each wait for it, from now on. Runs the processes and throws as `append` does. */
+    /** Makes a row satisfy all current and future waits for it. It runs the processes and throws like `append`. */
     setRow(projection: string, key: string, state: unknown): Promise<void>;
-    /** Has the processes go on that wait for a person, as `cairn process retry` does. Throws as `append` does. */
+    /** Retries parked processes, as `cairn process retry` does. It throws like `append`. */
     retry(): Promise<void>;
-    /** Returns the time of the test's clock. */
+    /** Returns the simulated time. */
     now(): Promise<Date>;
     /** Returns the events of a stream, such as `fulfil-7` for the process of `order:7`. */
     events(stream: string): Recorded[];
-    /** Ends the program at once. Otherwise it ends when the test is no longer used, or with this program. */
+    /** Stops the child process. Otherwise it stops when this object is garbage-collected or the application exits. */
     close(): void;
     [Symbol.dispose](): void;
 }

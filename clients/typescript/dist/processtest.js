@@ -2,23 +2,23 @@ import { workerOf } from "./process.js";
 import { Program } from "./processprogram.js";
 import { Run } from "./processrun.js";
 import { Park, resultOf } from "./settling.js";
-/** Ends the programs of tests that nobody has closed. */
+/** Stops the child processes of tests that were not closed. */
 const forgotten = new FinalizationRegistry((program) => program.close());
 /**
- * Runs processes without a cluster, for tests. The events are in memory, and the clock is moved on by the test.
- * It starts `cairn process test`, which has the rules of the nodes: from PATH, or the program that CAIRN_BIN names.
+ * Tests processes without a cluster, with events in memory and a simulated clock. It runs `cairn process test`, from
+ * CAIRN_BIN or the PATH, which applies the same rules as a node.
  *
- * The worker crashes after the first steps and waits that a process has stored, and goes on from there. So a function
- * that depends on the time or on chance outside of steps is found here.
+ * It simulates a crash after each of a process's first steps and waits, so it detects a function that depends on the
+ * clock or on random values outside steps.
  */
 export class ProcessTest {
     #program = new Program();
     #streams = new Map();
-    /** Of the last attempt of each delivery that is not done, by its position. */
+    /** The last error of each unfinished delivery, by position. */
     #errors = new Map();
     #worker;
     #begun;
-    /** Calls run processes one after the other, because each of them would get the same delivery. */
+    /** Serializes calls, because concurrent ones would receive the same delivery. */
     #turn = Promise.resolve();
     #handling = false;
     /** The arguments are those of `process`. */
@@ -27,22 +27,22 @@ export class ProcessTest {
         forgotten.register(this, this.#program);
     }
     /**
-     * Appends events, and runs the processes that they wake until all wait or have ended. It throws the error of a
-     * process that is to be tried again later, or needs a person.
+     * Appends events, and runs the processes until all are waiting or finished. It throws the error of a process that is
+     * parked or awaits a retry.
      */
     async append(...events) {
         await this.#ask({ append: events.map(({ stream = "test", data = null, ...rest }) => ({ ...rest, stream, data })) });
         await this.#goOn();
     }
-    /** Moves the clock on, for a duration such as `15m`. Whatever falls due happens in its order. Throws as `append` does. */
+    /** Advances the clock by a duration such as `15m`, firing timers in order. It throws like `append`. */
     advance(duration) {
         const done = this.#turn.then(() => this.#run(duration));
         this.#turn = done.catch(() => undefined);
         return done;
     }
     /**
-     * Plays a deploy: from now on a new worker runs this function. Without options, they stay as they are. Processes that
-     * sleep meet the new function when they wake.
+     * Simulates a deployment of a new function, which sleeping processes use when they wake. By default, the options are
+     * unchanged.
      */
     async deploy(run, options) {
         const { name, definition } = this.#worker;
@@ -50,17 +50,17 @@ export class ProcessTest {
         await this.#ask({ define: { name, ...worker.definition } });
         this.#worker = worker;
     }
-    /** Has a row fulfil the condition of each wait for it, from now on. Runs the processes and throws as `append` does. */
+    /** Makes a row satisfy all current and future waits for it. It runs the processes and throws like `append`. */
     async setRow(projection, key, state) {
         await this.#ask({ row: { projection, key, state } });
         await this.#goOn();
     }
-    /** Has the processes go on that wait for a person, as `cairn process retry` does. Throws as `append` does. */
+    /** Retries parked processes, as `cairn process retry` does. It throws like `append`. */
     async retry() {
         await this.#ask({ retry: true });
         await this.#goOn();
     }
-    /** Returns the time of the test's clock. */
+    /** Returns the simulated time. */
     async now() {
         return new Date((await this.#ask({ append: [] })).now);
     }
@@ -68,14 +68,14 @@ export class ProcessTest {
     events(stream) {
         return [...(this.#streams.get(stream) ?? [])];
     }
-    /** Ends the program at once. Otherwise it ends when the test is no longer used, or with this program. */
+    /** Stops the child process. Otherwise it stops when this object is garbage-collected or the application exits. */
     close() {
         this.#program.close();
     }
     [Symbol.dispose]() {
         this.close();
     }
-    /** Runs what is due now. A step may call this: the events are handed out after its function was left. */
+    /** Runs the processes that are due. If a step calls this, they run after the step's own process is suspended. */
     async #goOn() {
         if (!this.#handling)
             await this.advance("0s");

@@ -1,15 +1,15 @@
 import type { Answer, Call } from "./call.js";
 import type { Cluster } from "./cluster.js";
-/** Gets the position as of which a page was read, and the version that its stream had then. */
+/** Receives the position at which a page was read, and the version of its stream at that position. */
 export type Note = (position: number, version?: number) => void;
-/** What a read found. Pages are fetched while the loop goes on, all as of the same position. */
+/** The result of a read. Pages are fetched during iteration, all at the same position. */
 export declare class Found<T> implements AsyncIterable<T> {
     #private;
     constructor(items: (note: Note) => AsyncGenerator<T, void, void>);
-    /** The position as of which it was read. 0 = nothing was read yet. */
+    /** The position of the read, or 0 before iteration starts. */
     get position(): number;
     [Symbol.asyncIterator](): AsyncGenerator<T, void, void>;
-    /** Returns everything at once. */
+    /** Fetches all pages into an array. */
     toArray(): Promise<T[]>;
 }
 /** The events of a stream. */
@@ -18,16 +18,16 @@ export declare class FoundInStream<T> extends Found<T> {
     /** @internal */
     constructor(items: (note: Note) => AsyncGenerator<T, void, void>);
     /**
-     * The version that the stream had when it was read, also if the loop gets only some of its events. 0 =
-     * nothing was read yet.
+     * The version of the stream at the time of the read, even if only some events were read. It is 0 before iteration
+     * starts.
      */
     get version(): number;
 }
-/** Rows that existed at an earlier moment, and whose streams were deleted since. Nobody gets them any more. */
+/** Rows that a read of the past omits, because their streams have since been deleted. */
 export interface DeletedRows {
-    /** How many streams, counted up to 1,000. */
+    /** The number of deleted streams, counted up to 1,000. */
     readonly streams: number;
-    /** The first that was deleted. */
+    /** The first deleted stream. */
     readonly stream: string;
 }
 /** Rows that were omitted because `where` could not be evaluated for them, for example because a field is missing. */
@@ -48,16 +48,12 @@ export declare class FoundRows<T> extends Found<T> {
     /** The rows read so far for which `where` failed, if any. */
     get failed(): FailedRows | undefined;
 }
-/** A page, and what is known of its place. */
 export type Page<T> = T & {
     readonly answer: Answer;
 };
-/** Fetches page after page. `next` returns the call for the page after this one, or undefined. */
+/** Yields consecutive pages. `next` returns the call for the following page, or undefined after the last. */
 export declare function pages<T>(cluster: Cluster, first: Call, next: (page: Page<T>) => Call | undefined): AsyncGenerator<Page<T>, void, void>;
-/** Most items of a page. */
+/** The maximum number of items in a page. */
 export declare const pageSize = 1000;
-/**
- * Adds parameters to a path. Those that are undefined are left out, and those with an empty text or
- * list.
- */
+/** Adds query parameters to a path, omitting undefined and empty values. */
 export declare function withQuery(path: string, parameters: object): string;

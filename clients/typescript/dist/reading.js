@@ -1,12 +1,12 @@
 import { parse } from "./json.js";
-/** What a read found. Pages are fetched while the loop goes on, all as of the same position. */
+/** The result of a read. Pages are fetched during iteration, all at the same position. */
 export class Found {
     #items;
     #position = 0;
     constructor(items) {
         this.#items = items;
     }
-    /** The position as of which it was read. 0 = nothing was read yet. */
+    /** The position of the read, or 0 before iteration starts. */
     get position() {
         return this.#position;
     }
@@ -15,7 +15,7 @@ export class Found {
             this.#position = position;
         });
     }
-    /** Returns everything at once. */
+    /** Fetches all pages into an array. */
     async toArray() {
         const all = [];
         for await (const item of this)
@@ -34,8 +34,8 @@ export class FoundInStream extends Found {
         }));
     }
     /**
-     * The version that the stream had when it was read, also if the loop gets only some of its events. 0 =
-     * nothing was read yet.
+     * The version of the stream at the time of the read, even if only some events were read. It is 0 before iteration
+     * starts.
      */
     get version() {
         return this.#version;
@@ -62,7 +62,7 @@ export class FoundRows extends Found {
         return this.#failed;
     }
 }
-/** Fetches page after page. `next` returns the call for the page after this one, or undefined. */
+/** Yields consecutive pages. `next` returns the call for the following page, or undefined after the last. */
 export async function* pages(cluster, first, next) {
     let pending = cluster.request(first);
     for (let second = false; pending; second = true) {
@@ -71,22 +71,18 @@ export async function* pages(cluster, first, next) {
         const call = next(page);
         pending = undefined;
         if (call && second) {
-            // A caller that needs a second page probably reads on. So the next one is fetched while this
-            // one is used.
+            // A caller that needs a second page probably needs more, so the next one is prefetched.
             pending = cluster.request(call);
-            pending.catch(() => undefined); // the loop may have ended
+            pending.catch(() => undefined); // the caller may never await it
         }
         yield page;
         if (call && !pending)
             pending = cluster.request(call);
     }
 }
-/** Most items of a page. */
+/** The maximum number of items in a page. */
 export const pageSize = 1_000;
-/**
- * Adds parameters to a path. Those that are undefined are left out, and those with an empty text or
- * list.
- */
+/** Adds query parameters to a path, omitting undefined and empty values. */
 export function withQuery(path, parameters) {
     const query = new URLSearchParams();
     for (const [name, value] of Object.entries(parameters)) {

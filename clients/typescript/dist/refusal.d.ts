@@ -1,27 +1,23 @@
 import { type Problem } from "./errors.js";
 import type { Response } from "./transport.js";
-/** A node refused the request. */
+/** A node rejected the request. */
 export declare class Refusal extends Error {
     readonly problem: Problem;
     readonly leader: string | undefined;
-    /** So many milliseconds the node asks for before the next attempt. */
+    /** The delay that the node requests before a retry, in milliseconds. */
     readonly wait: number;
     constructor(problem: Problem, header?: (name: string) => string | undefined);
 }
-/**
- * The response is about a log that does not continue the known one, or this could not be found out.
- */
+/** The response is from a log that does not continue the known one. */
 export declare class OtherLog extends Error {
-    /**
-     * The node did what was asked. Only nodes of the first release do that when the log is another.
-     */
+    /** The node performed the write anyway, which only nodes of the first release do. */
     readonly done: boolean;
     constructor(cause: Problem, done: boolean);
 }
-/** The response is not that of a node. */
+/** The response is missing, malformed or not from a Cairn node. */
 export declare class BadResponse extends Error {
 }
-/** A shared connection broke. The client has noted already that the node failed. */
+/** A shared connection broke. The node is already marked as failed. */
 export declare class Broken extends Error {
 }
 /** Returns the error for a response that is not a success. */

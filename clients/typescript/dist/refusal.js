@@ -1,11 +1,11 @@
 // Errors of a single attempt. `Retries` converts them to the errors that applications see.
 import { problemOf } from "./errors.js";
 import { parse } from "./json.js";
-/** A node refused the request. */
+/** A node rejected the request. */
 export class Refusal extends Error {
     problem;
     leader;
-    /** So many milliseconds the node asks for before the next attempt. */
+    /** The delay that the node requests before a retry, in milliseconds. */
     wait;
     constructor(problem, header = () => undefined) {
         super(problem.message);
@@ -14,23 +14,19 @@ export class Refusal extends Error {
         this.wait = 1_000 * (Number(header("retry-after") ?? problem.document.retry_after) || 0);
     }
 }
-/**
- * The response is about a log that does not continue the known one, or this could not be found out.
- */
+/** The response is from a log that does not continue the known one. */
 export class OtherLog extends Error {
-    /**
-     * The node did what was asked. Only nodes of the first release do that when the log is another.
-     */
+    /** The node performed the write anyway, which only nodes of the first release do. */
     done;
     constructor(cause, done) {
         super(cause.message, { cause });
         this.done = done;
     }
 }
-/** The response is not that of a node. */
+/** The response is missing, malformed or not from a Cairn node. */
 export class BadResponse extends Error {
 }
-/** A shared connection broke. The client has noted already that the node failed. */
+/** A shared connection broke. The node is already marked as failed. */
 export class Broken extends Error {
 }
 /** Returns the error for a response that is not a success. */
@@ -40,7 +36,7 @@ export function refusalOf(node, response, text) {
         document = parse(text);
     }
     catch {
-        document = undefined; // it is a proxy's page
+        document = undefined; // probably a proxy's error page
     }
     const problem = problemOf(document, {
         node,

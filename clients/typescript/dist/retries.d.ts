@@ -1,24 +1,15 @@
 import type { Call, Sender } from "./call.js";
 import { Problem } from "./errors.js";
-/**
- * Chooses nodes and pauses for the attempts of one call, and remembers what these attempts have
- * shown.
- */
+/** Chooses the node and the backoff for each attempt of one call, and tracks whether the outcome is unknown. */
 export declare class Retries {
     #private;
     constructor(cluster: Sender, call: Call);
-    /** Returns the node for the next attempt. An attempt at `made` has been made already. */
+    /** Returns the node for the next attempt. `made` records an attempt that the caller has already made. */
     next(made?: string): string;
-    /**
-     * Waits until another attempt makes sense after this error of the last one. Throws the error of
-     * the call if none does.
-     */
+    /** Waits before the next attempt, or throws the call's error if it must not be retried. */
     again(error: unknown): Promise<void>;
 }
-/**
- * Reports whether another attempt would be refused too. Building a projection can take hours, and
- * only people can free a disk.
- */
+/** Reports whether a retry is pointless. Building a projection can take hours, and a full disk needs an operator. */
 export declare function isFinal({ code, document: { status } }: Problem): boolean;
 /**
  * Reports whether a refused append could succeed later. A stream below the expected version can

@@ -1,22 +1,20 @@
-/**
- * One thing that was said in a conversation, as `meta.said` of an event has it. docs/agents.md describes the members.
- */
+/** One transcript entry in an event's `meta.said`, as described in docs/agents.md. */
 export interface Said {
-    /** `user`, `system`, `tool`, or the name of an agent: `assistant` if it has none. */
+    /** `user`, `system`, `tool`, or the agent's name, which defaults to `assistant`. */
     who: string;
-    /** Of a call: the arguments. Of `tool`: what it returned. */
+    /** The message, the arguments of a tool call, or a tool's result. */
     text?: string;
-    /** The tool that is called, or that has returned. */
+    /** The name of the tool, for a call or a result. */
     tool?: string;
     model?: string;
     /** Such as `1.2s`. */
     duration?: string;
 }
-/** Returns the member of `meta`. Texts are cut until all fit: the data of the event has them whole. */
+/** Returns the metadata for a transcript. Texts are truncated to fit, but the event's data has them in full. */
 export declare function saidIn(said: readonly Said[], bytes?: number): {
     said: Said[];
 };
-/** Returns any value as a text. Programs put all kinds of values into the fields of messages. */
+/** Converts any value to a string, because applications put arbitrary values into messages. */
 export declare function wordsOf(value: unknown): string;
-/** Returns a duration with about three digits. */
+/** Formats a duration with about three significant digits. */
 export declare function durationOf(ms: number): string;

@@ -1,9 +1,9 @@
 import { stringify } from "./json.js";
-/** `meta` may have 64 KiB, also with what a program adds to it. */
+/** Leaves room for other metadata within the limit of 64 KiB. */
 const mostBytes = 48_000;
-/** So many entries of one event are kept: the last ones. A program may bring a conversation of its own along. */
+/** An event keeps only its last entries, because an application may import a long conversation in one call. */
 const mostEntries = 200;
-/** Returns the member of `meta`. Texts are cut until all fit: the data of the event has them whole. */
+/** Returns the metadata for a transcript. Texts are truncated to fit, but the event's data has them in full. */
 export function saidIn(said, bytes = mostBytes) {
     const last = said.slice(-mostEntries);
     for (let most = 16_000;; most = Math.floor(most / 2)) {
@@ -15,7 +15,7 @@ export function saidIn(said, bytes = mostBytes) {
             return { said: entries };
     }
 }
-/** Returns any value as a text. Programs put all kinds of values into the fields of messages. */
+/** Converts any value to a string, because applications put arbitrary values into messages. */
 export function wordsOf(value) {
     try {
         return typeof value === "string" ? value : (stringify(value) ?? "");
@@ -24,12 +24,12 @@ export function wordsOf(value) {
         return String(value);
     }
 }
-/** Half an emoji is no text for a node. */
+/** Truncates a text, and replaces unpaired surrogates, which nodes reject. */
 function shortened(text, most) {
     const cut = text.length > most ? `${text.slice(0, most)}…` : text;
     return cut.replace(/\p{Surrogate}/gu, "\ufffd");
 }
-/** Returns a duration with about three digits. */
+/** Formats a duration with about three significant digits. */
 export function durationOf(ms) {
     return ms < 1_000 ? `${Math.round(ms)}ms` : `${Number((ms / 1_000).toPrecision(3))}s`;
 }

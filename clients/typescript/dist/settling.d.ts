@@ -2,85 +2,75 @@ import type * as api from "./api.js";
 import type { Cluster } from "./cluster.js";
 import type { NewEvent, Recorded } from "./events.js";
 import type { History, Parted } from "./history.js";
-/** An event that a worker has until it settles it, or its time is up. */
+/** A worker's lease on an event. It lasts until the event is acknowledged, retried or parked, or the lease expires. */
 export interface Delivery {
     readonly group: string;
-    /** Of the event. */
+    /** The position of the event. */
     readonly position: number;
-    /** Whose events are handed out in order; undefined = the event waits for no other one. */
+    /** Events with the same key are delivered in order. Without a key, the event is unordered. */
     readonly key: string | undefined;
-    /**
-     * The number of this attempt. It counts those in which a worker failed or did not answer, and not
-     * those that ended with {@link RetryIn}.
-     */
+    /** The attempt number. Failures and expired leases increase it, but {@link RetryIn} does not. */
     readonly attempt: number;
-    /**
-     * An earlier attempt may have begun the event. So its effects outside of the log may have happened
-     * already: a card was charged, or a model was asked.
-     */
+    /** An earlier attempt may have started handling the event, so its side effects, such as a charge, may have happened. */
     readonly redelivered?: boolean;
     /**
-     * Rises each time an event is handed out. Send it along with effects outside of Cairn: a receiver
-     * that knows a higher one for the same key can refuse a worker that was overtaken.
+     * A fencing token, which increases with each delivery. An external service that has seen a higher one for the same
+     * key can reject requests from a worker that has lost its lease.
      */
     readonly fence: number;
-    /** Id of the log that the position and the fence belong to. */
+    /** The ID of the log that the position and the fencing token belong to. */
     readonly log: string;
-    /** Aborted when the event was handed out to another worker, or the work has to end. */
+    /** Aborted when the lease is lost, or when the worker stops and its grace period is over. */
     readonly signal: AbortSignal;
 }
-/** Returns the member of an append that settles deliveries. */
+/** Returns the `settles` field of an append. */
 export declare function settling(deliveries: readonly Delivery[]): {
     settles?: api.Settlement[];
 };
-/** Notes the event of a delivery. */
+/** Registers a delivery as active. */
 export declare function deliver(delivery: Delivery, event: Recorded, inheritTags?: boolean): Delivery;
-/** Notes that a worker is done with a delivery. */
+/** Unregisters a delivery. */
 export declare function end(delivery: Delivery): void;
-/** Notes that a node has settled a delivery, so that its worker does not. */
+/** Records that a node has acknowledged a delivery, so that the worker does not. */
 export declare function noteSettled(delivery: Delivery): void;
 export declare function isSettled(delivery: Delivery): boolean;
-/** Reports whether a worker still has a delivery, and may go on with it. */
+/** Reports whether a delivery is active and has not been aborted. */
 export declare function isUnderWay(delivery: Delivery): boolean;
-/** Adds the tags that answers inherit. They are the same in each attempt, so events with an id get them, too. */
+/** Adds inherited tags. They are the same in every attempt, so events with explicit IDs get them too. */
 export declare function tagged<E extends NewEvent>(settles: readonly Delivery[], events: readonly E[]): readonly E[];
 /**
- * Gives the events that answer a delivery their tags, cause and correlation. Those with an id get only the
- * tags: they may be in the log already, and the same id with another cause is refused.
+ * Adds tags, a causation ID and a correlation ID to the events that acknowledge a delivery. Events with explicit IDs
+ * get only the tags: they may already be stored with another cause, and would then be rejected.
  */
 export declare function answering<E extends NewEvent>(settles: readonly Delivery[], events: readonly E[]): readonly E[];
-/**
- * Returns the latest one of a place and those of deliveries, which a request names. Throws
- * {@link LogChanged} if the cluster lacks a delivery.
- */
+/** Returns the highest of `place` and the fencing tokens. Throws {@link LogChanged} if a restore has lost a delivery. */
 export declare function latest(history: History, place: Parted, deliveries: readonly Delivery[]): Parted;
 /**
- * Thrown by a handler: the event is handed out again after a duration such as `10s` or `1h30m`. That
- * is no failed attempt. A longer pause than a day is cut to a day: the handler then decides again.
+ * Throw this from a handler to have the event redelivered after a duration such as `10s` or `1h30m`, without counting a
+ * failed attempt. The delay is capped at one day.
  */
 export declare class RetryIn extends Error {
     readonly wait: string;
     constructor(wait: string, reason?: string);
 }
-/** Thrown by a handler: the event is left to a person, who reads the reason. */
+/** Throw this from a handler to park (dead-letter) the event. The message is stored as the reason. */
 export declare class Park extends Error {
 }
 type Result = NonNullable<api.SettleRequest["results"]>[number];
-/** What became of an event. */
+/** The result of handling an event. */
 export type Outcome = Pick<Result, "result" | "in" | "reason" | "begun">;
-/** Returns the result that tells the group about the exception of a handler. */
+/** Converts a handler's exception to the result that is reported to the group. */
 export declare function resultOf(error: unknown): Outcome;
-/** Returns the text of an exception for people. */
 export declare function reasonOf(error: unknown): string;
-/** Returns the text of an exception, which may be anything. Half an emoji is no text for a node. */
+/** Returns the message of any thrown value. Unpaired surrogates are replaced, because nodes reject them. */
 export declare function textOf(error: unknown, most?: number): string;
-/** Reads a duration such as 1m30s, 29.5s or 2d. NaN = it is none. */
+/** Parses a duration such as 1m30s, 29.5s or 2d. Returns NaN if it is invalid. */
 export declare function milliseconds(duration: string): number;
-/** Tells a group what became of its events: several together, one request after the other. */
+/** Reports results to a consumer group in batches, with one request in flight. */
 export declare class Settling {
     #private;
     constructor(cluster: Cluster, group: string, worker: string, signal: AbortSignal);
-    /** Returns why the result did not count, or undefined. */
+    /** Reports a result, and returns the error if it was rejected. */
     tell({ position, fence, log }: Delivery, result: Outcome): Promise<unknown>;
 }
 export {};

@@ -2,40 +2,40 @@ import { mayStillSucceed } from "./answers.js";
 import { pause } from "./attempt.js";
 import { InvalidRequest, Problem, problemOf } from "./errors.js";
 import { parse, stringify } from "./json.js";
-/** Returns the member of an append that settles deliveries. */
+/** Returns the `settles` field of an append. */
 export function settling(deliveries) {
     if (deliveries.length === 0)
         return {};
     return { settles: deliveries.map(({ group, position, fence }) => ({ group, position, fence })) };
 }
-/** The events of the deliveries that workers have. */
+/** The event of each active delivery. */
 const delivered = new WeakMap();
-/** The tags that the answers to deliveries inherit. */
+/** By delivery, the tags that the handler's events inherit. */
 const inherited = new WeakMap();
-/** Notes the event of a delivery. */
+/** Registers a delivery as active. */
 export function deliver(delivery, event, inheritTags = false) {
     delivered.set(delivery, event);
     if (inheritTags)
         inherited.set(delivery, [...(event.tags ?? [])]);
     return delivery;
 }
-/** Notes that a worker is done with a delivery. */
+/** Unregisters a delivery. */
 export function end(delivery) {
     delivered.delete(delivery);
 }
 const settled = new WeakSet();
-/** Notes that a node has settled a delivery, so that its worker does not. */
+/** Records that a node has acknowledged a delivery, so that the worker does not. */
 export function noteSettled(delivery) {
     settled.add(delivery);
 }
 export function isSettled(delivery) {
     return settled.has(delivery);
 }
-/** Reports whether a worker still has a delivery, and may go on with it. */
+/** Reports whether a delivery is active and has not been aborted. */
 export function isUnderWay(delivery) {
     return delivered.has(delivery) && !delivery.signal.aborted;
 }
-/** Adds the tags that answers inherit. They are the same in each attempt, so events with an id get them, too. */
+/** Adds inherited tags. They are the same in every attempt, so events with explicit IDs get them too. */
 export function tagged(settles, events) {
     const tags = settles.flatMap((delivery) => inherited.get(delivery) ?? []);
     if (tags.length === 0)
@@ -43,8 +43,8 @@ export function tagged(settles, events) {
     return events.map((event) => ({ ...event, tags: [...new Set([event.tags ?? [], tags].flat())] }));
 }
 /**
- * Gives the events that answer a delivery their tags, cause and correlation. Those with an id get only the
- * tags: they may be in the log already, and the same id with another cause is refused.
+ * Adds tags, a causation ID and a correlation ID to the events that acknowledge a delivery. Events with explicit IDs
+ * get only the tags: they may already be stored with another cause, and would then be rejected.
  */
 export function answering(settles, events) {
     const [delivery] = settles;
@@ -59,10 +59,7 @@ export function answering(settles, events) {
             correlation_id: event.correlation_id ?? cause.correlation_id ?? cause.id,
         });
 }
-/**
- * Returns the latest one of a place and those of deliveries, which a request names. Throws
- * {@link LogChanged} if the cluster lacks a delivery.
- */
+/** Returns the highest of `place` and the fencing tokens. Throws {@link LogChanged} if a restore has lost a delivery. */
 export function latest(history, place, deliveries) {
     let last = place;
     for (const { fence: position, log } of deliveries) {
@@ -73,8 +70,8 @@ export function latest(history, place, deliveries) {
     return last;
 }
 /**
- * Thrown by a handler: the event is handed out again after a duration such as `10s` or `1h30m`. That
- * is no failed attempt. A longer pause than a day is cut to a day: the handler then decides again.
+ * Throw this from a handler to have the event redelivered after a duration such as `10s` or `1h30m`, without counting a
+ * failed attempt. The delay is capped at one day.
  */
 export class RetryIn extends Error {
     wait;
@@ -85,11 +82,11 @@ export class RetryIn extends Error {
         this.wait = wait;
     }
 }
-/** Thrown by a handler: the event is left to a person, who reads the reason. */
+/** Throw this from a handler to park (dead-letter) the event. The message is stored as the reason. */
 export class Park extends Error {
 }
 const longestPause = 24 * 3_600_000;
-/** Returns the result that tells the group about the exception of a handler. */
+/** Converts a handler's exception to the result that is reported to the group. */
 export function resultOf(error) {
     const reason = reasonOf(error);
     if (error instanceof Park)
@@ -98,11 +95,10 @@ export function resultOf(error) {
         return { result: "retry", reason };
     return { result: "retry", reason, in: milliseconds(error.wait) > longestPause ? "24h" : error.wait };
 }
-/** Returns the text of an exception for people. */
 export function reasonOf(error) {
     return textOf(error, 1_000);
 }
-/** Returns the text of an exception, which may be anything. Half an emoji is no text for a node. */
+/** Returns the message of any thrown value. Unpaired surrogates are replaced, because nodes reject them. */
 export function textOf(error, most) {
     let text;
     try {
@@ -113,7 +109,7 @@ export function textOf(error, most) {
     }
     return text.slice(0, most).replace(/\p{Surrogate}/gu, "\ufffd");
 }
-/** Reads a duration such as 1m30s, 29.5s or 2d. NaN = it is none. */
+/** Parses a duration such as 1m30s, 29.5s or 2d. Returns NaN if it is invalid. */
 export function milliseconds(duration) {
     const units = {
         d: 86_400_000,
@@ -133,7 +129,7 @@ export function milliseconds(duration) {
         sum += Number(number) * (units[unit] ?? 0);
     return sum;
 }
-/** Tells a group what became of its events: several together, one request after the other. */
+/** Reports results to a consumer group in batches, with one request in flight. */
 export class Settling {
     #cluster;
     #group;
@@ -147,7 +143,7 @@ export class Settling {
         this.#worker = worker;
         this.#signal = signal;
     }
-    /** Returns why the result did not count, or undefined. */
+    /** Reports a result, and returns the error if it was rejected. */
     tell({ position, fence, log }, result) {
         return new Promise((answer) => {
             this.#waiting.push({ result: { position, fence, ...result }, log, answer });
@@ -157,7 +153,7 @@ export class Settling {
     }
     async #run() {
         this.#sending = true;
-        await Promise.resolve(); // handlers that end now go together
+        await Promise.resolve(); // batches the handlers that finish in this tick
         while (this.#waiting.length > 0) {
             const log = this.#waiting[0]?.log ?? "";
             const others = this.#waiting.findIndex((one) => one.log !== log);
@@ -190,10 +186,11 @@ export class Settling {
             catch (error) {
                 if (mayStillSucceed(error) && !this.#signal.aborted) {
                     await pause(1_000, this.#signal).catch(() => undefined);
-                    continue; // the same again, which is safe
+                    continue; // the request is idempotent
                 }
                 const older = error instanceof InvalidRequest && batch.some(({ result }) => result.begun === false);
-                // A result that can't count takes no other one with it. Some may be from before a restore, and count.
+                // A rejected batch is resent one by one, so that one invalid result, for example after a restore, does not fail
+                // the others.
                 if (older)
                     await this.#send(batch.map(withoutBegun), log);
                 else if (error instanceof Problem && ![401, 403, 404].includes(error.document.status) && batch.length > 1)
@@ -207,7 +204,7 @@ export class Settling {
         }
     }
 }
-/** Older nodes do not know the member `begun`. */
+/** Older nodes reject the field `begun`. */
 function withoutBegun(one) {
     const { begun: _, ...result } = one.result;
     return { ...one, result };

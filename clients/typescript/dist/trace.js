@@ -1,7 +1,7 @@
 function telemetry() {
     return globalThis[Symbol.for("opentelemetry.js.api.1")] ?? {};
 }
-/** Returns the trace that the program is in, as members of an event. */
+/** Returns the active trace context as event fields. */
 export function currentTrace() {
     const { context, propagation } = telemetry();
     const found = {};
@@ -15,7 +15,7 @@ export function currentTrace() {
     const { traceparent, tracestate } = found;
     return { ...(traceparent && { traceparent }), ...(tracestate && { tracestate }) };
 }
-/** Runs a function in the trace of the event that it is about. */
+/** Runs a function in the trace context of an event. */
 export function inTraceOf(event, run) {
     const { context, propagation } = telemetry();
     if (!context || !propagation || !event.traceparent)

@@ -5,41 +5,41 @@ export interface Request {
     readonly path: string;
     readonly headers: Readonly<Record<string, string>>;
     readonly body?: string | undefined;
-    /** Ends the request, and the response while it is read. */
+    /** Aborts the request and the reading of its response. */
     readonly signal: AbortSignal;
-    /** The process may end without the response. */
+    /** The request does not keep the process alive. */
     readonly background?: boolean | undefined;
 }
-/** The response, as soon as its header is there. */
+/** A response whose headers have arrived. */
 export interface Response {
     readonly status: number;
     header(name: string): string | undefined;
-    /** The body, in pieces as they arrive. */
+    /** The chunks of the body. */
     readonly pieces: AsyncIterable<string>;
-    /** Reads the whole body instead, with less work. It calls `arrived` after each piece. */
+    /** A cheaper alternative to `pieces` that reads the whole body. It calls `arrived` after each chunk. */
     text?(arrived: () => void): Promise<string>;
 }
-/** A request whose body goes on while the response is read. */
+/** A full-duplex request, whose body stays open while the response is read. */
 export interface Exchange extends Response {
-    /** Adds to the body. */
+    /** Writes to the request body. */
     write(text: string): void;
-    /** Says whether the process has to wait for the response. */
+    /** Sets whether the connection keeps the process alive. */
     hold(needed: boolean): void;
 }
-/** How requests reach the nodes: it depends on where the program runs. */
+/** The HTTP implementation of a runtime. */
 export interface Transport {
-    /** It has only a few connections to a node, so that loops that follow events must share them. */
+    /** Connections per node are limited, so subscriptions must share them. */
     readonly few?: boolean;
     send(node: string, request: Request): Promise<Response>;
-    /** Opens an exchange. Without it, appends made at the same time are sent in batches. */
+    /** Opens a full-duplex request. Without this method, concurrent appends are batched. */
     exchange?(node: string, request: Request): Promise<Exchange>;
-    /** Resolves when the web page can be seen, and calls `hide` when it no longer can. */
+    /** Resolves when the web page is visible, and calls `hide` when it is next hidden. */
     visible?(hide: () => void): Promise<void>;
-    /** Returns what an error says of the proxy that the environment names for a node; "" = there is none. */
+    /** Returns a suffix for error messages if the environment configures a proxy for the node, and otherwise "". */
     proxyNote?(node: string): string;
     /** Closes idle connections. */
     close(): void;
 }
-/** There was no connection, so the node has not received the request. */
+/** No connection was established, so the node cannot have received the request. */
 export declare class NotSent extends Error {
 }

@@ -1,3 +1,3 @@
-/** There was no connection, so the node has not received the request. */
+/** No connection was established, so the node cannot have received the request. */
 export class NotSent extends Error {
 }

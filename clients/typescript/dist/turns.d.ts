@@ -1,29 +1,25 @@
 /** The decisions that compete for one stream or query. */
 interface Queue {
     readonly key: string;
-    /** What lets each of them go on. The first has the turn; none = the queue has ended. */
+    /** The functions that resume the decisions. The first decision has the turn. */
     readonly waiters: (() => void)[];
     overdue?: ReturnType<typeof setTimeout>;
 }
 /**
- * The queues of one client, by their keys. Its decisions that compete for a stream or a query go one
- * after the other, in the order in which they came. Otherwise they would refuse each other, and the
- * same one could lose each time. Turns only save work: the conditions of the appends still decide.
+ * The queues of one client, by key. Decisions that compete for a stream or a query run in arrival order, because they
+ * would otherwise conflict, and one could starve. This is only an optimization: append conditions guarantee
+ * correctness.
  *
- * A queue begins with a conflict, and ends when it is empty. So decisions without competition never
- * wait. A decision that competes in several places needs all their turns at once. It takes them in the
- * order of their keys, so no two decisions wait for each other.
+ * A queue is created by a conflict and removed when it is empty, so uncontended decisions never wait. A decision that
+ * needs several turns acquires them in key order, which prevents deadlocks.
  */
 export type Turns = Map<string, Queue>;
-/** The places of one decision in queues. The decision must leave them at its end. */
+/** One decision's entries in the queues. The decision must call `leave` when it finishes. */
 export declare class QueuePlace {
     #private;
     hasQueued: boolean;
     constructor(turns: Turns);
-    /**
-     * Waits for the turn in the queue with that key, and for those that it had so far. Reports whether
-     * others were before it.
-     */
+    /** Acquires the turn for `key` in addition to those already held, and reports whether it had to wait. */
     takeTurn(key: string, signal: AbortSignal | undefined): Promise<boolean>;
     leave(): void;
 }

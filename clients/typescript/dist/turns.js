@@ -1,10 +1,10 @@
 import { abortable } from "./attempt.js";
 /**
- * How many milliseconds one turn may take. Then the queue ends and all its decisions go on, so that
- * they don't depend on a function that hangs, or that decides about the same stream itself.
+ * The longest turn, in milliseconds. After that, all queued decisions are released, because a callback may hang or make
+ * a nested decision on the same stream.
  */
 const turnLimit = 1_000;
-/** The places of one decision in queues. The decision must leave them at its end. */
+/** One decision's entries in the queues. The decision must call `leave` when it finishes. */
 export class QueuePlace {
     hasQueued = false;
     #turns;
@@ -12,10 +12,7 @@ export class QueuePlace {
     constructor(turns) {
         this.#turns = turns;
     }
-    /**
-     * Waits for the turn in the queue with that key, and for those that it had so far. Reports whether
-     * others were before it.
-     */
+    /** Acquires the turn for `key` in addition to those already held, and reports whether it had to wait. */
     async takeTurn(key, signal) {
         const own = this.#in.get(key);
         if (own && own.queue === this.#turns.get(key))

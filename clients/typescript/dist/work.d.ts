@@ -3,46 +3,40 @@ import type { Cluster } from "./cluster.js";
 import { type AnyEvent, type NewEvent, type Recorded } from "./events.js";
 import { type Delivery } from "./settling.js";
 /**
- * Handles an event of a group. The events that it returns are appended, and settle the delivery in
- * the same step; those without a stream go to that of the event. Without any, the event is done, and
- * so it is after another value, of which a warning tells.
+ * Handles an event of a consumer group. Returned events are appended atomically with the acknowledgement, by default to
+ * the handled event's stream. Returning nothing also acknowledges the event. Any other value is ignored, with a
+ * warning.
  */
 export type Handler<E extends AnyEvent> = (event: Recorded<E>, delivery: Delivery) => Answer | Promise<Answer>;
 type Answer = NewEvent | readonly NewEvent[] | undefined | void;
 export interface WorkOptions<E extends AnyEvent> {
-    /**
-     * How many events are handled at the same time. Left out: 1. Those of one key always come one
-     * after the other.
-     */
+    /** The number of events to handle concurrently. Default: 1. Events with the same key are always handled in order. */
     parallel?: number | undefined;
-    /** A name for people. Left out: a random one. */
+    /** The worker's name in status output. Default: a random one. */
     worker?: string | undefined;
-    /** Ends the work. Handlers may go on for `grace` milliseconds; left out: 10,000. */
+    /** Stops the worker. Running handlers get `grace` milliseconds to finish, 10,000 by default. */
     signal?: AbortSignal | undefined;
     grace?: number | undefined;
     /**
-     * The handler also gets events whose data were erased. Left out: they are done without it, because
-     * it could take the missing data for zeros. `failed` is told, or else a warning says so once.
+     * Also passes erased events to the handler. By default they are acknowledged without it, because it could
+     * misinterpret the missing data, and are reported to `failed` or in one warning.
      */
     erased?: boolean | undefined;
     /**
-     * The events that answer an event get its tags, so that an erasure by tag finds them, too. So do queries and groups:
-     * a group that selects events only by tags gets its own answers.
+     * Copies the handled event's tags to the handler's events, so that an erasure by tag covers them. Queries and groups
+     * then match them too, so a group that selects only by tag receives its own output.
      */
     inheritTags?: boolean | undefined;
-    /**
-     * Called when an event was not handled: with the exception of its handler, or because the outcome
-     * no longer counted. If it throws, the work ends with that exception.
-     */
+    /** Called when a handler throws or its result is rejected. If this callback throws, `work` throws that exception. */
     failed?: ((event: Recorded<E>, error: unknown) => void) | undefined;
-    /** Called when no node responds, before the work goes on. */
+    /** Called before a retry if no node responds. */
     interrupted?: ((error: unknown) => void) | undefined;
 }
 export declare const workerOptionNames: readonly ["parallel", "worker", "signal", "grace", "failed", "interrupted"];
 export declare class Work<E extends AnyEvent> {
     #private;
     constructor(cluster: Cluster, appends: Appends, group: string, handle: Handler<E>, options: WorkOptions<E>);
-    /** Works until the signal ends it, or the cluster refuses. */
+    /** Runs until the signal is aborted or the cluster returns a permanent error. */
     run(): Promise<never>;
 }
 export {};

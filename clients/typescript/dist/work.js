@@ -13,10 +13,7 @@ export const workerOptionNames = ["parallel", "worker", "signal", "grace", "fail
 const checkEvery = 250;
 /** How long a node waits for events, in milliseconds. */
 const leaseWait = 10_000;
-/**
- * Quick handlers get several events at once, which costs the cluster less: as many as they handle
- * in so many milliseconds.
- */
+/** A worker prefetches as many events as it handles in this many milliseconds, which reduces the load on the cluster. */
 const workAhead = 100;
 const mostAhead = 500;
 export class Work {
@@ -29,7 +26,7 @@ export class Work {
     #worker;
     #outage;
     #settling;
-    /** Ends requests for events, and then everything. */
+    /** On shutdown, `#asks` aborts lease requests first, and `#calls` later aborts all other requests. */
     #asks = new AbortController();
     #calls = new AbortController();
     #ready = [];
@@ -41,10 +38,10 @@ export class Work {
     #running = 0;
     /** How long a handler takes on average, in milliseconds. */
     #took = 0;
-    /** When the leases were checked last. */
+    /** The time of the last lease check. */
     #checked = Date.now();
     #wake = () => undefined;
-    /** What a warning has said already. */
+    /** The kinds of warning that were already logged. */
     #warned = new Set();
     constructor(cluster, appends, group, handle, options) {
         this.#cluster = cluster;
@@ -57,7 +54,7 @@ export class Work {
         this.#worker = options.worker ?? newId().slice(-12);
         this.#settling = new Settling(cluster, group, this.#worker, this.#calls.signal);
     }
-    /** Works until the signal ends it, or the cluster refuses. */
+    /** Runs until the signal is aborted or the cluster returns a permanent error. */
     async run() {
         const { signal, grace = 10_000 } = this.#options;
         signal?.throwIfAborted();
@@ -71,7 +68,7 @@ export class Work {
             await this.#ask();
         }
         catch (error) {
-            this.#asks.abort(error); // it is over already if the signal has ended it
+            this.#asks.abort(error); // keeps the reason if it is already aborted
         }
         for (const run of this.#ready.splice(0))
             void this.#giveBack(run);
@@ -82,12 +79,12 @@ export class Work {
         }, grace);
         let last;
         while (this.#held.size > 0) {
-            // No handler runs any more. The cluster has so long to take the last results.
+            // Once all handlers have returned, their results get one attempt timeout to reach the cluster.
             if (this.#running === 0)
                 last ??= startTimer(() => this.#calls.abort(reason), this.#cluster.settings.attemptTimeout);
             await this.#changed();
         }
-        this.#calls.abort(reason); // what is still sent, such as the wish for more time, is no longer needed
+        this.#calls.abort(reason); // cancels remaining requests, such as lease extensions
         clearTimeout(late);
         clearTimeout(last);
         clearInterval(keeping);
@@ -100,9 +97,9 @@ export class Work {
             this.#wake = resolve;
         });
     }
-    /** Asks the group for events whenever handlers could begin them soon. */
+    /** Leases events whenever handlers will soon be free. */
     async #ask() {
-        let key = newId(); // the same until there is an answer: the group then hands out the same events
+        let key = newId(); // a retry with the same key receives the same events
         for (;;) {
             this.#asks.signal.throwIfAborted();
             const open = [...this.#held].reduce((sum, run) => sum + run.deliveries.length, 0);
@@ -122,7 +119,7 @@ export class Work {
             }
             catch (error) {
                 if (this.#asks.signal.aborted) {
-                    // A node may have handed out events when the request ended. They are given back.
+                    // The aborted request may have leased events. Fetch them, so that they can be released.
                     const soon = new AbortController();
                     const limit = startTimer(() => soon.abort(error), this.#cluster.settings.attemptTimeout);
                     this.#take(await this.#lease(key, { worker: this.#worker }, soon.signal).finally(() => clearTimeout(limit)));
@@ -184,17 +181,17 @@ export class Work {
         }
         this.#start();
     }
-    /** Has handlers begin events. */
+    /** Starts handlers for ready runs, up to the concurrency limit. */
     #start() {
         for (const run of [...this.#ready]) {
             const name = nameOf(run);
             if (this.#busy >= this.#parallel)
                 return;
             if (this.#keys.has(name))
-                continue; // it was taken back and handed out again, and its first handler still runs
+                continue; // redelivered while its first handler is still running
             this.#ready.splice(this.#ready.indexOf(run), 1);
             if (Date.now() > run.until) {
-                this.#drop(run); // another worker may have it
+                this.#drop(run); // the lease has expired
                 continue;
             }
             run.begun = true;
@@ -208,12 +205,12 @@ export class Work {
             });
         }
     }
-    /** Forgets a run: it is settled, or the group has it again. */
+    /** Forgets a run that was completed or released. */
     #drop(run) {
         this.#held.delete(run);
         this.#wake();
     }
-    /** Handles the events of a run until one is not done: the group then has the rest again. */
+    /** Handles the events of a run until one fails. The group then redelivers the rest. */
     async #handleRun(run) {
         for (let next = run.deliveries[0]; next; next = run.deliveries[0]) {
             if (this.#asks.signal.aborted && !run.lost.signal.aborted)
@@ -229,7 +226,7 @@ export class Work {
             this.#wake();
         }
     }
-    /** Handles an event, and reports whether it is done. */
+    /** Handles an event, and reports whether it was acknowledged. */
     async #handleOne(run, event, delivery) {
         this.#running++;
         const handled = await this.#answer(event, delivery).catch((error) => ({ error }));
@@ -240,7 +237,7 @@ export class Work {
             const result = outcomeOf(handled.error);
             const isInterrupted = this.#asks.signal.aborted && delivery.signal.aborted;
             if (isInterrupted && result.result === "retry")
-                result.in ??= "0s"; // which is no attempt
+                result.in ??= "0s"; // does not count as a failed attempt
             await this.#notDone(run, delivery, result);
             return false;
         }
@@ -252,8 +249,8 @@ export class Work {
             : await this.#settling.tell(delivery, { result: "done" });
         if (refusal === undefined)
             return true;
-        // While this worker had the event, only it could settle it: in an earlier attempt of the same
-        // request, or in an append of its handler.
+        // During the lease, only this worker can have acknowledged the event: in an earlier attempt of this request, or in
+        // an append by the handler.
         if (inTime && refusal instanceof AlreadySettled) {
             if (handled.length > 0)
                 this.#tell(event, "the events that the handler returned were not appended, because an append in the handler had already acknowledged the event", "settled", refusal);
@@ -267,8 +264,8 @@ export class Work {
         return false;
     }
     /**
-     * Tells the group why an event is not done. That may park it, also after its last attempt. Then this
-     * worker still has the later events of the key, and gives them back.
+     * Reports a failure. If the group parks the event, this worker still holds the later events of the key, so it
+     * releases them.
      */
     async #notDone(run, delivery, result) {
         const refusal = await this.#settling.tell(delivery, result);
@@ -277,7 +274,7 @@ export class Work {
         run.deliveries.shift();
         await this.#giveBack(run);
     }
-    /** Has the handler handle an event, and returns the events that it answers. */
+    /** Calls the handler, and returns its events. */
     async #answer(event, delivery) {
         if (event.erased && !this.#options.erased) {
             const what = "the data of the event were erased, so the handler was skipped; set the option erased to receive such events";
@@ -289,7 +286,7 @@ export class Work {
             this.#warn(`a handler of group ${this.#group} returned ${nameOfValue(other)}, which is not an event, so the value is ignored and the delivery is acknowledged: return events such as [{ type: "MailSent" }], or nothing`, "returned");
         return events;
     }
-    /** Calls `failed`. Its exception ends the work: nobody awaits this call, so it would end the whole program otherwise. */
+    /** Calls `failed`. An exception stops the worker, because it would otherwise be an unhandled rejection. */
     #failed(event, error) {
         try {
             this.#options.failed?.(event, error);
@@ -299,7 +296,7 @@ export class Work {
             this.#wake();
         }
     }
-    /** Tells `failed` what became of an event that is done, or else warns. */
+    /** Reports a problem with an acknowledged event to `failed`, or else as a warning. */
     #tell(event, what, reason, cause) {
         if (this.#options.failed)
             this.#failed(event, new Error(what, { cause }));
@@ -312,7 +309,7 @@ export class Work {
             console.warn(`cairn: ${text}`);
         this.#warned.add(reason);
     }
-    /** Appends what a handler has returned, which settles the delivery. Returns why that was refused, or undefined. */
+    /** Appends the handler's events, which acknowledges the delivery. Returns the error, if any. */
     async #append(event, delivery, answer) {
         const settles = [delivery];
         const place = { position: delivery.fence, log: delivery.log };
@@ -325,17 +322,14 @@ export class Work {
             return error;
         }
     }
-    /** Has the group hand out a run again at once. */
+    /** Releases a run for immediate redelivery. */
     async #giveBack(run) {
         const first = run.deliveries[0];
         if (first)
             await this.#settling.tell(first.delivery, { result: "retry", in: "0s", begun: false });
         this.#drop(run);
     }
-    /**
-     * Asks for more time when a third of a lease is over. What no handler has begun by then goes
-     * back: other workers may be free.
-     */
+    /** Extends each lease after a third of its time. Runs that have not started by then are released to other workers. */
     #keepLeases() {
         const now = Date.now();
         const late = now - this.#checked - checkEvery;
@@ -363,11 +357,11 @@ export class Work {
         run.extending = false;
         if (refusal === undefined)
             run.until = sent + run.lease;
-        // An append of the handler may have settled it just now.
+        // An append by the handler may just have acknowledged the event.
         else if (!(refusal instanceof AlreadySettled) || sent > run.until)
             this.#lose(run, refusal);
     }
-    /** Notes that another worker has the events. */
+    /** Aborts a run whose lease was lost. */
     #lose(run, why) {
         if (run.lost.signal.aborted)
             return;
@@ -382,11 +376,11 @@ export class Work {
 function nameOf({ deliveries: [first] }) {
     return first?.delivery.key ?? `${first?.delivery.position}`;
 }
-/** Returns what becomes of an event after an error of its handler, or of what that has returned. */
+/** Parks the event if the handler's append can never succeed. Other errors are converted by `resultOf`. */
 function outcomeOf(error) {
     return isRefused(error) ? { result: "park", reason: reasonOf(error) } : resultOf(error);
 }
-/** Says what a value is, for people. */
+/** Describes a value for a warning. */
 function nameOfValue(value) {
     const names = Object.keys(Object(value)).slice(0, 3);
     if (typeof value === "object")

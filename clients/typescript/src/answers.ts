@@ -1,29 +1,28 @@
 import { CairnError, DiskFull, OutcomeUnknown, Unavailable } from "./errors.js";
 import type { NewEvent } from "./events.js";
 
-/** What an event may have that is appended. */
+/** The fields of a new event. */
 const members = new Set([
   ...["stream", "type", "data", "content_type", "data_base64", "id", "tags", "correlation_id", "causation_id"],
   ...["traceparent", "tracestate", "compensates", "meta", "schema"],
 ]);
 
-/** What a handler has returned. */
 export interface Returned {
   readonly events: readonly NewEvent[];
-  /** Something that is no event; undefined = there is nothing of that kind. */
+  /** The first returned value that is not an event, if any. */
   readonly other: unknown;
 }
 
-/** Finds the events in what a handler has returned. A generator has not run yet, so it does now. */
+/** Extracts the events from a handler's result. If the result is a generator, this runs it. */
 export async function eventsIn(value: unknown): Promise<Returned> {
   if (!Array.isArray(value) && !isGenerator(value)) {
-    // The result of some other call may have a type, too.
+    // A handler may accidentally return the result of another call, which can also have a `type`.
     const alone = isEvent(value) && Object.keys(value).every((name) => members.has(name));
     return alone ? { events: [value], other: undefined } : { events: [], other: value ?? undefined };
   }
   const events: NewEvent[] = [];
   let other: unknown;
-  // All promises are awaited together: one that nobody awaits would end the process when it fails.
+  // All promises are awaited together, because an unhandled rejection would terminate the process.
   for await (const one of Array.isArray(value) ? await Promise.all(value) : value) {
     if (isEvent(one)) events.push(one);
     else other ??= one ?? undefined;
@@ -44,29 +43,29 @@ function isGenerator(value: unknown): value is AsyncIterable<unknown> {
   return /Generator\]$/.test(Object.prototype.toString.call(value));
 }
 
-/** Reports whether the same request may succeed later, however long that takes. */
+/** Reports whether an error is transient, so that the same request may eventually succeed. */
 export function mayStillSucceed(error: unknown): boolean {
   return [Unavailable, OutcomeUnknown, DiskFull].some((kind) => error instanceof kind);
 }
 
-/** With these an append is refused for its events, or for the token's rights. */
+/** The error codes for appends that are rejected because of their events or the token's permissions. */
 const wrong = [
   ...["invalid-request", "invalid-event", "too-large", "forbidden", "id-reused", "guard-failed", "fold-failed"],
   ...["schema-unknown", "schema-violation"],
 ];
 
-/** Errors of answers that can never be appended. */
+/** Permanent errors of appends that would have acknowledged a delivery. */
 const refused = new WeakSet<Error>();
 
-/** Notes the error of an append that answers a delivery. */
+/** Records the error of an append that acknowledges a delivery, if it is permanent. */
 export function noteRefused(error: unknown): void {
-  const unwritable = error instanceof TypeError; // it can't be written as JSON
+  const unwritable = error instanceof TypeError; // the events cannot be encoded as JSON
   if (unwritable || (error instanceof CairnError && wrong.includes(error.code))) refused.add(error);
 }
 
-/** Reports whether a handler would only get the same error again. */
+/** Reports whether `noteRefused` recorded an error or one of its causes, in which case a redelivery would fail again. */
 export function isRefused(error: unknown): boolean {
-  const causes = new Set<Error>(); // they may go round in a circle
+  const causes = new Set<Error>(); // causes may form a cycle
   for (let one = error; one instanceof Error && !causes.has(one); one = one.cause) {
     if (refused.has(one)) return true;
     causes.add(one);

@@ -1,7 +1,4 @@
-/**
- * The time limit of one attempt: a node may send nothing for only so long, however long the whole
- * response takes.
- */
+/** The inactivity timeout of one attempt. It does not limit the duration of the whole response. */
 export class Attempt {
   readonly #end = new AbortController();
   readonly #node: string;
@@ -20,10 +17,7 @@ export class Attempt {
     return this.#end.signal;
   }
 
-  /**
-   * Breaks the attempt off after so many milliseconds from now. Without a reason it is that the
-   * node has sent nothing.
-   */
+  /** Restarts the timeout with `limit` milliseconds. `reason` replaces the default timeout error. */
   expect(limit: number, reason?: unknown): void {
     clearTimeout(this.#timer);
     this.#timer = startTimer(
@@ -33,18 +27,18 @@ export class Attempt {
     unref(this.#timer); // the connection keeps the process alive
   }
 
-  /** Lets the node take any time, while the program is busy with what has arrived. */
+  /** Suspends the timeout while the application processes what it has received. */
   rest(): void {
     clearTimeout(this.#timer);
   }
 
-  /** Ends the request. */
+  /** Aborts the request. */
   breakOff(reason: unknown): void {
     this.done();
     this.#end.abort(reason);
   }
 
-  /** Says that the response was read to its end. */
+  /** Releases the timer and the listener once the response is complete. */
   done(): void {
     clearTimeout(this.#timer);
     this.#caller?.removeEventListener("abort", this.#follow);
@@ -53,7 +47,7 @@ export class Attempt {
   readonly #follow = (): void => this.breakOff(this.#caller?.reason);
 }
 
-/** Waits for a promise. It throws the reason of the signal if that ends the wait. */
+/** Awaits a promise, or throws the signal's reason when it is aborted. */
 export async function abortable<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (!signal) return promise;
   let stop = (): void => undefined;
@@ -69,18 +63,18 @@ export async function abortable<T>(promise: Promise<T>, signal: AbortSignal | un
   }
 }
 
-/** Yields what arrives until the signal ends it, with its reason. */
+/** Yields items, or throws the signal's reason when it is aborted. */
 export async function* untilAborted<T>(items: AsyncIterable<T>, signal: AbortSignal): AsyncGenerator<T, void, void> {
   const all = items[Symbol.asyncIterator]();
   try {
     for (let next = await abortable(all.next(), signal); !next.done; next = await abortable(all.next(), signal))
       yield next.value;
   } finally {
-    void all.return?.()?.catch(() => undefined); // it may still wait for what never arrives
+    void all.return?.()?.catch(() => undefined); // not awaited, because the iterator may be blocked
   }
 }
 
-/** Waits. It throws the reason of the signal if that ends the wait. */
+/** Sleeps, or throws the signal's reason when it is aborted. */
 export function pause(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     const stop = () => {
@@ -96,15 +90,15 @@ export function pause(ms: number, signal?: AbortSignal): Promise<void> {
   });
 }
 
-/** The longest timer that JavaScript has: 24 days. With more, setTimeout would call at once. */
+/** The longest delay of setTimeout, about 24 days. A longer one would fire immediately. */
 const longestTimer = 2 ** 31 - 1;
 
-/** Is setTimeout for any time, also Infinity. */
+/** Like setTimeout, but caps the delay, so that Infinity is safe. */
 export function startTimer(run: () => void, ms: number): ReturnType<typeof setTimeout> {
   return setTimeout(run, Math.min(ms, longestTimer));
 }
 
-/** Lets the process end before a timer fires. Browsers have no process. */
+/** Prevents a timer from keeping the process alive. It does nothing in browsers. */
 export function unref(timer: ReturnType<typeof setTimeout>): void {
   if (typeof timer === "object") timer.unref();
 }

@@ -4,7 +4,7 @@ import { problemOf } from "./errors.js";
 import { parse } from "./json.js";
 import { BadResponse, Refusal } from "./refusal.js";
 
-/** Runs a function when all callers have run that can run now. Browsers have only timers for that. */
+/** Defers a function to the next iteration of the event loop. Browsers lack setImmediate. */
 const soon = globalThis.setImmediate ?? setTimeout;
 
 interface Waiting {
@@ -13,12 +13,12 @@ interface Waiting {
   readonly reject: (error: unknown) => void;
 }
 
-/** A batch ends with the append that makes it longer than so many characters. */
+/** A batch is full once it reaches this number of characters. */
 const batchSize = 512 << 10;
 
 /**
- * Sends appends together where no connection can answer each by itself: those that are made while a
- * batch is under way are the next.
+ * Batches appends when a multiplexed connection is unavailable. Appends made while one batch is in flight form the
+ * next.
  */
 export class Batches {
   readonly #cluster: Cluster;
@@ -37,9 +37,7 @@ export class Batches {
     return this.#node === node && this.#log === log;
   }
 
-  /**
-   * Sends an append, and waits for the answer. `body` is the JSON object of a request of its own.
-   */
+  /** Queues an append, given as its JSON request body, and waits for its response. */
   send(body: string): Promise<api.Appended> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ body, resolve, reject });
@@ -50,7 +48,7 @@ export class Batches {
   async #run(): Promise<void> {
     this.#sending = true;
     while (this.#waiting.length > 0) {
-      await new Promise((resolve) => soon(resolve)); // the callers that were just answered go together
+      await new Promise((resolve) => soon(resolve)); // lets the previous batch's callers append again
       let count = 0;
       for (let size = 0; size < batchSize && count < this.#waiting.length; count++)
         size += this.#waiting[count]?.body.length ?? 0;
@@ -74,7 +72,7 @@ export class Batches {
         else resolve(result);
       }
     } catch (error) {
-      for (const { reject } of batch) reject(error); // has no effect on those that are answered
+      for (const { reject } of batch) reject(error); // has no effect on promises that are already settled
     }
   }
 }

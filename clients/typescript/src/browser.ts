@@ -13,7 +13,7 @@ const platform: Platform = {
   }),
 };
 
-/** A client of one cluster. Without options it is the one from which the page comes. */
+/** A client of one cluster. By default, it connects to the page's origin. */
 export class Cairn extends Client {
   constructor(options?: string | Options) {
     super(platform, options);

@@ -46,77 +46,67 @@ import { currentTrace } from "./trace.js";
 import type { Transport } from "./transport.js";
 import { type Handler, Work, type WorkOptions, workerOptionNames } from "./work.js";
 
-/** How to reach a cluster. Everything may be left out. */
+/** Connection options. */
 export interface Options {
   /**
-   * Addresses of some nodes. The client learns the others from them. `unix:/run/cairn.sock` is a
+   * The addresses of one or more nodes, from which the client discovers the others. `unix:/run/cairn.sock` is a Unix
    * socket.
    */
   nodes?: string | readonly string[];
   /**
-   * For a token that changes while the program runs, give a function. It is called for each
-   * request, and should be quick. If it fails, the call throws Unauthenticated.
+   * The access token, or a function that returns a rotating one. The function is called for each request, so keep it
+   * fast. If it throws, the call throws `Unauthenticated`.
    */
   token?: string | (() => string | Promise<string>) | undefined;
-  /**
-   * The certificates, as PEM, of the authorities that issue those of the nodes. Browsers trust
-   * those of the system.
-   */
+  /** The CA certificates to trust, in PEM format. Browsers always use the system's. */
   ca?: string | undefined;
   /**
-   * The schemas that the program was written for: their numbers, by event type. It then goes on
-   * when a newer program writes another form.
+   * The schema versions that the application reads and writes, by event type. Pinning them keeps it working when newer
+   * applications write later versions.
    */
   schemas?: Readonly<Record<string, number>>;
-  /** Use no other nodes than these, in their order. */
+  /** Disables discovery, so that the client uses only `nodes`, in the given order. */
   fixed?: boolean;
-  /**
-   * How long a node may send nothing until another one is tried, in milliseconds. Left out: 3,000.
-   */
+  /** How long a node may stay silent before the client tries another, in milliseconds. Default: 3,000. */
   attemptTimeout?: number;
   /**
-   * How long a call is tried again, in milliseconds. Left out: 30,000. While the token is over its
-   * rate or paused, a call waits until its signal ends it.
+   * How long a call is retried, in milliseconds. Default: 30,000. While the token is rate-limited or paused, a call
+   * waits until its signal is aborted.
    */
   retryFor?: number;
 }
 
-/** What the place where the program runs provides. */
+/** The parts of the client that differ between browsers and server runtimes. */
 export interface Platform {
-  /** Options that the environment has. */
+  /** Returns the options that the environment specifies. */
   defaults(): Options;
   transport(ca: string | undefined): Transport;
-  /** The store for a checkpoint with this name. */
+  /** Returns the store for a named checkpoint. */
   checkpoint(name: string): CheckpointStore;
 }
 
-/** The events of an append, and what must hold for it. */
+/** The conditions and options of an append. */
 export interface AppendOptions {
   /**
-   * The stream has this version; 0 = it does not exist. `3@<log id>` also says in which log it was
+   * The expected version of the stream, or 0 if it must not exist. `3@<log id>` also names the log in which it was
    * read.
    */
   version?: Place | undefined;
-  /** The stream exists, or does not. */
+  /** Requires the stream to exist (true) or not to exist (false). */
   exists?: boolean | undefined;
-  /** All of these hold. */
+  /** Further append conditions, all of which must hold. */
   conditions?: readonly api.Condition[] | undefined;
   /**
-   * Events of groups that the append answers. It is refused if another worker has one of them now.
-   * The handler of `work` gets what this needs.
+   * Consumer group deliveries to acknowledge atomically with the append, which is rejected if one was redelivered to
+   * another worker. A `work` handler receives its delivery.
    */
   settles?: readonly Delivery[] | undefined;
-  /**
-   * A program that was restarted repeats its append with the same key, and the events are in the
-   * log once.
-   */
+  /** An idempotency key. Repeating the append with the same key, even after a restart, stores the events only once. */
   key?: string | undefined;
   signal?: AbortSignal | undefined;
 }
 
-/**
- * A client of one cluster. Any number of calls may run at once. A process ends without closing it.
- */
+/** A client of one cluster. It supports concurrent calls, and does not keep the process alive while it is idle. */
 export abstract class Client extends GroupEndpoints {
   readonly #cluster: Cluster;
   readonly #appends: Appends;
@@ -144,15 +134,18 @@ export abstract class Client extends GroupEndpoints {
   }
 
   /**
-   * Appends one event or several, all or none. It returns when they are on the disks of a majority.
-   * It is safe to repeat: an event is in its stream once.
+   * Appends events atomically, and returns once a quorum has synced them to disk. The client's retries never duplicate
+   * events. To make your own retries idempotent, pass event IDs or a `key`.
+   *
+   * Events that were read are copied to `stream`. A new event that names another stream is stored there, with a
+   * warning.
    */
   append<E extends AnyEvent>(
     stream: string,
     events: NewEvent<E> | readonly NewEvent<E>[],
     options?: AppendOptions,
   ): Promise<api.Appended>;
-  /** Appends events that name their streams. */
+  /** Appends events atomically, each to the stream that it names. */
   append<E extends AnyEvent>(
     events: NewEvent<E> | readonly NewEvent<E>[],
     options?: AppendOptions,
@@ -171,7 +164,7 @@ export abstract class Client extends GroupEndpoints {
     const all = [...conditions];
     if (version !== undefined || exists !== undefined) {
       if (stream === undefined) throw new TypeError("version and exists need a stream; use conditions for several");
-      // 3@log: the API takes such a version as a text.
+      // The API also accepts a string such as 3@log.
       if (version !== undefined) all.push({ stream, version: version as number });
       if (exists !== undefined) all.push({ stream, exists });
     }
@@ -179,7 +172,7 @@ export abstract class Client extends GroupEndpoints {
     const place = latest(this.#cluster.history, { position: Math.max(0, ...positions), log: "" }, settles);
     const listed = [events].flat() as NewEvent[];
     const addressed = stream === undefined ? listed : listed.map((event) => addressedTo(stream, event));
-    // The node makes the ids of the key.
+    // With a key, the node derives the event IDs from it.
     const answers = (key === undefined ? answering : tagged)(settles, addressed);
     const completed = complete(this.#cluster, answers, stream, key === undefined);
     const append = { events: completed, ...(all.length > 0 && { conditions: all }), ...settling(settles) };
@@ -187,10 +180,11 @@ export abstract class Client extends GroupEndpoints {
   }
 
   /**
-   * Has an append wait until a time, or for a duration such as `15m` or `2d`. The cluster appends the
-   * events then, once, if the conditions hold, even if the program has ended. With the same key
-   * there is one timer, however often this is called. Reusing the key with a different date throws `IdReused`
-   * (see `rescheduleTimer`), or `AlreadySettled` once the timer has finished. A retry that computes `now + delay` again is
+   * Schedules an append (a timer) for a date, or after a duration such as `15m` or `2d`. The cluster appends the events
+   * once, if the conditions hold at that time, even if the application has exited.
+   *
+   * Calls with the same key create one timer. Reusing the key with a different date throws `IdReused` (see
+   * `rescheduleTimer`), or `AlreadySettled` once the timer has finished. A retry that computes `now + delay` again is
    * an exception: if the new date is not earlier, and the delay is within one minute of the first call's, the result is
    * the existing timer with its original date.
    */
@@ -250,40 +244,41 @@ export abstract class Client extends GroupEndpoints {
     });
   }
 
-  /** The timers that wait, the earliest first. */
+  /** Lists the pending timers, earliest first. */
   timers(signal?: AbortSignal): Found<api.Timer> {
     return list(this, "timers", { path: "/v1/timers", signal });
   }
 
-  /** A timer, also one that has ended. */
+  /** Returns a pending or finished timer. */
   timer(id: string): Promise<api.Timer> {
     return send(this, { path: `/v1/timers/${encodeURIComponent(id)}` });
   }
 
-  /** Cancels a timer. It is {@link AlreadySettled} if the timer has ended. */
+  /** Cancels a timer. It throws {@link AlreadySettled} if the timer has finished. */
   cancelTimer(id: string): Promise<api.Timer> {
     return send(this, { method: "DELETE", path: `/v1/timers/${encodeURIComponent(id)}`, write: true });
   }
 
   /**
-   * Has the process with a tag such as `order:71` fail: no new step starts, and those that were done are undone. The
-   * answer says what will happen. It is {@link ConditionFailed} if this doesn't fit the state of the process.
+   * Cancels the process with a tag such as `order:71`: no new step starts, and its compensations run. The response
+   * describes what will happen. It throws {@link ConditionFailed} if the process cannot be cancelled in its current
+   * state.
    */
   cancelProcess(name: string, tag: string, reason: string): Promise<api.ProcessAnswer> {
     return send(this, processCommand(name, "cancel", { process: tag, reason }));
   }
 
-  /** Ends a process for good, and undoes nothing. */
+  /** Terminates a process permanently, without running its compensations. */
   endProcess(name: string, tag: string, reason = ""): Promise<api.ProcessAnswer> {
     return send(this, processCommand(name, "end", { process: tag, reason }));
   }
 
-  /** Wakes a process that sleeps. If its wait has a limit, the time is up. */
+  /** Wakes a sleeping process. A wait with a time limit times out. */
   wakeProcess(name: string, tag: string): Promise<api.ProcessAnswer> {
     return send(this, processCommand(name, "wake", { process: tag }));
   }
 
-  /** Has a process go on that needs a person, or waits after a failure. */
+  /** Resumes a process that is parked or waiting for a retry. `step` resolves a `doOnce` step with an unknown outcome. */
   retryProcess(name: string, tag: string, step?: StepVerdict): Promise<api.ProcessAnswer> {
     return send(this, processCommand(name, "retry", { process: tag, ...step }));
   }
@@ -306,8 +301,8 @@ export abstract class Client extends GroupEndpoints {
   }
 
   /**
-   * Reads the events of a stream, from version `from` on. It is {@link NotFound} if there is no
-   * such stream. `version` of the result is that of the stream.
+   * Reads the events of a stream, starting at version `from`. Iteration throws {@link NotFound} if the stream does not
+   * exist. The result's `version` is the version of the stream.
    */
   read<E extends AnyEvent = AnyEvent>(
     stream: string,
@@ -315,7 +310,7 @@ export abstract class Client extends GroupEndpoints {
   ): FoundInStream<Recorded<E>>;
   /** Reads the events of all streams. */
   read<E extends AnyEvent = AnyEvent>(): Found<Recorded<E>>;
-  /** Reads the events of all streams that a filter chooses. */
+  /** Reads the events of all streams that match a filter. */
   read<E extends AnyEvent = AnyEvent>(filter: Filter & OfRow & ReadOptions & { after?: Place }): Found<Recorded<E>>;
   read<E extends AnyEvent>(
     ...args:
@@ -336,8 +331,8 @@ export abstract class Client extends GroupEndpoints {
   }
 
   /**
-   * Reads the events that one of the items matches. `{ items, streams }` and `{ items, category }` look
-   * only there: then a token needs the right to read only that.
+   * Reads the events that match any item. `{ items, streams }` and `{ items, category }` restrict the search, so that
+   * the token needs read permission only for those streams.
    */
   query<E extends AnyEvent = AnyEvent>(
     items: readonly api.QueryItem[] | api.Query,
@@ -361,8 +356,8 @@ export abstract class Client extends GroupEndpoints {
   }
 
   /**
-   * Follows events: first those that there are, then new ones as they are appended. The loop ends
-   * only by `break` or an exception.
+   * Subscribes to events: yields the stored ones, then new ones as they are appended. The loop ends only by `break` or
+   * an exception.
    */
   follow<E extends AnyEvent = AnyEvent>(options: FollowOptions = {}): AsyncGenerator<Recorded<E>, never, void> {
     return follow<E>(this.#cluster, options, this.#store(options.checkpoint));
@@ -384,10 +379,11 @@ export abstract class Client extends GroupEndpoints {
   }
 
   /**
-   * Appends events that depend on others, only if no such event was added meanwhile. Otherwise it
-   * reads the new ones and decides again. Decisions that compete for a stream, or for the same query,
-   * take turns in the order in which they came. If one takes longer than a second, the others go on
-   * without it.
+   * Handles a command: folds the selected events into a state, calls `decide`, and appends its events if the selection
+   * is unchanged. After a conflict, it reads and decides again.
+   *
+   * This client's decisions that compete for a stream or a query run in arrival order. If one takes longer than a
+   * second, the others stop waiting for it.
    */
   decide<E extends AnyEvent, S>(decider: AnyDecider<E, S>): Promise<Decision<S>> {
     return decide(this.#cluster, this.#appends, decider);
@@ -402,11 +398,11 @@ export abstract class Client extends GroupEndpoints {
   }
 
   /**
-   * Handles the events of a group, together with all its other workers. The events that the handler
-   * returns are appended, exactly once, even if the same event is handled again after a crash. If
-   * they can never be appended, the event is parked: a person reads why. After an exception it is
-   * handed out again. `work` ends with an exception: the reason of the signal, or that the cluster
-   * refuses.
+   * Runs a worker of a consumer group. The events that the handler returns are appended exactly once, even if a crash
+   * causes a redelivery. If they are rejected permanently, the delivered event is parked (dead-lettered). If the
+   * handler throws, the event is redelivered.
+   *
+   * The call never returns. It throws the signal's reason, or a permanent error from the cluster.
    */
   async work<E extends AnyEvent = AnyEvent>(
     group: string,
@@ -418,9 +414,9 @@ export abstract class Client extends GroupEndpoints {
   }
 
   /**
-   * Defines processes, and returns. From then on each event of the type `begins` has its process, also if no worker
-   * runs yet. `process` does that too, but it doesn't return, and earlier events begin nothing. So await this before
-   * the program takes requests. It takes the options of `process`.
+   * Defines a durable workflow (process) without running a worker. Only events that are appended after the first
+   * definition start a process, so await this before the application accepts requests. It takes the options of
+   * `process`, which also creates the definition but does not return.
    */
   defineProcess<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent>(
     name: string,
@@ -430,11 +426,12 @@ export abstract class Client extends GroupEndpoints {
   }
 
   /**
-   * Runs a function for each tag such as `order:7`, together with all other workers. It survives crashes: the
-   * result of each step is an event, and when something happens that the process waits for, the function runs
-   * from its beginning, while steps that have an event only return it. So outside of steps it must not depend on
-   * the time, on chance or on settings that change. If it throws a {@link Failure}, the process has ended; after any
-   * other exception it runs again. `process` ends as `work` does.
+   * Runs a worker for a durable workflow (process), with one instance per tag such as `order:7`. Each step's result is
+   * stored as an event. After a crash or a wait, the function is replayed from the start, and completed steps return
+   * their stored results. Code outside steps must therefore not depend on the clock, random values or mutable
+   * configuration.
+   *
+   * A {@link Failure} ends the process, and any other exception causes a retry. Like `work`, the call never returns.
    */
   process<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent>(
     name: string,
@@ -444,16 +441,13 @@ export abstract class Client extends GroupEndpoints {
     return work(this, this.#cluster, name, run, options);
   }
 
-  /**
-   * The position of the newest event, with its log. To follow only what comes from now on, pass it
-   * as `after`.
-   */
+  /** Returns the position of the latest event, as `position@log`. Pass it as `after` to subscribe to new events only. */
   async position(): Promise<string> {
-    const { position, log } = await this.#cluster.request({ path: "/v1/types" }); // this read needs no right
+    const { position, log } = await this.#cluster.request({ path: "/v1/types" }); // this route requires no permission
     return `${position}@${log}`;
   }
 
-  /** The state of the cluster, as one node sees it. */
+  /** Returns the status of the cluster, as one node sees it. */
   cluster(): Promise<api.Cluster> {
     return send(this, { path: "/v1/cluster" });
   }
@@ -471,7 +465,7 @@ export abstract class Client extends GroupEndpoints {
     return send(this, rawCall(this.#cluster, method, path, body, options));
   }
 
-  /** Closes idle connections. Calls that still run are not disturbed. */
+  /** Closes idle connections. */
   close(): void {
     this.#appends.close();
     this.#cluster.reads.close();

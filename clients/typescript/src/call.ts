@@ -4,7 +4,7 @@ import type { Nodes } from "./nodes.js";
 import type { Refusal } from "./refusal.js";
 import type { Transport } from "./transport.js";
 
-/** A request to the cluster, which is sent to one node after the other until one serves it. */
+/** A request to the cluster, which is retried on other nodes until one serves it. */
 export interface Call {
   readonly method?: string;
   readonly path: string;
@@ -12,30 +12,27 @@ export interface Call {
   readonly body?: string | undefined;
   /** The highest position in the request. */
   readonly place?: Parted;
-  /**
-   * It changes something: the leader serves it best, and if an attempt fails the outcome is
-   * unknown.
-   */
+  /** A write prefers the leader, and a failed attempt can leave its outcome unknown. */
   readonly write?: boolean;
-  /** It must not be sent again if an attempt may have succeeded. */
+  /** The request is not idempotent, so it is not retried if an attempt may have succeeded. */
   readonly once?: boolean;
-  /** It is tried again for as long as that takes. */
+  /** The request is retried without a time limit. */
   readonly endless?: boolean;
-  /** Of the events that it appends. */
+  /** The IDs of the appended events. */
   readonly ids?: readonly string[];
-  /** How long a node may send nothing, in milliseconds. */
+  /** How long a node may stay silent, in milliseconds. */
   readonly limit?: number | undefined;
   /** It reads a stream from its start or from a later version, so it may use a shared connection. */
   readonly shares?: "start" | "tail" | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A response that was read to its end. */
+/** A complete response. */
 export interface Answer {
   readonly node: string;
   readonly text: string;
   readonly log: string;
-  /** The position as of which the node responded; 0 = it does not say. */
+  /** The position at which the node served the request, or 0 if it reported none. */
   readonly position: number;
   readonly leader: string | undefined;
   readonly refusal: Refusal | undefined;
@@ -46,7 +43,7 @@ export interface Answer {
   readonly systemVersions: string | undefined;
 }
 
-/** Settings of the client, complete. Times are in milliseconds. */
+/** The client's options, with defaults applied. Times are in milliseconds. */
 export interface Settings {
   readonly nodes: readonly string[];
   readonly fixed: boolean;

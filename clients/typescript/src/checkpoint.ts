@@ -1,17 +1,17 @@
 import type { Parted } from "./history.js";
 
-/** Where a program keeps how far it has come. The place is a text: position@log. */
+/** Stores the progress of a subscription, as a string of the form `position@log`. */
 export interface CheckpointStore {
-  /** Returns the place that was saved last, or undefined. */
+  /** Returns the last saved checkpoint, or undefined if there is none. */
   load(): Promise<string | undefined> | string | undefined;
-  /** Replaces the place. */
+  /** Replaces the checkpoint. */
   save(place: string): Promise<void> | void;
 }
 
-/** While events come fast, a checkpoint is saved so often, in milliseconds. */
+/** The interval between checkpoints while events keep arriving, in milliseconds. */
 const saveEvery = 100;
 
-/** Saves how far a loop has come: at once when it waits for events, else now and then. */
+/** Saves the progress of a subscription periodically, and whenever it waits for events. */
 export class Progress {
   readonly #store: CheckpointStore;
   #saved = "";
@@ -26,7 +26,7 @@ export class Progress {
     return this.#saved || undefined;
   }
 
-  /** Saves if that is due. */
+  /** Saves the checkpoint if the interval has elapsed. */
   async reach(place: Parted): Promise<void> {
     if (Date.now() - this.#savedAt >= saveEvery) await this.save(place);
   }

@@ -12,13 +12,10 @@ import { SharedReads } from "./sharedreads.js";
 import type { Request, Response, Transport } from "./transport.js";
 import type { Turns } from "./turns.js";
 
-/**
- * How many bytes of a request a healthy connection transfers in a millisecond. The time limit grows
- * by it.
- */
+/** The slowest acceptable upload, in bytes per millisecond. It extends the timeout of large requests. */
 const uploadRate = 256;
 
-/** The cluster as the client sees it: its nodes, its log, and how requests reach it. */
+/** Routes requests to nodes, and holds the state that all calls of a client share. */
 export class Cluster {
   readonly settings: Settings;
   readonly nodes: Nodes;
@@ -39,10 +36,7 @@ export class Cluster {
     this.nodes = new Nodes(settings.nodes, settings.fixed);
   }
 
-  /**
-   * Sends a request until a node serves it. It is a problem if a node refuses it. `first` is the
-   * error of an attempt that was made already, if there was one.
-   */
+  /** Sends a request, with retries and failover. `first` is a failed attempt that the caller has already made. */
   async request(call: Call, first?: { node: string; error: unknown }): Promise<Answer> {
     checkNames(call.path);
     this.tend();
@@ -63,7 +57,7 @@ export class Cluster {
     }
   }
 
-  /** Sends a request to one node, and checks which log its response is about. */
+  /** Sends a request to one node, and checks the log ID of its response. */
   async attempt(node: string, call: Call, log: string): Promise<Answer> {
     const answer = (call.shares && (await this.reads.read(node, call, log))) || (await this.#exchange(node, call, log));
     const { refusal } = answer;
@@ -74,7 +68,7 @@ export class Cluster {
   }
 
   /**
-   * Compares the log of a response with the known one. `written`: the node did a change in this
+   * Checks that a response's log continues the known one. `written` means that the node has performed a write in that
    * log.
    */
   async meet(node: string, log: string | undefined, named: string, written = false): Promise<void> {
@@ -86,13 +80,10 @@ export class Cluster {
     }
   }
 
-  /**
-   * Sends a request to one node, and reads the response. The process does not wait for one in the
-   * background.
-   */
+  /** Performs one HTTP exchange. A `background` request does not keep the process alive. */
   async #exchange(node: string, call: Call, log = "", background = false): Promise<Answer> {
     const limit = call.limit ?? this.settings.attemptTimeout;
-    const headers = await this.headers(log, call); // the node's time has not begun yet
+    const headers = await this.headers(log, call); // a token callback must not count towards the timeout
     const attempt = new Attempt(node, limit + (call.body?.length ?? 0) / uploadRate, call.signal);
     const { method = "GET", path, body } = call;
     try {
@@ -118,27 +109,27 @@ export class Cluster {
         refusal: response.status >= 300 ? refusalOf(node, response, text) : undefined,
       };
     } catch (error) {
-      // The transport has its own error for a request that was broken off.
+      // The abort reason is more specific than the transport's error.
       if (attempt.signal.aborted) throw attempt.signal.reason;
       attempt.breakOff(error);
       throw error;
     }
   }
 
-  /** Sends a request whose response has no end. The caller must have checked the log. */
+  /** Sends a request, and returns once the response headers arrive. The caller must check the log ID. */
   async open(node: string, request: Request): Promise<Response> {
     const name = Math.random().toString(36).slice(2);
     const response = await this.transport.send(node, {
       ...request,
       headers: { ...request.headers, "cairn-request": name },
     });
-    // A broken proxy may send the response to another request.
+    // A faulty proxy may deliver the response to a different request.
     const other = response.header("cairn-request");
     if (other !== undefined && other !== name) throw new BadResponse(`${node} sent the response to another request`);
     return response;
   }
 
-  /** The header of a request that names a log; "" = none. */
+  /** Returns the request headers. An empty `log` omits Cairn-Log. */
   async headers(log: string, call: Pick<Call, "body" | "headers" | "signal">): Promise<Record<string, string>> {
     const given = this.settings.token;
     const token = typeof given === "function" ? await abortable(tokenFrom(given), call.signal) : given;
@@ -150,14 +141,13 @@ export class Cluster {
     return headers;
   }
 
-  /** Keeps what is known of the nodes current, beside the calls. No call waits for it. */
+  /** Refreshes the membership and probes failed nodes in the background. */
   tend(): void {
     for (const node of this.nodes.due()) {
       this.#state(node).catch(() => this.nodes.failed(node));
     }
   }
 
-  /** Asks a node for the state of the cluster. */
   async #state(node: string): Promise<api.Cluster> {
     const limit = Math.min(this.settings.attemptTimeout, 2_000);
     const answer = await this.#exchange(node, { path: "/v1/cluster", limit }, "", true);
@@ -169,7 +159,7 @@ export class Cluster {
   }
 }
 
-/** Returns what the program's function gives. Its failure is a refusal, because other errors blame the node. */
+/** Calls the token callback. Its errors become rejections, because other errors would mark the node as failed. */
 async function tokenFrom(source: () => string | Promise<string>): Promise<string> {
   try {
     const token: unknown = await source();
@@ -182,7 +172,7 @@ async function tokenFrom(source: () => string | Promise<string>): Promise<string
   }
 }
 
-/** Reads a body to its end. It calls `arrived` after each piece. */
+/** Reads a whole body, and calls `arrived` after each chunk. */
 async function textOf(response: Response, arrived: () => void): Promise<string> {
   if (response.text) return response.text(arrived);
   let text = "";

@@ -116,11 +116,10 @@ export async function decide<E extends AnyEvent, S>(
       if (decided.length === 0) return { state, appended: undefined, position: model.place.position };
       const contested = queued.hasQueued || !mayTryAgain() ? undefined : model.contested(decided);
       if (contested !== undefined) {
-        await queued.takeTurn(contested, signal); // it must not overtake those that wait
+        await queued.takeTurn(contested, signal); // do not overtake queued decisions
         continue;
       }
-      // If all ids are the program's own, another program may append exactly the same. The key tells
-      // them apart.
+      // With explicit IDs, another caller may append identical events. The key distinguishes its append from a retry.
       const key = ownIds ? newId() : undefined;
       try {
         const added = complete(cluster, answering(settles, decided), model.first, true);
@@ -157,12 +156,12 @@ export async function decide<E extends AnyEvent, S>(
   }
 }
 
-/** For how many tries of other programs a decision pauses at most. */
+/** The longest backoff, as a multiple of the duration of an attempt. */
 const crowd = 16;
 
 /**
- * Pauses after a try that took so long and lost against another program. The pause shrinks with each
- * conflict: if it grew, newer decisions would win for ever.
+ * Backs off after a conflict with another client. The pause shrinks with each conflict, because newer decisions would
+ * otherwise starve this one.
  */
 function spreadOut(conflicts: number, took: number, signal: AbortSignal | undefined): Promise<void> {
   return pause(Math.random() * Math.min(took * Math.max(crowd / conflicts, 1), 1_000), signal);

@@ -3,13 +3,12 @@ import { ConditionFailed, Forbidden } from "./errors.js";
 import type { NewEvent } from "./events.js";
 import type { AppendOptions, Cairn } from "./index.js";
 
-/** The cluster notes there what is erased. */
+/** The system stream that records erasures. */
 const erasures = "$erasures";
 
-/** By client, the version of that stream when an append last failed for it. */
+/** By client, the version of that stream in the latest conflict. */
 const met = new WeakMap<Cairn, number>();
 
-/** Appends events to a stream. */
 export type Append = (
   stream: string,
   events: NewEvent | readonly NewEvent[],
@@ -17,12 +16,12 @@ export type Append = (
 ) => Promise<api.Appended>;
 
 /**
- * Appends what agents make of events that they have read. A running agent must not write back what was erased meanwhile: if
- * there was any erasure, those events are looked at again before anything is appended.
+ * Prevents a running agent from storing data again that was erased after the agent read it. After any erasure, the
+ * events that it read are checked before the next append.
  */
 export class SinceRead {
   readonly #cairn: Cairn;
-  /** Of erasures up to this version it is known that they don't matter; undefined = the token may not ask. */
+  /** Erasures up to this version are known to be irrelevant. It is undefined if the token may not use the condition. */
   #version: number | undefined;
 
   constructor(cairn: Cairn) {
@@ -30,7 +29,7 @@ export class SinceRead {
     this.#version = met.get(cairn) ?? 0;
   }
 
-  /** Returns an append that throws what `check` throws: that something was erased which the agent has read. */
+  /** Returns an append function that calls `check` after each new erasure. `check` must throw if the agent is affected. */
   unlessErased(check: () => Promise<void>): Append {
     let version = this.#version; // another append may learn of a later erasure, but does not check for this one
     return async (stream, events, options) => {
@@ -41,7 +40,7 @@ export class SinceRead {
           return await this.#cairn.append(stream, events, { ...options, conditions });
         } catch (error) {
           if (error instanceof Forbidden && error.document.right?.endsWith(erasures)) {
-            version = this.#version = undefined; // nodes before 0.4 allow it to few
+            version = this.#version = undefined; // nodes before 0.4 require a permission for it
             continue;
           }
           if (!(error instanceof ConditionFailed) || error.document.stream !== erasures) throw error;

@@ -7,7 +7,7 @@ import { invalid } from "./names.js";
 import { warnOnce } from "./options.js";
 import { type Note, type Page, pages, withQuery } from "./reading.js";
 
-/** What a program knows of its events: their types, and the data of each. */
+/** The shape of an application's event types. */
 export interface AnyEvent {
   type: string;
   // biome-ignore lint/suspicious/noExplicitAny: as with JSON.parse, the program knows what its data is
@@ -15,8 +15,8 @@ export interface AnyEvent {
 }
 
 /**
- * An event as it is read. `E` is a type of events, or a union of several: `type` then tells which
- * `data` it has.
+ * A stored event. If `E` is a union, checking `type` narrows `data`. An erased event has null as its data: use
+ * {@link Erasable} to make the compiler require a check.
  */
 export type Recorded<E extends AnyEvent = AnyEvent> = E extends AnyEvent ? Omit<api.Event, "type" | "data"> & E : never;
 
@@ -40,39 +40,39 @@ type Unerased<E extends AnyEvent> = "erased" extends keyof E
     : Omit<E, "erased"> & { type: string }
   : never;
 
-/** Which events of all streams are meant. All that is given must hold. */
+/** Selects events across streams. An event must match every field that is set. */
 export interface Filter {
-  /** What stands before the first `-` of the streams' names. */
+  /** The part of the stream name before the first `-`. */
   category?: string | undefined;
   streamPrefix?: string | undefined;
-  /** Any of them. */
+  /** Matches events with any of these types. */
   type?: string | readonly string[] | undefined;
-  /** All of them. */
+  /** Matches events with all of these tags. */
   tag?: string | readonly string[] | undefined;
   correlationId?: string | undefined;
   causationId?: string | undefined;
 }
 
-/** The events that were folded into a row of a projection, whose rows are not streams. */
+/** Selects the events that were applied to one row of a projection that is not keyed by stream. */
 export interface OfRow {
   projection?: string | undefined;
   /** The key of the row. */
   row?: string | undefined;
 }
 
-/** How events are read. */
+/** Options of `read` and `query`. */
 export interface ReadOptions {
-  /** Most events; all if it is left out. */
+  /** The maximum number of events. Default: all. */
   limit?: number | undefined;
-  /** Newest first. */
+  /** Returns the newest events first. */
   descending?: boolean | undefined;
-  /** As of this position. */
+  /** Ignores events after this position. */
   atPosition?: Place | undefined;
-  /** Waits until the node has this position. */
+  /** Waits until the node has applied this position, which guarantees that you read your own write. */
   minPosition?: Place | undefined;
-  /** Reads what the node has, without asking the others whether that is everything. */
+  /** Skips the check with the leader, so the result may be stale. */
   local?: boolean | undefined;
-  /** Events as they are stored, not in the form of the newest schema. */
+  /** Returns events as stored, without upcasting. */
   raw?: boolean | undefined;
   signal?: AbortSignal | undefined;
 }
@@ -82,7 +82,6 @@ export const readOptionNames = ["limit", "descending", "atPosition", "minPositio
 
 type EventPage = { events: Recorded[]; version?: number; next?: string; head?: number };
 
-/** Returns the call that reads a path with these options, and more parameters. */
 export function readCall(
   cluster: Cluster,
   path: string,
@@ -101,32 +100,31 @@ export function readCall(
     min_position: minPosition,
     order: descending ? "desc" : undefined,
     consistency: local ? "local" : undefined,
-    // The node gives up before the client does, so that it can say why.
+    // The node must time out before the client does, so that it can report the cause.
     timeout: `${Math.min(Math.round(cluster.settings.attemptTimeout * 0.8), 60_000)}ms`,
     ...parameters,
   });
   return { path: target, place: last, signal, ...(body && { method: "POST", body: stringify(body) }) };
 }
 
-/** The schemas in whose form events are read, as parameters. */
+/** Returns the pinned schema versions as values of the `schema` parameter. */
 export function schemasOf(cluster: Cluster, raw?: boolean): string[] {
   return raw ? [] : Object.entries(cluster.settings.schemas).map(([type, number]) => `${type}:${number}`);
 }
 
-/** The parameters for a filter. An empty name is an error: without it, the filter would choose all events. */
+/** Returns the query parameters of a filter. An empty name is rejected, because omitting it would select all events. */
 export function filterOf({ category, streamPrefix, type, tag, correlationId, causationId }: Filter): object {
   for (const [name, value] of Object.entries({ category, type, tag, correlationId, causationId }))
     if ([value].flat().includes("")) throw invalid(`${name} can't be "": is a variable empty?`);
   return { category, stream_prefix: streamPrefix, type, tag, correlation_id: correlationId, causation_id: causationId };
 }
 
-/** The parameters for the events of a row. */
 export function rowOf({ projection, row }: OfRow): object {
   if (projection === "" || row === "") throw invalid(`projection and row can't be "": is a variable empty?`);
   return { projection, row };
 }
 
-/** Returns a query, of which items alone may be given. */
+/** Normalizes a query, which may be given as an array of items. */
 export function queryOf(given: readonly api.QueryItem[] | api.Query): api.Query {
   const query = "length" in given ? { items: [...given] } : given;
   if (query.category === "" || query.streams?.includes(""))
@@ -155,7 +153,6 @@ export function streamPath(stream: string): string {
   return `/v1/streams/${encodeURIComponent(stream)}`;
 }
 
-/** Fetches pages of events. */
 export function eventPages(cluster: Cluster, first: Call): AsyncGenerator<Page<EventPage>, void, void> {
   const shares = /[?&]from=(?!1\b)/.test(first.path) ? "tail" : "start";
   const call: Call = first.path.startsWith("/v1/streams/") ? { ...first, shares } : first;
@@ -173,7 +170,6 @@ export function nextPageCall(
   return { ...first, path: next.startsWith(prefix) ? next.slice(prefix.length) : next, place: { position, log } };
 }
 
-/** Yields events, at most `limit`. */
 export async function* eventsOf<E extends AnyEvent>(
   cluster: Cluster,
   first: Call,

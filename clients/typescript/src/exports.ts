@@ -1,4 +1,4 @@
-// What programs may import, wherever they run.
+// The public API that all runtimes share.
 
 export { type Aggregate, type AggregateOptions, aggregate } from "./aggregate.js";
 export type {

@@ -1,6 +1,6 @@
 import type { Request, Response, Transport } from "./transport.js";
 
-/** How requests reach the nodes from browsers. */
+/** The transport for browsers. */
 export class FetchTransport implements Transport {
   readonly few = true;
 
@@ -19,9 +19,9 @@ export class FetchTransport implements Transport {
     };
   }
 
-  /** A browser has few connections for all pages of an address, so a hidden page uses none. */
+  /** All tabs share a few connections per origin, so a hidden page releases its own. */
   async visible(hide: () => void): Promise<void> {
-    const page = globalThis.document as Document | undefined; // workers have none
+    const page = globalThis.document as Document | undefined; // undefined in web workers
     while (page?.hidden) {
       await new Promise((resolve) => page.addEventListener("visibilitychange", resolve, { once: true }));
     }
@@ -31,7 +31,7 @@ export class FetchTransport implements Transport {
   close(): void {}
 }
 
-/** Reads a body. Not all browsers can iterate over one. */
+/** Yields the chunks of a body. Some browsers cannot iterate over a ReadableStream. */
 async function* pieces(response: globalThis.Response): AsyncGenerator<string, void, void> {
   const reader = response.body?.getReader();
   const decoder = new TextDecoder();
@@ -40,6 +40,6 @@ async function* pieces(response: globalThis.Response): AsyncGenerator<string, vo
       yield decoder.decode(read.value, { stream: true });
     }
   } finally {
-    await reader?.cancel().catch(() => undefined); // a caller that reads no more does not want the rest
+    await reader?.cancel().catch(() => undefined); // frees the connection if the caller stops early
   }
 }

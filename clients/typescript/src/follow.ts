@@ -23,55 +23,50 @@ import { withQuery } from "./reading.js";
 import { BadResponse, Refusal, refusalOf } from "./refusal.js";
 import { Retries } from "./retries.js";
 
-/** Which events to follow, and from where. */
+/** Options of `follow`. */
 export interface FollowOptions extends Filter {
-  /** Only this stream, which need not exist yet. No other filter is possible then. */
+  /** Subscribes to one stream, which need not exist yet. It cannot be combined with another filter. */
   stream?: string | undefined;
   /** Only events that match this query, as in `query`. It cannot be combined with another filter. */
   query?: readonly api.QueryItem[] | api.Query | undefined;
-  /** Begin with this version of `stream`, such as `version + 1` of what you have read. */
+  /** Starts at this version of `stream`, such as `version + 1` of an earlier read. */
   from?: number | undefined;
-  /** Begin after this position. Left out: with the first event. */
+  /** Starts after this position. Default: at the first event. */
   after?: Place | undefined;
   /**
-   * Go on where an earlier loop ended: a file, in browsers an entry of localStorage, or a store of
-   * your own. An event counts as done when the loop asks for the next one. After `break`, an
-   * exception or a crash the last event comes again.
+   * Saves progress and resumes from it: a file name, a localStorage key in browsers, or your own store. An event counts
+   * as processed when the loop requests the next, so events can be redelivered after `break`, an exception or a crash.
    */
   checkpoint?: string | CheckpointStore | undefined;
-  /** Ends the loop with an exception: the reason of the signal. */
+  /** Aborting it makes the loop throw the signal's reason. */
   signal?: AbortSignal | undefined;
   /** Called when the connection is lost, before the next node is tried. By default, outages over 10 s are logged. */
   interrupted?: ((error: unknown) => void) | undefined;
-  /** Events as they are stored, not in the form of the newest schema. */
+  /** Yields events as stored, without upcasting. */
   raw?: boolean | undefined;
 }
 
-/** Nodes send something every 10 seconds. */
+/** The inactivity timeout in milliseconds. Nodes send a heartbeat every 10 seconds. */
 const silence = 25_000;
 
 type Line = Recorded & { caught_up?: { position: number }; heartbeat?: { position: number }; problem?: unknown };
 
-/** Why a stream ends that its web page can't keep open: the page is hidden, or has other loops. */
+/** The abort reason when a web page releases a connection, because it is hidden or has other subscriptions. */
 const released = new Error("the page needs the connection");
 
-/** In a page with several loops, a stream with a long history ends after so many milliseconds. The next one goes on. */
+/** In a page with several subscriptions, one that is catching up releases its connection after this many milliseconds. */
 const turn = 250;
 
-/** Events that arrived together, and the position up to which there are no others. */
+/** The events of one chunk, and the position up to which the subscription is complete. */
 interface Arrived {
   readonly events: readonly Recorded[];
   readonly position: number;
-  /** There was nothing more. */
   readonly caughtUp: boolean;
-  /** Why the node sends nothing after them. */
+  /** The error with which the node ended the response after these events. */
   readonly refusal: Refusal | undefined;
 }
 
-/**
- * Yields events as they are appended, each once and in order, over as many connections as that
- * takes.
- */
+/** Yields each event once and in order, reconnecting as needed. */
 export async function* follow<E extends AnyEvent>(
   cluster: Cluster,
   options: FollowOptions,
@@ -110,9 +105,9 @@ export async function* follow<E extends AnyEvent>(
   }
 }
 
-/** Receives events from one node after the other. */
+/** Receives events, and fails over between nodes. */
 class Subscription {
-  /** The loop is done with all events up to here. */
+  /** The application has processed all events up to this position. */
   reached: Parted;
   readonly #cluster: Cluster;
   readonly #options: FollowOptions;
@@ -124,7 +119,7 @@ class Subscription {
   #connection: AsyncGenerator<Arrived, void, void> | undefined;
   #attempt: Attempt | undefined;
   readonly #followers: Followers | undefined;
-  /** The stream was closed because there was nothing more. */
+  /** The connection was released because the subscription had caught up. */
   #waits = false;
 
   constructor(cluster: Cluster, options: FollowOptions, from: Parted) {
@@ -157,7 +152,6 @@ class Subscription {
     this.#cluster.history.see(this.reached.log, position);
   }
 
-  /** Returns the events that arrive next, from whichever node. */
   async next(): Promise<Arrived> {
     for (;;) {
       this.#connection ??= this.#connect();
@@ -183,7 +177,7 @@ class Subscription {
     await this.#connection?.return();
   }
 
-  /** Waits until a web page needs a stream for this loop. */
+  /** In a browser, waits until the page is visible and there may be new events. */
   async #needed(): Promise<void> {
     if (this.#waits) await this.#followers?.growth(this.#cluster, this.#path, this.reached.position, this.#body);
     this.#waits = false;
@@ -235,7 +229,7 @@ class Subscription {
           const further = arrived.position > position;
           this.#waits = arrived.caughtUp;
           if (arrived.caughtUp || (further && left <= 0)) attempt.breakOff(released);
-          else if (further) attempt.expect(left, released); // the program may be slow
+          else if (further) attempt.expect(left, released); // a slow consumer must not hold the connection
         }
         yield arrived;
         attempt.signal.throwIfAborted();
@@ -259,7 +253,7 @@ class Subscription {
       const problem = problemOf(line.problem);
       if (problem) {
         refusal = new Refusal(problem);
-        if (events.length === 0) throw refusal; // the connection has brought nothing
+        if (events.length === 0) throw refusal; // no progress, so the backoff must not be reset
         break;
       }
       caughtUp ||= line.caught_up !== undefined;

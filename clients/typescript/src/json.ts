@@ -1,11 +1,10 @@
-// JSON in which no number changes: integers beyond 2^53 are read as BigInt, and written as their
-// digits.
+// JSON with exact integers: those beyond 2^53 are parsed as BigInt, and BigInt is encoded as a number.
 
-/** Marks a text that stands for an integer. No other text begins with it, because it is random. */
+/** The prefix of strings that temporarily represent a BigInt. It is random, so that it cannot collide with data. */
 const mark = `${Array.from(crypto.getRandomValues(new Uint32Array(3)), String).join("-")}:`;
 
 const texts = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
-/** Finds each number that may be too large. It hardly ever finds digits in a text, such as an id. */
+/** Matches every integer that may be unsafe, but rarely digits inside a string such as an ID. */
 const longNumber = /(?:^|[:,[])\s*-?\d{16}/;
 const marked = new RegExp(`"${mark}(-?\\d+)"`, "g");
 
@@ -21,7 +20,6 @@ function hasSixteenDigits(text: string): boolean {
   return false;
 }
 
-/** Reads JSON. */
 export function parse(text: string): unknown {
   if (!hasSixteenDigits(text) || !longNumber.test(text)) return JSON.parse(text);
   const safe = text.replace(texts, (token) =>
@@ -32,13 +30,11 @@ export function parse(text: string): unknown {
   );
 }
 
-/**
- * Writes JSON on one line. It throws for numbers that JSON does not have, instead of writing null.
- */
+/** Encodes JSON on one line. It throws for NaN and infinities instead of writing null. */
 export function stringify(value: unknown): string {
   let found = false;
   const text = JSON.stringify(value, function (this: Record<string, unknown>, name, replaced) {
-    const original = this[name]; // a program may have given BigInt a toJSON that returns a text
+    const original = this[name]; // the application may have defined BigInt.prototype.toJSON
     if (typeof original === "bigint") {
       found = true;
       return `${mark}${original}`;
@@ -59,7 +55,7 @@ export function copyJson<T>(value: T): T {
   return copy;
 }
 
-/** What is read after a value of the type `T` was written. */
+/** The type of a `T` after a round trip through JSON. */
 export type Json<T> = unknown extends T
   ? T
   : T extends string | number | boolean | null
@@ -84,8 +80,8 @@ type IfWritten<T, K> = unknown extends T ? K : [T] extends [undefined] ? K : [T]
 type Member<T> = unknown extends T ? T : T extends Unwritten ? undefined : Json<T>;
 
 /**
- * `Then` if what is read may be no `T`. Nothing fits it otherwise, and neither if `T` is void or a type parameter. So
- * an overload with it leaves these to the next one, and generic functions keep their types.
+ * `Then` if a round trip through JSON may change the type `T`. Otherwise, and for void and type parameters, no argument
+ * matches. The compiler then selects the next overload, so generic functions keep their types.
  */
 export type IfJsonChanges<T, Then> = unknown extends T
   ? Then

@@ -1,4 +1,4 @@
-// The memory of LangGraph: import { CairnSaver, CairnStore } from "cairn-events/langgraph".
+// Persistence for LangGraph: import { CairnSaver, CairnStore } from "cairn-events/langgraph".
 import type { RunnableConfig } from "@langchain/core/runnables";
 import {
   BaseCheckpointSaver,
@@ -52,43 +52,45 @@ import { saidIn } from "./said.js";
 export { CairnStore, type CairnStoreOptions } from "./langgraphstore.js";
 
 /**
- * What `configurable` of a run may have for the saver:
- * `{ configurable: { thread_id: "7", tags: ["customer:4001"] } satisfies CairnThread }`.
+ * The fields of `configurable` that the saver uses, as in
+ * `{ thread_id: "7", tags: ["customer:4001"] } satisfies CairnThread`.
  */
 export interface CairnThread {
   thread_id: string;
-  /** All events of the thread have them from then on, also if later runs name none. So an erasure by a person's tag finds them. */
+  /** Tags for all further events of the thread, including those of later runs, so that an erasure by tag covers them. */
   tags?: readonly string[];
-  /** The case that the conversation belongs to. The thread keeps it, too. Left out: the thread is a case of its own. */
+  /** The correlation ID of the conversation, which later runs keep. Default: the name of the thread's stream. */
   correlation_id?: string;
-  /** The id of the event that made the run begin. */
+  /** The ID of the event that caused the run. */
   causation_id?: string;
 }
 
 export interface CairnSaverOptions {
-  /** What the names of the streams begin with: thread 7 is in the stream `langgraph-7`, unless this says otherwise. */
+  /** The category of the streams. By default, thread 7 is the stream `langgraph-7`. */
   category?: string;
   serde?: SerializerProtocol;
 }
 
-/** A program remembers so many threads on which no run works. */
+/** The number of idle threads that are cached. */
 const mostThreads = 1_000;
 
 /**
- * Keeps the threads of LangGraph in Cairn, each as a stream. If two runs carry on one thread at the same time, the
- * second gets a {@link ConditionFailed}: it has not seen what the first one has added. A run that begins at an earlier
- * checkpoint on purpose goes on. {@link CairnThread} says what a run can tell about its thread.
+ * A LangGraph checkpointer that stores each thread as a stream.
  *
- * A token needs the rights to read, append to and delete `langgraph-*`. The cluster needs version 5.
+ * If two runs continue a thread concurrently, the second throws {@link ConditionFailed}, because it has not seen the
+ * first one's changes. A run may still start explicitly from an earlier checkpoint. {@link CairnThread} lists the
+ * options of a run.
+ *
+ * It requires cluster version 5, and read, append and delete permissions for `langgraph-*`.
  */
 export class CairnSaver extends BaseCheckpointSaver {
   readonly #cairn: Cairn;
   readonly #category: string;
-  /** The threads that were used last. */
+  /** The most recently used threads. */
   readonly #recent = new Map<string, Thread>();
-  /** Those on which a run works, by its writer: it would take its own writes for those of another run otherwise. */
+  /** Pins the threads of each active run, by its writer. After an eviction, a run would conflict with its own writes. */
   readonly #runs = new WeakMap<object, Set<Thread>>();
-  /** All that are in use. */
+  /** All threads that are still referenced. */
   readonly #threads = new Map<string, WeakRef<Thread>>();
   readonly #unused = new FinalizationRegistry<string>((name) => {
     if (!this.#threads.get(name)?.deref()) this.#threads.delete(name);
@@ -102,11 +104,10 @@ export class CairnSaver extends BaseCheckpointSaver {
   }
 
   /**
-   * Returns the input and the config for a run in a step of a process. `key` is `step.key`:
-   * `graph.invoke(...(await saver.once(input, config, step.key)))`.
+   * Makes a run inside a process step idempotent: `graph.invoke(...(await saver.once(input, config, step.key)))`. A
+   * retried step resumes the run without duplicating messages.
    *
-   * If the step is done again, the run goes on where it was, and nothing is said twice. A `Command` must name the questions
-   * that it answers by their ids. No other run may carry on the thread until the step is done.
+   * A `Command` must resume interrupts by their IDs. No other run may modify the thread until the step completes.
    */
   async once<I, C extends RunnableConfig>(input: I, config: C, key: string): Promise<[I | null, C]> {
     const { thread_id } = config.configurable ?? {};
@@ -145,11 +146,11 @@ export class CairnSaver extends BaseCheckpointSaver {
     const items = [{ types: [saved], tags }];
     const where =
       thread_id === undefined ? { category: this.#category } : { streams: [this.#thread(thread_id).stream.name] };
-    // Each event may be large, so no more are read than are needed.
+    // Events may be large, so the node applies the limit unless the client has to filter.
     const exact = Number.isFinite(limit) && !id && !end && wanted.length === 0;
     const found = this.#cairn.query({ items, ...where }, { raw: true, descending: true, ...(exact && { limit }) });
     for await (const event of found) {
-      // Threads that can't be loaded must not hide the others.
+      // An unreadable thread must not prevent listing the others.
       if (thread_id === undefined && (event.erased || isForeign(event.data))) continue;
       if ((id && event.data?.checkpoint !== id) || (end && event.data?.checkpoint >= end)) continue;
       const tuple = await load(this.#thread(event.data?.thread ?? thread_id), event, found.position);
@@ -183,13 +184,13 @@ export class CairnSaver extends BaseCheckpointSaver {
   ): Promise<void> {
     const { checkpoint_ns: namespace = "", checkpoint_id: parent } = config.configurable ?? {};
     const { id, channel_versions: versions } = checkpoint;
-    // A run knows the parent, so it doesn't wait before the snapshot.
+    // During a run the parent is cached, so nothing is awaited before the snapshot.
     const last =
       parent === undefined
         ? undefined
         : (thread.known.get(tagOf("checkpoint", parent, namespace)) ?? (await this.#find(thread, namespace, parent)));
     if (parent !== undefined && !last) throw overtaken(thread.stream.thread);
-    const again = thread.known.get(tagOf("checkpoint", id, namespace)); // the same checkpoint is saved once more
+    const again = thread.known.get(tagOf("checkpoint", id, namespace)); // set if the checkpoint is being saved again
     const { from, values } = changed(checkpoint, metadata, newVersions, last, again);
     const kept: Value = { checkpoint: { ...checkpoint, channel_values: values }, metadata };
     const snapshot = thread.stream.snapshot(kept);
@@ -210,12 +211,12 @@ export class CairnSaver extends BaseCheckpointSaver {
     const time = Date.parse(checkpoint.ts);
     const took = last?.time !== undefined && run !== event ? time - last.time : undefined;
 
-    // Only the writes have what is new in a channel without a value. An earlier run may have written some of them.
+    // Changes to a delta channel are only in the writes, some of which may be from an earlier run.
     const writes = parent && last?.hasWrites ? await writesFor(thread.stream, namespace, parent) : (turn?.writes ?? []);
     const unsaved = writes.filter(([name]) => Object.hasOwn(newVersions, name) && !Object.hasOwn(values, name));
     const { heard } = thread;
     const news = heard.news([...unsaved, ...Object.entries(values)], took);
-    // A trace of a conversation leaves out steps in which nothing is said, unless a run begins there.
+    // A conversation's trace omits steps without messages, except for the first step of a run.
     const isTold = news.said.length > 0 || run === event || !heard.any;
     const position = await thread.stream
       .append(
@@ -275,11 +276,11 @@ export class CairnSaver extends BaseCheckpointSaver {
     ]);
     const snapshot = stream.snapshot({ task, path, writes: all } satisfies Writes);
     await settledAround(thread, config, namespace);
-    // Nothing of a run that was overtaken may come back, nor of a deleted thread.
+    // Writes need a stored checkpoint, so that neither a rejected run nor a deleted thread leaves any.
     await settle(thread, { [namespace]: id });
     const checkpoint = await this.#find(thread, namespace, id);
     if (!checkpoint) throw overtaken(stream.thread);
-    const news = heard.questions(writes, task); // the rest is said with the next checkpoint
+    const news = heard.questions(writes, task); // the next checkpoint records the other messages
     const event = {
       type: written,
       ...((heard.any || news.said.length > 0) && { meta: saidIn(news.said) }),
@@ -300,7 +301,7 @@ export class CairnSaver extends BaseCheckpointSaver {
     });
   }
 
-  /** Rebuilds channels of which a checkpoint keeps only what is new: `MessagesDeltaValue` is such a one. */
+  /** Rebuilds delta channels, such as `MessagesDeltaValue`, for which a checkpoint stores only the changes. */
   override async getDeltaChannelHistory({
     config,
     channels,
@@ -313,7 +314,7 @@ export class CairnSaver extends BaseCheckpointSaver {
     return historyOf(this.#thread(thread_id), namespace, getCheckpointId(config) || undefined, channels);
   }
 
-  /** Deletes the stream of the thread: no node returns its events any more. */
+  /** Deletes the thread's stream. */
   async deleteThread(threadId: string): Promise<void> {
     const thread = this.#thread(threadId);
     await this.#cairn.delete(thread.stream.name).catch((error) => {
@@ -322,7 +323,7 @@ export class CairnSaver extends BaseCheckpointSaver {
     thread.heard = new Heard();
   }
 
-  /** Returns what is known of a checkpoint that a run goes on from. */
+  /** Returns the cached summary of a checkpoint, loading it if necessary. */
   async #find(thread: Thread, namespace: string, id: string): Promise<Known | undefined> {
     const tag = tagOf("checkpoint", id, namespace);
     if (!thread.known.has(tag)) {

@@ -4,8 +4,8 @@ import { type Head, saved, tagOf, written } from "./langgraphthread.js";
 import { load, pending, type Thread } from "./langgraphtuple.js";
 
 /**
- * Returns what the ancestors of a checkpoint have written to some channels, since the last one that has their values.
- * It reads the thread once, backwards, and no further than is needed. Without an id, the newest checkpoint is meant.
+ * Returns the writes of a checkpoint's ancestors to some channels, back to the last full value of each. It reads the
+ * thread backwards once, only as far as needed. `id` defaults to the latest checkpoint.
  */
 export async function historyOf(
   thread: Thread,

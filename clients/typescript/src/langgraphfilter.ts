@@ -1,7 +1,7 @@
-// The filters of a search in the long-term memory of LangGraph.
+// The filters of `CairnStore.search`.
 import { isDeepStrictEqual } from "node:util";
 
-/** Reports whether a value passes a filter. An object in a filter has operators such as `$gt`, or some members of the value. */
+/** Reports whether a value matches a filter. A filter object contains operators such as `$gt`, or fields to match. */
 export function matches(value: unknown, filter: unknown): boolean {
   if (!isObject(filter)) return isEqual(value, filter);
   return Object.entries(filter).every(([name, wanted]) =>
@@ -9,7 +9,7 @@ export function matches(value: unknown, filter: unknown): boolean {
   );
 }
 
-/** Returns a member of a value, or null. A name such as `address.city` is a path, unless a member has that name. */
+/** Returns a field, or null. A name such as `address.city` is a path, unless a field has exactly that name. */
 function memberOf(value: unknown, name: string): unknown {
   if (!isObject(value)) return null;
   if (Object.hasOwn(value, name)) return value[name];
@@ -44,7 +44,9 @@ function isEqual(value: unknown, wanted: unknown): boolean {
   return value === (asJson(wanted) ?? null) || isDeepStrictEqual(value, wanted);
 }
 
-/** Orders numbers, also if texts spell them, and other texts by their letters. NaN = neither is larger, and they are not equal. */
+/**
+ * Compares numbers and numeric strings by value, and other strings by their bytes. Returns NaN for incomparable values.
+ */
 function compare(value: unknown, wanted: unknown): number {
   const bound = asJson(wanted);
   const [a, b] = [numberOf(value), numberOf(bound)];
@@ -53,7 +55,6 @@ function compare(value: unknown, wanted: unknown): number {
   return areTexts ? Buffer.compare(Buffer.from(value), Buffer.from(bound)) : Number.NaN;
 }
 
-/** Returns the number that a value is, or that a text spells. */
 function numberOf(value: unknown): number | undefined {
   const isNumeric =
     typeof value === "string"
@@ -62,7 +63,7 @@ function numberOf(value: unknown): number | undefined {
   return isNumeric ? Number(value) : undefined;
 }
 
-/** The store keeps a Date as a text. */
+/** Dates are stored as strings. */
 function asJson(value: unknown): unknown {
   return value instanceof Date ? value.toJSON() : value;
 }

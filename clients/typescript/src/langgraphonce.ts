@@ -1,4 +1,4 @@
-// A run of LangGraph in a step of a process, which may be done again.
+// Idempotent LangGraph runs inside process steps, which may be retried.
 import type { RunnableConfig } from "@langchain/core/runnables";
 import { INTERRUPT, RESUME } from "@langchain/langgraph-checkpoint";
 import { CairnError } from "./errors.js";
@@ -8,17 +8,17 @@ import { overtaken } from "./langgraphsave.js";
 import { saved, type ThreadStream, tagOf, written } from "./langgraphthread.js";
 import type { Writes } from "./langgraphtuple.js";
 
-/** One attempt to do a step. LangGraph passes it on to all graphs of the run. */
+/** One attempt of a step. LangGraph passes it to all subgraphs in the config. */
 interface Attempt {
-  /** All events of all attempts have it. */
+  /** Marks the events of every attempt of the step. */
   readonly tag: string;
-  /** The position of the newest event of the thread when the input was chosen; undefined = the run has begun. */
+  /** The position of the thread's latest event when the input was chosen. It is undefined once the run has started. */
   seen: number | undefined;
 }
 
 const member = "__cairn_attempt";
 
-/** Returns what is left of an input after the earlier attempts of a step, and the config of this attempt. */
+/** Returns the part of the input that earlier attempts have not consumed, and the config for this attempt. */
 export async function once<I, C extends RunnableConfig>(
   stream: ThreadStream,
   input: I,
@@ -36,7 +36,7 @@ export async function once<I, C extends RunnableConfig>(
       "thread-shared",
       `the step cannot be retried, because another run has modified thread ${stream.thread} since. Give each process a thread of its own`,
     );
-  // A checkpoint of the outermost graph has the input, or all that the answers have led to.
+  // A checkpoint of the root graph means that the input, or all resume values, were consumed.
   if (own.some(({ type, tags }) => type === saved && tags?.includes(tagOf("namespace", "")))) return [null, marked];
   if (!answers) return [input, marked];
   const taken = await answered(stream, own, attempt.tag);
@@ -46,13 +46,16 @@ export async function once<I, C extends RunnableConfig>(
   return [Object.assign(command, input, { resume: Object.fromEntries(left) }), marked];
 }
 
-/** Returns the tags that say to which step the events of a run belong. */
+/** Returns the tag of the step that a run belongs to, if any. */
 export function stepTags({ configurable }: RunnableConfig): string[] {
   const attempt: Attempt | undefined = configurable?.[member];
   return attempt ? [attempt.tag] : [];
 }
 
-/** Throws if the thread has changed between the choice of the input and the first load. An earlier attempt may still run. */
+/**
+ * Throws if the thread changed between choosing the input and the first load, because an earlier attempt may still be
+ * running.
+ */
 export async function checkAttempt(stream: ThreadStream, { configurable }: RunnableConfig): Promise<void> {
   const attempt: Attempt | undefined = configurable?.[member];
   if (attempt?.seen === undefined) return;
@@ -65,8 +68,8 @@ async function newest(stream: ThreadStream): Promise<number> {
 }
 
 /**
- * Returns the answers of a Command, by the ids of their questions; undefined = the input is no Command. LangGraph keeps an
- * answer without an id, and would give it to the next question after a crash.
+ * Returns the resume values of a Command by interrupt ID, or undefined for other input. IDs are required, because after
+ * a crash LangGraph would pass a stored value without one to the next interrupt.
  */
 function answersIn(input: unknown): Record<string, unknown> | undefined {
   const { lg_name, resume, update, goto = [] } = (input ?? {}) as Record<string, unknown>;
@@ -79,7 +82,7 @@ function answersIn(input: unknown): Record<string, unknown> | undefined {
   return resume as Record<string, unknown>;
 }
 
-/** Returns the ids of the questions whose tasks have taken an answer in an attempt of the step. */
+/** Returns the IDs of the interrupts that an attempt of the step has resumed. */
 async function answered(stream: ThreadStream, own: readonly Recorded[], tag: string): Promise<Set<string>> {
   const places = new Set(own.flatMap(({ tags = [] }) => tags.filter((one) => one.startsWith("writes:"))));
   const events = await stream.findAll([...places].map((place) => ({ tags: [place] })));

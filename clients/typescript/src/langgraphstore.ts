@@ -1,4 +1,4 @@
-// The long-term memory of LangGraph. The client for Python stores it in the same form.
+// LangGraph's long-term memory. The Python client uses the same storage format.
 import { createHash } from "node:crypto";
 import {
   BaseStore,
@@ -16,26 +16,26 @@ import { Cairn } from "./index.js";
 import { matches } from "./langgraphfilter.js";
 
 export interface CairnStoreOptions {
-  /** What the names of the streams begin with: `store`, unless this says otherwise. */
+  /** The category of the streams. Default: `store`. */
   category?: string;
-  /** Returns the tags of the items in a namespace, such as `customer:4001`. So an erasure by a person's tag finds them. */
+  /** Returns tags such as `customer:4001` for the items of a namespace, so that an erasure by tag covers them. */
   tags?: (namespace: readonly string[]) => readonly string[];
-  /** The category of the saver: `langgraph`, unless this says otherwise. The store looks there whether a person was erased. */
+  /** The category of the saver, in which the store checks whether a person was erased. Default: `langgraph`. */
   threads?: string;
 }
 
 const stored = "ItemStored";
-/** `created` is the time of the item's first event; left out: this is the first. */
+/** `created` is the time of the item's first event, which itself omits the field. */
 type Stored = { type: string; data: { namespace: string[]; key: string; value: Item["value"]; created?: string } };
 
-/** An item has a tag for each beginning of its namespace, up to so many labels. */
+/** An item has a tag for each prefix of its namespace, up to this number of labels. */
 const mostLabels = 8;
 
 /**
- * Keeps the long-term memory of LangGraph in Cairn. Each item is a stream, and its newest event has the value, as JSON.
- * A search returns the items that were changed last first. It has no index of meanings, so it ignores `query`.
+ * A LangGraph store for long-term memory. Each item is a stream whose latest event has the value as JSON.
  *
- * A token needs the rights to read, append to and delete `store-*`. The cluster needs version 5.
+ * A search returns the most recently updated items first. It ignores `query`, because there is no semantic index. It
+ * requires cluster version 5, and read, append and delete permissions for `store-*`.
  */
 export class CairnStore extends BaseStore {
   readonly #cairn: Cairn;
@@ -52,14 +52,16 @@ export class CairnStore extends BaseStore {
     this.#tags = tags;
   }
 
-  /** Does the operations one after the other. If one fails, those before it are done. */
+  /** Performs the operations in order. If one fails, earlier ones are not rolled back. */
   async batch<Op extends Operation[]>(operations: Op): Promise<OperationResults<Op>> {
     const results: unknown[] = [];
     for (const operation of operations) results.push(await this.#do(operation));
     return results as OperationResults<Op>;
   }
 
-  /** Deletes the erased items of a namespace. Until then it takes no new ones, so that no running agent writes them back. */
+  /**
+   * Deletes the erased items of a namespace. Until then it rejects writes, so that a running agent cannot restore them.
+   */
   async deleteErased(namespace: readonly string[]): Promise<void> {
     for await (const { erased, stream } of this.#newestOfEach([`in:${digest(namespace)}`]))
       if (erased) await this.#delete(stream);
@@ -90,7 +92,7 @@ export class CairnStore extends BaseStore {
     const append = new SinceRead(this.#cairn).unlessErased(async () => void (await unerased()));
     const { last, before } = await unerased();
     const below = namespace.slice(0, mostLabels).map((_, i) => `below:${digest(namespace.slice(0, i + 1))}`);
-    // A namespace keeps its tags, also if another program names none.
+    // A namespace keeps its tags, even if another application specifies none.
     const tags = [...new Set([within, ...below, ...(last?.tags ?? []), ...given])];
     const data = { namespace, key, value, ...(before && { created: before.data.created ?? before.time }) };
     await append(stream, { type: stored, data, tags }, {});
@@ -103,7 +105,7 @@ export class CairnStore extends BaseStore {
       .query(query, { raw: true, descending: true, limit: 1 })
       .toArray()
       .catch((error) => {
-        if (error instanceof Forbidden) return []; // a program that may not read threads runs none
+        if (error instanceof Forbidden) return []; // an application without this permission runs no threads
         throw error;
       });
     if (last?.erased)
@@ -143,7 +145,7 @@ export class CairnStore extends BaseStore {
     return sorted.slice(offset, offset + limit).map(([, namespace]) => namespace);
   }
 
-  /** Yields the items whose namespaces begin with these labels, the one that was changed last first. */
+  /** Yields the items under a namespace prefix, most recently updated first. */
   async *#items(prefix: readonly string[]): AsyncGenerator<Item> {
     const tags = prefix.length > 0 ? [`below:${digest(prefix.slice(0, mostLabels))}`] : [];
     for await (const event of this.#newestOfEach(tags))

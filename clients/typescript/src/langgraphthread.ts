@@ -8,34 +8,34 @@ import type { AppendOptions, Cairn } from "./index.js";
 import { stringify } from "./json.js";
 import { appendParts, fits, joined, type Parts } from "./parts.js";
 
-/** A checkpoint with the values that it changed. */
+/** The event type of a checkpoint, which contains the values that changed. */
 export const saved = "CheckpointSaved";
-/** What tasks have written since a checkpoint. */
+/** The event type of a task's pending writes. */
 export const written = "WritesSaved";
 
-/** A query may have 256 terms. */
+/** Keeps a query below the limit of 256 terms. */
 const mostItems = 100;
 
-/** What an event says besides its value. */
+/** The fields of an event's data other than the serialized value. */
 export interface Head {
   thread: string;
-  /** Of the graph: "" is the outermost one. */
+  /** Identifies the subgraph. It is "" for the root graph. */
   namespace: string;
   checkpoint: string;
   parent?: string;
-  /** The id of the event with which the run began; left out: this one. */
+  /** The ID of the run's first event, which itself omits the field. */
   run?: string;
-  /** By channel, which checkpoint has its value. */
+  /** By channel, the checkpoint that stores its value. */
   from?: Record<string, string>;
 }
 
-/** `format` is that of the serializer. */
+/** `format` is the serializer's type name. */
 type Data = Head & ({ value: unknown } | { parts: Parts; format: string });
 
-/** A value as the serializer has written it. */
+/** A serialized value. */
 type Snapshot = Promise<[format: string, bytes: Uint8Array]>;
 
-/** LangGraph's serializer writes this instead of a value that has, for example, a bigint somewhere. */
+/** LangGraph's serializer returns this placeholder for a value that contains, for example, a bigint. */
 const unwritable = '"[unable to serialize';
 
 /** The stream of one thread of LangGraph. */
@@ -56,7 +56,7 @@ export class ThreadStream {
     this.#sinceRead = new SinceRead(cairn);
   }
 
-  /** Finds events that one of the items matches. A token needs no more than the right to read the stream. */
+  /** Returns the events that match any item. It only requires read permission for this stream. */
   find(
     items: readonly QueryItem[],
     options: ReadOptions & { after?: number } = {},
@@ -66,14 +66,14 @@ export class ThreadStream {
       .toArray();
   }
 
-  /** Finds the newest event that the item matches, and says how far the log was read. */
+  /** Returns the latest matching event, and the position of the read. */
   async newest(item: QueryItem): Promise<{ event: Recorded | undefined; seen: number }> {
     const found = this.#cairn.query({ items: [item], streams: [this.name] }, { raw: true, descending: true, limit: 1 });
     const [event] = await found.toArray();
     return { event, seen: found.position };
   }
 
-  /** Finds events by many items. One request is enough for most checkpoints. */
+  /** Like `find`, but splits a long list of items into several queries. */
   async findAll(items: readonly QueryItem[]): Promise<Recorded<{ type: string; data: Data }>[]> {
     const some = Array.from({ length: Math.ceil(items.length / mostItems) }, (_, i) =>
       this.find(items.slice(i * mostItems, (i + 1) * mostItems)),
@@ -87,10 +87,7 @@ export class ThreadStream {
     return this.#cairn.query({ items, streams: [this.name] }, { raw: true, descending: true });
   }
 
-  /**
-   * Throws if the thread has lost its beginning. Then it is not known what was in it, and a program that found nothing
-   * would take it for new.
-   */
+  /** Throws if the thread was truncated, because it could otherwise be mistaken for a new one. */
   async checkBeginning(): Promise<void> {
     const [first] = await this.#cairn
       .read<{ type: string; data: Data }>(this.name, { limit: 1, raw: true })
@@ -103,13 +100,12 @@ export class ThreadStream {
     if (first && first.version > 1 && !begins) throw this.lost("the beginning of the thread was deleted");
   }
 
-  /** Returns the error of a thread that can't be loaded. */
   lost(why: string): CairnError {
     const how = `To start over, delete the whole thread: deleteThread(${JSON.stringify(this.thread)})`;
     return new CairnError("thread-lost", `thread ${this.thread} can't be loaded: ${why}. ${how}`);
   }
 
-  /** Returns the error of a thread that a program in another language has begun. */
+  /** Returns the error for a thread that the Python saver created. */
   foreign(): CairnError {
     const how = "Use another thread_id, or give each application its own category: new CairnSaver(cairn, { category })";
     return new CairnError(
@@ -119,8 +115,8 @@ export class ThreadStream {
   }
 
   /**
-   * Serializes a value as it is now. Call it before any wait: LangGraph goes on while it saves, and a node may change the
-   * value in place. An error is kept for `append`, so that what came earlier is still saved.
+   * Serializes a value. Call it before any await, because LangGraph continues while it saves, and a graph node may
+   * modify the value. Errors are deferred to `append`, so that earlier saves still complete.
    */
   snapshot(value: unknown): Snapshot {
     const taken = (async () => this.#serde.dumpsTyped(value))();
@@ -128,7 +124,10 @@ export class ThreadStream {
     return taken;
   }
 
-  /** Appends an event with a value of any size, and returns its position. `check` throws if something was erased that the run has read. */
+  /**
+   * Appends an event with a value of any size, and returns its position. `check` must throw if the run has read data
+   * that is now erased.
+   */
   async append(
     event: NewEvent,
     head: Head,
@@ -153,7 +152,7 @@ export class ThreadStream {
     return (await append(this.name, { ...event, data }, options)).last_position;
   }
 
-  /** Returns the value of an event. `others` has its parts. */
+  /** Deserializes the value of an event. `others` must include its parts. */
   async valueOf<T>({ data, erased, position }: Recorded, others: readonly Recorded[]): Promise<T> {
     if (erased) throw this.lost(`the data of the event at position ${position} were erased`);
     if (isForeign(data)) throw this.foreign();
@@ -169,19 +168,19 @@ export class ThreadStream {
   }
 }
 
-/** Reports whether data are of the saver for Python, which packs values in another way. */
+/** Reports whether the data was written by the Python saver, which uses another serialization. */
 export function isForeign(data: object & { format?: string }): boolean {
   return "bytes" in data || data.format?.endsWith("+zlib") === true || data.format?.startsWith("msgpack") === true;
 }
 
 const kinds = ["namespace", "checkpoint", "writes", "turn", "once"] as const;
 
-/** Returns the tags of an event that a program has given. */
+/** Returns the application's tags of an event, without the saver's own. */
 export function givenTags({ tags = [] }: Recorded): string[] {
   return tags.filter((tag) => !kinds.some((kind) => tag.startsWith(`${kind}:`)));
 }
 
-/** Returns the tag of what belongs to a graph or a checkpoint. It may have 256 bytes. */
+/** Returns one of the saver's tags. It uses a digest if the names would not form a valid tag. */
 export function tagOf(kind: (typeof kinds)[number], ...names: string[]): string {
   const tag = `${kind}:${names.join(" ").trimEnd()}`;
   return new TextEncoder().encode(tag).length <= 256 && !/\p{Surrogate}/u.test(tag) ? tag : `${kind}:${digest(tag)}`;

@@ -21,55 +21,58 @@ import { givenTags, type Head, saved, type ThreadStream, tagOf, written } from "
 import { part } from "./parts.js";
 
 export interface Value {
-  /** Without the values of channels that an earlier checkpoint has. */
+  /** Omits the channel values that an earlier checkpoint stores. */
   checkpoint: Checkpoint;
   metadata: CheckpointMetadata;
 }
 
-/** What a task has written. */
+/** The pending writes of one task. */
 export interface Writes {
   task: string;
   path: string;
   writes: [channel: string, index: number, value: unknown][];
 }
 
-/** What is known of a checkpoint that this program has loaded or saved. */
+/** A summary of a checkpoint that this saver has loaded or saved. */
 export interface Known {
   readonly position: number;
   /** The id of its event. */
   readonly event: string;
-  /** The id of the event with which its run began. */
+  /** The ID of its run's first event. */
   readonly run: string;
   readonly from: Readonly<Record<string, string>>;
   readonly versions: ChannelVersions;
-  /** When the run had it, in milliseconds; left out: an earlier run has saved it. */
+  /** Its creation time in milliseconds. A loaded checkpoint has none. */
   readonly time?: number;
-  /** Tasks had written for it when it was loaded. */
+  /** It had pending writes when it was loaded. */
   readonly hasWrites?: boolean;
 }
 
-/** What this program knows of a thread. */
+/** The saver's in-memory state of a thread. */
 export interface Thread {
   readonly stream: ThreadStream;
   /** The newest checkpoints, by their tags. */
   readonly known: Map<string, Known>;
-  /** What is being saved, with its graph and the tag of the checkpoint that it goes on from. */
+  /** The pending saves, each with its namespace and the tag of the checkpoint on which it builds. */
   readonly saving: Map<Promise<unknown>, { namespace: string; from: string }>;
-  /** Graphs in which somebody has looked for a checkpoint, and found none. */
+  /** The namespaces in which a lookup found no checkpoint. */
   readonly empty: Set<string>;
-  /** The writers of runs that were refused. What their graphs still save must not begin the thread anew. */
+  /** The writers of runs with a failed save. Their later saves must not recreate the thread. */
   readonly refused: WeakSet<object>;
   heard: Heard;
-  /** Those that programs have given. */
+  /** The application's tags. */
   tags: readonly string[];
-  /** The correlation id that programs have given; left out: the thread is a case of its own. */
+  /** The application's correlation ID. Default: the name of the stream. */
   caseId?: string | undefined;
 }
 
-/** So many checkpoints of a thread are remembered. Others are read again. */
+/** The number of cached checkpoints per thread. */
 const mostKnown = 100;
 
-/** Returns a checkpoint with all its values. `seen` says how far the log was read for it, and `chosen` that it was asked for by its id. */
+/**
+ * Loads a checkpoint with all its values. `seen` is the position of the read, and `chosen` means that it was requested
+ * by ID.
+ */
 export async function load(thread: Thread, event: Recorded, seen: number, chosen = true): Promise<CheckpointTuple> {
   const { stream } = thread;
   if (event.erased) throw stream.lost(`the data of its checkpoint at position ${event.position} were erased`);
@@ -86,7 +89,7 @@ export async function load(thread: Thread, event: Recorded, seen: number, chosen
     if (other === id) continue;
     const found = earlier.get(other)?.channel_values;
     if (!found) throw stream.lost(`the event with the value of "${channel}" was deleted`);
-    if (Object.hasOwn(found, channel)) values[channel] = found[channel]; // the serializer leaves out functions
+    if (Object.hasOwn(found, channel)) values[channel] = found[channel]; // the serializer omits functions
   }
   thread.tags = [...new Set([...thread.tags, ...givenTags(event)])];
   thread.caseId ??= [event, ...events].find(
@@ -123,7 +126,10 @@ export async function load(thread: Thread, event: Recorded, seen: number, chosen
   };
 }
 
-/** Learns what was said in the graphs of tasks that are done. They don't run again, and the next checkpoint gets their messages. */
+/**
+ * Marks the messages of completed subgraphs as recorded. Those do not run again, but the next checkpoint contains their
+ * messages.
+ */
 export async function hearInner(
   thread: Thread,
   checkpoint: Recorded,
@@ -135,7 +141,7 @@ export async function hearInner(
   for (const event of later.filter(({ type, erased }) => type === saved && !erased)) {
     const { namespace, parent } = event.data;
     const { channel_values: values } = (await stream.valueOf<Value>(event, later)).checkpoint;
-    // Only the writes have what is new in a channel without a value.
+    // Changes to a delta channel are only in the writes.
     const writes = await pending(
       stream,
       later.filter(({ tags }) => tags?.includes(tagOf("writes", parent ?? "", namespace))),
@@ -147,7 +153,7 @@ export async function hearInner(
   }
 }
 
-/** Returns the events with what a checkpoint has besides its own event: parts, values of earlier ones, and writes. */
+/** Returns the other events that a checkpoint needs: its parts, its writes, and earlier checkpoints with its values. */
 export function belonging(stream: ThreadStream, event: Recorded): Promise<Recorded[]> {
   const { namespace, checkpoint: id, from = {} } = event.data as Head;
   const items: QueryItem[] = [{ tags: [tagOf("writes", id, namespace)] }];
@@ -157,66 +163,69 @@ export function belonging(stream: ThreadStream, event: Recorded): Promise<Record
   return stream.findAll(items);
 }
 
-/** Notes a checkpoint that was loaded or saved. */
+/** Caches the summary of a checkpoint. */
 export function know(thread: Thread, namespace: string, id: string, known: Known): void {
   remember(thread.known, tagOf("checkpoint", id, namespace), known, mostKnown);
 }
 
-/** How a run has begun with a graph. */
+/** Describes how a run loaded its first checkpoint in a namespace. */
 interface Load {
   readonly namespace: string;
-  /** How far the log was read for it. */
+  /** The position of the read. */
   readonly seen: number;
-  /** Tells it apart from other runs that begin at the same place. */
+  /** Distinguishes runs that start from the same checkpoint. */
   readonly id: string;
-  /** The run has chosen the checkpoint by its id: it may be an earlier one. */
+  /** The checkpoint was requested by ID, so it may not be the latest. */
   readonly chosen: boolean;
 }
 
 /**
- * Returns a member for a config that says how a run has begun. LangGraph copies it to all that the graph saves. Its value
- * is undefined: the config still equals, and prints as, one without this member.
+ * Encodes a load as a config key, which LangGraph passes to every save. Its value is undefined, so the config still
+ * compares and prints as it would without the key.
  */
 function noted(load: Load): Record<string, undefined> {
   return { [loadPrefix + JSON.stringify(load)]: undefined };
 }
 
-/** Returns how runs have begun that this config was in, the last one at the end. */
+/** Returns the loads that a config records, oldest first. */
 function loadsOf({ configurable = {} }: RunnableConfig): Load[] {
   const names = Object.keys(configurable).filter((name) => name.startsWith(loadPrefix));
   return names.map((name) => JSON.parse(name.slice(loadPrefix.length)));
 }
 
-/** Returns how a run has begun with a graph; undefined = the thread was new. */
+/** Returns the latest load in a namespace, or undefined if the thread was new. */
 export function loadOf(config: RunnableConfig, namespace: string): Load | undefined {
   return loadsOf(config).findLast((load) => load.namespace === namespace);
 }
 
-/** LangGraph gives all graphs of a run the same writer, and each run its own. A change by hand has none. */
+/** Identifies a run: LangGraph creates one writer per run, which subgraphs share. A manual state update has none. */
 export function writerOf(config: RunnableConfig & { writer?: object }): object | undefined {
   return config.writer;
 }
 
-/** Returns the checkpoints of the graphs around a graph, the outermost first. The map may have others, too. */
+/** Returns the checkpoints of a subgraph's ancestors, root first. The map may contain unrelated entries. */
 export function aroundOf(namespace: string, checkpoints: Readonly<Record<string, string>> = {}): [string, string][] {
   const isAround = (graph: string) => graph !== namespace && (graph === "" || namespace.startsWith(`${graph}|`));
   return Object.entries(checkpoints).filter(([graph]) => isAround(graph));
 }
 
-/** Returns how far the log was read for a config; 0 = the thread was new. */
+/** Returns the position of a config's latest load, or 0 if the thread was new. */
 export function seenBy(config: RunnableConfig): number {
   return Math.max(0, ...loadsOf(config).map(({ seen }) => seen));
 }
 
 const loadPrefix = "cairn_load_";
 
-/** Returns what tasks of all runs have written for a checkpoint. */
+/** Returns the pending writes of a checkpoint, from all runs. */
 export async function writesFor(stream: ThreadStream, namespace: string, checkpoint: string): Promise<PendingWrite[]> {
   const events = await stream.find([{ tags: [tagOf("writes", checkpoint, namespace)] }]);
   return (await pending(stream, events)).map(([, ...write]) => write);
 }
 
-/** Returns the writes in their order. A repeated one changes nothing, unless it is an error, an interrupt or the like. */
+/**
+ * Returns the writes in LangGraph's order. Of duplicates the first wins, except for special writes such as errors and
+ * interrupts.
+ */
 export async function pending(stream: ThreadStream, events: readonly Recorded[]): Promise<CheckpointPendingWrite[]> {
   const found = new Map<string, { key: ReturnType<typeof writesSortKey>; write: CheckpointPendingWrite }>();
   for (const event of events.filter(({ type }) => type === written)) {
@@ -230,7 +239,7 @@ export async function pending(stream: ThreadStream, events: readonly Recorded[])
   return [...found.values()].sort((a, b) => compareWritesSortKeys(a.key, b.key)).map(({ write }) => write);
 }
 
-/** Notes something as the newest, and forgets the oldest. */
+/** Inserts an entry into an LRU cache of `most` entries. */
 export function remember<T>(all: Map<string, T>, name: string, one: T, most: number): void {
   all.delete(name);
   all.set(name, one);

@@ -6,7 +6,7 @@ import { newId } from "./ids.js";
 import { saved, tagOf, written } from "./langgraphthread.js";
 import { aroundOf, loadOf, remember, type Thread, writerOf } from "./langgraphtuple.js";
 
-/** So many turns of a thread are remembered. Most of them end with the next checkpoint. */
+/** The maximum number of turns kept per thread. Most are removed at the next checkpoint. */
 const mostTurns = 10_000;
 
 const turnsByThread = new WeakMap<Thread, Map<string, Turn>>();
@@ -26,7 +26,10 @@ export function turnOf(thread: Thread, config: RunnableConfig, namespace: string
   return turn;
 }
 
-/** Waits for what a run writes in the graphs around one. If they were refused, nothing in this one may follow. */
+/**
+ * Waits for the run's writes in parent graphs, and throws if one was rejected, because the subgraph must then save
+ * nothing.
+ */
 export async function settledAround(thread: Thread, config: RunnableConfig, namespace: string): Promise<void> {
   for (const [around, checkpoint] of aroundOf(namespace, config.configurable?.["checkpoint_map"]))
     await turnsOf(thread)
@@ -40,7 +43,7 @@ function nameOf(config: RunnableConfig, namespace: string, checkpoint: string): 
 
 const runs = new WeakMap<object, string>();
 
-/** Tells runs apart. A change by hand is told by what it has loaded. */
+/** Returns an ID for a run. A manual state update is identified by its load. */
 function runOf(config: RunnableConfig, namespace: string): string {
   const writer = writerOf(config);
   if (!writer) return loadOf(config, namespace)?.id ?? "";
@@ -50,17 +53,16 @@ function runOf(config: RunnableConfig, namespace: string): string {
 }
 
 /**
- * What one run writes for a checkpoint. Its first write keeps other runs out: if two answer the same question, the thread
- * must not get a bit of each.
+ * The pending writes of one run for one checkpoint. The first write excludes other runs, so that two runs that resume
+ * the same interrupt cannot interleave.
  */
 export class Turn {
   readonly namespace: string;
   readonly checkpoint: string;
-  /** What tasks have written. */
   readonly writes: PendingWrite[] = [];
   readonly #thread: Thread;
   readonly #name: string;
-  /** How far the log was read when the run began. */
+  /** The position at which the run loaded the thread. */
   readonly #seen: number;
   /** The position of the first write. */
   #first: Promise<number> | undefined;
@@ -75,7 +77,7 @@ export class Turn {
     this.#seen = seen;
   }
 
-  /** Notes what a task has written, and that it is being saved. */
+  /** Registers a task's writes, and awaits their save. */
   async take(writes: readonly PendingWrite[], saving: Promise<void>): Promise<void> {
     this.writes.push(...writes);
     this.#saving.add(saving);
@@ -89,7 +91,7 @@ export class Turn {
     }
   }
 
-  /** Appends what a task has written. The checkpoint is at `position`. */
+  /** Appends a task's writes. `position` is that of the checkpoint. */
   async append(position: number, save: (tags: string[], alone: Condition) => Promise<number>): Promise<void> {
     const tags = [this.#tag("writes"), ...(this.#first ? [] : [this.#tag("turn")])];
     const saving = this.alone(position).then((alone) => save(tags, alone));
@@ -103,8 +105,8 @@ export class Turn {
   }
 
   /**
-   * Returns the condition that no other run has gone on with the graph, or has written for the checkpoint, since this one
-   * has seen it.
+   * Returns the condition that no other run has saved a checkpoint in this namespace, or writes for this checkpoint,
+   * since this run loaded it.
    */
   async alone(position: number): Promise<Condition> {
     const others = { types: [written], tags: [this.#tag(this.#first ? "turn" : "writes")] };
@@ -117,13 +119,13 @@ export class Turn {
     return tagOf(kind, this.checkpoint, this.namespace);
   }
 
-  /** Waits for what is being saved. Throws if it was refused: nothing of the run may follow then. */
+  /** Waits for pending saves, and throws if one conflicted, because the run must then save nothing more. */
   async settled(): Promise<void> {
     await Promise.allSettled(this.#saving);
     if (this.#refusal) throw this.#refusal;
   }
 
-  /** The run has the next checkpoint, at `position`. Runs that have not seen it can't go on with the graph: they end, too. */
+  /** Removes this turn once the next checkpoint is at `position`, and the idle turns of runs that it supersedes. */
   end(position: number): void {
     const turns = turnsOf(this.#thread);
     turns.delete(this.#name);

@@ -13,19 +13,15 @@ interface Waiting<T> {
   readonly reject: (error: unknown) => void;
 }
 
-/** A connection without appends is closed after so many milliseconds. */
+/** Milliseconds after which an idle connection is closed. */
 const idleFor = 10_000;
 
-/**
- * A proxy that holds the request back until its end lets no response begin. It is noticed after so
- * many milliseconds.
- */
+/** The timeout for response headers, in milliseconds. It detects a proxy that buffers the whole request. */
 const beginsWithin = 1_000;
 
 /**
- * One endless request, whose lines are the appends, or the reads, of the whole program. The node answers each line
- * as soon as it is decided, in any order. That costs both sides a fraction of what separate
- * requests do.
+ * A long-lived NDJSON request that multiplexes a client's appends or reads, one per line. The node responds to the
+ * lines in any order. This costs both sides much less than separate requests.
  */
 export class Lines<T = api.Appended> {
   readonly node: string;
@@ -53,7 +49,7 @@ export class Lines<T = api.Appended> {
     this.#attempt = new Attempt(node, 2 * cluster.settings.attemptTimeout);
   }
 
-  /** Opens the connection, and reads answers until it ends. Throws if it could not be opened. */
+  /** Opens the connection, and reads responses until it closes. It throws only if opening fails. */
   async run(onOpen?: () => void): Promise<void> {
     try {
       const exchange = await this.#open();
@@ -95,9 +91,7 @@ export class Lines<T = api.Appended> {
     return exchange;
   }
 
-  /**
-   * Sends a JSON object as a line, and waits for the response. The process does not wait for a line in the `background`.
-   */
+  /** Sends a JSON object and waits for the response. A `background` line does not keep the process alive. */
   send(body: string, background = false): Promise<T> {
     return new Promise((resolve, reject) => {
       const number = ++this.#last;
@@ -106,7 +100,7 @@ export class Lines<T = api.Appended> {
         this.#exchange?.hold(!background);
         this.#check(this.#cluster.settings.attemptTimeout);
       }
-      if (!this.#out) setImmediate(() => this.#flush()); // lines of callers that run now go together
+      if (!this.#out) setImmediate(() => this.#flush()); // coalesces concurrent lines into one write
       this.#out += `{"request":${number},${body.slice(1)}\n`;
     });
   }
@@ -135,14 +129,13 @@ export class Lines<T = api.Appended> {
     else waiting?.resolve(answer as T);
   }
 
-  /** Removes an append from those that wait. */
   #take(number: number): Waiting<T> | undefined {
     const waiting = this.#waiting.get(number);
     if (this.#waiting.delete(number) && this.#waiting.size === 0) this.#rest();
     return waiting;
   }
 
-  /** No append waits: the process may end, and the connection soon does. */
+  /** Marks the connection as idle, which lets the process exit and schedules the close. */
   #rest(): void {
     this.#exchange?.hold(false);
     clearTimeout(this.#timer);
@@ -151,7 +144,7 @@ export class Lines<T = api.Appended> {
     unref(this.#timer);
   }
 
-  /** Checks after so many milliseconds whether the oldest append has waited for too long. */
+  /** Schedules a timeout check of the oldest pending line. */
   #check(after: number): void {
     clearTimeout(this.#timer);
     this.#timer = startTimer(() => {
@@ -160,7 +153,7 @@ export class Lines<T = api.Appended> {
         const left = since + limit - Date.now();
         if (left > 0) return this.#check(left);
         const silent = new BadResponse(`${this.node} did not respond within ${limit} ms`);
-        if (this.#heard < since) return this.#attempt.breakOff(silent); // to no other append either
+        if (this.#heard < since) return this.#attempt.breakOff(silent); // the whole connection is silent
         this.#take(number);
         reject(silent);
       }
@@ -168,7 +161,7 @@ export class Lines<T = api.Appended> {
     if (this.#reads) unref(this.#timer); // the connection keeps the process alive, except during a probe
   }
 
-  /** Accepts no more appends, and ends when those that wait are answered. */
+  /** Stops accepting lines, and closes the connection once the pending ones have completed. */
   retire(): void {
     this.usable = false;
     this.#retired = true;

@@ -6,8 +6,8 @@ export function invalid(detail: string): InvalidRequest {
 }
 
 /**
- * Throws if a name in a path is empty, `.` or `..`. Servers, proxies and browsers take such a path
- * for another one, such as that of all events.
+ * Throws if a path segment is empty, `.` or `..`. Servers, proxies and browsers would normalize such a path to a
+ * different resource, such as all events.
  */
 export function checkNames(path: string): void {
   const parts = path.replace(/\?.*/s, "").split("/").slice(1);
@@ -18,10 +18,7 @@ export function checkNames(path: string): void {
     );
 }
 
-/**
- * Returns a value for the header of a request, such as a key of the program. A header has bytes, one for each
- * character, so other characters are written as their UTF-8 bytes.
- */
+/** Validates a header value, and encodes it as UTF-8, because HTTP libraries send one byte per character. */
 export function checkedHeader(name: string, value: string): string {
   if (/[^\P{Cc}\t]/u.test(value)) throw invalid(`${name} must not contain a newline or another control character`);
   return /\P{ASCII}/u.test(value) ? String.fromCharCode(...new TextEncoder().encode(value)) : value;

@@ -1,5 +1,4 @@
-// How requests reach the nodes from Node.js, Deno and Bun. Unlike fetch, these modules accept a
-// certificate authority and a socket.
+// The transport for Node.js, Deno and Bun. Unlike fetch, these modules support a private CA and Unix sockets.
 import * as http from "node:http";
 import * as http2 from "node:http2";
 import * as https from "node:https";
@@ -12,10 +11,7 @@ export class NodeTransport implements Transport {
   readonly #plain = new http.Agent({ keepAlive: true });
   readonly #secure: https.Agent;
 
-  /**
-   * `ca` has the certificates, as PEM, of the authorities to trust; undefined = those of the
-   * system.
-   */
+  /** `ca` has the trusted CA certificates in PEM format. By default, the runtime's are used. */
   constructor(ca?: string) {
     this.#ca = ca;
     this.#secure = new https.Agent({ keepAlive: true, ...(ca && { ca }) });
@@ -47,19 +43,19 @@ export class NodeTransport implements Transport {
           connecting = undefined;
         });
       });
-      // Without a socket the request has ended before there was a connection.
+      // The request cannot have been sent before its socket was connected.
       request.on("error", (error) => {
         const sent = request.socket && !connecting;
         reject(sent ? error : new NotSent(error.message, { cause: error }));
       });
-      // Node.js would write the header as UTF-8 together with a string, but its characters are bytes.
+      // With a string body, Node.js would encode the headers as UTF-8, although they are already encoded.
       request.end(body && Buffer.from(body));
     });
-    // Deno does not end a request on a connection that was used before.
+    // Deno ignores the signal on a reused connection.
     return abortable(responded, signal);
   }
 
-  /** Needs HTTP/2, on which a response can begin before the request has ended. */
+  /** Uses HTTP/2, because the response must stream while the request is still open. */
   exchange(node: string, { method, path, headers, signal }: Request): Promise<Exchange> {
     const { url, socketPath } = target(node);
     const responded = new Promise<Exchange>((resolve, reject) => {
@@ -100,8 +96,8 @@ export class NodeTransport implements Transport {
       .map((entry) => entry.replace(/^\*?\./, ""))
       .some((entry) => entry === "*" || entry === host || `.${hostname}`.endsWith(`.${entry}`));
     if (!variable(name) || exempt || /^(localhost|127\.[\d.]+|\[::1\])$/.test(hostname)) return "";
-    const proxy = variable(name).replace(/^.*(@|:\/\/)|\/$/g, ""); // without a password
-    const direct = !("Bun" in globalThis || "Deno" in globalThis); // these decide it themselves
+    const proxy = variable(name).replace(/^.*(@|:\/\/)|\/$/g, ""); // removes credentials
+    const direct = !("Bun" in globalThis || "Deno" in globalThis); // these may use the proxy
     return `; ${name} names the proxy ${proxy}${direct ? ", but this client connects directly" : ""}`;
   }
 
@@ -111,7 +107,7 @@ export class NodeTransport implements Transport {
   }
 }
 
-/** Reads a body to its end. Listeners cost much less than an iterator. */
+/** Reads a whole body. Listeners are much cheaper than an async iterator. */
 function textOf(response: http.IncomingMessage, arrived: () => void): Promise<string> {
   return new Promise((resolve, reject) => {
     let text = "";
@@ -128,7 +124,6 @@ function textOf(response: http.IncomingMessage, arrived: () => void): Promise<st
   });
 }
 
-/** Takes the address of a node apart. */
 function target(node: string): { url: string; socketPath?: string } {
   return node.startsWith("unix:") ? { url: "http://localhost", socketPath: node.slice("unix:".length) } : { url: node };
 }

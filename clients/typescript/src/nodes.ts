@@ -1,9 +1,6 @@
 import type * as api from "./api.js";
 
-/**
- * A node that failed is left alone for a while, longer after each failure. Then it is asked whether
- * it works again.
- */
+/** A failed node is avoided for a period that doubles with each failure, and is then probed. */
 interface Cooldown {
   length: number;
   until: number;
@@ -13,16 +10,13 @@ interface Cooldown {
 const shortestCooldown = 250;
 const longestCooldown = 10_000;
 
-/**
- * After so long the client asks for the members again; sooner if a node has failed or the leader
- * has changed.
- */
+/** The interval between membership refreshes in milliseconds, and the shorter one after a failure or a leader change. */
 const learnEvery = 5_000;
 const learnAgain = 1_000;
 
-/** What the client knows of the nodes. */
+/** Tracks the addresses and the health of the nodes, and the leader. */
 export class Nodes {
-  /** What all nodes know; 0 = that is not known yet. */
+  /** The active cluster version, or 0 until it is known. */
   clusterVersion = 0;
   readonly #seeds: readonly string[];
   readonly #fixed: boolean;
@@ -34,13 +28,13 @@ export class Nodes {
   #learned = 0;
   #changed = false;
 
-  /** With `fixed` no other nodes than the seeds are used, in their order. */
+  /** With `fixed`, only the seeds are used, in the given order. */
   constructor(seeds: readonly string[], fixed: boolean) {
     this.#seeds = seeds;
     this.#fixed = fixed;
   }
 
-  /** All known nodes, the best first. */
+  /** Returns all known nodes in order of preference. */
   all(leaderFirst = false): string[] {
     if (this.#fixed) return [...this.#seeds];
     const list = [leaderFirst ? this.#leader : "", this.#current, ...this.#members, ...this.#seeds];
@@ -59,7 +53,7 @@ export class Nodes {
     );
   }
 
-  /** Notes that a node responded, and the leader that it named. */
+  /** Records a response, and the leader that it named. */
   answered(node: string, leader?: string): void {
     this.#failing.delete(node);
     this.#current = node;
@@ -70,7 +64,7 @@ export class Nodes {
     }
   }
 
-  /** Notes that a node did not respond, or can't serve. */
+  /** Starts or extends the cooldown of a node. */
   failed(node: string): void {
     this.#changed = true;
     if (this.#leader === node) this.#leader = "";
@@ -79,7 +73,7 @@ export class Nodes {
     this.#failing.set(node, { length, until: Date.now() + length, asked: false });
   }
 
-  /** Takes the members from the state of the cluster. */
+  /** Updates the members and the leader from a cluster status. */
   learn(cluster: api.Cluster): void {
     this.clusterVersion = cluster.cluster_version;
     const http = (member: api.Member) => address(member.http);
@@ -92,10 +86,7 @@ export class Nodes {
         .find(usable) ?? "";
   }
 
-  /**
-   * Returns the nodes that should be asked for the members now, because that was long ago, or
-   * because they may work again.
-   */
+  /** Returns the nodes to query for the cluster status now, to probe them or to refresh the membership. */
   due(): string[] {
     const now = Date.now();
     const ask: string[] = [];
@@ -114,9 +105,8 @@ export class Nodes {
   }
 
   /**
-   * If all configured nodes have TLS, no other node gets a request: it would carry the token as
-   * plain text. Sockets are used only if one was configured: on another machine the same path is
-   * another socket.
+   * Reports whether a discovered address is safe to use. If all seeds use TLS, plain HTTP would expose the token. A
+   * Unix socket is used only if a seed is one, because its path may refer to another machine.
    */
   #mayAsk(node: string): boolean {
     if (node.startsWith("unix:")) return this.#seeds.some((seed) => seed.startsWith("unix:"));
@@ -125,8 +115,8 @@ export class Nodes {
 }
 
 /**
- * Returns the one form of a node's address, without a slash at its end: http://host:port or
- * unix:/path.
+ * Normalizes an address to http://host:port or unix:/path, without a trailing slash. Returns undefined if it is
+ * invalid.
  */
 export function address(text: string): string | undefined {
   const trimmed = text.trim();

@@ -25,67 +25,64 @@ type SessionEvent =
   | { type: "ItemsRemoved"; data: { count: number; key?: string } }
   | { type: "SessionCleared" | typeof part; data?: { key?: string } | null };
 
-/** An append may have 2 MiB. Items that are too large for it go in parts before it. */
+/** Keeps an append below the limit of 2 MiB. Items that do not fit are first stored in parts. */
 const mostBytes = 2_000_000;
-/** What an event needs besides its item, the names of its stream and what was said. */
+/** The overhead of an event, excluding its item, stream name and transcript. */
 const fewestBytes = 250;
 
 export interface CairnSessionOptions {
-  /** What the names of the streams begin with: session 7 is the stream `openai-7`, unless this says otherwise. */
+  /** The category of the stream. By default, session 7 is the stream `openai-7`. */
   category?: string;
-  /** All events of the session have them from then on, such as `customer:4001`. So an erasure by a person's tag finds them. */
+  /** Tags such as `customer:4001` for all further events of the session, so that an erasure by tag covers them. */
   tags?: readonly string[];
-  /** The case that the conversation belongs to. The session keeps it. Left out: the session is a case of its own. */
+  /** The correlation ID of the conversation, which later runs keep. Default: the name of the stream. */
   correlationId?: string;
-  /** The id of the event that made the agent begin. */
+  /** The ID of the event that caused the run. */
   causationId?: string;
   /**
-   * `step.key`, if the agent runs in a step of a process. When the step is done again, the agent begins with what was there before
-   * the first time, and what it says then replaces what it has said, unless another run has carried on the session. Make a new
-   * session for each attempt.
+   * Pass `step.key` if the agent runs in a process step, and create a new session for each attempt. A retry then starts
+   * from the history before the first attempt, and replaces that attempt's items unless another run has continued the
+   * session.
    */
   key?: string;
 }
 
-/** The history as it was read. */
 interface History {
   /** Events with items, the oldest first. */
   readonly added: Recorded<{ type: string; data: ItemData }>[];
   readonly items: AgentInputItem[];
-  /** All events that were read and that change the session, the newest first. */
+  /** The events that were read and that modify the history, newest first. */
   readonly changed: Recorded[];
-  /** 0 = there is no stream. */
+  /** 0 if the stream does not exist. */
   readonly version: number;
   readonly position: number;
 }
 
-/** A step is done again, and has not changed the stream yet. */
+/** The state of a retried step until it first modifies the stream. */
 interface Redo {
   /** The items as this attempt sees them. */
   shown: AgentInputItem[];
-  /** What the earlier attempts have left. */
+  /** The history that earlier attempts left. */
   readonly stored: History;
   /** The version of the step's first event. */
   readonly first: number;
 }
 
-/** What the runner says about its run; nothing if a program calls the session itself. */
+/** The runner's context, which is empty if the application calls the session directly. */
 type Run = Partial<Pick<RunContext, "usage">>;
 
 /** Events with these types change the history. */
 const changes = ["ItemAdded", "ItemsRemoved", "SessionCleared"];
 
 /**
- * Keeps the history of one conversation in Cairn: session 7 is the stream `openai-7`, and each item an event. What is
- * taken back or cleared stays in the log, until the stream is deleted.
+ * Stores a conversation as a stream, such as `openai-7`, with one event per item. Removed and cleared items remain in
+ * the log until the stream is deleted.
  *
- * If two agents carry on one session at the same time, the second gets a {@link ConditionFailed}: it has not seen what the first
- * one has added.
- *
- * A token needs the rights to read and append to `openai-*`.
+ * If two agents continue a session concurrently, the second throws {@link ConditionFailed}, because it has not seen the
+ * first one's items. It requires read and append permissions for `openai-*`.
  */
 export class CairnSession implements RunContextAwareSession, SessionHistoryTransactionAwareSession {
-  /** Tells the runner to say which run asks. */
+  /** Makes the runner pass its context to each call. */
   readonly acceptsRunContext = true as const;
   readonly #id: string;
   readonly #cairn: Cairn;
@@ -93,32 +90,35 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
   readonly #stream: string;
   readonly #tags: Set<string>;
   #caseId: string | undefined;
-  /** An event of the session was read for its tags and its case. */
+  /** The session's tags and correlation ID have been read from a stored event. */
   #hasLearned = false;
   readonly #causationId: string | undefined;
   readonly #key: string | undefined;
-  /** Ends when it is known what earlier attempts of the step have done. */
+  /** Resolves once the step's earlier attempts have been read. */
   #beginning: Promise<void> | undefined;
   #redo: Redo | undefined;
-  /** What an earlier attempt has added and this one has not repeated yet, if another run has carried on since. It stays. */
+  /**
+   * Items of an earlier attempt that this one has not repeated yet. They are kept, because another run has continued
+   * since.
+   */
   #earlier: AgentInputItem[] = [];
-  /** By trace, the position of the last event that was appended in it. The SDK's compaction doesn't say which run it serves. */
+  /** By trace, the position of its last append. The SDK's compaction passes no run context. */
   readonly #traces = new WeakMap<object, number>();
-  /** The stream was there when the runner last looked. If it is deleted, nothing of the run must come back. */
+  /** The stream is known to have existed. If it is deleted, the run must not recreate it. */
   #begun = false;
-  /** So many items were asked for last; 0 = none. */
+  /** The limit of the last `getItems` call, or 0. */
   #asked = 0;
-  /** The position of the last event that was read; undefined = the session was changed here since. */
+  /** The position of the last event read. A write by this object clears it. */
   #seen: number | undefined;
   /**
-   * By run, the position of the last event that it knows; -1 = it was refused. A run is told by where it counts its usage: agents
-   * that it uses as tools count there, too.
+   * By run, the position of the last event that it has seen, or -1 after a conflict. A run is identified by its usage
+   * object, which agents that it calls as tools share.
    */
   readonly #runs = new WeakMap<object, number>();
-  /** When the runner had the history last, in milliseconds. */
+  /** The time of the last read or write, in milliseconds. */
   #since = Date.now();
 
-  /** A text instead of options is the category. */
+  /** A string as `options` specifies the category. */
   constructor(id: string = newId(), cairn: Cairn = new Cairn(), options: string | CairnSessionOptions = {}) {
     if (id === "") throw new TypeError('the id of a session can\'t be "": is a variable empty?');
     const given: CairnSessionOptions = typeof options === "string" ? { category: options } : options;
@@ -140,20 +140,20 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     if (limit < 0) return [];
     await this.#begin();
     const redo = this.#redo;
-    if (redo) await this.#before(redo.first); // it may have been erased since
+    if (redo) await this.#before(redo.first); // throws if the history has since been erased
     const { items, version, position } = redo
       ? { ...redo.stored, items: structuredClone(redo.shown) }
       : await this.#last(limit);
     this.#begun = version > 0;
     this.#asked = limit;
     this.#seen = position;
-    // The runner may look again before it adds something. What came since, its model has not seen.
+    // Keep the first position: the runner may read again before it writes, but its model has not seen the newer items.
     if (run && (this.#runs.get(run) ?? -1) < 0) this.#runs.set(run, position);
     this.#since = Date.now();
     return items.slice(Math.max(items.length - limit, 0));
   }
 
-  /** Finds out once what earlier attempts of the step have done. */
+  /** Reads the step's earlier attempts on first use. */
   async #begin(): Promise<void> {
     if (this.#key === undefined) return;
     this.#beginning ??= this.#findAttempts().catch((error) => {
@@ -187,10 +187,11 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
   async addItems(items: AgentInputItem[], context: Run = {}): Promise<void> {
     const { usage: run } = context;
     const took = Date.now() - this.#since;
-    // A run that goes on after an approval has its history from its state. Somebody else may have approved the same call.
+    // A run that resumes after an approval takes its history from its saved state, so it would miss a concurrent
+    // approval.
     const history = approved(items).length > 0 ? await this.getItems(Infinity, context) : [];
     await this.#begin();
-    // A result that can't be replaced any more stays the only one.
+    // If a stored tool result can no longer be replaced, a second result for that call is dropped.
     const isRepeated = (item: AgentInputItem, old: AgentInputItem | undefined) =>
       old !== undefined &&
       (canonical(old) === canonical(item) || (resultOf(item) !== undefined && resultOf(old) === resultOf(item)));
@@ -206,7 +207,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     await this.#append(await this.#added(fresh, { took, run, step: this.#key }), {}, run);
   }
 
-  /** Gives the session these items instead of those that earlier attempts of the step have left. */
+  /** Replaces the items of the step's earlier attempts. */
   async #replace(
     redo: Redo,
     kept: AgentInputItem[],
@@ -216,7 +217,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     const [wanted, { items: stored, position }] = [[...kept, ...fresh], redo.stored];
     const other = wanted.findIndex((item, i) => i >= stored.length || canonical(item) !== canonical(stored[i]));
     const same = other < 0 ? wanted.length : other;
-    // What an earlier attempt has added next may be repeated, too.
+    // Nothing is removed yet, because this attempt may also repeat the following items.
     if (other < 0 && (fresh.length > 0 || same === stored.length)) {
       redo.shown = stored.slice(0, same);
       return;
@@ -236,7 +237,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     return after === undefined ? [] : [{ query: { items: [{ types: changes }], streams: [this.#stream] }, after }];
   }
 
-  /** Appends what a run adds, unless the session was deleted, erased or carried on since the run began. */
+  /** Appends a run's events, unless the session was deleted, erased or modified since the run started. */
   async #append(events: readonly NewEvent[], options: AppendOptions = {}, run?: object): Promise<void> {
     const tagged = events.map((event) => ({ ...event, tags: [...this.#tags] }));
     const { last_position } = await this.#alone(run, ({ conditions, exists }) =>
@@ -254,7 +255,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     this.#since = Date.now();
   }
 
-  /** Notes that the session was changed here. From now on, earlier attempts of the step don't matter. */
+  /** Records a write by this object, after which earlier attempts of the step are irrelevant. */
   #changed(): void {
     this.#beginning = Promise.resolve();
     this.#redo = undefined;
@@ -262,7 +263,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     this.#seen = undefined;
   }
 
-  /** Appends something under the conditions that keep out other runs. If they don't hold, the run can't add anything any more. */
+  /** Appends with conditions that exclude other runs. After a conflict, the run cannot append again. */
   async #alone<T>(
     run: object | undefined,
     append: (options: { conditions: Condition[]; exists: boolean | undefined }) => Promise<T>,
@@ -278,7 +279,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     }
   }
 
-  /** Throws if something was erased that an agent has read here. */
+  /** Throws if items that the agent has read were erased. */
   readonly #unerased = async (): Promise<void> => {
     if (this.#asked === 0 && !this.#redo) return;
     await (this.#redo ? this.#before(this.#redo.first) : this.#last(this.#asked)).catch((error) => {
@@ -300,7 +301,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
         await this.#append(removing(1, this.#key), { version }, run);
         return items[0];
       } catch (error) {
-        if (!(error instanceof ConditionFailed) || run) throw error; // somebody was faster: look again
+        if (!(error instanceof ConditionFailed) || run) throw error; // otherwise retry after the conflict
       }
     }
   }
@@ -312,13 +313,13 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     const written = trace ? this.#traces.get(trace) : undefined;
     if (written === undefined) await this.#cairn.append(this.#stream, { ...cleared, tags: [...this.#tags] });
     else {
-      // A compaction must not drop items that it doesn't know.
+      // A compaction must not drop items that it has not seen.
       await this.#append([cleared], { conditions: this.#unchanged(written) }).catch((error) => {
         if (trace) this.#traces.delete(trace);
         throw error instanceof ConditionFailed ? this.#overtaken(error) : error;
       });
     }
-    // A compaction adds its summary next. If another run could keep that out, the whole conversation would be lost.
+    // A compaction appends its summary next. A conflict at that point would lose the whole conversation.
     if (run) this.#runs.delete(run);
     this.#changed();
   }
@@ -328,17 +329,17 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
   }
 
   /**
-   * Replaces the history in one step, so that a crash leaves the old or the new one. It is {@link ConditionFailed} if
-   * another program has changed the session since `getItems`: the new history would lack that.
+   * Replaces the history atomically. It throws {@link ConditionFailed} if another client has modified the session since
+   * `getItems`, because that change would be lost.
    */
   async replaceHistoryWithCompaction(items: AgentInputItem[], { usage: run }: Run = {}): Promise<void> {
     await this.#learnOnce();
-    // What stays was said before.
+    // The retained items are already in the transcript.
     const kept = await this.#added(items, { run, step: this.#key, old: items.length });
     await this.#append([this.#cleared(), ...kept], { conditions: this.#unchanged(this.#seen) }, run);
   }
 
-  /** Changes the history once for each `operationId`, also if the program has ended meanwhile. */
+  /** Applies a transaction at most once per `operationId`, even across restarts. */
   async applyHistoryTransaction(
     { operationId, transaction }: SessionHistoryTransactionArgs,
     { usage: run }: Run = {},
@@ -346,9 +347,9 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     const replaces = transaction.type === "replace_suffix";
     const suffix = replaces ? transaction.expectedSuffix : [];
     const key = digest(operationId);
-    await this.#last(1); // the events have the tags of the newest one, whoever repeats this
+    await this.#last(1); // loads the session's tags, so that every retry has the same ones
     const added = await this.#added(replaces ? transaction.replacement : transaction.items, { key });
-    // The same id with another transaction is refused, because the events differ.
+    // The digest makes nodes reject a different transaction with the same ID.
     const operation = digest(canonical(transaction));
     const events = [...removing(suffix.length), ...added].map((event) => ({
       ...event,
@@ -359,7 +360,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
       const { items, version } = replaces ? await this.#last(suffix.length) : { items: [], version: undefined };
       const matches = canonical(items) === canonical(suffix);
       try {
-        // Done before, it succeeds, whatever the session has now. No stream has the version 2^53-1.
+        // No stream has the version 2^53-1, so after a mismatch only a duplicate of an earlier append succeeds.
         const options = { key, version: matches ? version : Number.MAX_SAFE_INTEGER };
         return await this.#append(events, options, replaces ? undefined : run);
       } catch (error) {
@@ -377,8 +378,8 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
   }
 
   /**
-   * Returns the events that add items. They `took` so many milliseconds, if one item stands for all that time.
-   * The first `old` ones were said before.
+   * Returns the events that add items. `took`, in milliseconds, is recorded if there is exactly one response. The first
+   * `old` items are already in the transcript.
    */
   async #added(
     items: readonly AgentInputItem[],
@@ -391,7 +392,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     }: { key?: string; took?: number; run?: object | undefined; step?: string | undefined; old?: number } = {},
   ): Promise<NewEvent[]> {
     const events: NewEvent[] = [];
-    // A transaction has the same events each time, whoever repeats it.
+    // A transaction omits the agent's name, because every retry must have identical events.
     const said = saidBy(items, key === undefined ? currentAgent() : undefined).fill([], 0, old);
     const answers = said.flat().filter(({ who }) => who !== "user" && who !== "system");
     if (took > 0 && answers.length === 1) Object.assign(answers[0] ?? {}, { duration: durationOf(took) });
@@ -453,7 +454,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
         this.#learn(event);
         if (event.type === part) pieces.unshift(event);
         else if (cleared)
-          continue; // a compaction has the parts of its items before it
+          continue; // the parts of compacted items precede the clearing event
         else if (event.erased) throw this.#lost(`the data of the event at position ${event.position} were erased`);
         else if (event.type === "ItemsRemoved") removed += event.data.count;
         else if (event.type !== "ItemAdded") continue;
@@ -469,14 +470,14 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     return { added, items: added.map(({ data }) => itemOf(data, pieces)), changed, version, position };
   }
 
-  /** Learns the tags and the case of the session from one of its events. */
+  /** Adopts the tags and the correlation ID of a stored event. */
   #learn({ tags = [], correlation_id }: Recorded): void {
     for (const tag of tags) this.#tags.add(tag);
     if (correlation_id !== this.#stream) this.#caseId ??= correlation_id;
     this.#hasLearned = true;
   }
 
-  /** Learns them from the newest event, if the program adds something before it has read anything. */
+  /** Calls `#learn` with the latest event if the application writes before it has read. */
   async #learnOnce(): Promise<void> {
     if (this.#hasLearned) return;
     try {
@@ -507,7 +508,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
   }
 }
 
-/** Returns the event that takes back so many items, if there are any. */
+/** Returns the event that removes the last `count` items, or no event for 0. */
 function removing(count: number, key?: string): NewEvent[] {
   return count > 0 ? [{ type: "ItemsRemoved", data: { count, ...(key !== undefined && { key }) } }] : [];
 }

@@ -2,10 +2,9 @@ import type { AgentInputItem } from "@openai/agents";
 import type { Recorded } from "./events.js";
 import { joined, type Parts } from "./parts.js";
 
-/** An item as an event has it. `key` is that of the step of a process that has added it. */
+/** The event data of an item. `key` identifies the process step that added it. */
 export type ItemData = ({ item: unknown } | { parts: Parts }) & { key?: string };
 
-/** Returns the item of an event. */
 export function itemOf(data: ItemData, pieces: readonly Recorded[]): AgentInputItem {
   const text =
     "item" in data
@@ -16,17 +15,17 @@ export function itemOf(data: ItemData, pieces: readonly Recorded[]): AgentInputI
   );
 }
 
-/** Returns the JSON of an item. Files and images may be bytes, which JSON lacks. */
+/** Encodes an item as JSON, with binary content in base64. */
 export function textOf(item: unknown): string {
   return JSON.stringify(item, withBytes);
 }
 
 function withBytes(this: Record<string, unknown>, name: string, value: unknown): unknown {
-  const original = this[name]; // a Buffer has a form of its own in JSON
+  const original = this[name]; // `value` is the result of Buffer's toJSON
   return original instanceof Uint8Array ? { $bytes: Buffer.from(original).toString("base64") } : value;
 }
 
-/** Returns the same text for equal values, in whatever order their members are. */
+/** Encodes a value as JSON with sorted keys. */
 export function canonical(value: unknown): string {
   return JSON.stringify(JSON.parse(textOf(value)), (_, one) =>
     typeof one === "object" && one !== null && !Array.isArray(one)
@@ -35,12 +34,12 @@ export function canonical(value: unknown): string {
   );
 }
 
-/** Returns the id of the call of a tool whose result an item is; undefined = it is something else. */
+/** Returns the call ID if the item is a tool result. */
 export function resultOf(item: AgentInputItem | undefined): string | undefined {
   return item && "callId" in item && /_(result|output)$/.test(item.type ?? "") ? (item.callId ?? undefined) : undefined;
 }
 
-/** Returns the calls that have a result among the items, but were made before them. A person had to approve these. */
+/** Returns the IDs of calls whose result is among the items but whose call is not, because it waited for approval. */
 export function approved(items: readonly AgentInputItem[]): string[] {
   return items.flatMap((item, i) => {
     const call = resultOf(item);
@@ -48,7 +47,7 @@ export function approved(items: readonly AgentInputItem[]): string[] {
   });
 }
 
-/** Reports whether a call has its result. Some models use an id again, so the last call with it counts. */
+/** Reports whether a call has a result. Some models reuse IDs, so only the last call with the ID is checked. */
 export function hasResult(items: readonly AgentInputItem[], call: string): boolean {
   return resultOf(items.findLast((item) => isOf(item, call))) !== undefined;
 }

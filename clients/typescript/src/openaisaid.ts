@@ -2,8 +2,8 @@ import { type AgentInputItem, getCurrentSpan } from "@openai/agents";
 import { type Said, wordsOf } from "./said.js";
 
 /**
- * Returns what each item says. Some say nothing, such as what a model thinks for itself. `agent` is the one that has the
- * conversation at the end: after a handoff, another one than before.
+ * Returns the transcript entries of each item. Some items, such as reasoning, have none. `agent` is the active agent
+ * after the last item, so it does not apply before a handoff.
  */
 export function saidBy(items: readonly AgentInputItem[], agent = "assistant"): Said[][] {
   let who = items.some(successor) ? "assistant" : agent;
@@ -20,7 +20,7 @@ function saidOf(item: AgentInputItem, agent: string): Said[] {
   switch (item.type) {
     case undefined:
     case "message":
-      if (!item.role) return []; // such as what a wrapper has encrypted
+      if (!item.role) return []; // for example, an item that a wrapper has encrypted
       return [{ ...(item.role === "assistant" ? by : { who: item.role }), text: textOf(item.content) }];
     case "function_call":
       return [{ ...by, tool: item.name, text: item.arguments }];
@@ -33,20 +33,20 @@ function saidOf(item: AgentInputItem, agent: string): Said[] {
   }
 }
 
-/** Returns the name of the agent that the runner runs, if it says so. Its span has the name, also if nothing is traced. */
+/** Returns the name of the running agent from its span, which exists even if tracing is disabled. */
 export function currentAgent(): string | undefined {
   let span = getCurrentSpan();
   while (span && span.spanData.type !== "agent") span = span.previousSpan ?? null;
   return span?.spanData["name"];
 }
 
-/** Returns the name of the agent that gets the conversation with this item, if it is the result of a handoff. */
+/** Returns the name of the target agent if the item is the result of a handoff. */
 function successor(item: AgentInputItem): string | undefined {
   if (item.type !== "function_call_result") return undefined;
   return /^\{"assistant":"([^"\\]+)"\}$/.exec(textOf(item.output))?.[1];
 }
 
-/** Returns the text of a message or a result. Anything else is named. */
+/** Returns the text of a message or a result. Other content is represented by its type. */
 function textOf(content: unknown): string {
   if (typeof content === "string") return content;
   const pieces = [content ?? []].flat() as ({

@@ -3,21 +3,21 @@ import type { NewEvent, Recorded } from "./events.js";
 import { newId } from "./ids.js";
 import type { AppendOptions } from "./index.js";
 
-/** The type of an event with a piece of a value that is too large for one event. It stands before that event. */
+/** The event type for one part of an oversized value. The parts precede the event that refers to them. */
 export const part = "PartSaved";
 
-/** Stands for a value that is in parts. */
+/** A reference to a value that is stored in parts. */
 export interface Parts {
   readonly id: string;
   readonly count: number;
 }
 
-/** Bytes of a value in one event, which may have 1 MiB. */
+/** The maximum size of a value in one event, which leaves a margin below the limit of 1 MiB. */
 export const largest = 1_000_000;
-/** A node takes JSON of 128 levels. */
+/** Leaves a margin below the nodes' limit of 128 levels of JSON. */
 const deepest = 100;
 
-/** Reports whether an event can have a JSON text as its data. Half an emoji is no text for a node. */
+/** Reports whether nodes accept this JSON as event data. They reject unpaired surrogates. */
 export function fits(json: string): boolean {
   if (new TextEncoder().encode(json).length > largest || /\\ud[89a-f]/i.test(json)) return false;
   let depth = 0;
@@ -29,7 +29,7 @@ export function fits(json: string): boolean {
   return true;
 }
 
-/** Appends a value in parts. `like` is what all of them have. With an `id` of its own it is safe to repeat. */
+/** Appends a value in parts, each with the fields of `like`. It is idempotent if `id` is given. */
 export async function appendParts(
   append: Append,
   stream: string,
@@ -46,7 +46,7 @@ export async function appendParts(
   return { id, count };
 }
 
-/** Returns a value whose parts are among these events, in the order of the log; undefined = some are missing. */
+/** Reassembles a value from events in log order. Returns undefined if parts are missing. */
 export function joined({ id, count }: Parts, events: readonly Recorded[]): Uint8Array | undefined {
   const pieces = events.filter(({ type, meta }) => type === part && meta?.["of"] === id);
   if (pieces.length < count) return undefined;

@@ -15,15 +15,16 @@ import { type Delivery, noteSettled } from "./settling.js";
 import { currentTrace } from "./trace.js";
 import { type Handler, type WorkOptions, workerOptionNames } from "./work.js";
 
-// A worker runs the function and reports what it came to. The node decides what follows: see feature/process/DESIGN.md.
+// A worker runs the function and reports each step or wait that it reaches. The node decides the next action: see
+// feature/process/DESIGN.md.
 
 export interface ProcessOptions<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent>
   extends Omit<WorkOptions<B | H>, "erased" | "inheritTags"> {
-  /** What the tags of the processes begin with: `order` for `order:7`. Each tag has one process, for good. */
+  /** The prefix of the tags that identify processes: `order` for `order:7`. Each tag runs only once. */
   key: string;
-  /** The type of the event that begins a process. */
+  /** The event type that starts a process. */
   begins: B["type"];
-  /** The types of events that a process can wait for. Those that no wait names any more stay here. */
+  /** The event types that a process can wait for. Keep a type here even after removing the last wait for it. */
   hears?: readonly H["type"][];
 }
 
@@ -36,7 +37,7 @@ interface Client {
 
 const pathOf = (name: string) => `/v1/processes/${encodeURIComponent(name)}`;
 
-/** Makes sure that the group hands out what the processes hear. */
+/** Creates or updates the consumer group that delivers the events of the processes. */
 export async function define<B extends AnyEvent, H extends AnyEvent>(
   cairn: Client,
   name: string,
@@ -60,7 +61,6 @@ export async function define<B extends AnyEvent, H extends AnyEvent>(
     );
 }
 
-/** Defines processes, and runs them. */
 export async function work<B extends AnyEvent, H extends AnyEvent>(
   cairn: Client,
   cluster: Cluster,
@@ -99,14 +99,14 @@ function definitionOf<B extends AnyEvent, H extends AnyEvent>(
   return { key, begins, hears: [...hears] };
 }
 
-/** Sends a report. While the cluster can't decide, it tries again: the effect of a step would be repeated otherwise. */
+/** Sends a report, and retries through outages, because a lost report would repeat the step's side effect. */
 async function send(
   cluster: Cluster,
   path: string,
   { fence, log, signal: lost }: Delivery,
   report: api.ProcessReport,
 ): Promise<api.ProcessReply> {
-  // A step may end after the work has. What came of it still gets one attempt.
+  // A step may complete after the worker has stopped. Its result still gets one attempt.
   const signal = report.did && lost.aborted ? AbortSignal.timeout(cluster.settings.attemptTimeout) : lost;
   const also = report.did?.also && complete(cluster, report.did.also as NewEvent[], undefined, false);
   const call = {

@@ -2,18 +2,15 @@
 import type { AnyEvent, NewEvent, Recorded } from "./events.js";
 import type { IfJsonChanges, Json } from "./json.js";
 
-/** An attempt to do a step. */
+/** One attempt of a step. */
 export interface Step {
-  /**
-   * The same each time the step is done. Send it along, so that receivers recognise repetitions. It is the
-   * id of the step's event.
-   */
+  /** An idempotency key for external services, which is the same in every attempt. It is the ID of the step's event. */
   readonly key: string;
-  /** 1 if no earlier attempt has failed. */
+  /** The attempt number, starting at 1. */
   readonly attempt: number;
-  /** Events for other streams. They are appended together with the result. */
+  /** Add events for other streams here to append them atomically with the result. */
   readonly also: NewEvent[];
-  /** Aborted when the work has to end, or another worker has the process. */
+  /** Aborted when the worker stops or loses its lease. */
   readonly signal: AbortSignal;
 }
 
@@ -25,31 +22,34 @@ type OfType<E extends AnyEvent, T> = E extends AnyEvent
   : never;
 
 /**
- * What the function of a process does. `B` is the type of the event that begins it, and `H` that of the events
- * that it hears. Await each call before the next one.
+ * The operations of a durable workflow (process). `B` is the type of its start event, and `H` that of the events it can
+ * wait for. Await each call before making the next.
  *
- * When the process goes to sleep, or a step is to be done again later, the call throws an exception that is no
- * {@link Failure}. So `finally` blocks run. Catching it changes nothing: all later calls of this run throw it, too.
+ * To suspend the process for a wait or a retry, a call throws an exception other than {@link Failure}, so `finally`
+ * blocks run. Catching it has no effect, because all later calls of this run also throw.
  */
 export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent> {
-  /** The event with which the process began. After `restart`, its data is the state. */
+  /** The event that started the process. After `restart`, its data is the state passed to that call. */
   readonly begun: Recorded<B>;
   /**
-   * Does a step, and appends what it returns as an event of this type. If there is one already, `do` only
-   * returns its data. They come as JSON has them: a `Date` is a text, and `undefined` is `null`.
+   * Runs a step and stores its result as an event of this type. A replay returns the stored result. Results pass
+   * through JSON, so a `Date` becomes a string, and `undefined` becomes `null`.
    *
-   * If the step throws a {@link Failure}, so does `do`, also when the function runs again. So it does if the step
-   * returns nothing, and a guard refuses its `also`. After any other exception the step is done again, later each time.
+   * If the step throws a {@link Failure}, so does `do`, also in replays. The same happens if the step returns nothing
+   * and a guard rejects its `also`. Any other exception causes a retry with backoff.
    */
   do<T>(type: IfJsonChanges<T, string>, step: (step: Step) => T | Promise<T>): Promise<Json<T>>;
-  /** Does a step whose result JSON leaves as it is. */
+  /**
+   * Runs a step and stores its result, or returns the stored result in a replay. A crash or an error can repeat the
+   * step.
+   */
   do<T>(type: string, step: (step: Step) => T | Promise<T>): Promise<T>;
   /**
-   * `do` for a step that must not be done twice. If its worker crashes, or it throws an exception, the process
-   * waits for a person, who finds out whether the step has happened. {@link RetryIn} says that it has not.
+   * Like `do`, but runs the step at most once. After a crash or an exception, the process is parked until an operator
+   * records the outcome. Throw {@link RetryIn} to declare that the step had no effect.
    */
   doOnce<T>(type: IfJsonChanges<T, string>, step: (step: Step) => T | Promise<T>): Promise<Json<T>>;
-  /** `doOnce` for a step whose result JSON leaves as it is. */
+  /** Like `do`, but runs the step at most once. If its outcome is unknown, the process is parked. */
   doOnce<T>(type: string, step: (step: Step) => T | Promise<T>): Promise<T>;
   /**
    * Registers a compensation. If the function throws a {@link Failure}, compensations run in reverse order. Calling this
@@ -57,33 +57,34 @@ export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
    */
   onFailure(type: string, step: (step: Step) => unknown): void;
   /**
-   * Gives the next wait or sleep a name: `await p.named("trial").sleep("14d")`. After a deploy the nodes then know which
-   * wait is which, whatever their limits are. All rounds of a loop have the same name. It needs nodes of release 0.5.
+   * Names the next wait or sleep, as in `await p.named("trial").sleep("14d")`, so that it keeps its identity across
+   * deployments even if its limit changes. All iterations of a loop use the same name. It requires nodes of release 0.5
+   * or later.
    */
   named(name: string): this;
   /**
-   * Returns the next event of these types. Each event since the process began is returned once, also if it came
-   * before the wait.
+   * Returns the next event of these types. Each event since the start of the process is returned once, even if it
+   * preceded the wait.
    */
   wait<T extends H["type"]>(types: T | readonly T[]): Promise<OfType<H, T>>;
-  /** Returns undefined if no such event comes in time: within a duration such as `15m`, or until a date. */
+  /** Returns the next event of these types, or undefined after a duration such as `15m` or at a date. */
   wait<T extends H["type"]>(types: T | readonly T[], time: string | Date): Promise<OfType<H, T> | undefined>;
   /** Waits for a duration such as `15m`, or until a date. */
   sleep(time: string | Date): Promise<void>;
-  /** Waits until a row of a projection fulfils a condition such as `state.left > 0`, and returns its state. */
+  /** Waits until a projection's row satisfies a condition such as `state.left > 0`, and returns its state. */
   waitRow<S = unknown>(projection: string, key: string, where: string): Promise<S>;
-  /** Returns undefined if the row doesn't fulfil it in time. */
+  /** Returns the row's state once it satisfies the condition, or undefined on timeout. */
   waitRow<S = unknown>(projection: string, key: string, where: string, time: string | Date): Promise<S | undefined>;
-  /** Returns the time of the last step or wait, or that of `begun`. It is the same each time the function comes here. */
+  /** Returns the time of the last step or wait, or else of the start event. It is the same in every replay. */
   now(): Date;
   /**
-   * Reports whether a change of the program is in force. It is false where the process has been already, and true from
-   * there on. So a step that is added to a loop is not done for the rounds that are past.
+   * Versions a code change. It returns false where the process had already passed before the deployment, and true
+   * afterwards, so a step that is added to a loop does not run for past iterations.
    */
   fromNowOn(name: string): Promise<boolean>;
   /**
-   * Begins the function anew, with this state as the data of `begun`, and without the steps that were done. Use it
-   * after some thousand steps, because a process reads all of them each time it wakes.
+   * Restarts the function with an empty history, and with `state` as the data of `begun`. Use it after a few thousand
+   * steps, because every replay reads all of them.
    */
   restart(state: B["data"]): Promise<never>;
 }

@@ -3,10 +3,10 @@ import type { Call } from "./call.js";
 import { newId } from "./ids.js";
 import { stringify } from "./json.js";
 
-/** What became of a step of which nobody knew whether it has happened. */
+/** Resolves a step with an unknown outcome: either its result, or that it had no effect. */
 export type StepVerdict = { result: unknown } | { not_done: true };
 
-/** The request that tells a process something. It has an id, so that it counts once if it is sent again. */
+/** Returns the request for an operator's command. Its ID makes retries idempotent. */
 export function processCommand(
   name: string,
   to: "cancel" | "end" | "wake" | "retry",

@@ -1,22 +1,23 @@
-// Failures of steps, and how they keep their class. Nodes store a text, so the names of the classes follow the message:
+// Nodes store the failure of a step as text, so the names of its classes follow the message:
 //
-//     the card is blocked [class CardDeclined, PaymentFailure]
+// the card is blocked [class CardDeclined, PaymentFailure]
 //
-// A plain Failure has only its message. Python's client puts the module before each name, with a dot.
+// A plain Failure has only its message. The Python client prefixes each name with its module and a dot.
 import { textOf } from "./settling.js";
 
-/** The names of the classes of each failure that was read from its event, its own class first. */
+/** The class names of each restored failure, most specific first. */
 const classes = new WeakMap<object, readonly string[]>();
 
 /**
- * Thrown by a step of a process, or by its function: no other attempt would change it, for example because a card is
- * blocked. It is stored, and the process goes on with it.
+ * A permanent error of a step or a process, such as a blocked card. It is stored instead of being retried, and the
+ * process can catch it.
  *
- * If a step throws a subclass, `instanceof` holds for what the function gets. The class is known by its name, so keep
- * names when you bundle the program. The message is stored, and other fields are not.
+ * `instanceof` works for subclasses, also in replays. Classes are stored by name, so do not minify their names. The
+ * message is stored, but other fields are not.
  */
 export class Failure extends Error {
-  // A program has no list of its classes, so a stored failure meets its class only when the function asks for it.
+  // JavaScript cannot look up a class by name, so a restored failure gets its prototype in the first `instanceof`
+  // check.
   static override [Symbol.hasInstance](value: unknown): boolean {
     // biome-ignore lint/complexity/noThisInStatic: it is the subclass
     return hasClass(value, this);
@@ -27,11 +28,11 @@ function hasClass(value: unknown, { name, prototype }: { name: string; prototype
   const derives = (from: object, one: unknown) => Object.prototype.isPrototypeOf.call(from, one as object);
   if (derives(prototype, value)) return true;
   if (!classes.get(value as object)?.includes(name)) return false;
-  if (derives(Object.getPrototypeOf(value), prototype)) Object.setPrototypeOf(value, prototype); // for its methods
+  if (derives(Object.getPrototypeOf(value), prototype)) Object.setPrototypeOf(value, prototype); // restores methods
   return true;
 }
 
-/** The classes whose fields a warning has named. */
+/** The classes for which a warning about lost fields was logged. */
 const warned = new Set<string>();
 
 /** Returns the text that is stored for the failure of a step. */
@@ -54,7 +55,7 @@ function namesOf(failure: Failure): string[] {
   return names;
 }
 
-/** Returns the failure that a stored text stands for. */
+/** Reverses {@link stored}. */
 export function restored(text: string): Failure {
   const [, message = text, list] = /^(.*) \[class ([^\s,[\]]+(?:, [^\s,[\]]+)*)\]$/s.exec(text) ?? [];
   const failure = new Failure(message);

@@ -9,12 +9,12 @@ import type { Ways } from "./processways.js";
 import { type Delivery, Park, RetryIn, reasonOf, textOf } from "./settling.js";
 import { parseTime, timeFormats } from "./times.js";
 
-/** What runs the processes of one definition. */
+/** The state that all runs of one process definition share. */
 export interface Worker {
   readonly name: string;
   readonly definition: api.ProcessDefinition;
   readonly run: (p: Process) => unknown;
-  /** A random text, by which nodes know what this worker has seen. */
+  /** A random ID, by which nodes track what this worker has seen. */
   readonly id: string;
   readonly ways: Ways;
 }
@@ -25,7 +25,7 @@ type Effect = (step: Step) => unknown;
 // biome-ignore lint/suspicious/noExplicitAny: the interface has the types of results and events
 type Result = Promise<any>;
 
-/** The node has the worker leave the function, and nothing went wrong. */
+/** The node's instruction to stop running the function. It does not indicate an error. */
 class Leave extends Error {
   readonly how: "done" | "settled" | "undo";
 
@@ -36,8 +36,8 @@ class Leave extends Error {
 }
 
 /**
- * A function that was left has so many milliseconds for its `finally` blocks until the worker goes on. So many of its
- * calls throw. Later ones never return, which stops a loop that catches everything.
+ * A suspended function has `patience` milliseconds for its `finally` blocks. Its first `refusals` calls throw. Later
+ * ones never return, which stops a loop that catches every exception.
  */
 const patience = 1_000;
 const refusals = 100;
@@ -51,7 +51,7 @@ export class Run implements Process {
 
   #reply: api.ProcessReply = { last: 0 };
   #past: readonly api.ProcessOutcome[] = [];
-  /** Indexes in `#past`: of steps by their number and type, and by position of all that the function has not come to. */
+  /** Indexes into `#past`: of steps by number and type, and of outcomes that the replay has not reached by position. */
   readonly #steps = new Map<string, number>();
   readonly #ahead = new Map<number, number>();
   /** The index after the last outcome that the function took from `#past`. */
@@ -64,20 +64,20 @@ export class Run implements Process {
   readonly #counts = new Map<string, number>();
   readonly #undo: { type: string; effect: Effect }[] = [];
 
-  /** What the function came to, also in earlier runs of this worker, and how much of it in this run. */
+  /** The sequence of calls, including those of this worker's earlier runs, and how many of them this run has made. */
   #way: string[] = [];
   #came = 0;
-  /** The call that is under way. */
+  /** The call in progress. */
   #doing: string | undefined;
   /** The step whose effect is running. */
   #inStep: string | undefined;
-  /** Why the function was left. From then on nothing is done or reported for it. */
+  /** Why the function was suspended. Once this is set, its calls have no effect. */
   #left: { why: unknown } | undefined;
-  /** The function still runs, but the worker has gone on without it, and may be undoing its steps. */
+  /** The worker has abandoned the function, which is still running, and may be running its compensations. */
   #over = false;
   #refusals = 0;
   #timer: ReturnType<typeof setTimeout> | undefined;
-  /** Has the worker go on without waiting for the function. */
+  /** Makes the worker stop waiting for the function. */
   #letGo: () => void = () => undefined;
 
   constructor(worker: Worker, delivery: Delivery, send: Send) {
@@ -86,7 +86,10 @@ export class Run implements Process {
     this.#send = send;
   }
 
-  /** Runs the function until it ends or sleeps. It throws as a handler does, or says who settles the delivery. */
+  /**
+   * Runs the function until it finishes or sleeps. Returns "settled" if the node has acknowledged the delivery, and
+   * throws like a handler.
+   */
   async run(): Promise<"done" | "settled"> {
     let running = false;
     let why = await this.#untilLeft(async () => {
@@ -101,13 +104,13 @@ export class Run implements Process {
     });
     this.#over = running;
     const cancelled = why instanceof Leave && why.how === "undo";
-    if (cancelled) this.#way.length = this.#came; // an earlier run may have come further
+    if (cancelled) this.#way.length = this.#came; // an earlier run may have made more calls
     if (cancelled || why instanceof Failure) why = await this.#untilLeft(() => this.#fail(textOf(why)));
     if (why instanceof Leave && why.how !== "undo") return why.how;
     throw why;
   }
 
-  /** Calls a function that only ends by an exception, and returns why it was left. */
+  /** Calls a function that always throws, and returns the reason for the suspension. */
   async #untilLeft(run: () => Promise<void>): Promise<unknown> {
     this.#left = undefined;
     const thrown = await new Promise<unknown>((resolve) => {
@@ -132,12 +135,12 @@ export class Run implements Process {
     this.#way = this.#worker.ways.find(this.#place);
   }
 
-  /** Where the process began. */
+  /** Identifies the process by the position of its start event. */
   get #place(): string {
     return `${this.begun.position}@${this.#delivery.log}`;
   }
 
-  /** Tells the node what the function came to. It throws if the node has the worker leave. */
+  /** Reports progress to the node, and throws if the node suspends the run. */
   async #report(what: Partial<api.ProcessReport>): Promise<api.ProcessReply> {
     if (this.#left) throw this.#left.why;
     const { position, fence, attempt } = this.#delivery;
@@ -158,21 +161,21 @@ export class Run implements Process {
     throw leave.in ? new RetryIn(leave.in, leave.reason) : new Error(leave.reason);
   }
 
-  /** Answers a call of the function. One that comes after the worker has gone on never returns. */
+  /** Handles a call from the function. A call from an abandoned function never returns. */
   #call<T>(what: string, run: () => Promise<T>): Promise<T> {
     return this.#over ? new Promise(() => undefined) : this.#come(what, run);
   }
 
-  /** Does what the function has come to. Any exception but a failure ends its run. */
+  /** Performs an operation. Any exception other than a `Failure` suspends the run. */
   #come<T>(what: string, run: () => Promise<T>): Promise<T> {
     const done = this.#left ? this.#refuse() : this.#one(what, run);
-    done.catch(() => undefined); // an exception that the function doesn't await would end the program
+    done.catch(() => undefined); // an unhandled rejection would terminate the application
     return done;
   }
 
   async #one<T>(what: string, run: () => Promise<T>): Promise<T> {
     if (this.#doing !== undefined) {
-      // Neither call throws, because one of them may be in a function that nobody awaits.
+      // Neither call throws, because one of them may be in a function that is not awaited.
       this.#left = {
         why: new Park(`the function reached ${what} before ${this.#doing} had completed: await that first`),
       };
@@ -180,7 +183,7 @@ export class Run implements Process {
     }
     this.#doing = what;
     try {
-      await Promise.resolve().then(); // a second call that follows at once is noticed before this one does anything
+      await Promise.resolve().then(); // detects a concurrent call before this one has any effect
       const before = this.#way[this.#came++];
       if (before === undefined) this.#way.push(what);
       else if (before !== what)
@@ -201,7 +204,7 @@ export class Run implements Process {
     }
   }
 
-  /** Answers a call of a function that was left. */
+  /** Handles a call from a suspended function. */
   #refuse(): Promise<never> {
     if (this.#refusals-- > 0)
       return Promise.reject(
@@ -211,14 +214,14 @@ export class Run implements Process {
     return new Promise(() => undefined);
   }
 
-  /** Returns how often this was counted before. */
+  /** Increments a counter, and returns its previous value. */
   #count(what: string): number {
     const n = this.#counts.get(what) ?? 0;
     this.#counts.set(what, n + 1);
     return n;
   }
 
-  /** Notes that the function gets an outcome. */
+  /** Advances the replay past an outcome. */
   #take(outcome: api.ProcessOutcome | undefined): api.ProcessOutcome {
     if (!outcome) throw new Error("the node's reply has no outcome");
     this.#time = outcome.time;
@@ -259,16 +262,16 @@ export class Run implements Process {
     return data;
   }
 
-  /** Does a step that has no outcome, and reports what came of it. */
+  /** Runs a step that has no stored outcome, and reports its result. */
   async #do(which: api.ProcessStep, effect: Effect): Promise<api.ProcessReply> {
     const { name } = this.#worker;
     const { type, n, once } = which;
     const { attempt, signal } = this.#delivery;
     const step: Step = { key: await reactionId(this.begun, `${name}/${type}`, n), attempt, also: [], signal };
-    // The node refuses the types of its own events, and has to do so before the effect.
+    // The node rejects reserved event types, and must do so before the side effect.
     if (once || !this.#reply.ahead || type.startsWith(`${name}.`)) await this.#report({ starts: which });
     if (this.#left) throw this.#left.why;
-    signal.throwIfAborted(); // no effect may happen beside those of another worker
+    signal.throwIfAborted(); // another worker may be running the step
     let data: unknown;
     try {
       this.#inStep = type;
@@ -286,7 +289,7 @@ export class Run implements Process {
     if (unstorable) return this.#report({ did: { ...which, unstorable } });
     return this.#report({ did: { ...which, data, also: step.also } }).catch((error: unknown) => {
       if (![TypeError, InvalidRequest, InvalidEvent, TooLarge].some((kind) => error instanceof kind)) throw error;
-      return this.#report({ did: { ...which, unstorable: reasonOf(error) } }); // the effect must not be forgotten
+      return this.#report({ did: { ...which, unstorable: reasonOf(error) } }); // records that the step ran
     });
   }
 
@@ -337,14 +340,14 @@ export class Run implements Process {
     });
   }
 
-  /** Undoes the steps, and ends the process. */
+  /** Runs the compensations, and ends the process. */
   #fail(failure: string): Promise<never> {
     const undo = this.#undo.map(({ type }) => type);
     return this.#come(`a failure with [${undo}] to undo`, async () => {
       await this.#report({ fails: { undo } });
       for (const { type, effect } of this.#undo)
         await this.#step({ type, undoes: true }, effect).catch((error: unknown) => {
-          if (!(error instanceof Failure)) throw error; // only a person can have stored that a step can't be undone
+          if (!(error instanceof Failure)) throw error; // a stored failure means that an operator skipped it
         });
       return this.#end({ ends: { failure } });
     });
@@ -357,7 +360,7 @@ export class Run implements Process {
   }
 }
 
-/** Reports whether an outcome is surely that of a wait. The node decides about all others. */
+/** Reports whether a stored outcome certainly belongs to a wait. The node resolves all other cases. */
 function fits(outcome: api.ProcessOutcome, { for: types = [], limit, row, name }: api.ProcessWait): boolean {
   if (row || outcome.step || (types.length === 0 && !limit)) return false;
   return (
@@ -371,7 +374,7 @@ function limitOf(time: string | Date): string {
   return "at" in parsed ? parsed.at : parsed.in;
 }
 
-/** Returns why a value can't be written, or undefined. */
+/** Returns why a value cannot be encoded as JSON, or undefined if it can. */
 function whyNoJson(value: unknown): string | undefined {
   try {
     return stringify(value) === undefined ? `it is not JSON-serializable: it is a ${typeof value}` : undefined;

@@ -6,7 +6,7 @@ import { Program } from "./processprogram.js";
 import { Run, type Worker } from "./processrun.js";
 import { Park, resultOf } from "./settling.js";
 
-/** A line that `cairn process test` answers. feature/process/DESIGN.md describes it. */
+/** A response line of `cairn process test`, as described in feature/process/DESIGN.md. */
 interface Answer {
   error?: string;
   events?: Recorded[];
@@ -17,24 +17,24 @@ interface Answer {
   reply?: api.ProcessReply;
 }
 
-/** Ends the programs of tests that nobody has closed. */
+/** Stops the child processes of tests that were not closed. */
 const forgotten = new FinalizationRegistry<Program>((program) => program.close());
 
 /**
- * Runs processes without a cluster, for tests. The events are in memory, and the clock is moved on by the test.
- * It starts `cairn process test`, which has the rules of the nodes: from PATH, or the program that CAIRN_BIN names.
+ * Tests processes without a cluster, with events in memory and a simulated clock. It runs `cairn process test`, from
+ * CAIRN_BIN or the PATH, which applies the same rules as a node.
  *
- * The worker crashes after the first steps and waits that a process has stored, and goes on from there. So a function
- * that depends on the time or on chance outside of steps is found here.
+ * It simulates a crash after each of a process's first steps and waits, so it detects a function that depends on the
+ * clock or on random values outside steps.
  */
 export class ProcessTest<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent> {
   readonly #program = new Program();
   readonly #streams = new Map<string, Recorded[]>();
-  /** Of the last attempt of each delivery that is not done, by its position. */
+  /** The last error of each unfinished delivery, by position. */
   readonly #errors = new Map<number, unknown>();
   #worker: Worker;
   #begun: Promise<unknown> | undefined;
-  /** Calls run processes one after the other, because each of them would get the same delivery. */
+  /** Serializes calls, because concurrent ones would receive the same delivery. */
   #turn: Promise<unknown> = Promise.resolve();
   #handling = false;
 
@@ -45,15 +45,15 @@ export class ProcessTest<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
   }
 
   /**
-   * Appends events, and runs the processes that they wake until all wait or have ended. It throws the error of a
-   * process that is to be tried again later, or needs a person.
+   * Appends events, and runs the processes until all are waiting or finished. It throws the error of a process that is
+   * parked or awaits a retry.
    */
   async append(...events: NewEvent[]): Promise<void> {
     await this.#ask({ append: events.map(({ stream = "test", data = null, ...rest }) => ({ ...rest, stream, data })) });
     await this.#goOn();
   }
 
-  /** Moves the clock on, for a duration such as `15m`. Whatever falls due happens in its order. Throws as `append` does. */
+  /** Advances the clock by a duration such as `15m`, firing timers in order. It throws like `append`. */
   advance(duration: string): Promise<void> {
     const done = this.#turn.then(() => this.#run(duration));
     this.#turn = done.catch(() => undefined);
@@ -61,8 +61,8 @@ export class ProcessTest<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
   }
 
   /**
-   * Plays a deploy: from now on a new worker runs this function. Without options, they stay as they are. Processes that
-   * sleep meet the new function when they wake.
+   * Simulates a deployment of a new function, which sleeping processes use when they wake. By default, the options are
+   * unchanged.
    */
   async deploy<B2 extends AnyEvent = B, H2 extends AnyEvent = H>(
     run: (p: Process<B2, H2>) => Promise<unknown>,
@@ -74,19 +74,19 @@ export class ProcessTest<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
     this.#worker = worker;
   }
 
-  /** Has a row fulfil the condition of each wait for it, from now on. Runs the processes and throws as `append` does. */
+  /** Makes a row satisfy all current and future waits for it. It runs the processes and throws like `append`. */
   async setRow(projection: string, key: string, state: unknown): Promise<void> {
     await this.#ask({ row: { projection, key, state } });
     await this.#goOn();
   }
 
-  /** Has the processes go on that wait for a person, as `cairn process retry` does. Throws as `append` does. */
+  /** Retries parked processes, as `cairn process retry` does. It throws like `append`. */
   async retry(): Promise<void> {
     await this.#ask({ retry: true });
     await this.#goOn();
   }
 
-  /** Returns the time of the test's clock. */
+  /** Returns the simulated time. */
   async now(): Promise<Date> {
     return new Date((await this.#ask({ append: [] })).now);
   }
@@ -96,7 +96,7 @@ export class ProcessTest<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
     return [...(this.#streams.get(stream) ?? [])];
   }
 
-  /** Ends the program at once. Otherwise it ends when the test is no longer used, or with this program. */
+  /** Stops the child process. Otherwise it stops when this object is garbage-collected or the application exits. */
   close(): void {
     this.#program.close();
   }
@@ -105,7 +105,7 @@ export class ProcessTest<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
     this.close();
   }
 
-  /** Runs what is due now. A step may call this: the events are handed out after its function was left. */
+  /** Runs the processes that are due. If a step calls this, they run after the step's own process is suspended. */
   async #goOn(): Promise<void> {
     if (!this.#handling) await this.advance("0s");
   }

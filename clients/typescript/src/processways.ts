@@ -1,17 +1,17 @@
-/** How many processes a worker remembers. Of the others, nodes know where it has seen them wait. */
+/** The number of processes that a worker remembers. For the others, nodes know where this worker saw them wait. */
 const most = 1000;
 
 /**
- * What functions came to when they last ran here. When one runs again, it has to come to the same, in the same order:
- * this is the same program, and steps and waits return the same again.
+ * The sequence of calls that each process made in this worker. A replay must make the same calls in the same order,
+ * because it runs the same code with the same results.
  *
- * A process is known by the place of the event with which it began, such as `812@LOG`. After a restore the log has
- * another id: it may lack steps that the worker has seen, and they may return something else when they are done again.
+ * The key is the position of the start event, such as `812@LOG`. It includes the log ID because a restore can lose
+ * steps, which may then return different results.
  */
 export class Ways {
   readonly #all = new Map<string, string[]>();
 
-  /** Returns the way of a process. Its function adds what it comes to. */
+  /** Returns the calls of a process. The caller appends to the array. */
   find(process: string): string[] {
     const way = this.#all.get(process) ?? [];
     this.#all.delete(process);
@@ -23,7 +23,6 @@ export class Ways {
     return way;
   }
 
-  /** Forgets a process that has ended. */
   forget(process: string): void {
     this.#all.delete(process);
   }

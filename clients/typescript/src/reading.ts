@@ -2,10 +2,10 @@ import type { Answer, Call } from "./call.js";
 import type { Cluster } from "./cluster.js";
 import { parse } from "./json.js";
 
-/** Gets the position as of which a page was read, and the version that its stream had then. */
+/** Receives the position at which a page was read, and the version of its stream at that position. */
 export type Note = (position: number, version?: number) => void;
 
-/** What a read found. Pages are fetched while the loop goes on, all as of the same position. */
+/** The result of a read. Pages are fetched during iteration, all at the same position. */
 export class Found<T> implements AsyncIterable<T> {
   readonly #items: (note: Note) => AsyncGenerator<T, void, void>;
   #position = 0;
@@ -14,7 +14,7 @@ export class Found<T> implements AsyncIterable<T> {
     this.#items = items;
   }
 
-  /** The position as of which it was read. 0 = nothing was read yet. */
+  /** The position of the read, or 0 before iteration starts. */
   get position(): number {
     return this.#position;
   }
@@ -25,7 +25,7 @@ export class Found<T> implements AsyncIterable<T> {
     });
   }
 
-  /** Returns everything at once. */
+  /** Fetches all pages into an array. */
   async toArray(): Promise<T[]> {
     const all: T[] = [];
     for await (const item of this) all.push(item);
@@ -48,19 +48,19 @@ export class FoundInStream<T> extends Found<T> {
   }
 
   /**
-   * The version that the stream had when it was read, also if the loop gets only some of its events. 0 =
-   * nothing was read yet.
+   * The version of the stream at the time of the read, even if only some events were read. It is 0 before iteration
+   * starts.
    */
   get version(): number {
     return this.#version;
   }
 }
 
-/** Rows that existed at an earlier moment, and whose streams were deleted since. Nobody gets them any more. */
+/** Rows that a read of the past omits, because their streams have since been deleted. */
 export interface DeletedRows {
-  /** How many streams, counted up to 1,000. */
+  /** The number of deleted streams, counted up to 1,000. */
   readonly streams: number;
-  /** The first that was deleted. */
+  /** The first deleted stream. */
   readonly stream: string;
 }
 
@@ -104,10 +104,9 @@ export class FoundRows<T> extends Found<T> {
   }
 }
 
-/** A page, and what is known of its place. */
 export type Page<T> = T & { readonly answer: Answer };
 
-/** Fetches page after page. `next` returns the call for the page after this one, or undefined. */
+/** Yields consecutive pages. `next` returns the call for the following page, or undefined after the last. */
 export async function* pages<T>(
   cluster: Cluster,
   first: Call,
@@ -120,23 +119,19 @@ export async function* pages<T>(
     const call = next(page);
     pending = undefined;
     if (call && second) {
-      // A caller that needs a second page probably reads on. So the next one is fetched while this
-      // one is used.
+      // A caller that needs a second page probably needs more, so the next one is prefetched.
       pending = cluster.request(call);
-      pending.catch(() => undefined); // the loop may have ended
+      pending.catch(() => undefined); // the caller may never await it
     }
     yield page;
     if (call && !pending) pending = cluster.request(call);
   }
 }
 
-/** Most items of a page. */
+/** The maximum number of items in a page. */
 export const pageSize = 1_000;
 
-/**
- * Adds parameters to a path. Those that are undefined are left out, and those with an empty text or
- * list.
- */
+/** Adds query parameters to a path, omitting undefined and empty values. */
 export function withQuery(path: string, parameters: object): string {
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(parameters)) {

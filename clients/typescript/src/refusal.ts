@@ -3,11 +3,11 @@ import { type Problem, problemOf } from "./errors.js";
 import { parse } from "./json.js";
 import type { Response } from "./transport.js";
 
-/** A node refused the request. */
+/** A node rejected the request. */
 export class Refusal extends Error {
   readonly problem: Problem;
   readonly leader: string | undefined;
-  /** So many milliseconds the node asks for before the next attempt. */
+  /** The delay that the node requests before a retry, in milliseconds. */
   readonly wait: number;
 
   constructor(problem: Problem, header: (name: string) => string | undefined = () => undefined) {
@@ -18,13 +18,9 @@ export class Refusal extends Error {
   }
 }
 
-/**
- * The response is about a log that does not continue the known one, or this could not be found out.
- */
+/** The response is from a log that does not continue the known one. */
 export class OtherLog extends Error {
-  /**
-   * The node did what was asked. Only nodes of the first release do that when the log is another.
-   */
+  /** The node performed the write anyway, which only nodes of the first release do. */
   readonly done: boolean;
 
   constructor(cause: Problem, done: boolean) {
@@ -33,10 +29,10 @@ export class OtherLog extends Error {
   }
 }
 
-/** The response is not that of a node. */
+/** The response is missing, malformed or not from a Cairn node. */
 export class BadResponse extends Error {}
 
-/** A shared connection broke. The client has noted already that the node failed. */
+/** A shared connection broke. The node is already marked as failed. */
 export class Broken extends Error {}
 
 /** Returns the error for a response that is not a success. */
@@ -45,7 +41,7 @@ export function refusalOf(node: string, response: Response, text: string): Refus
   try {
     document = parse(text);
   } catch {
-    document = undefined; // it is a proxy's page
+    document = undefined; // probably a proxy's error page
   }
   const problem = problemOf(document, {
     node,

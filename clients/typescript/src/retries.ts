@@ -6,13 +6,10 @@ import { NotSent } from "./transport.js";
 
 const shortestPause = 20;
 const longestPause = 1_000;
-/** After so long a client asks again, whatever the node has said. The limit may have been lifted. */
+/** Caps Retry-After, in milliseconds, because the rate limit may be lifted earlier. */
 const longestLimitPause = 10_000;
 
-/**
- * Chooses nodes and pauses for the attempts of one call, and remembers what these attempts have
- * shown.
- */
+/** Chooses the node and the backoff for each attempt of one call, and tracks whether the outcome is unknown. */
 export class Retries {
   readonly #cluster: Sender;
   readonly #call: Call;
@@ -24,7 +21,7 @@ export class Retries {
   #node = "";
   #attempts = 0;
   #backoff = shortestPause;
-  /** An attempt may have changed something. */
+  /** An attempt may have committed, or may still commit. */
   #unknown = false;
   #refusal: Problem | undefined;
   #tokenRefused = false;
@@ -34,14 +31,14 @@ export class Retries {
     this.#call = call;
   }
 
-  /** Returns the node for the next attempt. An attempt at `made` has been made already. */
+  /** Returns the node for the next attempt. `made` records an attempt that the caller has already made. */
   next(made?: string): string {
     const { nodes } = this.#cluster;
     const leaderFirst = this.#call.write ?? false;
     let node = made ?? nodes.pick(leaderFirst, this.#tried);
     if (node === undefined) {
       this.#tried = [];
-      node = nodes.pick(leaderFirst) as string; // there is at least the configured one
+      node = nodes.pick(leaderFirst) as string; // at least one node is configured
     }
     this.#tried.push(node);
     this.#asked.add(node);
@@ -50,19 +47,16 @@ export class Retries {
     return node;
   }
 
-  /**
-   * Waits until another attempt makes sense after this error of the last one. Throws the error of
-   * the call if none does.
-   */
+  /** Waits before the next attempt, or throws the call's error if it must not be retried. */
   async again(error: unknown): Promise<void> {
     const final = this.#finalOf(error);
     if (final === undefined) return this.#pause(error);
-    // The error may have come with a response that many calls share. Its stack has to lead to this one.
+    // The error may have been created by a shared connection, so its stack would not show the caller.
     if (final instanceof CairnError) Error.captureStackTrace?.(final, this.again);
     throw final;
   }
 
-  /** Notes the error of the last attempt. Returns that of the call, or undefined if another attempt makes sense. */
+  /** Records a failed attempt. Returns the call's error, or undefined to retry. */
   #finalOf(error: unknown): unknown {
     const { signal, once } = this.#call;
     if (signal?.aborted) return signal.reason;
@@ -77,7 +71,7 @@ export class Retries {
     return this.#over() || (once && this.#unknown) || hopeless ? this.#giveUp(error) : undefined;
   }
 
-  /** A refused token from the program's function gets one more attempt, because it may have been replaced. */
+  /** If a token from the callback is rejected, one more attempt is made, because the token may have been rotated. */
   #mayHaveNextToken({ code }: Problem): boolean {
     if (code !== "unauthenticated" || typeof this.#cluster.settings.token !== "function") return false;
     const first = !this.#tokenRefused;
@@ -92,7 +86,7 @@ export class Retries {
       const { status } = error.problem.document;
       this.#refusal = error.problem;
       this.#cluster.history.seeRejection(error.problem);
-      if (isLimit(error)) this.#start = Date.now(); // that is no failure, so a call waits for as long as it takes
+      if (isLimit(error)) this.#start = Date.now(); // rate limiting does not count towards retryFor
       this.#unknown ||= write && status >= 500 && status !== 503 && error.problem.code !== "disk-full";
       if (status < 500 || ["overloaded", "disk-full", "no-leader"].includes(error.problem.code))
         nodes.answered(this.#node, error.leader);
@@ -103,10 +97,7 @@ export class Retries {
     if (!(error instanceof Broken)) nodes.failed(this.#node);
   }
 
-  /**
-   * Returns the error for a refusal. If an earlier attempt may still arrive, and may then succeed,
-   * the outcome is unknown.
-   */
+  /** Returns the error for a rejection. The outcome is unknown if a delayed attempt could still commit. */
   #refused(problem: Problem): Error {
     return this.#unknown && mayHoldLater(problem) ? this.#unknownAfter(problem) : problem;
   }
@@ -119,7 +110,7 @@ export class Retries {
 
   #giveUp(error: unknown): Error {
     if (this.#unknown) return this.#unknownAfter(error);
-    const cause = this.#refusal ?? error; // a refusal says more than that the time is over
+    const cause = this.#refusal ?? error; // a rejection is more informative than a timeout
     const hint = isUntrusted(error) ? "; for a private CA, specify its certificate with the option ca or CAIRN_CA" : "";
     const proxy = (!this.#refusal && this.#cluster.transport.proxyNote?.(this.#node)) || "";
     const attempts = this.#attempts === 1 ? "1 attempt" : `${this.#attempts} attempts`;
@@ -133,10 +124,7 @@ export class Retries {
     return !this.#call.endless && Date.now() - this.#start >= this.#cluster.settings.retryFor;
   }
 
-  /**
-   * Notes that the node has another log, and reports whether other nodes may still have the right
-   * one.
-   */
+  /** Records that the node has a different log, and reports whether another node may have the right one. */
   #mayBeElsewhere(): boolean {
     this.#foreign.add(this.#node);
     return !this.#over() && this.#cluster.nodes.all().some((node) => !this.#foreign.has(node));
@@ -145,7 +133,7 @@ export class Retries {
   /** Waits, unless the node failed and there is another one to try. */
   async #pause(error: unknown): Promise<void> {
     if (error instanceof Refusal && isLimit(error)) {
-      this.#tried = []; // the same node, because each would grant the rate again
+      this.#tried = []; // stay on this node, because switching would evade its limit
       const asked = Math.min(Math.max(error.wait, 1_000), longestLimitPause);
       await pause(asked * (1 + Math.random() / 10), this.#call.signal);
       this.#start = Date.now();
@@ -158,7 +146,7 @@ export class Retries {
     const wait = Math.max((this.#backoff * (1 + Math.random())) / 2, asked);
     this.#backoff = Math.min(2 * this.#backoff, longestPause);
     if (refused) {
-      // Another node may reach the majority. Otherwise the same one may soon be able to serve.
+      // Another node may be able to reach a quorum. For other errors, the same node may recover soon.
       const elsewhere = !leaderFirst || ["no-leader", "timeout"].includes(error.problem.code);
       this.#tried = elsewhere ? [this.#node] : [];
     }
@@ -166,16 +154,13 @@ export class Retries {
   }
 }
 
-/**
- * Reports whether another attempt would be refused too. Building a projection can take hours, and
- * only people can free a disk.
- */
+/** Reports whether a retry is pointless. Building a projection can take hours, and a full disk needs an operator. */
 export function isFinal({ code, document: { status } }: Problem): boolean {
   if (["projection-building", "disk-full"].includes(code)) return true;
   return status < 500 && !["not-attempted", "rate-limited"].includes(code);
 }
 
-/** Reports whether the token is over its rate, or paused. */
+/** Reports whether the token is rate-limited or paused. */
 function isLimit({ problem }: Refusal): boolean {
   return problem.code === "rate-limited";
 }
@@ -192,9 +177,7 @@ export function mayHoldLater({ code, document: { stream, expected, actual, confl
   return expected === undefined ? !actual : (actual ?? 0) < expected;
 }
 
-/**
- * Reports whether the node has a certificate that is not accepted here. Trying again does not help.
- */
+/** Reports whether the node's certificate failed verification, which a retry cannot fix. */
 function isUntrusted(error: unknown): boolean {
   const { code } = ((error as Error | undefined)?.cause ?? error) as NodeJS.ErrnoException;
   return /CERT|SIGNATURE|SELF_SIGNED/.test(code ?? "");

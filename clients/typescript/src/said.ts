@@ -1,26 +1,24 @@
 import { stringify } from "./json.js";
 
-/**
- * One thing that was said in a conversation, as `meta.said` of an event has it. docs/agents.md describes the members.
- */
+/** One transcript entry in an event's `meta.said`, as described in docs/agents.md. */
 export interface Said {
-  /** `user`, `system`, `tool`, or the name of an agent: `assistant` if it has none. */
+  /** `user`, `system`, `tool`, or the agent's name, which defaults to `assistant`. */
   who: string;
-  /** Of a call: the arguments. Of `tool`: what it returned. */
+  /** The message, the arguments of a tool call, or a tool's result. */
   text?: string;
-  /** The tool that is called, or that has returned. */
+  /** The name of the tool, for a call or a result. */
   tool?: string;
   model?: string;
   /** Such as `1.2s`. */
   duration?: string;
 }
 
-/** `meta` may have 64 KiB, also with what a program adds to it. */
+/** Leaves room for other metadata within the limit of 64 KiB. */
 const mostBytes = 48_000;
-/** So many entries of one event are kept: the last ones. A program may bring a conversation of its own along. */
+/** An event keeps only its last entries, because an application may import a long conversation in one call. */
 const mostEntries = 200;
 
-/** Returns the member of `meta`. Texts are cut until all fit: the data of the event has them whole. */
+/** Returns the metadata for a transcript. Texts are truncated to fit, but the event's data has them in full. */
 export function saidIn(said: readonly Said[], bytes: number = mostBytes): { said: Said[] } {
   const last = said.slice(-mostEntries);
   for (let most = 16_000; ; most = Math.floor(most / 2)) {
@@ -33,7 +31,7 @@ export function saidIn(said: readonly Said[], bytes: number = mostBytes): { said
   }
 }
 
-/** Returns any value as a text. Programs put all kinds of values into the fields of messages. */
+/** Converts any value to a string, because applications put arbitrary values into messages. */
 export function wordsOf(value: unknown): string {
   try {
     return typeof value === "string" ? value : (stringify(value) ?? "");
@@ -42,13 +40,13 @@ export function wordsOf(value: unknown): string {
   }
 }
 
-/** Half an emoji is no text for a node. */
+/** Truncates a text, and replaces unpaired surrogates, which nodes reject. */
 function shortened(text: string, most: number): string {
   const cut = text.length > most ? `${text.slice(0, most)}…` : text;
   return cut.replace(/\p{Surrogate}/gu, "\ufffd");
 }
 
-/** Returns a duration with about three digits. */
+/** Formats a duration with about three significant digits. */
 export function durationOf(ms: number): string {
   return ms < 1_000 ? `${Math.round(ms)}ms` : `${Number((ms / 1_000).toPrecision(3))}s`;
 }

@@ -7,61 +7,55 @@ import type { NewEvent, Recorded } from "./events.js";
 import type { History, Parted } from "./history.js";
 import { parse, stringify } from "./json.js";
 
-/** An event that a worker has until it settles it, or its time is up. */
+/** A worker's lease on an event. It lasts until the event is acknowledged, retried or parked, or the lease expires. */
 export interface Delivery {
   readonly group: string;
-  /** Of the event. */
+  /** The position of the event. */
   readonly position: number;
-  /** Whose events are handed out in order; undefined = the event waits for no other one. */
+  /** Events with the same key are delivered in order. Without a key, the event is unordered. */
   readonly key: string | undefined;
-  /**
-   * The number of this attempt. It counts those in which a worker failed or did not answer, and not
-   * those that ended with {@link RetryIn}.
-   */
+  /** The attempt number. Failures and expired leases increase it, but {@link RetryIn} does not. */
   readonly attempt: number;
-  /**
-   * An earlier attempt may have begun the event. So its effects outside of the log may have happened
-   * already: a card was charged, or a model was asked.
-   */
+  /** An earlier attempt may have started handling the event, so its side effects, such as a charge, may have happened. */
   readonly redelivered?: boolean;
   /**
-   * Rises each time an event is handed out. Send it along with effects outside of Cairn: a receiver
-   * that knows a higher one for the same key can refuse a worker that was overtaken.
+   * A fencing token, which increases with each delivery. An external service that has seen a higher one for the same
+   * key can reject requests from a worker that has lost its lease.
    */
   readonly fence: number;
-  /** Id of the log that the position and the fence belong to. */
+  /** The ID of the log that the position and the fencing token belong to. */
   readonly log: string;
-  /** Aborted when the event was handed out to another worker, or the work has to end. */
+  /** Aborted when the lease is lost, or when the worker stops and its grace period is over. */
   readonly signal: AbortSignal;
 }
 
-/** Returns the member of an append that settles deliveries. */
+/** Returns the `settles` field of an append. */
 export function settling(deliveries: readonly Delivery[]): { settles?: api.Settlement[] } {
   if (deliveries.length === 0) return {};
   return { settles: deliveries.map(({ group, position, fence }) => ({ group, position, fence })) };
 }
 
-/** The events of the deliveries that workers have. */
+/** The event of each active delivery. */
 const delivered = new WeakMap<Delivery, Recorded>();
 
-/** The tags that the answers to deliveries inherit. */
+/** By delivery, the tags that the handler's events inherit. */
 const inherited = new WeakMap<Delivery, readonly string[]>();
 
-/** Notes the event of a delivery. */
+/** Registers a delivery as active. */
 export function deliver(delivery: Delivery, event: Recorded, inheritTags = false): Delivery {
   delivered.set(delivery, event);
   if (inheritTags) inherited.set(delivery, [...(event.tags ?? [])]);
   return delivery;
 }
 
-/** Notes that a worker is done with a delivery. */
+/** Unregisters a delivery. */
 export function end(delivery: Delivery): void {
   delivered.delete(delivery);
 }
 
 const settled = new WeakSet<Delivery>();
 
-/** Notes that a node has settled a delivery, so that its worker does not. */
+/** Records that a node has acknowledged a delivery, so that the worker does not. */
 export function noteSettled(delivery: Delivery): void {
   settled.add(delivery);
 }
@@ -70,12 +64,12 @@ export function isSettled(delivery: Delivery): boolean {
   return settled.has(delivery);
 }
 
-/** Reports whether a worker still has a delivery, and may go on with it. */
+/** Reports whether a delivery is active and has not been aborted. */
 export function isUnderWay(delivery: Delivery): boolean {
   return delivered.has(delivery) && !delivery.signal.aborted;
 }
 
-/** Adds the tags that answers inherit. They are the same in each attempt, so events with an id get them, too. */
+/** Adds inherited tags. They are the same in every attempt, so events with explicit IDs get them too. */
 export function tagged<E extends NewEvent>(settles: readonly Delivery[], events: readonly E[]): readonly E[] {
   const tags = settles.flatMap((delivery) => inherited.get(delivery) ?? []);
   if (tags.length === 0) return events;
@@ -83,8 +77,8 @@ export function tagged<E extends NewEvent>(settles: readonly Delivery[], events:
 }
 
 /**
- * Gives the events that answer a delivery their tags, cause and correlation. Those with an id get only the
- * tags: they may be in the log already, and the same id with another cause is refused.
+ * Adds tags, a causation ID and a correlation ID to the events that acknowledge a delivery. Events with explicit IDs
+ * get only the tags: they may already be stored with another cause, and would then be rejected.
  */
 export function answering<E extends NewEvent>(settles: readonly Delivery[], events: readonly E[]): readonly E[] {
   const [delivery] = settles;
@@ -101,10 +95,7 @@ export function answering<E extends NewEvent>(settles: readonly Delivery[], even
   );
 }
 
-/**
- * Returns the latest one of a place and those of deliveries, which a request names. Throws
- * {@link LogChanged} if the cluster lacks a delivery.
- */
+/** Returns the highest of `place` and the fencing tokens. Throws {@link LogChanged} if a restore has lost a delivery. */
 export function latest(history: History, place: Parted, deliveries: readonly Delivery[]): Parted {
   let last = place;
   for (const { fence: position, log } of deliveries) {
@@ -115,8 +106,8 @@ export function latest(history: History, place: Parted, deliveries: readonly Del
 }
 
 /**
- * Thrown by a handler: the event is handed out again after a duration such as `10s` or `1h30m`. That
- * is no failed attempt. A longer pause than a day is cut to a day: the handler then decides again.
+ * Throw this from a handler to have the event redelivered after a duration such as `10s` or `1h30m`, without counting a
+ * failed attempt. The delay is capped at one day.
  */
 export class RetryIn extends Error {
   readonly wait: string;
@@ -129,17 +120,17 @@ export class RetryIn extends Error {
   }
 }
 
-/** Thrown by a handler: the event is left to a person, who reads the reason. */
+/** Throw this from a handler to park (dead-letter) the event. The message is stored as the reason. */
 export class Park extends Error {}
 
 type Result = NonNullable<api.SettleRequest["results"]>[number];
 
-/** What became of an event. */
+/** The result of handling an event. */
 export type Outcome = Pick<Result, "result" | "in" | "reason" | "begun">;
 
 const longestPause = 24 * 3_600_000;
 
-/** Returns the result that tells the group about the exception of a handler. */
+/** Converts a handler's exception to the result that is reported to the group. */
 export function resultOf(error: unknown): Outcome {
   const reason = reasonOf(error);
   if (error instanceof Park) return { result: "park", reason };
@@ -147,12 +138,11 @@ export function resultOf(error: unknown): Outcome {
   return { result: "retry", reason, in: milliseconds(error.wait) > longestPause ? "24h" : error.wait };
 }
 
-/** Returns the text of an exception for people. */
 export function reasonOf(error: unknown): string {
   return textOf(error, 1_000);
 }
 
-/** Returns the text of an exception, which may be anything. Half an emoji is no text for a node. */
+/** Returns the message of any thrown value. Unpaired surrogates are replaced, because nodes reject them. */
 export function textOf(error: unknown, most?: number): string {
   let text: string;
   try {
@@ -163,7 +153,7 @@ export function textOf(error: unknown, most?: number): string {
   return text.slice(0, most).replace(/\p{Surrogate}/gu, "\ufffd");
 }
 
-/** Reads a duration such as 1m30s, 29.5s or 2d. NaN = it is none. */
+/** Parses a duration such as 1m30s, 29.5s or 2d. Returns NaN if it is invalid. */
 export function milliseconds(duration: string): number {
   const units: Record<string, number> = {
     d: 86_400_000,
@@ -189,7 +179,7 @@ interface Waiting {
   readonly answer: (refusal: unknown) => void;
 }
 
-/** Tells a group what became of its events: several together, one request after the other. */
+/** Reports results to a consumer group in batches, with one request in flight. */
 export class Settling {
   readonly #cluster: Cluster;
   readonly #group: string;
@@ -205,7 +195,7 @@ export class Settling {
     this.#signal = signal;
   }
 
-  /** Returns why the result did not count, or undefined. */
+  /** Reports a result, and returns the error if it was rejected. */
   tell({ position, fence, log }: Delivery, result: Outcome): Promise<unknown> {
     return new Promise((answer) => {
       this.#waiting.push({ result: { position, fence, ...result }, log, answer });
@@ -215,7 +205,7 @@ export class Settling {
 
   async #run(): Promise<void> {
     this.#sending = true;
-    await Promise.resolve(); // handlers that end now go together
+    await Promise.resolve(); // batches the handlers that finish in this tick
     while (this.#waiting.length > 0) {
       const log = this.#waiting[0]?.log ?? "";
       const others = this.#waiting.findIndex((one) => one.log !== log);
@@ -248,10 +238,11 @@ export class Settling {
       } catch (error) {
         if (mayStillSucceed(error) && !this.#signal.aborted) {
           await pause(1_000, this.#signal).catch(() => undefined);
-          continue; // the same again, which is safe
+          continue; // the request is idempotent
         }
         const older = error instanceof InvalidRequest && batch.some(({ result }) => result.begun === false);
-        // A result that can't count takes no other one with it. Some may be from before a restore, and count.
+        // A rejected batch is resent one by one, so that one invalid result, for example after a restore, does not fail
+        // the others.
         if (older) await this.#send(batch.map(withoutBegun), log);
         else if (error instanceof Problem && ![401, 403, 404].includes(error.document.status) && batch.length > 1)
           for (const one of batch) await this.#send([one], log);
@@ -262,7 +253,7 @@ export class Settling {
   }
 }
 
-/** Older nodes do not know the member `begun`. */
+/** Older nodes reject the field `begun`. */
 function withoutBegun(one: Waiting): Waiting {
   const { begun: _, ...result } = one.result;
   return { ...one, result };

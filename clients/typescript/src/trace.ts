@@ -1,6 +1,9 @@
 import type * as api from "./api.js";
 
-/** What is used of OpenTelemetry's API, if the program has set it up. The API keeps itself in a global variable. */
+/**
+ * The part of the OpenTelemetry API that the client uses. The API registers itself globally, so it need not be
+ * imported.
+ */
 interface Telemetry {
   context?: { active(): unknown; with<T>(context: unknown, run: () => T): T };
   propagation?: {
@@ -15,7 +18,7 @@ function telemetry(): Telemetry {
   return (globalThis as { [name: symbol]: Telemetry })[Symbol.for("opentelemetry.js.api.1")] ?? {};
 }
 
-/** Returns the trace that the program is in, as members of an event. */
+/** Returns the active trace context as event fields. */
 export function currentTrace(): Trace {
   const { context, propagation } = telemetry();
   const found: Record<string, string> = {};
@@ -29,7 +32,7 @@ export function currentTrace(): Trace {
   return { ...(traceparent && { traceparent }), ...(tracestate && { tracestate }) };
 }
 
-/** Runs a function in the trace of the event that it is about. */
+/** Runs a function in the trace context of an event. */
 export function inTraceOf<T>(event: Trace, run: () => T): T {
   const { context, propagation } = telemetry();
   if (!context || !propagation || !event.traceparent) return run();

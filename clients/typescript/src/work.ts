@@ -25,9 +25,9 @@ import {
 import { inTraceOf } from "./trace.js";
 
 /**
- * Handles an event of a group. The events that it returns are appended, and settle the delivery in
- * the same step; those without a stream go to that of the event. Without any, the event is done, and
- * so it is after another value, of which a warning tells.
+ * Handles an event of a consumer group. Returned events are appended atomically with the acknowledgement, by default to
+ * the handled event's stream. Returning nothing also acknowledges the event. Any other value is ignored, with a
+ * warning.
  */
 export type Handler<E extends AnyEvent> = (event: Recorded<E>, delivery: Delivery) => Answer | Promise<Answer>;
 
@@ -35,32 +35,26 @@ export type Handler<E extends AnyEvent> = (event: Recorded<E>, delivery: Deliver
 type Answer = NewEvent | readonly NewEvent[] | undefined | void;
 
 export interface WorkOptions<E extends AnyEvent> {
-  /**
-   * How many events are handled at the same time. Left out: 1. Those of one key always come one
-   * after the other.
-   */
+  /** The number of events to handle concurrently. Default: 1. Events with the same key are always handled in order. */
   parallel?: number | undefined;
-  /** A name for people. Left out: a random one. */
+  /** The worker's name in status output. Default: a random one. */
   worker?: string | undefined;
-  /** Ends the work. Handlers may go on for `grace` milliseconds; left out: 10,000. */
+  /** Stops the worker. Running handlers get `grace` milliseconds to finish, 10,000 by default. */
   signal?: AbortSignal | undefined;
   grace?: number | undefined;
   /**
-   * The handler also gets events whose data were erased. Left out: they are done without it, because
-   * it could take the missing data for zeros. `failed` is told, or else a warning says so once.
+   * Also passes erased events to the handler. By default they are acknowledged without it, because it could
+   * misinterpret the missing data, and are reported to `failed` or in one warning.
    */
   erased?: boolean | undefined;
   /**
-   * The events that answer an event get its tags, so that an erasure by tag finds them, too. So do queries and groups:
-   * a group that selects events only by tags gets its own answers.
+   * Copies the handled event's tags to the handler's events, so that an erasure by tag covers them. Queries and groups
+   * then match them too, so a group that selects only by tag receives its own output.
    */
   inheritTags?: boolean | undefined;
-  /**
-   * Called when an event was not handled: with the exception of its handler, or because the outcome
-   * no longer counted. If it throws, the work ends with that exception.
-   */
+  /** Called when a handler throws or its result is rejected. If this callback throws, `work` throws that exception. */
   failed?: ((event: Recorded<E>, error: unknown) => void) | undefined;
-  /** Called when no node responds, before the work goes on. */
+  /** Called before a retry if no node responds. */
   interrupted?: ((error: unknown) => void) | undefined;
 }
 
@@ -70,14 +64,11 @@ export const workerOptionNames = ["parallel", "worker", "signal", "grace", "fail
 const checkEvery = 250;
 /** How long a node waits for events, in milliseconds. */
 const leaseWait = 10_000;
-/**
- * Quick handlers get several events at once, which costs the cluster less: as many as they handle
- * in so many milliseconds.
- */
+/** A worker prefetches as many events as it handles in this many milliseconds, which reduces the load on the cluster. */
 const workAhead = 100;
 const mostAhead = 500;
 
-/** Events of one key that were handed out together. They are handled one after the other. */
+/** Events with the same key that were leased together. They are handled in order. */
 interface Run<E extends AnyEvent> {
   readonly deliveries: { readonly event: Recorded<E>; readonly delivery: Delivery }[];
   /** In milliseconds. */
@@ -85,7 +76,7 @@ interface Run<E extends AnyEvent> {
   until: number;
   begun: boolean;
   extending: boolean;
-  /** For how long the event loop was blocked at most since the run was handed out, in milliseconds. */
+  /** The longest stall of the event loop during the lease, in milliseconds. */
   blocked: number;
   readonly lost: AbortController;
 }
@@ -100,7 +91,7 @@ export class Work<E extends AnyEvent> {
   readonly #worker: string;
   readonly #outage: Outage;
   readonly #settling: Settling;
-  /** Ends requests for events, and then everything. */
+  /** On shutdown, `#asks` aborts lease requests first, and `#calls` later aborts all other requests. */
   readonly #asks = new AbortController();
   readonly #calls = new AbortController();
   readonly #ready: Run<E>[] = [];
@@ -112,10 +103,10 @@ export class Work<E extends AnyEvent> {
   #running = 0;
   /** How long a handler takes on average, in milliseconds. */
   #took = 0;
-  /** When the leases were checked last. */
+  /** The time of the last lease check. */
   #checked = Date.now();
   #wake: () => void = () => undefined;
-  /** What a warning has said already. */
+  /** The kinds of warning that were already logged. */
   readonly #warned = new Set<string>();
 
   constructor(cluster: Cluster, appends: Appends, group: string, handle: Handler<E>, options: WorkOptions<E>) {
@@ -130,7 +121,7 @@ export class Work<E extends AnyEvent> {
     this.#settling = new Settling(cluster, group, this.#worker, this.#calls.signal);
   }
 
-  /** Works until the signal ends it, or the cluster refuses. */
+  /** Runs until the signal is aborted or the cluster returns a permanent error. */
   async run(): Promise<never> {
     const { signal, grace = 10_000 } = this.#options;
     signal?.throwIfAborted();
@@ -143,7 +134,7 @@ export class Work<E extends AnyEvent> {
     try {
       await this.#ask();
     } catch (error) {
-      this.#asks.abort(error); // it is over already if the signal has ended it
+      this.#asks.abort(error); // keeps the reason if it is already aborted
     }
     for (const run of this.#ready.splice(0)) void this.#giveBack(run);
     const { reason } = this.#asks.signal;
@@ -152,12 +143,12 @@ export class Work<E extends AnyEvent> {
     }, grace);
     let last: ReturnType<typeof setTimeout> | undefined;
     while (this.#held.size > 0) {
-      // No handler runs any more. The cluster has so long to take the last results.
+      // Once all handlers have returned, their results get one attempt timeout to reach the cluster.
       if (this.#running === 0)
         last ??= startTimer(() => this.#calls.abort(reason), this.#cluster.settings.attemptTimeout);
       await this.#changed();
     }
-    this.#calls.abort(reason); // what is still sent, such as the wish for more time, is no longer needed
+    this.#calls.abort(reason); // cancels remaining requests, such as lease extensions
     clearTimeout(late);
     clearTimeout(last);
     clearInterval(keeping);
@@ -172,9 +163,9 @@ export class Work<E extends AnyEvent> {
     });
   }
 
-  /** Asks the group for events whenever handlers could begin them soon. */
+  /** Leases events whenever handlers will soon be free. */
   async #ask(): Promise<never> {
-    let key = newId(); // the same until there is an answer: the group then hands out the same events
+    let key = newId(); // a retry with the same key receives the same events
     for (;;) {
       this.#asks.signal.throwIfAborted();
       const open = [...this.#held].reduce((sum, run) => sum + run.deliveries.length, 0);
@@ -195,7 +186,7 @@ export class Work<E extends AnyEvent> {
         this.#outage.recovered();
       } catch (error) {
         if (this.#asks.signal.aborted) {
-          // A node may have handed out events when the request ended. They are given back.
+          // The aborted request may have leased events. Fetch them, so that they can be released.
           const soon = new AbortController();
           const limit = startTimer(() => soon.abort(error), this.#cluster.settings.attemptTimeout);
           this.#take(await this.#lease(key, { worker: this.#worker }, soon.signal).finally(() => clearTimeout(limit)));
@@ -259,15 +250,15 @@ export class Work<E extends AnyEvent> {
     this.#start();
   }
 
-  /** Has handlers begin events. */
+  /** Starts handlers for ready runs, up to the concurrency limit. */
   #start(): void {
     for (const run of [...this.#ready]) {
       const name = nameOf(run);
       if (this.#busy >= this.#parallel) return;
-      if (this.#keys.has(name)) continue; // it was taken back and handed out again, and its first handler still runs
+      if (this.#keys.has(name)) continue; // redelivered while its first handler is still running
       this.#ready.splice(this.#ready.indexOf(run), 1);
       if (Date.now() > run.until) {
-        this.#drop(run); // another worker may have it
+        this.#drop(run); // the lease has expired
         continue;
       }
       run.begun = true;
@@ -282,13 +273,13 @@ export class Work<E extends AnyEvent> {
     }
   }
 
-  /** Forgets a run: it is settled, or the group has it again. */
+  /** Forgets a run that was completed or released. */
   #drop(run: Run<E>): void {
     this.#held.delete(run);
     this.#wake();
   }
 
-  /** Handles the events of a run until one is not done: the group then has the rest again. */
+  /** Handles the events of a run until one fails. The group then redelivers the rest. */
   async #handleRun(run: Run<E>): Promise<void> {
     for (let next = run.deliveries[0]; next; next = run.deliveries[0]) {
       if (this.#asks.signal.aborted && !run.lost.signal.aborted) return this.#giveBack(run);
@@ -303,7 +294,7 @@ export class Work<E extends AnyEvent> {
     }
   }
 
-  /** Handles an event, and reports whether it is done. */
+  /** Handles an event, and reports whether it was acknowledged. */
   async #handleOne(run: Run<E>, event: Recorded<E>, delivery: Delivery): Promise<boolean> {
     this.#running++;
     const handled = await this.#answer(event, delivery).catch((error: unknown) => ({ error }));
@@ -313,7 +304,7 @@ export class Work<E extends AnyEvent> {
       this.#failed(event, handled.error);
       const result = outcomeOf(handled.error);
       const isInterrupted = this.#asks.signal.aborted && delivery.signal.aborted;
-      if (isInterrupted && result.result === "retry") result.in ??= "0s"; // which is no attempt
+      if (isInterrupted && result.result === "retry") result.in ??= "0s"; // does not count as a failed attempt
       await this.#notDone(run, delivery, result);
       return false;
     }
@@ -324,8 +315,8 @@ export class Work<E extends AnyEvent> {
         ? await this.#append(event, delivery, handled)
         : await this.#settling.tell(delivery, { result: "done" });
     if (refusal === undefined) return true;
-    // While this worker had the event, only it could settle it: in an earlier attempt of the same
-    // request, or in an append of its handler.
+    // During the lease, only this worker can have acknowledged the event: in an earlier attempt of this request, or in
+    // an append by the handler.
     if (inTime && refusal instanceof AlreadySettled) {
       if (handled.length > 0)
         this.#tell(
@@ -343,8 +334,8 @@ export class Work<E extends AnyEvent> {
   }
 
   /**
-   * Tells the group why an event is not done. That may park it, also after its last attempt. Then this
-   * worker still has the later events of the key, and gives them back.
+   * Reports a failure. If the group parks the event, this worker still holds the later events of the key, so it
+   * releases them.
    */
   async #notDone(run: Run<E>, delivery: Delivery, result: Outcome): Promise<void> {
     const refusal = await this.#settling.tell(delivery, result);
@@ -353,7 +344,7 @@ export class Work<E extends AnyEvent> {
     await this.#giveBack(run);
   }
 
-  /** Has the handler handle an event, and returns the events that it answers. */
+  /** Calls the handler, and returns its events. */
   async #answer(event: Recorded<E>, delivery: Delivery): Promise<readonly NewEvent[]> {
     if (event.erased && !this.#options.erased) {
       const what =
@@ -370,7 +361,7 @@ export class Work<E extends AnyEvent> {
     return events;
   }
 
-  /** Calls `failed`. Its exception ends the work: nobody awaits this call, so it would end the whole program otherwise. */
+  /** Calls `failed`. An exception stops the worker, because it would otherwise be an unhandled rejection. */
   #failed(event: Recorded<E>, error: unknown): void {
     try {
       this.#options.failed?.(event, error);
@@ -380,7 +371,7 @@ export class Work<E extends AnyEvent> {
     }
   }
 
-  /** Tells `failed` what became of an event that is done, or else warns. */
+  /** Reports a problem with an acknowledged event to `failed`, or else as a warning. */
   #tell(event: Recorded<E>, what: string, reason: string, cause?: unknown): void {
     if (this.#options.failed) this.#failed(event, new Error(what, { cause }));
     else this.#warn(`event ${event.position} of group ${this.#group}: ${what}`, reason);
@@ -392,7 +383,7 @@ export class Work<E extends AnyEvent> {
     this.#warned.add(reason);
   }
 
-  /** Appends what a handler has returned, which settles the delivery. Returns why that was refused, or undefined. */
+  /** Appends the handler's events, which acknowledges the delivery. Returns the error, if any. */
   async #append(event: Recorded<E>, delivery: Delivery, answer: readonly NewEvent[]): Promise<unknown> {
     const settles = [delivery];
     const place = { position: delivery.fence, log: delivery.log };
@@ -405,17 +396,14 @@ export class Work<E extends AnyEvent> {
     }
   }
 
-  /** Has the group hand out a run again at once. */
+  /** Releases a run for immediate redelivery. */
   async #giveBack(run: Run<E>): Promise<void> {
     const first = run.deliveries[0];
     if (first) await this.#settling.tell(first.delivery, { result: "retry", in: "0s", begun: false });
     this.#drop(run);
   }
 
-  /**
-   * Asks for more time when a third of a lease is over. What no handler has begun by then goes
-   * back: other workers may be free.
-   */
+  /** Extends each lease after a third of its time. Runs that have not started by then are released to other workers. */
   #keepLeases(): void {
     const now = Date.now();
     const late = now - this.#checked - checkEvery;
@@ -441,11 +429,11 @@ export class Work<E extends AnyEvent> {
     const refusal = await this.#settling.tell(delivery, { result: "extend" });
     run.extending = false;
     if (refusal === undefined) run.until = sent + run.lease;
-    // An append of the handler may have settled it just now.
+    // An append by the handler may just have acknowledged the event.
     else if (!(refusal instanceof AlreadySettled) || sent > run.until) this.#lose(run, refusal);
   }
 
-  /** Notes that another worker has the events. */
+  /** Aborts a run whose lease was lost. */
   #lose(run: Run<E>, why: unknown): void {
     if (run.lost.signal.aborted) return;
     run.lost.abort(why);
@@ -460,12 +448,12 @@ function nameOf<E extends AnyEvent>({ deliveries: [first] }: Run<E>): string {
   return first?.delivery.key ?? `${first?.delivery.position}`;
 }
 
-/** Returns what becomes of an event after an error of its handler, or of what that has returned. */
+/** Parks the event if the handler's append can never succeed. Other errors are converted by `resultOf`. */
 function outcomeOf(error: unknown): Outcome {
   return isRefused(error) ? { result: "park", reason: reasonOf(error) } : resultOf(error);
 }
 
-/** Says what a value is, for people. */
+/** Describes a value for a warning. */
 function nameOfValue(value: unknown): string {
   const names = Object.keys(Object(value)).slice(0, 3);
   if (typeof value === "object") return names.length > 0 ? `an object with ${names.join(", ")}` : "an object";

@@ -1,4 +1,4 @@
-// The adapters for agents do what the frameworks' own stores in memory do. AGENTS_SEED draws other cases.
+// Compares the agent adapters with the frameworks' in-memory stores. AGENTS_SEED selects other random cases.
 import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
 import { AIMessage, HumanMessage, ToolMessage } from "@langchain/core/messages";
@@ -44,7 +44,7 @@ const fields = {
   ...{ content: leaves, output: leaves, name: leaves, arguments: leaves, providerData: leaves },
 };
 
-/** Returns an object that often looks like an item, but has fields too few or of other types. */
+/** Returns a random item, which may have missing or mistyped fields. */
 function draw(): AgentInputItem {
   const some = Object.entries(fields).filter(() => pick([true, true, false]));
   return Object.fromEntries(
@@ -65,7 +65,7 @@ function drawCall(): Call {
 
 const user = (content: string): AgentInputItem => ({ type: "message", role: "user", content });
 
-test("random calls go to a session", async () => {
+test("a session matches MemorySession under random calls", async () => {
   const [model, sessions] = [new MemorySession(), [new CairnSession("7", cairn), new CairnSession("7", cairn)]];
   for (let n = 0; n < 200; n++) {
     const call = drawCall();
@@ -73,7 +73,7 @@ test("random calls go to a session", async () => {
   }
 });
 
-test("after a step that is done again, a session is as if only the last attempt had run", async () => {
+test("a retried step leaves only the items of its last attempt", async () => {
   const model = new MemorySession();
   for (let step = 0; step < 25; step++) {
     const attempt = () => new CairnSession("7", cairn, { key: `${step}` });
@@ -89,7 +89,7 @@ test("after a step that is done again, a session is as if only the last attempt 
   }
 });
 
-/** Runs an agent in the SDK's wrapper, which then replaces the items by one that has all that the user has said. */
+/** Runs an agent with the SDK's compaction, which replaces the history with one item that joins the user's messages. */
 async function compacted(text: string, underlyingSession: Session, stream: boolean, meanwhile?: () => Promise<void>) {
   const compact = async ({ input }: { input: { role?: string; content: string | { text: string }[] }[] }) => {
     await meanwhile?.();
@@ -109,9 +109,9 @@ async function compacted(text: string, underlyingSession: Session, stream: boole
   else await runner.run(agent, text, { session });
 }
 
-test("a step that is done again after a compaction loses nothing", async () => {
+test("retrying a step after a compaction loses no items", async () => {
   const model = new MemorySession();
-  const wanted = async () => JSON.parse(JSON.stringify(await model.getItems())); // without fields that are undefined
+  const wanted = async () => JSON.parse(JSON.stringify(await model.getItems())); // drops undefined fields
   for (const key of ["Hello", "A train?", "Thanks"]) {
     await compacted(key, model, false);
     for (const stream of [false, true]) await compacted(key, new CairnSession("7", cairn, { key }), stream);
@@ -126,7 +126,7 @@ test("a step that is done again after a compaction loses nothing", async () => {
   }
 });
 
-test("a compaction drops nothing that it doesn't know", async () => {
+test("a compaction conflicts with items that it has not seen", async () => {
   for (const stream of [false, true]) {
     const other = new CairnSession(`${stream}`, cairn);
     const meanwhile = () => other.addItems([user("from elsewhere")]);
@@ -135,7 +135,7 @@ test("a compaction drops nothing that it doesn't know", async () => {
   }
 });
 
-test("a step takes back nothing of others", async () => {
+test("a retried step does not remove another run's items", async () => {
   await new CairnSession("7", cairn, { key: "step" }).addItems([user("first attempt")]);
   const again = new CairnSession("7", cairn, { key: "step" });
   await again.getItems();
@@ -144,7 +144,7 @@ test("a step takes back nothing of others", async () => {
   assert.deepEqual(await new CairnSession("7", cairn).getItems(), [user("first attempt"), user("from elsewhere")]);
 });
 
-test("a thread keeps any value", async () => {
+test("a thread stores arbitrary values as MemorySaver does", async () => {
   const State = Annotation.Root({ value: Annotation<unknown>(), other: Annotation<unknown>() });
   const kept = async (checkpointer: BaseCheckpointSaver, value: unknown, thread_id: string) => {
     const graph = new StateGraph(State)

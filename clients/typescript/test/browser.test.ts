@@ -10,7 +10,7 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { FaultyNodes } from "./faulty.js";
 
-/** Runs in the page, and returns what it sees. */
+/** Appends, reads and subscribes in the page, and returns a summary. */
 async function inPage({ Cairn }: typeof import("cairn-events"), node: string): Promise<string> {
   const seen: string[] = [];
   const cairn = new Cairn(node);
@@ -26,7 +26,7 @@ async function inPage({ Cairn }: typeof import("cairn-events"), node: string): P
   return seen.join();
 }
 
-/** Runs in the page. Returns a function that says how many streams are open. */
+/** Runs in the page. Returns a function that counts the open subscription requests. */
 function countStreams(): () => number {
   let open = 0;
   const send = globalThis.fetch;
@@ -45,7 +45,7 @@ async function until(holds: () => boolean): Promise<void> {
   while (!holds()) await new Promise((resolve) => setTimeout(resolve, 5));
 }
 
-/** Follows in a page that is hidden for a while. Returns what it sees, and how many streams are open. */
+/** Subscribes in a page that is temporarily hidden. Returns the received events and the connection counts. */
 async function inHiddenPage({ Cairn }: typeof import("cairn-events"), node: string): Promise<string> {
   const seen: string[] = [];
   const open = countStreams();
@@ -74,7 +74,7 @@ async function inHiddenPage({ Cairn }: typeof import("cairn-events"), node: stri
   return seen.join();
 }
 
-/** Follows with eight loops at once, the first of which is slow. Returns what each sees. */
+/** Runs eight subscriptions, the first with a slow consumer. Returns the events that each receives. */
 async function inCrowdedPage({ Cairn }: typeof import("cairn-events"), node: string): Promise<string> {
   const open = countStreams();
   const cairn = new Cairn({ nodes: node, fixed: true });
@@ -97,7 +97,7 @@ async function inCrowdedPage({ Cairn }: typeof import("cairn-events"), node: str
   const code = await refused.catch((error) => error.code);
   let longest = 0;
   const append = async (...types: string[]) => {
-    await until(() => open() === 1); // all wait together
+    await until(() => open() === 1); // only the shared long poll remains
     const count = (seen[1]?.length ?? 0) + 1;
     const start = Date.now();
     await cairn.append(
@@ -114,11 +114,14 @@ async function inCrowdedPage({ Cairn }: typeof import("cairn-events"), node: str
   await append("All");
   await Promise.all(loops);
   await until(() => open() === 0);
-  // A loop that isn't told of an event looks for itself after 25 seconds.
+  // Without a notification, a subscription would only poll after 25 seconds.
   return [code, longest < 20_000 ? "told" : `after ${longest} ms`, ...seen.map((types) => types.join("+"))].join();
 }
 
-/** Follows with eight loops for which the node finds nothing in a long history. Returns how many streams are open at once. */
+/**
+ * Runs eight subscriptions whose requests get no response, as during a long scan. Returns the peak number of
+ * connections.
+ */
 async function inSearchingPage({ Cairn }: typeof import("cairn-events"), node: string): Promise<string> {
   let open = 0;
   let most = 0;
@@ -152,20 +155,20 @@ test("the client works in a browser", options, async () => {
   assert.equal(await browse(inPage), ["read 100", ...followed].join());
 });
 
-test("a hidden page has no stream, and misses nothing", options, async () => {
+test("a hidden page releases its connection and misses no events", options, async () => {
   assert.equal(await browse(inHiddenPage), "Placed,1 open,0 open,Paid,Sent");
 });
 
-test("eight loops of a page leave connections for other requests", options, async () => {
+test("eight subscriptions leave connections for other requests", options, async () => {
   const each = Array.from({ length: 8 }, (_, i) => `All+Only${i}+All+All`);
   assert.equal(await browse(inCrowdedPage), ["invalid-request", "told", ...each].join());
 });
 
-test("eight loops that find nothing leave connections for other requests", options, async () => {
+test("eight stalled subscriptions leave connections for other requests", options, async () => {
   assert.equal(await browse(inSearchingPage), "3 streams, 0 left, 8 loops ended");
 });
 
-/** Runs a function in a page of a browser, and returns what it does. */
+/** Runs a function in a browser page, and returns its result. */
 async function browse(run: typeof inPage): Promise<string> {
   const faulty = await FaultyNodes.start();
   const { nodes } = await faulty.begin("{}");

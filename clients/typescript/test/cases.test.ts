@@ -17,7 +17,7 @@ import {
 import { parse, stringify } from "../dist/json.js";
 import { FaultyNodes } from "./faulty.js";
 
-// The names of calls and their arguments, as ../../cases/DESIGN.md has them.
+// Calls and their arguments are described in ../../cases/DESIGN.md.
 // biome-ignore lint/suspicious/noExplicitAny: the cases are data
 type Arguments = any;
 
@@ -81,7 +81,7 @@ class Program {
     for (const end = Date.now() + 60_000; step.soon && Date.now() < end; await setTimeout(10)) {
       try {
         return assertSees(step.see, await this.#call(step), name);
-      } catch {} // not yet
+      } catch {} // retried until the deadline
     }
     let seen: unknown;
     let code: string | undefined;
@@ -250,7 +250,7 @@ class Program {
   }
 }
 
-/** The function of the processes of a case, and the steps that were done. */
+/** Returns the process function of a case, and an array that records the steps that it runs. */
 function functionOf({ crash, run }: Arguments): [(p: Process) => Promise<void>, object[]] {
   const steps: object[] = [];
   const came = new Set<string>();
@@ -304,7 +304,7 @@ function functionOf({ crash, run }: Arguments): [(p: Process) => Promise<void>, 
   return [function_, steps];
 }
 
-/** Does with an event what a case says. */
+/** Performs the handler action that a case specifies. */
 function handle(does: Arguments): Arguments {
   const {
     throw: thrown,
@@ -335,7 +335,7 @@ before(async () => {
 });
 after(() => faulty.stop());
 
-// All files are read before the first suite: `after` runs as soon as no suite is left to run, also if others are still to come.
+// Load all cases before declaring a suite, because `after` runs as soon as the declared suites have finished.
 const files = (await readdir(folder)).filter((name) => name.endsWith(".json"));
 const texts = await Promise.all(files.map((file) => readFile(new URL(file, folder), "utf8")));
 for (const [i, file] of files.entries()) {

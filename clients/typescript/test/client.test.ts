@@ -28,7 +28,7 @@ async function program(nodes: string[], code: string): Promise<string> {
   return (await run(process.execPath, ["--input-type=module", "-e", whole], { cwd: root, env })).stdout;
 }
 
-test("a program ends without closing its client", { timeout: 120_000 }, async () => {
+test("an application exits without closing its client", { timeout: 120_000 }, async () => {
   const { nodes } = await faulty.begin("{}");
   const many = `await Promise.all(Array.from({ length: 200 }, (_, i) => cairn.append("a-" + i, { type: "A" })));`;
   const took = `const end = Date.now(); process.on("exit", () => console.log(Date.now() - end));`;
@@ -38,7 +38,7 @@ test("a program ends without closing its client", { timeout: 120_000 }, async ()
   }
 });
 
-test("a checkpoint never runs ahead, whenever the program is killed", { timeout: 120_000 }, async () => {
+test("a killed subscriber resumes without skipping events", { timeout: 120_000 }, async () => {
   const { nodes } = await faulty.begin("{}");
   const folder = await mkdtemp(join(tmpdir(), "cairn-checkpoint-"));
   const count = 1_000;
@@ -71,7 +71,7 @@ test("a checkpoint never runs ahead, whenever the program is killed", { timeout:
   await rm(folder, { recursive: true });
 });
 
-test("a signal ends every call with its reason", { timeout: 120_000 }, async () => {
+test("every call throws the reason of an aborted signal", { timeout: 120_000 }, async () => {
   const { nodes } = await faulty.begin('{"faults":[{"do":"mute"}]}');
   const cairn = new Cairn({ nodes });
   const reason = new Error("enough");
@@ -93,9 +93,9 @@ test("a signal ends every call with its reason", { timeout: 120_000 }, async () 
 });
 
 const mailer = { match: { category: "order" }, start: "beginning", lease: "1s" };
-const slowMailer = { ...mailer, lease: "4s" }; // the worker extends it each time after a third
+const slowMailer = { ...mailer, lease: "4s" }; // extended after each third of the lease
 
-test("a worker keeps an event for as long as its handler runs", { timeout: 120_000 }, async () => {
+test("a worker extends the lease while its handler runs", { timeout: 120_000 }, async () => {
   const { nodes } = await faulty.begin("{}");
   const cairn = new Cairn({ nodes });
   await cairn.defineGroup("mailer", slowMailer);
@@ -111,7 +111,7 @@ test("a worker keeps an event for as long as its handler runs", { timeout: 120_0
   assert.deepEqual(handled, ["A 1", "B 1"]);
 });
 
-test("a handler may take as long as grace says", { timeout: 120_000 }, async () => {
+test("a handler is not aborted during the grace period", { timeout: 120_000 }, async () => {
   const cairn = new Cairn(await faulty.begin("{}"));
   await cairn.defineGroup("mailer", mailer);
   await cairn.append("order-1", { type: "A" });
@@ -126,7 +126,9 @@ test("a handler may take as long as grace says", { timeout: 120_000 }, async () 
   assert.equal(aborted, false);
 });
 
-test("an answer counts if the restored log has its delivery", { timeout: 120_000 }, async () => {
+test("after a restore, a delivery can be acknowledged only if the log still contains it", {
+  timeout: 120_000,
+}, async () => {
   // The event has position 3, and its delivery 4.
   for (const [restored, want] of [
     [3, "log-changed"],
@@ -154,7 +156,7 @@ test("an answer counts if the restored log has its delivery", { timeout: 120_000
   }
 });
 
-test("a handler that blocks the event loop loses its event, and a warning says why", { timeout: 120_000 }, async () => {
+test("a handler that blocks the event loop loses its lease, with a warning", { timeout: 120_000 }, async () => {
   const { nodes } = await faulty.begin("{}");
   const other = new Cairn({ nodes });
   await other.defineGroup("mailer", mailer);
@@ -178,7 +180,7 @@ test("a handler that blocks the event loop loses its event, and a warning says w
   await rm(folder, { recursive: true });
 });
 
-test("a handler says when its event comes again", { timeout: 120_000 }, async () => {
+test("RetryIn causes a redelivery", { timeout: 120_000 }, async () => {
   const { nodes } = await faulty.begin("{}");
   const cairn = new Cairn({ nodes });
   await cairn.defineGroup("mailer", mailer);
@@ -217,7 +219,7 @@ test("a handler may return one event, or yield events", { timeout: 120_000 }, as
   assert.deepEqual(types, ["One", "Two", "Three"]);
 });
 
-test("a handler that has settled its event learns that what it returns is not appended", {
+test("events returned after the acknowledgement are reported as not appended", {
   timeout: 120_000,
 }, async () => {
   const cairn = new Cairn(await faulty.begin("{}"));
@@ -236,7 +238,7 @@ test("a handler that has settled its event learns that what it returns is not ap
   assert.match(seen.join(), /^A,the events .* were not appended.*,B$/);
 });
 
-test("a handler's own answer is parked if it can never be stored", { timeout: 120_000 }, async () => {
+test("an event is parked if its handler's append is rejected permanently", { timeout: 120_000 }, async () => {
   const cairn = new Cairn(await faulty.begin("{}"));
   await cairn.defineGroup("mailer", { ...mailer, on_failure: "skip" });
   await cairn.append("order-1", [{ type: "A" }, { type: "B" }, { type: "C" }]);
@@ -260,7 +262,7 @@ test("a handler's own answer is parked if it can never be stored", { timeout: 12
   );
 });
 
-test("whatever a handler returns or throws, the worker goes on", { timeout: 120_000 }, async () => {
+test("a worker survives cyclic errors and rejected promises in a result", { timeout: 120_000 }, async () => {
   const cairn = new Cairn(await faulty.begin("{}"));
   await cairn.defineGroup("mailer", { ...mailer, attempts: 1, on_failure: "skip" });
   await cairn.append("order-1", [{ type: "A" }, { type: "B" }, { type: "C" }]);
@@ -281,13 +283,13 @@ test("whatever a handler returns or throws, the worker goes on", { timeout: 120_
   );
 });
 
-test("a pause that no node accepts is an error at once", () => {
+test("RetryIn rejects an invalid duration", () => {
   for (const wait of ["3 days", "", "10", 5_000 as unknown as string])
     assert.throws(() => new RetryIn(wait), TypeError);
   for (const wait of ["0", "10s", "1h30m", "1.5h", "+5ms"]) assert.equal(new RetryIn(wait).wait, wait);
 });
 
-test("an empty name in a filter does not choose all events", async () => {
+test("an empty name in a filter is rejected", async () => {
   const cairn = new Cairn(await faulty.begin("{}"));
   await cairn.append("a-1", { type: "A" });
   for (const filter of [{ category: "" }, { type: "" }, { tag: ["a", ""] }, { correlationId: "" }]) {
@@ -298,7 +300,7 @@ test("an empty name in a filter does not choose all events", async () => {
   assert.equal((await cairn.read({ category: undefined, streamPrefix: "" }).toArray()).length > 0, true);
 });
 
-test("a query may name its streams", { timeout: 120_000 }, async () => {
+test("a query can be restricted to streams or a category", { timeout: 120_000 }, async () => {
   const cairn = new Cairn(await faulty.begin("{}"));
   await cairn.append([
     { stream: "user-1", type: "Named" },
@@ -315,7 +317,7 @@ test("a query may name its streams", { timeout: 120_000 }, async () => {
   assert.equal(state, 2);
 });
 
-test("any number of appends waits its turn", { timeout: 120_000 }, async () => {
+test("appends beyond the concurrency limit are queued", { timeout: 120_000 }, async () => {
   const cairn = new Cairn(await faulty.begin("{}"));
   const all = Array.from({ length: 5_000 }, (_, i) => cairn.append(`a-${i % 50}`, { type: "A" }));
   const late = cairn.append("b", { type: "B" }, { signal: AbortSignal.abort(new Error("enough")) });
@@ -323,7 +325,7 @@ test("any number of appends waits its turn", { timeout: 120_000 }, async () => {
   assert.equal((await Promise.all(all)).length, 5_000);
 });
 
-test("rows as of a time that is not over are all of one moment", { timeout: 120_000 }, async () => {
+test("all pages of rows at a future time are read at one position", { timeout: 120_000 }, async () => {
   const cairn = new Cairn(await faulty.begin("{}"));
   await cairn.request("PUT", "/v1/projections/counts", { init: { n: 0 }, when: { Paid: "{'n': state.n + 1}" } });
   const pay = (i: number) => cairn.append(`account-${1000 + i}`, { type: "Paid" });
@@ -336,7 +338,7 @@ test("rows as of a time that is not over are all of one moment", { timeout: 120_
   assert.deepEqual(seen, Array(501).fill(1));
 });
 
-test("a loop from the newest position sees only later events", { timeout: 120_000 }, async () => {
+test("a subscription from the current position receives only later events", { timeout: 120_000 }, async () => {
   const { nodes } = await faulty.begin("{}");
   const cairn = new Cairn({ nodes });
   const { last_position: before } = await cairn.append("a-1", { type: "Old" });
@@ -349,7 +351,7 @@ test("a loop from the newest position sees only later events", { timeout: 120_00
   }
 });
 
-test("a loop goes on behind the version that a read has seen", { timeout: 120_000 }, async () => {
+test("a subscription can continue from the version of a read", { timeout: 120_000 }, async () => {
   const cairn = new Cairn(await faulty.begin("{}"));
   await cairn.append("a-1", [{ type: "A" }, { type: "B" }, { type: "C" }]);
   const found = cairn.read("a-1", { limit: 1 });
@@ -380,7 +382,7 @@ test("timers are set, listed and cancelled", async () => {
   await assert.rejects(cairn.timer("unknown"), NotFound);
 });
 
-test("a trace goes from an append to the handler of its event", { timeout: 120_000 }, async () => {
+test("trace context propagates from an append to the event's handler", { timeout: 120_000 }, async () => {
   const { nodes } = await faulty.begin("{}");
   const cairn = new Cairn({ nodes });
   await cairn.defineGroup("mailer", mailer);
@@ -403,7 +405,7 @@ test("a trace goes from an append to the handler of its event", { timeout: 120_0
   }
 });
 
-test("the stack of an error leads to the call", async () => {
+test("the stack of an error includes the caller", async () => {
   const { nodes } = await faulty.begin("{}");
   const cairn = new Cairn({ nodes });
   const append = async function callOfTheProgram() {
@@ -416,7 +418,7 @@ test("the stack of an error leads to the call", async () => {
   assert.match(shared.stack, /ConditionFailed.*callOfTheProgram/s);
 });
 
-test("a list of earlier rows says which ones it lacks", { timeout: 20_000 }, async () => {
+test("a read of past rows reports deleted streams", { timeout: 20_000 }, async () => {
   const cairn = new Cairn(await faulty.begin("{}"));
   const match = { category: "account" };
   await cairn.request("PUT", "/v1/projections/account", { match, when: { Opened: "{}" } });

@@ -33,7 +33,7 @@ after(async () => {
   await rm(folder, { recursive: true });
 });
 
-/** Runs examples/agents, and returns what it prints. A person approves the payment at the page. */
+/** Runs examples/agents, approves the payment through its web page, and returns the output. */
 async function story(env: Record<string, string>): Promise<string[]> {
   const program = spawn(process.execPath, [join(folder, "out/main.js")], {
     env: { ...process.env, OPENAI_API_KEY: "", ...env },

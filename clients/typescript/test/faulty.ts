@@ -3,10 +3,7 @@ import { createInterface } from "node:readline";
 
 const root = new URL("../../../", import.meta.url);
 
-/**
- * The program that serves the cases: a node in memory behind two addresses that fail as a case
- * says.
- */
+/** Controls the proxy of the shared cases: an in-memory node behind two addresses that inject faults. */
 export class FaultyNodes {
   readonly #process: ChildProcess;
   readonly #address: string;
@@ -25,7 +22,7 @@ export class FaultyNodes {
     throw new Error("the proxy of the cases has ended");
   }
 
-  /** Sends a request of the runner. The text is not parsed, so that no digit of it is lost. */
+  /** Sends a control request. The response is not parsed, so large integers stay exact. */
   async ask(path: "/begin" | "/do", body: string): Promise<string> {
     const response = await fetch(this.#address + path, { method: "POST", body });
     const text = await response.text();
@@ -33,7 +30,7 @@ export class FaultyNodes {
     return text;
   }
 
-  /** Begins with an empty log and the faults of a case, and returns options for the client. */
+  /** Starts an empty log with the faults of a case, and returns the client's options. */
   async begin(one: string): Promise<{ nodes: string[]; ca?: string; token?: string }> {
     return JSON.parse(await this.ask("/begin", one));
   }

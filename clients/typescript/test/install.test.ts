@@ -34,7 +34,7 @@ async function output(runtime: string, name: string, node: string): Promise<stri
   return (await run(runtime, given, { cwd: folder, env: { ...process.env, CAIRN_NODE: node } })).stdout;
 }
 
-test("whoever uses no framework installs none", async () => {
+test("installing the client installs no other package", async () => {
   const installed = await readdir(join(folder, "node_modules"));
   assert.deepEqual(
     installed.filter((name) => !name.startsWith(".")),
@@ -90,13 +90,13 @@ test("a project with module node16 compiles, and its tests pass in Jest", { skip
   await run("node", ["--no-experimental-require-module", "-e", adapters], { cwd: project });
 });
 
-// RUNTIMES names the programs that this machine has, as node,deno,bun.
+// RUNTIMES lists the installed runtimes, such as node,deno,bun.
 for (const runtime of (process.env["RUNTIMES"] ?? "node").split(",")) {
-  test(`a node that hangs ends no call with ${runtime} late`, { timeout: 120_000 }, async () => {
+  test(`a call to an unresponsive node times out in ${runtime}`, { timeout: 120_000 }, async () => {
     const { nodes } = await faulty.begin('{"faults":[{"on":"read","do":"mute","skip":1}]}');
     const code = `import { Cairn } from "cairn-events";
       const cairn = new Cairn({ attemptTimeout: 3_000, retryFor: 1_000, fixed: true });
-      await cairn.position(); // the next request has the same connection
+      await cairn.position(); // the next request reuses the connection
       console.log(await cairn.position().catch((error) => error.code));
       process.exit();`;
     await writeFile(join(folder, "hanging.js"), code);

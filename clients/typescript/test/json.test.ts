@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parse, stringify } from "../dist/json.js";
 
-test("no number changes", () => {
+test("numbers survive a round trip exactly", () => {
   const text = '{"a":9007199254740993,"b":[-12345678901234567890],"c":0.1,"d":"12345678901234567890","e\\"9":1e+21}';
   assert.equal(stringify(parse(text)), text);
   assert.deepEqual(parse("[9007199254740991, 9007199254740992]"), [9007199254740991, 9007199254740992n]);

@@ -1,4 +1,4 @@
-// What LangGraph asks of every checkpoint saver. Its suite needs vitest.
+// LangGraph's conformance suite for checkpoint savers, which requires Vitest.
 import { deltaChannelHistoryTests, validate } from "@langchain/langgraph-checkpoint-validation";
 import { Cairn } from "cairn-events";
 import { CairnSaver } from "cairn-events/langgraph";

@@ -53,7 +53,7 @@ function echo(saver: CairnSaver, answer: (words: string[]) => string | Promise<s
     .compile({ checkpointer: saver });
 }
 
-/** Lets so many runs come to a point, and then all go on. */
+/** Returns a barrier for this number of runs. */
 function meeting(runs: number): () => Promise<void> {
   let [missing, open] = [runs, () => {}];
   const all = new Promise<void>((resolve) => {
@@ -68,7 +68,7 @@ function meeting(runs: number): () => Promise<void> {
 for (const durability of ["sync", "async", "exit"] as const) {
   for (const begun of [false, true]) {
     const which = `${begun ? "a thread" : "a new thread"}, with durability ${durability}`;
-    test(`the second of two runs is refused on ${which}`, { timeout: 120_000 }, async () => {
+    test(`the second of two concurrent runs is rejected on ${which}`, { timeout: 120_000 }, async () => {
       for (const savers of [1, 2]) {
         const id = `t${savers}`;
         const all = Array.from({ length: savers }, () => new CairnSaver(cairn));
@@ -94,7 +94,7 @@ for (const durability of ["sync", "async", "exit"] as const) {
   }
 }
 
-test("a run that begins at an earlier checkpoint goes on, and one that was overtaken there is refused", async () => {
+test("a run can fork from an earlier checkpoint, but an outdated run is rejected", async () => {
   const saver = new CairnSaver(cairn);
   const graph = echo(saver);
   await graph.invoke({ words: ["a"] }, thread("t"));
@@ -120,7 +120,7 @@ test("a run that begins at an earlier checkpoint goes on, and one that was overt
   );
 });
 
-test("a checkpoint can be copied and changed by hand", async () => {
+test("updateState can copy and modify a checkpoint", async () => {
   const graph = echo(new CairnSaver(cairn));
   await graph.invoke({ words: ["a"] }, thread("t"));
   const history = [];
@@ -138,7 +138,7 @@ test("a checkpoint can be copied and changed by hand", async () => {
   assert.equal(words.at(-1), "by hand");
 });
 
-test("values of any size and kind are loaded in two requests, if pages suffice", async () => {
+test("values of any size and type are loaded with two queries", async () => {
   let requests = 0;
   class Counting extends Cairn {
     override query(...given: Parameters<Cairn["query"]>): never {
@@ -182,7 +182,7 @@ test("values of any size and kind are loaded in two requests, if pages suffice",
   }
 });
 
-test("a deleted thread begins anew, and nothing of its old runs comes back", async () => {
+test("a deleted thread starts empty, and its earlier runs cannot write to it", async () => {
   const saver = new CairnSaver(cairn);
   const graph = echo(saver);
   await graph.invoke({ words: ["a"] }, thread("t"));
@@ -199,7 +199,7 @@ test("a deleted thread begins anew, and nothing of its old runs comes back", asy
   assert.deepEqual((await graph.invoke({ words: ["c"] }, thread("t"))).words, ["c", "1"]);
 });
 
-test("a thread that is deleted while a graph in its graph works doesn't come back", async () => {
+test("a running subgraph does not recreate a deleted thread", async () => {
   const State = Annotation.Root({ n: Annotation<number>() });
   const checkpointer = new CairnSaver(cairn);
   const inner = new StateGraph(State)
@@ -219,9 +219,9 @@ test("a thread that is deleted while a graph in its graph works doesn't come bac
   }
 });
 
-test("a thread doesn't come back if it is deleted before a graph in its graph has saved anything", async () => {
+test("a subgraph's first save does not recreate a deleted thread", async () => {
   const [begun, deleted] = [meeting(2), meeting(2)];
-  /** Answers so fast that the thread's second checkpoint is saved while the inner graph looks for it. */
+  /** Acknowledges appends early, so that the second checkpoint is saved while the subgraph looks for it. */
   class Fast extends Cairn {
     #last = {} as Awaited<ReturnType<Cairn["append"]>>;
     override async append(...given: unknown[]): ReturnType<Cairn["append"]> {
@@ -250,11 +250,11 @@ test("a thread doesn't come back if it is deleted before a graph in its graph ha
   await assert.rejects(cairn.read("langgraph-t").toArray(), { code: "not-found" });
 });
 
-test("a thread keeps its tags and its case", async () => {
+test("a thread keeps its tags and its correlation ID", async () => {
   const given = { thread_id: "t", tags: ["customer:1"], correlation_id: "order-9" } satisfies CairnThread;
   const large = "x".repeat(1_500_000);
   await echo(new CairnSaver(cairn)).invoke({ words: ["Ann", large] }, { configurable: given });
-  await echo(new CairnSaver(cairn)).invoke({ words: ["b"] }, thread("t")); // it names neither
+  await echo(new CairnSaver(cairn)).invoke({ words: ["b"] }, thread("t")); // without tags or a correlation ID
   const events = await cairn.read("langgraph-t").toArray();
   assert.ok(["CheckpointSaved", "WritesSaved", "PartSaved"].every((kind) => events.some(({ type }) => type === kind)));
   assert.ok(events.every(({ tags }) => tags?.includes("customer:1")));
@@ -263,14 +263,14 @@ test("a thread keeps its tags and its case", async () => {
 });
 
 for (const durability of ["sync", "async", "exit"] as const)
-  for (const kind of ["a graph", "a graph in a graph"])
-    test(`${kind} that works on an erased thread is refused, with durability ${durability}`, async () => {
+  for (const kind of ["a graph", "a subgraph"])
+    test(`${kind} cannot write to an erased thread, with durability ${durability}`, async () => {
       const State = Annotation.Root({ name: Annotation<string>(), n: Annotation<number>() });
       const others = echo(new CairnSaver(cairn));
       const erase = async () => {
         for await (const _ of cairn.follow({ stream: "langgraph-t" })) break;
         await cairn.request("POST", "/v1/erasures", { stream: "langgraph-t", reason: "a test" });
-        await others.invoke({ words: ["b"] }, thread("other")); // it is about another thread
+        await others.invoke({ words: ["b"] }, thread("other")); // other threads are unaffected
         return { n: 1 };
       };
       const checkpointer = new CairnSaver(cairn);
@@ -291,7 +291,7 @@ for (const durability of ["sync", "async", "exit"] as const)
       assert.deepEqual(left, []);
     });
 
-test("a value that can't be saved is refused, and the last good state stays", async () => {
+test("an unserializable value is rejected, and the previous state is kept", async () => {
   const State = Annotation.Root({ value: Annotation<unknown>(), n: Annotation<number>() });
   const build = (value: unknown) =>
     new StateGraph(State)
@@ -307,7 +307,7 @@ test("a value that can't be saved is refused, and the last good state stays", as
     const { values } = await build("good").getState(thread("t"));
     assert.equal(values.value, "good");
   }
-  // LangGraph changes or leaves out some others. Their threads can be loaded.
+  // LangGraph converts or omits these values, but their threads remain loadable.
   const cyclic: Record<string, unknown> = {};
   cyclic["self"] = cyclic;
   const others = [new Map([["a", 1]]), new Set([1]), new Date(0), undefined, cyclic, () => 1, Number.NaN];
@@ -327,7 +327,7 @@ test("a value that can't be saved is refused, and the last good state stays", as
   }
 });
 
-test("two people answer, and the money goes out once", async () => {
+test("concurrent approvals cause at most one payment", async () => {
   let paid = 0;
   const payBack = async () => `paid ${++paid} times`;
   class Saver extends CairnSaver {
@@ -348,7 +348,7 @@ test("two people answer, and the money goes out once", async () => {
   }
 });
 
-test("a step of a process that is done again says nothing twice", async () => {
+test("a retried process step duplicates no messages", async () => {
   let calls = 0;
   const graph = (checkpointer = new CairnSaver(cairn)) =>
     new StateGraph(MessagesAnnotation)
@@ -365,7 +365,7 @@ test("a step of a process that is done again says nothing twice", async () => {
     return { text: messages.at(-1)?.text };
   };
   await assert.rejects(attempt(), /the model is tired/);
-  for (let i = 0; i < 2; i++) assert.deepEqual(await attempt(), { text: "answer 2" }); // the second time the result was lost
+  for (let i = 0; i < 2; i++) assert.deepEqual(await attempt(), { text: "answer 2" }); // simulates a lost result
   const { messages } = (await graph().getState(thread("t"))).values;
   assert.deepEqual(
     messages.map(({ text }: BaseMessage) => text),
@@ -373,7 +373,7 @@ test("a step of a process that is done again says nothing twice", async () => {
   );
 });
 
-test("a thread of Python is named, and never deleted", async () => {
+test("the error for a Python thread names Python and does not suggest deletion", async () => {
   const head = { thread: "t", namespace: "", checkpoint: "1", from: {}, format: "msgpack+zlib" };
   const tags = ["namespace:", "checkpoint:1"];
   await echo(new CairnSaver(cairn)).invoke({ words: ["a"] }, thread("mine"));
@@ -388,7 +388,7 @@ test("a thread of Python is named, and never deleted", async () => {
   assert.deepEqual(all, ["mine", "mine", "mine"]);
 });
 
-test("a thread that has lost values can't be loaded, and never looks new", async () => {
+test("a truncated or erased thread fails to load instead of appearing new", async () => {
   const lost = { code: "thread-lost", message: /thread t can't be loaded: .* To start over, delete the whole thread/ };
   const damages: ((events: readonly Recorded[]) => Promise<unknown>)[] = [
     (events) => cairn.delete("langgraph-t", { before: events.at(-1)?.version }),
@@ -428,7 +428,7 @@ test("a thread that has lost values can't be loaded, and never looks new", async
   }
 });
 
-test("a token needs no more than the rights for the threads", async () => {
+test("the saver needs permissions only for its own streams", async () => {
   const secure = await faulty.begin('{"secure":true}');
   const rights = { read: ["langgraph-*"], append: ["langgraph-*"], delete: ["langgraph-*"] };
   const { token } = await new Cairn(secure).request<{ token: string }>("POST", "/v1/tokens", {
@@ -445,7 +445,7 @@ test("a token needs no more than the rights for the threads", async () => {
   await saver.deleteThread("t");
 });
 
-test("each message is said once, also those of graphs in a graph", async () => {
+test("the transcript has each message once, including those of subgraphs", async () => {
   const answer = (text: string, more = {}) => ({ messages: [new AIMessage({ content: text, ...more })] });
   const inner = new StateGraph(MessagesAnnotation)
     .addNode("think", () =>
@@ -475,7 +475,7 @@ test("each message is said once, also those of graphs in a graph", async () => {
     { who: "tool", tool: "find", text: "9:05" },
     { who: "planner", text: "Take the 9:05." },
   ];
-  // All that graphs in the graph say is below what the run began with.
+  // Only the first event of each run lacks a cause in the trace.
   const ids = new Set(events.map(({ id }) => id));
   assert.equal(events.filter(({ causation_id = "" }) => !ids.has(causation_id)).length, 2);
   assert.deepEqual(
@@ -487,7 +487,7 @@ test("each message is said once, also those of graphs in a graph", async () => {
   );
 });
 
-test("a person can be asked, and only the first answer counts", async () => {
+test("only the first of two concurrent resumes succeeds", async () => {
   const build = () =>
     new StateGraph(MessagesAnnotation)
       .addNode("pay", () => ({ messages: [new AIMessage(`Paid: ${interrupt("May I pay?")}`)] }))
@@ -511,7 +511,7 @@ test("a person can be asked, and only the first answer counts", async () => {
   );
 });
 
-test("two runs that answer the same questions don't mix what they write", async () => {
+test("two runs that resume the same interrupts cannot interleave their writes", async () => {
   const build = (checkpointer: CairnSaver) =>
     new StateGraph(MessagesAnnotation)
       .addNode("pay", () => ({ messages: [new AIMessage(`Paid: ${interrupt("May I pay?")}`)] }))
@@ -535,7 +535,7 @@ test("two runs that answer the same questions don't mix what they write", async 
     );
     await Promise.all(["1", "2", "3"].map((task) => first.putWrites(a.config, [["messages", "a"]], task)));
 
-    const c = await second.getTuple(thread(id)); // it has seen what the first one has written, and takes over
+    const c = await second.getTuple(thread(id)); // sees the first run's writes, so it may continue
     assert.ok(c);
     assert.deepEqual(
       c.pendingWrites?.filter(([, channel]) => channel !== "__interrupt__").map(([, , value]) => value),
@@ -549,12 +549,12 @@ test("two runs that answer the same questions don't mix what they write", async 
     );
     const late = await first.getTuple(thread(id));
     await second.put(c.config, { ...c.checkpoint, id: "c" }, { ...c.metadata } as never, {});
-    assert.ok(late); // it has seen all writes, but not that the thread went on
+    assert.ok(late); // has seen all writes, but not the new checkpoint
     await assert.rejects(first.putWrites(late.config, [["messages", "late"]], "6"), ConditionFailed);
   }
 });
 
-test("a run may take longer than a thousand others", async () => {
+test("an active thread is not evicted by a thousand others", async () => {
   const saver = new CairnSaver(cairn);
   const others = Array.from({ length: 1_100 }, (_, i) => thread(`other ${i}`));
   const graph = new StateGraph(MessagesAnnotation)
@@ -574,7 +574,7 @@ test("a run may take longer than a thousand others", async () => {
   );
 });
 
-test("a graph in a graph may take a hundred steps", { timeout: 60_000 }, async () => {
+test("a subgraph can take more steps than the checkpoint cache holds", { timeout: 60_000 }, async () => {
   const State = Annotation.Root({ n: Annotation<number>() });
   const inner = new StateGraph(State)
     .addNode("count", ({ n }) => ({ n: n + 1 }))
@@ -586,7 +586,7 @@ test("a graph in a graph may take a hundred steps", { timeout: 60_000 }, async (
   assert.equal((await graph.invoke({ n: 0 }, { ...thread("t"), recursionLimit: 200 })).n, 110);
 });
 
-test("a question of a graph in a graph gets one answer", { timeout: 60_000 }, async () => {
+test("an interrupt in a subgraph is resumed only once", { timeout: 60_000 }, async () => {
   const inner = new StateGraph(MessagesAnnotation)
     .addNode("pay", () => ({ messages: [new AIMessage(`Paid: ${interrupt("May I pay?")}`)] }))
     .addEdge(START, "pay")
@@ -606,10 +606,10 @@ test("a question of a graph in a graph gets one answer", { timeout: 60_000 }, as
 });
 
 for (const [kind, State] of [
-  ["whole", MessagesAnnotation],
-  ["with what is new", new StateSchema({ messages: MessagesDeltaValue })],
+  ["in full", MessagesAnnotation],
+  ["as deltas", new StateSchema({ messages: MessagesDeltaValue })],
 ] as const)
-  test(`a refused run leaves nothing in messages that are kept ${kind}, and can be told again`, async () => {
+  test(`a rejected run stores no messages and can be retried, with messages stored ${kind}`, async () => {
     const saver = new CairnSaver(cairn);
     const graph = new StateGraph(State as typeof MessagesAnnotation)
       .addNode("answer", () => ({ messages: [new AIMessage("Yes.")] }))
@@ -637,7 +637,7 @@ for (const [kind, State] of [
     );
   });
 
-test("a graph may keep only the new messages of each step", async () => {
+test("a delta channel stores only new messages and loads with few queries", async () => {
   const State = new StateSchema({ messages: MessagesDeltaValue });
   const saver = new CairnSaver(cairn);
   let reads = 0;
@@ -673,10 +673,10 @@ test("a graph may keep only the new messages of each step", async () => {
 });
 
 for (const [kind, State] of [
-  ["whole", Annotation.Root({ ...MessagesAnnotation.spec, note: Annotation<string>() })],
-  ["with what is new", new StateSchema({ messages: MessagesDeltaValue, note: z.string() })],
+  ["in full", Annotation.Root({ ...MessagesAnnotation.spec, note: Annotation<string>() })],
+  ["as deltas", new StateSchema({ messages: MessagesDeltaValue, note: z.string() })],
 ] as const)
-  test(`what a node says while another one asks is said once, in messages kept ${kind}`, {
+  test(`a message written during an interrupt is recorded once, stored ${kind}`, {
     timeout: 60_000,
   }, async () => {
     let searches = 0;
@@ -711,7 +711,7 @@ for (const [kind, State] of [
         const saver = new CairnSaver(cairn);
         await build(saver).invoke({ messages: [new HumanMessage("Go.")] }, thread(id));
         await goOn(build(savers === 1 ? saver : new CairnSaver(cairn)), id);
-        // What is saved doesn't stay in memory.
+        // The saver must not retain saved messages.
         while (savers === 1 && found?.deref()) {
           await setImmediate();
           gc();
@@ -741,7 +741,7 @@ test("the same checkpoint can be saved twice", async () => {
   assert.deepEqual(tuple?.checkpoint.channel_values, { a: 3, b: "b" });
 });
 
-test("a response that is lost saves nothing twice", async () => {
+test("a lost response causes no duplicate checkpoint", async () => {
   const cuts = Array.from({ length: 5 }, (_, i) => ({ on: "append", do: "cut", skip: 2 * i, times: 1 }));
   const unsafe = new Cairn({ ...(await faulty.begin(JSON.stringify({ faults: cuts }))), attemptTimeout: 500 });
   const graph = echo(new CairnSaver(unsafe), () => "x".repeat(1_500_000));
@@ -751,7 +751,7 @@ test("a response that is lost saves nothing twice", async () => {
   assert.deepEqual(history, [4, 3, 2, 2, 1, 0]);
 });
 
-test("after a restore, a thread goes on with what the log has", async () => {
+test("after a restore, a thread continues from the restored log", async () => {
   const graph = echo(new CairnSaver(cairn));
   await graph.invoke({ words: ["a"] }, thread("t"));
   const { last_position: restored } = await cairn.append("b", { type: "B" });
@@ -774,7 +774,7 @@ test("values are saved as they were at the call", async () => {
   assert.deepEqual((await saver.getTuple(first))?.pendingWrites, [["a", "seats", ["1A"]]]);
 });
 
-test("a change in place is made once with durability sync", async () => {
+test("an in-place modification is applied once with durability sync", async () => {
   const graph = new StateGraph(Annotation.Root({ seats: Annotation<string[]> }))
     .addNode("book", ({ seats }) => {
       seats.push("1A");

@@ -1,4 +1,4 @@
-// Runs of LangGraph in steps of a process, whose worker crashes.
+// LangGraph runs inside process steps, with worker crashes.
 import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
 import { AIMessage, type BaseMessage } from "@langchain/core/messages";
@@ -39,7 +39,7 @@ async function said(id: string): Promise<string[]> {
   return events.flatMap(({ meta }) => (meta?.["said"] ?? []) as { text: string }[]).map(({ text }) => text);
 }
 
-/** A graph in a graph asks three questions. Two of them are in one node. */
+/** A subgraph with three interrupts, two of them in one node. */
 function desk(checkpointer: CairnSaver, State = MessagesAnnotation) {
   const inner = new StateGraph(State)
     .addNode("two", () => says(`${interrupt("Who?")} ${interrupt("Why?")}`))
@@ -56,7 +56,7 @@ function desk(checkpointer: CairnSaver, State = MessagesAnnotation) {
     .compile({ checkpointer });
 }
 
-/** Two nodes ask at the same time, and one of them asks again. */
+/** Two nodes interrupt concurrently, and one of them interrupts again. */
 function pair(checkpointer: CairnSaver) {
   return new StateGraph(MessagesAnnotation)
     .addNode("a", () => says(`${interrupt("Who?")} ${interrupt("Sure?")}`))
@@ -69,8 +69,8 @@ function pair(checkpointer: CairnSaver) {
 const crash = new Error("the worker crashes");
 
 /**
- * Answers all questions, each time in a step. The worker crashes before the save with the number `at`; 0 = after each step.
- * Returns the messages, and whether it has crashed.
+ * Resumes all interrupts, one round per step. The worker crashes before save number `at`, or after each step if `at` is
+ * 0. Returns the messages, and whether a crash occurred.
  */
 async function converse(build: typeof desk, id: string, at: number) {
   let saves = 0;
@@ -108,7 +108,7 @@ for (const [kind, State] of [
   ["all messages", MessagesAnnotation],
   ["new messages", Deltas],
 ] as const) {
-  test(`a crash at each save of ${kind}`, { timeout: 300_000 }, async () => {
+  test(`a run that stores ${kind} survives a crash before each save`, { timeout: 300_000 }, async () => {
     for (let at = 0; ; at++) {
       const { messages, crashed } = await converse((saver) => desk(saver, State), `${at}`, at);
       assert.deepEqual([at, ...messages], [at, "Hello", "Welcome", "Ann broken", "yes!", "Paid"]);
@@ -119,7 +119,7 @@ for (const [kind, State] of [
   });
 }
 
-test("a crash at each save of questions side by side", { timeout: 300_000 }, async () => {
+test("concurrent interrupts survive a crash before each save", { timeout: 300_000 }, async () => {
   for (let at = 0; ; at++) {
     const { messages, crashed } = await converse(pair, `${at}`, at);
     assert.deepEqual([at, ...messages], [at, "Hello", "Ann yes", "broken!"]);
@@ -131,7 +131,7 @@ test("a crash at each save of questions side by side", { timeout: 300_000 }, asy
   }
 });
 
-test("an answer must name its question", async () => {
+test("a Command must resume interrupts by ID", async () => {
   for (const given of [
     { resume: "yes" },
     { resume: { ok: true } },
@@ -140,7 +140,7 @@ test("an answer must name its question", async () => {
     await assert.rejects(new CairnSaver(cairn).once(new Command<unknown>(given), thread("t"), "key"), /by their ids/);
 });
 
-test("an earlier attempt that still runs doesn't add the input twice", async () => {
+test("a delayed attempt does not duplicate the input", async () => {
   const saver = new CairnSaver(cairn);
   const late = await saver.once(hello(), thread("t"), "key");
   await desk(saver).invoke(...(await saver.once(hello(), thread("t"), "key")));
@@ -148,14 +148,14 @@ test("an earlier attempt that still runs doesn't add the input twice", async () 
   assert.deepEqual(await said("t"), ["Hello", "Welcome", "Who?"]);
 });
 
-test("a step never takes the answer of another run", async () => {
+test("a step cannot be retried after another run has modified its thread", async () => {
   const saver = new CairnSaver(cairn);
   await desk(saver).invoke(...(await saver.once(hello(), thread("t"), "key")));
   await desk(new CairnSaver(cairn)).invoke(hello(), thread("t"));
   await assert.rejects(saver.once(hello(), thread("t"), "key"), /another run has modified thread t since/);
 });
 
-test("the process of the page asks once and pays once, although each step is done twice", async () => {
+test("the documented process asks and pays once, although each step runs twice", async () => {
   class Saver extends CairnSaver {
     constructor() {
       super(cairn);

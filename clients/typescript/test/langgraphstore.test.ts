@@ -1,4 +1,4 @@
-// CairnStore, with LangGraph's own store in memory as the model of what is right.
+// Tests CairnStore, with LangGraph's InMemoryStore as the reference.
 import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
 import { MessagesAnnotation, START, StateGraph } from "@langchain/langgraph";
@@ -29,7 +29,7 @@ const keys = (items: Item[]) => items.map(({ key }) => key).join("");
 const contents = (items: (Item | null)[]) =>
   items.flatMap((item) => (item ? [JSON.stringify([item.namespace, item.key, item.value])] : [])).sort();
 
-test("filters order texts and dates, and follow paths, as in LangGraph's store for SQLite", async () => {
+test("filters compare strings and dates, and follow paths, as in LangGraph's SQLite store", async () => {
   await store.put(ann, "a", { day: "2026-01-31", at: new Date(1_000), name: "\uff21", address: { zip: "9" } });
   await store.put(ann, "b", { day: "2026-02-01", at: new Date(2_000), name: "😀", address: { zip: "10" } });
   await store.put(ann, "c", { day: 7, name: "Infinity", "address.zip": 1 });
@@ -45,7 +45,7 @@ test("filters order texts and dates, and follow paths, as in LangGraph's store f
     assert.equal(keys(await store.search(ann, { filter })), wanted, JSON.stringify(filter));
 });
 
-test("the store is like the one in memory", async () => {
+test("the store matches InMemoryStore under random operations", async () => {
   const deep = [..."abcdefgh"];
   const namespaces = [["a"], ["a", "b"], ["ab"], ["a", "b", "c"], ["b", "é b"], [...deep, "i"], [...deep, "j"]];
   const filters = [
@@ -74,7 +74,7 @@ test("the store is like the one in memory", async () => {
     }
     assert.deepEqual(seen[1], seen[0]);
   }
-  // The model also lists namespaces that have become empty, and sorts by the machine's language.
+  // InMemoryStore also lists empty namespaces and sorts by locale, so fill all namespaces and ignore the order.
   for (const namespace of namespaces) for (const one of [model, store]) await one.put(namespace, "last", {});
   for (const wish of [
     {},
@@ -91,7 +91,7 @@ test("the store is like the one in memory", async () => {
   ]);
 });
 
-test("order, times and filters", async () => {
+test("search returns recent items first, with their timestamps, and applies nested filters", async () => {
   for (const [n, key] of [..."abca"].entries()) await store.put(ann, key, { of: { n, more: true }, list: [1, n] });
   assert.deepEqual(
     [keys(await store.search(ann, { limit: 2 })), keys(await store.search(ann, { offset: 2 }))],
@@ -110,9 +110,9 @@ test("order, times and filters", async () => {
   await assert.rejects(store.search(ann, { filter: { of: { $like: 1 } } }), /unsupported filter operator \$like/);
 });
 
-test("what was erased is gone, and is not written back", async () => {
+test("an erased namespace is empty and rejects writes until deleteErased", async () => {
   await store.put(ann, "ann@example.org", { name: "Ann" });
-  await new CairnStore(cairn).put(ann, "likes", { Ann: "tea" }); // it names no tags
+  await new CairnStore(cairn).put(ann, "likes", { Ann: "tea" }); // inherits the namespace's tags
   await store.put(bob, "name", { name: "Bob" });
   await erase();
   assert.doesNotMatch(JSON.stringify(await cairn.read({ category: "store" }).toArray()), /ann/i);
@@ -128,7 +128,7 @@ test("what was erased is gone, and is not written back", async () => {
   assert.equal((await store.search([])).length, 3);
 });
 
-test("a run that was erased stores no first item", async () => {
+test("a run whose thread was erased cannot store a namespace's first item", async () => {
   const graph = new StateGraph(MessagesAnnotation)
     .addNode("remember", async ({ messages: [message] }, config) => {
       if (message?.text === "I am Ann") await erase();
@@ -148,7 +148,7 @@ test("a run that was erased stores no first item", async () => {
   assert.deepEqual((await store.get(ann, "said"))?.value, { text: "I am back" });
 });
 
-test("an erasure between the look and the append is noticed", async () => {
+test("an erasure between the read and the append is detected", async () => {
   await store.put(ann, "name", { name: "Ann" });
   const append = cairn.append.bind(cairn);
   cairn.append = async (...given: unknown[]) => {
@@ -160,7 +160,7 @@ test("an erasure between the look and the append is noticed", async () => {
   assert.deepEqual(await store.search(ann), []);
 });
 
-test("a token needs no more than the rights for the store", async () => {
+test("the store needs permissions only for its own streams", async () => {
   const rights = { name: "agents", read: ["store-*"], append: ["store-*"], delete: ["store-*"] };
   const limited = new CairnStore(new Cairn(await faulty.begin(JSON.stringify({ secure: true, rights }))), {
     tags: () => ["customer:1"],

@@ -16,7 +16,7 @@ async function all(texts: AsyncIterable<string>): Promise<string[]> {
   return found;
 }
 
-test("an answer can be watched, and begins anew with the next worker", { timeout: 120_000 }, async () => {
+test("readers of an answer start over when another worker takes over", { timeout: 120_000 }, async () => {
   const cairn = new Cairn(await faulty.begin('{"faults":[{"on":"append","do":"cut","times":1}]}'));
   const watched = all(followAnswer(cairn, "7"));
   const dies = new LiveAnswer(cairn, "7");
@@ -37,7 +37,7 @@ test("an answer can be watched, and begins anew with the next worker", { timeout
   assert.ok(events.length <= 6 && events.every((event) => event.correlation_id === undefined));
 });
 
-test("the last answer counts, and never one that was overtaken", { timeout: 120_000 }, async () => {
+test("readers get the latest attempt, even if an earlier one finishes later", { timeout: 120_000 }, async () => {
   const cairn = new Cairn(await faulty.begin("{}"));
   const write = async (text: string, answer = new LiveAnswer(cairn, "7")) => {
     answer.write(text);
@@ -55,7 +55,7 @@ test("the last answer counts, and never one that was overtaken", { timeout: 120_
   assert.equal((await cairn.read({ tag: "customer:1" }).toArray()).length, 2);
 });
 
-test("an answer is sent twice a second", { timeout: 120_000 }, async () => {
+test("an answer is published at most twice a second", { timeout: 120_000 }, async () => {
   const cairn = new Cairn(await faulty.begin("{}"));
   const answer = new LiveAnswer(cairn, "7");
   const begun = Date.now();
@@ -68,7 +68,7 @@ test("an answer is sent twice a second", { timeout: 120_000 }, async () => {
   assert.ok((await cairn.read("answer-7").toArray()).length <= most);
 });
 
-test("an answer that nobody can watch is still an answer", { timeout: 120_000 }, async (t) => {
+test("a failure to publish an answer only causes a warning", { timeout: 120_000 }, async (t) => {
   const warn = t.mock.method(console, "warn", () => undefined);
   const cairn = new Cairn({ ...(await faulty.begin('{"secure":true}')), token: "cairn_1_unknown" });
   const answer = new LiveAnswer(cairn, "7");

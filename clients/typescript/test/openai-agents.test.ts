@@ -33,7 +33,7 @@ beforeEach(async () => {
 const user = (content: string): AgentInputItem => ({ type: "message", role: "user", content });
 const texts = (items: readonly AgentInputItem[]) => items.map((item) => ("content" in item ? item.content : item.type));
 
-test("items are added, taken back and cleared", async () => {
+test("items can be added, removed and cleared", async () => {
   const session = new CairnSession("7", cairn);
   assert.deepEqual([await session.getItems(), await session.popItem()], [[], undefined]);
   await session.addItems([user("a"), user("b")]);
@@ -51,7 +51,7 @@ test("items are added, taken back and cleared", async () => {
   assert.deepEqual(texts(await session.getItems()), ["e"]);
 });
 
-test("a compaction is refused if it doesn't know all items", async () => {
+test("a compaction is rejected if it has not seen all items", async () => {
   const session = new CairnSession("7", cairn);
   const large = user("x".repeat(1_500_000));
   await session.addItems([user("a")]);
@@ -66,7 +66,7 @@ test("a compaction is refused if it doesn't know all items", async () => {
   assert.deepEqual(texts(await session.getItems()), ["c"]);
 });
 
-test("items have any size, and may have bytes", async () => {
+test("items may be large or binary", async () => {
   const session = new CairnSession("7", cairn);
   const image = new Uint8Array(1_200_000).fill(7);
   const large = [
@@ -88,7 +88,7 @@ test("items have any size, and may have bytes", async () => {
   await assert.rejects(session.addItems(Array(9_000).fill(user("a"))), /9000 items are too many for one append/);
 });
 
-test("a transaction happens once, whole or not at all", async () => {
+test("a transaction is atomic and idempotent", async () => {
   const session = new CairnSession("7", cairn);
   await session.addItems([user("a"), user("b"), user("c")]);
   const replace = (expectedSuffix: AgentInputItem[], replacement: AgentInputItem[]): SessionHistoryTransaction => ({
@@ -115,7 +115,7 @@ test("a transaction happens once, whole or not at all", async () => {
   assert.deepEqual(await session.getItems(), before);
 });
 
-test("the runner goes on with a session, also after a person has approved a tool", { timeout: 120_000 }, async () => {
+test("the runner continues a session after a tool approval", { timeout: 120_000 }, async () => {
   const book = tool({
     ...{ name: "book", description: "Books a train.", needsApproval: true },
     parameters: z.object({ at: z.string() }),
@@ -143,7 +143,7 @@ test("the runner goes on with a session, also after a person has approved a tool
     said.map(({ duration: _, ...rest }) => rest),
     [
       { who: "user", text: "Book a train." },
-      { who: "assistant", tool: "book", text: '{"at":"9:05"}' }, // the runner has no agent any more when it stops to ask
+      { who: "assistant", tool: "book", text: '{"at":"9:05"}' }, // the agent's span has ended by the time of the approval
       { who: "tool", tool: "book", text: "booked 9:05" },
       { who: "planner", text: "It is booked.", model: "m-1" },
       { who: "user", text: "When?" },
@@ -152,7 +152,7 @@ test("the runner goes on with a session, also after a person has approved a tool
   );
 });
 
-test("after a handoff another agent speaks", { timeout: 30_000 }, async () => {
+test("the transcript names the new agent after a handoff", { timeout: 30_000 }, async () => {
   const booker = new Agent({ name: "Büro 7", model: new ScriptedModel([[assistantMessage("Booked.")]]) });
   const handoff = functionCall("transfer_to_B_ro_7", {}, { callId: "1" });
   const planner = new Agent({ name: "planner", model: new ScriptedModel([[handoff]]), handoffs: [booker] });
@@ -165,7 +165,7 @@ test("after a handoff another agent speaks", { timeout: 30_000 }, async () => {
   );
 });
 
-test("a session that was deleted while an agent worked doesn't come back", async () => {
+test("a running agent does not recreate a deleted session", async () => {
   const session = new CairnSession("7", cairn);
   await session.addItems([user("a")]);
   await session.getItems();
@@ -182,7 +182,7 @@ test("a session that was deleted while an agent worked doesn't come back", async
   assert.deepEqual(await session.getItems(), []);
 });
 
-/** A tool that waits until so many runs have come to it. */
+/** Returns a tool that acts as a barrier for this number of runs. */
 function meeting(runs: number) {
   let [missing, open] = [runs, () => {}];
   const all = new Promise<void>((resolve) => {
@@ -196,7 +196,7 @@ function meeting(runs: number) {
   return tool({ name: "meet", description: "Waits for the others.", parameters: z.object({}), execute });
 }
 
-test("of two runs at once on one session, the second is refused", { timeout: 120_000 }, async () => {
+test("the second of two concurrent runs on a session is rejected", { timeout: 120_000 }, async () => {
   const runner = new Runner({ tracingDisabled: true });
   const shared = new CairnSession("0", cairn);
   for (const [i, stream] of [false, true, false, true].entries()) {
@@ -221,7 +221,7 @@ test("of two runs at once on one session, the second is refused", { timeout: 120
     const won = ends[0]?.status === "fulfilled" ? "a" : "b";
     assert.deepEqual([items.length, texts(items)[0]], [4, won]);
   }
-  // Whoever was refused runs the agent again.
+  // The session remains usable after a conflict.
   const again = new Agent({ name: "again", model: new ScriptedModel([[assistantMessage("c")]]) });
   await runner.run(again, "c", { session: shared });
 });
@@ -239,10 +239,10 @@ test("an agent that another one uses as a tool may have the same session", { tim
   assert.equal((await session.getItems()).length, 6);
 });
 
-test("what a person said is found by tag and case, and a running agent can't write it back once it is erased", async () => {
+test("items have the session's tags, and a running agent cannot store them again after an erasure", async () => {
   const options = { tags: ["customer:1"], correlationId: "order-9", causationId: "placed" };
   await new CairnSession("7", cairn, options).addItems([user("I am Ann"), user("x".repeat(1_500_000))]);
-  const session = new CairnSession("7", cairn); // it names neither
+  const session = new CairnSession("7", cairn); // without tags or a correlation ID
   await session.getItems();
   await session.addItems([user("And you?")]);
   const events = await cairn.read("openai-7").toArray();
@@ -265,10 +265,10 @@ test("what a person said is found by tag and case, and a running agent can't wri
   ];
   for (const write of writes) await assert.rejects(write(), /ConditionFailed|can't be loaded/);
   assert.equal((await cairn.read("openai-7").toArray()).length, events.length);
-  await other.addItems([user("b")]); // the erasure was about somebody else
+  await other.addItems([user("b")]); // other sessions are unaffected
 });
 
-test("a session keeps its tags and its case, also if it is cleared or nobody reads it first", async () => {
+test("a session keeps its tags and correlation ID when it is cleared or written without a read", async () => {
   await new CairnSession("7", cairn, { tags: ["customer:1"], correlationId: "order-9" }).addItems([user("I am Ann")]);
   await new CairnSession("7", cairn).addItems([user("Still Ann")]);
   await new CairnSession("7", cairn).clearSession();
@@ -279,7 +279,7 @@ test("a session keeps its tags and its case, also if it is cleared or nobody rea
   assert.deepEqual(about, Array(4).fill("customer:1 order-9"));
 });
 
-test("a node of an earlier version need not know whether something was erased", async () => {
+test("a session works with older nodes that forbid the condition on erasures", async () => {
   class Earlier extends Cairn {
     override append(...given: unknown[]): ReturnType<Cairn["append"]> {
       const { conditions = [] } = given[2] as AppendOptions;
@@ -295,7 +295,7 @@ test("a node of an earlier version need not know whether something was erased", 
   assert.deepEqual(texts(await session.getItems()), ["a"]);
 });
 
-test("a step that is done again says nothing twice", { timeout: 60_000 }, async () => {
+test("a retried step duplicates no messages", { timeout: 60_000 }, async () => {
   const find = tool({ name: "find", description: "Finds.", parameters: z.object({}), execute: async () => "9:05" });
   const run = async (key: string, ...outputs: AgentOutputItem[][]) => {
     const agent = new Agent({ name: "planner", model: new ScriptedModel(outputs), tools: [find] });
@@ -308,14 +308,14 @@ test("a step that is done again says nothing twice", { timeout: 60_000 }, async 
     [[assistantMessage("Which day?")]],
     [call],
   ].entries()) {
-    await run(`key ${i}`, ...first).catch((error) => assert.equal(first.length, 1, error)); // the last one fails in the middle
+    await run(`key ${i}`, ...first).catch((error) => assert.equal(first.length, 1, error)); // the last script fails midway
     const again = await run(`key ${i}`, [assistantMessage(`answer ${i}`)]);
     assert.equal(again.finalOutput, `answer ${i}`);
     const items = await new CairnSession("7", cairn).getItems();
     assert.equal(items.length, 2 * (i + 1));
     assert.deepEqual(again.history.length, items.length, "the model got what was there before the first attempt");
   }
-  // Others have carried on the session. The step must not wait for a person, and the question is there once.
+  // Other steps have continued the session. The retry must succeed without duplicating the question.
   await run("key 0", [assistantMessage("answer 3")]);
   assert.equal((await new CairnSession("7", cairn).getItems()).length, 7);
   const said = (await cairn.read("openai-7").toArray()).flatMap(({ meta }) => meta?.["said"] ?? []) as {
@@ -324,7 +324,7 @@ test("a step that is done again says nothing twice", { timeout: 60_000 }, async 
   assert.equal(said.filter(({ who }) => who === "user").length, 3);
 });
 
-/** Lets an agent ask for an approval, or goes on with its state. Its tool returns something else each time. */
+/** Runs an agent until it needs an approval, or resumes it from the state `asked`. Its tool returns a random value. */
 async function careful(session: CairnSession, asked?: string) {
   const book = tool({
     ...{ name: "book", description: "Books a train.", needsApproval: true },
@@ -356,10 +356,10 @@ test("a call that is approved twice has one result", { timeout: 120_000 }, async
   assert.deepEqual(await kinds("in turn"), [...booked, ...booked]);
 });
 
-test("steps with an approval say nothing twice, with a crash at each save", { timeout: 120_000 }, async () => {
+test("steps with an approval duplicate no items after a crash before each save", { timeout: 120_000 }, async () => {
   const append = cairn.append.bind(cairn);
   const crash = new Error("the worker crashes");
-  // 0 = after each step.
+  // With `at` set to 0, the crash follows each step.
   for (let at = 0; ; at++) {
     let saves = 0;
     cairn.append = (...given: unknown[]) =>
@@ -375,7 +375,7 @@ test("steps with an approval say nothing twice, with a crash at each save", { ti
     assert.match(JSON.stringify(await new CairnSession(`${at}`, cairn).getItems(1)), new RegExp(`${finalOutput}`));
     if (saves >= at) continue;
     assert.ok(at > 3);
-    // Others have carried on the session, so the result can't be replaced. It stays the only one.
+    // Another run continues the session, so a retry must neither replace the result nor add a second one.
     cairn.append = append;
     await new CairnSession(`${at}`, cairn).addItems([user("Thanks")]);
     await step("act", asked);
@@ -383,7 +383,7 @@ test("steps with an approval say nothing twice, with a crash at each save", { ti
   }
 });
 
-test("a session of Python is named, and never cleared", async () => {
+test("the error for a Python session names Python and does not suggest clearing it", async () => {
   const data = { form: "responses", parts: { id: "python", count: 1 }, saved: { role: "user", content: "Hello" } };
   await cairn.append("openai-7", { type: "ItemAdded", data });
   const session = new CairnSession("7", cairn);
@@ -391,7 +391,7 @@ test("a session of Python is named, and never cleared", async () => {
     await assert.rejects(use(), (error: Error) => /for Python/.test(error.message) && !/clear/i.test(error.message));
 });
 
-test("a token needs no more than the rights to read and append to the sessions", async () => {
+test("a session needs only read and append permissions for its streams", async () => {
   const secure = await faulty.begin('{"secure":true}');
   const rights = { name: "agents", read: ["openai-*"], append: ["openai-*"] };
   const { token } = await new Cairn(secure).request<{ token: string }>("POST", "/v1/tokens", rights);

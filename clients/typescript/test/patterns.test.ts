@@ -1,4 +1,4 @@
-// Code of docs/patterns.md and examples/readmodel/README.md that needs a program around it.
+// The examples of docs/patterns.md and examples/readmodel/README.md that need a test fixture.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { Cairn, Erased, type Recorded, reactionId } from "cairn-events";
@@ -20,7 +20,7 @@ before(async () => {
 });
 after(() => faulty.stop());
 
-test("a table forgets what was erased", { timeout: 20_000 }, async () => {
+test("a read model removes erased data", { timeout: 20_000 }, async () => {
   const cairn = new Cairn(await faulty.begin("{}"));
   for (const name of ["Ann", "Ben"])
     await cairn.append("people", { type: "Named", data: { name }, tags: [`person:${name}`] });
@@ -53,7 +53,7 @@ test("a reversal that is appended again is stored once", { timeout: 20_000 }, as
   );
 });
 
-test("a decision fails on erased data if it is asked to", { timeout: 20_000 }, async () => {
+test("a decision throws on an erased event only with failOnErased", { timeout: 20_000 }, async () => {
   const cairn = new Cairn(await faulty.begin("{}"));
   await cairn.append("account-7", [{ type: "FundsDeposited" }, { type: "FundsWithdrawn", data: {}, tags: ["gone"] }]);
   await cairn.request("POST", "/v1/erasures", { tag: "gone", reason: "asked for" });

@@ -18,7 +18,7 @@ type Heard = { type: "PaymentReceived"; data: { amount: number } } | { type: "Or
 const order = { key: "order", begins: "OrderPlaced", hears: ["PaymentReceived", "OrderCancelled"] } as const;
 const about = (type: string, data: unknown = null) => ({ type, data, tags: ["order:7"] });
 
-/** Returns the process of examples/shop. `ask` has a bank do something, once for each key. */
+/** Returns the process of examples/shop. `ask` sends an idempotent request to a bank. */
 function shop(ask: (what: string, step: Step) => Promise<string>) {
   return async (p: Process<Placed, Heard>) => {
     const { total } = p.begun.data;
@@ -34,7 +34,7 @@ function shop(ask: (what: string, step: Step) => Promise<string>) {
   };
 }
 
-/** Returns what a process did, without what it noted for itself. */
+/** Returns the step types of a process, without its bookkeeping events. */
 function story(test: ProcessTest<Placed, Heard>): string {
   const types = test.events("fulfil-7").map(({ type }) => type);
   return types.filter((type) => !type.startsWith("fulfil.")).join(" ");
@@ -66,7 +66,7 @@ test("a process is tested without a node", async () => {
   }
 });
 
-test("a step that fails is done again, later each time", async () => {
+test("a failed step is retried with backoff", async () => {
   let busy = 3;
   const attempts: number[] = [];
   const run = async (p: Process) => {
@@ -82,7 +82,7 @@ test("a step that fails is done again, later each time", async () => {
   assert.deepEqual([busy, attempts], [-1, [1]]);
 });
 
-test("mistakes of a process are named", async () => {
+test("a programming error parks the process with an explanation", async () => {
   const nothing = () => undefined;
   const mistakes: [(p: Process) => Promise<unknown>, RegExp][] = [
     [(p) => p.do(`Step ${Math.random()}`, nothing), /not deterministic: this replay reached Step .* random values/],
@@ -125,7 +125,7 @@ test("mistakes of a process are named", async () => {
   assert.throws(() => new ProcessTest("a", async () => undefined, { ...order, key: "" }), /key is missing/);
 });
 
-test("a function that takes another way than before waits for a person", async () => {
+test("a nondeterministic replay parks the process", async () => {
   let before = true;
   const nothing = () => undefined;
   const ways: [(p: Process) => Promise<unknown>, RegExp][] = [
@@ -158,7 +158,7 @@ test("a function that takes another way than before waits for a person", async (
   }
 });
 
-test("a worker refuses a group that chooses events by more than their types", async () => {
+test("a worker rejects a group that does not select exactly by event type", async () => {
   const { nodes } = await faulty.begin("{}");
   const cairn = new Cairn({ nodes });
   await cairn.defineGroup("fulfil", { match: {}, key: "tag:order", lease: "7s" });
@@ -172,7 +172,7 @@ test("a worker refuses a group that chooses events by more than their types", as
   );
 });
 
-test("a worker that ends parks what it may have done", async () => {
+test("stopping a worker during doOnce parks the process", async () => {
   const { nodes } = await faulty.begin("{}");
   const cairn = new Cairn({ nodes });
   const types = ["OrderPlaced", "fulfil.Woken", "PaymentReceived", "OrderCancelled"];
@@ -191,7 +191,7 @@ test("a worker that ends parks what it may have done", async () => {
   assert.equal((await cairn.request<{ parked: number }>("GET", "/v1/groups/fulfil")).parked, 1);
 });
 
-test("a failure of any length is stored whole", async () => {
+test("a long failure message is stored in full", async () => {
   const text = JSON.stringify(Array(1_000).fill("é"));
   const fail = () => Promise.reject(new Failure(text));
   const orders = new ProcessTest("fulfil", (p: Process) => p.do("Charged", fail), order);
@@ -205,7 +205,7 @@ test("a wait may end at a date", async () => {
   const run = async (p: Process) => {
     await p.sleep(end);
     await p.sleep(end);
-    await p.do("Woken", () => end); // a date is a text in JSON
+    await p.do("Woken", () => end); // JSON converts the date to a string
   };
   const orders = new ProcessTest("fulfil", run, order);
   await orders.append(about("OrderPlaced"));
@@ -233,7 +233,7 @@ function stepsOf(test: Pick<ProcessTest, "events">, stream = "fulfil-7"): string
   return test.events(stream).flatMap(({ type }) => (type.startsWith("fulfil.") ? [] : type));
 }
 
-test("of two calls at once none is done, and a function that nobody awaits ends no worker", async () => {
+test("concurrent calls run no step and cause no unhandled rejection", async () => {
   const done: string[] = [];
   const run = async (p: Process) => {
     const [a, b] = ["A", "B"].map(async (type) => await p.do(type, () => done.push(type)));
@@ -245,7 +245,7 @@ test("of two calls at once none is done, and a function that nobody awaits ends 
   assert.deepEqual([done, stepsOf(orders)], [[], []]);
 });
 
-test("finally runs when a process goes to sleep, or a step is to be done again", async () => {
+test("finally blocks run when a process is suspended for a sleep or a retry", async () => {
   let taken = 0;
   let busy = true;
   const run = async (p: Process) => {
@@ -272,7 +272,7 @@ test("finally runs when a process goes to sleep, or a step is to be done again",
   assert.deepEqual([taken, stepsOf(orders)], [0, ["Charged", "Closed"]]);
 });
 
-test("catching the exception that leaves a function changes nothing", async () => {
+test("catching the suspension has no effect", async () => {
   const handlers: ((p: Process) => unknown)[] = [
     () => undefined,
     () => Promise.reject(new Failure("caught")),
@@ -298,7 +298,7 @@ test("catching the exception that leaves a function changes nothing", async () =
   await Promise.all(tests);
 });
 
-test("a process that is cancelled undoes its steps, whatever it catches", async () => {
+test("a cancelled process runs its compensations even if it catches the suspension", async () => {
   const run = async (p: Process) => {
     await p.do("Charged", () => null);
     p.onFailure("Refunded", () => null);
@@ -312,7 +312,7 @@ test("a process that is cancelled undoes its steps, whatever it catches", async 
   assert.match(orders.events("fulfil-7").at(-1)?.data.failure, /the customer has called/);
 });
 
-test("a function that goes on while its steps are undone changes nothing", async () => {
+test("calls from an abandoned function have no effect during compensation", async () => {
   const keys = new Set<string>();
   const run = async (p: Process) => {
     let undoing = () => {};
@@ -337,7 +337,7 @@ test("a function that goes on while its steps are undone changes nothing", async
 /** Compiles only if both types are the same. */
 function same<A, B>(..._: (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? [] : [never]): void {}
 
-test("a step has the type of what arrives", async () => {
+test("the result type of a step reflects the round trip through JSON", async () => {
   type Tree = string | Tree[] | { [name: string]: Tree };
   interface Receipt {
     id: string;
@@ -348,7 +348,7 @@ test("a step has the type of what arrives", async () => {
     more: Record<string, unknown>;
   }
   const receipt: Receipt = { id: "r", lines: [], pair: ["a", 1], tree: [], more: {} };
-  // Programs that were written before steps had these types.
+  // Code that predates the Json type must still compile.
   const generic = <T>(p: Process, type: string, step: () => Promise<T>): Promise<T> => p.do(type, step);
   const last = (p: Process): Promise<void> => p.do("Last", (step) => void step.key);
   let seen: unknown;
@@ -373,7 +373,7 @@ test("a step has the type of what arrives", async () => {
   assert.deepEqual(seen, ["1970-01-01T00:00:00.001Z", all, null, receipt, receipt, 7]);
 });
 
-test("a test plays a deploy that sorts the types of a wait, and adds a sleep", async () => {
+test("a deployment may reorder the types of a wait and add a sleep", async () => {
   const version = (types: string[], first?: string) => async (p: Process) => {
     if (!(await p.wait(types, "15m"))) throw new Failure("not paid in time");
     if (first) await p.sleep(first);
@@ -392,7 +392,7 @@ test("a test plays a deploy that sorts the types of a wait, and adds a sleep", a
   assert.deepEqual(stepsOf(orders), ["Shipped"]);
 });
 
-test("a process goes on when its program is corrected", async () => {
+test("a parked process resumes after a fix is deployed", async () => {
   const orders = new ProcessTest("fulfil", (p: Process) => p.do("Charged", () => Number.NaN), order);
   await assert.rejects(orders.append(about("OrderPlaced")), /JSON cannot represent NaN/);
   await orders.deploy((p) => p.do("Charged", () => 7));
@@ -401,7 +401,7 @@ test("a process goes on when its program is corrected", async () => {
   assert.deepEqual(orders.events("fulfil-7").at(-2)?.data, 7);
 });
 
-test("a test takes events that come at the same time, and during a step", async () => {
+test("ProcessTest accepts concurrent appends, and appends from a step", async () => {
   const done: string[] = [];
   const run = async (p: Process) => {
     const { tags = [] } = p.begun;
@@ -432,8 +432,8 @@ test("a process waits for a row", async () => {
   assert.deepEqual(orders.events("fulfil-7").at(-2)?.data, [true, 3]);
 });
 
-// The limit is far above what it takes on a busy machine.
-test("half a year of 80 subscriptions takes seconds, with a bonus from now on", { timeout: 60_000 }, async () => {
+// The timeout leaves a wide margin for a busy machine.
+test("fromNowOn adds a step only to later iterations of 80 long-running processes", { timeout: 60_000 }, async () => {
   const day = 86_400_000;
   const version = (bonus: boolean) => async (p: Process) => {
     const begun = p.now().getTime();
@@ -457,9 +457,9 @@ test("half a year of 80 subscriptions takes seconds, with a bonus from now on", 
   assert.equal(Math.round(((await customers.now()).getTime() - begun.getTime()) / day), 182);
 });
 
-// RUNTIMES names the programs that this machine has, as node,deno,bun.
+// RUNTIMES lists the installed runtimes, such as node,deno,bun.
 for (const runtime of (process.env["RUNTIMES"] ?? "node").split(",")) {
-  test(`a test finds cairn or says how, and lets ${runtime} exit`, { timeout: 60_000 }, async () => {
+  test(`ProcessTest explains a missing binary, and lets ${runtime} exit`, { timeout: 60_000 }, async () => {
     const file = join(folder, "exits.mjs");
     await writeFile(
       file,
@@ -482,7 +482,7 @@ for (const runtime of (process.env["RUNTIMES"] ?? "node").split(",")) {
   });
 }
 
-test("what browsers load names no module of Node.js", async () => {
+test("the browser entry point imports no Node.js module", async () => {
   const files = new Set(["./browser.js"]);
   for (const file of files) {
     const code = await readFile(new URL(`../dist/${file}`, import.meta.url), "utf8");
@@ -503,11 +503,11 @@ after(async () => {
   await rm(folder, { recursive: true });
 });
 
-test("workers in Go and TypeScript go on with each other's processes", { timeout: 120_000 }, async () => {
+test("Go and TypeScript workers resume each other's processes", { timeout: 120_000 }, async () => {
   const goShop = join(folder, "shop");
   const root = new URL("../../../", import.meta.url);
   await promisify(execFile)("go", ["build", "-o", goShop, "./examples/shop"], { cwd: root });
-  /** Who asked for what, by the key. */
+  /** The client and the body of each request, by idempotency key. */
   const asked = new Map<string, string>();
   const bank = createServer(async (request, response) => {
     let what = "";
@@ -580,8 +580,8 @@ test("workers in Go and TypeScript go on with each other's processes", { timeout
   assert.deepEqual(await cairn.timers().toArray(), []);
 });
 
-test("the clock of the cluster decides how long a process sleeps", { timeout: 20_000 }, async () => {
-  const cairn = new Cairn(await faulty.begin("{}")); // its clock is an hour behind
+test("sleeps use the cluster's clock", { timeout: 20_000 }, async () => {
+  const cairn = new Cairn(await faulty.begin("{}")); // the node's clock is an hour behind
   const hour = 3_600_000;
   const date = new Date(Date.now() - hour / 2);
   const match = { types: ["OrderPlaced", "fulfil.Woken"] };

@@ -3,7 +3,7 @@ import dns from "node:dns";
 import { test } from "node:test";
 import { Cairn } from "cairn-events";
 
-test("an error names the proxy of the environment", { timeout: 20_000 }, async (t) => {
+test("a connection error mentions the configured proxy", { timeout: 20_000 }, async (t) => {
   t.mock.method(dns, "lookup", (_name: string, _options: unknown, done: (error: Error) => void) => {
     setImmediate(done, new Error("no such name"));
   });

@@ -1,4 +1,4 @@
-// A token that changes while the program runs.
+// Token rotation through a callback.
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -19,7 +19,7 @@ async function create(name: string): Promise<string> {
     .token;
 }
 
-test("a subscription goes on with each next token", { timeout: 120_000 }, async () => {
+test("a subscription continues after its token is rotated", { timeout: 120_000 }, async () => {
   const options = await faulty.begin('{"secure":true}');
   let token = await create("t0");
   const cairn = new Cairn({ ...options, token: async () => `${token}\n` });
@@ -41,7 +41,7 @@ test("a subscription goes on with each next token", { timeout: 120_000 }, async 
   await following.return?.();
 });
 
-test("appends leave the connection of a revoked token", { timeout: 120_000 }, async () => {
+test("appends abandon a shared connection whose token was revoked", { timeout: 120_000 }, async () => {
   const options = await faulty.begin('{"secure":true}');
   let token = await create("old");
   let asked = 0;
@@ -54,7 +54,7 @@ test("appends leave the connection of a revoked token", { timeout: 120_000 }, as
   });
   const streams = Array.from({ length: 32 }, (_, n) => `a-${n}`);
   const appendMany = () => Promise.all(streams.map((stream) => cairn.append(stream, { type: "A" })));
-  // Lines of a shared connection ask for no token.
+  // The callback is no longer called once all appends use the shared connection.
   do {
     asked = 0;
     await appendMany();
@@ -69,7 +69,9 @@ test("appends leave the connection of a revoked token", { timeout: 120_000 }, as
   }
 });
 
-test("a function for the token that fails is named", { timeout: 120_000 }, async () => {
+test("a token callback that fails, returns an invalid token or hangs fails the call", {
+  timeout: 120_000,
+}, async () => {
   const options = await faulty.begin('{"secure":true}');
   const append = (token: () => string | Promise<string>, signal?: AbortSignal) =>
     new Cairn({ ...options, token }).append("a-1", { type: "A" }, signal && { signal });

@@ -15,7 +15,7 @@ type Chosen = { streams: string[] } | { query: { tags: string[] }[] };
 const counting = { begin: 0, fold: (n: number) => n + 1 };
 const event = (type: string) => ({ stream: "a", type, tags: ["x"] });
 
-/** Makes a decision that loses once, and then calls `meanwhile` while it has the turn. */
+/** Runs a decision that conflicts once, and then calls `meanwhile` during its turn. */
 async function inTurn(chosen: Chosen, meanwhile: (cairn: Cairn) => Promise<void>): Promise<Cairn> {
   const cairn = new Cairn(await faulty.begin("{}"));
   const decide = async (n: number) => {
@@ -27,7 +27,7 @@ async function inTurn(chosen: Chosen, meanwhile: (cairn: Cairn) => Promise<void>
   return cairn;
 }
 
-/** Starts a decision, and returns when it has decided for the first time. `calls` is known at its end. */
+/** Starts a decision, and returns after its first call of `decide`. `calls` resolves to the total number of calls. */
 async function start(cairn: Cairn, chosen: Chosen, type: string, signal = new AbortController().signal) {
   let calls = 0;
   const decide = () => {
@@ -43,7 +43,7 @@ const types = async (cairn: Cairn) => (await cairn.read("a").toArray()).map(({ t
 
 for (const chosen of [{ streams: ["b", "a"] }, { query: [{ tags: ["x"] }] }]) {
   test(`decisions take turns in order, on ${Object.keys(chosen)}`, { timeout: 120_000 }, async (t) => {
-    const timer = setTimeout; // a turn may take long on a slow machine
+    const timer = setTimeout; // raises the turn limit for slow machines
     t.mock.method(globalThis, "setTimeout", (run: () => void, ms: number) => timer(run, ms === 1_000 ? 60_000 : ms));
     const calls: Promise<number>[] = [];
     const cairn = await inTurn(chosen, async (cairn) => {
@@ -52,14 +52,14 @@ for (const chosen of [{ streams: ["b", "a"] }, { query: [{ tags: ["x"] }] }]) {
       for (const type of "ABC") calls.push((await start(cairn, chosen, type)).calls);
       stop.abort(new Error("enough"));
       await assert.rejects(stopped.calls, /enough/);
-      await cairn.decide({ ...chosen, ...counting, decide: () => [] }); // it does not wait
+      await cairn.decide({ ...chosen, ...counting, decide: () => [] }); // an empty decision is not queued
     });
     assert.deepEqual(await Promise.all(calls), [2, 2, 2]);
     assert.deepEqual(await types(cairn), ["Other", "First", "A", "B", "C"]);
   });
 }
 
-test("a function may decide about the same stream", { timeout: 120_000 }, async () => {
+test("a nested decision on the same stream does not deadlock", { timeout: 120_000 }, async () => {
   const chosen = { streams: ["a"] };
   const cairn = await inTurn(chosen, async (cairn) => {
     const inner = await start(cairn, chosen, "Inner");
@@ -68,7 +68,7 @@ test("a function may decide about the same stream", { timeout: 120_000 }, async 
   assert.deepEqual(await types(cairn), ["Other", "Inner", "First"]);
 });
 
-test("no queue is left", async () => {
+test("an empty queue is removed", async () => {
   const turns: Turns = new Map();
   const [first, second] = [new QueuePlace(turns), new QueuePlace(turns)];
   assert.equal(await first.takeTurn("a", undefined), false);
@@ -79,8 +79,8 @@ test("no queue is left", async () => {
   assert.equal(turns.size, 0);
 });
 
-test("a decision has the turns of all its busy streams, and no two wait for each other", async (t) => {
-  t.mock.timers.enable({ apis: ["setTimeout"] }); // no turn ends by itself
+test("decisions that need several turns do not deadlock", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] }); // disables the turn limit
   const turns: Turns = new Map();
   const [first, second] = [new QueuePlace(turns), new QueuePlace(turns)];
   const queued = () => ["a", "b"].map((key) => turns.get(key)?.waiters.length);

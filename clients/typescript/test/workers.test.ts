@@ -1,4 +1,4 @@
-// The program around workers and processes: classes of failures, definitions, callbacks and inherited tags.
+// Failure classes, process definitions, worker callbacks and inherited tags.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { Cairn, Failure, type Process, ProcessTest } from "cairn-events";
@@ -15,7 +15,7 @@ class CardDeclined extends PaymentFailure {
   }
 }
 
-/** Returns what the function gets in each of its runs. */
+/** Returns the error that the process catches in each replay. */
 async function caught(failure: Failure): Promise<unknown[]> {
   const all: unknown[] = [];
   const run = async (p: Process) => {
@@ -30,7 +30,7 @@ async function caught(failure: Failure): Promise<unknown[]> {
 }
 
 test("a failure keeps its class and its message", async () => {
-  // The second one is stored as a worker in Python stores it.
+  // The second failure has the format that a Python worker stores.
   for (const failure of [
     new CardDeclined("no\nfunds"),
     new Failure("no\nfunds [class a.CardDeclined, a.PaymentFailure]"),
@@ -67,7 +67,7 @@ test("an event between the definition and the first worker begins a process", { 
   await assert.rejects(cairn.process("fulfil", run, { ...order, signal: stop.signal }), /begun by order-7/);
 });
 
-test("an exception of failed ends the work, and not the program", { timeout: 60_000 }, async () => {
+test("work throws the exception of its failed callback", { timeout: 60_000 }, async () => {
   const cairn = new Cairn(await faulty.begin("{}"));
   await cairn.defineGroup("mailer", { match: { category: "order" } });
   await cairn.append("order-7", placed);
@@ -79,7 +79,9 @@ test("an exception of failed ends the work, and not the program", { timeout: 60_
 });
 
 for (const inheritTags of [false, true])
-  test(`an erasure by tag reaches answers if they inherit tags: ${inheritTags}`, { timeout: 60_000 }, async () => {
+  test(`an erasure by tag covers a handler's events only with inheritTags: ${inheritTags}`, {
+    timeout: 60_000,
+  }, async () => {
     const cairn = new Cairn(await faulty.begin('{"faults": [{"on": "append", "do": "cut", "skip": 1, "times": 1}]}'));
     await cairn.defineGroup("mailer", { match: { category: "order" } });
     await cairn.append(
