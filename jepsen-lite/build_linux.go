@@ -52,8 +52,11 @@ func goBuild(repository, overlay, binary string) error {
 	return nil
 }
 
-// buildCommit builds cairn-node as of a commit.
+// buildCommit builds cairn-node as of a commit. If commit is the path of a file, that file is the binary.
 func buildCommit(commit, dir string) (binary string, err error) {
+	if file, err := os.Stat(commit); err == nil && file.Mode().IsRegular() {
+		return filepath.Abs(commit)
+	}
 	tree := filepath.Join(dir, "old-source")
 	git := func(args ...string) error {
 		if out, err := exec.Command("git", args...).CombinedOutput(); err != nil {

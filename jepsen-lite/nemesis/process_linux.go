@@ -65,9 +65,39 @@ func (w *World) upgrade(ctx context.Context) (*fault, error) {
 	if len(w.free()) < len(w.Lab.Nodes()) || w.free()[0].Command().Binary == w.Present {
 		return nil, nil
 	}
-	return w.roll("a rolling upgrade", func(n *lab.Node) {
+	f, err := w.roll("a rolling upgrade", func(n *lab.Node) {
 		n.Change(func(c *lab.Command) { c.Binary = w.Present })
 	})
+	if err != nil {
+		return nil, err
+	}
+	roll := f.heal
+	f.heal = func(ctx context.Context) (map[string]int64, error) {
+		bit, err := roll(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return bit, w.raiseVersion(ctx)
+	}
+	return f, nil
+}
+
+// raiseVersion activates the new cluster version, for which the nodes would wait an hour. It first lets the new binary
+// serve the old version for a few seconds.
+func (w *World) raiseVersion(ctx context.Context) error {
+	c, err := w.client()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	ctx, cancel := w.Patience(ctx, time.Minute)
+	defer cancel()
+	for sleep.For(ctx, 3*time.Second) == nil {
+		if err = c.Upgrade(ctx); err == nil {
+			return nil
+		}
+	}
+	return found("the cluster version was not raised after the upgrade: %v", err)
 }
 
 // roll stops and starts nodes one by one, and waits until each is ready. All this happens when the
