@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"slices"
 	"strconv"
 	"time"
 
@@ -22,7 +21,7 @@ const looking = 5 * time.Second
 // awaitRemoved waits until a new leader finds no deletion to release, and all nodes have removed the data of those that are released. It
 // returns the position of the last release. From then on the files of all nodes are the same.
 func (e *trial) awaitRemoved(ctx context.Context, c *client.Client) (released uint64, err error) {
-	if !slices.Contains(e.workloads, workload.Deletion) && !slices.Contains(e.workloads, workload.Reuse) {
+	if !e.runs(workload.Deletion, workload.Reuse, workload.Decisions) {
 		return 0, nil
 	}
 	ctx, cancel := e.others.patience(ctx, eraseTime)
@@ -37,7 +36,7 @@ func (e *trial) awaitRemoved(ctx context.Context, c *client.Client) (released ui
 		if err == nil {
 			err = e.removed(r.Last)
 		}
-		if err == nil && r.Last == released && (held || r.Passing == 0) {
+		if err == nil && r.Last == released && (held || r.Pending == 0) {
 			e.logger.Info("no node has the data of deleted streams any more", "streams", len(r.Gone), "waited", time.Since(begun).Round(time.Millisecond))
 			return released, nil
 		}

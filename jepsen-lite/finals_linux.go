@@ -42,6 +42,7 @@ func (e *trial) conclude(ctx context.Context, healed time.Duration) (*history.Hi
 		return nil, err
 	}
 	defer c.Close()
+	e.found(settling, e.endDecisions(ctx, c))
 	e.found(settling, e.awaitErased(ctx, c))
 	released, err := e.awaitRemoved(ctx, c)
 	e.found(settling, err)

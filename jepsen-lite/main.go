@@ -40,7 +40,7 @@ type settings struct {
 	seed      uint64
 	out       string
 	binary    string
-	from      string // the commit to upgrade from
+	from      string // the commit or binary to upgrade from
 	bug       string
 	again     string // directory of a saved report to recheck
 	timeout   time.Duration
@@ -91,7 +91,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	f.SetOutput(stderr)
 	f.IntVar(&s.nodes, "nodes", 5, "number of nodes, 1 to 9")
 	f.BoolVar(&s.standby, "standby", false, "add a node with -standby, and check that it never votes")
-	f.StringVar(&workloads, "workload", "all", "comma-separated workloads; all excludes reuse")
+	f.StringVar(&workloads, "workload", "all", "comma-separated workloads; all excludes reuse and decisions")
 	f.StringVar(&nemeses, "nemesis", "kill,pause,partition", "comma-separated fault types, all or none")
 	f.StringVar(&partials, "partial", "none", "comma-separated partial faults that follow, for 20 s each (needs FUSE): all, none, "+strings.Join(partial.Names(), ", "))
 	f.DurationVar(&s.length, "time", time.Minute, "duration of the fault-injection phase")
@@ -99,7 +99,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	f.Uint64Var(&s.seed, "seed", 0, "seed of all random choices; 0 = a random one, which is printed")
 	f.StringVar(&s.out, "out", "jepsen-report", "directory for the report; an earlier report there is replaced")
 	f.StringVar(&s.binary, "binary", "", "cairn-node to test; \"\" = build this repository")
-	f.StringVar(&s.from, "upgrade-from", "", "commit that the nodes run before the upgrade nemesis upgrades them")
+	f.StringVar(&s.from, "upgrade-from", "", "commit, or path of a cairn-node, that the nodes run before the upgrade nemesis upgrades them")
 	f.StringVar(&s.bug, "bug", "", "inject this bug into the nodes to test the checkers; list shows the bugs")
 	f.StringVar(&s.again, "check", "", "recheck the history in this report directory without running a cluster")
 	f.DurationVar(&s.timeout, "check-timeout", time.Minute, "how long the search for a linearization may take")
@@ -132,7 +132,9 @@ Flags:
 		return nil, fmt.Errorf("unexpected argument %q; -help lists the flags", f.Arg(0))
 	}
 	var err error
-	known := slices.DeleteFunc(workload.All(), func(w string) bool { return w == workload.Reuse && workloads == "all" })
+	known := slices.DeleteFunc(workload.All(), func(w string) bool {
+		return (w == workload.Reuse || w == workload.Decisions) && workloads == "all"
+	})
 	if s.workloads, err = choose("-workload", workloads, known); err != nil {
 		return nil, err
 	}
@@ -190,10 +192,15 @@ func (s *settings) validate() error {
 		return errors.New("-partial needs at least three nodes")
 	case s.out == "":
 		return errors.New("-out: must name a directory")
-	case s.nodes == 1 && (slices.Contains(s.workloads, "readback") || len(s.nemeses) > 0):
+	case s.nodes == 1 && (s.runs("readback") || len(s.nemeses) > 0):
 		return errors.New("-nodes: faults and the readback workload need more than one node")
 	}
 	return nil
+}
+
+// runs reports whether the run includes one of these workloads.
+func (s *settings) runs(workloads ...string) bool {
+	return slices.ContainsFunc(workloads, func(w string) bool { return slices.Contains(s.workloads, w) })
 }
 
 // command returns the command that repeats the run.

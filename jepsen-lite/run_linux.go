@@ -156,6 +156,11 @@ func (e *trial) run(ctx context.Context) (h *history.History, err error) {
 	}
 	healed := e.recorder.Now()
 	_ = sleep.For(ctx, quiet)
+	if e.runs(workload.Decisions) {
+		waiting, cancel := e.others.patience(ctx, time.Minute)
+		e.load.AwaitDecisions(waiting)
+		cancel()
+	}
 	e.load.Stop()
 	// The workloads can saturate a small machine, and the latency limit of partial faults does not apply under overload.
 	if err := e.triage(ctx, w.Partial(ctx, e.partial, e.nodes, e.load)); err != nil {

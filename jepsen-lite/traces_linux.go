@@ -27,7 +27,7 @@ const (
 
 // awaitErased waits until no node has erased payloads any more.
 func (e *trial) awaitErased(ctx context.Context, c *client.Client) error {
-	if !slices.Contains(e.workloads, workload.Erasure) {
+	if !e.runs(workload.Erasure, workload.Decisions) {
 		return nil // an earlier program may not have erasures
 	}
 	ctx, cancel := e.others.patience(ctx, eraseTime)
@@ -54,7 +54,7 @@ type look struct {
 func newLook(events []history.Event, released uint64) (l *look, err error) {
 	l = &look{erased: map[string]*history.Event{}, found: history.Traces{Kept: map[string]int{}}}
 	for i := range events {
-		if e := &events[i]; e.Erased {
+		if e := &events[i]; e.Erased && !history.IsLedger(e.Stream) { // ledgers contain no markers
 			l.erased[workload.Text(e.ID)] = e
 		}
 	}

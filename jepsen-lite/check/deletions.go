@@ -219,7 +219,8 @@ func (v *evidence) checkDeletions(verdict *Verdict) {
 			asked := slices.ContainsFunc(v.requests[d.Stream], func(op *history.Op) bool {
 				return op.Start <= v.seen[i] && (d.Whole && op.Delete.Before == 0 || !d.Whole && op.Delete.Before == d.Through+1)
 			})
-			if !asked {
+			expired := body.Expired == history.ExpiringCategory && event.Category(d.Stream) == body.Expired
+			if !asked && !expired {
 				verdict.problem("no client requested the deletion of stream %q through version %d at position %d", d.Stream, d.Through, i+1)
 			}
 		}

@@ -85,6 +85,9 @@ func checkErasures(v *evidence, _ Options, verdict *Verdict) {
 	for i := range v.h.Nodes {
 		n := &v.h.Nodes[i]
 		for j := range n.Events {
+			if n.Events[j].Deleted {
+				continue // the node did not return it
+			}
 			compare(&n.Events[j], end, end, func() string { return "the read of everything from " + n.Name + " at the end" })
 		}
 		for _, where := range n.Traces.Erased {

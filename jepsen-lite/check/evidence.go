@@ -24,6 +24,7 @@ type evidence struct {
 	erased   []uint64         // by place: the position of its erasure; 0 = none
 	erasures map[string][]int // places of erasures, by reason
 	deletions
+	ledgers
 	at       map[eventKey]int       // the first place of each event
 	appends  []*history.Op          // the attempts to append events
 	reads    []*history.Op          // the successful reads of events
@@ -79,6 +80,7 @@ func newEvidence(h *history.History) *evidence {
 			v.reads = append(v.reads, op)
 		}
 	}
+	v.findDecided()
 	v.findErased()
 	v.findDeleted()
 	v.times()
@@ -154,6 +156,11 @@ func (v *evidence) times() {
 			}
 		}
 	}
+	for _, op := range v.decisions {
+		for _, c := range v.commits(op.Decision) {
+			v.sent[c.place] = c.At
+		}
+	}
 	v.deletionTimes()
 	for i := range v.sent {
 		if v.sent[i] == never {
@@ -210,6 +217,8 @@ func reached(op *history.Op) uint64 {
 		return op.State.AsOf
 	case op.Erase != nil:
 		return op.Erase.Position
+	case op.Decision != nil && op.Decision.Result != history.SawErased:
+		return op.Decision.Position
 	}
 	return 0
 }

@@ -161,6 +161,9 @@ func (d *definitions) take(e *event.Event) {
 		}
 	}
 	for _, name := range next.Names() {
+		if history.IsLedger(name) {
+			continue // these have thousands of generations, and the decisions checker has its own model of their rows
+		}
 		if live, _ := next.Find(name); live != nil && live.Live == e.Position {
 			d.generations = append(d.generations, &generation{Generation: live, until: math.MaxUint64, rows: map[string][]rowState{}, events: map[string][]*event.Event{}})
 		}

@@ -25,6 +25,7 @@ func TestAll_GoodHistory(t *testing.T) {
 		"atomic":          "1 append of several events among 10",
 		"conditions":      "4 conditions of accepted appends, 2 refusals",
 		"totals":          "2 transfers among 2 accounts, which hold 100",
+		"decisions":       "0 calls",
 		"guards":          "0 events of the bank; 0 guarding generations; 0 appends refused by a guard, 0 that can't be folded",
 		"rows":            "0 reads, 0 of the past, 0 of histories; 0 tables with 0 rows; 0 generations active during the run",
 		"schemas":         "0 events with a schema; 0 of such types were read; 0 refused",

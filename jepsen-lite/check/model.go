@@ -122,6 +122,9 @@ const partitionSize = 500
 func (v *evidence) partitions() []partition {
 	steps := map[string][]porcupine.Operation{}
 	add := func(stream string, s *step, call, end int64) {
+		if history.IsLedger(stream) {
+			return // the decisions checker covers these streams, whose appends are not all recorded as operations
+		}
 		steps[stream] = append(steps[stream], porcupine.Operation{ClientId: s.op.Client, Input: s, Call: call, Return: max(call, end)})
 	}
 	for _, g := range v.groups {

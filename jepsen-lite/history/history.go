@@ -37,7 +37,7 @@ type Op struct {
 	End      time.Duration `json:"end"`
 	Outcome  Outcome       `json:"outcome"`
 	Code     string        `json:"code,omitempty"`   // of a refusal: condition-failed, no-leader, …
-	Detail   string        `json:"detail,omitempty"` // of an error
+	Detail   string        `json:"detail,omitempty"` // of an error, or the scenario of a Decision
 
 	Append  *Append    `json:"append,omitempty"`
 	Read    *Read      `json:"read,omitempty"`
@@ -47,6 +47,8 @@ type Op struct {
 	Delete  *Delete    `json:"delete,omitempty"`
 	Refusal *Refusal   `json:"refusal,omitempty"`
 	Process *Process   `json:"process,omitempty"`
+
+	Decision *Decision `json:"decision,omitempty"`
 }
 
 // EarlierAttempt returns the attempt of unknown outcome that explains why a retrying client's append was a duplicate.

@@ -154,13 +154,13 @@ func (w *world) breakThings(o Options) {
 }
 
 // workloads chooses about half of the workloads, so that each has enough operations. Reuse needs a leader that does not
-// know its successor, so it runs with the fault overstay, and only then.
+// know its successor, so it runs with the fault overstay, and only then. Decisions needs real processes.
 func (w *world) workloads() []string {
 	return slices.DeleteFunc(workload.All(), func(name string) bool {
 		if name == workload.Reuse {
 			return w.slow == nil
 		}
-		return w.random(2) == 0
+		return name == workload.Decisions || w.random(2) == 0
 	})
 }
 

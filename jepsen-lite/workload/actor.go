@@ -185,7 +185,7 @@ func Seen(e *event.Event) history.Event {
 // folded reports whether the checkers need the data of a stream's events.
 func folded(stream string) bool {
 	category, _, _ := strings.Cut(stream, "-")
-	return event.IsSystem(stream) || slices.Contains([]string{bankCategory, rowCategory, schemaCategory, personCategory, visitCategory, orderGroup}, category)
+	return event.IsSystem(stream) || history.IsLedger(stream) || slices.Contains([]string{bankCategory, rowCategory, schemaCategory, personCategory, visitCategory, orderGroup}, category)
 }
 
 // amount reads the amount from data that actor.event has made.

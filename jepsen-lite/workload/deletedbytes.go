@@ -43,8 +43,8 @@ func (a *actor) delete(ctx context.Context, node int, what history.Delete) (done
 type Released struct {
 	Last uint64            // position of the last event that releases deletions
 	Gone map[string]string // streams of passBy whose data must be gone from all files then, by their texts
-	// Passing is how many streams of passBy are deleted, but not released.
-	Passing int
+	// Pending is the number of deleted streams of passBy and of the decisions workload that are not released yet.
+	Pending int
 }
 
 // ReadReleased reads that from a log, up to a position.
@@ -60,9 +60,9 @@ func ReadReleased(log []history.Event, through uint64) (r Released, err error) {
 				return r, err
 			}
 			for j := range body.Streams {
-				if stream := body.Streams[j].Stream; event.Category(stream) == passingCategory {
+				if stream := body.Streams[j].Stream; event.Category(stream) == passingCategory || history.IsLedger(stream) {
 					deleted[e.Position] = append(deleted[e.Position], stream)
-					r.Passing++
+					r.Pending++
 				}
 			}
 		case e.Stream == event.StreamDeletions && e.Type == event.TypeDeletionsReleased && e.Position <= through:
@@ -73,8 +73,9 @@ func ReadReleased(log []history.Event, through uint64) (r Released, err error) {
 			r.Last = e.Position
 			for _, deletion := range body.Deletions {
 				for _, stream := range deleted[deletion] {
-					r.Gone[Text(stream)] = fmt.Sprintf("stream %s, deleted at position %d", stream, deletion)
-					r.Passing--
+					if r.Pending--; !history.IsLedger(stream) {
+						r.Gone[Text(stream)] = fmt.Sprintf("stream %s, deleted at position %d", stream, deletion)
+					}
 				}
 			}
 		}

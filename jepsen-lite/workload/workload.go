@@ -2,7 +2,7 @@
 // different guarantee and records every operation with its result.
 //
 // A client sends each operation once, to one node, so that each outcome belongs to exactly one request. A retry is a
-// new operation.
+// new operation. The exception is the decisions workload, which tests the retries of the public clients.
 //
 // All random choices derive from Options.Seed. Client behaviour also depends on the responses, and therefore on timing.
 package workload
@@ -93,7 +93,7 @@ func All() []string {
 	for _, l := range loads() {
 		names = append(names, l.name)
 	}
-	return append(names, follow)
+	return append(names, follow, Decisions)
 }
 
 // Money reports whether a workload guarantees that no account is overdrawn.
@@ -106,6 +106,7 @@ func Describe() string {
 		fmt.Fprintf(&text, "  %-24s %s\n", l.name, l.does)
 	}
 	fmt.Fprintf(&text, "  %-24s %s\n", follow, "subscribers over SSE and NDJSON that reconnect to other nodes every few seconds")
+	fmt.Fprintf(&text, "  %-24s %s\n", Decisions, "decide and load in Go, Python and TypeScript, with delayed requests, lost responses, removals and upcasts")
 	return text.String()
 }
 
@@ -118,6 +119,7 @@ type Run struct {
 	followers []*follower
 	actors    int           // number of clients so far; owned by the caller of Start and Observe
 	runs      atomic.Int64  // number of workflow function invocations
+	decided   atomic.Int64  // number of completed calls of the decisions workload
 	hidden    atomic.Uint64 // log position that covers all acknowledged erasures and deletions
 }
 
@@ -154,6 +156,12 @@ func Start(ctx context.Context, o Options) (*Run, error) {
 	}
 	running, stop := context.WithCancel(ctx)
 	r.stop = stop
+	if slices.Contains(o.Names, Decisions) {
+		if err := r.startDecisions(running); err != nil {
+			r.Stop()
+			return nil, fmt.Errorf("set up workload %s: %w", Decisions, err)
+		}
+	}
 	for _, l := range chosen {
 		group := &group{}
 		pause := time.Duration(float64(time.Second) * float64(l.clients) * total / (l.share * o.Rate))

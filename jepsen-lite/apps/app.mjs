@@ -1,0 +1,96 @@
+// The application of the decisions workload for the TypeScript client. child.go describes its input and output.
+// Its types are in comments, so that Node.js runs it without a compiler.
+import { createInterface } from "node:readline";
+import { aggregate, Cairn, CairnError, Erased, OutcomeUnknown } from "../../clients/typescript/dist/index.js";
+
+/**
+ * @import { Delivery, NewEvent, Recorded } from "../../clients/typescript/dist/index.js"
+ * @typedef {{ type: string, data: { note: string } }} Entry
+ * @typedef {{ notes: string[] }} State
+ * @typedef {{ events?: NewEvent<Entry>[], reject?: boolean }} Choice
+ * @typedef {Partial<Record<"load" | "cached" | "linearizable" | "fail_on_erased", boolean>>} Flags
+ * @typedef {Flags & { streams?: string[], tag?: string, types?: string[], row?: string }} Call
+ * @typedef {{ id: number, call: Call }} Request
+ * @typedef {{ result: string, state?: string[], position?: number, error?: string }} Returned
+ */
+
+class Rejected extends Error {}
+
+/** @type {() => State} */
+const begin = () => ({ notes: [] });
+
+/** @type {(state: State, event: Recorded<Entry>) => State} */
+const fold = (state, event) => {
+  state.notes.push(event.erased ? String(event.tags?.[0]).replace("note:", "erased:") : event.data.note);
+  return state;
+};
+
+/** @type {(message: object) => void} */
+const send = (message) => console.log(JSON.stringify(message));
+
+const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+const settings = JSON.parse(String((await lines.next()).value));
+const cairn = new Cairn({
+  nodes: settings.nodes,
+  token: settings.token,
+  attemptTimeout: settings.attempt_timeout * 1000,
+  retryFor: settings.retry_for * 1000,
+});
+const cached = aggregate({ begin, fold });
+/** @type {Map<number, (choice: Choice) => void>} */
+const choices = new Map();
+/** @type {Request[]} */
+const waiting = [];
+
+/** @type {(request: Request, settles: Delivery[]) => Promise<Returned>} */
+const perform = async ({ id, call }, settles) => {
+  /** @type {(state: State) => Promise<NewEvent<Entry>[]>} */
+  const decide = async (state) => {
+    send({ id, state: state.notes });
+    /** @type {Choice} */
+    const choice = await new Promise((resolve) => choices.set(id, resolve));
+    choices.delete(id);
+    if (choice.reject) throw new Rejected();
+    return choice.events ?? [];
+  };
+  const selection = {
+    ...(call.streams && { streams: call.streams }),
+    ...(call.tag && { query: [{ tags: [call.tag], ...(call.types && { types: call.types }) }] }),
+    failOnErased: call.fail_on_erased ?? false,
+  };
+  if (call.load) {
+    const { state, position } = await cairn.load(call.cached ? cached : aggregate({ begin, fold }), selection);
+    return { result: "loaded", state: state.notes, position };
+  }
+  const source = call.row
+    ? { row: { projection: call.row, key: String(call.streams?.[0]) } }
+    : { ...selection, ...(call.cached ? { aggregate: cached } : { begin: begin(), fold }) };
+  const { state, appended } = await cairn.decide({ ...source, decide, settles, linearizable: !!call.linearizable });
+  if (!appended) return { result: "empty", state: state.notes };
+  return { result: "committed", state: state.notes, position: appended.last_position };
+};
+
+/** @type {(error: unknown) => Returned} */
+const failure = (error) => {
+  if (error instanceof Rejected) return { result: "rejected" };
+  if (error instanceof Erased) return { result: "erased", position: error.position };
+  if (error instanceof OutcomeUnknown) return { result: "unknown", error: String(error) };
+  return { result: error instanceof CairnError ? "failed" : "crashed", error: String(error) };
+};
+
+/** @type {(request: Request | undefined, settles: Delivery[]) => Promise<void>} */
+const run = async (request, settles) => {
+  if (request) send({ id: request.id, returned: await perform(request, settles).catch(failure) });
+};
+
+// Outages and lost leases are expected. If the worker ends, the unhandled rejection ends the process.
+const options = { parallel: settings.handlers, interrupted: () => {}, failed: () => {} };
+void cairn.work(settings.group, (_, delivery) => run(waiting.shift(), [delivery]), options);
+send({});
+for await (const line of lines) {
+  const message = JSON.parse(line);
+  if (message.choice) choices.get(message.id)?.(message.choice);
+  else if (message.call.settles) waiting.push(message);
+  else void run(message, []);
+}
+process.exit();

@@ -1,0 +1,154 @@
+package apps
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"cairn/client"
+	"cairn/event"
+	"cairn/jepsen-lite/history"
+)
+
+type state struct {
+	Notes []string `json:"notes"`
+}
+
+func fold(s *state, e *event.Event) error {
+	if e.Erased {
+		s.Notes = append(s.Notes, history.ErasedMark+e.Tags[0][len(history.NoteTag):])
+		return nil
+	}
+	var data struct{ Note string }
+	err := json.Unmarshal(e.Data, &data)
+	s.Notes = append(s.Notes, data.Note)
+	return err
+}
+
+var errRejected = errors.New("the command is rejected")
+
+type goApp struct {
+	client    *client.Client
+	aggregate *client.Aggregate[state]
+	waiting   chan func(*client.Delivery) // calls that wait for a delivery
+	working   context.Context             // done, with the reason, when the worker has ended
+	stop      context.CancelCauseFunc
+	worker    sync.WaitGroup
+}
+
+func startGo(config Config) (App, error) {
+	c, err := client.New(client.Config{
+		Nodes: config.Nodes, Token: config.Token, AttemptTimeout: history.DecisionAttemptTimeout, RetryFor: history.DecisionRetryFor,
+		Logger: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		return nil, err
+	}
+	a := &goApp{client: c, waiting: make(chan func(*client.Delivery))}
+	a.aggregate = client.NewAggregate(client.AggregateConfig[state]{Fold: fold, Clone: func(s state) state { return state{slices.Clone(s.Notes)} }})
+	a.working, a.stop = context.WithCancelCause(context.Background())
+	a.worker.Go(func() { a.stop(c.Work(a.working, config.Group, a.handle, client.WorkOptions{Parallel: handlers})) })
+	return a, nil
+}
+
+func (a *goApp) Close() {
+	a.stop(nil)
+	a.worker.Wait()
+	a.client.Close()
+}
+
+func (a *goApp) handle(_ context.Context, d *client.Delivery) error {
+	select {
+	case run := <-a.waiting:
+		run(d)
+	default:
+	}
+	return nil
+}
+
+func (a *goApp) Call(ctx context.Context, call history.Call, decide Callback) history.Return {
+	d := a.decider(call, decide)
+	if !call.Settles {
+		return a.run(ctx, d, call.Load)
+	}
+	returned := make(chan history.Return)
+	select {
+	case a.waiting <- func(delivery *client.Delivery) {
+		d.Settles = delivery
+		returned <- a.run(ctx, d, false)
+	}:
+		return <-returned
+	case <-ctx.Done():
+		return crashed(context.Cause(ctx))
+	case <-a.working.Done():
+		return crashed(context.Cause(a.working))
+	}
+}
+
+func (a *goApp) decider(call history.Call, decide Callback) client.Decider[state] {
+	d := client.Decider[state]{Streams: call.Streams, Linearizable: call.Linearizable, FailOnErased: call.FailOnErased}
+	if call.Tag != "" {
+		d.Query.Items = []event.QueryItem{{Tags: []string{call.Tag}, Types: call.Types}}
+	}
+	switch {
+	case call.Row != "":
+		d.Streams, d.Row = nil, client.RowKey{Projection: call.Row, Key: call.Streams[0]}
+	case call.Cached:
+		d.Aggregate = a.aggregate
+	default:
+		d.Fold = fold
+	}
+	d.Decide = func(s *state) (events []event.Event, err error) {
+		choice := decide(slices.Clone(s.Notes))
+		if choice.Reject {
+			return nil, errRejected
+		}
+		for _, e := range choice.Events {
+			events = append(events, event.Event{Stream: e.Stream, Type: e.Type, ID: e.ID, Tags: e.Tags, Data: e.Data})
+		}
+		return events, nil
+	}
+	return d
+}
+
+func (a *goApp) run(ctx context.Context, d client.Decider[state], load bool) history.Return {
+	if load {
+		s, position, err := client.Load(ctx, a.client, d)
+		if err != nil {
+			return failure(ctx, err)
+		}
+		return history.Return{Result: history.Loaded, State: s.Notes, Position: position}
+	}
+	made, err := client.Decide(ctx, a.client, d)
+	switch {
+	case err != nil:
+		return failure(ctx, err)
+	case len(made.Events) == 0:
+		return history.Return{Result: history.Empty, State: made.State.Notes}
+	}
+	return history.Return{Result: history.Committed, State: made.State.Notes, Position: made.Result.Last}
+}
+
+func failure(ctx context.Context, err error) history.Return {
+	var erased *client.ErasedError
+	switch {
+	case ctx.Err() != nil:
+		return crashed(errors.Join(context.Cause(ctx), err))
+	case errors.Is(err, errRejected):
+		return history.Return{Result: history.Rejected}
+	case errors.As(err, &erased):
+		return history.Return{Result: history.SawErased, Position: erased.Position}
+	case client.IsUnknown(err):
+		return history.Return{Result: history.Unresolved, Error: err.Error()}
+	case client.IsUnavailable(err), errors.As(err, new(*client.Problem)), errors.As(err, new(*client.RowStoppedError)):
+		return history.Return{Result: history.NotWritten, Error: err.Error()}
+	}
+	return crashed(err)
+}
+
+func crashed(err error) history.Return {
+	return history.Return{Result: history.Crashed, Error: err.Error()}
+}

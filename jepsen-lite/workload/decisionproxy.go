@@ -1,0 +1,140 @@
+package workload
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"cairn/client"
+	"cairn/jepsen-lite/history"
+	"cairn/jepsen-lite/proxy"
+)
+
+// reader identifies the calls that a read request may belong to.
+type reader struct{ language, ledger string }
+
+var (
+	tryPattern    = regexp.MustCompile(history.NoteTag + `call(\d+)try(\d+)`)
+	ledgerPattern = regexp.MustCompile(`account\d+x\d*`)
+
+	errInjected = errors.New("injected connection failure")
+)
+
+// filter passes each request of an application to the call that it belongs to.
+func (d *decisions) filter(language string) proxy.Filter {
+	return func(ctx context.Context, r *proxy.Request) (*proxy.Response, error) {
+		text := r.Target + " " + string(r.Body)
+		if found := tryPattern.FindStringSubmatch(text); found != nil {
+			number, _ := strconv.Atoi(found[1]) // the pattern matches only digits
+			try, _ := strconv.Atoi(found[2])
+			if c, ok := d.writing.Load(number); ok {
+				return c.(*call).filterAppend(ctx, r, try)
+			}
+		} else if c, ok := d.reading.Load(reader{language, ledgerPattern.FindString(text)}); ok {
+			return c.(*call).filterRead(ctx, r, text)
+		}
+		return r.Send(ctx)
+	}
+}
+
+func (c *call) noteFault(fault string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !slices.Contains(c.record.Faults, fault) {
+		c.record.Faults = append(c.record.Faults, fault)
+	}
+}
+
+// filterRead shortens pages, as a node does if the events are large.
+func (c *call) filterRead(ctx context.Context, r *proxy.Request, text string) (*proxy.Response, error) {
+	c.mu.Lock()
+	c.reads++
+	second := c.reads == 2
+	c.mu.Unlock()
+	if second {
+		c.act(ctx, c.inRead)
+	}
+	const fullPage = "limit=1000"
+	if c.pageSize > 0 {
+		limit := "limit=" + strconv.Itoa(c.pageSize)
+		r.Target, r.Body = strings.Replace(r.Target, fullPage, limit, 1), bytes.Replace(r.Body, []byte(fullPage), []byte(limit), 1)
+	}
+	response, err := r.Send(ctx)
+	if err == nil && strings.Contains(text, fullPage) {
+		if bytes.Contains(response.Body, []byte(`"next":"`)) {
+			c.noteFault(history.SplitRead)
+		}
+		if strings.Contains(text, "consistency=local") {
+			c.noteFault(history.LocalRead)
+		}
+	}
+	return response, err
+}
+
+func (c *call) filterAppend(ctx context.Context, r *proxy.Request, try int) (*proxy.Response, error) {
+	c.mu.Lock()
+	c.appends++
+	n := c.appends
+	if n == 1 && c.delay {
+		c.held = r
+	}
+	c.mu.Unlock()
+	switch {
+	case n == 1 && (c.delay || c.lose):
+		if c.lose && codeOf(r.Send(ctx)) == history.Accepted {
+			c.noteFault(history.LostResponse)
+		}
+		c.act(ctx, c.inAppend)
+		if c.number%7 == 0 { // the client times out instead of seeing a broken connection
+			waiting, cancel := context.WithTimeout(ctx, 2*history.DecisionAttemptTimeout)
+			defer cancel()
+			<-waiting.Done()
+		}
+		return nil, errInjected
+	case n > 2 && c.outage:
+		return r.Unavailable(), nil
+	}
+	response, err := r.Send(ctx)
+	if c.early {
+		c.deliver(ctx)
+	}
+	if code := codeOf(response, err); code != "" && ctx.Err() == nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.record.Tries[try].Responses = append(c.record.Tries[try].Responses, code)
+	}
+	return response, err
+}
+
+// deliver sends the delayed append, if there is one.
+func (c *call) deliver(ctx context.Context) {
+	c.mu.Lock()
+	held, retried := c.held, c.appends > 1
+	c.held = nil
+	c.mu.Unlock()
+	if held == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), attempt)
+	defer cancel()
+	if history.Conclusive(codeOf(held.Send(ctx))) && retried {
+		c.noteFault(history.DelayedRequest)
+	}
+}
+
+// codeOf returns the problem code of the response to an append, history.Accepted, or "" if there is no valid response.
+func codeOf(r *proxy.Response, err error) string {
+	var body struct {
+		Type string
+		Last uint64 `json:"last_position"`
+	}
+	if err == nil && json.Unmarshal(r.Body, &body) == nil && body.Type == "" && body.Last > 0 {
+		return history.Accepted
+	}
+	return strings.TrimPrefix(body.Type, client.CodePrefix)
+}
