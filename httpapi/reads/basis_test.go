@@ -1,0 +1,77 @@
+package reads_test
+
+import (
+	"fmt"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"cairn/event"
+	"cairn/httpapi/apitest"
+)
+
+func appendOn(ts *apitest.Server, condition string) apitest.Answer {
+	return ts.Post("/v1/append", `{"events":[{"stream":"result","type":"Decided"}],"conditions":[{`+condition+`}]}`)
+}
+
+func TestBasis_ReadAndAppend(t *testing.T) {
+	ts := apitest.Serve(t, apitest.Filled(60))
+	basis := fmt.Sprint(ts.Store.Last(), "@", apitest.LogID)
+	field := fmt.Sprintf(`"basis":%q`, basis)
+	ts.Get("/v1/streams/b/events").Check(t, 200, field)
+	ts.Get("/v1/events?category=b").Check(t, 200, field)
+	ts.Get("/v1/streams/absent/events").Check(t, 404, field)
+	appendOn(ts, `"stream":"b",`+field).Check(t, 201)
+
+	ts.Do("DELETE", "/v1/streams/b", "").Check(t, 200)
+	ts.Get("/v1/streams/b/events?basis="+basis).Check(t, 404, `"stale":true`)
+	ts.Get("/v1/events?category=b&at_position="+basis).Check(t, 200, `"stale":true`)
+	ts.Get("/v1/events?category=a&at_position="+basis).Check(t, 200, field)
+	appendOn(ts, `"stream":"b",`+field).Check(t, 409, `"changed":"deleted"`, `"stream":"b"`)
+	appendOn(ts, `"query":{"category":"b"},`+field).Check(t, 409, `"changed":"deleted"`)
+	appendOn(ts, `"stream":"result",`+field).Check(t, 409, `"changed":"appended"`, `"expected":0,"actual":1`)
+	appendOn(ts, `"query":{"category":"result"},`+field).Check(t, 409, `"conflicting_type":"Decided"`)
+
+	for _, invalid := range []string{field, `"stream":"",` + field, `"stream":"b","version":1,` + field, `"stream":"b","basis":""`, `"stream":"b","basis":0`} {
+		appendOn(ts, invalid).Check(t, 400)
+	}
+	for _, unsupported := range []string{"follow=true", "accept=application/x-ndjson", "stream_prefix=a"} {
+		ts.Get("/v1/events?"+unsupported+"&basis="+basis).Check(t, 400, "basis")
+	}
+}
+
+func TestBasis_NeedsClusterVersion(t *testing.T) {
+	ts := apitest.Serve(t, apitest.NewNodeAt(event.ClusterVersionBasis-1))
+	if body := ts.Get("/v1/events").Body; strings.Contains(body, "basis") {
+		t.Errorf("got %s, want no basis", body)
+	}
+	appendOn(ts, `"stream":"b","basis":"1@`+apitest.LogID+`"`).Check(t, 400, "cluster version 9")
+}
+
+// interruptedResponse calls a function when the first chunk of a response is written.
+type interruptedResponse struct {
+	*httptest.ResponseRecorder
+	interrupt func()
+}
+
+func (w interruptedResponse) Write(b []byte) (int, error) {
+	w.interrupt()
+	return w.ResponseRecorder.Write(b)
+}
+
+func TestBasis_ErasureWithinPage(t *testing.T) {
+	store := apitest.NewNode()
+	store.AddEvents(slices.Repeat([]event.Event{{Stream: "a", Type: "T", Data: fmt.Appendf(nil, `"%3000d"`, 1)}}, 600)...)
+	handler := apitest.NewHandler(t, store)
+	w := interruptedResponse{httptest.NewRecorder(), sync.OnceFunc(func() {
+		erase := httptest.NewRequest("POST", "http://127.0.0.1/v1/erasures", strings.NewReader(`{"stream":"a","reason":"test"}`))
+		erase.Header.Set("Content-Type", "application/json")
+		handler.ServeHTTP(httptest.NewRecorder(), erase)
+	})}
+	handler.ServeHTTP(w, httptest.NewRequest("GET", "http://127.0.0.1/v1/streams/a/events?limit=1000", nil))
+	if body := w.Body.String(); !strings.HasSuffix(body, `"version":600,"stale":true}`+"\n") {
+		t.Errorf("the page ends with %s", body[max(0, len(body)-200):])
+	}
+}
