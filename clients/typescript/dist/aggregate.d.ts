@@ -21,7 +21,7 @@ export interface AggregateOptions<E extends AnyEvent, S, B = () => S> {
 }
 /**
  * Returns a fold with an in-memory cache of its results, so that `decide` and `load` read only new events. They fold all
- * events again after an erasure, a deletion, a schema change or a restore, and always with nodes before release 0.6.
+ * events again after an erasure, a deletion, a schema change or a restore, and always before cluster version 9.
  */
 export declare function aggregate<E extends AnyEvent, S>(options: AggregateOptions<E, S, StateFactory<S>>): Aggregate<E, S>;
 /** The result of {@link aggregate}. Create one per fold and share it. */

@@ -4,7 +4,7 @@ import { checkStrictly } from "./options.js";
 import { milliseconds } from "./settling.js";
 /**
  * Returns a fold with an in-memory cache of its results, so that `decide` and `load` read only new events. They fold all
- * events again after an erasure, a deletion, a schema change or a restore, and always with nodes before release 0.6.
+ * events again after an erasure, a deletion, a schema change or a restore, and always before cluster version 9.
  */
 export function aggregate(options) {
     return new Aggregate(options);

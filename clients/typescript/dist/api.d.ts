@@ -140,6 +140,18 @@ export type Condition = {
     query: Query;
     /** Defaults to 0. Like `version`, it can specify the log that it was read from: `"123@<log id>"`. */
     after?: number;
+} | {
+    stream: StreamName;
+    basis: string;
+    /**
+     * Set this if you have read the stream's row in a projection, which then must not have been redefined
+     * either.
+     */
+    projection?: ProjectionName;
+} | {
+    query: Query;
+    basis: string;
+    after?: never;
 };
 /** A histogram of event counts over time. `parts` is empty if the log has no events in the time range. */
 export type Counts = {
@@ -959,6 +971,18 @@ export type Problem = {
      * yet.
      */
     conflicting_type?: string;
+    /** For a failed condition with a basis: what has happened to its selection since the read. */
+    changed?: "appended" | "erased" | "deleted" | "upcast" | "redefined" | "restored";
+    /**
+     * Identifies the state that was read. Pass it in an append condition, or as the `basis` parameter of a
+     * read that continues from this state. Omitted with `stale`, and before cluster version 9.
+     */
+    basis?: string;
+    /**
+     * Selected events were erased, deleted or upcast after the position of the read, or after its `basis`
+     * parameter. Discard any state that you have derived from them, and read again from the start.
+     */
+    stale?: boolean;
     /** For `id-reused`: the IDs that already exist. For `outcome-unknown`: the client-supplied IDs. */
     ids?: Array<{
         id: string;
@@ -1405,6 +1429,16 @@ export type RowState = {
     as_of: AsOf;
     generation: Generation;
     origins?: ValueOrigins;
+    /**
+     * Identifies the state that was read. Pass it in an append condition, or as the `basis` parameter of a
+     * read that continues from this state. Omitted with `stale`, and before cluster version 9.
+     */
+    basis?: string;
+    /**
+     * Selected events were erased, deleted or upcast after the position of the read, or after its `basis`
+     * parameter. Discard any state that you have derived from them, and read again from the start.
+     */
+    stale?: boolean;
 };
 /**
  * The result of a dry run of a schema registration. It tests up to 1,000 of the newest events of the type,
@@ -1695,9 +1729,9 @@ export type FailingTask = {
     /** The latest error. Omitted unless the caller may read all streams. */
     error?: string;
 };
+export type ProjectionName = string;
 /** Identifies one build of a projection by the position of the event that defined it. */
 export type Generation = number;
-export type ProjectionName = string;
 /** The result of testing a new projection definition against existing events. */
 export type Trial = {
     /** Number of matching events that were tested. */

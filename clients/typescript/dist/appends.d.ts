@@ -1,4 +1,5 @@
 import type * as api from "./api.js";
+import type { Call } from "./call.js";
 import type { Cluster } from "./cluster.js";
 import type { Parted } from "./history.js";
 import { type Delivery } from "./settling.js";
@@ -15,6 +16,7 @@ export interface AppendContext {
     readonly signal?: AbortSignal | undefined;
     /** The deliveries that the append acknowledges. */
     readonly settles?: readonly Delivery[];
+    readonly isConclusive?: Call["isConclusive"];
 }
 /** Sends appends, either as separate requests or over a shared connection. */
 export declare class Appends {
@@ -26,7 +28,7 @@ export declare class Appends {
      */
     append(append: Append, context: AppendContext): Promise<api.Appended>;
     /** Repeats an append while its outcome is unknown, because only a response to the same append reveals the outcome. */
-    untilKnown(append: Append, context: AppendContext): Promise<api.Appended>;
+    untilKnown(append: Append, context: AppendContext, conflictIsFinal: boolean): Promise<api.Appended>;
     /** Closes the shared connection once its appends have completed. */
     close(): void;
 }

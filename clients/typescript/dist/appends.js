@@ -1,7 +1,7 @@
-import { mayStillSucceed, noteRefused } from "./answers.js";
+import { isRefused, mayStillSucceed, noteRefused } from "./answers.js";
 import { abortable, pause } from "./attempt.js";
 import { Batches } from "./batches.js";
-import { AlreadySettled, ConditionFailed, IdReused, LeaseLost, OutcomeUnknown } from "./errors.js";
+import { AlreadySettled, ConditionFailed, IdReused, LeaseLost, OutcomeUnknown, Problem } from "./errors.js";
 import { parse, stringify } from "./json.js";
 import { Lines } from "./lines.js";
 import { Refusal } from "./refusal.js";
@@ -41,6 +41,9 @@ export class Appends {
      */
     async append(append, context) {
         const { settles = [], signal } = context;
+        // A permanent rejection parks the delivery, which also rules out a delayed attempt.
+        const { isConclusive = (problem) => isRefused(problem) || !mayHoldLater(problem) } = context;
+        let unknown;
         for (let wait = 20;; wait = Math.min(2 * wait, 1_000)) {
             try {
                 return await this.#append(append, context);
@@ -48,13 +51,17 @@ export class Appends {
             catch (error) {
                 if (settles.length > 0)
                     noteRefused(error);
-                if (!mayStillSucceed(error) || !settles.some(isUnderWay))
+                if (error instanceof OutcomeUnknown)
+                    unknown = error;
+                if (signal?.aborted || (error instanceof Problem && isConclusive(error)))
                     throw error;
+                if (!mayStillSucceed(error) || !settles.some(isUnderWay))
+                    throw unknown ?? error;
             }
             await pause(wait * (1 + Math.random()), signal);
         }
     }
-    async #append(append, { key, place, signal }) {
+    async #append(append, { key, place, signal, isConclusive }) {
         signal?.throwIfAborted();
         const body = stringify(append);
         const ids = append.events.flatMap((event) => event.id ?? []);
@@ -67,6 +74,7 @@ export class Appends {
             body,
             write: true,
             ids,
+            isConclusive,
             signal,
             ...(place && { place }),
         };
@@ -133,17 +141,20 @@ export class Appends {
         }
     }
     /** Repeats an append while its outcome is unknown, because only a response to the same append reveals the outcome. */
-    async untilKnown(append, context) {
+    async untilKnown(append, context, conflictIsFinal) {
+        const isConclusive = (error) => error instanceof ConditionFailed
+            ? conflictIsFinal || !mayHoldLater(error)
+            : [IdReused, LeaseLost, AlreadySettled].some((kind) => error instanceof kind);
         const begun = Date.now();
         let unknown;
         for (let wait = 20;; wait = Math.min(2 * wait, 1_000)) {
             try {
-                return await this.append(append, context);
+                return await this.append(append, { ...context, isConclusive });
             }
             catch (error) {
                 if (error instanceof OutcomeUnknown)
                     unknown = error;
-                else if (!unknown || isForGood(error))
+                else if (!unknown || isConclusive(error))
                     throw error;
                 if (Date.now() - begun >= this.#cluster.settings.retryFor)
                     throw unknown;
@@ -181,9 +192,4 @@ export class Appends {
     close() {
         this.#lines?.retire();
     }
-}
-/** Reports whether the refusal of a repeated append also holds for earlier attempts that may still arrive. */
-function isForGood(error) {
-    const kinds = [IdReused, ConditionFailed, LeaseLost, AlreadySettled];
-    return kinds.some((kind) => error instanceof kind) && !mayHoldLater(error);
 }

@@ -72,6 +72,7 @@ export interface AppendOptions {
     settles?: readonly Delivery[] | undefined;
     /** An idempotency key. Repeating the append with the same key, even after a restart, stores the events only once. */
     key?: string | undefined;
+    /** Aborting it makes the call throw the signal's reason. An append that was already sent may still commit. */
     signal?: AbortSignal | undefined;
 }
 /** A client of one cluster. It supports concurrent calls, and does not keep the process alive while it is idle. */

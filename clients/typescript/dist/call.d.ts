@@ -1,3 +1,4 @@
+import type { Problem } from "./errors.js";
 import type { History, Parted } from "./history.js";
 import type { Nodes } from "./nodes.js";
 import type { Refusal } from "./refusal.js";
@@ -22,6 +23,10 @@ export interface Call {
     readonly limit?: number | undefined;
     /** It reads a stream from its start or from a later version, so it may use a shared connection. */
     readonly shares?: "start" | "tail" | undefined;
+    /** A 404 response is returned instead of thrown, because the caller needs its headers. */
+    readonly mayBeMissing?: boolean;
+    /** Reports whether a rejection also rules out earlier attempts. By default, `mayHoldLater` determines that. */
+    readonly isConclusive?: ((problem: Problem) => boolean) | undefined;
     readonly signal?: AbortSignal | undefined;
 }
 /** A complete response. */
@@ -35,9 +40,9 @@ export interface Answer {
     readonly refusal: Refusal | undefined;
     /** The parsed body, which replaces `text` on a shared connection. */
     readonly body?: unknown;
-    /** The headers Cairn-Rewritten and Cairn-System-Versions. */
-    readonly rewritten: number | undefined;
-    readonly systemVersions: string | undefined;
+    /** The headers Cairn-Rewritten and Cairn-System-Versions, for clusters that return no basis. */
+    readonly rewritten?: number | undefined;
+    readonly systemVersions?: string | undefined;
 }
 /** The client's options, with defaults applied. Times are in milliseconds. */
 export interface Settings {

@@ -18,8 +18,8 @@ export declare class Cluster {
     readonly id: string;
     /** The projections that decisions have used, by name and log. */
     readonly projections: Map<string, api.Projection>;
-    /** Decisions read linearizably until this time, because a local read would probably be wasted. */
-    localAfter: number;
+    /** The last read of a decision returned a basis, so an append can probably validate a local read. */
+    hasBasis: boolean;
     constructor(settings: Settings, transport: Transport);
     /** Sends a request, with retries and failover. `first` is a failed attempt that the caller has already made. */
     request(call: Call, first?: {

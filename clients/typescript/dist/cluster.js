@@ -21,8 +21,8 @@ export class Cluster {
     id = crypto.getRandomValues(new Uint32Array(3)).join();
     /** The projections that decisions have used, by name and log. */
     projections = new Map();
-    /** Decisions read linearizably until this time, because a local read would probably be wasted. */
-    localAfter = 0;
+    /** The last read of a decision returned a basis, so an append can probably validate a local read. */
+    hasBasis = false;
     constructor(settings, transport) {
         this.settings = settings;
         this.transport = transport;
@@ -55,7 +55,7 @@ export class Cluster {
         const answer = (call.shares && (await this.reads.read(node, call, log))) || (await this.#exchange(node, call, log));
         const { refusal } = answer;
         await this.meet(node, answer.log || refusal?.problem.log, log, refusal === undefined && call.write);
-        if (refusal)
+        if (refusal && !(call.mayBeMissing && refusal.problem.code === "not-found"))
             throw refusal;
         this.nodes.answered(node, answer.leader);
         return answer;

@@ -20,34 +20,47 @@ export class RowSource {
     }
     async refresh() {
         const { projection, key } = this.#row;
+        let validity;
         let row;
         try {
             const { text, log } = await this.#get("rows", key);
             row = parse(text);
+            validity = row;
             this.model.place = { position: row.as_of, log };
         }
         catch (error) {
             if (!(error instanceof NotFound) || !error.position)
                 throw error;
+            validity = error.document;
             this.model.place = { position: error.position, log: error.log };
         }
         const { generation, since, definition } = await this.#projection(row?.generation);
         const redefined = row ? generation !== row.generation : !since || since > this.model.place.position;
-        if (redefined)
-            return this.refresh();
+        if (redefined || validity.stale)
+            return this.#restart();
         if (!covers(definition, key))
             throw new TypeError(`decide: projection ${projection} must be keyed by event.stream and match stream ${key}`);
+        this.model.basis = validity.basis;
+        if (!validity.basis && !(await this.model.validateWithoutBasis(this.model.place)))
+            return this.#restart();
         if (row?.failed)
             throw new RowStopped(projection, key, row.failed);
         this.#exists = row !== undefined;
         this.held.state = (row ? row.state : definition.init);
         return true;
     }
+    #restart() {
+        this.model.countRestart();
+        return this.refresh();
+    }
     conditions() {
-        const { key } = this.#row;
+        const { projection, key } = this.#row;
+        const { basis, system } = this.model;
+        if (basis)
+            return [{ projection, stream: key, basis }];
         const unchanged = { query: { streams: [key] }, after: this.model.place.position };
         // A query condition does not detect the deletion of the stream.
-        return this.#exists ? [unchanged, { stream: key, exists: true }] : [unchanged];
+        return [unchanged, ...(this.#exists ? [{ stream: key, exists: true }] : []), ...system];
     }
     /** Returns the cached projection if it has this generation, and otherwise fetches the live one. */
     async #projection(generation) {

@@ -70,7 +70,12 @@ export interface ReadOptions {
 }
 export declare const filterNames: readonly ["category", "streamPrefix", "type", "tag", "correlationId", "causationId"];
 export declare const readOptionNames: readonly ["limit", "descending", "atPosition", "minPosition", "local", "raw", "signal"];
-type EventPage = {
+/** Whether a response shows its selection as it was at the position of the read. Clusters before version 9 set neither field. */
+export type Validity = {
+    basis?: string;
+    stale?: boolean;
+};
+type EventPage = Validity & {
     events: Recorded[];
     version?: number;
     next?: string;

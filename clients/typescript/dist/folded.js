@@ -1,7 +1,7 @@
 import { Unavailable } from "./errors.js";
 import { queryOf } from "./events.js";
 import { Fold } from "./fold.js";
-import { Model, Rewritten } from "./model.js";
+import { Model, Stale } from "./model.js";
 /** A state that the client folds from events. */
 export class Folded {
     held;
@@ -17,7 +17,7 @@ export class Folded {
         this.#key = this.held.aggregate ? JSON.stringify([cluster.id, streams, chosen, failOnErased]) : "";
         this.model = new Model(cluster, streams, chosen, signal);
         this.#start();
-        this.model.local = local && this.model.mayReadLocally() && this.held.restartable;
+        this.model.local = local && cluster.hasBasis && this.held.restartable;
     }
     /** Rewinds to the cached or the initial state. */
     #start() {
@@ -28,14 +28,18 @@ export class Folded {
     }
     async refresh(needed) {
         const { model, held } = this;
-        for (let restarted = false;; restarted = true) {
+        // Without a basis, everything is read again, unless the fold has consumed a class instance in `begin`.
+        const rereads = model.place.position > 0 && !model.basis && !held.beginIsLost();
+        if (rereads)
+            this.#start();
+        for (let restarted = rereads;; restarted = true) {
             let why = "decide modified the state";
             try {
                 const events = await model.read();
                 const changed = restarted || events.length > 0;
                 if (!this.modified) {
                     await held.apply(events);
-                    if (!model.unchecked && held.snapshot)
+                    if (model.basis && held.snapshot)
                         held.aggregate?.put(this.#key, held.snapshot, model.cursor);
                     return changed;
                 }
@@ -46,8 +50,10 @@ export class Folded {
                 if (error instanceof Unavailable || model.signal?.aborted)
                     throw error;
                 held.aggregate?.drop(this.#key);
-                // Stale state may have caused the error. The next read is complete and linearizable.
-                if (!model.provisional && !(error instanceof Rewritten))
+                // A cached or local state may also have caused any other error. The next read is complete and linearizable.
+                if (error instanceof Stale)
+                    model.countRestart();
+                else if (!model.provisional)
                     throw error;
                 why = "events were erased, deleted or upcast";
             }

@@ -28,7 +28,7 @@ export declare class Turn {
      * since this run loaded it.
      */
     alone(position: number): Promise<Condition>;
-    /** Waits for pending saves, and throws if one conflicted, because the run must then save nothing more. */
+    /** Waits for pending saves, and throws if one may have conflicted, because the run must then save nothing more. */
     settled(): Promise<void>;
     /** Removes this turn once the next checkpoint is at `position`, and the idle turns of runs that it supersedes. */
     end(position: number): void;

@@ -1,4 +1,4 @@
-import { ConditionFailed } from "./errors.js";
+import { ConditionFailed, OutcomeUnknown } from "./errors.js";
 import { newId } from "./ids.js";
 import { saved, tagOf, written } from "./langgraphthread.js";
 import { aroundOf, loadOf, remember, writerOf } from "./langgraphtuple.js";
@@ -72,7 +72,7 @@ export class Turn {
             await saving;
         }
         catch (error) {
-            if (error instanceof ConditionFailed)
+            if (error instanceof ConditionFailed || error instanceof OutcomeUnknown)
                 this.#refusal = error;
             throw error;
         }
@@ -107,7 +107,7 @@ export class Turn {
     #tag(kind) {
         return tagOf(kind, this.checkpoint, this.namespace);
     }
-    /** Waits for pending saves, and throws if one conflicted, because the run must then save nothing more. */
+    /** Waits for pending saves, and throws if one may have conflicted, because the run must then save nothing more. */
     async settled() {
         await Promise.allSettled(this.#saving);
         if (this.#refusal)

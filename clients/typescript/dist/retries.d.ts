@@ -12,9 +12,9 @@ export declare class Retries {
 /** Reports whether a retry is pointless. Building a projection can take hours, and a full disk needs an operator. */
 export declare function isFinal({ code, document: { status } }: Problem): boolean;
 /**
- * Reports whether a refused append could succeed later. A stream below the expected version can
- * still reach it, but a stream above it can't. The state that a guard tests can become anything.
- * A token that is refused now may have been good for an earlier attempt.
+ * Reports whether a delayed attempt of a rejected append could still commit. A failed basis never holds again, and a stream
+ * never returns to an earlier version, but a deletion can make any other condition hold. The state that a guard checks can
+ * change, and an earlier attempt may have been authorized.
  */
-export declare function mayHoldLater({ code, document: { stream, expected, actual, conflicting_position } }: Problem): boolean;
+export declare function mayHoldLater({ code, document: { stream, changed, expected, actual } }: Problem): boolean;
 export declare function messageOf(error: unknown): string;

@@ -57,14 +57,14 @@ export class Retries {
         if (signal?.aborted)
             return signal.reason;
         if (error instanceof Problem)
-            return error;
+            return this.#refused(error);
         this.#note(error);
         if (error instanceof Refusal && this.#mayHaveNextToken(error.problem))
             return undefined;
         if (error instanceof Refusal && isFinal(error.problem))
             return this.#refused(error.problem);
         if (error instanceof OtherLog && !this.#mayBeElsewhere())
-            return error.done ? this.#unknownAfter(error) : error.cause;
+            return error.done ? this.#unknownAfter(error) : this.#refused(error.cause);
         const hopeless = isUntrusted(error) && this.#cluster.nodes.pick(this.#call.write ?? false, this.#tried) === undefined;
         return this.#over() || (once && this.#unknown) || hopeless ? this.#giveUp(error) : undefined;
     }
@@ -98,7 +98,8 @@ export class Retries {
     }
     /** Returns the error for a rejection. The outcome is unknown if a delayed attempt could still commit. */
     #refused(problem) {
-        return this.#unknown && mayHoldLater(problem) ? this.#unknownAfter(problem) : problem;
+        const conclusive = this.#call.isConclusive?.(problem) ?? !mayHoldLater(problem);
+        return this.#unknown && !conclusive ? this.#unknownAfter(problem) : problem;
     }
     #unknownAfter(cause) {
         return new OutcomeUnknown(`the outcome of the write is unknown: ${messageOf(cause)}`, this.#call.ids ?? [], {
@@ -157,16 +158,15 @@ function isLimit({ problem }) {
     return problem.code === "rate-limited";
 }
 /**
- * Reports whether a refused append could succeed later. A stream below the expected version can
- * still reach it, but a stream above it can't. The state that a guard tests can become anything.
- * A token that is refused now may have been good for an earlier attempt.
+ * Reports whether a delayed attempt of a rejected append could still commit. A failed basis never holds again, and a stream
+ * never returns to an earlier version, but a deletion can make any other condition hold. The state that a guard checks can
+ * change, and an earlier attempt may have been authorized.
  */
-export function mayHoldLater({ code, document: { stream, expected, actual, conflicting_position } }) {
+export function mayHoldLater({ code, document: { stream, changed, expected = 0, actual = 0 } }) {
     if (["guard-failed", "fold-failed", "schema-violation", "disk-full", "unauthenticated", "forbidden"].includes(code))
         return true;
-    if (code !== "condition-failed" || conflicting_position || stream === undefined)
-        return false;
-    return expected === undefined ? !actual : (actual ?? 0) < expected;
+    const staysAhead = expected > 0 || stream?.startsWith("$"); // system streams are never deleted
+    return code === "condition-failed" && !changed && !(staysAhead && actual > expected);
 }
 /** Reports whether the node's certificate failed verification, which a retry cannot fix. */
 function isUntrusted(error) {

@@ -47,24 +47,14 @@ export class SharedReads {
             this.#avoid(lines);
             throw new BadResponse(`${node} did not respond to a read in time`, { cause });
         }
-        const { status, position = 0, body, rewritten, system_versions: systemVersions } = line;
+        const { status, position = 0, body } = line;
         if (status === 303 && shares === "start")
             this.#redirected += aloneAfterRedirect;
         const problem = status === 200 ? undefined : problemOf(body, { node, log: line.log ?? "", position });
         if (status !== 200 && (!problem || problem.code === "overloaded"))
             return undefined; // a line lacks Retry-After
         const refusal = problem && new Refusal(problem);
-        return {
-            node,
-            text: "",
-            body,
-            log: line.log ?? "",
-            position,
-            leader: undefined,
-            refusal,
-            rewritten,
-            systemVersions,
-        };
+        return { node, text: "", body, log: line.log ?? "", position, leader: undefined, refusal };
     }
     /** Returns the open connection. If there is none and there are enough reads, it opens one in the background. */
     #connection(node, log) {

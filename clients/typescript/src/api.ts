@@ -145,6 +145,18 @@ export type Condition = {
   query: Query;
   /** Defaults to 0. Like `version`, it can specify the log that it was read from: `"123@<log id>"`. */
   after?: number;
+} | {
+  stream: StreamName;
+  basis: string;
+  /**
+   * Set this if you have read the stream's row in a projection, which then must not have been redefined
+   * either.
+   */
+  projection?: ProjectionName;
+} | {
+  query: Query;
+  basis: string;
+  after?: never;
 };
 
 /** A histogram of event counts over time. `parts` is empty if the log has no events in the time range. */
@@ -990,6 +1002,18 @@ export type Problem = {
    * yet.
    */
   conflicting_type?: string;
+  /** For a failed condition with a basis: what has happened to its selection since the read. */
+  changed?: "appended" | "erased" | "deleted" | "upcast" | "redefined" | "restored";
+  /**
+   * Identifies the state that was read. Pass it in an append condition, or as the `basis` parameter of a
+   * read that continues from this state. Omitted with `stale`, and before cluster version 9.
+   */
+  basis?: string;
+  /**
+   * Selected events were erased, deleted or upcast after the position of the read, or after its `basis`
+   * parameter. Discard any state that you have derived from them, and read again from the start.
+   */
+  stale?: boolean;
   /** For `id-reused`: the IDs that already exist. For `outcome-unknown`: the client-supplied IDs. */
   ids?: Array<{
     id: string;
@@ -1456,6 +1480,16 @@ export type RowState = {
   as_of: AsOf;
   generation: Generation;
   origins?: ValueOrigins;
+  /**
+   * Identifies the state that was read. Pass it in an append condition, or as the `basis` parameter of a
+   * read that continues from this state. Omitted with `stale`, and before cluster version 9.
+   */
+  basis?: string;
+  /**
+   * Selected events were erased, deleted or upcast after the position of the read, or after its `basis`
+   * parameter. Discard any state that you have derived from them, and read again from the start.
+   */
+  stale?: boolean;
 };
 
 /**
@@ -1765,10 +1799,10 @@ export type FailingTask = {
   error?: string;
 };
 
+export type ProjectionName = string;
+
 /** Identifies one build of a projection by the position of the event that defined it. */
 export type Generation = number;
-
-export type ProjectionName = string;
 
 /** The result of testing a new projection definition against existing events. */
 export type Trial = {

@@ -1,9 +1,10 @@
-import { mayStillSucceed, noteRefused } from "./answers.js";
+import { isRefused, mayStillSucceed, noteRefused } from "./answers.js";
 import type * as api from "./api.js";
 import { abortable, pause } from "./attempt.js";
 import { Batches } from "./batches.js";
+import type { Call } from "./call.js";
 import type { Cluster } from "./cluster.js";
-import { AlreadySettled, ConditionFailed, IdReused, LeaseLost, OutcomeUnknown, type Problem } from "./errors.js";
+import { AlreadySettled, ConditionFailed, IdReused, LeaseLost, OutcomeUnknown, Problem } from "./errors.js";
 import type { Parted } from "./history.js";
 import { parse, stringify } from "./json.js";
 import { Lines } from "./lines.js";
@@ -26,6 +27,7 @@ export interface AppendContext {
   readonly signal?: AbortSignal | undefined;
   /** The deliveries that the append acknowledges. */
   readonly settles?: readonly Delivery[];
+  readonly isConclusive?: Call["isConclusive"];
 }
 
 /** The largest append that uses a shared connection. A larger one would gain nothing and delay the others. */
@@ -67,18 +69,23 @@ export class Appends {
    */
   async append(append: Append, context: AppendContext): Promise<api.Appended> {
     const { settles = [], signal } = context;
+    // A permanent rejection parks the delivery, which also rules out a delayed attempt.
+    const { isConclusive = (problem) => isRefused(problem) || !mayHoldLater(problem) } = context;
+    let unknown: OutcomeUnknown | undefined;
     for (let wait = 20; ; wait = Math.min(2 * wait, 1_000)) {
       try {
         return await this.#append(append, context);
       } catch (error) {
         if (settles.length > 0) noteRefused(error);
-        if (!mayStillSucceed(error) || !settles.some(isUnderWay)) throw error;
+        if (error instanceof OutcomeUnknown) unknown = error;
+        if (signal?.aborted || (error instanceof Problem && isConclusive(error))) throw error;
+        if (!mayStillSucceed(error) || !settles.some(isUnderWay)) throw unknown ?? error;
       }
       await pause(wait * (1 + Math.random()), signal);
     }
   }
 
-  async #append(append: Append, { key, place, signal }: AppendContext): Promise<api.Appended> {
+  async #append(append: Append, { key, place, signal, isConclusive }: AppendContext): Promise<api.Appended> {
     signal?.throwIfAborted();
     const body = stringify(append);
     const ids = append.events.flatMap((event) => event.id ?? []);
@@ -91,6 +98,7 @@ export class Appends {
       body,
       write: true,
       ids,
+      isConclusive,
       signal,
       ...(place && { place }),
     };
@@ -155,15 +163,19 @@ export class Appends {
   }
 
   /** Repeats an append while its outcome is unknown, because only a response to the same append reveals the outcome. */
-  async untilKnown(append: Append, context: AppendContext): Promise<api.Appended> {
+  async untilKnown(append: Append, context: AppendContext, conflictIsFinal: boolean): Promise<api.Appended> {
+    const isConclusive = (error: unknown) =>
+      error instanceof ConditionFailed
+        ? conflictIsFinal || !mayHoldLater(error)
+        : [IdReused, LeaseLost, AlreadySettled].some((kind) => error instanceof kind);
     const begun = Date.now();
     let unknown: OutcomeUnknown | undefined;
     for (let wait = 20; ; wait = Math.min(2 * wait, 1_000)) {
       try {
-        return await this.append(append, context);
+        return await this.append(append, { ...context, isConclusive });
       } catch (error) {
         if (error instanceof OutcomeUnknown) unknown = error;
-        else if (!unknown || isForGood(error)) throw error;
+        else if (!unknown || isConclusive(error)) throw error;
         if (Date.now() - begun >= this.#cluster.settings.retryFor) throw unknown;
       }
       await pause(wait * (1 + Math.random()), context.signal);
@@ -197,10 +209,4 @@ export class Appends {
   close(): void {
     this.#lines?.retire();
   }
-}
-
-/** Reports whether the refusal of a repeated append also holds for earlier attempts that may still arrive. */
-function isForGood(error: unknown): boolean {
-  const kinds = [IdReused, ConditionFailed, LeaseLost, AlreadySettled];
-  return kinds.some((kind) => error instanceof kind) && !mayHoldLater(error as Problem);
 }

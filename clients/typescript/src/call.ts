@@ -1,4 +1,5 @@
 // Requests and responses, independent of the node that serves them.
+import type { Problem } from "./errors.js";
 import type { History, Parted } from "./history.js";
 import type { Nodes } from "./nodes.js";
 import type { Refusal } from "./refusal.js";
@@ -24,6 +25,10 @@ export interface Call {
   readonly limit?: number | undefined;
   /** It reads a stream from its start or from a later version, so it may use a shared connection. */
   readonly shares?: "start" | "tail" | undefined;
+  /** A 404 response is returned instead of thrown, because the caller needs its headers. */
+  readonly mayBeMissing?: boolean;
+  /** Reports whether a rejection also rules out earlier attempts. By default, `mayHoldLater` determines that. */
+  readonly isConclusive?: ((problem: Problem) => boolean) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -38,9 +43,9 @@ export interface Answer {
   readonly refusal: Refusal | undefined;
   /** The parsed body, which replaces `text` on a shared connection. */
   readonly body?: unknown;
-  /** The headers Cairn-Rewritten and Cairn-System-Versions. */
-  readonly rewritten: number | undefined;
-  readonly systemVersions: string | undefined;
+  /** The headers Cairn-Rewritten and Cairn-System-Versions, for clusters that return no basis. */
+  readonly rewritten?: number | undefined;
+  readonly systemVersions?: string | undefined;
 }
 
 /** The client's options, with defaults applied. Times are in milliseconds. */

@@ -9,7 +9,6 @@ import type { AnyEvent, NewEvent } from "./events.js";
 import { runCommand } from "./fold.js";
 import { Folded, type StateSource } from "./folded.js";
 import { complete, newId } from "./ids.js";
-import { rewriting } from "./model.js";
 import { watch } from "./objects.js";
 import { checkOptions } from "./options.js";
 import { answering, latest, settling } from "./settling.js";
@@ -125,20 +124,13 @@ export async function decide<E extends AnyEvent, S>(
         const added = complete(cluster, answering(settles, decided), model.first, true);
         const append = { events: added, conditions: source.conditions(), ...settling(settles) };
         const place = latest(cluster.history, model.place, settles);
-        const appended = await appends.untilKnown(append, { key, place, signal, settles });
+        const appended = await appends.untilKnown(append, { key, place, signal, settles }, model.conflictIsFinal);
         return { state, appended, position: Math.max(model.place.position, appended.last_position) };
       } catch (error) {
         if (error instanceof OutcomeUnknown || error instanceof Unavailable || signal?.aborted) throw error;
         if (model.local) {
           model.local = false;
-          const problem = error instanceof Problem ? error : undefined;
-          if (problem?.code === "forbidden" || rewriting.includes(problem?.document.stream ?? "")) {
-            // The conditions on system streams failed, as they often do while streams expire, or a node before
-            // release 0.6 does not permit them.
-            cluster.localAfter = Date.now() + 1_000;
-            continue;
-          }
-          if (problem?.document.status !== 409) {
+          if (!(error instanceof Problem) || error.document.status !== 409) {
             outcome = { events: [], refusal: error }; // rejected before the conditions were evaluated
             continue;
           }

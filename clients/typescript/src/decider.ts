@@ -42,6 +42,7 @@ export interface Decider<E extends AnyEvent, S, B = S> {
    * outcome is never based on such a state. `row`, `settles` and `tries: 1` imply this option.
    */
   linearizable?: boolean;
+  /** Aborting it makes the call throw the signal's reason. An append that was already sent may still commit. */
   signal?: AbortSignal;
 }
 

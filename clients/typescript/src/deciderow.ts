@@ -3,7 +3,7 @@ import type { Cluster } from "./cluster.js";
 import type { RowKey } from "./decider.js";
 import { apiPath } from "./endpoints.js";
 import { NotFound, RowStopped } from "./errors.js";
-import { readCall } from "./events.js";
+import { readCall, type Validity } from "./events.js";
 import type { StateSource } from "./folded.js";
 import { parse } from "./json.js";
 import { Model } from "./model.js";
@@ -26,31 +26,43 @@ export class RowSource<S> implements StateSource<S> {
 
   async refresh(): Promise<boolean> {
     const { projection, key } = this.#row;
+    let validity: Validity;
     let row: api.RowState | undefined;
     try {
       const { text, log } = await this.#get("rows", key);
       row = parse(text) as api.RowState;
+      validity = row;
       this.model.place = { position: row.as_of, log };
     } catch (error) {
       if (!(error instanceof NotFound) || !error.position) throw error;
+      validity = error.document;
       this.model.place = { position: error.position, log: error.log };
     }
     const { generation, since, definition } = await this.#projection(row?.generation);
     const redefined = row ? generation !== row.generation : !since || since > this.model.place.position;
-    if (redefined) return this.refresh();
+    if (redefined || validity.stale) return this.#restart();
     if (!covers(definition, key))
       throw new TypeError(`decide: projection ${projection} must be keyed by event.stream and match stream ${key}`);
+    this.model.basis = validity.basis;
+    if (!validity.basis && !(await this.model.validateWithoutBasis(this.model.place))) return this.#restart();
     if (row?.failed) throw new RowStopped(projection, key, row.failed);
     this.#exists = row !== undefined;
     this.held.state = (row ? row.state : definition.init) as S;
     return true;
   }
 
+  #restart(): Promise<boolean> {
+    this.model.countRestart();
+    return this.refresh();
+  }
+
   conditions(): api.Condition[] {
-    const { key } = this.#row;
+    const { projection, key } = this.#row;
+    const { basis, system } = this.model;
+    if (basis) return [{ projection, stream: key, basis }];
     const unchanged = { query: { streams: [key] }, after: this.model.place.position };
     // A query condition does not detect the deletion of the stream.
-    return this.#exists ? [unchanged, { stream: key, exists: true }] : [unchanged];
+    return [unchanged, ...(this.#exists ? [{ stream: key, exists: true }] : []), ...system];
   }
 
   /** Returns the cached projection if it has this generation, and otherwise fetches the live one. */

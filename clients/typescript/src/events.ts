@@ -80,7 +80,10 @@ export interface ReadOptions {
 export const filterNames = ["category", "streamPrefix", "type", "tag", "correlationId", "causationId"] as const;
 export const readOptionNames = ["limit", "descending", "atPosition", "minPosition", "local", "raw", "signal"] as const;
 
-type EventPage = { events: Recorded[]; version?: number; next?: string; head?: number };
+/** Whether a response shows its selection as it was at the position of the read. Clusters before version 9 set neither field. */
+export type Validity = { basis?: string; stale?: boolean };
+
+type EventPage = Validity & { events: Recorded[]; version?: number; next?: string; head?: number };
 
 export function readCall(
   cluster: Cluster,

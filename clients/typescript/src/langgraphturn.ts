@@ -1,7 +1,7 @@
 import type { RunnableConfig } from "@langchain/core/runnables";
 import type { PendingWrite } from "@langchain/langgraph-checkpoint";
 import type { Condition } from "./api.js";
-import { ConditionFailed } from "./errors.js";
+import { ConditionFailed, OutcomeUnknown } from "./errors.js";
 import { newId } from "./ids.js";
 import { saved, tagOf, written } from "./langgraphthread.js";
 import { aroundOf, loadOf, remember, type Thread, writerOf } from "./langgraphtuple.js";
@@ -67,7 +67,7 @@ export class Turn {
   /** The position of the first write. */
   #first: Promise<number> | undefined;
   readonly #saving = new Set<Promise<void>>();
-  #refusal: ConditionFailed | undefined;
+  #refusal: ConditionFailed | OutcomeUnknown | undefined;
 
   constructor(thread: Thread, name: string, namespace: string, checkpoint: string, seen: number) {
     this.#thread = thread;
@@ -84,7 +84,7 @@ export class Turn {
     try {
       await saving;
     } catch (error) {
-      if (error instanceof ConditionFailed) this.#refusal = error;
+      if (error instanceof ConditionFailed || error instanceof OutcomeUnknown) this.#refusal = error;
       throw error;
     } finally {
       this.#saving.delete(saving);
@@ -119,7 +119,7 @@ export class Turn {
     return tagOf(kind, this.checkpoint, this.namespace);
   }
 
-  /** Waits for pending saves, and throws if one conflicted, because the run must then save nothing more. */
+  /** Waits for pending saves, and throws if one may have conflicted, because the run must then save nothing more. */
   async settled(): Promise<void> {
     await Promise.allSettled(this.#saving);
     if (this.#refusal) throw this.#refusal;

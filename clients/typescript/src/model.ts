@@ -1,38 +1,38 @@
 import type * as api from "./api.js";
 import type { Answer } from "./call.js";
 import type { Cluster } from "./cluster.js";
-import { Deleted, NotFound } from "./errors.js";
-import { eventPages, type NewEvent, type Recorded, readCall, schemasOf, streamPath } from "./events.js";
+import { ConditionFailed, Deleted, NotFound } from "./errors.js";
+import { eventPages, type NewEvent, type Recorded, readCall, schemasOf, streamPath, type Validity } from "./events.js";
+import { type Source, systemConditions } from "./fallback.js";
 import type { Parted } from "./history.js";
 
-/** The system streams that change how earlier events are read, in the order of Cairn-System-Versions. */
-export const rewriting: readonly string[] = ["$erasures", "$types", "$deletions"];
-
 const maxConditions = 64;
-/** How often deletions may interrupt the reads of one decision. */
-const maxRestarts = 30;
+/** A decision restarts at least this often, and then until `retryFor` has elapsed. */
+const minRestarts = 30;
 
 /** Events may have changed since they were read, so the state must be discarded. */
-export class Rewritten extends Error {}
+export class Stale extends Error {}
 
 /** How far a model has read. */
 export interface Cursor {
   readonly place: Parted;
   readonly versions: ReadonlyMap<string, number>;
+  readonly basis: string | undefined;
 }
 
 /** The events that a decision depends on. */
 export class Model {
-  /** Everything up to here was read. */
+  /** The position of the last read. */
   place: Parted = { position: 0, log: "" };
   /** Reads skip the quorum round. */
   local = false;
   /** The state started from a cached state or from a local read. */
   provisional = false;
-  /** A node did not report whether events were rewritten, so the state must not be cached. */
-  unchecked = false;
-  /** The versions of the rewriting streams in the last local read; undefined if no selected stream exists. */
-  #system: string | undefined;
+  /** Lets nodes check that the selection is unchanged since the last read. It is undefined before cluster version 9. */
+  basis: string | undefined;
+  /** The conditions on system streams that replace a missing basis. */
+  system: readonly api.Condition[] = [];
+  readonly #started = Date.now();
   #restarts = 0;
   readonly #cluster: Cluster;
   readonly #versions: Map<string, number>;
@@ -52,7 +52,7 @@ export class Model {
   }
 
   get cursor(): Cursor {
-    return { place: this.place, versions: new Map(this.#versions) };
+    return { place: this.place, versions: new Map(this.#versions), basis: this.basis };
   }
 
   /** The stream of new events that specify none. */
@@ -66,21 +66,27 @@ export class Model {
     for (const stream of this.#versions.keys()) this.#versions.set(stream, cached?.versions.get(stream) ?? 0);
     this.provisional = cached !== undefined;
     this.local = false;
-    this.unchecked = false;
+    this.basis = cached?.basis;
   }
 
-  /** Reports whether an append is likely to be able to validate a local read. */
-  mayReadLocally(): boolean {
-    const { history, localAfter } = this.#cluster;
-    return history.floor > 0 && Date.now() >= localAfter && this.#versions.size + rewriting.length < maxConditions;
+  /** Counts a stale read, and throws if there were too many. */
+  countRestart(): void {
+    if (++this.#restarts < minRestarts || Date.now() - this.#started < this.#cluster.settings.retryFor) return;
+    const detail = `the selected events were erased, deleted or upcast during each of ${this.#restarts} reads; try again later`;
+    throw new ConditionFailed({ type: "urn:cairn:error:condition-failed", title: "Stale read", status: 409, detail });
   }
 
-  /** Returns the key of the queue for one of the streams, or else for the query. No stream has a name like that. */
+  /** Reports whether the conditions can never hold again once they have failed, so that a delayed append cannot commit. */
+  get conflictIsFinal(): boolean {
+    return this.basis !== undefined || this.system.length > 0;
+  }
+
+  /** Returns the key of the queue for one of the streams, or else for the query. A stream name cannot contain NUL. */
   keyOf(stream: string | undefined = this.#query ? undefined : this.first): string {
     return stream !== undefined && this.#versions.has(stream) ? stream : `\0${JSON.stringify(this.#query)}`;
   }
 
-  /** Returns the key of a queue whose decisions would lose against these events, if there is one. */
+  /** Returns the key of a queue whose decisions would conflict with these events, if there is one. */
   contested(events: readonly NewEvent[]): string | undefined {
     const { turns } = this.#cluster;
     if (turns.size === 0) return undefined;
@@ -93,84 +99,74 @@ export class Model {
     return !this.#query.items?.length || this.#query.items.some(matches) ? this.keyOf() : undefined;
   }
 
-  /** Requires that none of the events was added since the last read. */
+  /** Returns the conditions that the selection is unchanged since the last read. */
   conditions(): api.Condition[] {
-    const conditions = [...this.#versions].map(([stream, version]): api.Condition => ({ stream, version }));
-    if (this.#query) conditions.push({ query: this.#query, after: this.place.position });
-    // A lagging node may have missed an erasure, a truncation or an upcast, none of which fails the conditions above.
-    const system = this.#system?.split(",");
-    if (system) conditions.push(...rewriting.map((stream, i) => ({ stream, version: Number(system[i]) })));
-    return conditions;
+    const { basis, system } = this;
+    const streams = [...this.#versions.keys()];
+    const queries = this.#query ? [this.#query] : [];
+    if (basis) return [...streams.map((stream) => ({ stream, basis })), ...queries.map((query) => ({ query, basis }))];
+    const fits = streams.length + queries.length + system.length <= maxConditions;
+    const versions = fits ? [...this.#versions].map(([stream, version]) => ({ stream, version })) : [];
+    if (!fits) queries.push({ streams });
+    return [...versions, ...queries.map((query) => ({ query, after: this.place.position })), ...system];
   }
 
-  /**
-   * Returns the events that are new since the last call, in their order. All reads are as of the
-   * same position: that of the first.
-   */
+  /** Returns the events since the last call in log order, or throws `Stale`. All sources are read at the position of the first. */
   async read(): Promise<Recorded[]> {
-    const { place: before, local } = this;
-    const { floor, newest } = this.#cluster.history;
+    const { place: before, basis, local, signal } = this;
+    const cluster = this.#cluster;
+    const { floor, newest } = cluster.history;
     this.provisional ||= local;
-    this.#system = undefined;
-    if (local && before.log && before.log !== newest) throw new Rewritten();
-    const least = local ? `${Math.max(floor, before.position)}@${newest}` : undefined;
+    if (local && before.log && before.log !== newest) throw new Stale();
+    const since = before.position > 0 ? `${before.position}@${before.log}` : undefined;
+    const minPosition = local ? `${Math.max(floor, before.position)}@${newest}` : since;
     const found = new Map<number, Recorded>();
-    const schema = schemasOf(this.#cluster);
-    let at = 0;
-    const note = async ({ node, log, position }: Pick<Answer, "node" | "log" | "position">) => {
-      await this.#cluster.history.check(node, log, before);
-      if (this.provisional && before.log && before.log !== log) throw new Rewritten();
+    let atPosition: string | undefined;
+    let vouched = !since || basis !== undefined;
+    const accept = async ({ node, log, position }: Pick<Answer, "node" | "log" | "position">, body: Validity) => {
+      await cluster.history.check(node, log, before);
+      if (body.stale) throw new Stale();
+      cluster.hasBasis = body.basis !== undefined;
+      vouched &&= cluster.hasBasis;
+      if (!vouched && (local || basis)) throw new Stale();
+      this.basis = vouched ? body.basis : undefined;
       this.place = { position, log };
-      at = position;
+      atPosition = `${position}@${log}`;
     };
-    const read = async (path: string, options: object, parameters: object, body?: object) => {
-      const as = { signal: this.signal, local, ...(at > 0 && { atPosition: `${at}@${this.place.log}` }), ...options };
+    const read = async ({ path, body }: Source, start: { from: number } | { after: string | undefined }) => {
+      const options = { signal, local, minPosition, atPosition, limit: 1_000 };
+      const call = readCall(cluster, path, options, { ...start, basis, schema: schemasOf(cluster) }, body);
       let version = 0;
-      for await (const page of eventPages(
-        this.#cluster,
-        readCall(this.#cluster, path, as, { limit: 1_000, schema, ...parameters }, body),
-      )) {
-        await note(page.answer);
-        this.#check(page.answer, before.position);
+      for await (const page of eventPages(cluster, call)) {
+        await accept(page.answer, page);
         version = page.version ?? 0;
         for (const event of page.events) found.set(event.position, event);
       }
       return version;
     };
-    const since = before.position > 0 ? `${before.position}@${before.log}` : undefined;
     for (const [stream, version] of this.#versions) {
       try {
-        // The version was read as of that position. If the cluster has another log now, it is the
-        // same there if that log has it.
-        const now = await read(`${streamPath(stream)}/events`, { minPosition: least ?? since }, { from: version + 1 });
-        this.#versions.set(stream, now);
+        this.#versions.set(stream, await read(streamSource(stream), { from: version + 1 }));
       } catch (error) {
-        if (error instanceof Deleted && this.#restarts++ < maxRestarts) throw new Rewritten();
-        if (!(error instanceof NotFound) || version > 0 || !error.position) throw error;
-        await note(error); // the stream does not exist
+        if (error instanceof Deleted) throw new Stale();
+        if (!(error instanceof NotFound) || !error.position) throw error;
+        await accept(error, error.document);
+        if (version > 0) throw new Stale();
       }
     }
-    if (this.#query) await read("/v1/query", { after: since, minPosition: least }, {}, { query: this.#query });
-    const events = [...found.values()].sort((a, b) => a.position - b.position);
-    return local && !this.local ? events.concat(await this.read()) : events;
+    if (this.#query) await read(querySource(this.#query), { after: since });
+    if (!this.basis && !(await this.validateWithoutBasis(since ? before : this.place))) throw new Stale();
+    return [...found.values()].sort((a, b) => a.position - b.position);
   }
 
-  /**
-   * Throws if a page must not be folded into the state as of `position`. It clears `local` if an append cannot validate
-   * the page, in which case a linearizable read must follow.
-   */
-  #check({ rewritten, systemVersions }: Answer, position: number): void {
-    if (rewritten === undefined) {
-      this.unchecked = true;
-      this.#cluster.localAfter = Date.now() + 60_000;
-      if (this.provisional) throw new Rewritten();
-    } else if (position > 0 && rewritten > position) {
-      // While streams expire, each confirmation of a query would read everything again.
-      if (this.#query) this.#cluster.localAfter = Date.now() + 1_000;
-      throw new Rewritten();
-    }
-    if (!this.local) return;
-    this.#system ??= systemVersions;
-    this.local = systemVersions !== undefined && systemVersions === this.#system;
+  /** Sets `system`, and reports whether the events that were read at `place` are still valid. */
+  async validateWithoutBasis(place: Parted): Promise<boolean> {
+    const sources = [...this.#versions.keys()].map(streamSource).concat(this.#query ? querySource(this.#query) : []);
+    const system = await systemConditions(this.#cluster, sources, place, this.signal);
+    this.system = system ?? [];
+    return system !== undefined;
   }
 }
+
+const streamSource = (stream: string): Source => ({ path: `${streamPath(stream)}/events` });
+const querySource = (query: api.Query): Source => ({ path: "/v1/query", body: { query } });

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { Agent, createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type AnyEvent, aggregate, Cairn, NotFound, RowStopped } from "cairn-events";
@@ -28,7 +29,7 @@ async function upcast(cairn: Cairn, version: number) {
   await cairn.registerSchema("T", version, { schema: {}, upcast: "data + 100", examples: [{ old: 1, new: 101 }] });
 }
 
-/** Returns a client behind a proxy that can replay a stale local read, or imitate a node of release 0.5. */
+/** Returns a client behind a proxy that can replay a stale local read, or remove the basis as older nodes do. */
 async function proxied(t: TestContext, direct: Cairn) {
   const node = (await direct.cluster()).members[0]?.http ?? "";
   const proxy = { reads: [] as string[], old: false, stale: undefined as Response | undefined };
@@ -37,9 +38,11 @@ async function proxied(t: TestContext, direct: Cairn) {
     if (url.includes("/events?")) proxy.reads.push(url);
     if (proxy.stale && url.includes("consistency=local"))
       return void outgoing.writeHead(200, Object.fromEntries(proxy.stale.headers)).end(await proxy.stale.text());
-    const forwarded = request(node + url, { method, headers }, (response) => {
-      if (proxy.old) delete response.headers["cairn-rewritten"];
-      response.pipe(outgoing.writeHead(response.statusCode ?? 0, response.headers));
+    const forwarded = request(node + url, { method, headers }, async (response) => {
+      const body = await text(response).catch(() => "");
+      delete response.headers["content-length"];
+      outgoing.writeHead(response.statusCode ?? 0, response.headers);
+      outgoing.end(proxy.old ? body.replace('"basis":', '"unknown":') : body);
     });
     incoming.pipe(forwarded.on("error", () => outgoing.destroy()));
   });
@@ -71,6 +74,8 @@ test("a decision reflects changes that its first read missed", async (t) => {
   for (const [i, [expected, change, ifStale]] of cases.entries()) {
     const { cairn, proxy, node } = await proxied(t, direct);
     const { last_position } = await cairn.append(`s-${i}`, numbered(1, 2));
+    await cairn.load(transcripts().cached, { streams: ["other"] }); // a first basis enables local reads
+    proxy.reads.length = 0;
     proxy.stale = await fetch(`${node}/v1/streams/s-${i}/events?consistency=local`);
     await change(`s-${i}`);
     const decide = (state: unknown[]) => (ifStale && state.length < 3 ? ifStale() : copy(state));

@@ -5,12 +5,15 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import {
+  type AnyEvent,
+  aggregate,
   Cairn,
   CairnError,
   Failure,
   Park,
   type Process,
   type Step as ProcessStep,
+  type Recorded,
   RetryIn,
   reactionId,
 } from "cairn-events";
@@ -51,12 +54,22 @@ function optionsOf(given: Arguments, ...except: string[]): Arguments {
   return Object.fromEntries(entries.map(([name, value]) => [name.replace(/_(.)/g, (_, c) => c.toUpperCase()), value]));
 }
 
+/** Returns the fold of the cases. It modifies the state in place, and `Reset` replaces it with `begin()`. */
+function summing(begin: () => { n: number }) {
+  return (state: { n: number }, event: Recorded) => {
+    if (event.type === "Reset") return begin();
+    state.n += event.erased ? 0 : (event.data?.n ?? 1);
+    return state;
+  };
+}
+
 /** Runs the steps of a case. */
 class Program {
   readonly #cairn: Cairn;
   readonly #nodes: FaultyNodes;
   readonly #folder: string;
-  readonly #begin = { seen: [] as string[] };
+  readonly #begin = { n: 0 };
+  readonly #aggregate = aggregate({ begin: () => ({ n: 0 }), fold: summing(() => ({ n: 0 })) });
 
   constructor(cairn: Cairn, nodes: FaultyNodes, folder: string) {
     this.#cairn = cairn;
@@ -144,19 +157,12 @@ class Program {
         return cairn.delete(stream, options);
       case "expire":
         return cairn.expire(given.category, given.after);
+      case "truncate":
+        return cairn.truncate(stream, options);
       case "decide":
-        return cairn
-          .decide({
-            streams: given.streams,
-            begin: this.#begin,
-            fold: (state, event) => {
-              if (event.type === "Reset") return this.#begin;
-              state.seen.push(event.type);
-              return state;
-            },
-            decide: ({ seen }) => (seen.length < given.below ? [given.add] : []),
-          })
-          .then(({ state }) => ({ state: state.seen.length }));
+        return this.#decide(options);
+      case "load":
+        return { state: (await cairn.load(this.#aggregate, options)).state.n };
       case "follow":
         return this.#follow(given, step.meanwhile ?? []);
       case "follow_rows":
@@ -172,6 +178,20 @@ class Program {
       default:
         throw new Error(`the runner does not know ${call}`);
     }
+  }
+
+  async #decide({ add, below, reject, aggregate: cached, ...options }: Arguments): Promise<unknown> {
+    const folding = cached ? { aggregate: this.#aggregate } : { begin: this.#begin, fold: summing(() => this.#begin) };
+    const decide = ({ n }: { n: number }) => {
+      if (n >= below && reject) throw new CairnError("rejected", "the case rejects the command");
+      return n < below ? [add] : [];
+    };
+    const { state } = await this.#cairn.decide<AnyEvent, { n: number }>({
+      ...options,
+      ...(!options.row && folding),
+      decide,
+    });
+    return { state: state.n };
   }
 
   async #follow(given: Arguments, meanwhile: readonly Step[]): Promise<unknown[]> {

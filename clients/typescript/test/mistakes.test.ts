@@ -250,3 +250,12 @@ test("append copies events that were read, and never redirects a new event", asy
   assert.deepEqual((await cairn.append("a-1", { type: "A", stream: "a-3" })).versions, { "a-3": 1 });
   assert.equal(warn.mock.callCount(), 1);
 });
+
+test("after a lost response, a conflict is final only if no deletion can undo it", async () => {
+  for (const [stream, code] of Object.entries({ $erasures: "condition-failed", "a-1": "outcome-unknown" })) {
+    using cairn = new Cairn(await faulty.begin('{"faults":[{"on":"append","do":"cut","skip":1,"times":1}]}'));
+    await cairn.append("a-1", { type: "A", data: 1 });
+    await cairn.erase({ stream: "a-1", reason: "test" });
+    await assert.rejects(cairn.append("b-1", { type: "B" }, { conditions: [{ stream, version: 0 }] }), { code });
+  }
+});
