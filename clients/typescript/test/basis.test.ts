@@ -71,7 +71,7 @@ test("a removal between two requests restarts the read before anything is folded
       for (const stream of streams) await remove(stream);
       return answer;
     });
-    await cairn.load(aggregate({ begin: () => undefined, fold: (_, { data }) => assert.equal(data, null) }), {
+    await cairn.load(aggregate({ begin: () => undefined, fold: (_, { data }) => void assert.equal(data, null) }), {
       streams,
     });
   }
