@@ -7,7 +7,7 @@ import inspect
 import ssl
 import sys
 from collections.abc import Coroutine, Sequence
-from typing import Any
+from typing import Any, cast
 
 from ._address import Address
 from ._http import RECEIVE_BYTES
@@ -31,8 +31,7 @@ class Link(asyncio.BufferedProtocol):
         self._paused = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        assert isinstance(transport, asyncio.Transport)
-        self._transport = transport
+        self._transport = cast(asyncio.Transport, transport)  # the transports of uvloop do not inherit from it
 
     def get_buffer(self, sizehint: int) -> memoryview:
         return self._arrived
@@ -67,7 +66,7 @@ class Link(asyncio.BufferedProtocol):
             timer.cancel()
 
     async def send(self, data: bytes, timeout: float) -> None:
-        if self._ended:
+        if self._ended or self._transport.is_closing():  # uvloop raises RuntimeError for a write to a closed transport
             raise ConnectionResetError("the node has closed the connection")
         self._transport.write(data)
         if self._paused:

@@ -72,6 +72,7 @@ class Appends(Reads):
     ) -> Appended:
         """Append events, all or none. When it returns, they are on the disks of a majority.
 
+        With a stream, a new event that names another one raises ValueError; events that were read are copied.
         Without a stream, each event names its own. version is the version that the stream must have; 0 = it must
         not exist yet. It can also be the last event that you have read of the stream. Then LogChanged is raised if
         the cluster was restored since and lacks that event; a number could mean another event there. exists only
@@ -87,7 +88,7 @@ class Appends(Reads):
         batch = as_list(events)
         if settles and last.log:  # both are checked: here the event, and by the request what it settles
             self._caller.history.log_for(last.log, last.position, True)
-        return await self._append([stream or event.stream for event in batch], batch, required, key, settles, last.log, last.position)
+        return await self._append([stream_for(event, stream) for event in batch], batch, required, key, settles, last.log, last.position)
 
     @staticmethod
     def _conditions(stream: str | None, version: int | None, exists: bool | None, more: Iterable[Condition]) -> list[Condition]:
@@ -174,7 +175,7 @@ class Appends(Reads):
     ) -> bytes:
         """Return the members of an append, as JSON without the braces."""
         trace = current_trace()
-        form: dict[str, Any] = {"events": [({} if event.traceparent else trace) | self._form(event, stream) | {"id": id}
+        form: dict[str, Any] = {"events": [({} if event.traceparent else trace) | self._form(event, stream) | {"id": payload(id)}
                                            for event, stream, id in zip(events, streams, ids)]}
         if conditions:
             form["conditions"] = conditions
@@ -201,6 +202,14 @@ def form_of(event: Event, stream: str, schemas: Mapping[str, int]) -> dict[str, 
     if not event.schema and event.type in schemas:
         form["schema"] = schemas[event.type]
     return form
+
+
+def stream_for(event: Event, stream: str | None) -> str:
+    """Return the stream to which an append writes an event. Only an event that was read may name another one: it is being copied."""
+    if stream and event.stream and event.stream != stream and not event.position:
+        raise ValueError(f"the event {event.type!r} names the stream {event.stream!r}, but the append names {stream!r}: "
+                         "pass None as the stream to append to several streams")
+    return stream or event.stream
 
 
 def as_list(events: Event | Iterable[Event]) -> list[Event]:

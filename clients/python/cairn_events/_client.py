@@ -132,6 +132,7 @@ class Cairn:
     wake_process = _blocking(Client.wake_process)
     retry_process = _blocking(Client.retry_process)
     delete = _blocking(Client.delete)
+    truncate = _blocking(Client.truncate)
     expire = _blocking(Client.expire)
     row = _blocking(Client.row)
     stream_state = _blocking(Client.stream_state)
@@ -190,7 +191,7 @@ class Cairn:
 
     # A type checker can't derive this one from the other, because it depends on the type of the state.
     def decide(
-        self, streams: str | Iterable[str] = (), *, begin: S = OMITTED, fold: Callable[[S, Event], S] | None = None,
+        self, streams: str | Iterable[str] = (), *, begin: Callable[[], S] | S = OMITTED, fold: Callable[[S, Event], S] | None = None,
         decide: Callable[[S], Event | Iterable[Event]], query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None,
         tries: int | None = None, fail_on_erased: bool = False,
         aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, linearizable: bool = False,

@@ -19,13 +19,13 @@ from ._requests import may_hold_later
 from ._sources import Folded, RowSource, Source
 from ._state import preserving
 from ._turns import Place
-from .errors import ConditionFailed, Forbidden, IdReused, OutcomeUnknown, Problem
+from .errors import AlreadySettled, ConditionFailed, Forbidden, IdReused, LeaseLost, OutcomeUnknown, Problem, Unavailable
 from .types import Appended, Query, QueryItem
 
 S = TypeVar("S")
 
 OMITTED: Any = object()
-"""The default of begin, for which None is a valid value."""
+"""The default of a parameter for which None has another meaning."""
 
 _TRIES = 30
 # For how many tries of other programs a decision pauses at most.
@@ -44,6 +44,8 @@ class Decision(Generic[S]):
     """The response to the append."""
     tries: int = 0
     """How often the decision was made."""
+    position: int = 0
+    """A position that includes the state and the new events, also if there are none. Pass it as min_position to read your writes."""
 
 
 def decided_events(returned: Event | Iterable[Event] | None) -> list[Event]:
@@ -66,7 +68,7 @@ class Decides(Appends):
         return source.state, model.position
 
     async def decide(
-        self, streams: str | Iterable[str] = (), *, begin: S = OMITTED, fold: Callable[[S, Event], S | Awaitable[S]] | None = None,
+        self, streams: str | Iterable[str] = (), *, begin: Callable[[], S] | S = OMITTED, fold: Callable[[S, Event], S | Awaitable[S]] | None = None,
         decide: Callable[[S], Event | Iterable[Event] | Awaitable[Event | Iterable[Event]] | AsyncIterator[Event]],
         query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None, tries: int | None = None, fail_on_erased: bool = False,
         aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, linearizable: bool = False,
@@ -74,7 +76,8 @@ class Decides(Appends):
         """Append what depends on other events, and only if none of those was added meanwhile.
 
         fold gets each event of the streams, and each that the query matches, once and in their order, and returns the
-        new state; the first is begin, which is restored if a callback modifies it (the README has the limits).
+        new state. begin is a class or a function that creates the initial state. Any other value is the initial state itself, and is
+        restored if a callback modifies it. That excludes data in C extensions, and raises TypeError if such callbacks overlap.
         decide returns the events to append, to the first stream unless they name
         another. If another program was faster, the new events are read, and decide is called again. So it must have
         no side effects. After so many tries, ConditionFailed is raised. None = 30, and more until retry_for is over.
@@ -111,7 +114,8 @@ class Decides(Appends):
     async def _run_decision(self, source: Source, decide: Callable[[Any], Any], settles: Delivery | None, tries: int | None) -> Decision[Any]:
         """Decide and append. Only the conditions of an append validate a local read, so any outcome for which the cluster has not
         evaluated them is confirmed by a linearizable read."""
-        model, made = source.model, Decision(source.state)
+        model = source.model
+        made: Decision[Any] = Decision(None)
         most, patience = (_TRIES, time.monotonic() + self._caller.options.retry_for) if tries is None else (tries, -math.inf)
 
         def may_try_again() -> bool:
@@ -134,6 +138,7 @@ class Decides(Appends):
                 if isinstance(decided, Exception):
                     raise decided
                 if not decided:
+                    made.position = model.position
                     return made
                 # Another program may append exactly the same. With ids of its own, only a key tells them apart.
                 key = new_id() if all(event.id for event in decided) else ""
@@ -160,7 +165,7 @@ class Decides(Appends):
                     if not await place.take_turn(queue) and conflicts > 1:
                         await self._spread_out(conflicts, took)
                     continue
-                made.events = events
+                made.events, made.position = events, max(model.position, made.appended["last_position"])
                 return made
         finally:
             place.leave()
@@ -198,9 +203,9 @@ class Decides(Appends):
                 return await self._append(streams, events, source.conditions(), key, settles, source.model.log, source.model.position)
             except OutcomeUnknown as error:
                 unknown = error
-            except Problem as error:
+            except (Problem, Unavailable) as error:
                 # An earlier attempt may still arrive. Only a refusal that holds for good tells its outcome.
-                final = isinstance(error, IdReused) or isinstance(error, ConditionFailed) and not may_hold_later(error)
+                final = isinstance(error, (IdReused, LeaseLost, AlreadySettled)) or isinstance(error, ConditionFailed) and not may_hold_later(error)
                 if not unknown or final:
                     raise
             if time.monotonic() > end:

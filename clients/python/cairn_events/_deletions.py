@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import warnings
+
 from ._appends import Appends
+from ._decide import OMITTED
 from ._endpoints import write_request
 from ._event import new_id
 from ._json import encode
@@ -24,16 +27,24 @@ def _delete_request(stream: str, before: int | None, version: int | None, dry_ru
 class Deletions(Appends):
     """The methods that delete streams."""
 
-    async def delete(self, stream: str, *, before: int | None = None, version: int | None = None) -> Deletion:
-        """Delete a stream for good, or with before only the versions before that one.
+    async def delete(self, stream: str, *, before: int | None = OMITTED, version: int | None = None) -> Deletion:
+        """Delete a stream for good. With before it acts like truncate, except that None deletes the whole stream, with a warning.
 
         No node returns the events any more. To repeat it changes nothing. version is the expected version of the stream:
         if it differs, the call raises ConditionFailed."""
-        deletion: Deletion = await self._caller.fetch(_delete_request(stream, before, version, dry_run=False))
+        if before is None:
+            warnings.warn(f"before=None deletes all of {stream}: omit before if that is intended, or call truncate", stacklevel=2)
+        deletion: Deletion = await self._caller.fetch(_delete_request(stream, None if before is OMITTED else before, version, dry_run=False))
         return deletion
 
+    async def truncate(self, stream: str, *, before: int, version: int | None = None) -> Deletion:
+        """Permanently delete the events of a stream whose version is less than before. version is as in delete."""
+        if type(before) is not int or before < 1:
+            raise ValueError(f"before must be the first version to keep, not {before!r}")
+        return await self.delete(stream, before=before, version=version)
+
     async def plan_deletion(self, stream: str, *, before: int | None = None, version: int | None = None) -> DeletionPlan:
-        """Report what delete would remove. Nothing is changed."""
+        """Report what delete or truncate would remove. Nothing is changed."""
         result: DeletionPlan = await self._caller.fetch(_delete_request(stream, before, version, dry_run=True))
         return result
 

@@ -29,7 +29,7 @@ class Event:
     type: str
     data: Any = None
     """A JSON value: what json.loads returns, or Decimal. It is bytes if content_type is set. An append converts
-    dataclasses, enums, dates, times and UUIDs to JSON."""
+    dataclasses, Pydantic models, enums, dates, times and UUIDs to JSON. It is None if the event was erased."""
     stream: str = field(default="", kw_only=True)
     id: str = field(default="", kw_only=True)
     """Unique in its stream. Without one, the client makes it."""

@@ -6,7 +6,7 @@ import copy
 import operator
 import sys
 from collections import defaultdict, deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from enum import Enum
 from functools import cached_property, lru_cache
 from itertools import chain
@@ -59,8 +59,8 @@ def is_mutable(value: Any) -> bool:
     return issubclass(value.__class__, _CONTAINERS) or _is_record(value.__class__) and not frozen
 
 
-def reachable(root: object) -> Iterator[object]:
-    """Yield each object in root once, before inspecting it. Scalars are omitted."""
+def reachable(root: object, opaque: Container[int] = ()) -> Iterator[object]:
+    """Yield each object in root once, before inspecting it. Scalars are omitted, as are the members of objects whose id is in opaque."""
     seen: set[int] = set()
     pending = [root]
     while pending:
@@ -68,7 +68,8 @@ def reachable(root: object) -> Iterator[object]:
         if value is not None and type(value) not in (str, int, float, bool) and id(value) not in seen:
             seen.add(id(value))
             yield value
-            pending += _members(value)
+            if id(value) not in opaque:
+                pending += _members(value)
 
 
 def detached(root: object, modified: list[object]) -> object:

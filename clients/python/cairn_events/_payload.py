@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import fields
 from datetime import date, datetime, time
 from enum import Enum
@@ -14,7 +15,7 @@ _SCALARS = frozenset({str, int, float, bool, type(None)})
 
 
 def payload(value: object) -> Any:
-    """Convert dataclasses, enums, dates, times and UUIDs at any depth. Other values are left for the encoder to accept or reject."""
+    """Convert dataclasses, Pydantic models, enums, dates, times and UUIDs at any depth. Other values are left for the encoder to accept or reject."""
     try:
         return _converted(value)
     except RecursionError:
@@ -31,6 +32,10 @@ def _converted(value: Any) -> Any:
         return [_converted(member) for member in value]
     if hasattr(kind, "__dataclass_fields__"):
         return {field.name: _converted(getattr(value, field.name)) for field in fields(value)}
+    if hasattr(kind, "model_dump"):
+        return value.model_dump(mode="json", by_alias=True)  # validation expects the aliases
+    if hasattr(kind, "__fields_set__"):  # Pydantic 1
+        return json.loads(value.json(by_alias=True))
     return _scalar(value)
 
 

@@ -2,26 +2,29 @@
 
 from __future__ import annotations
 
+import inspect
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, fields, replace
 from datetime import datetime, timedelta, timezone
 from typing import Any, Generic, TypeVar
 
-from ._appends import as_list, form_of
-from ._decide import decided_events
+from ._aggregate import Aggregate
+from ._appends import as_list
+from ._decide import OMITTED, decided_events
 from ._event import Event, rfc3339
 from ._json import decoder, encode
 from ._payload import payload
 from ._reads import query_of, texts
-from ._state import preserving, protected_parts
+from ._rules import check_append, check_event, check_selection, comparable
+from ._snapshot import snapshot
+from ._state import factory_of, preserving, protected_parts
 from .errors import Erased
 from .types import Query, QueryItem
 
 S = TypeVar("S")
 
-_NAME = re.compile(r"[^\x00-\x1f\x7f-\x9f]+")
 _START = datetime(2030, 1, 1, tzinfo=timezone.utc)
 # The prefix of a failure in the first and in the second run.
 _RUNS = ("", "a second run had a different result, so fold or decide is not deterministic: ")
@@ -29,40 +32,61 @@ _RUNS = ("", "a second run had a different result, so fold or decide is not dete
 
 def erased(event: Event) -> Event:
     """Return an event as fold receives it after an erasure."""
-    return replace(event, erased=True, data=None, meta=None)
+    return replace(event, erased=True, data=None, meta=None, content_type="")
 
 
 def given(
-    history: Iterable[Event], *, begin: S, fold: Callable[[S, Event], S], streams: str | Iterable[str] = (),
-    query: Iterable[QueryItem] | Query = (), fail_on_erased: bool = False, decimals: bool = False,
+    history: Iterable[Event], *, begin: Callable[[], S] | S = OMITTED, fold: Callable[[S, Event], S] | None = None, streams: str | Iterable[str] = (),
+    query: Iterable[QueryItem] | Query = (), fail_on_erased: bool = False, decimals: bool = False, aggregate: Aggregate[S] | None = None,
 ) -> Given[S]:
     """Start a test of a decider. The options are those of Cairn.decide, and decimals that of Cairn.
 
     As in a cluster, the events get positions, versions and times, their data passes through JSON, and fold receives only those
-    that streams or query select, or all if both are omitted. Each test runs twice to detect impure functions."""
-    events, names, selection, decode = list(history), texts(streams), query_of(query), decoder(decimals)
-    _check_query(decode(encode(selection)))
+    that streams or query select, or all if both are omitted. Each test runs twice to detect impure functions. It fails if a node
+    would reject the events, except for schemas, guards and permissions, which only a node knows."""
+    step: Callable[[Any, Event], Any] | None = aggregate.fold if aggregate else fold
+    if step is None or (fold is None) != (begin is OMITTED) or aggregate and fold:
+        raise TypeError("given requires either begin and fold, or aggregate")
+    if inspect.iscoroutinefunction(step):
+        raise TypeError("given cannot await fold: test an async function with start_node and AsyncCairn")
+    apply = step
+    names, selection, decode = texts(streams), query_of(query), decoder(decimals)
+    check_selection(names, decode(encode(selection)))
     default_stream = names[0] if names else "" if any(selection.values()) else "test"
-    protected = begin if protected_parts(begin) else None
+    create = aggregate.begin if aggregate else factory_of(begin)
+    protected = begin if not create and protected_parts(begin) else None
+    events = list(_recorded(replace(event, stream=event.stream or default_stream or "test") for event in history))
+    for event in events:
+        if event.stream not in names or not event.stream.startswith("$"):  # a decision may read a system stream
+            check_event(event)
 
     def store(event: Event) -> Event:
         data = event.data if event.content_type else decode(encode(payload(event.data)))
-        return replace(event, data=data, meta=payload(event.meta), tags=texts(event.tags), stream=event.stream or default_stream or "test")
+        meta = decode(encode(payload(event.meta or None)))
+        return replace(event, data=data, meta=meta, tags=texts(event.tags), stream=event.stream or default_stream)
 
-    def run(decide: Callable[[S], Event | Iterable[Event]]) -> list[Event]:
-        state = begin
-        for event in _recorded(map(store, events)):
+    def run(decide: Callable[[S], Event | Iterable[Event]]) -> list[Event] | Exception:
+        """Return the new events or the rejection. An exception that is raised instead is a defect in the code under test."""
+        state: Any = create() if create else begin
+        for event in map(store, events):
             if _selects(names, selection, event):
                 if fail_on_erased and event.erased:
-                    raise Erased(event.stream, event.version, event.position)
+                    return Erased(event.stream, event.version, event.position)
                 with preserving(protected) as outcome:
-                    outcome.value = fold(state, event)
+                    outcome.value = apply(state, event)
                 state = outcome.value
-        with preserving(protected) as outcome:
-            outcome.value = decided_events(decide(state))
-        decided: list[Event] = outcome.value
-        for event in decided:
-            _check_event(form_of(event, event.stream or default_stream, {}))
+        if aggregate and aggregate.cache.clone:
+            state = aggregate.cache.clone(state)
+        elif aggregate:
+            snapshot([state], {})  # raises if the state requires a clone function
+        try:
+            with preserving(protected) as outcome:
+                returned = decide(state)
+                outcome.value = list(returned) if isinstance(returned, Iterator) else returned
+        except Exception as rejection:  # noqa: BLE001 - the assertion examines it
+            return rejection
+        decided = [replace(event, stream=event.stream or default_stream) for event in decided_events(outcome.value)]
+        check_append(decided, events)
         return decided
 
     return Given(run, store)
@@ -72,7 +96,7 @@ def given(
 class Given(Generic[S]):
     """A decider with a history."""
 
-    _run: Callable[[Callable[[S], Event | Iterable[Event]]], list[Event]]
+    _run: Callable[[Callable[[S], Event | Iterable[Event]]], list[Event] | Exception]
     _store: Callable[[Event], Event]
 
     def when(self, decide: Callable[[S], Event | Iterable[Event]]) -> Scenario:
@@ -84,67 +108,41 @@ class Given(Generic[S]):
 class Scenario:
     """Assertions about a command."""
 
-    _run: Callable[[], list[Event]]
+    _run: Callable[[], list[Event] | Exception]
     _store: Callable[[Event], Event]
 
     def then_events(self, expected: Event | Iterable[Event]) -> None:
-        """Assert the new events: their type and data, and any other attribute that the expected event sets."""
+        """Assert the new events: their type and data, and any other attribute that the expected event sets, including tags=[] and meta={}."""
         patterns = as_list(expected)
         wanted = [self._compared(event, event) for event in patterns]
         for prefix in _RUNS:
-            got = [self._compared(event, patterns[i] if i < len(patterns) else event) for i, event in enumerate(self._run())]
-            if _typed(got) != _typed(wanted):
+            result = self._run()
+            if isinstance(result, Exception):
+                raise result
+            got = [self._compared(event, patterns[i] if i < len(patterns) else event) for i, event in enumerate(result)]
+            if comparable(got) != comparable(wanted):
                 raise AssertionError(f"{prefix}the events differ\n     got: {got}\nexpected: {wanted}")
 
     def then_raises(self, expected: type[Exception], match: str = "") -> None:
-        """Assert an exception of this class, whose message contains the regular expression match."""
+        """Assert that decide raises an exception of this class, whose message contains the regular expression match.
+        Erased also counts, with fail_on_erased. An exception of fold or an invalid event fails the test."""
         for prefix in _RUNS:
             try:
-                events = self._run()
-            except expected as error:
-                if not re.search(match, str(error)):
-                    raise AssertionError(f"{prefix}{error!r} does not match {match!r}") from error
-            else:
-                raise AssertionError(f"{prefix}expected {expected.__name__}, got the events {[event.type for event in events]}")
+                result = self._run()
+            except Exception as error:
+                raise AssertionError(f"{prefix}{error!r} was not raised by decide, but while folding or validating events") from error
+            if isinstance(result, expected):
+                if not re.search(match, str(result)):
+                    raise AssertionError(f"{prefix}{result!r} does not match {match!r}") from result
+                continue
+            if isinstance(result, Exception):
+                raise result
+            raise AssertionError(f"{prefix}expected {expected.__name__}, got the events {[event.type for event in result]}")
 
     def _compared(self, event: Event, pattern: Event) -> dict[str, Any]:
-        return {name: value for name, value in asdict(self._store(event)).items() if name == "data" or getattr(pattern, name)}
-
-
-def _typed(value: Any) -> Any:
-    """Return a value for comparison in which True differs from 1, as it does in JSON."""
-    if value.__class__ is dict:
-        return {name: _typed(member) for name, member in value.items()}
-    if value.__class__ is list:
-        return [_typed(member) for member in value]
-    return isinstance(value, bool), value
-
-
-def _check_names(field: str, names: Any) -> None:
-    if names.__class__ is not list or not all(isinstance(name, str) and _NAME.fullmatch(name) for name in names):
-        raise ValueError(f"{field}: expected a list of non-empty strings without control characters, got {names!r}")
-
-
-def _check_event(form: dict[str, Any]) -> None:
-    tags = form.get("tags", [])
-    _check_names("stream and type", [form["stream"], form["type"]])
-    _check_names("tags", tags)
-    if len(set(tags)) < len(tags):
-        raise ValueError(f"tags: remove the duplicate from {tags!r}")
-
-
-def _check_members(value: Any, known: list[str]) -> None:
-    if value.__class__ is not dict or not set(value) <= set(known):
-        raise ValueError(f"query: expected a dict with keys from {known}, got {value!r}")
-
-
-def _check_query(query: Any) -> None:
-    _check_members(query, ["items", "category", "streams"])
-    _check_names("query streams", query.get("streams") or [])
-    for item in query.get("items") or ():
-        _check_members(item, ["types", "tags"])
-        for field, names in item.items():
-            _check_names(f"query {field}", [] if names is None else names)
+        stated = [field.name for field in fields(Event) if field.name == "data" or getattr(pattern, field.name) != field.default]
+        stored = self._store(event)
+        return {name: getattr(stored, name) for name in stated}
 
 
 def _recorded(events: Iterable[Event]) -> Iterator[Event]:

@@ -15,7 +15,7 @@ from ._event import Event
 from ._model import Model, Rewritten
 from ._objects import reachable, watch
 from ._requests import Request, path
-from ._state import preserving, protected_parts
+from ._state import factory_of, preserving, protected_parts
 from .errors import Closed, Deleted, Erased, NotFound, RowStopped, Unavailable
 from .types import Condition
 
@@ -52,6 +52,10 @@ class Folded(Source):
     ) -> None:
         super().__init__(model)
         model.caller.io.check_callable("fold", fold)
+        self._create = aggregate.begin if aggregate else factory_of(begin)
+        if inspect.iscoroutinefunction(self._create):
+            raise TypeError("begin must not be an async function")
+        begin = None if self._create else begin
         self._begin, self._fold, self._aggregate, self._fail_on_erased = begin, fold, aggregate, fail_on_erased
         self._key = (model.caller, tuple(model.streams), model.query_key, fail_on_erased) if aggregate else None
         self._parts = protected_parts(begin)
@@ -61,9 +65,17 @@ class Folded(Source):
 
     def _start(self, use_cache: bool) -> None:
         cached = self._aggregate.cache.get(self._key) if self._aggregate and use_cache else None
-        self.state, cursor = cached or (self._aggregate.begin() if self._aggregate else self._begin, None)
+        self.state, cursor = cached or (self._create() if self._create else self._begin, None)
         self.model.reset(cursor)
-        self.modified = False
+        self.modified = self._offered = False
+
+    def _offer(self) -> None:
+        """Offer the state to the cache, unless decide has already seen it."""
+        if self._aggregate and not self._offered and not self.model.unchecked:
+            box, self.state = [self.state], None
+            self._aggregate.cache.put(self._key, box, self.model.cursor())
+            self.state = box[0]
+        self._offered = True
 
     def shared(self) -> object:
         # Protecting begin makes other threads wait, so skip it if the callback cannot reach begin.
@@ -78,9 +90,10 @@ class Folded(Source):
                 events = await self.model.read()
                 if not self.modified:
                     await self._apply(events)
-                    if self._aggregate and not self.model.unchecked:
-                        self._aggregate.cache.put(self._key, self.state, self.model.cursor())
-                    return bool(events or restarts)
+                    changed = bool(events or restarts)
+                    events.clear()  # the cache would take their data for shared objects
+                    self._offer()
+                    return changed
                 if not events and not needed:
                     return False
             except (Unavailable, Closed):
@@ -95,7 +108,7 @@ class Folded(Source):
                     raise
             if self._begin_is_lost():
                 why = "events were erased, deleted or upcast" if stale else "decide modified the state"
-                raise TypeError(f"cannot retry: {why}, and begin cannot be restored; leave the state unchanged or use an Aggregate")
+                raise TypeError(f"cannot retry: {why}, and begin cannot be restored; leave the state unchanged or pass a function as begin")
             self._start(use_cache=not stale)
             restarts += 1
 

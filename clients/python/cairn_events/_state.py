@@ -6,13 +6,15 @@ continues with copies of those, and the originals are restored."""
 from __future__ import annotations
 
 import copy
+import inspect
 import threading
 import time
 import warnings
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import Any
+from functools import partial
+from typing import Any, cast, get_origin
 
 from ._objects import Contents, detached, is_mutable, reachable
 
@@ -22,7 +24,7 @@ _TURN = 1.0
 _BATCH = 0.005
 """Seconds after which a series of callbacks lets other threads take their turn."""
 
-_OVERLAP = "fold or decide modified begin while another decision was using it: pass a new begin to each decision"
+_OVERLAP = "fold or decide modified begin while another decision was using it: pass a new begin to each decision, or a function that creates it"
 
 
 @dataclass(slots=True)
@@ -81,13 +83,19 @@ def preserving(begin: object) -> Generator[Outcome, None, None]:
             _release(loans)
 
 
+def factory_of(begin: Any) -> Callable[[], Any] | None:
+    """Return begin if it is a class or a function. Any other object is the initial state itself, even if it has a __call__ method."""
+    is_factory = callable(begin) and (isinstance(begin, (type, partial)) or inspect.isroutine(begin) or get_origin(begin) is not None)
+    return cast("Callable[[], Any]", begin) if is_factory else None
+
+
 def protected_parts(begin: object) -> set[int] | None:
     """Return the ids of the mutable objects in begin, or None if it holds a resource that cannot be restored, such as a socket."""
     loans = _borrow(begin)
     try:
         copy.deepcopy(begin)
     except Exception as error:  # noqa: BLE001 - classes refuse copying with arbitrary exceptions
-        warnings.warn(f"begin cannot be copied ({error}): pass a new value to each decision if fold modifies it", stacklevel=4)
+        warnings.warn(f"begin cannot be copied ({error}): pass a function that creates the initial state", stacklevel=4)
         return None
     finally:
         _release(loans)

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from datetime import datetime, timedelta
 from typing import Any
 
-from ._appends import Appends, as_list, highest
+from ._appends import Appends, as_list, highest, stream_for
 from ._event import Event, datetime_of, new_id, reaction_id
 from ._json import encode
 from ._requests import Request, path
@@ -47,7 +47,7 @@ class Timers(Appends):
         the error is AlreadySettled. Reusing the key with a different date raises IdReused: see reschedule_timer.
         A retry that computes now + delay again is an exception: if the new date is not earlier, and the delay is within one
         minute of the first call's, the result is the existing timer with its original date."""
-        form: dict[str, Any] = {"events": [self._form(event, stream or event.stream) for event in as_list(events)]}
+        form: dict[str, Any] = {"events": [self._form(event, stream_for(event, stream)) for event in as_list(events)]}
         if required := self._conditions(stream, version, exists, conditions):
             form["conditions"] = required
         member, time = parse_time(when)

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
+from functools import partial
 from itertools import count
 from typing import Any
 from unittest import mock
@@ -39,6 +40,49 @@ class Mistakes(unittest.TestCase):
         self.assertRaises(rejected, cairn.delete, "a-1", before="")
         self.assertRaises(rejected, cairn.delete, "a-1", before=False)
         self.assertEqual(1, len(list(cairn.read("a-1"))))
+
+    def test_truncation_requires_a_version(self) -> None:
+        cairn: Any = self.connect()
+        cairn.append("a-1", Event("Booked"))
+        self.assertRaises(TypeError, cairn.truncate, "a-1")
+        for before in (None, 0, -1, "", True):
+            self.assertRaisesRegex(ValueError, "first version to keep", cairn.truncate, "a-1", before=before)
+        cairn.truncate("a-1", before=2)
+        self.assertEqual([2], [event.version for event in cairn.read("a-1")])
+        with self.assertWarnsRegex(UserWarning, "truncate"):
+            cairn.delete("a-1", before=None)
+        self.assertEqual([], list(cairn.read(category="a")))
+
+    def test_new_event_for_another_stream_is_rejected(self) -> None:
+        cairn, events = self.connect(), [Event("Withdrawn"), Event("Deposited", stream="b-2")]
+        self.assertRaisesRegex(ValueError, "pass None", cairn.append, "b-1", events)
+        self.assertRaisesRegex(ValueError, "pass None", cairn.append_at, "1h", "b-1", events)
+        cairn.append("b-1", cairn.read("a-1"))
+        self.assertEqual([("b-1", "Booked")], [(event.stream, event.type) for event in cairn.read(category="b")])
+
+    def test_begin_may_be_a_class_or_a_function(self) -> None:
+        @dataclass
+        class Seats:
+            taken: int = 0
+
+            def __call__(self) -> None:
+                raise AssertionError("an instance is a state, not a factory")
+
+        def fold(seats: Seats, _: Event) -> Seats:
+            seats.taken += 1
+            return seats
+
+        cairn = self.connect()
+        self.assertEqual(1, cairn.decide("a-1", begin=Seats, fold=fold, decide=lambda _: []).state.taken)
+        forms: list[Any] = [Seats, lambda: Seats(0), partial(Seats, 0), Seats()]
+        for begin in forms:
+            states = [cairn.decide(stream, begin=begin, fold=fold, decide=lambda _: []).state for stream in ("a-1", "a-1", "a-2")]
+            self.assertEqual([Seats(1), Seats(1), Seats(0)], states)
+
+    def test_every_decision_has_a_position(self) -> None:
+        cairn = self.connect()
+        made = [cairn.decide("b-1", begin=0, fold=lambda *_: 1, decide=lambda n: [] if n else [Event("Opened")]) for _ in range(2)]
+        self.assertEqual([cairn.event_at("b-1", 1).position] * 2, [decision.position for decision in made])
 
     def test_initial_state_keeps_its_identity(self) -> None:
         begin = {"owner": object()}

@@ -60,6 +60,9 @@ class Readme(unittest.TestCase):
                     if page.name == "patterns.md":
                         with self.assertRaisesRegex(ValueError, "not enough money"):
                             names["cairn"].decide("account-9", begin=0, fold=names["fold"], decide=names["withdraw"])
+                    else:
+                        names["cairn"].erase(stream="cart-7", reason="test")
+                        self.assertEqual(0, names["cairn"].decide("cart-7", begin=names["Cart"], fold=names["fold"], decide=lambda _: []).state.items)
                     names["cairn"].close()
             finally:
                 os.chdir(before)

@@ -1,12 +1,14 @@
 """Tests of cairn_events.testing."""
 
 import os
+import threading
 import unittest
+from collections.abc import Iterator
 from itertools import count
 from typing import Any
 from unittest import mock
 
-from cairn_events import Cairn, Event, Unavailable
+from cairn_events import Aggregate, Cairn, Event, Unavailable
 from cairn_events.errors import Erased
 from cairn_events.testing import erased, given, start_node
 
@@ -49,10 +51,39 @@ class Testing(unittest.TestCase):
         for query in queries:
             self.assertRaisesRegex(ValueError, "query", given, [], begin=NOTHING, fold=collect, query=query)
         empty = given([], begin=NOTHING, fold=collect, query=[{"tags": ["t"]}])
-        empty.when(lambda _: Event("A")).then_raises(ValueError, "no stream")
-        wrong: list[Any] = [[7], [""], ["t", "t"]]
-        for tags in wrong:
-            empty.when(mock.Mock(return_value=Event("A", stream="a-1", tags=tags))).then_raises(ValueError, "tags")
+        for event in (Event("A"), Event("A", stream="$a"), Event("A", stream="a-1", tags=["t", "t"])):
+            scenario = empty.when(mock.Mock(return_value=event))
+            self.assertRaises(ValueError, scenario.then_events, event)
+            self.assertRaises(AssertionError, scenario.then_raises, ValueError)
+        self.assertRaisesRegex(ValueError, "type", given, [Event("")], begin=NOTHING, fold=collect)
+
+    def test_only_decide_satisfies_then_raises(self) -> None:
+        def reject(_: object) -> Iterator[Event]:
+            yield Event("A")
+            raise KeyError("sold out")
+
+        given([], begin=NOTHING, fold=collect).when(reject).then_raises(KeyError, "sold out")
+        broken = given([Event("A", {})], begin=0, fold=lambda _, event: int(event.data["amount"]))
+        self.assertRaisesRegex(AssertionError, "while folding", broken.when(reject).then_raises, KeyError)
+        forgetful = given([], begin=NOTHING, fold=collect).when(mock.Mock(return_value=None))
+        self.assertRaisesRegex(AssertionError, "returned None", forgetful.then_raises, TypeError)
+
+    def test_every_stated_field_is_compared(self) -> None:
+        scenario = given([], begin=NOTHING, fold=collect).when(lambda _: Event("A", tags=["t"], meta={"a": 1}))
+        scenario.then_events(Event("A"))
+        stated: list[dict[str, Any]] = [{"tags": []}, {"meta": {}}, {"meta": {"a": True}}, {"schema": 2}]
+        stated += [{name: "x"} for name in ("stream", "id", "correlation_id", "causation_id", "compensates", "traceparent", "content_type")]
+        for members in stated:
+            self.assertRaises(AssertionError, scenario.then_events, Event("A", **members))
+
+    def test_factories_and_aggregates(self) -> None:
+        history, expected = [Event("A")], Event("A", [1, 1, "None"])
+        given(history, begin=list[Event], fold=collect).when(report).then_events(expected)
+        given(history, aggregate=Aggregate(begin=list[Event], fold=collect)).when(report).then_events(expected)
+        lossy: Aggregate[list[Event]] = Aggregate(begin=list[Event], fold=collect, clone=lambda state: state[1:])
+        self.assertRaises(AssertionError, given(history, aggregate=lossy).when(report).then_events, expected)
+        locked: Aggregate[Any] = Aggregate(begin=threading.Lock, fold=lambda state, _: state)
+        self.assertRaisesRegex(TypeError, "clone", given([], aggregate=locked).when(lambda _: []).then_events, [])
 
     def test_node_is_isolated_and_stops(self) -> None:
         need_cairn()
