@@ -60,21 +60,23 @@ type oneCase struct {
 		Token          string            `json:"token"`
 	}
 	Secure, Socket bool
+	Version        uint32 `json:"cluster_version"`
 	Rights         jsontext.Value
 	Faults         []*fault
 	Steps          []step
 }
 
 type step struct {
-	Append      *arguments
-	Read        *arguments
-	Query       *arguments
-	Row         *arguments
-	Rows        *rowArguments
-	StreamState *arguments `json:"stream_state"`
-	Decide      *arguments
-	Delete      *arguments
-	Expire      *struct {
+	Append       *arguments
+	Read         *arguments
+	Query        *arguments
+	Row          *arguments
+	Rows         *rowArguments
+	StreamState  *arguments `json:"stream_state"`
+	Decide, Load *decision
+	Truncate     *arguments
+	Delete       *arguments
+	Expire       *struct {
 		Category string
 		After    *string
 	}
@@ -121,9 +123,7 @@ type arguments struct {
 	MinPosition          uint64 `json:"min_position"`
 	AtVersion            uint64 `json:"at_version"`
 	AtPosition           uint64 `json:"at_position"`
-	Streams              []string
 	Add                  json.RawMessage
-	Below                int
 	Take, Fail, Parallel int
 	Does                 map[string]deed // by type of the event
 	Erased               bool
@@ -150,10 +150,11 @@ type program struct {
 	cluster *cluster
 	client  *client.Client
 	folder  string // of checkpoints
+	sums    *client.Aggregate[sum]
 }
 
 func (one *oneCase) run(t *testing.T) {
-	c, err := newCluster(&beginning{Secure: one.Secure, Rights: one.Rights, Socket: one.Socket, Faults: one.Faults})
+	c, err := newCluster(&beginning{Secure: one.Secure, Rights: one.Rights, Socket: one.Socket, Faults: one.Faults, Version: one.Version})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,7 +168,7 @@ func (one *oneCase) run(t *testing.T) {
 	if o.CA != "" {
 		cfg.CA = []byte(o.CA)
 	}
-	p := &program{t: t, cluster: c, folder: t.TempDir()}
+	p := &program{t: t, cluster: c, folder: t.TempDir(), sums: newSums()}
 	if p.client, err = client.New(cfg); err != nil {
 		t.Fatal(err)
 	}
@@ -246,6 +247,8 @@ func codeOf(err error) string {
 		return client.CodeOutcomeUnknown
 	case client.IsUnavailable(err):
 		return "unavailable"
+	case errors.As(err, new(*client.ErasedError)):
+		return "erased"
 	case errors.As(err, &refused):
 		return refused.Code
 	}
@@ -326,6 +329,10 @@ func (p *program) call(ctx context.Context, s *step) (any, error) {
 		return p.rows(ctx, s.Rows)
 	case s.Decide != nil:
 		return p.decide(ctx, s.Decide)
+	case s.Load != nil:
+		return p.load(ctx, s.Load)
+	case s.Truncate != nil:
+		return p.client.Truncate(ctx, *s.Truncate.Stream, s.Truncate.Before)
 	case s.Delete != nil:
 		return p.client.Delete(ctx, *s.Delete.Stream, client.DeleteOptions{Before: s.Delete.Before})
 	case s.Expire != nil && s.Expire.After == nil:
@@ -467,29 +474,6 @@ func forms(events []event.Event) []json.RawMessage {
 		list[i] = event.AppendJSON(nil, &events[i])
 	}
 	return list
-}
-
-func (p *program) decide(ctx context.Context, a *arguments) (any, error) {
-	add, err := event.DecodeEvent(a.Add)
-	if err != nil {
-		return nil, err
-	}
-	made, err := client.Decide(ctx, p.client, client.Decider[int]{
-		Streams: a.Streams,
-		Fold: func(count *int, e *event.Event) error {
-			if *count++; e.Type == "Reset" {
-				*count = 0
-			}
-			return nil
-		},
-		Decide: func(count *int) ([]event.Event, error) {
-			if *count < a.Below {
-				return []event.Event{add}, nil
-			}
-			return nil, nil
-		},
-	})
-	return map[string]int{"state": made.State}, err
 }
 
 func (p *program) follow(ctx context.Context, a *arguments, meanwhile []step) (any, error) {

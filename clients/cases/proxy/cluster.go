@@ -44,6 +44,7 @@ type cluster struct {
 	waker  *task.Loop
 	leader string // URL of the leader; "" = the node does not say
 	faults []*fault
+	late   []*http.Request // kept until the action "deliver"
 }
 
 // node is a node that says which address the leader has.
@@ -67,7 +68,7 @@ func newCluster(b *beginning) (*cluster, error) {
 	c.folder = folder
 	born, err := memnode.Open(vfs.NewMem())
 	if err == nil {
-		err = born.GiveBirth(event.NewID())
+		err = born.GiveBirthAt(event.NewID(), cmp.Or(b.Version, event.ClusterVersionNewest))
 	}
 	if err == nil {
 		err = c.use(born)
@@ -179,6 +180,8 @@ func (c *cluster) do(a *action) (any, error) {
 	switch {
 	case a.Request != nil:
 		return c.ask(a.Request)
+	case a.Deliver:
+		return c.deliver(), nil
 	case a.Restore > 0:
 		return struct{}{}, c.restore(a.Restore)
 	case a.Advance != "":
@@ -193,6 +196,21 @@ func (c *cluster) do(a *action) (any, error) {
 		c.faults = a.Faults
 	}
 	return struct{}{}, nil
+}
+
+// deliver passes the late requests to the node, and returns the status of each response.
+func (c *cluster) deliver() []int {
+	c.mu.Lock()
+	api, late := c.api, c.late
+	c.late = nil
+	c.mu.Unlock()
+	statuses := make([]int, len(late))
+	for i, r := range late {
+		w := httptest.NewRecorder()
+		api.ServeHTTP(w, r)
+		statuses[i] = w.Code
+	}
+	return statuses
 }
 
 // advance moves the clock on.
@@ -302,5 +320,5 @@ func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		api.ServeHTTP(w, r)
 		return
 	}
-	hit.meddle(x, r, api)
+	hit.meddle(f.c, x, r, api)
 }

@@ -2,11 +2,14 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"time"
 )
@@ -22,6 +25,8 @@ import (
 //	hold    the request arrives when its body has ended
 //	mix     the request arrives, and the client gets the response to another one
 //	precede another program's request arrives first
+//	lag     like precede, except that a local read does not see the other request yet, as on a lagging follower
+//	late    the connection is closed, and the request arrives only at the action "deliver"
 //	refuse  the client gets a problem; without a code, it gets a proxy's 502 page. With for, Retry-After says how long
 //	        to wait, and a request that comes earlier is refused for good
 type fault struct {
@@ -35,7 +40,7 @@ type fault struct {
 	Code   string `json:"code"`  // refuse: of the problem; "" = it is no node's
 	Status int    `json:"status"`
 
-	Request *request `json:"request"` // precede: the other request
+	Request *request `json:"request"` // precede, lag: the other request
 
 	again time.Time // refuse: no request may come before
 }
@@ -81,7 +86,7 @@ func kindOf(r *http.Request) string {
 }
 
 // meddle answers a request as the fault says.
-func (f *fault) meddle(x *passage, r *http.Request, node http.Handler) {
+func (f *fault) meddle(c *cluster, x *passage, r *http.Request, node http.Handler) {
 	switch f.Do {
 	case "drop":
 		x.breakOff()
@@ -105,11 +110,17 @@ func (f *fault) meddle(x *passage, r *http.Request, node http.Handler) {
 		body, _ := io.ReadAll(r.Body)
 		r.Body, again.Body = io.NopCloser(bytes.NewReader(body)), io.NopCloser(bytes.NewReader(body))
 		node.ServeHTTP(httptest.NewRecorder(), again)
-	case "precede":
-		first := httptest.NewRequest(f.Request.Method, f.Request.Path, bytes.NewReader(f.Request.Body))
-		first.Host = "localhost"
-		first.Header.Set("Content-Type", "application/json")
-		node.ServeHTTP(httptest.NewRecorder(), first)
+	case "precede", "lag":
+		f.race(c, x, r, node)
+		return
+	case "late":
+		body, _ := io.ReadAll(r.Body) // the node rejects an incomplete body
+		kept := r.Clone(context.WithoutCancel(r.Context()))
+		kept.Body = io.NopCloser(bytes.NewReader(body))
+		c.mu.Lock()
+		c.late = append(c.late, kept)
+		c.mu.Unlock()
+		x.breakOff()
 	case "hold":
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
@@ -131,6 +142,25 @@ func (f *fault) meddle(x *passage, r *http.Request, node http.Handler) {
 	if x.cutting {
 		x.breakOff()
 	}
+}
+
+// race serves both the client's request and the fault's before the client gets its response.
+func (f *fault) race(c *cluster, w http.ResponseWriter, r *http.Request, node http.Handler) {
+	var stale *httptest.ResponseRecorder
+	if f.Do == "lag" && r.URL.Query().Get("consistency") == "local" {
+		stale = httptest.NewRecorder()
+		node.ServeHTTP(stale, r)
+	}
+	if _, err := c.ask(f.Request); err != nil {
+		fmt.Fprintln(os.Stderr, "proxy:", err)
+	}
+	if stale == nil {
+		node.ServeHTTP(w, r)
+		return
+	}
+	maps.Copy(w.Header(), stale.Header())
+	w.WriteHeader(stale.Code)
+	_, _ = stale.Body.WriteTo(w) // the client may have left
 }
 
 func (f *fault) time() time.Duration {

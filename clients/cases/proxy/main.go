@@ -58,6 +58,8 @@ type beginning struct {
 	Rights jsontext.Value `json:"rights"` // of the client's token; nil = all
 	Socket bool           `json:"socket"` // they listen at Unix sockets
 	Faults []*fault       `json:"faults"`
+
+	Version uint32 `json:"cluster_version"` // zero means the newest
 }
 
 // action is what a case does behind the client's back: one of these.
@@ -67,6 +69,7 @@ type action struct {
 	Restore uint64   `json:"restore"` // a backup that ended with this position
 	Advance string   `json:"advance"` // the clock moves on by this duration, and the timers fire that are due
 	Lead    *int     `json:"lead"`    // which address the leader has from now on
+	Deliver bool     `json:"deliver"` // the requests that the fault "late" has kept arrive now
 }
 
 func (c *control) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -94,15 +97,17 @@ func (c *control) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if err == nil {
 			answer, err = c.now.do(&a)
 		}
+	case "POST /generated":
+		answer = generatedCases()
 	default:
-		err = errors.New("there are POST /begin and POST /do")
+		err = errors.New("there are POST /begin, POST /do and POST /generated")
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	if err := json.MarshalWrite(w, answer); err != nil {
+	if err := json.MarshalWrite(w, answer, json.Deterministic(true)); err != nil {
 		panic(http.ErrAbortHandler)
 	}
 }

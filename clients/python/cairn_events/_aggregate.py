@@ -20,7 +20,7 @@ S = TypeVar("S")
 
 class Aggregate(Generic[S]):
     """A fold with an in-memory cache of its results, so that decide and load read only new events. They fold all events again
-    after an erasure, a deletion, a schema change or a restore, and always with nodes before release 0.6.
+    after an erasure, a deletion, a schema change or a restore, and always before cluster version 9.
 
     begin is a class or a function that creates the initial state. fold may modify the state, which must depend only on the events.
     clone returns a deep copy. By default, constants such as marker objects keep their identity, and a state is not cached if a copy

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import random
+import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
@@ -15,7 +16,7 @@ from ._reads import Reads, texts
 from ._requests import Request
 from ._shared import FailedLine, Sharing
 from ._trace import current_trace
-from .errors import DiskFull, OutcomeUnknown, ProjectionBuilding, Unavailable
+from .errors import CairnError, DiskFull, OutcomeUnknown, Problem, ProjectionBuilding, Unavailable
 from .types import Appended, Condition
 
 _OPTIONAL = ("id", "correlation_id", "causation_id", "traceparent", "tracestate", "compensates", "meta", "schema")
@@ -104,14 +105,14 @@ class Appends(Reads):
 
     async def _append(
         self, streams: Sequence[str], events: Sequence[Event], conditions: Sequence[Condition], key: str = "",
-        settles: Delivery | None = None, log: str = "", position: int = 0,
+        settles: Delivery | None = None, log: str = "", position: int = 0, is_final: Callable[[Problem], bool] | None = None,
     ) -> Appended:
         """Append each event to its stream. The versions in the conditions were read in log, up to position.
 
         If that answers an event that a handler has, it goes on until the cluster has decided. The work of the handler
-        would be lost otherwise."""
+        would be lost otherwise. With is_final, an unknown outcome is retried for retry_for seconds, and remains unknown until the append
+        succeeds or gets a rejection for which is_final is true."""
         held = self._handled.get(lease_of(settles)) if settles else None
-        pause = MIN_PAUSE
         try:
             if held and held.settle_earlier:
                 await held.settle_earlier()
@@ -124,20 +125,32 @@ class Appends(Reads):
             request = self._request(members, conditions, settles, log, position)
             if key and all(event.id for event in events):  # then it tells a repeated append from that of another program
                 request.header["Idempotency-Key"] = key
-            while True:
-                try:
-                    return await self._send(request, members, any("query" in c for c in conditions))
-                except PASSING as error:
-                    if isinstance(error, OutcomeUnknown):
-                        error.ids = ids
-                    if not held or held.is_over():
-                        raise
-                await self._caller.io.sleep(pause * random.uniform(1, 2))
-                pause = min(2 * pause, MAX_PAUSE)
+            request.is_final = is_final
+            return await self._repeat(request, members, any("query" in c for c in conditions), ids, held)
         except Exception as error:
             if held:
                 held.refused = error
             raise
+
+    async def _repeat(self, request: Request, members: bytes, query: bool, ids: Sequence[str], held: Held | None) -> Appended:
+        pause, end = MIN_PAUSE, time.monotonic() + self._caller.options.retry_for
+        unknown: OutcomeUnknown | None = None
+        while True:
+            try:
+                return await self._send(request, members, query)
+            except CairnError as error:
+                if isinstance(error, OutcomeUnknown):
+                    error.ids, unknown = ids, error if request.is_final else None
+                if request.is_final and isinstance(error, Problem) and request.is_final(error):
+                    raise
+                has_lease = isinstance(error, PASSING) and held and not held.is_over()
+                if not has_lease:
+                    if not unknown:
+                        raise
+                    if self._caller.closed or time.monotonic() >= end:
+                        raise unknown
+            await self._caller.io.sleep(pause * random.uniform(1, 2))
+            pause = min(2 * pause, MAX_PAUSE)
 
     def _request(
         self, members: bytes, conditions: Sequence[Condition], settles: Delivery | None, log: str, position: int,

@@ -20,7 +20,7 @@ from ._json import decoder
 from ._nodes import Nodes
 from ._requests import NotSent, Options, Refusal, Request, Untrusted, checked_token, is_transient, may_have_written, may_hold_later
 from ._turns import Turns
-from .errors import CairnError, Closed, DiskFull, NoLeader, OutcomeUnknown, Overloaded, Problem, RateLimited, TimedOut, Unauthenticated, Unavailable
+from .errors import CairnError, Closed, DiskFull, NoLeader, NotFound, OutcomeUnknown, Overloaded, Problem, RateLimited, TimedOut, Unauthenticated, Unavailable
 
 _MIN_BACKOFF = 0.02
 _MAX_BACKOFF = 1.0
@@ -43,8 +43,8 @@ class Caller:
         self.nodes = Nodes(options.nodes)
         self.history = History()
         self.turns = Turns(io)
-        self.local_after = 0.0
-        """Decisions read linearizably until this monotonic time, because a local read would probably be wasted."""
+        self.has_basis = False
+        """The last read of a decision returned a basis, so an append can validate a local read."""
         self.projections: dict[tuple[str, str], Any] = {}
         """The projections that decisions have used, by name and log."""
         self.closed = False
@@ -69,10 +69,11 @@ class Caller:
         """Send a request until a node serves or refuses it. failed is an attempt that was made already."""
         self.learn_if_due()
         sent = request.in_log(self.history.log_for(request.log, request.position, request.write))
-        tries = Retries(self, request.leader, once=request.once)
+        tries = Retries(self, request.leader, once=request.once, is_final=request.is_final)
         while True:
             if self.closed:
-                raise Closed("the client is closed")
+                closed = Closed("the client is closed")
+                raise OutcomeUnknown(closed) if request.is_final and (failed or tries.unknown) else closed
             try:
                 if failed:
                     tries.begin(failed[0])
@@ -81,6 +82,8 @@ class Caller:
             except (Refusal, OSError) as error:
                 failed = None
                 tries.note(error, request.write)
+                if request.may_be_missing and isinstance(error, Refusal) and isinstance(error.problem, NotFound) and error.problem.as_of:
+                    return error.response
                 await tries.again(error)
                 self.learn_if_due()
                 continue
@@ -301,7 +304,8 @@ _addresses: dict[str, Address] = {}
 class Retries:
     """Chooses the nodes and the pauses for the attempts of one call."""
 
-    def __init__(self, caller: Caller, leader: bool, endless: bool = False, once: bool = False) -> None:
+    def __init__(self, caller: Caller, leader: bool, endless: bool = False, once: bool = False, is_final: Callable[[Problem], bool] | None = None) -> None:
+        self._is_final = is_final
         self._caller = caller
         self._endless = endless
         self._once = once
@@ -311,7 +315,7 @@ class Retries:
         self._asked: dict[Address, None] = {}
         self._attempts = 0
         self._backoff = _MIN_BACKOFF
-        self._unknown = False
+        self.unknown = False
         self._problem: Problem | None = None
         self._other_log: set[Address] = set()
         self.token_refused = False
@@ -344,12 +348,12 @@ class Retries:
     def note(self, error: Exception, write: bool) -> None:
         """Note why the last attempt failed. write says whether it could have written."""
         if not isinstance(error, Refusal):
-            self._unknown |= write and not isinstance(error, NotSent)
+            self.unknown |= write and not isinstance(error, NotSent)
             self._caller.nodes.failed(self._node)
             return
         self._problem = error.problem
         self._caller.history.note_rejection(error.response.log, error.problem.as_of)
-        self._unknown |= write and may_have_written(error.problem)
+        self.unknown |= write and may_have_written(error.problem)
         can_serve = error.problem.status < 500 or isinstance(error.problem, (Overloaded, DiskFull, NoLeader))
         if can_serve and not error.other_log:
             self._caller.note(error.response)
@@ -365,13 +369,13 @@ class Retries:
             return
         if refusal and (not is_transient(refusal.problem) or isinstance(refusal.problem, DiskFull)):
             if not self._try_other_logs(refusal):
-                unknown = self._unknown and may_hold_later(refusal.problem)
+                unknown = self.unknown and (not self._is_final(refusal.problem) if self._is_final else may_hold_later(refusal.problem))
                 raise OutcomeUnknown(refusal.problem) if unknown else refusal.problem from refusal.problem.__cause__
         if refusal and isinstance(refusal.problem, RateLimited) and self._may_wait():
             return await self._await_limit(refusal)
         untried = self._caller.nodes.pick(self._leader, self._tried) is not None
         late = not self._endless and time.monotonic() - self._start >= self._caller.options.retry_for
-        over = late or self._once and self._unknown
+        over = late or self._once and self.unknown
         if over or isinstance(error, Untrusted) and not untried:
             raise self.give_up(error) from None  # its text has the cause
         if untried and (not refusal or refusal.other_log):
@@ -391,7 +395,7 @@ class Retries:
         return callable(self._caller.options.token) and not self.token_refused and self._may_wait()
 
     def _may_wait(self) -> bool:
-        return self._endless or self._caller.options.retry_for > 0 and not (self._once and self._unknown)
+        return self._endless or self._caller.options.retry_for > 0 and not (self._once and self.unknown)
 
     async def _await_limit(self, refusal: Refusal) -> None:
         """Wait as long as a node says that has refused the token for its limit. That is no failure, so the time for retries
@@ -413,7 +417,7 @@ class Retries:
     def give_up(self, error: Exception) -> CairnError:
         """Return the error of a call that ends without a response."""
         cause: BaseException = error.problem if isinstance(error, Refusal) else error
-        if self._unknown:
+        if self.unknown:
             return OutcomeUnknown(cause)
         if self._problem and not isinstance(error, Refusal):
             cause = self._problem  # it says more than that a node did not respond

@@ -10,16 +10,15 @@ from dataclasses import dataclass, replace
 from typing import Any, Generic, TypeVar
 
 from ._aggregate import Aggregate
-from ._appends import MAX_PAUSE, MIN_PAUSE, Appends, answers, as_list
+from ._appends import MAX_PAUSE, Appends, answers, as_list
 from ._event import Delivery, Event, new_id
-from ._model import REWRITING, Model
+from ._model import Model
 from ._objects import watch
 from ._reads import query_of, texts
-from ._requests import may_hold_later
 from ._sources import Folded, RowSource, Source
 from ._state import preserving
 from ._turns import Place
-from .errors import AlreadySettled, ConditionFailed, Forbidden, IdReused, LeaseLost, OutcomeUnknown, Problem, Unavailable
+from .errors import ConditionFailed, Problem
 from .types import Appended, Query, QueryItem
 
 S = TypeVar("S")
@@ -73,7 +72,7 @@ class Decides(Appends):
         query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None, tries: int | None = None, fail_on_erased: bool = False,
         aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, linearizable: bool = False,
     ) -> Decision[S]:
-        """Append what depends on other events, and only if none of those was added meanwhile.
+        """Append what depends on other events, and only if none of those was added, erased, deleted or upcast meanwhile.
 
         fold gets each event of the streams, and each that the query matches, once and in their order, and returns the
         new state. begin is a class or a function that creates the initial state. Any other value is the initial state itself, and is
@@ -147,14 +146,10 @@ class Decides(Appends):
                     await place.take_turn(queue)  # it must not overtake those that wait
                     continue
                 try:
-                    made.appended = await self._append_known(source, events, key, settles)
+                    made.appended = await self._append([event.stream for event in events], events, source.conditions(), key, settles,
+                                                       model.log, model.position, model.is_final)
                 except Problem as problem:
                     local, model.local = model.local, False
-                    if local and (isinstance(problem, Forbidden) or problem.document.get("stream") in REWRITING):
-                        # The conditions on system streams failed, as they often do while streams expire, or a node before
-                        # release 0.6 does not permit them.
-                        self._caller.local_after = time.monotonic() + 1
-                        continue
                     if local and problem.status not in (409, 412):  # rejected before the conditions were evaluated
                         decided = problem
                         continue
@@ -191,24 +186,3 @@ class Decides(Appends):
         """Pause after a try that took so long and lost against another program. The pause shrinks with each conflict: if it
         grew, newer decisions would win for ever."""
         await self._caller.io.sleep(random.uniform(0, min(took * max(_CROWD // conflicts, 1), MAX_PAUSE)))
-
-    async def _append_known(self, source: Source, events: Sequence[Event], key: str, settles: Delivery | None) -> Appended:
-        """Append, and repeat it while the outcome is unknown."""
-        end = time.monotonic() + self._caller.options.retry_for
-        pause = MIN_PAUSE
-        unknown: OutcomeUnknown | None = None
-        streams = [event.stream for event in events]
-        while True:
-            try:
-                return await self._append(streams, events, source.conditions(), key, settles, source.model.log, source.model.position)
-            except OutcomeUnknown as error:
-                unknown = error
-            except (Problem, Unavailable) as error:
-                # An earlier attempt may still arrive. Only a refusal that holds for good tells its outcome.
-                final = isinstance(error, (IdReused, LeaseLost, AlreadySettled)) or isinstance(error, ConditionFailed) and not may_hold_later(error)
-                if not unknown or final:
-                    raise
-            if time.monotonic() > end:
-                raise unknown
-            await self._caller.io.sleep(pause * random.uniform(1, 2))
-            pause = min(2 * pause, MAX_PAUSE)

@@ -2,29 +2,21 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from ._calls import Caller
 from ._event import Event
-from ._http import Response
+from ._fallback import Stale, unchanged_since
 from ._json import encode
 from ._reads import read_events
-from ._requests import Request, path, with_query
-from .errors import NotFound
+from ._requests import Request, may_hold_later, path, with_query
+from .errors import AlreadySettled, ConditionFailed, IdReused, LeaseLost, Problem
 from .types import Condition, Query, QueryItem
-
-REWRITING = ("$erasures", "$types", "$deletions")
-"""The system streams that change how earlier events are read, in the order of Cairn-System-Versions."""
 
 _PAGE = 1000
 _MAX_CONDITIONS = 64
-
-
-class Rewritten(Exception):
-    """Events may have changed since they were read, so the state must be discarded."""
 
 
 class Cursor(NamedTuple):
@@ -32,6 +24,7 @@ class Cursor(NamedTuple):
 
     position: int
     log: str
+    basis: str
     versions: Mapping[str, int]
 
 
@@ -50,17 +43,19 @@ class Model:
     position: int = 0
     """All chosen events up to here were read."""
     log: str = ""
+    basis: str = ""
+    """Identifies what the last read saw; empty if the nodes return none."""
     local: bool = False
     """Reads skip the quorum round."""
     provisional: bool = False
     """The state started from a cached state or from a local read."""
-    unchecked: bool = False
-    """A node did not report whether events were rewritten, so the state must not be cached."""
-    _system: str = ""
-    """The versions of REWRITING in the last local read; empty if no selected stream exists."""
+    system: list[Condition] = field(default_factory=list[Condition])
+    """Without a basis: the conditions that nothing was rewritten since the last read."""
     _versions: dict[str, int] = field(default_factory=dict[str, int])
     _at: int = 0
     """As of which everything is read this time; 0 until the first response."""
+    _bases: list[str] = field(default_factory=list[str])
+    """The basis of each response of the current read."""
 
     def __post_init__(self) -> None:
         if self.query == {"items": []}:  # there is none; a node would take it for all events
@@ -71,17 +66,12 @@ class Model:
 
     def reset(self, cached: Cursor | None) -> None:
         """Make the next read linearizable, and start it at a cached cursor or at the first event."""
-        self.position, self.log, versions = cached or Cursor(0, "", dict.fromkeys(self.streams, 0))
+        self.position, self.log, self.basis, versions = cached or Cursor(0, "", "", dict.fromkeys(self.streams, 0))
         self._versions = dict(versions)
-        self.provisional, self.local, self.unchecked = cached is not None, False, False
+        self.provisional, self.local = cached is not None, False
 
     def cursor(self) -> Cursor:
-        return Cursor(self.position, self.log, dict(self._versions))
-
-    def may_read_locally(self) -> bool:
-        """Return whether an append is likely to be able to validate a local read."""
-        _, floor = self.caller.history.floor()
-        return floor > 0 and time.monotonic() >= self.caller.local_after and len(self.streams) + len(REWRITING) < _MAX_CONDITIONS
+        return Cursor(self.position, self.log, self.basis, dict(self._versions))
 
     @property
     def first(self) -> str:
@@ -108,77 +98,80 @@ class Model:
         return ""
 
     def conditions(self) -> list[Condition]:
-        """Require that no chosen event was added since the last read."""
-        all: list[Condition] = [{"stream": stream, "version": version} for stream, version in self._versions.items()]
+        """Require that the chosen events are unchanged since the last read."""
+        required: list[Condition]
+        if self.basis:
+            required = [{"stream": stream, "basis": self.basis} for stream in self._versions]
+            return [*required, {"query": self.query, "basis": self.basis}] if self.query else required
+        required = [{"stream": stream, "version": version} for stream, version in self._versions.items()]
+        if len(required) + bool(self.query) + len(self.system) > _MAX_CONDITIONS:
+            required = [{"query": {"streams": self.streams}, "after": self.position}]
         if self.query:
-            all.append({"query": self.query, "after": self.position})
-        if self._system:  # a lagging node may have missed an erasure, a truncation or an upcast, none of which fails those above
-            for stream, version in zip(REWRITING, self._system.split(","), strict=False):
-                all.append({"stream": stream, "version": int(version)})
-        return all
+            required.append({"query": self.query, "after": self.position})
+        return required + self.system
+
+    def is_final(self, problem: Problem) -> bool:
+        """Report whether a rejection of the decision's append proves that no delayed attempt can commit."""
+        if isinstance(problem, ConditionFailed):
+            return bool(self.basis or self.system) or not may_hold_later(problem)
+        return isinstance(problem, (IdReused, LeaseLost, AlreadySettled))
 
     async def read(self) -> list[Event]:
-        """Return the chosen events that are new since the last call, in their order."""
+        """Return the chosen events that are new since the last call, in their order. Raise Stale if earlier ones have changed."""
         found: dict[int, Event] = {}
-        self._at, self._system = 0, ""
-        local: dict[str, Any] = {}
+        self._at, self._bases = 0, []
+        parameters: dict[str, Any] = {"basis": self.basis}
         if self.local:
             log, floor = self.caller.history.floor()
             self.provisional = True
             self._move(log)
-            local = {"consistency": "local", "min_position": max(floor, self.position)}
+            parameters |= {"consistency": "local", "min_position": max(floor, self.position)}
         for stream, version in self._versions.items():
-            request = Request(path("streams", stream, "events"))
-            try:
-                page = await self._pages(request, found, {"from": version + 1, "min_position": self.position or None} | local)
-            except NotFound as missing:
-                if version or not missing.as_of:
-                    raise
-                self._move(missing.log or self.log)
-                self._at = missing.as_of
-                continue
-            self._versions[stream] = page["version"]
+            request = Request(path("streams", stream, "events"), may_be_missing=True)
+            page = await self._pages(request, found, {"from": version + 1} | parameters)
+            if version and "version" not in page:
+                raise Stale
+            self._versions[stream] = page.get("version", 0)
         if self.query:
-            body = encode({"query": self.query, "after": self.position}).encode()
-            await self._pages(Request("/v1/query", "POST", body), found, local)
-        self.position = self._at
-        events = [found[position] for position in sorted(found)]
-        return events + await self.read() if local and not self.local else events
+            await self._pages(self._query(self.position), found, parameters)
+        before, self.position = self.position, self._at
+        await self.validate(self._bases[0] if all(self._bases) else "", before or self.position)
+        return [found[position] for position in sorted(found)]
+
+    async def validate(self, basis: str, since: int) -> None:
+        """Complete a read. Without a basis, raise Stale if the chosen events were rewritten after the position since."""
+        self.basis, self.caller.has_basis = basis, bool(basis)
+        if basis:
+            return
+        if self.provisional:
+            raise Stale
+        sources = [Request(path("streams", stream, "events")) for stream in self._versions] + ([self._query(0)] if self.query else [])
+        self.system = await unchanged_since(self.caller, [replace(source, log=self.log, position=self.position) for source in sources], since)
+
+    def _query(self, after: int) -> Request:
+        return Request("/v1/query", "POST", encode({"query": self.query, "after": after}).encode())
 
     async def _pages(self, request: Request, found: dict[int, Event], parameters: dict[str, Any]) -> Any:
-        """Add the events of all pages to found. Return the first page."""
+        """Add the events of all pages to found. Return the first page, or the problem document of a missing stream."""
         caller, schemas = self.caller, self.caller.schemas()
         target = with_query(request.target, parameters | {"at_position": self._at or None, "limit": _PAGE, "schema": schemas})
         first = None
         while target:
             request.target, request.log, request.position = target, self.log, max(self.position, self._at)
             response = await caller.do(request)
-            await self._note(response)
+            await caller.check_continues(response, self.log, self.position)
+            self._move(response.log)
             page = caller.decode(response.body)
-            first = first or page
-            for event in read_events(page["events"], response.log):
+            if page.get("stale") or first and "events" not in page:
+                raise Stale
+            self._at, first = response.position, first or page
+            self._bases.append(page.get("basis", ""))
+            for event in read_events(page.get("events", []), response.log):
                 found[event.position] = event
             target = caller.next_page(response, page)
         return first
 
-    async def _note(self, response: Response) -> None:
-        """Note as of when a response is. Its log must have all events that were read before."""
-        await self.caller.check_continues(response, self.log, self.position)
-        self._move(response.log)
-        self._at = response.position
-        rewritten = response.header.get("cairn-rewritten")
-        if rewritten is None:
-            self.unchecked, self.caller.local_after = True, time.monotonic() + 60
-        if self.provisional and self.unchecked or 0 < self.position < int(rewritten or 0):
-            if rewritten and self.query:  # while streams expire, each confirmation would read everything again
-                self.caller.local_after = time.monotonic() + 1
-            raise Rewritten
-        if self.local:  # if an append cannot validate this page, a linearizable read follows
-            system = response.header.get("cairn-system-versions", "")
-            self._system = self._system or system
-            self.local = bool(system) and system == self._system
-
     def _move(self, log: str) -> None:
         if self.provisional and self.log not in ("", log):
-            raise Rewritten
+            raise Stale
         self.log = log

@@ -51,10 +51,15 @@ class Request:
     """It must not be sent again if an attempt may have succeeded."""
     limit: float = 0
     """Seconds for one attempt; 0 = attempt_timeout."""
+    may_be_missing: bool = False
+    """A not-found problem is returned as a response."""
+    is_final: Callable[[Problem], bool] | None = None
+    """Reports whether a rejection also rules out an earlier attempt with an unknown outcome; None = unless may_hold_later."""
 
     def in_log(self, log: str) -> Request:
         """Return a copy that names another log. dataclasses.replace takes much longer."""
-        return Request(self.target, self.method, self.body, self.header, log, self.position, self.leader, self.write, self.once, self.limit)
+        return Request(self.target, self.method, self.body, self.header, log, self.position, self.leader, self.write, self.once, self.limit,
+                       self.may_be_missing, self.is_final)
 
 
 class NotSent(OSError):
@@ -120,10 +125,12 @@ def may_have_written(problem: Problem) -> bool:
 
 
 def may_hold_later(problem: Problem) -> bool:
-    """Tell whether an append that was refused could succeed later. A stream below the expected version can
-    still reach it, but one above it can't. A token that is refused now may have been good for an earlier attempt."""
+    """Tell whether an append that was refused could succeed later. A stream can still reach the expected version, and a deletion
+    can undo a query conflict or the existence of a stream. A token that is refused now may have been good for an earlier attempt."""
     if problem.code in ("guard-failed", "fold-failed", "schema-violation", "disk-full", "unauthenticated", "forbidden"):
         return True
-    if not isinstance(problem, ConditionFailed) or problem.conflicting_position or not problem.stream:
+    if not isinstance(problem, ConditionFailed) or problem.changed or not (problem.stream or problem.conflicting_position):
         return False
-    return problem.actual < problem.expected if problem.expected is not None else problem.actual == 0
+    if problem.expected is None or problem.actual < problem.expected:
+        return True
+    return problem.expected == 0 and not problem.stream.startswith("$")  # system streams are never deleted

@@ -3,23 +3,25 @@
 from __future__ import annotations
 
 import inspect
+import time
 from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable
 from itertools import takewhile
-from typing import Any
+from typing import Any, NoReturn
 
 from ._aggregate import Aggregate
 from ._calls import Caller
 from ._event import Event
-from ._model import Model, Rewritten
+from ._fallback import Stale
+from ._model import Model
 from ._objects import reachable, watch
 from ._requests import Request, path
 from ._state import factory_of, preserving, protected_parts
-from .errors import Closed, Deleted, Erased, NotFound, RowStopped, Unavailable
+from .errors import Closed, Deleted, Erased, Problem, RowStopped, Unavailable
 from .types import Condition
 
-# How often deletions may interrupt the reads of one decision.
+# How often a stale read is repeated at least, even if retry_for has passed.
 _RESTARTS = 30
 
 
@@ -32,9 +34,20 @@ class Source(ABC):
         self.modified = False
         """decide has modified the state, so it is no longer the fold of the events."""
 
-    @abstractmethod
     async def refresh(self, needed: bool) -> bool:
         """Bring the state up to date, and return whether it changed. needed means that decide runs in any case."""
+        reads, end = 0, time.monotonic() + self.model.caller.options.retry_for
+        while reads <= _RESTARTS or time.monotonic() < end:
+            try:
+                return await self._read(needed) or reads > 0
+            except Stale:
+                reads += 1
+        detail = f"the selected events were erased, deleted or upcast during each of {reads} reads"
+        raise Problem.of({"type": "urn:cairn:error:condition-failed", "status": 409, "detail": detail})
+
+    @abstractmethod
+    async def _read(self, needed: bool) -> bool:
+        """Make one attempt of refresh. Raise Stale, with the state discarded, if another is required."""
 
     def conditions(self) -> list[Condition]:
         return self.model.conditions()
@@ -61,7 +74,7 @@ class Folded(Source):
         self._parts = protected_parts(begin)
         self._begin_is_lost = watch(begin if self._parts is None else None)  # a protected begin is always restored
         self._start(use_cache=True)
-        model.local = local and self._parts is not None and model.may_read_locally()
+        model.local = local and self._parts is not None and model.caller.has_basis
 
     def _start(self, use_cache: bool) -> None:
         cached = self._aggregate.cache.get(self._key) if self._aggregate and use_cache else None
@@ -71,7 +84,7 @@ class Folded(Source):
 
     def _offer(self) -> None:
         """Offer the state to the cache, unless decide has already seen it."""
-        if self._aggregate and not self._offered and not self.model.unchecked:
+        if self._aggregate and not self._offered and self.model.basis:
             box, self.state = [self.state], None
             self._aggregate.cache.put(self._key, box, self.model.cursor())
             self.state = box[0]
@@ -82,35 +95,35 @@ class Folded(Source):
         parts = self._parts
         return self._begin if parts and any(id(part) in parts for part in reachable(self.state)) else None
 
-    async def refresh(self, needed: bool) -> bool:
-        restarts = 0
-        while True:
-            stale = False
-            try:
-                events = await self.model.read()
-                if not self.modified:
-                    await self._apply(events)
-                    changed = bool(events or restarts)
-                    events.clear()  # the cache would take their data for shared objects
-                    self._offer()
-                    return changed
-                if not events and not needed:
-                    return False
-            except (Unavailable, Closed):
+    async def _read(self, needed: bool) -> bool:
+        if self.model.position and not self.model.basis and not self._begin_is_lost():
+            self._start(use_cache=False)
+        try:
+            events = await self.model.read()
+            changed = bool(events)
+            if not self.modified:
+                await self._apply(events)
+                events.clear()  # the cache would take their data for shared objects
+                self._offer()
+                return changed
+        except (Unavailable, Closed):
+            raise
+        except Exception as error:
+            if self._aggregate:
+                self._aggregate.cache.drop(self._key)
+            # A cached state or a local read may have caused any error. The next read is complete and linearizable.
+            if not self.model.provisional and not isinstance(error, (Stale, Deleted)):
                 raise
-            except Exception as error:
-                if self._aggregate:
-                    self._aggregate.cache.drop(self._key)
-                # Stale state may have caused the error. The next read is complete and linearizable.
-                deleted = isinstance(error, Deleted) and self._parts is not None and restarts < _RESTARTS
-                stale = deleted or self.model.provisional or isinstance(error, Rewritten)
-                if not stale:
-                    raise
-            if self._begin_is_lost():
-                why = "events were erased, deleted or upcast" if stale else "decide modified the state"
-                raise TypeError(f"cannot retry: {why}, and begin cannot be restored; leave the state unchanged or pass a function as begin")
-            self._start(use_cache=not stale)
-            restarts += 1
+            self._restart("events were erased, deleted or upcast", use_cache=False)
+        if changed or needed:
+            self._restart("decide modified the state", use_cache=True)
+        return False
+
+    def _restart(self, why: str, use_cache: bool) -> NoReturn:
+        if self._begin_is_lost():
+            raise TypeError(f"cannot retry: {why}, and begin cannot be restored; leave the state unchanged or pass a function as begin")
+        self._start(use_cache)
+        raise Stale
 
     async def _apply(self, events: list[Event]) -> None:
         state, fold, io = self.state, self._fold, self.model.caller.io
@@ -143,35 +156,35 @@ class RowSource(Source):
         super().__init__(Model(caller, [key], {}))
         self._name, self._key, self._exists = projection, key, False
 
-    async def refresh(self, needed: bool) -> bool:
+    async def _read(self, needed: bool) -> bool:
         model = self.model
-        row: dict[str, Any] = {}
-        try:
-            response = await model.caller.do(Request(path("projections", self._name, "rows", self._key)))
-            row = model.caller.decode(response.body)
-            model.log, model.position = response.log, row["as_of"]
-        except NotFound as missing:
-            if not missing.as_of:
-                raise
-            model.log, model.position = missing.log, missing.as_of
+        response = await model.caller.do(Request(path("projections", self._name, "rows", self._key), may_be_missing=True))
+        body = model.caller.decode(response.body)
+        if body.get("stale"):
+            raise Stale
+        row: dict[str, Any] = body if response.status == 200 else {}
+        model.log, model.position = response.log, row.get("as_of", response.position)
         live = model.caller.projections.get((self._name, model.log))
         if not live or live["generation"] != row.get("generation"):
             live = model.caller.projections[self._name, model.log] = await model.caller.fetch(Request(path("projections", self._name)))
         same_definition = live["generation"] == row["generation"] if row else 0 < live.get("since", 0) <= model.position
         if not same_definition:
-            return await self.refresh(needed)
+            raise Stale
         if not _covers(live["definition"], self._key):
             raise ValueError(f"projection {self._name} must be keyed by event.stream and match stream {self._key}")
+        await model.validate(body.get("basis", ""), model.position)
         if failed := row.get("failed"):
             raise RowStopped(self._name, self._key, failed["position"], failed["reason"])
         self.state, self._exists = row["state"] if row else live["definition"]["init"], bool(row)
         return True
 
     def conditions(self) -> list[Condition]:
+        if self.model.basis:
+            return [{"projection": self._name, "stream": self._key, "basis": self.model.basis}]
         conditions: list[Condition] = [{"query": {"streams": [self._key]}, "after": self.model.position}]
         if self._exists:  # a query condition does not detect the deletion of the stream
             conditions.append({"stream": self._key, "exists": True})
-        return conditions
+        return conditions + self.model.system
 
 
 def _covers(definition: dict[str, Any], stream: str) -> bool:

@@ -151,6 +151,8 @@ class ConditionFailed(Conflict):
     """The version that the stream has."""
     conflicting_position: int = 0
     """Of a query: the first event in the way."""
+    changed: str = ""
+    """Why a basis no longer holds: appended, erased, deleted, upcast, redefined or restored."""
 
 
 class GuardFailed(Conflict):

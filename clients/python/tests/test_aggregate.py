@@ -7,6 +7,7 @@ import unittest
 import weakref
 from collections.abc import Callable
 from contextlib import ExitStack
+from dataclasses import replace
 from typing import Any
 from unittest import mock
 
@@ -15,7 +16,7 @@ from cairn_events._blocking import run
 from cairn_events._http import Response
 from cairn_events._requests import Request
 from cairn_events._test_node import start_node
-from cairn_events.errors import NotFound, RowStopped
+from cairn_events.errors import ConditionFailed, NotFound, RowStopped
 
 from tests.proxy import need_cairn
 
@@ -54,6 +55,7 @@ class Aggregates(unittest.TestCase):
     def check_lagging(self, stream: str, expected: State, change: Callable[[str], object], if_stale: Callable[[], list[Event]] | None = None) -> int:
         """Decide with a local read that misses a change, and return the number of requests."""
         with Cairn(self.url, token="") as cairn:
+            cairn.decide(stream, begin=State, fold=fold, decide=lambda _: [])  # learns that the node returns a basis
             position = cairn.append(stream, [Event("T", 1), Event("T", 2)])["last_position"]
             do = cairn._client._caller.do
             stale = run(do(Request(f"/v1/streams/{stream}/events?consistency=local")))
@@ -70,7 +72,7 @@ class Aggregates(unittest.TestCase):
             with mock.patch.object(cairn._client._caller, "do", lagging):
                 made = cairn.decide(stream, begin=State(), fold=fold, decide=decide)
         self.assertEqual([event.data for event in made.events], [expected], stream)
-        self.assertIn(f"min_position={max(position, stale.position)}&consistency=local", targets[0])
+        self.assertIn(f"consistency=local&min_position={max(position, stale.position)}", targets[0])
         return len(targets)
 
     def test_a_decision_reflects_changes_that_its_first_read_missed(self) -> None:
@@ -127,13 +129,24 @@ class Aggregates(unittest.TestCase):
 
         async def old(request: Request) -> Response:
             response = await do(request)
-            del response.header["cairn-rewritten"]
+            response.body = response.body.replace(b'"basis"', b'"unknown"')
+            response.header.pop("cairn-system-versions", None)
             return response
 
         with mock.patch.object(self.cairn._client._caller, "do", old):
             for stream in "aa":
                 self.cairn.load(cached, stream)
         self.assertEqual(self.folded, 6)
+
+    def test_endless_stale_reads_end_with_a_conflict(self) -> None:
+        with Cairn(self.url, token="", retry_for=0) as cairn:
+            do = cairn._client._caller.do
+
+            async def stale(request: Request) -> Response:
+                return replace(await do(request), body=b'{"stale": true}')
+
+            with mock.patch.object(cairn._client._caller, "do", stale), self.assertRaisesRegex(ConditionFailed, "each of 31 reads"):
+                cairn.decide("a", begin=State, fold=fold, decide=lambda _: [])
 
     def test_an_unused_state_leaves_memory(self) -> None:
         freed = threading.Event()

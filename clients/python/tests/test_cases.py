@@ -16,7 +16,7 @@ from typing import Any
 from unittest import mock
 from urllib.error import HTTPError
 
-from cairn_events import AsyncCairn, Cairn, CairnError, Delivery, Event, Park, RetryIn, reaction_id
+from cairn_events import Aggregate, AsyncCairn, Cairn, CairnError, Delivery, Event, Park, RetryIn, reaction_id
 from cairn_events._blocking import run
 from cairn_events._json import encode
 from tests.process_cases import Function, seconds
@@ -50,9 +50,17 @@ def reading(a: dict[str, Any]) -> dict[str, Any]:
             if name not in ("take", "throw", "checkpoint", "from_now")}
 
 
-def fold_in_place(seen: list[str], event: Event) -> list[str]:
-    seen.append(event.type)
-    return seen
+def fold_in_place(state: dict[str, int], event: Event) -> dict[str, int]:
+    state["n"] += 0 if event.erased else (event.data or {}).get("n", 1)
+    return state
+
+
+class Rejected(CairnError):
+    code = "rejected"
+
+
+def result(name: str, got: Any) -> Any:
+    return {"state": got.state["n"]} if name == "decide" else {"state": got[0]["n"]} if name == "load" else got
 
 
 class Stop(Exception):
@@ -103,7 +111,9 @@ class Runner:
         self.proxy = proxy
         self.case = case
         self.folder = folder
-        self.begin: list[str] = []
+        self.begin = {"n": 0}
+        self.aggregate: Aggregate[dict[str, int]] = Aggregate(
+            begin=lambda: {"n": 0}, fold=lambda state, event: {"n": 0} if event.type == "Reset" else fold_in_place(state, event))
         self.options = proxy.begin(case)
         if "ca" in self.options:
             authority = Path(folder) / "ca.crt"
@@ -132,6 +142,21 @@ class Runner:
             raise AssertionError(f"{encode(step):.300}: {wrong}")
         return True
 
+    def decide(self, a: dict[str, Any], client: Any) -> Any:
+        def decide(state: dict[str, int]) -> list[Event]:
+            if state["n"] >= a["below"] and a.get("reject"):
+                raise Rejected
+            return [Event(**a["add"])] if state["n"] < a["below"] else []
+
+        options = {k: v for k, v in a.items() if k not in ("add", "below", "reject")}
+        if "row" in a:
+            options["row"] = a["row"]["projection"], a["row"]["key"]
+        elif options.pop("aggregate", False):
+            options["aggregate"] = self.aggregate
+        else:
+            options |= {"begin": self.begin, "fold": lambda state, event: self.begin if event.type == "Reset" else fold_in_place(state, event)}
+        return client.decide(decide=decide, **options)
+
     def common(self, name: str, a: dict[str, Any], client: Any) -> Any:
         """Make a call that both clients have. With AsyncCairn, the caller awaits it."""
         if name in ("append", "append_at", "reschedule_timer"):
@@ -139,8 +164,9 @@ class Runner:
             when = [timedelta(seconds=seconds(a["in"]))] if "in" in a else [a[k] for k in ("id", "at") if k in a]
             return getattr(client, name)(*when, a.get("stream"), events(a["events"]), **more)
         if name == "decide":
-            return client.decide(a["streams"], begin=self.begin, fold=lambda seen, event: self.begin if event.type == "Reset" else fold_in_place(seen, event),
-                                 decide=lambda seen: [Event(**a["add"])] if len(seen) < a["below"] else [])
+            return self.decide(a, client)
+        if name == "load":
+            return client.load(self.aggregate, **a)
         if name == "tell_process":
             return getattr(client, a["to"] + "_process")(**{k: v for k, v in a.items() if k != "to"})
         return getattr(client, name)(**a)
@@ -187,7 +213,7 @@ class Blocking(Runner):
         if name == "process":
             return self.process(a, meanwhile)
         got = self.common(name, a, self.client)
-        return {"state": len(got.state)} if name == "decide" else got
+        return result(name, got)
 
     def beside(self, meanwhile: list[dict[str, Any]]) -> threading.Thread:
         thread = threading.Thread(target=self.steps, args=(meanwhile,))
@@ -301,7 +327,7 @@ class Awaiting(Runner):
         if name == "process":
             return await self.process(a, meanwhile)
         got = await self.common(name, a, self.client)
-        return {"state": len(got.state)} if name == "decide" else got
+        return result(name, got)
 
     async def follow(self, a: dict[str, Any], meanwhile: list[dict[str, Any]]) -> list[Event]:
         seen: list[Event] = []
@@ -390,8 +416,8 @@ class Cases(unittest.TestCase):
         self.addCleanup(logging.disable, logging.NOTSET)
         only = os.environ.get("CASE", "")
         ran = 0
-        for file in sorted(CASES.glob("*.json")):
-            for case in decode(file.read_bytes()):
+        for cases in [*(decode(file.read_bytes()) for file in sorted(CASES.glob("*.json"))), self.proxy.ask("/generated", {})]:
+            for case in cases:
                 if only in case["name"]:
                     ran += 1
                     with self.subTest(case["name"]), tempfile.TemporaryDirectory() as folder:

@@ -1,0 +1,94 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"sync"
+	"testing"
+
+	"cairn/client"
+	"cairn/event"
+)
+
+// TestGeneratedCases runs the generated cases with the Go client.
+func TestGeneratedCases(t *testing.T) {
+	var cases []oneCase
+	content, err := json.Marshal(generatedCases())
+	if err = errors.Join(err, decode(content, &cases)); err != nil {
+		t.Fatal(err)
+	}
+	var running sync.WaitGroup
+	slots := make(chan struct{}, 8) // the cases mostly wait between retries
+	for _, one := range cases {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			t.Run(one.Name, one.run)
+		})
+	}
+	running.Wait()
+}
+
+// decision has the arguments of decide and load.
+type decision struct {
+	Streams                         []string
+	Query                           []event.QueryItem
+	Row                             client.RowKey
+	Add                             json.RawMessage
+	Below, Tries                    int
+	Aggregate, Linearizable, Reject bool
+	FailOnErased                    bool `json:"fail_on_erased"`
+}
+
+// sum is the state of a decision.
+type sum struct {
+	N int `json:"n"`
+}
+
+func (s *sum) fold(e *event.Event) error {
+	data := sum{N: 1}
+	err := json.Unmarshal(e.Data, &data)
+	if e.Type == "Reset" {
+		s.N = 0
+	} else if !e.Erased {
+		s.N += data.N
+	}
+	return err
+}
+
+func newSums() *client.Aggregate[sum] {
+	return client.NewAggregate(client.AggregateConfig[sum]{Fold: (*sum).fold, Clone: func(s sum) sum { return s }})
+}
+
+func (p *program) load(ctx context.Context, a *decision) (any, error) {
+	state, _, err := client.Load(ctx, p.client, client.Decider[sum]{Streams: a.Streams, Query: event.Query{Items: a.Query}, Aggregate: p.sums})
+	return map[string]int{"state": state.N}, err
+}
+
+func (p *program) decide(ctx context.Context, a *decision) (any, error) {
+	add, err := event.DecodeEvent(a.Add)
+	if err != nil {
+		return nil, err
+	}
+	d := client.Decider[sum]{
+		Streams: a.Streams, Query: event.Query{Items: a.Query}, Row: a.Row,
+		Tries: a.Tries, Linearizable: a.Linearizable, FailOnErased: a.FailOnErased,
+		Decide: func(s *sum) ([]event.Event, error) {
+			switch {
+			case s.N < a.Below:
+				return []event.Event{add}, nil
+			case a.Reject:
+				return nil, errors.New("rejected")
+			}
+			return nil, nil
+		},
+	}
+	if a.Aggregate {
+		d.Aggregate = p.sums
+	} else if a.Row == (client.RowKey{}) {
+		d.Fold = (*sum).fold
+	}
+	made, err := client.Decide(ctx, p.client, d)
+	return map[string]int{"state": made.State.N}, err
+}
