@@ -58,6 +58,16 @@ adapter() {
 adapter langgraph langgraph=1.1.3 langgraph-checkpoint=4.0.1
 adapter openai_agents openai-agents=0.10.5 cryptography # for the SDK's EncryptedSession
 
+# Web applications run the client under uvicorn and uvloop, with Pydantic models, and beside Postgres.
+if command -v micromamba > /dev/null; then
+	make_environment "$test/web" python=3.12 mypy=1.20.0 fastapi-core=0.136.3 uvicorn=0.54.0 uvloop=0.22.1 pydantic=2.14.1 psycopg=3.3.3
+	"$test/web/bin/mypy" --python-version 3.12 --follow-imports silent tests/web/*.py ../../examples/postgres/*.py
+	"$test/web/bin/python" -m unittest tests/web/test_web.py
+	PYTHONPATH=$PWD "$test/web/bin/python" ../../examples/postgres/test_crashes.py
+else
+	echo "SKIPPED: uvloop, Pydantic and examples/postgres, because micromamba is missing, which installs their packages"
+fi
+
 # The desk of agents has workers in both languages, and a real node.
 if [ -e "$test/langgraph/made-for" ]; then
 	[ -d ../typescript/node_modules ] || (cd ../typescript && npm ci --no-audit --no-fund)
