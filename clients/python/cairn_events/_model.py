@@ -133,7 +133,7 @@ class Model:
                 raise Stale
             self._versions[stream] = page.get("version", 0)
         if self.query:
-            await self._pages(self._query(self.position), found, parameters)
+            await self._pages(self._query(), found, parameters)
         before, self.position = self.position, self._at
         await self.validate(self._bases[0] if all(self._bases) else "", before or self.position)
         return [found[position] for position in sorted(found)]
@@ -145,11 +145,11 @@ class Model:
             return
         if self.provisional:
             raise Stale
-        sources = [Request(path("streams", stream, "events")) for stream in self._versions] + ([self._query(0)] if self.query else [])
+        sources = [Request(path("streams", stream, "events")) for stream in self._versions] + ([self._query()] if self.query else [])
         self.system = await unchanged_since(self.caller, [replace(source, log=self.log, position=self.position) for source in sources], since)
 
-    def _query(self, after: int) -> Request:
-        return Request("/v1/query", "POST", encode({"query": self.query, "after": after}).encode())
+    def _query(self) -> Request:
+        return Request("/v1/query", "POST", encode({"query": self.query, "after": self.position}).encode())
 
     async def _pages(self, request: Request, found: dict[int, Event], parameters: dict[str, Any]) -> Any:
         """Add the events of all pages to found. Return the first page, or the problem document of a missing stream."""

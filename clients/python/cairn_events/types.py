@@ -322,14 +322,27 @@ class ConditionQuery(_ConditionQuery, total=False):
     """Defaults to 0. Like `version`, it can specify the log that it was read from: `"123@<log id>"`."""
 
 
-class ConditionBasis(TypedDict):
+class _ConditionStreamBasis(TypedDict):
+    stream: str
+    basis: str
+
+
+class ConditionStreamBasis(_ConditionStreamBasis, total=False):
+    """No event of the stream may have been appended, erased, deleted or upcast since the read that returned
+    `basis`. Once this condition has failed, it never holds again."""
+    projection: str
+    """Set this if you have read the stream's row in a projection, which then must not have been redefined
+    either."""
+
+
+class ConditionQueryBasis(TypedDict):
     """No event that matches the query may have been appended, erased, deleted or upcast since the read that
     returned `basis`. Once this condition has failed, it never holds again."""
     query: Query
     basis: str
 
 
-Condition: TypeAlias = ConditionVersion | ConditionExists | ConditionQuery | ConditionBasis | ConditionBasis
+Condition: TypeAlias = ConditionVersion | ConditionExists | ConditionQuery | ConditionStreamBasis | ConditionQueryBasis
 
 
 class CountsParts(TypedDict):

@@ -7,7 +7,6 @@ import unittest
 import weakref
 from collections.abc import Callable
 from contextlib import ExitStack
-from dataclasses import replace
 from typing import Any
 from unittest import mock
 
@@ -143,7 +142,9 @@ class Aggregates(unittest.TestCase):
             do = cairn._client._caller.do
 
             async def stale(request: Request) -> Response:
-                return replace(await do(request), body=b'{"stale": true}')
+                response = await do(request)
+                response.body = b'{"stale": true}'
+                return response
 
             with mock.patch.object(cairn._client._caller, "do", stale), self.assertRaisesRegex(ConditionFailed, "each of 31 reads"):
                 cairn.decide("a", begin=State, fold=fold, decide=lambda _: [])
