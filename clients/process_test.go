@@ -17,7 +17,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// inPython does the steps of the type Python, and leaves the others to a worker in Go.
+// inPython is a worker that runs the steps of type Python, and leaves the others to a Go worker.
 const inPython = `
 import sys
 from datetime import timedelta
@@ -39,7 +39,7 @@ def fulfil(p):
 Cairn(sys.argv[1]).process("fulfil", fulfil, key="order", begins="OrderPlaced", hears="Paid", parallel=5)
 `
 
-// Workers in Go and in Python share processes: each step here can be done by one of them only.
+// Go and Python workers resume each other's processes. Each step succeeds in only one of them.
 func TestWorkersInTwoLanguages(t *testing.T) {
 	python, err := exec.LookPath("python3")
 	if err != nil {
@@ -102,7 +102,7 @@ func TestWorkersInTwoLanguages(t *testing.T) {
 	come("Begun Go Python Waiting Waited GoOnce Started PythonOnce GoUndone PythonUndone Ended ")
 }
 
-// inGo is the other half of inPython.
+// inGo is the Go counterpart of inPython.
 var inGo = process.Definition{Name: "fulfil", Key: "order", Begins: "OrderPlaced", Hears: []string{"Paid"}, Run: func(p *process.Process) error {
 	do := func(_ context.Context, s *process.Step) (string, error) { return s.Key, nil }
 	leave := func(context.Context, *process.Step) (any, error) {

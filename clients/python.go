@@ -15,18 +15,17 @@ import (
 //go:embed python/pyproject.toml python/README.md python/cairn_events/*.py python/cairn_events/py.typed
 var python embed.FS
 
-// wheel is the file name of the Python client. pip reads the version in it.
+// wheel returns the file name of the Python client, from which pip reads the version.
 func wheel(number string) string { return "cairn_events-" + number + "-py3-none-any.whl" }
 
-// pyproject returns a text of pyproject.toml.
+// pyproject returns a string field of pyproject.toml.
 func pyproject(name string) string {
 	content, err := python.ReadFile("python/pyproject.toml")
 	must(err)
 	return string(regexp.MustCompile(`(?m)^` + name + ` = "(.*)"$`).FindSubmatch(content)[1])
 }
 
-// forPip returns what `pip wheel` makes of the Python client, with that version. A wheel is a zip archive with a description of
-// itself in three files.
+// forPip builds the Python client as `pip wheel` does, with the given version. A wheel is a zip archive with three metadata files.
 func forPip(number string) []byte {
 	var b, record bytes.Buffer
 	archive := zip.NewWriter(&b)

@@ -13,7 +13,7 @@ import (
 	"cairn/internal/version"
 )
 
-// The package is complete, and has what pip makes itself if PIP_WHEELS names the directory with that.
+// The wheel is complete. If PIP_WHEELS names a directory with a wheel that pip built, their contents must match.
 func TestForPip(t *testing.T) {
 	content := Package(wheel(version.Number))
 	archive, err := zip.NewReader(bytes.NewReader(content), int64(len(content)))

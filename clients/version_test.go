@@ -13,7 +13,7 @@ import (
 	"cairn/internal/version"
 )
 
-// Each file that has to repeat the version has that of internal/version.
+// Every file that repeats the version must match internal/version.
 func TestVersion(t *testing.T) {
 	const (
 		inWheel = `cairn_events-([0-9.]+)-py3`
@@ -40,7 +40,7 @@ func TestVersion(t *testing.T) {
 	}
 }
 
-// The address of each release's wheel still works. pip refuses a wheel whose description has another version than its name.
+// The URL of each released wheel still works. pip rejects a wheel whose metadata and file name have different versions.
 func TestEarlierWheels(t *testing.T) {
 	releases, err := filepath.Glob("../internal/promises/*/python.version")
 	if err != nil || len(releases) == 0 {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdtemp, readdir, readFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, before, describe, test } from "node:test";
+import { after, describe, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import {
   type AnyEvent,
@@ -349,16 +349,14 @@ function assertSees(want: unknown, got: unknown, place: string): void {
     assertSees(member, (got as Record<string, unknown>)[name], `${place}: ${name}`);
 }
 
-let faulty: FaultyNodes;
-before(async () => {
-  faulty = await FaultyNodes.start();
-});
+const faulty = await FaultyNodes.start();
 after(() => faulty.stop());
 
 // Load all cases before declaring a suite, because `after` runs as soon as the declared suites have finished.
 const files = (await readdir(folder)).filter((name) => name.endsWith(".json"));
 const texts = await Promise.all(files.map((file) => readFile(new URL(file, folder), "utf8")));
-for (const [i, file] of files.entries()) {
+texts.push(await faulty.ask("/generated", "{}"));
+for (const [i, file] of [...files, "generated"].entries()) {
   const cases = parse(texts[i] as string) as Case[];
   describe(file, () => {
     for (const one of cases) {

@@ -23,7 +23,7 @@ export class FaultyNodes {
   }
 
   /** Sends a control request. The response is not parsed, so large integers stay exact. */
-  async ask(path: "/begin" | "/do", body: string): Promise<string> {
+  async ask(path: "/begin" | "/do" | "/generated", body: string): Promise<string> {
     const response = await fetch(this.#address + path, { method: "POST", body });
     const text = await response.text();
     if (!response.ok) throw new Error(text);
