@@ -81,7 +81,12 @@ func TestImport_Dumps(t *testing.T) {
 		{"--from kurrentdb", `{"entries":[` + firstEntry + `]}`, false, "reverse[]"},
 		{"--from kurrentdb", strings.Replace(secondEntry, `"data":"[1]",`, "", 1), false, "no JSON data"},
 		{"--from kurrentdb --map stream=old-{streamId}", firstEntry, true, `"stream":"old-order-1"`},
-		{"--from marten", `{"type":"a","bdata":"\\x01"}`, false, "binary"},
+		{"--from kurrentdb --to-line 1", firstEntry + `{"streamId":"$$order-1","data":"{\"$tb\":1}"}`, true, "skipped 1 line with deleted"},
+		{"--from kurrentdb", firstEntry + `{"streamId":"$$order-1","data":"{\"$tb\":9223372036854776000}"}`, true, `"id":"a"`},
+		{"--from kurrentdb", `{"streamId":"$$order-1","data":"{\"$tb\":9223372036854775807}"}` + "\n" + secondEntry, true, `"id":"b"`},
+		{"--from marten", martenRow("b", 2, "") + martenRow("a", 1, ""), false, "order by max(seq_id) over"},
+		{"--from marten", martenRow("a", 1, `,"tags":"{a,b}"`), false, "to_json"},
+		{"--from marten", strings.Replace(martenRow("a", 1, `,"mt_dotnet_type":"Shop.Events.Tombstone"`), `"T"`, `"tombstone"`, 1), true, `"id":"a"`},
 		{"--from axon", "", false, "--from must be"},
 	} {
 		code, out, errs := f.run(t, test.input, strings.Fields("import --print "+test.flags)...)

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -82,17 +81,14 @@ insert into mt_events values
 {"stream":"cart-1@acme","id":"ID3","type":"opened","time":"2024-01-02T10:00:01Z","data":{},"meta":{"is_archived":"true","original_time":"2024-01-02T10:00:01.000000000Z"}}`},
 	} {
 		psql(strings.ReplaceAll(test.setup, "ID", id))
-		documented := regexp.MustCompile(`-c '(select row_to_json\(e\)(.*))' \|\n +cairn import --from ` + store).FindStringSubmatch(readText(t, "../../docs/import.md"))
-		if documented == nil {
-			t.Fatalf("the manual has no command for %s", store)
-		}
-		want, copyTo := strings.ReplaceAll(test.want, "ID", id), "copy (select *"+documented[2]+") to stdout"
+		want, copyTo := strings.ReplaceAll(test.want, "ID", id), "copy (select *"+documentedSource(t, store)+") to stdout"
 		csv := psql(copyTo + " csv header")
 		columns, _, _ := strings.Cut(csv, "\n")
-		checkMigration(t, psql(documented[1]), want, "--from", store)
+		checkMigration(t, psql("select row_to_json(e)"+documentedSource(t, store)), want, "--from", store)
 		checkMigration(t, csv, want, "--from", store)
 		checkMigration(t, psql(copyTo), want, "--from", store, "--format", "postgres", "--columns", columns)
 	}
+	checkRandomTables(t, psql)
 }
 
 // checkRandomCopy compares imported COPY output with the JSON that Postgres writes for the same rows.

@@ -23,7 +23,9 @@ those fields, and all other columns become the data.
 {Order No} or {customer.name}, fill in the stream, type, ID, time, tags and data. Unless you
 map 'data' or 'data.NAME', all fields become the data.
 
---from reads the events of Message DB, Marten or KurrentDB in their own layout, oldest first.
+--from reads the events of Message DB, Marten, Emmett or KurrentDB in their own layout,
+oldest first. When repeated, it sends only the missing events, and reports those that the
+source has changed or removed. Marten and KurrentDB input is read to its end first.
 --format reads the text format of Postgres COPY or of MySQL INTO OUTFILE.
 
 Titles above the header and totals below the rows are skipped. The separator, decimal mark
@@ -112,7 +114,7 @@ func tableFlags(cmd *cobra.Command, f *TableOptions) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.Type, "type", "", "type of all events, for tables and with --map")
 	flags.StringArrayVar(&f.Maps, "map", nil, "build stream, type, id, time, tag, meta, data or data.NAME from fields, such as 'stream=order-{Order No}'; repeatable")
-	flags.StringVar(&f.Store, "from", "", "event store that the records come from: message-db, marten or kurrentdb")
+	flags.StringVar(&f.Store, "from", "", "event store that the records come from: message-db, marten, emmett or kurrentdb")
 	flags.StringVar(&f.Format, "format", "", "format of the table: csv, or postgres or mysql for text with backslash escapes")
 	flags.StringSliceVar(&f.Columns, "columns", nil, "with --format postgres or mysql: comma-separated column names; repeatable")
 	flags.StringArrayVar(&f.Numbers, "number", nil, "column of the table that contains numbers, not strings; repeatable")

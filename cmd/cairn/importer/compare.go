@@ -70,7 +70,11 @@ func (s *comparison) add(p *parsed) {
 		s.news++
 		return
 	}
-	if p.repeats {
+	if p.found.Erased && !p.event.Erased && !s.anew {
+		s.erased++
+		return
+	}
+	if p.repeats || p.found.Duplicate && !p.found.Erased {
 		s.known++
 		return
 	}

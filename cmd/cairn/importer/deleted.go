@@ -14,7 +14,7 @@ import (
 const OtherIDPrefix = "again-"
 
 // unseenEvents counts, by stream, the events of a file that have ids and that reads of the log don't find. They are new, or they
-// were deleted. No read tells which, but '$deletions' tells in which streams that is in doubt.
+// were deleted. A scan does not tell which, but '$deletions' tells in which streams that is in doubt.
 type unseenEvents struct{ byStream map[string]int }
 
 func (u *unseenEvents) add(e *event.Event) {
@@ -44,23 +44,30 @@ func (u *unseenEvents) inDoubt(ctx context.Context, c *client.Client) (n int, ex
 	if len(u.byStream) == 0 {
 		return 0, "", nil
 	}
+	err = eachDeletion(ctx, c, func(s event.DeletedStream) {
+		if events := u.byStream[s.Stream]; events > 0 {
+			n, example = n+events, s.Stream
+			delete(u.byStream, s.Stream)
+		}
+	})
+	return n, example, err
+}
+
+func eachDeletion(ctx context.Context, c *client.Client, visit func(event.DeletedStream)) error {
 	for e, err := range c.AllOfStream(ctx, event.StreamDeletions, client.ReadOptions{Raw: true}) {
 		if err != nil {
-			return n, example, err
+			return err
 		}
 		if !event.IsDeletion(&e) {
 			continue
 		}
 		body, err := event.DecodeDeletion(&e)
 		if err != nil {
-			return n, example, err
+			return err
 		}
 		for _, s := range body.Streams {
-			if events := u.byStream[s.Stream]; events > 0 {
-				n, example = n+events, s.Stream
-				delete(u.byStream, s.Stream)
-			}
+			visit(s)
 		}
 	}
-	return n, example, nil
+	return nil
 }

@@ -35,7 +35,7 @@ func (im *importer) try(ctx context.Context, in io.Reader, regular *os.File, std
 			t.c.Close()
 		}
 	}()
-	if im.flags.hasRowIDs() && im.flags.Data == "" {
+	if (im.flags.hasRowIDs() || im.flags.store() != nil) && im.flags.Data == "" {
 		t.connect(ctx)
 	}
 	file, err := im.open(ctx, t.c, in, regular)
@@ -54,7 +54,7 @@ func (im *importer) try(ctx context.Context, in io.Reader, regular *os.File, std
 		t.ask(ctx)
 	}
 	t.summary()
-	if t.c != nil && t.askErr == nil {
+	if t.c != nil && t.askErr == nil && file.catchUp == nil {
 		t.comparison.unseen.warn(ctx, t.c, t.flags)
 	}
 	return linesFailed(t.failed + t.conflicts)

@@ -13,10 +13,12 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"cairn/client"
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/importer/sheet"
 	"cairn/cmd/cairn/textfile"
 	"cairn/event"
+	"cairn/internal/jsonparts"
 )
 
 // parsed is one event of a file, or the error in it.
@@ -35,7 +37,17 @@ type parsed struct {
 	newID      bool              // the id was made here
 	err        error
 	fatal      bool // the rest of the file can't be read
+
+	// The remaining fields are set only with --from.
+	record     record        // valid until the next read
+	sourceTime string        // value of meta.original_time; empty if the record has no valid identity and time
+	isSnapshot bool          // it replaces the earlier events of its stream
+	followsGap bool          // the input lacks earlier events of its stream
+	found      client.Result // Duplicate is set if the log has or had the event
+	notes      []string      // formats for lineNotes
 }
+
+func (p *parsed) note(format string) { p.notes = append(p.notes, format) }
 
 // eventFile returns the next event of a file. After the last one, err is io.EOF.
 type eventFile func() parsed
@@ -146,7 +158,8 @@ func parseLine(number int, text []byte, m *mapping) parsed {
 	case !isObject(text):
 		p.err = whyNoObject(text)
 	default:
-		r := jsonRecord{text}
+		parts, _ := jsonparts.Of(text) // it is a valid object
+		r := jsonRecord{text, parts}
 		p.row, p.unmapped = r.digest(), m.unmapped(r)
 		p.err = m.fill(&p, r)
 		if m.store == nil && (p.err != nil || string(p.event.Data) == "{}") {

@@ -127,17 +127,11 @@ func (i *importFile) fitNewLog(p *parsed) error {
 	return err
 }
 
-// checkVersion rejects a record of another store that is out of order in its stream. In a full export, it finds the
-// compensations of events that the file lacks. Only streams whose first events are missing can have any.
+// checkVersion finds, in a full export, the compensations of events that the file lacks. Only streams whose first events
+// are missing can have any.
 func (i *importFile) checkVersion(p *parsed) error {
 	e, seen := &p.event, &i.ids.counts
-	switch {
-	case i.flags.Table.Store != "":
-		if last := seen.get(keyOf(e.Stream)); p.version < last {
-			return fmt.Errorf("event %d of stream %s follows event %d; export the events in the order of the store, oldest first", p.version, e.Stream, last)
-		}
-		seen.set(keyOf(e.Stream), p.version)
-	case p.version > 0 && p.version > seen.add(keyOf(e.Stream), 1)+1:
+	if p.record == nil && p.version > 0 && p.version > seen.add(keyOf(e.Stream), 1)+1 {
 		p.isDangling = e.Compensates != "" && seen.get(keyOf(e.Stream, e.Compensates)) == 0
 		seen.set(keyOf(e.Stream, e.ID), 1)
 	}

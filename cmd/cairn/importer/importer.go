@@ -82,6 +82,8 @@ func importFiles(ctx context.Context, a *cli.App, names []string, o *Options) er
 func (im *importer) one(ctx context.Context, in io.Reader, regular *os.File, stdin bool) error {
 	f := im.flags
 	switch {
+	case f.store() != nil && f.store().survey != nil && f.survey == nil:
+		return im.surveyed(ctx, in, regular)
 	case f.DryRun:
 		return im.try(ctx, in, regular, stdin)
 	case f.Data != "":

@@ -151,6 +151,9 @@ type record interface {
 // fill builds the event of p from a record. The time stays 0 if none is mapped.
 func (m *mapping) fill(p *parsed, r record) (err error) {
 	if m.store != nil {
+		p.record = r
+	}
+	if m.store != nil && m.store.check != nil {
 		if err := m.store.check(r); err != nil {
 			return err
 		}
@@ -188,7 +191,7 @@ func (m *mapping) timeless(r record) (e event.Event, err error) {
 	}
 	if name := m.meta.single(); name != "" {
 		if text := textOf(r, name); text != "" && text != "null" {
-			if e.Meta = []byte(text); !isObject(e.Meta) {
+			if e.Meta = []byte(text); m.store == nil && !isObject(e.Meta) {
 				return e, fmt.Errorf("%s is not a JSON object, but is needed for the metadata", name)
 			}
 		}

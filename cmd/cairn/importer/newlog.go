@@ -59,7 +59,7 @@ func (b *beginning) check() error {
 	}
 	b.flags.quiet = b.files[0].regular != nil // the first reading has reported everything; several files are all regular
 	if b.faults > 0 {
-		b.bar.Printf("nothing was made of %s", words.Plural(len(b.files), "the file", "the files"))
+		b.bar.Printf("no log was created; correct or remove these lines, and repeat the import")
 	}
 	return linesFailed(b.faults)
 }

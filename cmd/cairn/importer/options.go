@@ -23,6 +23,7 @@ type Options struct {
 	Data   string // data directory of a new node; empty to append to a cluster
 	NodeID string // ID of the new node; generated if empty
 
+	survey *survey                          // nil unless the store needs one
 	quiet  bool                             // suppress notes, because another pass over the file prints them
 	printf func(format string, args ...any) // reports to the user
 }
@@ -71,6 +72,9 @@ func (f *Options) check(stdin bool) error {
 
 // goesToCluster reports whether the events are meant for a running cluster, and not for a new log or for printing.
 func (f *Options) goesToCluster() bool { return f.Data == "" && !f.Print }
+
+// store returns the store that --from names, or nil.
+func (f *Options) store() *store { return stores[f.Table.Store] }
 
 // hasRowIDs reports whether event IDs are derived from row contents.
 func (f *Options) hasRowIDs() bool { return f.Table.mapping != nil && f.Table.mapping.id == nil }

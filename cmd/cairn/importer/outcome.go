@@ -51,11 +51,11 @@ func (im *importer) handleOutcome(ctx context.Context, out client.LineOutcome) e
 
 // countExistingLocked counts lines at the front that are in the log already and need no response.
 func (im *importer) countExistingLocked() {
-	for len(im.pending) > 0 && im.pending[0].exists {
+	for len(im.pending) > 0 && im.pending[0].found.Duplicate {
 		line := im.pending[0]
 		im.last, im.origin = line.number, line.origin
 		im.pending = im.pending[1:]
-		im.duplicateLocked(&line, client.Result{Erased: line.erased})
+		im.duplicateLocked(&line, line.found)
 	}
 	im.bar.Report(cli.ProgressState{Progress: offline.Progress{Done: uint64(im.last), Unit: "lines"}, Fraction: cli.FractionOf(uint64(im.read.Load()), uint64(im.size))})
 }

@@ -28,20 +28,27 @@ type importFile struct {
 	ids     rowIDs
 	anew    map[eventKey]string // replacement IDs for reimporting erased events
 	earlier *earlierImports     // nil if rows are deduplicated by ID only
+	catchUp *catchUp            // nil unless the records of another store go to a cluster
 
 	lastTime    int64    // time of the previous event of a new log
 	steppedBack lineList // events whose time was raised to lastTime
 	largestStep time.Duration
-	internal    lineList // skipped records of another store
-	timesNoted  bool     // the user was told that a running cluster assigns new times
+	notes       lineNotes
+	hasTags     bool // a record of another store had tags
+	hasFailed   bool // a line was invalid
+	timesNoted  bool // the user was told that a running cluster assigns new times
 }
 
 // close removes the temporary files.
 func (i *importFile) close() error {
-	if i.earlier == nil {
-		return i.ids.close()
+	err := i.ids.close()
+	if i.earlier != nil {
+		err = errors.Join(err, i.earlier.counts.close())
 	}
-	return errors.Join(i.ids.close(), i.earlier.counts.close())
+	if i.catchUp != nil {
+		err = errors.Join(err, i.catchUp.index.close())
+	}
+	return err
 }
 
 // openImport reads a text, or a spreadsheet if file is one.
@@ -65,6 +72,9 @@ func openImport(r io.Reader, file *os.File, f *Options) (*importFile, error) {
 // open opens the file for the final pass. If IDs are derived from rows and c is not nil, it first compares the rows
 // with the log.
 func (im *importer) open(ctx context.Context, c *client.Client, in io.Reader, regular *os.File) (*importFile, error) {
+	if c != nil && im.flags.store() != nil {
+		return im.openCatchUp(ctx, c, in, regular)
+	}
 	var earlier *earlierImports
 	if c != nil && im.flags.hasRowIDs() && regular != nil {
 		earlier = &earlierImports{flags: im.flags, notes: &im.alike, counts: counts{most: maxEarlierKeys}}
@@ -80,6 +90,23 @@ func (im *importer) open(ctx context.Context, c *client.Client, in io.Reader, re
 		file.earlier = earlier
 	}
 	return file, err
+}
+
+func (im *importer) openCatchUp(ctx context.Context, c *client.Client, in io.Reader, regular *os.File) (*importFile, error) {
+	u := &catchUp{ctx: ctx, c: c, flags: im.flags, index: counts{most: maxEarlierKeys}}
+	err := u.load()
+	if err == nil && im.flags.survey != nil && (u.hasEvents || u.byStream) {
+		err = im.preview(ctx, regular, u.preview)
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("compare the records with the log: %w", err), u.index.close())
+	}
+	file, err := im.open(ctx, nil, in, regular)
+	if err != nil {
+		return nil, errors.Join(err, u.index.close())
+	}
+	file.catchUp = u
+	return file, nil
 }
 
 // preview reads the whole file without printing notes, then rewinds it. visit also receives errors and the final
@@ -120,11 +147,15 @@ func (i *importFile) read() parsed {
 		if last := i.flags.Table.Last; last > 0 && p.line > last {
 			p = ended(p.line, io.EOF)
 		}
+		if p.sourceTime != "" {
+			p.err = i.admit(&p)
+		}
 		switch {
 		case p.err == io.EOF:
-			i.noteChanges()
-		case errors.Is(p.err, errInternal):
-			i.internal.add(p.line)
+			if i.noteChanges(); i.catchUp != nil {
+				p.err = cmp.Or(i.catchUp.report(!i.hasFailed && i.flags.Table.Last == 0), p.err)
+			}
+		case i.skips(&p):
 			continue
 		case p.version > 0 && i.flags.Data == "" && backup.IsSchema(&p.event):
 			continue // a running cluster gets its schemas from 'cairn apply'
@@ -146,6 +177,15 @@ func (i *importFile) read() parsed {
 		if p.err == nil && i.earlier != nil { // include lines before --from-line, so that every run matches rows to the same events
 			p.err = i.earlier.recognize(&p)
 		}
+		if p.err == nil && i.catchUp != nil {
+			if i.catchUp.recognize(&p); i.skips(&p) {
+				continue
+			}
+		}
+		for _, note := range p.notes {
+			i.notes.add(note, p.line)
+		}
+		i.hasFailed = i.hasFailed || p.err != nil
 		if p.line >= i.flags.From || p.fatal {
 			return p
 		}
@@ -154,8 +194,9 @@ func (i *importFile) read() parsed {
 
 // noteChanges reports the records that were skipped or got another time.
 func (i *importFile) noteChanges() {
-	if l := i.internal; l.n > 0 {
-		i.flags.Table.Note(fmt.Sprintf("skipped %s with system events, links or tombstones: %s", words.Counted(l.n, "line"), l.names))
+	i.notes.print(i.flags)
+	if i.flags.store() == marten && !i.hasTags {
+		i.flags.Table.Note("no row has tags. If the database has mt_event_tag_* tables, add them to the query; see docs/import.md")
 	}
 	if l := i.steppedBack; l.n > 0 {
 		i.flags.Table.Note(fmt.Sprintf("warning: the time steps back by up to %s in %s: %s. These events keep their order and get the time of their predecessor; meta.%s has their own",

@@ -78,10 +78,13 @@ func (r tableRow) digest() [sha256.Size]byte {
 }
 
 // jsonRecord is a JSON object as a record.
-type jsonRecord struct{ text jsontext.Value }
+type jsonRecord struct {
+	text  jsontext.Value
+	parts []jsonparts.Part
+}
 
 func (r jsonRecord) field(name string) (string, jsontext.Value, error) {
-	value, err := member(r.text, name)
+	value, err := memberOf(r.parts, name)
 	switch {
 	case err != nil || value == nil:
 		return "", nil, err
@@ -100,8 +103,7 @@ var wholeNumber = regexp.MustCompile(`^(-?\d+)\.0+$`)
 func (r jsonRecord) all() (jsontext.Value, error) { return r.text, nil }
 
 func (r jsonRecord) filled() (names []string) {
-	all, _ := jsonparts.Of(r.text) // it is a valid object
-	for _, p := range all {
+	for _, p := range r.parts {
 		if p.Value.Kind() != 'n' {
 			names = append(names, p.Name)
 		}
@@ -125,7 +127,13 @@ func member(object jsontext.Value, path string) (jsontext.Value, error) {
 		return nil, nil
 	}
 	all, err := jsonparts.Of(object)
-	var found jsontext.Value
+	if err != nil {
+		return nil, err
+	}
+	return memberOf(all, path)
+}
+
+func memberOf(all []jsonparts.Part, path string) (found jsontext.Value, err error) {
 	for _, p := range all {
 		rest, inside := strings.CutPrefix(path, p.Name+".")
 		switch {

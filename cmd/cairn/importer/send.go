@@ -15,10 +15,9 @@ import (
 type importLine struct {
 	number int
 	event  event.Event
-	exists bool // the log has the event already; it is not sent
-	erased bool // its data are erased there
-	rowID  bool // its id was made from its row
-	newID  bool // it had no id
+	found  client.Result // if Duplicate is set, the log has or had the event, and it is not sent
+	rowID  bool          // its id was made from its row
+	newID  bool          // it had no id
 	origin cli.Position
 }
 
@@ -28,6 +27,13 @@ func (im *importer) run(ctx context.Context, c *client.Client, file *importFile)
 	defer cancel()
 	input := make(chan parsed)
 	go im.parse(ctx, file, input) // ends with ctx, or after its current read
+	if im.flags.survey != nil {   // the caller closes the survey, so wait for parse, which a regular file cannot block
+		defer func() {
+			cancel()
+			for range input {
+			}
+		}()
+	}
 	o := client.PipelineOptions{Window: im.flags.Window, InOrder: im.flags.Window == 0, KeepErased: true, Interrupted: im.interrupted()}
 	o.OneByOne = o.InOrder && !im.flags.ContinueOnError && im.existing.cluster.ClusterVersion >= event.ClusterVersionDependent
 	more, err := im.send(ctx, c, input, o)
@@ -145,7 +151,7 @@ func (im *importer) appends(ctx context.Context, input <-chan parsed, enough <-c
 	im.mu.Unlock()
 	return func(yield func(event.Append) bool) {
 		for _, line := range left {
-			if !line.exists && !yield(event.Append{Events: []event.Event{line.event}}) {
+			if !line.found.Duplicate && !yield(event.Append{Events: []event.Event{line.event}}) {
 				return
 			}
 		}
@@ -160,13 +166,13 @@ func (im *importer) appends(ctx context.Context, input <-chan parsed, enough <-c
 			if !ok {
 				return
 			}
-			var there *event.Event
-			if p.err == nil && !p.newID {
-				var err error
-				if there, err = im.lookUp(ctx, &p); err != nil {
+			if p.err == nil && !p.newID && !p.found.Duplicate {
+				if there, err := im.lookUp(ctx, &p); err != nil {
 					p = parsed{err: err, fatal: true}
 				} else if there != nil && !isStoredAs(there, &p.event) {
 					p.err = conflict(there, &p.event, false)
+				} else if there != nil {
+					p.found = client.Result{Duplicate: true, Erased: there.Erased}
 				}
 			}
 			if p.err != nil && im.flags.ContinueOnError && !p.fatal {
@@ -178,10 +184,10 @@ func (im *importer) appends(ctx context.Context, input <-chan parsed, enough <-c
 				return
 			}
 			im.mu.Lock()
-			im.pending = append(im.pending, importLine{p.line, p.event, there != nil, there != nil && there.Erased, p.rowID, p.newID, p.origin})
+			im.pending = append(im.pending, importLine{p.line, p.event, p.found, p.rowID, p.newID, p.origin})
 			im.countExistingLocked()
 			im.mu.Unlock()
-			if there == nil && !yield(event.Append{Events: []event.Event{p.event}}) {
+			if !p.found.Duplicate && !yield(event.Append{Events: []event.Event{p.event}}) {
 				return
 			}
 		}

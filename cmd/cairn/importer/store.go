@@ -1,14 +1,12 @@
 package importer
 
 import (
+	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event"
 )
@@ -19,58 +17,55 @@ type store struct {
 	version string   // field with the event's sequence number in its stream
 	kept    []string // optional fields that are copied to the metadata
 	flags   []string // optional Boolean fields that are copied if they are true
+	order   string   // advice for records that are out of order
 
-	correlation, causation string // optional fields with these IDs
-	quotesData             bool   // JSON records have the data in a string
+	firstVersion           int
+	correlation, causation string   // optional fields with these IDs
+	tenant                 string   // optional field within which stream names are unique
+	noTenant               []string // its values in a store without tenants
+	quotesData             bool     // JSON records have the data in a string
 
-	// check returns errInternal for a record that is not an application event, and another error if it can't be read.
+	// check returns a skipped error for a record that is not an application event. All functions are optional.
 	check func(r record) error
+	// finish adds what only this store has.
+	finish func(p *parsed, tenantSuffix string) error
+	// survey sees all records before hides returns why the store no longer shows an event, or "".
+	survey func(s *survey, p *parsed)
+	hides  func(s *survey, p *parsed) skipped
 }
 
-// errInternal marks a record that the import skips.
-var errInternal = errors.New("internal record")
+// skipped is the error of a record that the import omits without failing. Its text is a format for lineNotes.
+type skipped string
+
+func (s skipped) Error() string { return string(s) }
+
+const errInternal skipped = "skipped %s with system events, links or tombstones: %s"
 
 var stores = map[string]*store{
 	"message-db": {
 		maps:    []string{"stream={stream_name}", "type={type}", "id={id}", "time={time}", "data={data}", "meta={metadata}"},
 		version: "position",
-		check:   func(record) error { return nil },
+		order:   "use: order by max(global_position) over (partition by stream_name order by position), position",
 	},
-	"marten": {
-		maps:    []string{"stream={stream_id}", "type={type}", "id={id}", "time={timestamp}", "data={data}", "meta={headers}"},
-		version: "version", correlation: "correlation_id", causation: "causation_id",
-		kept: []string{"mt_dotnet_type", "user_name"}, flags: []string{"is_archived", "is_skipped"},
-		check: checkMarten,
+	"emmett": {
+		maps:    []string{"stream={stream_id}", "type={message_type}", "id={message_id}", "time={created}", "data={message_data}", "meta={message_metadata}"},
+		version: "stream_position", firstVersion: 1, tenant: "partition", noTenant: []string{"emt:default", "global"},
+		kept: []string{"message_kind", "message_schema_version"}, flags: []string{"is_archived"},
+		order: "the ID of an archived stream can be used again, so use: where not is_archived order by global_position",
 	},
-	"kurrentdb": {
-		maps:    []string{"stream={streamId}", "type={eventType}", "id={eventId}", "time={updated}", "data={data}", "meta={metaData}"},
-		version: "eventNumber", correlation: "metaData.$correlationId", causation: "metaData.$causationId",
-		quotesData: true, check: checkKurrent,
-	},
+	"marten":    marten,
+	"kurrentdb": kurrent,
 }
 
-func checkMarten(r record) error {
-	switch {
-	case textOf(r, "type") == "tombstone": // fills the sequence number of a failed transaction
-		return errInternal
-	case textOf(r, "bdata") != "":
-		return errors.New("its data are binary (bdata); convert them to JSON first")
-	}
-	return nil
+// isSet reports whether a Boolean field is true. COPY writes t, and JSON true.
+func isSet(r record, name string) bool {
+	set, _ := strconv.ParseBool(textOf(r, name))
+	return set
 }
 
-func checkKurrent(r record) error {
-	stream, listedIn := textOf(r, "streamId"), textOf(r, "positionStreamId")
-	isLink := textOf(r, "summary") == "$>" || listedIn != "" && listedIn != stream
-	switch {
-	case textOf(r, "entries") != "":
-		return errors.New("it is a page of a feed, which lists the newest event first; unpack it with jq -c '.entries | reverse[]'")
-	case isLink || event.IsSystem(stream) || strings.HasPrefix(textOf(r, "eventType"), "$"):
-		return errInternal
-	case !jsontext.Value(textOf(r, "data")).IsValid():
-		return errors.New("it has no JSON data; read the feed with embed=body, and convert binary events first")
-	}
-	return nil
+func (p *parsed) setBinary(data []byte) {
+	p.event.Data, p.event.ContentType = data, "application/octet-stream"
+	p.note("%s with data other than JSON, imported as application/octet-stream: %s")
 }
 
 // textOf returns the text of a field, or "" if the record lacks it.
@@ -95,12 +90,22 @@ func (s *store) withDefaults(maps []string) []string {
 // same event in a new log and in a running cluster, and a later import recognizes it.
 func (s *store) complete(p *parsed, r record, m *mapping) (err error) {
 	e := &p.event
-	if p.version, err = strconv.Atoi(textOf(r, s.version)); err != nil {
+	if p.version, err = strconv.Atoi(textOf(r, s.version)); err != nil || p.version < 0 {
 		return fmt.Errorf("it has no integer in %q, which is needed to verify the order", s.version)
 	}
-	tenant := textOf(r, "tenant_id")
-	if tenant != "" && tenant != "*DEFAULT*" && !slices.Contains(m.stream, piece{"tenant_id", true}) {
-		e.Stream += "@" + tenant // Marten's stream IDs are unique only within a tenant
+	suffix := ""
+	if tenant := textOf(r, s.tenant); s.tenant != "" && tenant != "" && !slices.Contains(s.noTenant, tenant) {
+		suffix = "@" + tenant
+	}
+	if !slices.Contains(m.stream, piece{s.tenant, true}) {
+		e.Stream += suffix
+	}
+	if text := bytes.TrimPrefix(e.Meta, byteOrderMark); len(text) == 0 || isObject(text) {
+		e.Meta = text
+	} else {
+		e.Meta = nil
+		addMeta(e, "original_metadata", string(text))
+		p.note("%s with metadata other than a JSON object, imported as text in meta.original_metadata: %s")
 	}
 	if s.correlation != "" {
 		e.CorrelationID = cmp.Or(e.CorrelationID, textOf(r, s.correlation))
@@ -112,10 +117,18 @@ func (s *store) complete(p *parsed, r record, m *mapping) (err error) {
 		}
 	}
 	for _, name := range s.flags {
-		if isSet, _ := strconv.ParseBool(textOf(r, name)); isSet { // COPY writes t, and JSON true
+		if isSet(r, name) {
 			addMeta(e, name, "true")
+			p.note("warning: %s with " + name + ": %s. Cairn's reads and projections include these events; to omit them, add 'where not " + name + "' to the query")
 		}
 	}
-	addMeta(e, originalTime, event.FormatTime(p.time))
-	return nil
+	p.sourceTime = event.FormatTime(p.time)
+	addMeta(e, originalTime, p.sourceTime)
+	if s.finish != nil {
+		err = s.finish(p, suffix)
+	}
+	if len(e.Data) == 0 && e.ContentType == "" { // as the log stores it, so that a catch-up finds no difference
+		e.Data = []byte("null")
+	}
+	return err
 }

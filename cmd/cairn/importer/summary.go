@@ -3,7 +3,9 @@ package importer
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -98,6 +100,25 @@ func (im *importer) ended(err error) error {
 
 // maxNamed is the maximum number of lines listed in a message.
 const maxNamed = 10
+
+// lineNotes collects the lines to which each note applies. A note is a format with one %s for the number of lines, and
+// one for their list.
+type lineNotes map[string]lineList
+
+func (n *lineNotes) add(format string, line int) {
+	if *n == nil {
+		*n = make(lineNotes)
+	}
+	l := (*n)[format]
+	l.add(line)
+	(*n)[format] = l
+}
+
+func (n lineNotes) print(f *Options) {
+	for _, format := range slices.Sorted(maps.Keys(n)) {
+		f.Table.Note(fmt.Sprintf(format, words.Counted(n[format].n, "line"), n[format].names))
+	}
+}
 
 // lineList counts lines and records the numbers of the first few.
 type lineList struct {

@@ -46,7 +46,7 @@ func (f *TableOptions) parse() (err error) {
 	hasColumnNames := f.Header == 1 && f.Columns == nil || f.Header == 0 && f.Columns != nil
 	switch {
 	case from == nil && f.Store != "":
-		return usagef("--from must be message-db, marten or kurrentdb")
+		return usagef("--from must be message-db, marten, emmett or kurrentdb")
 	case !f.IsDump() && f.Format != "" && f.Format != "csv":
 		return usagef("--format must be csv, postgres or mysql")
 	case f.IsDump() && !hasColumnNames:
