@@ -190,7 +190,7 @@ func TestImport_CatchUpWithLimitedToken(t *testing.T) {
 		proposed.Store(0)
 		t.Setenv("CAIRN_TOKEN", strings.TrimSpace(token))
 		_, notes := f.succeeds(t, dump, "import", "--from", "marten")
-		if proposed.Load() != want || strings.Contains(notes, "without a comparison") != (want > 0) {
+		if proposed.Load() != want || !strings.Contains(notes, "deleted since: 1.") || strings.Contains(notes, "without a comparison") != (want > 0) {
 			t.Errorf("proposed %d events, want %d: %s", proposed.Load(), want, notes)
 		}
 	}

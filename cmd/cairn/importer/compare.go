@@ -70,11 +70,12 @@ func (s *comparison) add(p *parsed) {
 		s.news++
 		return
 	}
-	if p.found.Erased && !p.event.Erased && !s.anew {
+	erasedSince := p.found.Erased && !p.event.Erased
+	if erasedSince && !s.anew {
 		s.erased++
 		return
 	}
-	if p.repeats || p.found.Duplicate && !p.found.Erased {
+	if p.repeats || p.found.Duplicate && !erasedSince {
 		s.known++
 		return
 	}
