@@ -113,9 +113,13 @@ func (v *evidence) unerased(op *history.Op) string {
 	if by == 0 || by > uint64(len(v.log)) || v.log[by-1].Stream != event.StreamErasures {
 		return fmt.Sprintf("the final log has no erasure at position %d", by)
 	}
-	for i := range v.least(op) {
-		if e := &v.log[i]; meant(op.Erase, e, i+1) && (v.erased[i] == 0 || v.erased[i] > by) {
-			return fmt.Sprintf("%s at position %d is not erased as of position %d", eventName(e), i+1, by)
+	places, least := slices.Concat(v.byStream[op.Erase.Stream], v.byTag[op.Erase.Tag]), v.least(op)
+	for _, p := range op.Erase.Positions {
+		places = append(places, int(p)-1)
+	}
+	for _, i := range places {
+		if uint64(i) < least && !happened(v.erased[i], by) {
+			return fmt.Sprintf("%s at position %d is not erased as of position %d", eventName(&v.log[i]), i+1, by)
 		}
 	}
 	return ""

@@ -24,19 +24,20 @@ type evidence struct {
 	erased   []uint64         // by place: the position of its erasure; 0 = none
 	erasures map[string][]int // places of erasures, by reason
 	deletions
-	ledgers
-	at       map[eventKey]int       // the first place of each event
-	appends  []*history.Op          // the attempts to append events
-	reads    []*history.Op          // the successful reads of events
-	attempts map[eventKey][]attempt // every time that an event was sent
-	byStream map[string][]int       // places of a stream's events: version k is at [k-1]
-	groups   []*group               // appends with the same events, in the order of their first attempt
-	groupOf  map[eventKey]*group    // by the first event of a group
-	sent     []time.Duration        // by place: when the first attempt began that may have written it; 0 = it was never sent
-	seen     []time.Duration        // by place: from when on the log certainly had it; never = unknown
-	latest   []time.Duration        // by place: the latest of sent up to this place
-	known    highWater              // positions in the responses to appends, erasures and linearizable reads
-	made     *definitions           // set by defined, when first needed
+	decisions []*history.Op          // the calls to decide and load
+	byTag     map[string][]int       // places of the events with a tag, except system events
+	at        map[eventKey]int       // the first place of each event
+	appends   []*history.Op          // the attempts to append events
+	reads     []*history.Op          // the successful reads of events
+	attempts  map[eventKey][]attempt // every time that an event was sent
+	byStream  map[string][]int       // places of a stream's events: version k is at [k-1]
+	groups    []*group               // appends with the same events, in the order of their first attempt
+	groupOf   map[eventKey]*group    // by the first event of a group
+	sent      []time.Duration        // by place: when the first attempt began that may have written it; 0 = it was never sent
+	seen      []time.Duration        // by place: from when on the log certainly had it; never = unknown
+	latest    []time.Duration        // by place: the latest of sent up to this place
+	known     highWater              // positions in the responses to appends, erasures and linearizable reads
+	made      *definitions           // set by defined, when first needed
 }
 
 // attempt is an event as one operation sent it.
@@ -66,12 +67,18 @@ func newEvidence(h *history.History) *evidence {
 			v.node, v.log = n, n.Events
 		}
 	}
+	v.byTag = map[string][]int{}
 	for i := range v.log {
 		e := &v.log[i]
 		if _, ok := v.at[keyOf(e)]; !ok {
 			v.at[keyOf(e)] = i
 		}
 		v.byStream[e.Stream] = append(v.byStream[e.Stream], i)
+		if !own(e.Stream) {
+			for _, tag := range e.Tags {
+				v.byTag[tag] = append(v.byTag[tag], i)
+			}
+		}
 	}
 	for i := range h.Ops {
 		if op := &h.Ops[i]; appendOf(op) != nil {

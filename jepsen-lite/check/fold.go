@@ -1,6 +1,7 @@
 package check
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"math"
@@ -21,6 +22,14 @@ type definitions struct {
 	catalogs    []catalogAt
 	generations []*generation // every generation that became live, in activation order
 	faults      []string      // events that can't be decoded
+
+	registered map[string][]registration // by event type
+}
+
+// registration is a schema in the final log.
+type registration struct {
+	position uint64
+	event.SchemaRegistered
 }
 
 // catalogAt is the catalog that takes effect at a position.
@@ -59,7 +68,7 @@ func (v *evidence) defined() *definitions {
 		return v.made
 	}
 	d := &definitions{events: make([]event.Event, len(v.log)), catalogs: []catalogAt{{0, projection.NewCatalog()}}}
-	v.made = d
+	d.registered, v.made = map[string][]registration{}, d
 	for i := range v.log {
 		d.events[i] = stored(&v.log[i])
 		d.events[i].Position = uint64(i) + 1
@@ -149,6 +158,9 @@ func stored(e *history.Event) event.Event {
 
 // take applies a definition or erasure event to the catalog.
 func (d *definitions) take(e *event.Event) {
+	if r := (registration{position: e.Position}); e.Type == event.TypeSchemaRegistered && json.Unmarshal(e.Data, &r) == nil {
+		d.registered[r.Type] = append(d.registered[r.Type], r)
+	}
 	next, err := d.last().With(e)
 	if err != nil {
 		d.faults = append(d.faults, fmt.Sprintf("%s at position %d can't have been accepted: %v", e.Type, e.Position, err))
@@ -175,8 +187,12 @@ func (d *definitions) last() *projection.Catalog { return d.catalogs[len(d.catal
 
 // at returns the catalog as of a position.
 func (d *definitions) at(position uint64) *projection.Catalog {
-	n := sort.Search(len(d.catalogs), func(i int) bool { return d.catalogs[i].position > position })
-	return d.catalogs[n-1].Catalog
+	return d.catalogs[d.upTo(position)-1].Catalog
+}
+
+// upTo returns the number of catalogs that have taken effect at a position.
+func (d *definitions) upTo(position uint64) int {
+	return sort.Search(len(d.catalogs), func(i int) bool { return d.catalogs[i].position > position })
 }
 
 // inForce returns the generations of a projection that were live at any position in [from, to].

@@ -8,23 +8,9 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// ledgers indexes the events of the decisions workload.
-type ledgers struct {
-	decisions []*history.Op
-	byTag     map[string][]int // places of the events with a tag
-}
-
-// findDecided fills ledgers, and adds the events of decisions to attempts. It finds them by their notes, because clients
+// findDecided fills decisions, and adds their events to attempts. It finds them by their notes, because clients
 // generate most of the IDs.
 func (v *evidence) findDecided() {
-	v.byTag = map[string][]int{}
-	for i := range v.log {
-		if e := &v.log[i]; history.IsLedger(e.Stream) {
-			for _, tag := range e.Tags {
-				v.byTag[tag] = append(v.byTag[tag], i)
-			}
-		}
-	}
 	for i := range v.h.Ops {
 		op := &v.h.Ops[i]
 		if op.Decision == nil {

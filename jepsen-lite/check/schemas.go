@@ -1,7 +1,6 @@
 package check
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -92,8 +91,8 @@ func (v *evidence) checkStamps(verdict *Verdict) (stamped int) {
 func (v *evidence) formsWithin(from, to uint64) []*schema.Registry {
 	d := v.defined()
 	forms := []*schema.Registry{d.at(from).Types()}
-	for _, c := range d.catalogs {
-		if from < c.position && c.position <= to && c.Types() != forms[len(forms)-1] {
+	for _, c := range d.catalogs[d.upTo(from):d.upTo(max(from, to))] {
+		if c.Types() != forms[len(forms)-1] {
 			forms = append(forms, c.Types())
 		}
 	}
@@ -153,16 +152,13 @@ func (v *evidence) misregistered(op *history.Op) string {
 	if err != nil {
 		return "the schema is invalid: " + err.Error()
 	}
-	for i := range v.log {
-		e := &v.log[i]
-		var body event.SchemaRegistered
-		if e.Stream != event.StreamTypes || e.Type != event.TypeSchemaRegistered || json.Unmarshal(e.Data, &body) != nil ||
-			body.Type != want.Type || body.Number != want.Number {
+	for _, body := range v.defined().registered[want.Type] {
+		if body.Number != want.Number {
 			continue
 		}
 		got, err := schema.Parse(body.Type, body.Number, body.Body)
 		if err != nil || string(got.Canonical()) != string(want.Canonical()) {
-			return fmt.Sprintf("a different schema is stored at position %d", i+1)
+			return fmt.Sprintf("a different schema is stored at position %d", body.position)
 		}
 		return ""
 	}
