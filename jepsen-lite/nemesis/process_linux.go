@@ -71,6 +71,7 @@ func (w *World) upgrade(ctx context.Context) (*fault, error) {
 	if err != nil {
 		return nil, err
 	}
+	f.lasts = 15 * time.Second // clients must use the old nodes for a while, even if this is the first fault
 	roll := f.heal
 	f.heal = func(ctx context.Context) (map[string]int64, error) {
 		bit, err := roll(ctx)
