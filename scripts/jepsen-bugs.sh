@@ -92,6 +92,9 @@ chance-keys -nodes 3 -workload process,streams,follow -nemesis archive -time 10s
 kept-streams -nodes 3 -workload deletion -nemesis none -time 10s
 old-streams -nodes 3 -workload deletion -nemesis none -time 10s
 kept-bytes -nodes 3 -workload deletion -nemesis none -time 10s
+revived-basis -nodes 3 -workload decisions -nemesis none -time 15s
+upcast-basis -nodes 3 -workload decisions -nemesis none -time 15s
+torn-reads -nodes 3 -workload decisions -nemesis none -time 15s
 no-conditions -drill --time 10s
 double-retry -drill --time 10s
 stale-reads -drill --time 20s --rate 500

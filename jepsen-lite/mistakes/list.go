@@ -156,6 +156,18 @@ var all = []Mistake{
 		old: `ok = n.checkLinearizable(ctx, got, func() bool { return n.precheck(ctx, a, r.commands[i], got) })`,
 		new: `if WRONG { ok = n.precheck(ctx, a, r.commands[i], got) } else { OLD }`,
 	}}},
+	{"revived-basis", "a failed basis holds again when the conflicting events are deleted", []patch{{
+		old: `change := event.ChangeAppended`,
+		new: `if WRONG && appended && r.Deletions.Deleted(position) { return nil, err }; OLD`,
+	}}},
+	{"upcast-basis", "a basis still holds after a schema change", []patch{{
+		old: `change, err = r.of(x, c, verifiedTo)`,
+		new: `OLD; if WRONG && change == event.ChangeUpcast { change = "" }`,
+	}}},
+	{"torn-reads", "a page is not reported as stale if its selection has changed since the first page", []patch{{
+		old: `change, err := v.rewrites().of(v.index, c, 0)`,
+		new: `if WRONG && c.After == at { return false, nil }; OLD`,
+	}}},
 	{"early-commit", "a leader commits entries that its own disk may still lose", []patch{{
 		old: `return s.pendingWrites.written()`,
 		new: `if WRONG { return math.MaxUint64 - 1 }; OLD`,
