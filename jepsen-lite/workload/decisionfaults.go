@@ -141,6 +141,12 @@ const markingSchema = `{"schema": {"type": "object", "required": ["note"]}, "upc
 
 // upcast activates the next schema of the book's type, which changes the note of each earlier event.
 func (c *call) upcast(ctx context.Context) {
+	// A log accepts 4,096 schemas, which last for more than 30 minutes at this rate.
+	const burst, perSecond = 100, 2
+	if c.of.schemas.Load() > burst+int64(perSecond*c.of.run.opts.Recorder.Now().Seconds()) {
+		return
+	}
+	c.of.schemas.Add(1)
 	known := c.book.schema.Load()
 	if c.actor.register(ctx, c.actor.anyNode(), c.book.entryType(), known+1, markingSchema) == nil {
 		c.book.schema.CompareAndSwap(known, known+1)

@@ -45,8 +45,9 @@ type decisions struct {
 	admin   *client.Client // retries, and bypasses the proxies
 	apps    []apps.App     // in the order of history.Languages, as are the proxies
 	proxies []*proxy.Proxy
-	reading sync.Map // the latest *call of each reader
-	writing sync.Map // each running *call, by number
+	reading sync.Map     // the latest *call of each reader
+	writing sync.Map     // each running *call, by number
+	schemas atomic.Int64 // attempts to register a schema
 
 	mu    sync.Mutex
 	calls int   // number of calls so far; guarded by mu
