@@ -62,6 +62,7 @@ func (d *decisions) newCall(caller *actor, number int, b *book) *call {
 		c.pageSize = 2 + a.rng.IntN(4)
 	}
 	args := history.Call{Cached: oneIn(2), Linearizable: oneIn(3), FailOnErased: oneIn(8), Load: !c.mustAppend() && oneIn(4)}
+	args.Load = args.Load || c.inRead != nil && oneIn(2) // a conflicting append would hide a torn read
 	switch n := a.rng.IntN(9); {
 	case n < 2 && c.inRead == nil && !c.long:
 		args = history.Call{Streams: c.streams[:1], Row: b.projection()}
@@ -76,7 +77,7 @@ func (d *decisions) newCall(caller *actor, number int, b *book) *call {
 	default:
 		args.Streams, args.Tag = c.streams[:1], c.ledger
 	}
-	// A handler retries for as long as it has its lease, so it would never get past a closed gate.
+	// A handler retries for as long as it has its lease, so a gate or an outage that outlasts the call could block it forever.
 	args.Settles = !args.Load && !c.gated && oneIn(5)
 	c.record.Call = args
 	return c
