@@ -29,11 +29,11 @@ make_environment() {
 	fi
 }
 
-# asyncio changes much from version to version. So its tests also run on the oldest Python that the client names, and on the newest.
+# asyncio and reference counts change from version to version. So their tests also run on the oldest Python that the client names, and on the newest.
 if command -v micromamba > /dev/null; then
 	for version in "$(sed -n 's/^requires-python = ">=\(.*\)"$/\1/p' pyproject.toml)" 3.15; do
 		make_environment "$test/python-$version" "python=$version"
-		"$test/python-$version/bin/python" -m unittest tests.test_asyncio tests.test_work -k test_asyncio -k async_client
+		"$test/python-$version/bin/python" -m unittest tests.test_asyncio tests.test_work tests.test_snapshot -k test_asyncio -k async_client -k test_snapshot
 	done
 else
 	echo "SKIPPED: other versions of Python, because micromamba is missing, which installs them"

@@ -13,10 +13,10 @@ from ._event import Delivery, Event, new_id
 from ._json import encode
 from ._payload import payload
 from ._reads import Reads, texts
-from ._requests import Request
+from ._requests import Request, may_hold_later
 from ._shared import FailedLine, Sharing
 from ._trace import current_trace
-from .errors import CairnError, DiskFull, OutcomeUnknown, Problem, ProjectionBuilding, Unavailable
+from .errors import CairnError, DiskFull, LogChanged, OutcomeUnknown, Problem, ProjectionBuilding, Unavailable
 from .types import Appended, Condition
 
 _OPTIONAL = ("id", "correlation_id", "causation_id", "traceparent", "tracestate", "compensates", "meta", "schema")
@@ -129,26 +129,27 @@ class Appends(Reads):
             return await self._repeat(request, members, any("query" in c for c in conditions), ids, held)
         except Exception as error:
             if held:
-                held.refused = error
+                # The worker acts on the last rejection, because parking or retrying the event also stops a delayed attempt.
+                held.refused = error.__cause__ if isinstance(error, OutcomeUnknown) and isinstance(error.__cause__, Problem) else error
             raise
 
     async def _repeat(self, request: Request, members: bytes, query: bool, ids: Sequence[str], held: Held | None) -> Appended:
         pause, end = MIN_PAUSE, time.monotonic() + self._caller.options.retry_for
-        unknown: OutcomeUnknown | None = None
+        unknown = False
         while True:
             try:
                 return await self._send(request, members, query)
             except CairnError as error:
                 if isinstance(error, OutcomeUnknown):
-                    error.ids, unknown = ids, error if request.is_final else None
-                if request.is_final and isinstance(error, Problem) and request.is_final(error):
+                    error.ids, unknown = ids, True
+                if isinstance(error, Problem) and (request.is_final(error) if request.is_final else not may_hold_later(error)):
                     raise
                 has_lease = isinstance(error, PASSING) and held and not held.is_over()
-                if not has_lease:
-                    if not unknown:
-                        raise
-                    if self._caller.closed or time.monotonic() >= end:
-                        raise unknown
+                may_resolve = unknown and request.is_final and not self._caller.closed and not isinstance(error, LogChanged)
+                if not has_lease and not (may_resolve and time.monotonic() < end):
+                    if unknown and not isinstance(error, OutcomeUnknown):
+                        raise OutcomeUnknown(error, ids) from error
+                    raise
             await self._caller.io.sleep(pause * random.uniform(1, 2))
             pause = min(2 * pause, MAX_PAUSE)
 

@@ -135,7 +135,8 @@ class Model:
         if self.query:
             await self._pages(self._query(), found, parameters)
         before, self.position = self.position, self._at
-        await self.validate(self._bases[0] if all(self._bases) else "", before or self.position)
+        has_basis = all(self._bases) and (self.basis or not before)  # a new basis says nothing about earlier reads without one
+        await self.validate(self._bases[0] if has_basis else "", before or self.position)
         return [found[position] for position in sorted(found)]
 
     async def validate(self, basis: str, since: int) -> None:

@@ -127,9 +127,9 @@ def may_have_written(problem: Problem) -> bool:
 def may_hold_later(problem: Problem) -> bool:
     """Tell whether an append that was refused could succeed later. A stream can still reach the expected version, and a deletion
     can undo a query conflict or the existence of a stream. A token that is refused now may have been good for an earlier attempt."""
-    if problem.code in ("guard-failed", "fold-failed", "schema-violation", "disk-full", "unauthenticated", "forbidden"):
+    if problem.code in ("guard-failed", "fold-failed", "schema-violation", "disk-full", "projection-building", "unauthenticated", "forbidden"):
         return True
-    if not isinstance(problem, ConditionFailed) or problem.changed or not (problem.stream or problem.conflicting_position):
+    if not isinstance(problem, ConditionFailed) or problem.changed or not (problem.stream or "condition" in problem.document):
         return False
     if problem.expected is None or problem.actual < problem.expected:
         return True
