@@ -40,6 +40,7 @@ type settings struct {
 	streams       int // of the aged stores
 	cache         int // MiB; 0 = enough for all aged streams
 	uncached      bool
+	expiring      int
 	secret, https bool
 	profile       bool
 	source        string // Cairn's repository
@@ -102,6 +103,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	flags.IntVar(&s.streams, "streams", 10_000, "streams of the aged stores, with 20 events each")
 	flags.IntVar(&s.cache, "cache", 0, "MiB for Cairn's stream cache and for the buffers of Postgres; 0 = Cairn's default, and buffers for all events")
 	flags.BoolVar(&s.uncached, "uncached", false, "also measure Cairn without its stream cache")
+	flags.IntVar(&s.expiring, "expiring", 0, "unrelated streams that expire per second in an aged Cairn store during its turns")
 	flags.BoolVar(&s.secret, "secret", false, "the servers of an aged store use TLS among themselves, Cairn's with a secret")
 	flags.BoolVar(&s.https, "https", false, "clients use TLS to reach the aged stores")
 	flags.BoolVar(&s.profile, "profile", false, "write profiles of the processor time of Cairn's leader and of callers in Go to -out")

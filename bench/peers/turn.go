@@ -89,8 +89,14 @@ func (s *settings) turn(ctx context.Context, c *agedCluster, j *job, l *language
 			}
 		}
 	}
+	stopExpiry := func() error { return nil }
+	if cairn, ok := c.server.(*agedCairn); ok && s.expiring > 0 {
+		if stopExpiry, err = cairn.startExpiry(ctx, s.expiring); err != nil {
+			return err
+		}
+	}
 	got, used, err := runCaller(l.command(ctx, s, c.agedStore), o, nodes, begun)
-	if err := errors.Join(err, profiling.Wait(), measure.Check(nodes...)); err != nil {
+	if err := errors.Join(err, profiling.Wait(), stopExpiry(), measure.Check(nodes...)); err != nil {
 		return err
 	}
 	memory := make([]int64, len(nodes))
