@@ -15,17 +15,18 @@ import (
 // after printing a startup error. A later fatal error exits the process immediately (see fatal). version is the
 // binary's version, and defaults to the version in the source tree.
 func Main(ctx context.Context, version string, args []string, stdout, stderr io.Writer) int {
-	stderr = withPriorities(stderr)
-	err := run(ctx, version, args, stdout, stderr)
+	output := &logOutput{to: withPriorities(stderr)}
+	defer output.flush()
+	err := run(ctx, version, args, stdout, output)
 	if err == nil {
 		return 0
 	}
-	fmt.Fprintf(stderr, "cairn-node: %s\n", oneLine(err))
+	fmt.Fprintf(output, "cairn-node: %s\n", oneLine(err))
 	notifyFailure(err)
 	return exitCode(err, false)
 }
 
-func run(ctx context.Context, version string, args []string, stdout, stderr io.Writer) error {
+func run(ctx context.Context, version string, args []string, stdout io.Writer, output *logOutput) error {
 	cmd, err := parseCommand(args, os.Getenv)
 	switch {
 	case err != nil:
@@ -41,7 +42,8 @@ func run(ctx context.Context, version string, args []string, stdout, stderr io.W
 	}
 	cmd.config.Version = buildVersion(version)
 	tuneRuntime(os.Getenv, memoryLimit+3*cmd.config.SavepointBytes+cmd.config.sizeCaches(os.Getenv, 1)) // two savepoints may be in memory
-	return serve(ctx, &cmd.config, stderr)
+	cmd.config.output, cmd.config.DroppedLogLines = output, output.dropped.Load
+	return serve(ctx, &cmd.config)
 }
 
 // memoryLimit is the garbage collector's soft limit in bytes, excluding the stream cache. Savepoints and large responses

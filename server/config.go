@@ -39,6 +39,7 @@ type Config struct {
 
 	LogLevel  slog.Level // lowest level that is logged; default info
 	LogFormat string     // text or json
+	output    *logOutput // nil for the nodes of Dev, which log to files
 
 	// origin maps each explicitly given setting to its source (flag, variable or file line), for use in error messages.
 	origin map[string]string

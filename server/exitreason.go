@@ -62,6 +62,7 @@ func fatal(stderr io.Writer, c *Config) func(error) {
 			err := explain(err, c)
 			fmt.Fprintf(stderr, "cairn-node: %s\n", oneLine(err))
 			notifyFailure(err)
+			c.output.flush()
 			code := exitCode(err, true)
 			if diverged, ok := errors.AsType[*node.DivergedError](err); ok && diverged.Diverged {
 				err = refetch(c.Dir, diverged.Node, c.Cluster.Expect)
@@ -72,6 +73,7 @@ func fatal(stderr io.Writer, c *Config) func(error) {
 			if errors.As(err, new(*cluster.RolledBackError)) || errors.As(err, new(*node.RestartError)) {
 				fmt.Fprintf(stderr, "cairn-node: could not restart itself, start it: %v\n", restart(nil))
 			}
+			c.output.flush()
 			os.Exit(code)
 		})
 	}

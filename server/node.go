@@ -47,9 +47,11 @@ func start(ctx context.Context, c *Config, logger *slog.Logger, fatal func(error
 	n, err := node.Start(ctx, o)
 	if rejoin, ok := errors.AsType[*node.RejoinError](err); ok {
 		logger.Warn("moving corrupt data aside at startup", "cause", err)
+		c.output.flush()
 		return nil, &cluster.StartError{Reason: err.Error(), Remedy: refetch(c.Dir, rejoin.Node, c.Cluster.Expect).Error()}
 	}
 	if errors.As(err, new(*node.RestartError)) && ctx.Err() == nil {
+		c.output.flush()
 		return nil, errors.Join(err, restart(nil))
 	}
 	if err == nil && secret == nil {

@@ -16,20 +16,20 @@ import (
 
 // serve runs a node until SIGTERM, SIGINT or the cancellation of ctx, and then stops it cleanly. A second signal exits
 // the process immediately.
-func serve(ctx context.Context, c *Config, stderr io.Writer) error {
+func serve(ctx context.Context, c *Config) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	lines := newRepeats(hinting{newHandler(c, stderr)})
+	lines := newRepeats(hinting{newHandler(c, c.output)})
 	logger := slog.New(lines)
 	var terminated atomic.Bool
-	defer onSignal(logger, func(s os.Signal) {
+	defer onSignal(logger, c.output, func(s os.Signal) {
 		terminated.Store(s == syscall.SIGTERM)
 		stop()
 	})()
 	for _, text := range misspelt(os.Environ()) {
 		logger.Warn("unknown environment variable", "hint", text)
 	}
-	n, err := start(ctx, c, logger, fatal(stderr, c))
+	n, err := start(ctx, c, logger, fatal(c.output, c))
 	switch {
 	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
 		logger.Info("stopped before the node was up")
@@ -60,7 +60,7 @@ func serve(ctx context.Context, c *Config, stderr io.Writer) error {
 // onSignal calls stop on the first SIGTERM or SIGINT, and exits the process on the second. The returned function
 // restores their default handling. SIGHUP and SIGPIPE are ignored, so that a node outlives its terminal and the reader
 // of its log output.
-func onSignal(logger *slog.Logger, stop func(os.Signal)) (release func()) {
+func onSignal(logger *slog.Logger, output *logOutput, stop func(os.Signal)) (release func()) {
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 	signals, done := make(chan os.Signal, 2), make(chan struct{})
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
@@ -71,6 +71,7 @@ func onSignal(logger *slog.Logger, stop func(os.Signal)) (release func()) {
 		}
 		if s, ok := <-signals; ok {
 			logger.Warn("ended by a second signal", "signal", s.String())
+			output.flush()
 			os.Exit(1)
 		}
 	}()

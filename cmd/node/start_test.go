@@ -237,6 +237,26 @@ func TestProcess_HangUp(t *testing.T) {
 	}
 }
 
+// A node whose log output is a full pipe wins an election, accepts appends and stops.
+func TestProcess_BlockedLogOutput(t *testing.T) {
+	t.Parallel()
+	p := newCluster(t, 1).nodes[0]
+	log, stderr, err := os.Pipe()
+	must(t, err)
+	defer log.Close()
+	defer stderr.Close()
+	for written := 0; written == 0; { // the write ends at the deadline, once the pipe is full
+		must(t, stderr.SetWriteDeadline(time.Now().Add(100*time.Millisecond)))
+		written, _ = stderr.Write(make([]byte, 4<<20))
+	}
+	cmd := exec.CommandContext(t.Context(), nodeBinary, "-data", p.dir, "-http", p.http, "-raft", p.raft, "-gossip", p.gossip)
+	cmd.Stderr, cmd.Env = stderr, plainEnvironment()
+	must(t, cmd.Start())
+	appendUntil(t, []*process{p}, "a-1", "one")
+	must(t, cmd.Process.Signal(syscall.SIGINT))
+	must(t, cmd.Wait())
+}
+
 // After all nodes are killed, one restarted node serves local reads. It becomes ready when the others return.
 func TestProcess_LocalReadsWithoutQuorum(t *testing.T) {
 	t.Parallel()

@@ -33,6 +33,11 @@ func (n *Node) register() {
 			ConstLabels: prometheus.Labels{"version": n.options.Version},
 		}, func() float64 { return 1 }),
 	}
+	if dropped := n.options.DroppedLogLines; dropped != nil {
+		own = append(own, prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "cairn_output_dropped_lines_total", Help: "Log lines that were dropped because standard error was blocked or failed.",
+		}, func() float64 { return float64(dropped()) }))
+	}
 	if n.options.API.TLS != nil || n.options.Cluster.Certificates.Cert != "" {
 		own = append(own, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "cairn_certificate_expiry_timestamp_seconds",

@@ -79,6 +79,8 @@ type Options struct {
 	// OnFatal is called when the node must not continue, by any goroutine and perhaps more than
 	// once. It must not wait for the node. Required.
 	OnFatal func(error)
+	// DroppedLogLines, if not nil, returns the number of lines that Logger could not write.
+	DroppedLogLines func() uint64
 
 	ArchiveStore  archive.Store    // overrides the storage backend for Archive in tests
 	InterceptTask func(*task.Task) // changes background tasks in tests
