@@ -37,9 +37,17 @@ func (p progress) rewrites() rewrites { return rewrites{p.Removals, p.catalog, p
 
 func (v *View) rewrites() rewrites { return rewrites{v.Removals, v.catalog, v.ancestors} }
 
-// anyAfter reports whether any event may have been erased, deleted or upcast after a position.
-func (r rewrites) anyAfter(position uint64) bool {
-	return max(r.Erasures.Newest(), r.Deletions.Newest(), r.catalog.Changed()) > position
+// newest returns the position of the last event that may have erased, deleted or upcast others.
+func (r rewrites) newest() uint64 {
+	return max(r.Erasures.Newest(), r.Deletions.Newest(), r.catalog.Changed())
+}
+
+// including returns r with the removals in hiding, if those are newer.
+func (r rewrites) including(hiding *removed.Removals) rewrites {
+	if hiding != nil && max(hiding.Erasures.Newest(), hiding.Deletions.Newest()) > r.newest() {
+		r.Removals = *hiding
+	}
+	return r
 }
 
 // ofAll returns a change after c.After that applies regardless of the selected events, or "".
@@ -66,7 +74,7 @@ func (r rewrites) selection(c *event.Condition) event.Query {
 // not rewritten up to verifiedTo.
 func (r rewrites) of(x *index.View, c *event.Condition, verifiedTo uint64) (event.Change, error) {
 	since := max(c.After, verifiedTo)
-	if change := r.ofAll(c); change != "" || !r.anyAfter(since) {
+	if change := r.ofAll(c); change != "" || r.newest() <= since {
 		return change, nil
 	}
 	q, erased := r.selection(c), index.Events{Lists: r.Erasures.After(since)}
@@ -134,18 +142,15 @@ func (r rewrites) version(x *index.View, stream string, at uint64) (uint64, erro
 
 // Stale reports whether the events up to position at that c selects were rewritten after c.After. If it returns false,
 // every read at that position that ended before the call has shown them as they were at that position. c may have both a
-// stream and query items.
-func (m *Machine) Stale(ctx context.Context, c *event.Condition, at uint64) (bool, error) {
-	// The log hides a payload before its removal is published, so the read may have seen more than a view would.
-	if err := m.WaitPosition(ctx, m.published.hiding.Load()); err != nil {
-		return false, err
-	}
-	if r := m.published.get().rewrites(); !r.anyAfter(c.After) {
-		return r.ofAll(c) != "", nil
+// stream and query items. A later call for the same events needs to check only the rewrites after position checked.
+func (m *Machine) Stale(ctx context.Context, c *event.Condition, at uint64) (stale bool, checked uint64, err error) {
+	hiding := m.published.hiding.Load()
+	if r := m.published.get().rewrites().including(hiding); r.newest() <= c.After {
+		return r.ofAll(c) != "", c.After, nil
 	}
 	v := m.View(at)
 	defer v.Close()
 	v.index.Bound(func(int) error { return context.Cause(ctx) })
-	change, err := v.rewrites().of(v.index, c, 0)
-	return change != "", err
+	change, err := v.rewrites().including(hiding).of(v.index, c, 0)
+	return change != "", max(c.After, v.rewrites().newest()), err
 }

@@ -142,7 +142,7 @@ func (h *basisHistory) check(change []event.Command, seen map[event.Change]bool)
 		if b.changed {
 			seen[o.Conflict.Change] = true
 		}
-		if stale, err := h.m.Stale(context.Background(), &b.Condition, b.After); err != nil || stale != b.stale {
+		if stale, _, err := h.m.Stale(context.Background(), &b.Condition, b.After); err != nil || stale != b.stale {
 			h.t.Fatalf("Stale with %+v: got %t, %v", b, stale, err)
 		}
 		verifiedTo, refusal, err := h.m.Precheck(context.Background(), &commands[len(change)+i].Append)

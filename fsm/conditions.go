@@ -89,7 +89,7 @@ func (m *Machine) Precheck(ctx context.Context, a *event.Append) (verifiedTo uin
 		return 0, nil, projection.CheckEvent(&a.Events[0])
 	}
 	costly := slices.ContainsFunc(a.Conditions, func(c event.Condition) bool {
-		return c.HasQuery() || c.Kind == event.UnchangedSince && m.published.get().rewrites().anyAfter(c.After)
+		return c.HasQuery() || c.Kind == event.UnchangedSince && m.published.get().rewrites().newest() > c.After
 	})
 	if !costly && !compensates(a) {
 		return 0, nil, nil

@@ -28,7 +28,7 @@ func (s *state) withRelease(log *eventlog.Log, e *event.Event) error {
 // state. From then on no read on this node returns those payloads.
 func (d *decider) acceptRemoval(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
-	d.m.published.hiding.Store(d.next())
+	d.m.published.hiding.Store(new(d.state.Removals))
 	d.m.image.log.Hide(d.state.Hidden)
 	out, err := d.accept(c, now, fold.DroppedExtracts(d.state.Removals, e))
 	// Reset the row checksum when payloads are released for overwriting. An attacker who knows all other events could

@@ -15,7 +15,9 @@ import (
 // published is the copy of the machine's state that goroutines other than Apply may read.
 type published struct {
 	watches watches
-	hiding  atomic.Uint64 // position of the last event that hid payloads; set before they are hidden
+	// hiding holds the removals that reads may already reflect, because Apply hides payloads and names before it
+	// publishes the entry.
+	hiding atomic.Pointer[removed.Removals]
 
 	mu     sync.Mutex // guards all below
 	now    progress

@@ -16,7 +16,7 @@ import (
 type Reader interface {
 	// Events.
 	View(at uint64) *View
-	Stale(ctx context.Context, c *event.Condition, at uint64) (bool, error)
+	Stale(ctx context.Context, c *event.Condition, at uint64) (stale bool, checked uint64, err error)
 	Applied() (index, position uint64)
 	Time() int64
 	WaitPosition(ctx context.Context, position uint64) error

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cairn/event"
+	"cairn/fsm/removed"
 	"cairn/fsm/streamcache"
 )
 
@@ -52,6 +53,11 @@ func (d *decider) evictErased(e *event.Event) error {
 		return err
 	}
 	if slices.ContainsFunc(body.Positions, d.state.access.IsNamed) { // the name may appear in any stream
+		erasures, err := d.state.Erasures.With(e)
+		if err != nil {
+			return err
+		}
+		d.m.published.hiding.Store(&removed.Removals{Erasures: erasures, Deletions: d.state.Deletions})
 		d.m.streams.Clear(e.Position)
 	} else {
 		d.m.streams.Erased(body.Positions, e.Position)

@@ -42,6 +42,9 @@ func authorizeAppend(x *request.Exchange, a *event.Append) error {
 	}
 	for i := range a.Conditions {
 		on := &a.Conditions[i]
+		if on.Projection != "" && !x.Node.MayReadProjection(c, on.Projection) {
+			return x.Access.Missing("projection " + on.Projection)
+		}
 		if c.Rights.Condition && on.HasQuery() {
 			continue
 		}

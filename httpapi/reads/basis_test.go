@@ -1,6 +1,7 @@
 package reads_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http/httptest"
 	"slices"
@@ -38,13 +39,36 @@ func TestBasis_ReadAndAppend(t *testing.T) {
 		appendOn(ts, invalid).Check(t, 400)
 	}
 	for _, unsupported := range []string{"follow=true", "accept=application/x-ndjson", "stream_prefix=a"} {
-		ts.Get("/v1/events?"+unsupported+"&basis="+basis).Check(t, 400, "basis")
+		ts.Get("/v1/events?type=T&"+unsupported+"&basis="+basis).Check(t, 400, "basis")
 	}
+}
+
+func TestBasis_NextPageSkipsCheckedRemovals(t *testing.T) {
+	ts := apitest.Serve(t, apitest.Filled(60))
+	at := ts.Store.Last()
+	ts.Do("DELETE", "/v1/streams/b", "").Check(t, 200)
+	var page struct{ Next, Basis string }
+	if err := json.Unmarshal([]byte(ts.Get(fmt.Sprint("/v1/events?category=a&limit=1&at_position=", at)).Body), &page); err != nil {
+		t.Fatal(err)
+	}
+	if want := fmt.Sprintf("basis=%d%%40", at+1); !strings.Contains(page.Next, want) {
+		t.Errorf("got %s, want it to contain %s", page.Next, want)
+	}
+	ts.Get(page.Next).Check(t, 200, fmt.Sprintf(`"basis":%q`, page.Basis))
+	ts.Do("DELETE", "/v1/streams/a-1", "").Check(t, 200)
+	ts.Get(page.Next).Check(t, 200, `"stale":true`)
+}
+
+func TestBasis_RowNeedsPermission(t *testing.T) {
+	ts := apitest.Serve(t, apitest.NewNode())
+	token := ts.Token(t, "writer", event.Rights{Append: []string{"b"}})
+	ts.Require()
+	ts.Post("/v1/append", `{"events":[{"stream":"b","type":"T"}],"conditions":[{"projection":"p","stream":"b","basis":1}]}`, token).Check(t, 403, "projection p")
 }
 
 func TestBasis_NeedsClusterVersion(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNodeAt(event.ClusterVersionBasis-1))
-	if body := ts.Get("/v1/events").Body; strings.Contains(body, "basis") {
+	if body := ts.Get("/v1/events?category=a").Body; strings.Contains(body, "basis") {
 		t.Errorf("got %s, want no basis", body)
 	}
 	appendOn(ts, `"stream":"b","basis":"1@`+apitest.LogID+`"`).Check(t, 400, "cluster version 9")

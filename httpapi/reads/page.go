@@ -140,7 +140,7 @@ func (s *Service) events(x *request.Exchange, p *request.Params, from selection)
 		return err
 	}
 	if l.basis != nil {
-		l.basis.After = min(cmp.Or(l.basis.After, at), at)
+		l.basis.After = cmp.Or(l.basis.After, at)
 		return x.WithValidity(s.list(l, q, at, as), l.basis, at)
 	}
 	if p.Has("row") {
@@ -241,6 +241,10 @@ func (l *listing) page() error {
 	if err != nil {
 		return err
 	}
+	validity, err := l.validate()
+	if err != nil {
+		return err
+	}
 	next := ""
 	if !done {
 		next = l.next()
@@ -255,13 +259,7 @@ func (l *listing) page() error {
 	case done && !l.skipped():
 		l.out.B = strconv.AppendUint(append(l.out.B, `,"head":`...), l.span.at, 10)
 	}
-	if l.basis != nil {
-		validity, err := l.x.Validity(l.basis, l.span.at)
-		if err != nil {
-			return err
-		}
-		l.out.B = request.AppendValidity(l.out.B, validity)
-	}
+	l.out.B = request.AppendValidity(l.out.B, validity)
 	if next != "" { // clients find this field without parsing the page, so it must be the last
 		l.out.B = request.AppendText(append(l.out.B, `,"next":`...), next)
 	}

@@ -10,14 +10,20 @@ import (
 )
 
 // Validity checks a finished read at position at. read describes the selection, and its After is the oldest position
-// that the client's state depends on.
+// that the client's state depends on. If the result has a basis, After advances past the rewrites that were checked.
 func (x *Exchange) Validity(read *event.Condition, at uint64) (form.Validity, error) {
 	reads := x.Node.Reads
-	stale, err := reads.Stale(x.Request.Context(), read, at)
+	stale, checked, err := reads.Stale(x.Request.Context(), read, at)
 	if err != nil || stale || reads.ClusterVersion() < event.ClusterVersionBasis || at == 0 {
 		return form.Validity{Stale: stale}, err
 	}
-	return form.Validity{Basis: strconv.FormatUint(at, 10) + "@" + reads.LogID()}, nil
+	read.After = checked
+	return form.Validity{Basis: x.Basis(at)}, nil
+}
+
+// Basis returns the basis for a position of this log.
+func (x *Exchange) Basis(position uint64) string {
+	return strconv.FormatUint(position, 10) + "@" + x.Node.Reads.LogID()
 }
 
 // WithValidity adds the result of Validity to a not-found problem, because the absence of a stream or row is a state
