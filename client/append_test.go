@@ -169,6 +169,7 @@ func TestAppend_ConflictAfterUnknown(t *testing.T) {
 		{"exists already", `,"expected":0,"actual":4`, true},
 		{"query", `,"conflicting_position":8`, true},
 		{"query of events that the client may not read", ``, true},
+		{"system stream exists", `,"stream":"$erasures","expected":0,"actual":4`, false},
 		{"basis", `,"changed":"deleted"`, false},
 	}
 	for _, test := range tests {

@@ -49,6 +49,7 @@ type queuedLine struct {
 	others      []string   // other streams that the append writes to
 	conditional bool
 	settles     []event.Settlement
+	resent      bool // an earlier connection has sent the line too; guarded by lineQueue.mu while the line is queued
 
 	// These fields are used only on a shared connection. The goroutine that removes the line sets result, read or err,
 	// and then signals done.
@@ -300,6 +301,7 @@ func (b *lineBody) takeLocked() bool {
 		}
 		q.out.Write(l.b[1:])
 		b.size += len(l.b)
+		l.resent = q.next < q.touched
 		q.touched = max(q.touched, q.next+1)
 	}
 	q.next++

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,8 +84,9 @@ func (d *deciding[S]) readOnce(ctx context.Context) (err error) {
 	} else {
 		err = d.model.read(ctx, d.fold)
 	}
-	if err == nil && d.model.basis == "" {
-		return d.model.validate(ctx)
+	isUnchecked := d.model.position > 0 && d.model.basis == ""
+	if isUnchecked && !IsUnavailable(err) { // a stale read may also be the cause of an error from Fold
+		return cmp.Or(d.model.validate(ctx), err)
 	}
 	return err
 }

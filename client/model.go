@@ -39,6 +39,7 @@ var errStale = errors.New("events have changed since they were read")
 func (m *model) read(ctx context.Context, fold func(*event.Event) error) error {
 	r := &modelRead{model: m, fold: fold, buffers: len(m.streams) > 1 || len(m.streams) == 1 && !m.query.IsZero()}
 	r.options = ReadOptions{Basis: m.basis, Limit: pageSize, Log: m.log, Local: m.local}
+	defer func() { m.position, m.log, m.basis = r.options.AtPosition, r.options.Log, r.basis }()
 	if m.local {
 		m.provisional = true
 		r.options.Log, r.options.MinPosition = m.c.history.readFloor()
@@ -56,7 +57,6 @@ func (m *model) read(ctx context.Context, fold func(*event.Event) error) error {
 			return err
 		}
 	}
-	m.position, m.log, m.basis = r.options.AtPosition, r.options.Log, r.basis
 	slices.SortFunc(r.buffered, func(a, b event.Event) int { return cmp.Compare(a.Position, b.Position) })
 	buffered := slices.CompactFunc(r.buffered, func(a, b event.Event) bool { return a.Position == b.Position })
 	return foldAll(buffered, fold)

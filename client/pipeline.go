@@ -42,7 +42,9 @@ type PipelineOptions struct {
 type LineOutcome struct {
 	Line   int // zero-based index of the append in the input sequence
 	Result Result
-	Err    error // why the append was rejected; nil if it succeeded
+	// Err is why the append was rejected, or nil. A conflict of a resent append satisfies [IsUnknown] if the earlier
+	// attempt can still commit.
+	Err error
 }
 
 // AppendStream pipelines many appends over one connection, without waiting for each response, and yields their outcomes
@@ -354,6 +356,9 @@ func (p *pipeline) receive(node string, conn *lineConn) error {
 			p.c.underWay.noteSettled(line.settles)
 		} else {
 			p.c.underWay.noteRefused(line.settles, out.Err)
+			if line.resent && IsConflict(out.Err) && !a.refused.isFinal() {
+				out.Err = &UnknownError{IDs: line.ids, Err: out.Err}
+			}
 		}
 		p.refused = p.o.OneByOne && out.Err != nil
 		if !p.deliver(out) || p.refused || p.answered == p.endAt {

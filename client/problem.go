@@ -182,8 +182,9 @@ func (p *Problem) isFinal() bool {
 		return false
 	case CodeConditionFailed:
 		var expected uint64
-		isPassed := json.Unmarshal(p.Expected, &expected) == nil && 0 < expected && expected < p.Actual
-		return p.Changed != "" || isPassed
+		isPassed := json.Unmarshal(p.Expected, &expected) == nil && expected < p.Actual
+		mayReturn := expected == 0 && !event.IsSystem(p.Stream) // a deleted stream counts as version 0
+		return p.Changed != "" || isPassed && !mayReturn
 	}
 	return !p.transient()
 }

@@ -39,7 +39,7 @@ func IssueInvoice(ctx context.Context, c *client.Client, order string, cents int
 			},
 		})
 		var refused *client.Problem
-		if !errors.As(err, &refused) || refused.Code != client.CodeConditionFailed {
+		if client.IsUnknown(err) || !errors.As(err, &refused) || refused.Code != client.CodeConditionFailed {
 			return number, err
 		}
 		if refused.ConflictingPosition > 0 {

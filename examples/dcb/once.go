@@ -27,7 +27,7 @@ func RecordOnce(ctx context.Context, c *client.Client, token string, data []byte
 		}},
 	})
 	var refused *client.Problem
-	if !errors.As(err, &refused) || refused.Code != client.CodeConditionFailed {
+	if client.IsUnknown(err) || !errors.As(err, &refused) || refused.Code != client.CodeConditionFailed {
 		return record, false, err
 	}
 	// The error contains the position of the original record.

@@ -177,3 +177,29 @@ func TestAllOfStream_StaleBasis(t *testing.T) {
 		t.Errorf("got %v, want a conflict", last)
 	}
 }
+
+func TestAppendStream_ConflictOfResentLine(t *testing.T) {
+	for expected, wantUnknown := range map[uint64]bool{0: true, 1: false} {
+		f := newNode(t)
+		f.Add(moved("a", "T", 1), moved("a", "T", 2))
+		var first sync.Once
+		f.Replace("POST /v1/append", func(w http.ResponseWriter, r *http.Request) {
+			first.Do(func() {
+				w.Header().Set(headerLog, f.Machine.LogID())
+				clienttest.NoError(t, http.NewResponseController(w).Flush())
+				must(io.ReadAll(r.Body))
+				clienttest.Abort()
+			})
+			f.API.ServeHTTP(w, r)
+		})
+		line := event.Append{Events: []event.Event{moved("a", "T", 3)}, Conditions: []event.Condition{{Kind: event.StreamAtVersion, Stream: "a", Version: expected}}}
+		var got error
+		for out, err := range newClient(t, nil, f.URL).AppendStream(t.Context(), slices.Values([]event.Append{line}), client.PipelineOptions{}) {
+			clienttest.NoError(t, err)
+			got = out.Err
+		}
+		if client.IsUnknown(got) != wantUnknown || client.IsConflict(got) == wantUnknown {
+			t.Errorf("expected version %d: got %v", expected, got)
+		}
+	}
+}
