@@ -105,6 +105,8 @@ func TestFixture_New(t *testing.T) {
 			eraseInFixture(t, n, "order-20")
 		case 37: // refolds a projection with guards
 			eraseInFixture(t, n, "account-6")
+		case 38:
+			decideInFixture(t, n)
 		case 30:
 			if err := n.Cluster().Snapshot(t.Context()); err != nil {
 				t.Fatal(err)
