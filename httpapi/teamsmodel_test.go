@@ -97,7 +97,7 @@ func (d dice) shop() (request, body string) {
 }
 
 // varying finds what depends on the events of others, or on chance: positions, times and ids.
-var varying = regexp.MustCompile(`"(\w*position|as_of|head|fence|generation|defined|after|cursor|first|last|through)":\d+|position \d+|` +
+var varying = regexp.MustCompile(`"(\w*position|as_of|head|fence|generation|defined|after|cursor|first|last|through)":\d+|position \d+|"basis":"\d+|` +
 	`"(id|time|oldest|expires_in|deletion)":"[^"]*"`)
 
 // The model is a cluster without the billing team. Whatever billing defines, the shop gets the same responses as there, and

@@ -94,8 +94,8 @@ type RowState struct {
 	Final         bool         `json:"final"`    // No future event can change the state at the requested point in time.
 	AsOf          AsOf         `json:"as_of"`
 	Generation    Generation   `json:"generation"`
-	Origins       ValueOrigins `json:"origins,omitzero"`
 	form.Validity              // Only for the current row of a projection that is keyed by stream.
+	Origins       ValueOrigins `json:"origins,omitzero"`
 }
 
 type RowPage struct {

@@ -45,7 +45,7 @@ func TestProjection_Row(t *testing.T) {
 	ts := apitest.ServeProjections(t)
 	const path = "/v1/projections/counts/rows/a-1"
 	a := ts.Get(path)
-	a.Check(t, http.StatusOK, `{"key":"a-1","state":{"n":12},"events":12,"position":58,"replayed":0,"final":true,"as_of":63,"generation":62}`)
+	a.Check(t, http.StatusOK, `{"key":"a-1","state":{"n":12},"events":12,"position":58,"replayed":0,"final":true,"as_of":63,"generation":62,"basis":"63@`+apitest.LogID+`"}`)
 	a.CheckHeader(t, "Cairn-Position", "63", "Cairn-Log", apitest.LogID)
 	for query, want := range map[string]string{
 		"?at_version=3":   `"state":{"n":3},"events":3,"position":13`,

@@ -165,8 +165,8 @@ var all = []Mistake{
 		new: `OLD; if WRONG && change == event.ChangeUpcast { change = "" }`,
 	}}},
 	{"torn-reads", "a page is not reported as stale if its selection has changed since the first page", []patch{{
-		old: `change, err := v.rewrites().of(v.index, c, 0)`,
-		new: `if WRONG && c.After == at { return false, nil }; OLD`,
+		old: `change, err := v.rewrites().including(hiding).of(v.index, c, 0)`,
+		new: `if WRONG && c.After >= at { return false, c.After, nil }; OLD`,
 	}}},
 	{"early-commit", "a leader commits entries that its own disk may still lose", []patch{{
 		old: `return s.pendingWrites.written()`,
