@@ -8,7 +8,7 @@ import os
 import ssl
 from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Generator, Iterable, Mapping
 from types import TracebackType
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate, ParamSpec, TypeVar, overload
 
 from ._address import addresses
 from ._aggregate import Aggregate
@@ -190,8 +190,24 @@ class Cairn:
     delayed = _iterating(Client.delayed)
 
     # A type checker can't derive this one from the other, because it depends on the type of the state.
+    @overload  # mypy cannot infer the state from a union of both forms of begin
     def decide(
-        self, streams: str | Iterable[str] = (), *, begin: Callable[[], S] | S = OMITTED, fold: Callable[[S, Event], S] | None = None,
+        self, streams: str | Iterable[str] = (), *, begin: Callable[[], S], fold: Callable[[S, Event], S] | None = None,
+        decide: Callable[[S], Event | Iterable[Event]], query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None,
+        tries: int | None = None, fail_on_erased: bool = False,
+        aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, linearizable: bool = False,
+    ) -> Decision[S]: ...
+
+    @overload
+    def decide(
+        self, streams: str | Iterable[str] = (), *, begin: S = OMITTED, fold: Callable[[S, Event], S] | None = None,
+        decide: Callable[[S], Event | Iterable[Event]], query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None,
+        tries: int | None = None, fail_on_erased: bool = False,
+        aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, linearizable: bool = False,
+    ) -> Decision[S]: ...
+
+    def decide(
+        self, streams: str | Iterable[str] = (), *, begin: Any = OMITTED, fold: Callable[[S, Event], S] | None = None,
         decide: Callable[[S], Event | Iterable[Event]], query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None,
         tries: int | None = None, fail_on_erased: bool = False,
         aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, linearizable: bool = False,

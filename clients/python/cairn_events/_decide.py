@@ -7,7 +7,7 @@ import random
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, TypeVar, overload
 
 from ._aggregate import Aggregate
 from ._appends import MAX_PAUSE, Appends, answers, as_list
@@ -66,8 +66,24 @@ class Decides(Appends):
         await source.refresh(True)
         return source.state, model.position
 
+    @overload  # mypy cannot infer the state from a union of both forms of begin
     async def decide(
-        self, streams: str | Iterable[str] = (), *, begin: Callable[[], S] | S = OMITTED, fold: Callable[[S, Event], S | Awaitable[S]] | None = None,
+        self, streams: str | Iterable[str] = (), *, begin: Callable[[], S], fold: Callable[[S, Event], S | Awaitable[S]] | None = None,
+        decide: Callable[[S], Event | Iterable[Event] | Awaitable[Event | Iterable[Event]] | AsyncIterator[Event]],
+        query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None, tries: int | None = None, fail_on_erased: bool = False,
+        aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, linearizable: bool = False,
+    ) -> Decision[S]: ...
+
+    @overload
+    async def decide(
+        self, streams: str | Iterable[str] = (), *, begin: S = OMITTED, fold: Callable[[S, Event], S | Awaitable[S]] | None = None,
+        decide: Callable[[S], Event | Iterable[Event] | Awaitable[Event | Iterable[Event]] | AsyncIterator[Event]],
+        query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None, tries: int | None = None, fail_on_erased: bool = False,
+        aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, linearizable: bool = False,
+    ) -> Decision[S]: ...
+
+    async def decide(
+        self, streams: str | Iterable[str] = (), *, begin: Any = OMITTED, fold: Callable[[S, Event], S | Awaitable[S]] | None = None,
         decide: Callable[[S], Event | Iterable[Event] | Awaitable[Event | Iterable[Event]] | AsyncIterator[Event]],
         query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None, tries: int | None = None, fail_on_erased: bool = False,
         aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, linearizable: bool = False,

@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, fields, replace
 from datetime import datetime, timedelta, timezone
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, TypeVar, overload
 
 from ._aggregate import Aggregate
 from ._appends import as_list
@@ -35,8 +35,22 @@ def erased(event: Event) -> Event:
     return replace(event, erased=True, data=None, meta=None, content_type="")
 
 
+@overload  # mypy cannot infer the state from a union of both forms of begin
 def given(
-    history: Iterable[Event], *, begin: Callable[[], S] | S = OMITTED, fold: Callable[[S, Event], S] | None = None, streams: str | Iterable[str] = (),
+    history: Iterable[Event], *, begin: Callable[[], S], fold: Callable[[S, Event], S] | None = None, streams: str | Iterable[str] = (),
+    query: Iterable[QueryItem] | Query = (), fail_on_erased: bool = False, decimals: bool = False, aggregate: Aggregate[S] | None = None,
+) -> Given[S]: ...
+
+
+@overload
+def given(
+    history: Iterable[Event], *, begin: S = OMITTED, fold: Callable[[S, Event], S] | None = None, streams: str | Iterable[str] = (),
+    query: Iterable[QueryItem] | Query = (), fail_on_erased: bool = False, decimals: bool = False, aggregate: Aggregate[S] | None = None,
+) -> Given[S]: ...
+
+
+def given(
+    history: Iterable[Event], *, begin: Any = OMITTED, fold: Callable[[S, Event], S] | None = None, streams: str | Iterable[str] = (),
     query: Iterable[QueryItem] | Query = (), fail_on_erased: bool = False, decimals: bool = False, aggregate: Aggregate[S] | None = None,
 ) -> Given[S]:
     """Start a test of a decider. The options are those of Cairn.decide, and decimals that of Cairn.
