@@ -173,6 +173,9 @@ const (
 	// schema change that affects the events that a client has read.
 	ClusterVersionBasis = 9
 
+	// ClusterVersionIndexes adds secondary indexes to projection definitions.
+	ClusterVersionIndexes = 9
+
 	// ClusterVersionNewest is the highest version that this release supports. A new log starts with it if all nodes
 	// support it.
 	ClusterVersionNewest = 9

@@ -28,7 +28,8 @@ type refoldedKeys struct {
 func (r *refoldedKeys) note(g *projection.Generation, pairs []index.Pair) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.erasure)+len(pairs) > maxPurgeKeys {
+	// The earlier states of a row have left deleted index entries, whose keys contain its data and are not among pairs.
+	if len(g.Indexes()) > 0 || len(r.erasure)+len(pairs) > maxPurgeKeys {
 		r.unknown = max(r.unknown, g.Refolds)
 		return
 	}

@@ -8,6 +8,7 @@ import (
 
 	"cairn/event"
 	"cairn/feature/removal"
+	"cairn/feature/rows"
 	. "cairn/fsm/fsmtest"
 )
 
@@ -36,5 +37,26 @@ func TestPurgeRows_AllIfErasedEventWasDeleted(t *testing.T) {
 	Decided(t, m, l.Add(Erasing(t, m, deleted)))
 	if got := m.KeysToPurge(purged); got != nil {
 		t.Errorf("got only %q for a deleted event, want all rows", got)
+	}
+}
+
+// The deleted index entries of a row's earlier states may be in any table, and a refold does not know their keys.
+func TestPurgeRows_AllIfProjectionHasIndexes(t *testing.T) {
+	for indexes, wantAll := range map[string]bool{`{}`: false, `{"a":["balance"]}`: true} {
+		l, m := NewLedger(t), OpenMachine(t, vfs.NewMem(), nil)
+		defer m.Close()
+		Outcomes(t, m, l.Logs)
+		Define(t, l, m, "account", `{"indexes":`+indexes+","+AccountDefinition[1:])
+		deposit := Decided(t, m, l.Add(Appended(Amount("a-1", "Deposited", "1")))).First
+		Decided(t, m, l.Add(Erasing(t, m, deposit)))
+		refold, err := rows.EraseCommand(t.Context(), m.Machine, m.Catalog(), m.Catalog().Newest("account"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		Decided(t, m, l.Add(refold))
+		Decided(t, m, l.Add(Enforced(t, m, "account")))
+		if got := m.KeysToPurge(0); (got == nil) != wantAll {
+			t.Errorf("indexes %s: got the keys %q, want all rows: %v", indexes, got, wantAll)
+		}
 	}
 }

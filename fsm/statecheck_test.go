@@ -118,6 +118,9 @@ func TestStateCheck_FindsWrongRows(t *testing.T) {
 		"missing row": {func(_ *Node, _, total fold.Keys) []index.Pair {
 			return []index.Pair{{Key: total.Row("Deposited")}}
 		}, []string{`projection total: row "Deposited": the state has nothing, but folding the log gives {"last":2,"n":300,"sum":600}`}},
+		"index entry of another state": {func(_ *Node, _, total fold.Keys) []index.Pair {
+			return []index.Pair{{Key: append(total.Prefix('i'), "\x00\x01Deposited"...), Value: []byte{9}}}
+		}, []string{`projection total: row "Deposited": its index entries do not match its state`}},
 		"row too many": {func(_ *Node, _, total fold.Keys) []index.Pair {
 			return []index.Pair{{Key: total.Row("X"), Value: (&projection.Row{State: []byte(`{}`), Events: 1, Last: 2}).Encode(nil)}}
 		}, []string{`projection total: row "X": the state has {} (events: 1, the last at position 2), but folding the log gives nothing`}},
@@ -135,7 +138,7 @@ func TestStateCheck_FindsWrongRows(t *testing.T) {
 			l := NewLedger(t)
 			Outcomes(t, m, l.Logs)
 			Define(t, l, m, "account", AccountDefinition)
-			Define(t, l, m, "total", TotalDefinition)
+			Define(t, l, m, "total", `{"indexes":{"sum":["sum"]},`+TotalDefinition[1:])
 			for range 3 {
 				var a event.Append
 				for range 100 {

@@ -24,6 +24,9 @@ func DefineCommand(m fsm.Reader, name string, body []byte) (event.Command, error
 	if err != nil {
 		return event.Command{}, err
 	}
+	if g := m.Catalog().Reindexes(d); g != nil { // a newer engine or newer rules could change the rows
+		return defineCommand(m, d, event.ProjectionDefined{Engine: g.Engine, Version: g.Version})
+	}
 	return defineCommand(m, d, event.ProjectionDefined{Engine: projection.EngineAt(m.ClusterVersion()), Version: m.ClusterVersion()})
 }
 

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"cairn/fsm"
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
 )
@@ -15,11 +14,12 @@ import (
 // Query selects rows.
 type Query struct {
 	Prefix string                // key prefix
-	After  string                // exclusive lower bound on keys
+	After  string                // exclusive lower bound on keys, or a cursor of Index
 	Limit  int                   // maximum rows per page
 	Bytes  int                   // limit for the size of all states; a page has at least one row
 	At     Moment                // its Version must be 0
-	Where  *projection.Condition // nil = all rows. With a condition, a page may be short or empty although More is true
+	Where  *projection.Condition // nil = all rows. If the time runs out, a page may be short or empty although More is true
+	Index  projection.IndexQuery // if it has a name, Prefix and At must be zero
 }
 
 // Page is one page of the selected rows.
@@ -33,9 +33,13 @@ type Page struct {
 	Generation uint64      // projection generation that served the read
 }
 
-// Rows returns rows of a projection, sorted by key. The errors are those of Row.
+// Rows returns rows of a projection, sorted by key or by q.Index. The errors are those of Row, and
+// *projection.QueryError.
 func (rd *Reader) Rows(ctx context.Context, name string, q Query, least uint64) (Page, error) {
 	return readRows(ctx, rd, name, "", q.At, least, func(r *generationReader) (Page, error) {
+		if q.Index.Name != "" {
+			return rd.indexedRows(ctx, r, &q)
+		}
 		return buildPage(ctx, rd, func() (Page, error) { return r.rows(ctx, &q) })
 	})
 }
@@ -55,15 +59,13 @@ type nextRows func() (rows []State, more bool, err error)
 
 // page fills a page with the first matching rows that existed at the reader's Moment.
 func (r *generationReader) page(ctx context.Context, q *Query, next nextRows) (Page, error) {
-	page, size, due := Page{Generation: r.gen.ID}, 0, fsm.PageEnd(ctx)
+	page := newPageBuilder(ctx, q, r.gen.ID)
 	var err error
 	if q.After == "" {
 		if page.Deleted, err = r.deletedRows(ctx, q.Prefix); err != nil {
 			return Page{}, err
 		}
 	}
-	choice := choice{q: q, page: &page}
-	outOfTime := func() bool { return page.Next != "" && due() } // always advance by at least one row
 	for {
 		rows, more, err := next()
 		if err != nil {
@@ -81,18 +83,14 @@ func (r *generationReader) page(ctx context.Context, q *Query, next nextRows) (P
 			if !fold.Exists(&s.Row) {
 				continue // the row did not exist at the requested Moment
 			}
-			full := len(page.Rows) == q.Limit || len(page.Rows) > 0 && size+len(s.Row.State) > q.Bytes
-			if full || choice.ended() || outOfTime() {
-				page.More = true
-				return page, nil
+			if page.endsBefore(&s) {
+				return page.Page, nil
 			}
-			if page.Next = s.Key; choice.chooses(&s) {
-				size += len(s.Row.State)
-				page.Rows = append(page.Rows, s)
-			}
+			page.Next = s.Key
+			page.offer(&s)
 		}
 		if !more {
-			return page, nil
+			return page.Page, nil
 		}
 		if err := ctx.Err(); err != nil {
 			return Page{}, err
@@ -118,6 +116,9 @@ func (r *generationReader) rowsFrom(ctx context.Context, q *Query) (nextRows, er
 // allRows scans the current rows and those removed since the reader's Moment.
 func (r *generationReader) allRows(ctx context.Context, q *Query) nextRows {
 	span, n := keySpan{prefix: q.Prefix}, min(q.Limit+1, readTogether)
+	if q.Where != nil {
+		n = readTogether
+	}
 	if q.After != "" {
 		span.from = q.After + "\x00"
 	}

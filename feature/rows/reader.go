@@ -105,8 +105,8 @@ func (rd *Reader) tryOpen(ctx context.Context, name, key string, at Moment, leas
 	return r, nil
 }
 
-// BuildingError indicates that a projection's first build is not active yet. Progress is this node's progress, from 0
-// to 1.
+// BuildingError indicates that a projection's first build, or the one that adds an index, is not active yet. Progress is
+// this node's progress, from 0 to 1.
 type BuildingError struct{ Progress float64 }
 
 // Error implements error.
@@ -190,11 +190,16 @@ func hasPayload(v *fsm.View, e *event.Event) (bool, error) {
 // read before. The caller passes the position up to which they are folded to endRead, which moves the reader's Moment back
 // to a position that all records read so far include. The whole request is then answered as of that position.
 func (r *generationReader) beginRead() (endRead func(folded uint64)) {
-	var least uint64
-	if !r.gen.Guarding() { // the stored position may lag behind the progress of the background goroutine
-		least = r.m.Folds().FoldedIn(r.view, r.gen)
-	}
+	least := r.leastFolded()
 	return func(folded uint64) {
 		r.moment.position = min(r.moment.position, max(folded, least), r.view.Position())
 	}
+}
+
+// leastFolded returns the progress of the background goroutine, which the stored position may lag behind.
+func (r *generationReader) leastFolded() uint64 {
+	if r.gen.Guarding() {
+		return 0
+	}
+	return r.m.Folds().FoldedIn(r.view, r.gen)
 }

@@ -84,6 +84,7 @@ func (b *Batch) asFolded(e *event.Event) (*event.Event, error) {
 // atomically and returns the position that the generation has reached.
 func (b *Batch) Fold(events eventSource, from, through uint64) (reached uint64, err error) {
 	rows := NewAppend(b.Catalog, b.Store)
+	rows.batched = true
 	ended := from // stream deletions up to this position have been applied to the rows
 	for n := 0; events.Next(); {
 		if b.Stop != nil {
@@ -134,6 +135,11 @@ func (b *Batch) Fold(events eventSource, from, through uint64) (reached uint64, 
 	if err != nil {
 		return 0, err
 	}
+	entries, err := entryChanges(b.Generation, b.Store, pairs)
+	if err != nil {
+		return 0, err
+	}
+	pairs = append(pairs, entries...)
 	pairs = append(pairs, index.Pair{Key: KeysOf(b.Generation).Cursor(), Value: encodeCursor(through)})
 	slices.SortFunc(pairs, func(x, y index.Pair) int { return bytes.Compare(x.Key, y.Key) }) // sorted keys are written faster
 	if b.Large != nil {

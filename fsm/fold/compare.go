@@ -38,7 +38,12 @@ func CompareGeneration(
 	}
 	var failed error
 	err = CompareRecords(ctx, stored, rebuilt, KeysOf(g), counts, func(has, should *index.Pair) bool {
-		what := difference(has, should, through)
+		var what string
+		if one := cmp.Or(has, should); one.Key[8] == entryPrefix {
+			what, failed = entryDifference(KeysOf(g), stored, rebuilt, one)
+		} else {
+			what = difference(has, should, through)
+		}
 		// A row deleted after position through is no longer stored, and neither is its failure record.
 		rowMissing := has == nil && (should.Key[8] == rowPrefix || should.Key[8] == failurePrefix)
 		rowsMayEnd := g.Ends() || g.ByStream()

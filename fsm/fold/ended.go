@@ -38,7 +38,9 @@ func (a *Append) EndRows(g *projection.Generation, body *event.StreamsDeleted, a
 		if err != nil {
 			return err
 		}
-		a.note(endedByDeletion(g, stream, &row, at))
+		if err := a.noteRow(g, endedByDeletion(g, stream, &row, at)); err != nil {
+			return err
+		}
 		if gone && !Exists(&row) && keepsBirths(g) {
 			i := slices.IndexFunc(body.Streams, func(d event.DeletedStream) bool { return d.Stream == stream })
 			all, err := body.Streams[i].Events()

@@ -149,7 +149,7 @@ func Uncovered(then, later *projection.Catalog, e *event.Event, ended bool) stri
 			if l.Name != g.Name || !seesSameForm {
 				return false
 			}
-			return l.ID == g.ID || bytes.Equal(l.Definition().Canonical(), g.Definition().Canonical())
+			return l.ID == g.ID || l.Definition().SameRows(g.Definition())
 		}
 		if !slices.ContainsFunc(later.Generations(), same) {
 			return g.Name

@@ -27,6 +27,7 @@ type Append struct {
 	unkeyed map[uint64]bool    // cached results of hasUnkeyed, by live generation
 	touched eventRows          // rows that the current event touches in the current generation
 	only    string             // if set, FoldAccepted and EndRows change only the row with this key
+	batched bool               // the caller adds the index entries at the end, which skips those of intermediate states
 
 	Spent Stopwatch // time spent in FoldGuarded; any goroutine may read it
 }
@@ -98,8 +99,7 @@ func (a *Append) foldInto(g *projection.Generation, in *projection.Input, e *eve
 			return refusal, err
 		}
 	}
-	a.noteTouched(g, e)
-	return nil, nil
+	return nil, a.noteTouched(g, e)
 }
 
 // foldPart folds the current part of the event into its row.
@@ -203,7 +203,9 @@ func (a *Append) FoldAccepted(g *projection.Generation, e *event.Event) error {
 		}
 		_, _ = c.Fold(g, &a.input, e, false) // an error is recorded in the row as a failure
 	}
-	a.noteTouched(g, e)
+	if err := a.noteTouched(g, e); err != nil {
+		return err
+	}
 	if lost != nil && !a.skips("") {
 		a.note([]index.Pair{KeysOf(g).failed("", e.Position, lost.Error())})
 	}
@@ -229,7 +231,9 @@ func (a *Append) stopRows(g *projection.Generation, e *event.Event, cause error)
 		if row.Failed == nil {
 			c := ChangeOf(key, row)
 			c.Stop(e, cause)
-			a.note(c.records(g, e))
+			if err := a.noteRow(g, c.records(g, e)); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -248,20 +252,42 @@ func (a *Append) touch(g *projection.Generation, key string) (*Change, error) {
 }
 
 // noteTouched adds the records of the rows that e changed in g to a.Changes.
-func (a *Append) noteTouched(g *projection.Generation, e *event.Event) {
+func (a *Append) noteTouched(g *projection.Generation, e *event.Event) error {
 	for i := range a.touched.all {
-		a.note(a.touched.all[i].records(g, e))
+		if err := a.noteRow(g, a.touched.all[i].records(g, e)); err != nil {
+			return err
+		}
 	}
+	return nil
+}
+
+// noteRow adds the records of a changed row to a.Changes, and updates its index entries.
+func (a *Append) noteRow(g *projection.Generation, pairs []index.Pair) error {
+	if !a.batched {
+		entries, err := entryChanges(g, a, pairs)
+		if err != nil {
+			return err
+		}
+		for _, p := range entries {
+			a.bytes += len(p.Key)
+		}
+		a.note(entries)
+	}
+	a.note(pairs)
+	return nil
+}
+
+// Row implements Source. It includes the changes of this append.
+func (a *Append) Row(key []byte) (value []byte, position uint64, err error) {
+	if value, ok := a.Changes.Get(key); ok {
+		return value, 0, nil
+	}
+	return a.rows.Row(key)
 }
 
 // row returns a row, including the changes of this append.
 func (a *Append) row(g *projection.Generation, key string) (projection.Row, error) {
-	k := KeysOf(g).Row(key)
-	value, ok := a.Changes.Get(k)
-	var err error
-	if !ok {
-		value, _, err = a.rows.Row(k)
-	}
+	value, _, err := a.Row(KeysOf(g).Row(key))
 	if err != nil || value == nil {
 		return projection.Row{}, err
 	}

@@ -25,6 +25,7 @@ import (
 //	cursor   gen │ 'c'                              position up to which the generation is folded.
 //	                                                Not updated after Apply has taken the generation over
 //	refolded gen │ 'g'                              ID of the last generation whose Refold is complete. Since cluster version 8
+//	entry    gen │ 'i' │ index │ sort keys │ key    length of key: the row's place in a secondary index. Since cluster version 9
 const (
 	rowPrefix      = 'r'
 	KeptPrefix     = 'k'
@@ -36,6 +37,7 @@ const (
 	cursorPrefix   = 'c'
 	extractPrefix  = 'd'
 	refoldedPrefix = 'g'
+	entryPrefix    = 'i'
 )
 
 // prefixSize is the length of the generation and the kind, with which every key begins.

@@ -12,6 +12,7 @@ type Records interface {
 	Source
 	Lister
 	RowsBefore(prefix, from, to []byte, limit int) ([]index.Pair, error)
+	RowsIn(s index.Span, limit int, also []byte) (pairs []index.Pair, alsoValue []byte, position uint64, err error)
 	Values(keys ...[]byte) (values [][]byte, position uint64, err error)
 }
 
@@ -30,11 +31,15 @@ func NewReader(records Records, g *projection.Generation) Reader {
 
 // scan returns up to limit records with a prefix, starting at the key from.
 func (r Reader) scan(prefix, from []byte, limit int) (pairs []index.Pair, folded uint64, err error) {
+	return r.scanSpan(index.Span{Prefix: prefix, From: from}, limit)
+}
+
+func (r Reader) scanSpan(s index.Span, limit int) (pairs []index.Pair, folded uint64, err error) {
 	if r.gen.Guarding() { // Apply folds generations with guards, so their rows are as of the index's position
-		pairs, _, folded, err = r.records.Rows(prefix, from, limit, nil)
+		pairs, _, folded, err = r.records.RowsIn(s, limit, nil)
 		return pairs, folded, err
 	}
-	pairs, cursor, _, err := r.records.Rows(prefix, from, limit, r.keys.Cursor())
+	pairs, cursor, _, err := r.records.RowsIn(s, limit, r.keys.Cursor())
 	if err == nil {
 		folded, err = decodeCursor(cursor)
 	}

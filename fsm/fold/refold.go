@@ -62,7 +62,8 @@ func (r *Refold) Step(h *History) (pairs []index.Pair, done bool, err error) {
 		if err := r.foldPage(h, r.rows[0]); err != nil || r.at < h.Through {
 			return nil, false, err
 		}
-		pairs = r.changes.Pairs
+		pairs, err = entryChanges(h.Generation, h.Records, r.changes.Pairs)
+		pairs = append(r.changes.Pairs, pairs...)
 		r.rows, r.at, r.changes = r.rows[1:], 0, index.Changes{}
 	}
 	// The stored cursor may precede events that did not change the old row but are part of the new one.
@@ -76,7 +77,7 @@ func (r *Refold) foldPage(h *History, key string) error {
 		return err
 	}
 	keys, rows := KeysOf(h.Generation), NewAppend(h.Catalog, h.Records)
-	rows.only = key
+	rows.only, rows.batched = key, true
 	row := index.Pair{Key: keys.Row(key)}
 	row.Value, _ = r.changes.Get(row.Key) // nil on the first page, which hides the stored row
 	r.changes.Set(row)

@@ -18,6 +18,8 @@ type keyIterator interface {
 	SeekLT(key []byte) bool
 	First() bool
 	Next() bool
+	Last() bool
+	Prev() bool
 	Valid() bool
 	Key() []byte
 	Value() []byte

@@ -90,24 +90,38 @@ func (x *Index) Values(keys ...[]byte) (values [][]byte, position uint64, err er
 // fully added append. If the key also is not nil, Rows returns its value too. All results come from one consistent
 // state and must not be modified.
 func (x *Index) Rows(prefix, from []byte, limit int, also []byte) (pairs []Pair, alsoValue []byte, position uint64, err error) {
-	return x.rows(prefix, from, nil, limit, also)
+	return x.RowsIn(Span{Prefix: prefix, From: from}, limit, also)
 }
 
 // RowsBefore is like Rows but stops before key to. This avoids scanning the tombstones beyond to, which can be
 // numerous.
 func (x *Index) RowsBefore(prefix, from, to []byte, limit int) (pairs []Pair, err error) {
-	pairs, _, _, err = x.rows(prefix, from, to, limit, nil)
+	pairs, _, _, err = x.RowsIn(Span{Prefix: prefix, From: from, To: to}, limit, nil)
 	return pairs, err
 }
 
-// rows implements Rows and RowsBefore. A nil to means no upper bound.
-func (x *Index) rows(prefix, from, to []byte, limit int, also []byte) (pairs []Pair, alsoValue []byte, position uint64, err error) {
-	if bytes.Compare(from, prefix) < 0 {
-		from = prefix
+// Span selects the rows that have a prefix and a key in the range [From, To). A nil To means no upper bound.
+type Span struct {
+	Prefix, From, To []byte
+	Descending       bool
+}
+
+// direction returns the factor that converts a comparison of two keys to the order of the span.
+func (s Span) direction() int {
+	if s.Descending {
+		return -1
+	}
+	return 1
+}
+
+// RowsIn is like Rows, but reads a Span.
+func (x *Index) RowsIn(s Span, limit int, also []byte) (pairs []Pair, alsoValue []byte, position uint64, err error) {
+	if bytes.Compare(s.From, s.Prefix) < 0 {
+		s.From = s.Prefix
 	}
 	x.open.RLock()
 	defer x.open.RUnlock()
-	m, err := x.rowsMoment(prefix, from, to, limit, also)
+	m, err := x.rowsMoment(s, limit, also)
 	if err != nil {
 		return nil, nil, 0, err
 	}
@@ -116,7 +130,7 @@ func (x *Index) rows(prefix, from, to []byte, limit int, also []byte) (pairs []P
 		alsoValue, err = storedRow(m.stored, also)
 	}
 	if err == nil {
-		pairs, err = m.merge(prefix, from, to, limit)
+		pairs, err = m.merge(s, limit)
 	}
 	if err = errors.Join(err, m.stored.Close()); err != nil {
 		return nil, nil, 0, fmt.Errorf("index: read rows: %w", err)
@@ -127,7 +141,7 @@ func (x *Index) rows(prefix, from, to []byte, limit int, also []byte) (pairs []P
 // rowsMoment is a consistent snapshot of the overlay rows and stored rows for one Rows call.
 type rowsMoment struct {
 	position  uint64
-	added     []Pair // overlay rows in key order; a nil Value is a tombstone for a stored row
+	added     []Pair // overlay rows in the order of the span; a nil Value is a tombstone for a stored row
 	also      []byte
 	alsoAdded bool        // the extra key (also) was found in an overlay
 	stored    keyIterator // iterator over all rows in Pebble
@@ -135,7 +149,7 @@ type rowsMoment struct {
 
 // rowsMoment reads the overlays and opens a Pebble iterator in one critical section. It sorts most overlay rows
 // beforehand, outside the lock.
-func (x *Index) rowsMoment(prefix, from, to []byte, limit int, also []byte) (m rowsMoment, err error) {
+func (x *Index) rowsMoment(s Span, limit int, also []byte) (m rowsMoment, err error) {
 	x.mu.RLock()
 	layers := x.rowLayersLocked()
 	x.mu.RUnlock()
@@ -158,9 +172,9 @@ func (x *Index) rowsMoment(prefix, from, to []byte, limit int, also []byte) (m r
 	m.position = x.appendEnd
 	var lists [][]*overlayRow
 	for _, l := range layers {
-		lists = append(lists, l.rowsLocked(string(prefix), string(from))...)
+		lists = append(lists, l.rowsLocked(string(s.Prefix), string(s.From), string(s.To))...)
 	}
-	m.added = mergeRows(lists, string(prefix), string(to), limit)
+	m.added = mergeRows(lists, s, limit)
 	if also != nil {
 		m.also, m.alsoAdded = x.addedRowLocked(also)
 	}
@@ -168,24 +182,28 @@ func (x *Index) rowsMoment(prefix, from, to []byte, limit int, also []byte) (m r
 	return m, err
 }
 
-// merge merges overlay rows and stored rows in key order and returns up to limit live rows.
-func (m *rowsMoment) merge(prefix, from, to []byte, limit int) (pairs []Pair, err error) {
-	lower, upper := rowKey(nil, from), rowsEnd(prefix)
-	if to != nil {
-		upper = rowKey(nil, to)
+// merge merges overlay rows and stored rows in the order of s and returns up to limit live rows.
+func (m *rowsMoment) merge(s Span, limit int) (pairs []Pair, err error) {
+	lower, upper := rowKey(nil, s.From), rowsEnd(s.Prefix)
+	if s.To != nil {
+		upper = rowKey(nil, s.To)
 	}
 	if limit <= 0 || bytes.Compare(lower, upper) >= 0 {
 		return nil, nil
 	}
 	m.stored.SetBounds(lower, upper)
-	valid := m.stored.First()
+	first, next := keyIterator.First, keyIterator.Next
+	if s.Descending {
+		first, next = keyIterator.Last, keyIterator.Prev
+	}
+	valid := first(m.stored)
 	for len(pairs) < limit && (valid || len(m.added) > 0) {
 		order := -1
 		switch {
 		case len(m.added) == 0:
 			order = 1
 		case valid:
-			order = bytes.Compare(m.added[0].Key, m.stored.Key()[1:])
+			order = s.direction() * bytes.Compare(m.added[0].Key, m.stored.Key()[1:])
 		}
 		if order > 0 {
 			value, err := m.stored.ValueAndErr()
@@ -193,7 +211,7 @@ func (m *rowsMoment) merge(prefix, from, to []byte, limit int) (pairs []Pair, er
 				return nil, err
 			}
 			pairs = append(pairs, Pair{bytes.Clone(m.stored.Key()[1:]), ownValue(value)})
-			valid = m.stored.Next()
+			valid = next(m.stored)
 			continue
 		}
 		if m.added[0].Value != nil {
@@ -201,7 +219,7 @@ func (m *rowsMoment) merge(prefix, from, to []byte, limit int) (pairs []Pair, er
 		}
 		m.added = m.added[1:]
 		if order == 0 {
-			valid = m.stored.Next()
+			valid = next(m.stored)
 		}
 	}
 	return pairs, m.stored.Error()
@@ -299,36 +317,47 @@ func sameOverlay(a, b rowLayer) bool { return a.overlay == b.overlay }
 
 func (l *rowLayer) sort() { l.sorted, _ = l.rowOrder.split(l.list, compareRows) }
 
-// rowsLocked returns two sorted lists of rows with keys ≥ from: the presorted rows, and the rows with the prefix that
-// were added since the sort.
-func (l *rowLayer) rowsLocked(prefix, from string) [][]*overlayRow {
-	start := sort.Search(len(l.sorted), func(i int) bool { return l.sorted[i].key >= from })
+// rowsLocked returns two sorted lists of the rows with the prefix and a key in [from, to): the presorted rows, and those
+// that were added since the sort. from must not be less than prefix. An empty to means no upper bound.
+func (l *rowLayer) rowsLocked(prefix, from, to string) [][]*overlayRow {
+	beyond := func(r *overlayRow) bool { return !strings.HasPrefix(r.key, prefix) || to != "" && r.key >= to }
+	sorted := l.sorted[sort.Search(len(l.sorted), func(i int) bool { return l.sorted[i].key >= from }):]
+	sorted = sorted[:sort.Search(len(sorted), func(i int) bool { return beyond(sorted[i]) })]
 	var others []*overlayRow
 	for _, r := range l.rowList[len(l.sorted):] {
-		if r.key >= from && strings.HasPrefix(r.key, prefix) {
+		if r.key >= from && !beyond(r) {
 			others = append(others, r)
 		}
 	}
 	slices.SortFunc(others, compareRows)
-	return [][]*overlayRow{l.sorted[start:], others}
+	return [][]*overlayRow{sorted, others}
 }
 
-// mergeRows merges sorted lists and returns the rows with the prefix and a key below to, including tombstones, until it
-// has limit live rows. For duplicate keys the earliest list wins. An empty to means no upper bound.
-func mergeRows(lists [][]*overlayRow, prefix, to string, limit int) (merged []Pair) {
+// mergeRows merges sorted lists in the order of s, including tombstones, until it has limit live rows. For duplicate
+// keys the earliest list wins.
+func mergeRows(lists [][]*overlayRow, s Span, limit int) (merged []Pair) {
+	pop := func(list []*overlayRow) (head *overlayRow, rest []*overlayRow) {
+		switch {
+		case len(list) == 0:
+			return nil, nil
+		case s.Descending:
+			return list[len(list)-1], list[:len(list)-1]
+		}
+		return list[0], list[1:]
+	}
 	for found := 0; found < limit; {
 		var next *overlayRow
 		for _, list := range lists {
-			if len(list) > 0 && strings.HasPrefix(list[0].key, prefix) && (next == nil || list[0].key < next.key) {
-				next = list[0]
+			if head, _ := pop(list); head != nil && (next == nil || s.direction()*compareRows(head, next) < 0) {
+				next = head
 			}
 		}
-		if next == nil || to != "" && next.key >= to {
+		if next == nil {
 			break
 		}
 		for i, list := range lists {
-			if len(list) > 0 && list[0].key == next.key {
-				lists[i] = list[1:]
+			if head, rest := pop(list); head != nil && head.key == next.key {
+				lists[i] = rest
 			}
 		}
 		merged = append(merged, Pair{[]byte(next.key), next.value})

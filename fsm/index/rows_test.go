@@ -103,6 +103,23 @@ func (m *rowModel) check(t reporter, x *Index, rng *rand.Rand) {
 	if also != nil && string(alsoValue) != string(all[string(also)]) || also == nil && alsoValue != nil {
 		t.Fatalf("Rows: the value of %q is %q, want %q", also, alsoValue, all[string(also)])
 	}
+	span := Span{Prefix: []byte(prefix), From: []byte(from), Descending: rng.IntN(3) > 0}
+	if rng.IntN(2) == 0 {
+		span.To = []byte(prefix + pick(rng, rowWords) + "\x00")
+	}
+	want = nil
+	for _, key := range slices.Sorted(maps.Keys(all)) {
+		if beforeEnd := span.To == nil || key < string(span.To); beforeEnd && key >= from && strings.HasPrefix(key, prefix) {
+			want = append(want, Pair{[]byte(key), all[key]})
+		}
+	}
+	if span.Descending {
+		slices.Reverse(want)
+	}
+	want = want[:min(limit, len(want))]
+	if got, _, _, err = x.RowsIn(span, limit, nil); err != nil || fmt.Sprintf("%q", got) != fmt.Sprintf("%q", want) {
+		t.Fatalf("RowsIn(%+v, %d) = %q, %v, want %q", span, limit, got, err, want)
+	}
 }
 
 // runRows drives an index and its model through steps, each 0 to 11.

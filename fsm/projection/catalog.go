@@ -62,8 +62,8 @@ type Generation struct {
 	Version uint32            // cluster version that fixes the evaluation rules; 0 before event.ClusterVersionStranded
 
 	// Unseen holds the events that were deleted before the generation was defined, which it skips. A rebuild of an
-	// unchanged definition inherits the previous generation's set, so that totals still include events deleted in
-	// between.
+	// unchanged definition, or one with other indexes, inherits the previous generation's set, so that totals still
+	// include events deleted in between.
 	Unseen *positions.Set
 
 	Withdrawn *Withdrawn // a later definition that was rolled back, or nil

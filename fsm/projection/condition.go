@@ -8,25 +8,34 @@ import (
 )
 
 // Condition is a compiled predicate that filters projection rows. It is safe for concurrent use.
-type Condition struct{ holds *program }
+type Condition struct {
+	holds  *program
+	params []expr.Value // the value of the variable params, if there is one
+}
 
 // CompileCondition compiles a condition over key and state. The error is an *Error.
 func CompileCondition(source string) (*Condition, error) {
 	c := compiler{engine: Engine}
 	p, err := c.one("where", source, "true or false", []expr.Kind{expr.Bool}, "key", "state")
-	return &Condition{p}, err
+	return &Condition{holds: p}, err
 }
 
-// Holds reports whether the condition is true for a row, and how many steps that took. A step takes at most
-// 0.1 µs.
-func (c *Condition) Holds(key string, state []byte) (holds bool, steps int, err error) {
+// CompileFilter is like CompileCondition, but the condition can also read the map params.
+func CompileFilter(source string, params expr.Value) (*Condition, error) {
+	c := compiler{engine: Engine}
+	p, err := c.one("where", source, "true or false", []expr.Kind{expr.Bool}, "key", "state", "params")
+	return &Condition{p, []expr.Value{params}}, err
+}
+
+// Holds reports whether the condition is true for a row.
+func (c *Condition) Holds(key string, state []byte) (bool, error) {
 	row, err := expr.Parse(state)
 	if err != nil {
-		return false, 0, err
+		return false, err
 	}
-	v, steps, err := c.holds.EvalWithin(math.MaxInt, expr.TextOf(key), row)
+	v, _, err := c.holds.EvalWithin(math.MaxInt, append([]expr.Value{expr.TextOf(key), row}, c.params...)...)
 	if err == nil && v.Kind() != expr.Bool {
 		err = errors.New("it is a " + v.Kind().String() + ", not true or false")
 	}
-	return err == nil && v.Truth(), steps + len(state)/16, err
+	return err == nil && v.Truth(), err
 }

@@ -33,14 +33,15 @@ const (
 // fills in the defaults. The fields must stay sorted by JSON name, because their order determines the canonical
 // encoding that is stored in the log.
 type Definition struct {
-	Ends   map[string]string  `json:"ends,omitzero"` // CEL condition that deletes the row, by event type; "*" is the fallback
-	Guards map[string][]Guard `json:"guards"`        // invariants by event type; those of "*" apply to all types and run last
-	Init   jsontext.Value     `json:"init"`          // initial state of a row, as a canonical JSON object
-	Key    string             `json:"key"`           // CEL expression for the row key
-	Match  Match              `json:"match"`
-	Name   string             `json:"name"`
-	Parts  map[string]string  `json:"parts,omitzero"` // CEL list that splits an event across rows, by event type; defaults to [event.data]
-	When   map[string]string  `json:"when"`           // CEL merge patch for the row, by event type; "*" is the fallback
+	Ends    map[string]string   `json:"ends,omitzero"`    // CEL condition that deletes the row, by event type; "*" is the fallback
+	Guards  map[string][]Guard  `json:"guards"`           // invariants by event type; those of "*" apply to all types and run last
+	Indexes map[string][]string `json:"indexes,omitzero"` // fields of each secondary index, by its name
+	Init    jsontext.Value      `json:"init"`             // initial state of a row, as a canonical JSON object
+	Key     string              `json:"key"`              // CEL expression for the row key
+	Match   Match               `json:"match"`
+	Name    string              `json:"name"`
+	Parts   map[string]string   `json:"parts,omitzero"` // CEL list that splits an event across rows, by event type; defaults to [event.data]
+	When    map[string]string   `json:"when"`           // CEL merge patch for the row, by event type; "*" is the fallback
 }
 
 // Guard is a rule that must be true for an event to be accepted.
@@ -98,6 +99,8 @@ func (d *Definition) member(name string, dec *event.Decoder) error {
 		return byType(dec, &d.Ends)
 	case "parts":
 		return byType(dec, &d.Parts)
+	case "indexes":
+		return d.decodeIndexes(dec)
 	case "guards":
 		d.Guards = map[string][]Guard{}
 		return object(dec, func(typ string, dec *event.Decoder) error {
@@ -267,6 +270,9 @@ func (d *Definition) CheckVersion(clusterVersion uint32) error {
 	}
 	if d.Match.Within != nil && clusterVersion < event.ClusterVersionWithin {
 		return wrong("match.within", "needs cluster version %d, and this cluster has version %d", event.ClusterVersionWithin, clusterVersion)
+	}
+	if d.Indexes != nil && clusterVersion < event.ClusterVersionIndexes {
+		return wrong("indexes", "needs cluster version %d, and this cluster has version %d", event.ClusterVersionIndexes, clusterVersion)
 	}
 	if d.Parts != nil && clusterVersion < event.ClusterVersionParts {
 		return wrong("parts", "needs cluster version %d, and this cluster has version %d", event.ClusterVersionParts, clusterVersion)

@@ -17,6 +17,7 @@ type Projection struct {
 	def      *Definition
 	key      *program
 	byStream bool
+	indexes  []*Index
 	init     expr.Value
 	rules    map[string]*rules // rules for each event type that the definition lists
 	others   *rules            // rules for all other event types
@@ -56,6 +57,9 @@ func Compile(d *Definition, engine int) (*Projection, error) {
 	var err error
 	if p.init, err = expr.Parse(d.Init); err != nil {
 		return nil, wrong("init", "%v", err)
+	}
+	if p.indexes, err = compileIndexes(d.Indexes); err != nil {
+		return nil, err
 	}
 	ofKey, ofRow := []string{"event"}, []string{"event", "state"}
 	if p.Parted() {

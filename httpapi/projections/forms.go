@@ -50,6 +50,9 @@ type Definition struct {
 		Rule    string `json:"rule"`
 		Message string `json:"message,omitzero"`
 	} `json:"guards,omitzero"`
+	// Up to 8 secondary indexes by name, each with up to 6 fields of the state, such as `total`, `address.city`,
+	// `time(placed)` or `nocase(name)`. Requires cluster version 9.
+	Indexes map[string][]string `json:"indexes,omitzero"`
 }
 
 //api:inline oneOf
@@ -100,8 +103,8 @@ type RowState struct {
 
 type RowPage struct {
 	Rows []Row `json:"rows"`
-	// The `after` value for the next page. Set `at_position` to `as_of` for a consistent listing. Omitted on the last
-	// page.
+	// The `after` value for the next page. Without `index`, set `at_position` to `as_of` for a consistent listing.
+	// Omitted on the last page.
 	Next       string     `json:"next,omitzero"`
 	AsOf       AsOf       `json:"as_of"`
 	Generation Generation `json:"generation"`

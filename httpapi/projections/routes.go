@@ -41,14 +41,19 @@ func (s *Service) Routes() []request.Route {
 			ID: "readRows", Summary: "List the rows of a projection (read model)",
 			Params: request.Reads(
 				request.Param{Name: "prefix", Form: "string", Text: "Return only keys with this prefix."},
-				request.Param{Name: "after", Form: "string", Text: "Return only keys that sort after this one."},
+				request.Param{Name: "after", Form: "string", Text: "Return only keys that sort after this one. With `index`, the `next` value of the previous page."},
 				request.Param{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Maximum number of rows per page. A page also ends at about 4 MiB."},
-				request.Param{Name: "where", Form: "string max=4096", Text: "A CEL filter over `key` and `state`, such as `state.total > 100`. At most 10,000 rows are examined per page, so a page may " +
-					"be empty and still have `next`."},
+				request.Param{Name: "where", Form: "string max=4096", Text: "A CEL filter over `key` and `state`, such as `state.total > 100`. The node searches for up to a second per page, after which a page may " +
+					"be short or empty and still have `next`."},
+				request.Param{Name: "params", Form: "string max=4096", Text: "A JSON object that `where` can read as `params`. Use it for user input."},
+				request.Param{Name: "index", Form: "string", Text: "Sort the current rows by this index of the projection. Cannot be combined with `prefix`, `at_position` or `at_time`."},
+				request.Param{Name: "match", Form: "string max=4096", Text: "A JSON object with values for leading fields of `index`. The last of them may have a range instead: " +
+					"an object with `gt`, `gte`, `lt`, `lte` or `prefix`."},
+				request.Param{Name: "order", Form: "string enum=asc|desc default=asc", Text: "The direction in which `index` is read."},
 				request.ParamAtPosition,
 				request.ParamAtTime,
 			),
-			Answers: []request.Given{{Status: 200, Form: "RowPage", Text: "The rows, in byte order of their keys."}},
+			Answers: []request.Given{{Status: 200, Form: "RowPage", Text: "The rows, in the order of `index`, or else in byte order of their keys."}},
 		},
 		{
 			Method: "GET", Path: "/v1/projections/{name}/changes", Handle: request.Rechecked(mayRead, s.readRowChanges), May: mayReadProjection, Traits: request.TakesParams,

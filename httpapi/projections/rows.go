@@ -10,7 +10,6 @@ import (
 	"cairn/event"
 	"cairn/feature/rows"
 	"cairn/fsm"
-	"cairn/fsm/projection"
 	"cairn/httpapi/form"
 	"cairn/httpapi/request"
 )
@@ -71,26 +70,11 @@ func (s *Service) readRow(x *request.Exchange, name string) error {
 	return x.AnswerJSON(http.StatusOK, &answer)
 }
 
-// where compiles the "where" query parameter, a row filter. It returns nil if the parameter is absent.
-func where(p *request.Params) *projection.Condition {
-	if !p.Has("where") {
-		return nil
-	}
-	c, err := projection.CompileCondition(p.Text("where"))
-	if wrong, ok := errors.AsType[*projection.Error](err); ok {
-		p.Fault("where", fmt.Sprintf("line %d, column %d: %s", wrong.Line, wrong.Column, wrong.Message))
-	}
-	return c
-}
-
 // readRows handles GET /v1/projections/{name}/rows.
 func (s *Service) readRows(x *request.Exchange, name string) error {
 	p := x.Params()
 	a := stateReadOf(p, "")
-	q := rows.Query{
-		Prefix: p.Bounded("prefix", request.MaxRowKey), After: p.Bounded("after", request.MaxRowKey), At: a.moment, Bytes: request.PageBytes,
-		Limit: int(p.Number("limit", request.DefaultLimit, 1, request.MaxRows)), Where: where(p),
-	}
+	q := rowQueryOf(p, a.moment)
 	ctx, err := s.awaitState(x, p, &a)
 	if err != nil {
 		return err

@@ -9,7 +9,6 @@ import (
 
 	"cairn/event"
 	"cairn/httpapi/apitest"
-	"cairn/internal/eventually"
 )
 
 // Rows are chosen by an expression, also as of earlier positions.
@@ -53,18 +52,6 @@ func TestRows_Where(t *testing.T) {
 	ts.Get(path+url.QueryEscape(`state.total +`)).Check(t, 400, "where: line 1, column ")
 	ts.Get(path+url.QueryEscape(`event.total == 1`)).Check(t, 400, "where: line 1, column 1")
 	ts.Get(path+url.QueryEscape(`'text'`)).Check(t, 400, "true or false")
-}
-
-// A page ends after a bounded number of rows, even if none is chosen.
-func TestRows_WhereIsBounded(t *testing.T) {
-	ts := apitest.Serve(t, apitest.NewNode())
-	for i := range 10_050 {
-		ts.Store.AddEvents(event.Event{Stream: fmt.Sprintf("a-%05d", i), Type: "T", Data: []byte(`{"n":1}`)})
-	}
-	ts.Do("PUT", "/v1/projections/a", `{}`, apitest.IsJSON).Check(t, 202)
-	eventually.True(t, "the rows", func() bool { return ts.Get("/v1/projections/a/rows?limit=1").Status == 200 })
-	ts.Get("/v1/projections/a/rows?where=state.n%3E1").Check(t, 200, `{"rows":[],"next":"a-09999","as_of":`)
-	ts.Get("/v1/projections/a/rows?after=a-09999&where=state.n%3E1").Check(t, 200, `{"rows":[],"as_of":`)
 }
 
 // The history of a row tells what each event said, but only to those who may read it.

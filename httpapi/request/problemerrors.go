@@ -58,7 +58,7 @@ func NodeProblem(err error) *Problem {
 		return deletedProblem(deleted)
 	case isAny(err, eventlog.ErrNotFound, cluster.ErrUnknownMember, rows.ErrNoProjection, rows.ErrNoRow, rows.ErrDeletedPast):
 		return is(api.CodeNotFound)
-	case isAny(err, rows.ErrNotByStream, rows.ErrByStream, rows.ErrTooManyEvents):
+	case isAny(err, rows.ErrNotByStream, rows.ErrByStream, rows.ErrTooManyEvents), errors.As(err, new(*projection.QueryError)):
 		return is(api.CodeInvalidRequest)
 	case isAny(err, rows.ErrStateTooLarge, fsm.ErrManyNames):
 		return is(api.CodeTooLarge)

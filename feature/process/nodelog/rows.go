@@ -26,7 +26,7 @@ func (s *Workflows) Fulfilling(ctx context.Context, row *api.ProcessRow, from, t
 	err = s.eachState(ctx, row, from, through, func(position uint64, state []byte) bool {
 		holds := false
 		if fault = nil; state != nil {
-			holds, _, fault = condition.Holds(row.Key, state)
+			holds, fault = condition.Holds(row.Key, state)
 		}
 		if holds {
 			found = bytes.Clone(state)

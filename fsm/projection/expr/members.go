@@ -15,3 +15,13 @@ func (v Value) Members() iter.Seq2[string, Value] {
 		}
 	}
 }
+
+// Member returns a member of a map. It returns null and false if the member is missing, or if v is not a map.
+func (v Value) Member(name string) (Value, bool) {
+	if v.kind == Map {
+		if at := v.node.find(name); at >= 0 {
+			return v.node.values[at], true
+		}
+	}
+	return Value{}, false
+}

@@ -1,0 +1,119 @@
+package rows_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/raft"
+
+	"cairn/event"
+	"cairn/feature/rows"
+	. "cairn/fsm/fsmtest"
+	"cairn/fsm/projection"
+)
+
+func byAmount(limit int) rows.Query {
+	return rows.Query{Limit: limit, Bytes: 1 << 20, Index: projection.IndexQuery{Name: "amount"}}
+}
+
+// Each append moves the first row to the end of the index. Every page must still show all rows as of one position.
+func TestIndex_PageIsConsistentUnderWrites(t *testing.T) {
+	const count = 5
+	for _, guards := range []string{"{}", `{"*":[{"rule":"true"}]}`} {
+		m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
+		defer m.Close()
+		Outcomes(t, m, l.Logs)
+		Define(t, l, m, "a", `{"indexes":{"amount":["amount"]},"guards":`+guards+`}`)
+		move := func(n int) {
+			for range n {
+				next := m.Position() + 1
+				Decided(t, m, l.Add(Appended(Amount(fmt.Sprint("a-", next%count), "T", fmt.Sprint(next)))))
+			}
+		}
+		move(count)
+		var readers sync.WaitGroup
+		var done atomic.Bool
+		for range 3 {
+			readers.Go(func() {
+				for !done.Load() && !t.Failed() {
+					least := m.Position()
+					page, err := m.Rows(t.Context(), "a", byAmount(count), least)
+					if err != nil || len(page.Rows) != count || page.More || page.AsOf < least {
+						t.Errorf("after position %d: got %+v, %v", least, page, err)
+					}
+					for i, s := range page.Rows {
+						if want := page.AsOf - count + 1 + uint64(i); s.Row.Last != want {
+							t.Errorf("row %d is at position %d, want %d", i, s.Row.Last, want)
+						}
+					}
+				}
+			})
+		}
+		move(3000)
+		done.Store(true)
+		readers.Wait()
+	}
+}
+
+// An index needs the new cluster version. Adding it keeps the engine, so sums stay as they were.
+func TestIndex_AddedToOldProjection(t *testing.T) {
+	const rules = `"init":{"amount":0},"when":{"*":"{'amount': state.amount + event.data.amount}"}}`
+	indexed := []byte(`{"indexes":{"amount":["amount"]},` + rules)
+	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedgerAt(t, event.ClusterVersionDecimals-1)
+	defer m.Close()
+	Outcomes(t, m, l.Logs)
+	Define(t, l, m, "a", "{"+rules)
+	Outcomes(t, m, []*raft.Log{l.Add(Appended(Amount("a-1", "T", "0.1")), Appended(Amount("a-1", "T", "0.2")))})
+	if _, err := rows.DefineCommand(m.Machine, "a", indexed); err == nil || !strings.Contains(err.Error(), "cluster version 9") {
+		t.Fatalf("before the upgrade: got %v", err)
+	}
+	Decided(t, m, l.Add(SystemCommand(t, event.StreamLog, event.TypeClusterVersion, event.ClusterVersion{Version: event.ClusterVersionIndexes})))
+	c, err := rows.DefineCommand(m.Machine, "a", indexed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	Decided(t, m, l.Add(c))
+	if _, err := m.Rows(t.Context(), "a", byAmount(1), 0); !errors.As(err, new(*rows.BuildingError)) {
+		t.Errorf("during the build: got %v", err)
+	}
+	Decided(t, m, l.Add(Enforced(t, m, "a")))
+	page, err := m.Rows(t.Context(), "a", byAmount(1), 0)
+	if err != nil || len(page.Rows) != 1 || string(page.Rows[0].Row.State) != `{"amount":0.30000000000000004}` {
+		t.Errorf("got %+v, %v", page, err)
+	}
+}
+
+// Only time limits the search of a filter. The clock stands still here, so the first page has the matches at the end.
+func TestFilter_FillsPage(t *testing.T) { synctest.Test(t, filterFillsPage) }
+
+func filterFillsPage(t *testing.T) {
+	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
+	defer m.Close()
+	Outcomes(t, m, l.Logs)
+	Define(t, l, m, "a", `{"indexes":{"amount":["amount"]}}`)
+	commands := make([]event.Command, 10_050)
+	for i := range commands {
+		commands[i] = Appended(Amount(fmt.Sprintf("a-%05d", i), "T", fmt.Sprint(i)))
+	}
+	Outcomes(t, m, []*raft.Log{l.Add(commands...)})
+	last, err := projection.CompileCondition("state.amount >= 10040")
+	if err := errors.Join(err, m.Folds().WaitFolded(t.Context(), m.Catalog().Newest("a"), m.Position())); err != nil {
+		t.Fatal(err)
+	}
+	for _, index := range []string{"", "amount"} {
+		q := byAmount(10)
+		q.Where, q.Index.Name = last, index
+		if page, err := m.Rows(t.Context(), "a", q, 0); err != nil || len(page.Rows) != 10 || page.More {
+			t.Errorf("index %q: got %d rows, more %v, %v", index, len(page.Rows), page.More, err)
+		}
+		if page, err := m.Rows(hurried{t.Context()}, "a", q, 0); err != nil || len(page.Rows) != 0 || page.Next == "" {
+			t.Errorf("index %q without time: got %+v, %v", index, page, err)
+		}
+	}
+}

@@ -1,0 +1,68 @@
+package rows
+
+import (
+	"context"
+	"time"
+
+	"cairn/fsm"
+)
+
+// filterTime is how long a query with a condition searches before it returns a partial page.
+const filterTime = time.Second
+
+// Unjudged counts the rows for which a query's condition could not be evaluated. They are not on the page. Key and Reason are those
+// of the first one.
+type Unjudged struct {
+	Rows        int
+	Key, Reason string
+}
+
+// pageBuilder applies the limits and the condition of a query to the rows of one page.
+type pageBuilder struct {
+	Page
+	q        *Query
+	size     int         // total size of the states in Rows
+	due      func() bool // reports whether the time budget is spent
+	advanced bool        // a row has been offered, so the next page would start further on
+}
+
+func newPageBuilder(ctx context.Context, q *Query, generation uint64) *pageBuilder {
+	begun, due := time.Now(), fsm.PageEnd(ctx)
+	return &pageBuilder{Page: Page{Generation: generation}, q: q, due: func() bool {
+		return due() || q.Where != nil && time.Since(begun) >= filterTime
+	}}
+}
+
+// endsBefore reports whether s must be left for the next page, and sets More if so.
+func (b *pageBuilder) endsBefore(s *State) bool {
+	full := len(b.Rows) == b.q.Limit || len(b.Rows) > 0 && b.size+len(s.Row.State) > b.q.Bytes
+	b.More = full || b.advanced && b.due()
+	return b.More
+}
+
+// offer adds a row to the page if it satisfies the condition, and reports whether it does.
+func (b *pageBuilder) offer(s *State) bool {
+	if b.advanced = true; !b.satisfies(s) {
+		return false
+	}
+	b.size += len(s.Row.State)
+	b.Rows = append(b.Rows, *s)
+	return true
+}
+
+func (b *pageBuilder) satisfies(s *State) bool {
+	if b.q.Where == nil {
+		return true
+	}
+	state := s.Row.State
+	if state == nil {
+		state = s.Init
+	}
+	holds, err := b.q.Where.Holds(s.Key, state)
+	if err != nil {
+		if b.Unjudged.Rows++; b.Unjudged.Rows == 1 {
+			b.Unjudged.Key, b.Unjudged.Reason = s.Key, err.Error()
+		}
+	}
+	return holds
+}

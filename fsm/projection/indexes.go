@@ -1,0 +1,161 @@
+package projection
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"cairn/event"
+	"cairn/fsm/projection/expr"
+	"cairn/fsm/projection/sortkey"
+)
+
+// Limits of the secondary indexes of one projection.
+const (
+	MaxIndexes     = 8
+	MaxIndexFields = 6
+)
+
+// Index is a compiled secondary index, which sorts the rows of a projection by fields of their state. Every row has
+// exactly one entry in it, so an index can neither fail nor change a row.
+type Index struct {
+	Name   string
+	number byte // rank of Name among the projection's indexes
+	fields []indexField
+}
+
+// indexField is a field of the state, written as name, time(name) or nocase(name).
+type indexField struct {
+	name      string // member names, separated by dots
+	collation string // how strings compare: asTime, asNoCase, or "" for byte order
+}
+
+const (
+	asTime   = "time"
+	asNoCase = "nocase"
+)
+
+// decodeIndexes reads the member "indexes". An empty object leaves d.Indexes nil.
+func (d *Definition) decodeIndexes(dec *event.Decoder) error {
+	all := map[string][]string{}
+	return object(dec, func(name string, dec *event.Decoder) error {
+		var fields []string
+		err := texts(dec, &fields)
+		all[name], d.Indexes = fields, all
+		return err
+	})
+}
+
+// SameRows reports whether two definitions are equal except for their indexes.
+func (d *Definition) SameRows(other *Definition) bool {
+	a, b := *d, *other
+	a.Indexes, b.Indexes = nil, nil
+	return bytes.Equal(a.Canonical(), b.Canonical())
+}
+
+// Reindexes returns the generation from whose definition d differs in its indexes and nothing else, or nil.
+func (c *Catalog) Reindexes(d *Definition) *Generation {
+	if g := c.names[d.Name].withSameRows(d); g != nil && !maps.EqualFunc(g.def.Indexes, d.Indexes, slices.Equal) {
+		return g
+	}
+	return nil
+}
+
+func compileIndexes(sources map[string][]string) (all []*Index, err error) {
+	if len(sources) > MaxIndexes {
+		return nil, wrong("indexes", "has %d indexes, the limit is %d", len(sources), MaxIndexes)
+	}
+	for number, name := range slices.Sorted(maps.Keys(sources)) {
+		x, path := &Index{Name: name, number: byte(number)}, "indexes."+name
+		if err := event.CheckName(name); err != nil {
+			return nil, DefinitionError(path, err)
+		}
+		if n := len(sources[name]); n == 0 || n > MaxIndexFields {
+			return nil, wrong(path, "must have 1 to %d fields", MaxIndexFields)
+		}
+		for i, source := range sources[name] {
+			f, ok := parseIndexField(source)
+			if !ok {
+				return nil, wrong(fmt.Sprintf("%s[%d]", path, i), "must be a field of the state without 'state.', "+
+					"such as total, address.city, time(placed) or nocase(name); a query chooses the direction")
+			}
+			if x.has(f.name) {
+				return nil, wrong(path, "lists the field %s twice", f.name)
+			}
+			x.fields = append(x.fields, f)
+		}
+		all = append(all, x)
+	}
+	return all, nil
+}
+
+func parseIndexField(source string) (f indexField, ok bool) {
+	f.name = source
+	for _, collation := range []string{asTime, asNoCase} {
+		if inner, ok := strings.CutPrefix(source, collation+"("); ok && strings.HasSuffix(inner, ")") {
+			f = indexField{inner[:len(inner)-1], collation}
+		}
+	}
+	// Reject the syntax of CEL and of other databases, which would silently index a field that no row has.
+	foreign := strings.ContainsAny(f.name, "()[], ") || strings.HasPrefix(f.name, "state.") || strings.HasPrefix(f.name, "-")
+	return f, !foreign && !slices.Contains(strings.Split(f.name, "."), "")
+}
+
+func (x *Index) has(name string) bool {
+	return slices.ContainsFunc(x.fields, func(f indexField) bool { return f.name == name })
+}
+
+// Indexes returns the projection's secondary indexes, sorted by name.
+func (p *Projection) Indexes() []*Index { return p.indexes }
+
+// StateOf returns the state that readers see for an existing row.
+func (p *Projection) StateOf(row *Row) (expr.Value, error) {
+	if row.State == nil {
+		return p.init, nil
+	}
+	return expr.Parse(row.State)
+}
+
+// AppendEntry appends the entry of a row: the number of the index, the sort key of each field, and the row's key.
+func (x *Index) AppendEntry(dst []byte, key string, state expr.Value) []byte {
+	dst = append(dst, x.number)
+	for _, f := range x.fields {
+		v := state
+		for name := range strings.SplitSeq(f.name, ".") {
+			v, _ = v.Member(name)
+		}
+		dst = f.appendKey(dst, v)
+	}
+	return append(dst, key...)
+}
+
+// appendKey appends the sort key of a value that was parsed from JSON.
+func (f indexField) appendKey(dst []byte, v expr.Value) []byte {
+	switch v.Kind() {
+	case expr.Null:
+		return append(dst, sortkey.Null)
+	case expr.Bool:
+		return sortkey.AppendBool(dst, v.Truth())
+	case expr.Number:
+		text, _ := v.AppendJSON(nil, MaxState) // it was parsed from at most that many bytes
+		return sortkey.AppendNumber(dst, string(text))
+	case expr.String:
+		if f.collation == asTime {
+			if t, ok := sortkey.ParseTime(v.Text()); ok {
+				return sortkey.AppendTime(dst, t)
+			}
+		}
+		return sortkey.AppendText(dst, f.text(v))
+	}
+	return append(dst, sortkey.Other)
+}
+
+// text returns a string in the form in which the field compares it.
+func (f indexField) text(v expr.Value) string {
+	if f.collation == asNoCase {
+		return sortkey.FoldCase(v.Text())
+	}
+	return v.Text()
+}

@@ -1,0 +1,183 @@
+package projection
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"slices"
+
+	"cairn/fsm/projection/expr"
+	"cairn/fsm/projection/sortkey"
+)
+
+// IndexQuery selects a range of a secondary index.
+type IndexQuery struct {
+	Name string
+	// Match maps leading fields of the index to their values. The last of them may instead have an object with the
+	// operators gt, gte, lt, lte and prefix. The zero Value selects all rows.
+	Match      expr.Value
+	Descending bool
+}
+
+// QueryError is the reason why a query does not fit the indexes of a projection.
+type QueryError struct{ Parameter, Reason string }
+
+// Error implements error.
+func (e *QueryError) Error() string { return e.Parameter + ": " + e.Reason }
+
+func badQuery(parameter, format string, args ...any) error {
+	return &QueryError{parameter, fmt.Sprintf(format, args...)}
+}
+
+// Scan is the range [From, To) of index entries that a query has yet to read.
+type Scan struct {
+	*Index
+	From, To   []byte
+	Descending bool
+	equal      []byte // common prefix of the entries: the number of the index, and the fields with a single value
+}
+
+// Scan returns the entries that q selects after a cursor, which is "" for the first page. The error is a *QueryError.
+func (p *Projection) Scan(q IndexQuery, cursor string) (*Scan, error) {
+	at := slices.IndexFunc(p.indexes, func(x *Index) bool { return x.Name == q.Name })
+	if at < 0 {
+		return nil, badQuery("index", "the projection has no index %q, only %v: add it to the definition",
+			q.Name, slices.Sorted(maps.Keys(p.def.Indexes)))
+	}
+	s := &Scan{Index: p.indexes[at], Descending: q.Descending, equal: []byte{byte(at)}}
+	s.From, s.To = s.equal, sortkey.End(s.equal)
+	for name := range q.Match.Members() {
+		if !s.has(name) {
+			return nil, badQuery("match", "index %s has no field %q, only %v: filter other fields with where", s.Name, name, p.def.Indexes[s.Name])
+		}
+	}
+	for i, f := range s.fields[:q.Match.Len()] {
+		v, given := q.Match.Member(f.name)
+		if !given || v.Kind() == expr.Map && i < q.Match.Len()-1 {
+			return nil, badQuery("match", "needs a single value for %q, because it also has a later field of index %s", f.name, s.Name)
+		}
+		if err := s.restrict(f, v); err != nil {
+			return nil, err
+		}
+	}
+	return s, s.resume(cursor)
+}
+
+// restrict limits the next field to a value, or to a range if v is an object.
+func (s *Scan) restrict(f indexField, v expr.Value) error {
+	if v.Kind() != expr.Map {
+		key, err := f.operand(v)
+		s.equal = slices.Concat(s.equal, key)
+		s.within(s.equal)
+		return err
+	}
+	for operator, bound := range v.Members() {
+		if err := s.bound(f, operator, bound); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// bound applies one operator of a range.
+func (s *Scan) bound(f indexField, operator string, v expr.Value) error {
+	path := "match." + f.name + "." + operator
+	switch {
+	case v.Kind() == expr.Null:
+		return badQuery(path, "must not be null: omit it for an open range")
+	case len(f.text(v)) > sortkey.MaxText:
+		return badQuery(path, "is longer than the %d bytes by which an index sorts text: shorten it", sortkey.MaxText)
+	case operator == "prefix" && (v.Kind() != expr.String || f.collation == asTime):
+		return badQuery(path, "applies only to text: use gte and lt")
+	}
+	key, err := f.operand(v)
+	if err != nil {
+		return err
+	}
+	s.within(slices.Concat(s.equal, key[:1])) // a range excludes missing fields and values of other types
+	switch key = slices.Concat(s.equal, key); operator {
+	case "gt":
+		s.narrow(sortkey.End(key), s.To)
+	case "gte":
+		s.narrow(key, s.To)
+	case "lt":
+		s.narrow(s.From, key)
+	case "lte":
+		s.narrow(s.From, sortkey.End(key))
+	case "prefix":
+		s.within(sortkey.AppendPrefix(slices.Clone(s.equal), f.text(v)))
+	default:
+		return badQuery(path, "is not an operator: use gt, gte, lt, lte or prefix")
+	}
+	return nil
+}
+
+// operand returns the sort key of a value in a query.
+func (f indexField) operand(v expr.Value) ([]byte, error) {
+	key := f.appendKey(nil, v)
+	switch {
+	case key[0] == sortkey.Other:
+		return nil, badQuery("match."+f.name, "must be compared with a string, a number, a boolean or null")
+	case key[0] != sortkey.Time && key[0] != sortkey.Null && f.collation == asTime:
+		return nil, badQuery("match."+f.name, "must be compared with a time, such as 2026-03-05 or 2026-03-05T08:00:00+01:00")
+	}
+	return key, nil
+}
+
+func (s *Scan) within(prefix []byte) { s.narrow(prefix, sortkey.End(prefix)) }
+
+// narrow intersects the range with [from, to).
+func (s *Scan) narrow(from, to []byte) {
+	if bytes.Compare(from, s.From) > 0 {
+		s.From = from
+	}
+	if bytes.Compare(to, s.To) < 0 {
+		s.To = to
+	}
+}
+
+// Contains reports whether an entry is in the range.
+func (s *Scan) Contains(entry []byte) bool {
+	return bytes.Compare(entry, s.From) >= 0 && bytes.Compare(entry, s.To) < 0
+}
+
+// Compare orders two entries in the direction of the scan.
+func (s *Scan) Compare(a, b []byte) int {
+	if s.Descending {
+		return bytes.Compare(b, a)
+	}
+	return bytes.Compare(a, b)
+}
+
+// Pass removes an entry, and all that the scan reads before it, from the range.
+func (s *Scan) Pass(entry []byte) {
+	if s.Descending {
+		s.narrow(s.From, entry)
+	} else {
+		s.narrow(append(slices.Clip(entry), 0), s.To)
+	}
+}
+
+// Cursor returns the text with which a query continues after an entry: a checksum, followed by the entry without the
+// common prefix. It is valid on every node, and in every generation in which the index has the same fields.
+func (s *Scan) Cursor(entry []byte) string {
+	rest := entry[len(s.equal):]
+	sum := crc32.ChecksumIEEE(fmt.Appendf(nil, "%q%s", s.fields, entry[1:]))
+	return base64.RawURLEncoding.EncodeToString(append(binary.BigEndian.AppendUint32(nil, sum), rest...))
+}
+
+func (s *Scan) resume(cursor string) error {
+	if cursor == "" {
+		return nil
+	}
+	b, err := base64.RawURLEncoding.DecodeString(cursor)
+	entry := slices.Concat(s.equal, b[min(len(b), crc32.Size):])
+	if err != nil || s.Cursor(entry) != cursor {
+		return badQuery("after", "is not the next value of a page with this index and match: start again without it")
+	}
+	s.Pass(entry)
+	return nil
+}

@@ -1,0 +1,64 @@
+package projections
+
+import (
+	"errors"
+	"fmt"
+
+	"cairn/feature/rows"
+	"cairn/fsm/projection"
+	"cairn/fsm/projection/expr"
+	"cairn/httpapi/request"
+)
+
+// maxQueryValue limits the parameters match and params, and an index cursor, in bytes.
+const maxQueryValue = 4096
+
+// rowQueryOf parses the parameters of a row listing.
+func rowQueryOf(p *request.Params, at rows.Moment) rows.Query {
+	q := rows.Query{At: at, Bytes: request.PageBytes, Limit: int(p.Number("limit", request.DefaultLimit, 1, request.MaxRows)), Where: where(p)}
+	descending := p.Choice("order", "asc", "desc") == "desc"
+	if p.Text("index") == "" {
+		if descending || p.Has("match") {
+			p.Fault("index", "is required for match and for descending order: name one of the projection's indexes")
+		}
+		q.Prefix, q.After = p.Bounded("prefix", request.MaxRowKey), p.Bounded("after", request.MaxRowKey)
+		return q
+	}
+	if p.Text("prefix") != "" {
+		p.Fault("prefix", "cannot be combined with index: use match, or key.startsWith() in where")
+	}
+	if p.Has("at_position") || p.Has("at_time") {
+		p.Fault("index", "covers only the current rows: filter past rows with where")
+	}
+	q.Index = projection.IndexQuery{Name: p.Bounded("index", request.MaxRowKey), Match: jsonObject(p, "match"), Descending: descending}
+	q.After = p.Bounded("after", maxQueryValue)
+	return q
+}
+
+// where compiles the "where" query parameter, a row filter. It returns nil if the parameter is absent.
+func where(p *request.Params) *projection.Condition {
+	params := jsonObject(p, "params")
+	if !p.Has("where") {
+		if params.Len() > 0 {
+			p.Fault("params", "is used only by where: pass the values of an index as match")
+		}
+		return nil
+	}
+	c, err := projection.CompileFilter(p.Text("where"), params)
+	if wrong, ok := errors.AsType[*projection.Error](err); ok {
+		p.Fault("where", fmt.Sprintf("line %d, column %d: %s", wrong.Line, wrong.Column, wrong.Message))
+	}
+	return c
+}
+
+// jsonObject parses a parameter that holds a JSON object. The default is an empty object.
+func jsonObject(p *request.Params, name string) expr.Value {
+	if !p.Has(name) {
+		return expr.MapOf(nil, nil)
+	}
+	v, err := expr.Parse([]byte(p.Bounded(name, maxQueryValue)))
+	if err != nil || v.Kind() != expr.Map {
+		p.Fault(name, `must be a JSON object, such as {"status":"open"}`)
+	}
+	return v
+}
