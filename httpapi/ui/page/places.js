@@ -10,7 +10,6 @@ import { number } from "./words.js";
 
 const each = 5; // maximum number of suggestions per kind
 const limit = each + 1; // the extra result only detects that there are more
-const scanned = 3; // pages of 10,000 rows scanned for a case-insensitive key match
 const categories = 30; // number of categories (largest first) and of tag prefixes searched for an ID
 
 /** Finds suggestions, and caches rarely changing names while the user types. */
@@ -157,12 +156,10 @@ async function rowsInAnyCase(name, text, signal) {
   const where = `key.matches(${JSON.stringify(`(?i)^${text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")}`)})`;
   const found = [];
   for (const prefix of new Set([first.toUpperCase(), first.toLowerCase()])) {
-    for (let [after, pages] = ["", 0]; after !== undefined && pages < scanned && found.length === 0; pages++) {
-      const query = { prefix, where, after, limit, consistency: "local" };
-      const page = await ask(path`/v1/projections/${name}/rows`, { query, signal }).catch(noneIfRefused);
-      found.push(...(page?.rows ?? []));
-      after = page?.next;
-    }
+    if (found.length > 0) break;
+    const query = { prefix, where, limit, consistency: "local" }; // the node searches for up to a second
+    const page = await ask(path`/v1/projections/${name}/rows`, { query, signal }).catch(noneIfRefused);
+    found.push(...(page?.rows ?? []));
   }
   return found;
 }

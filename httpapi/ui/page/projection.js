@@ -59,12 +59,14 @@ export function projection(frame) {
       (steps) => show(guide, steps?.querySelector("[aria-current]") && steps),
       () => {}, // the rows are shown without the guide
     );
+  const list = isDefinition ? null : rowList(frame, name, then);
   if (name) every(2000, signal, async () => tell(await ask(path`/v1/projections/${name}`, { query, signal })));
-  if (isDefinition) definition(frame, content, name);
-  else show(content, rowList(frame, name, then));
+  if (list) show(content, list.elements);
+  else definition(frame, content, name);
 
   /** @param {Status} status */
   function tell(status) {
+    list?.offerIndexes(status.definition.indexes ?? {});
     renew(
       standing,
       [{ ...status, position: 0, head: 0 }],

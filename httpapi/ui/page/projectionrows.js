@@ -1,6 +1,6 @@
 // The rows of a projection, as a table with one column per state field.
 
-import { links, note } from "./address.js";
+import { links } from "./address.js";
 import { ask, isLeft, Problem, path } from "./api.js";
 import { badge, warnings } from "./badge.js";
 import { clusterTime } from "./clock.js";
@@ -9,7 +9,7 @@ import { isObject } from "./json.js";
 import { ranked } from "./kinds.js";
 import { complaint, latest } from "./later.js";
 import { every } from "./live.js";
-import { menu } from "./menu.js";
+import { loadMenu, most } from "./loadmenu.js";
 import { learnCategories } from "./named.js";
 import { isProcess } from "./processes.js";
 import { sheetOf } from "./sheet.js";
@@ -22,14 +22,13 @@ import { at, count, number } from "./words.js";
  *   the expression failed; deleted: streams whose rows are missing in the past
  */
 
-const most = 50_000; // maximum number of rows loaded into the browser
 const few = 3000; // tables up to this many rows refresh automatically
 const columns = 100; // a limit is needed because field names may come from event data
 
 /** @param {import("./main.js").Frame} frame @param {string} name @param {string} then the time as of which they are shown; "" = now */
 export function rowList({ place, signal, who }, name, then) {
   const renewed = latest(signal);
-  const part = partMenu(place, signal, look);
+  const part = loadMenu(place, signal, look);
   const status = h("div", { role: "status" });
   const readAt = h("span");
   const again = h("button", { type: "button", class: "quiet", hidden: true, click: look }, "Refresh");
@@ -42,7 +41,7 @@ export function rowList({ place, signal, who }, name, then) {
   let isUnavailable = false;
   look();
   every(3000, signal, follow);
-  return [status, table.element];
+  return { elements: [status, table.element], offerIndexes: part.offerIndexes };
 
   /** Reloads the rows. It hides the old ones first, so that they never appear under a new filter expression. */
   async function look() {
@@ -109,46 +108,7 @@ const gaps = ({ rows, isPart, untested, why, deleted }) => [
 ];
 
 /**
- * Renders the Load menu, which filters rows on the server.
- * @param {import("./address.js").Place} place
- * @param {AbortSignal} signal
- * @param {() => void} changed
- */
-function partMenu(place, signal, changed) {
-  let typing = 0;
-  const field = (/** @type {string} */ id, /** @type {string} */ placeholder) =>
-    h("input", { id, placeholder, value: place.query.get(id), autocomplete: "off", spellcheck: "false", input: typed });
-  const [prefix, where] = [field("prefix", "account-4"), field("where", "state.balance < 0")];
-  const summary = h("strong");
-  const { element } = menu(
-    "Load",
-    h("p", { class: "note" }, `The page loads up to ${number(most)} rows. These filters run on the node.`),
-    h("label", { for: "prefix" }, "Key prefix (case-sensitive)"),
-    prefix,
-    h("label", { for: "where" }, "Condition in CEL"),
-    where,
-  );
-  sumUp();
-  return { element, summary, query: () => ({ prefix: prefix.value, where: where.value }) };
-
-  function sumUp() {
-    const parts = [prefix.value && `keys that begin with ${prefix.value}`, where.value].filter(Boolean);
-    show(summary, parts.length > 0 && `Loaded only: ${parts.join(", ")}.`);
-  }
-
-  function typed() {
-    clearTimeout(typing);
-    typing = window.setTimeout(() => {
-      if (signal.aborted) return;
-      note({ prefix: prefix.value || null, where: where.value || null });
-      sumUp();
-      changed();
-    }, 250);
-  }
-}
-
-/**
- * Reads all rows as of one position.
+ * Reads all rows as of one position. With an index, each page is current, and asOf is that of the first.
  * @param {string} name
  * @param {Record<string, string>} which
  * @param {AbortSignal} signal
@@ -156,19 +116,20 @@ function partMenu(place, signal, changed) {
  * @returns {Promise<Found>}
  */
 async function read(name, which, signal, tell) {
-  /** @type {Row[]} */
-  const rows = [];
-  let [untested, why, deleted] = [0, "", 0];
-  for (let rest = {}; ; tell?.(rows.length)) {
+  /** By key, because a row may move to a later page of an index. @type {Map<string, Row>} */
+  const rows = new Map();
+  let [untested, why, deleted, asOf] = [0, "", 0, 0];
+  for (let rest = {}; ; tell?.(rows.size)) {
     const query = { ...which, ...rest, limit: 1000, consistency: "local" };
     const page = await ask(path`/v1/projections/${name}/rows`, { query, signal });
-    rows.push(...page.rows);
+    for (const row of page.rows) rows.set(row.key, row);
+    asOf ||= page.as_of;
     untested += page.failed?.rows ?? 0;
     deleted += page.deleted?.streams ?? 0;
     why ||= page.failed ? `${page.failed.key}: ${page.failed.reason}` : "";
-    if (!page.next || rows.length >= most)
-      return { rows, isPart: Boolean(page.next), untested, why, deleted, asOf: page.as_of };
-    rest = { after: page.next, at_position: page.as_of, at_time: null };
+    if (!page.next || rows.size >= most)
+      return { rows: [...rows.values()], isPart: Boolean(page.next), untested, why, deleted, asOf };
+    rest = { after: page.next, at_position: which.index ? null : asOf, at_time: null };
   }
 }
 

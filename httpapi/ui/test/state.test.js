@@ -236,3 +236,21 @@ test("a table counts the rows of all pages, and a long history can be shown whol
   await page.locator(".statement tbody tr").nth(510).waitFor();
   assert.equal(await page.getByText("Earlier events").count(), 0);
 });
+
+test("the Load menu selects and sorts rows with an index, also after a reload", async () => {
+  for (const kg of [9, 100, 2, 10]) await ui.append(`crate-${kg}`, "Weighed", { kg });
+  await ui.ask("/v1/projections/crates", { match: { category: "crate" }, indexes: { weight: ["kg"] } }, "PUT");
+  const page = await ui.open("#/projection/crates");
+  await page.getByRole("button", { name: "Load", exact: true }).click();
+  await page.getByLabel("Index", { exact: true }).selectOption({ label: "weight: kg" });
+  await page.getByLabel("Descending").check();
+  await page.getByLabel("Values of its leading fields").fill('{"weight": 9}');
+  await page.getByText('index weight has no field "weight"').waitFor();
+  await page.getByLabel("Values of its leading fields").fill('{"kg": {"gte": 9}}');
+  for (const reloads of [false, true]) {
+    if (reloads) await page.reload();
+    await page.getByText("3 rows", { exact: true }).waitFor();
+    const keys = await page.getByRole("link", { name: /^crate-/ }).allTextContents();
+    assert.deepEqual(keys, ["crate-100", "crate-10", "crate-9"]);
+  }
+});
