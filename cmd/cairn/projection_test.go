@@ -126,7 +126,7 @@ func TestProjection_Docs(t *testing.T) {
 		}
 		names = append(names, named.Name)
 	}
-	if got := strings.Join(names, " "); got != "account due rooms email invoices" {
+	if got := strings.Join(names, " "); got != "account parcels rooms email invoices" {
 		t.Errorf("got %s", got)
 	}
 }
@@ -465,5 +465,22 @@ func TestProjection_Usage(t *testing.T) {
 		if got := errs.String(); code != cli.ExitUsage || got != "cairn: "+want+"\n" {
 			t.Errorf("%s: exit %d\ngot  %swant cairn: %s", args, code, got, want)
 		}
+	}
+}
+
+func TestProjectionRows_Index(t *testing.T) {
+	f := accounts(t)
+	f.ok(t, `{"name":"events","key":"string(event.position)","when":{"*":"{'n': event.position}"},"indexes":{"n":["n"]}}`, "projection", "apply", "-f", "-")
+	args := strings.Fields(`projection rows events --index n --match {"n":{"gte":7,"lte":9}} --desc --limit 1 --where state.n!=params.n --params {"n":8}`)
+	code, out, errs := f.run(t, "", args...)
+	after, found := strings.CutPrefix(strings.TrimSpace(errs), "cairn: continue with ")
+	if code != 0 || !found || !strings.HasPrefix(out, `{"key":"9"`) {
+		t.Fatalf("first page: exit %d, %s%s", code, out, errs)
+	}
+	if code, out, errs = f.run(t, "", append(args, after)...); code != 0 || errs != "" || !strings.HasPrefix(out, `{"key":"7"`) {
+		t.Errorf("last page: exit %d, %s%s", code, out, errs)
+	}
+	if code, _, errs = f.run(t, "", "projection", "rows", "events", "--match", "n=1"); code == 0 || !strings.Contains(errs, "must be a JSON object") {
+		t.Errorf("invalid JSON: exit %d, %s", code, errs)
 	}
 }

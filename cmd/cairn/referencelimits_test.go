@@ -20,6 +20,7 @@ var limits = [][2]string{
 	{"names", "{event MaxStream bytes} for a stream, {event MaxType bytes} for a type, {event MaxID bytes} for an ID, {event MaxTag bytes} for a tag"},
 	{"a projection", "{fsm/projection MaxDefinition bytes}, with {fsm/projection maxRules} expressions and {fsm/projection maxParts} parts per event"},
 	{"all projections", "{fsm/projection maxProjections} projections, with {fsm/projection maxDefinitions bytes} of definitions"},
+	{"the indexes of a projection", "{fsm/projection MaxIndexes} indexes, with {fsm/projection MaxIndexFields} fields each"},
 	{"a row", "{fsm/projection MaxState bytes}, and {fsm/projection MaxKey bytes} for its key"},
 	{"a stream's state without a projection", "{fsm/projection maxMergedState bytes}"},
 	{"an expression", "{fsm/projection/expr MaxSource bytes}, with loops nested {fsm/projection/expr MaxNesting} deep"},

@@ -245,6 +245,36 @@ func TestRows_FailedCondition(t *testing.T) {
 	}
 }
 
+func TestRows_Index(t *testing.T) {
+	f, ctx := newNode(t), clienttest.Context(t)
+	for n := range 600 {
+		addNumbers(f, fmt.Sprint("s-", n), fmt.Sprintf(`{"n":%d}`, n))
+	}
+	c := newClient(t, nil, f.URL)
+	define(t, c, `{"indexes":{"n":["n"]}}`)
+	o := client.RowsOptions{
+		Index: "n", Match: map[string]any{"n": client.Range{GT: 0}}, Descending: true, Limit: 2,
+		Where: "key != params.key", Params: map[string]string{"key": "s-599"},
+	}
+	page, err := c.RowsPage(ctx, "p", o)
+	if err != nil || len(page.Rows) != 2 || page.Rows[0].Key != "s-598" {
+		t.Fatalf("got %+v, %v", page, err)
+	}
+	o.After, o.Limit = page.Next, 0
+	want := 596
+	for row, err := range c.Rows(ctx, "p", o) {
+		if err != nil || row.Key != fmt.Sprint("s-", want) {
+			t.Fatalf("got %+v, %v; want row %d", row, err, want)
+		}
+		if want--; want == 500 { // the iteration continues in a new generation
+			define(t, c, `{"indexes":{"m":["m"],"n":["n"]}}`)
+		}
+	}
+	if want != 0 {
+		t.Errorf("the iteration ended before row %d", want)
+	}
+}
+
 func TestRowHistory(t *testing.T) {
 	f := newNode(t)
 	addNumbers(f, "a/b", slices.Repeat([]string{`{"n":1}`}, 1200)...)

@@ -10,7 +10,6 @@ import (
 
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
-	"cairn/cmd/cairn/mirror"
 	"cairn/cmd/cairn/words"
 	"cairn/fsm/projection/expr"
 )
@@ -235,93 +234,6 @@ at any time, but its new rows don't include deleted events.`,
 			return a.PrintDone(map[string]string{"deleted": args[0]}, "deleted %s with its rows; its guards no longer apply\n%s", words.Printable(args[0]), undo)
 		}),
 	}
-}
-
-type rowsFlags struct {
-	prefix, after, where string
-	limit                int
-	moment               asOfFlags
-}
-
-func newProjectionRows(a *cli.App) *cobra.Command {
-	var f rowsFlags
-	cmd := &cobra.Command{
-		Use:   "rows NAME",
-		Short: "Read the rows of a projection, now or at an earlier time",
-		Long: `Read the rows of a projection in key order, as a consistent snapshot: now, or as of the given
-time or position.
-
-Dates are in your local time zone. Historical rows are computed with the current definition,
-and omit streams that have since been deleted. Removed rows are not listed, but 'cairn why'
-still shows their history.`,
-		Example: `  cairn projection rows account
-  cairn projection rows account --prefix account-4 --limit 10
-  cairn projection rows account --where 'state.balance < 0'
-  cairn projection rows account --at 2025-12-31 --output json`,
-		Args: oneProjection,
-		RunE: func(cmd *cobra.Command, args []string) error { return projectionRows(a, cmd, args[0], &f) },
-	}
-	flags := cmd.Flags()
-	flags.StringVar(&f.prefix, "prefix", "", "only rows whose keys have this prefix")
-	flags.StringVar(&f.after, "after", "", "start after this key")
-	flags.StringVar(&f.where, "where", "", "only rows for which this expression over key and state is true")
-	cli.LimitFlag(cmd, &f.limit)
-	f.moment.register(cmd, false)
-	a.FullFlag(cmd)
-	return cmd
-}
-
-func projectionRows(a *cli.App, cmd *cobra.Command, name string, f *rowsFlags) error {
-	var failed client.FailedRows
-	var gone client.DeletedRows
-	o := client.RowsOptions{Prefix: f.prefix, After: f.after, Limit: f.limit, Where: f.where, Failed: &failed, Deleted: &gone}
-	var err error
-	if o.StateOptions, err = f.moment.options(cmd); err != nil {
-		return err
-	}
-	c, _, err := a.Connect(cmd.Context())
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	t := newRowsTable(a)
-	err = cli.AddAll(t, c.Rows(cmd.Context(), name, o), func(row client.Row) { addRow(t, &row) })
-	if failed.Rows > 0 {
-		fmt.Fprintf(a.Stderr, "cairn: --where fails for %s, such as %s: %s\n", words.Counted(failed.Rows, "row"), words.Printable(failed.Key), words.Printable(failed.Reason))
-	}
-	if gone.Streams > 0 {
-		fmt.Fprintf(a.Stderr, "cairn: %s\n", words.Printable(mirror.MissingRows(gone)))
-	}
-	return cli.ExplainProjection(name, err)
-}
-
-func newRowsTable(a *cli.App) *cli.Table {
-	return a.NewTable("ROW", "EVENTS", "POSITION", "STATE")
-}
-
-func addRow(t *cli.Table, row *client.Row) {
-	state := cli.Styled(string(row.State), cli.Plain)
-	if row.Failed != nil {
-		state = cli.Styled(fmt.Sprintf("stopped at %d (%s): %s", row.Failed.Position, row.Failed.Reason, row.State), cli.Red)
-	}
-	t.Add(formOf(row), cli.Styled(row.Key, cli.Cyan), row.Events, cli.Styled(row.Position, cli.Dim), state)
-}
-
-// rowForm is the JSON output for a projection row. Replayed and Final are omitted in listings.
-type rowForm struct {
-	Key        string             `json:"key"`
-	State      jsontext.Value     `json:"state"`
-	Events     uint64             `json:"events"`
-	Position   uint64             `json:"position"`
-	Failed     *client.RowFailure `json:"failed,omitzero"`
-	AsOf       uint64             `json:"as_of"`
-	Generation uint64             `json:"generation,omitzero"` // zero for rows from 'cairn projection try'
-	Replayed   *uint64            `json:"replayed,omitzero"`
-	Final      *bool              `json:"final,omitzero"`
-}
-
-func formOf(r *client.Row) rowForm {
-	return rowForm{r.Key, r.State, r.Events, r.Position, r.Failed, r.AsOf, r.Generation, nil, nil}
 }
 
 // undoDeleteProjection returns instructions for recreating a deleted projection. The definition is a single line, so it

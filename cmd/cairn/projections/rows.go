@@ -1,0 +1,159 @@
+package projections
+
+import (
+	"context"
+	"fmt"
+	"iter"
+
+	"github.com/go-json-experiment/json/jsontext"
+	"github.com/spf13/cobra"
+
+	"cairn/client"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/mirror"
+	"cairn/cmd/cairn/words"
+)
+
+type rowsFlags struct {
+	prefix, after, where string
+	index, match, params string
+	descending           bool
+	limit                int
+	moment               asOfFlags
+}
+
+func newProjectionRows(a *cli.App) *cobra.Command {
+	var f rowsFlags
+	cmd := &cobra.Command{
+		Use:   "rows NAME",
+		Short: "Read the rows of a projection, now or at an earlier time",
+		Long: `Read the rows of a projection in key order, as a consistent snapshot: now, or as of the given
+time or position.
+
+With --index, read the current rows in the order of one of the projection's indexes. --match
+gives values for its leading fields. The last of them may have a range instead, with gt, gte,
+lt, lte or prefix. A row whose indexed fields change meanwhile may be missed or repeated.
+
+Dates are in your local time zone. Historical rows are computed with the current definition,
+and omit streams that have since been deleted. Removed rows are not listed, but 'cairn why'
+still shows their history.`,
+		Example: `  cairn projection rows account
+  cairn projection rows account --prefix account-4 --limit 10
+  cairn projection rows account --where 'state.balance < 0'
+  cairn projection rows account --index by_balance --match '{"balance":{"gte":100}}' --desc
+  cairn projection rows account --at 2025-12-31 --output json`,
+		Args: oneProjection,
+		RunE: func(cmd *cobra.Command, args []string) error { return projectionRows(a, cmd, args[0], &f) },
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.prefix, "prefix", "", "only rows whose keys have this prefix")
+	flags.StringVar(&f.after, "after", "", "start after this key, or after this cursor of --index")
+	flags.StringVar(&f.where, "where", "", "only rows for which this expression over key and state is true")
+	flags.StringVar(&f.params, "params", "", "JSON object that --where can read as params")
+	flags.StringVar(&f.index, "index", "", "sort by this index of the projection")
+	flags.StringVar(&f.match, "match", "", "JSON object with values for leading fields of --index")
+	flags.BoolVar(&f.descending, "desc", false, "read --index in descending order")
+	cli.LimitFlag(cmd, &f.limit)
+	f.moment.register(cmd, false)
+	a.FullFlag(cmd)
+	return cmd
+}
+
+func projectionRows(a *cli.App, cmd *cobra.Command, name string, f *rowsFlags) error {
+	var failed client.FailedRows
+	var gone client.DeletedRows
+	o := client.RowsOptions{Prefix: f.prefix, After: f.after, Limit: f.limit, Where: f.where, Failed: &failed, Deleted: &gone}
+	o.Index, o.Descending = f.index, f.descending
+	var err error
+	if o.Match, err = objectFlag(cmd, "match", f.match); err != nil {
+		return err
+	}
+	if o.Params, err = objectFlag(cmd, "params", f.params); err != nil {
+		return err
+	}
+	if o.StateOptions, err = f.moment.options(cmd); err != nil {
+		return err
+	}
+	c, _, err := a.Connect(cmd.Context())
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	t := newRowsTable(a)
+	rows, next := c.Rows(cmd.Context(), name, o), ""
+	if o.Index != "" && o.Limit > 0 {
+		rows = rowsWithCursor(cmd.Context(), c, name, o, &next)
+	}
+	err = cli.AddAll(t, rows, func(row client.Row) { addRow(t, &row) })
+	if err == nil && next != "" {
+		fmt.Fprintf(a.Stderr, "cairn: continue with --after=%s\n", words.Printable(next))
+	}
+	if failed.Rows > 0 {
+		fmt.Fprintf(a.Stderr, "cairn: --where fails for %s, such as %s: %s\n", words.Counted(failed.Rows, "row"), words.Printable(failed.Key), words.Printable(failed.Reason))
+	}
+	if gone.Streams > 0 {
+		fmt.Fprintf(a.Stderr, "cairn: %s\n", words.Printable(mirror.MissingRows(gone)))
+	}
+	return cli.ExplainProjection(name, err)
+}
+
+// objectFlag returns the JSON object in a flag, or nil if the flag is empty.
+func objectFlag(cmd *cobra.Command, name, text string) (any, error) {
+	if text == "" {
+		return nil, nil
+	}
+	if v := jsontext.Value(text); v.IsValid() && v.Kind() == '{' {
+		return v, nil
+	}
+	return nil, cli.Usagef(cmd, `--%s must be a JSON object, such as '{"status":"open"}'`, name)
+}
+
+// rowsWithCursor iterates over o.Limit rows, and stores the cursor of the remaining ones in next.
+func rowsWithCursor(ctx context.Context, c *client.Client, name string, o client.RowsOptions, next *string) iter.Seq2[client.Row, error] {
+	const pageSize = 500
+	return func(yield func(client.Row, error) bool) {
+		for left, more := o.Limit, true; left > 0 && more; more = *next != "" {
+			o.Limit = min(left, pageSize)
+			page, err := c.RowsPage(ctx, name, o)
+			if err != nil {
+				yield(client.Row{}, err)
+				return
+			}
+			for _, row := range page.Rows {
+				if !yield(row, nil) {
+					return
+				}
+			}
+			o.After, *next, left = page.Next, page.Next, left-len(page.Rows)
+		}
+	}
+}
+
+func newRowsTable(a *cli.App) *cli.Table {
+	return a.NewTable("ROW", "EVENTS", "POSITION", "STATE")
+}
+
+func addRow(t *cli.Table, row *client.Row) {
+	state := cli.Styled(string(row.State), cli.Plain)
+	if row.Failed != nil {
+		state = cli.Styled(fmt.Sprintf("stopped at %d (%s): %s", row.Failed.Position, row.Failed.Reason, row.State), cli.Red)
+	}
+	t.Add(formOf(row), cli.Styled(row.Key, cli.Cyan), row.Events, cli.Styled(row.Position, cli.Dim), state)
+}
+
+// rowForm is the JSON output for a projection row. Replayed and Final are omitted in listings.
+type rowForm struct {
+	Key        string             `json:"key"`
+	State      jsontext.Value     `json:"state"`
+	Events     uint64             `json:"events"`
+	Position   uint64             `json:"position"`
+	Failed     *client.RowFailure `json:"failed,omitzero"`
+	AsOf       uint64             `json:"as_of"`
+	Generation uint64             `json:"generation,omitzero"` // zero for rows from 'cairn projection try'
+	Replayed   *uint64            `json:"replayed,omitzero"`
+	Final      *bool              `json:"final,omitzero"`
+}
+
+func formOf(r *client.Row) rowForm {
+	return rowForm{r.Key, r.State, r.Events, r.Position, r.Failed, r.AsOf, r.Generation, nil, nil}
+}
