@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Mapping
 from datetime import datetime
 from typing import Any
 
 from ._endpoints import Endpoints
 from ._event import rfc3339
+from ._json import encode
+from ._payload import payload
 from ._reads import consistency, place
 from ._requests import Request, path, with_query
 from .errors import CairnError, InvalidRequest
@@ -24,6 +26,12 @@ def _state_request(
     position, log = max(place(at_position), place(min_position))
     parameters = more | {"at_position": at_position, "at_time": rfc3339(at_time or "")} | consistency(min_position, local)
     return Request(with_query(target, parameters), log=log, position=position)
+
+
+def _selection(params: Mapping[str, object] | None, index: str, match: Mapping[str, object] | None, descending: bool) -> dict[str, Any]:
+    """Return the query parameters for an index and for the values of a filter, which are encoded like event data."""
+    objects = {name: encode(payload(dict(value))) for name, value in (("params", params), ("match", match)) if value}
+    return objects | {"index": index, "order": "desc" if descending else ""}
 
 
 def _same_generation(projection: str, previous: int, current: int) -> int:
@@ -66,13 +74,16 @@ class Rows(Endpoints):
 
     async def rows_page(
         self, projection: str, *, prefix: str = "", after: str | None = None, where: str = "", limit: int | None = None,
+        params: Mapping[str, object] | None = None, index: str = "", match: Mapping[str, object] | None = None, descending: bool = False,
         at_position: int | str | None = None, at_time: datetime | str | None = None, min_position: int | str | None = None, local: bool = False,
     ) -> RowPage:
         """Return one page of rows. Pass its "next" as after to get the following page; the last page has no "next".
 
-        With where, an empty page need not be the last, and "failed" describes the rows for which the expression failed."""
+        index sorts by one of the projection's indexes, and match has values for its leading fields. The last of them may have a
+        range instead: a dict with "gt", "gte", "lt", "lte" or "prefix". where is a CEL filter that can read user input from params.
+        It searches for up to a second, so a short page need not be the last. "failed" describes the rows for which it failed."""
         request = _state_request(path("projections", projection, "rows"), at_position, at_time, min_position, local,
-                                 prefix=prefix, after=after, where=where, limit=limit)
+                                 prefix=prefix, after=after, where=where, limit=limit, **_selection(params, index, match, descending))
         result: RowPage = await self._caller.fetch(request)
         if not result["rows"]:
             _warn_of_failures(projection, result)
@@ -80,26 +91,32 @@ class Rows(Endpoints):
 
     async def rows(
         self, projection: str, *, prefix: str = "", after: str | None = None, where: str = "", limit: int | None = None,
+        params: Mapping[str, object] | None = None, index: str = "", match: Mapping[str, object] | None = None, descending: bool = False,
         at_position: int | str | None = None, at_time: datetime | str | None = None, min_position: int | str | None = None, local: bool = False,
     ) -> AsyncGenerator[Row, None]:
         """Iterate over the rows of a projection in key order, all as of the same position. Each row is a dict.
 
         where is a CEL expression over key and state, such as "state.total > 100". Rows for which it fails are omitted with a
-        warning. So are rows of the past whose streams have since been deleted. If it fails for every row, InvalidRequest is raised."""
+        warning. So are rows of the past whose streams have since been deleted. If it fails for every row, InvalidRequest is raised.
+
+        With index (see rows_page), each page is current, so a row whose indexed fields change meanwhile may be missed or repeated.
+        Failures of where then only cause a warning."""
+        selection = _selection(params, index, match, descending)
         generation, start, matched, failures, reason = 0, after, False, 0, ""
         while limit != 0:
             request = _state_request(path("projections", projection, "rows"), at_position, at_time, min_position, local,
-                                     prefix=prefix, after=after, where=where, limit=min(limit or ROWS_PER_PAGE, ROWS_PER_PAGE))
+                                     prefix=prefix, after=after, where=where, limit=min(limit or ROWS_PER_PAGE, ROWS_PER_PAGE), **selection)
             response = await self._caller.do(request)
             page: RowPage = self._caller.decode(response.body)
-            generation = _same_generation(projection, generation, page["generation"])
+            if not index:
+                generation = _same_generation(projection, generation, page["generation"])
             if gone := page.get("deleted"):
                 warnings.warn(f"rows of deleted streams are missing in projection {projection}: {gone['streams']}, such as that of {gone['stream']}",
                               stacklevel=2)
             if failed := page.get("failed"):
                 failures, reason = failures + failed["rows"], failed["reason"]
             matched, snapshot = matched or bool(page["rows"]), f"{page['as_of']}@{response.log}"
-            if failures and not matched and "next" not in page:
+            if failures and not (matched or index) and "next" not in page:
                 unfiltered = self.rows(projection, prefix=prefix, after=start, limit=failures + 1, at_position=snapshot, local=local)
                 if sum([1 async for _ in unfiltered]) <= failures:
                     raise InvalidRequest({"status": 400, "detail": f"where failed for every row of projection {projection}: {reason}; {_ADVICE}"})
@@ -108,7 +125,10 @@ class Rows(Endpoints):
                 yield row
             if "next" not in page:
                 return
-            after, at_position, at_time = page["next"], snapshot, None
+            if index:
+                after, min_position = page["next"], snapshot
+            else:
+                after, at_position, at_time = page["next"], snapshot, None
             if limit is not None:
                 limit -= len(page["rows"])
 

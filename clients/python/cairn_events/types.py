@@ -1102,6 +1102,9 @@ class Definition(TypedDict, total=False):
     guards: dict[str, list[DefinitionGuards]]
     """Invariants enforced at append time, by event type or `*` for all types. The append is rejected unless
     every rule is true for the state before the event."""
+    indexes: dict[str, list[str]]
+    """Up to 8 secondary indexes by name, each with up to 6 fields of the state, such as `total`,
+    `address.city`, `time(placed)` or `nocase(name)`. Requires cluster version 9."""
 
 
 class ProjectionBlocked(TypedDict):
@@ -1325,8 +1328,8 @@ class _RowPage(TypedDict):
 
 class RowPage(_RowPage, total=False):
     next: str
-    """The `after` value for the next page. Set `at_position` to `as_of` for a consistent listing. Omitted on
-    the last page."""
+    """The `after` value for the next page. Without `index`, set `at_position` to `as_of` for a consistent
+    listing. Omitted on the last page."""
     deleted: RowPageDeleted
     """Streams that were deleted after the requested point in time, whose rows are therefore missing from the
     list. Reported on the first page only."""

@@ -231,6 +231,11 @@ export type Definition = {
         rule: string;
         message?: string;
     }>>;
+    /**
+     * Up to 8 secondary indexes by name, each with up to 6 fields of the state, such as `total`,
+     * `address.city`, `time(placed)` or `nocase(name)`. Requires cluster version 9.
+     */
+    indexes?: Record<string, string[]>;
 };
 /** An event that a worker has returned for redelivery at a later time. */
 export type DelayedEvent = {
@@ -1386,8 +1391,8 @@ export type RowHistory = {
 export type RowPage = {
     rows: Row[];
     /**
-     * The `after` value for the next page. Set `at_position` to `as_of` for a consistent listing. Omitted on
-     * the last page.
+     * The `after` value for the next page. Without `index`, set `at_position` to `as_of` for a consistent
+     * listing. Omitted on the last page.
      */
     next?: string;
     as_of: AsOf;

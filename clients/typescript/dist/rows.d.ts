@@ -21,8 +21,22 @@ export interface RowsOptions extends StateOptions {
     after?: string | undefined;
     /** A CEL expression over `key` and `state`, such as `state.total > 100`. */
     where?: string | undefined;
+    /** Values that `where` can read as `params`. Use them for user input. */
+    params?: Record<string, unknown> | undefined;
+    /** Sorts by this index of the projection. It excludes `prefix`, `atPosition` and `atTime`. */
+    index?: string | undefined;
+    /** Values for leading fields of `index`. The last of them may have a range instead. */
+    match?: Record<string, IndexValue | IndexRange | null> | undefined;
+    /** Reverses the order of `index`. */
+    descending?: boolean | undefined;
     limit?: number | undefined;
 }
+type IndexValue = string | number | bigint | boolean | Date;
+type IndexRange = {
+    [Bound in "gt" | "gte" | "lt" | "lte"]?: IndexValue | undefined;
+} & {
+    prefix?: string | undefined;
+};
 /** A row whose state has the type `S`. */
 export type RowOf<S> = Omit<api.Row, "state"> & {
     state: S;
@@ -30,9 +44,9 @@ export type RowOf<S> = Omit<api.Row, "state"> & {
 /** One page of rows. */
 export interface RowsPage<S> {
     rows: RowOf<S>[];
-    /** `after` for the next page; undefined on the last page. With `where`, an empty page need not be the last. */
+    /** `after` for the next page; undefined on the last page. With `where`, a short page need not be the last. */
     next: string | undefined;
-    /** The position of the read. Pass it as `atPosition` to read further pages from the same snapshot. */
+    /** The position of the read. Without `index`, pass it as `atPosition` to read further pages from the same snapshot. */
     asOf: number;
     generation: number;
     failed: FailedRows | undefined;
@@ -49,7 +63,10 @@ export declare abstract class RowEndpoints extends LookupEndpoints {
     }): Promise<Omit<api.RowState, "state"> & {
         state: S;
     }>;
-    /** Iterates over the rows of a projection in key order, all as of the same position. */
+    /**
+     * Iterates over the rows of a projection in key order, all as of the same position. With `index`, each page is current,
+     * so a row whose indexed fields change meanwhile may be missed or repeated.
+     */
     rows<S = unknown>(projection: string, options?: RowsOptions): FoundRows<RowOf<S>>;
     /** Returns one page of rows, for cursor-based pagination. */
     rowsPage<S = unknown>(projection: string, options?: RowsOptions): Promise<RowsPage<S>>;
@@ -64,5 +81,6 @@ export declare abstract class RowEndpoints extends LookupEndpoints {
         state: S;
     }>;
 }
-/** Fetches all pages of rows, as of the position of the first page. The caller must compare their generations. */
+/** Fetches all pages of rows. Without an index, they are as of the first page, and the caller must compare their generations. */
 export declare function rowPages(cluster: Cluster, projection: string, options: RowsOptions): AsyncGenerator<Page<api.RowPage>, void, void>;
+export {};

@@ -1,11 +1,22 @@
 import { apiPath, clusterOf, send } from "./endpoints.js";
 import { readCall, schemasOf } from "./events.js";
+import { stringify } from "./json.js";
 import { LookupEndpoints } from "./lookups.js";
 import { invalid } from "./names.js";
 import { checkOptions } from "./options.js";
 import { Found, FoundRows, pages } from "./reading.js";
 const stateOptionNames = ["atVersion", "atPosition", "atTime", "minPosition", "local", "signal"];
-const rowsOptionNames = [...stateOptionNames, "prefix", "after", "where", "limit"];
+const rowsOptionNames = [
+    ...stateOptionNames,
+    "prefix",
+    "after",
+    "where",
+    "params",
+    "index",
+    "match",
+    "descending",
+    "limit",
+];
 const rowsPerPage = 500;
 /** Reads of projection rows and stream states. */
 export class RowEndpoints extends LookupEndpoints {
@@ -18,7 +29,10 @@ export class RowEndpoints extends LookupEndpoints {
         const path = apiPath("projections", projection, "rows", key);
         return send(this, stateCall(clusterOf(this), path, options, { origins: options.origins || undefined }));
     }
-    /** Iterates over the rows of a projection in key order, all as of the same position. */
+    /**
+     * Iterates over the rows of a projection in key order, all as of the same position. With `index`, each page is current,
+     * so a row whose indexed fields change meanwhile may be missed or repeated.
+     */
     rows(projection, options = {}) {
         checkOptions("rows", options, rowsOptionNames);
         const cluster = clusterOf(this);
@@ -29,7 +43,8 @@ export class RowEndpoints extends LookupEndpoints {
             let failed;
             for await (const page of rowPages(cluster, projection, options)) {
                 first ??= page;
-                checkGeneration(projection, first, page);
+                if (!options.index)
+                    checkGeneration(projection, first, page);
                 failed = failed ? { ...failed, rows: failed.rows + (page.failed?.rows ?? 0) } : page.failed;
                 note(page.as_of, first.deleted, failed);
                 yield* page.rows.slice(0, limit - count);
@@ -37,7 +52,11 @@ export class RowEndpoints extends LookupEndpoints {
                 if (count >= limit)
                     return;
             }
-            if (first && failed && count === 0)
+            if (!first || !failed || count > 0)
+                return;
+            if (options.index)
+                console.warn(`cairn: ${describeFailures(projection, failed)}`);
+            else
                 await reportFailures(cluster, projection, { ...options, atTime: undefined, atPosition: `${first.as_of}@${first.answer.log}` }, failed);
         });
     }
@@ -74,12 +93,14 @@ export class RowEndpoints extends LookupEndpoints {
         return send(this, stateCall(cluster, apiPath("streams", stream, "state"), options, parameters));
     }
 }
-/** Fetches all pages of rows, as of the position of the first page. The caller must compare their generations. */
+/** Fetches all pages of rows. Without an index, they are as of the first page, and the caller must compare their generations. */
 export function rowPages(cluster, projection, options) {
     const first = { ...options, limit: Math.min(options.limit ?? rowsPerPage, rowsPerPage) };
     return pages(cluster, rowsCall(cluster, projection, first), ({ next, as_of, answer }) => {
         if (next === undefined)
             return undefined;
+        if (options.index)
+            return rowsCall(cluster, projection, { ...first, after: next, minPosition: `${as_of}@${answer.log}` });
         // A time in the future would resolve to a different position for each page.
         return rowsCall(cluster, projection, {
             ...first,
@@ -92,7 +113,8 @@ export function rowPages(cluster, projection, options) {
 /** Keeps a misspelled field from looking like an empty result: it throws if `where` failed for every row, and otherwise warns. */
 async function reportFailures(cluster, projection, options, failed) {
     let total = 0;
-    for await (const page of rowPages(cluster, projection, { ...options, where: undefined, limit: failed.rows + 1 })) {
+    const unfiltered = { ...options, where: undefined, params: undefined, limit: failed.rows + 1 };
+    for await (const page of rowPages(cluster, projection, unfiltered)) {
         total += page.rows.length;
         if (total > failed.rows)
             break;
@@ -108,8 +130,21 @@ function checkGeneration(projection, first, page) {
     if (page.generation !== first.generation)
         throw new Error(`projection ${projection} got a new definition during the read: restart the read`);
 }
-function rowsCall(cluster, projection, { prefix, after, where, limit, ...options }) {
-    return stateCall(cluster, apiPath("projections", projection, "rows"), options, { prefix, after, where, limit });
+function rowsCall(cluster, projection, { prefix, after, where, params, index, match, descending, limit, ...options }) {
+    // JSON would drop the field, and the page would then list the rows of every customer, for example.
+    for (const [field, value] of Object.entries(match ?? {}))
+        if (value === undefined)
+            throw invalid(`match.${field} is undefined: pass a value, or omit the field`);
+    return stateCall(cluster, apiPath("projections", projection, "rows"), options, {
+        prefix,
+        after,
+        where,
+        limit,
+        index,
+        params: params && stringify(params),
+        match: match && stringify(match),
+        order: descending ? "desc" : undefined,
+    });
 }
 function stateCall(cluster, path, { atVersion, atTime, atPosition, minPosition, local, signal }, parameters) {
     return readCall(cluster, path, { atPosition, minPosition, local, signal }, { ...parameters, at_version: atVersion, at_time: atTime });

@@ -239,6 +239,11 @@ export type Definition = {
     rule: string;
     message?: string;
   }>>;
+  /**
+   * Up to 8 secondary indexes by name, each with up to 6 fields of the state, such as `total`,
+   * `address.city`, `time(placed)` or `nocase(name)`. Requires cluster version 9.
+   */
+  indexes?: Record<string, string[]>;
 };
 
 /** An event that a worker has returned for redelivery at a later time. */
@@ -1436,8 +1441,8 @@ export type RowHistory = {
 export type RowPage = {
   rows: Row[];
   /**
-   * The `after` value for the next page. Set `at_position` to `as_of` for a consistent listing. Omitted on
-   * the last page.
+   * The `after` value for the next page. Without `index`, set `at_position` to `as_of` for a consistent
+   * listing. Omitted on the last page.
    */
   next?: string;
   as_of: AsOf;

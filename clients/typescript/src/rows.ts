@@ -4,6 +4,7 @@ import type { Cluster } from "./cluster.js";
 import { apiPath, clusterOf, send } from "./endpoints.js";
 import { readCall, schemasOf } from "./events.js";
 import type { Place } from "./history.js";
+import { stringify } from "./json.js";
 import { LookupEndpoints } from "./lookups.js";
 import { invalid } from "./names.js";
 import { checkOptions } from "./options.js";
@@ -28,8 +29,19 @@ export interface RowsOptions extends StateOptions {
   after?: string | undefined;
   /** A CEL expression over `key` and `state`, such as `state.total > 100`. */
   where?: string | undefined;
+  /** Values that `where` can read as `params`. Use them for user input. */
+  params?: Record<string, unknown> | undefined;
+  /** Sorts by this index of the projection. It excludes `prefix`, `atPosition` and `atTime`. */
+  index?: string | undefined;
+  /** Values for leading fields of `index`. The last of them may have a range instead. */
+  match?: Record<string, IndexValue | IndexRange | null> | undefined;
+  /** Reverses the order of `index`. */
+  descending?: boolean | undefined;
   limit?: number | undefined;
 }
+
+type IndexValue = string | number | bigint | boolean | Date;
+type IndexRange = { [Bound in "gt" | "gte" | "lt" | "lte"]?: IndexValue | undefined } & { prefix?: string | undefined };
 
 /** A row whose state has the type `S`. */
 export type RowOf<S> = Omit<api.Row, "state"> & { state: S };
@@ -37,9 +49,9 @@ export type RowOf<S> = Omit<api.Row, "state"> & { state: S };
 /** One page of rows. */
 export interface RowsPage<S> {
   rows: RowOf<S>[];
-  /** `after` for the next page; undefined on the last page. With `where`, an empty page need not be the last. */
+  /** `after` for the next page; undefined on the last page. With `where`, a short page need not be the last. */
   next: string | undefined;
-  /** The position of the read. Pass it as `atPosition` to read further pages from the same snapshot. */
+  /** The position of the read. Without `index`, pass it as `atPosition` to read further pages from the same snapshot. */
   asOf: number;
   generation: number;
   failed: FailedRows | undefined;
@@ -47,7 +59,17 @@ export interface RowsPage<S> {
 }
 
 const stateOptionNames = ["atVersion", "atPosition", "atTime", "minPosition", "local", "signal"] as const;
-const rowsOptionNames = [...stateOptionNames, "prefix", "after", "where", "limit"] as const;
+const rowsOptionNames = [
+  ...stateOptionNames,
+  "prefix",
+  "after",
+  "where",
+  "params",
+  "index",
+  "match",
+  "descending",
+  "limit",
+] as const;
 const rowsPerPage = 500;
 
 /** Reads of projection rows and stream states. */
@@ -66,7 +88,10 @@ export abstract class RowEndpoints extends LookupEndpoints {
     return send(this, stateCall(clusterOf(this), path, options, { origins: options.origins || undefined }));
   }
 
-  /** Iterates over the rows of a projection in key order, all as of the same position. */
+  /**
+   * Iterates over the rows of a projection in key order, all as of the same position. With `index`, each page is current,
+   * so a row whose indexed fields change meanwhile may be missed or repeated.
+   */
   rows<S = unknown>(projection: string, options: RowsOptions = {}): FoundRows<RowOf<S>> {
     checkOptions("rows", options, rowsOptionNames);
     const cluster = clusterOf(this);
@@ -77,14 +102,16 @@ export abstract class RowEndpoints extends LookupEndpoints {
       let failed: FailedRows | undefined;
       for await (const page of rowPages(cluster, projection, options)) {
         first ??= page;
-        checkGeneration(projection, first, page);
+        if (!options.index) checkGeneration(projection, first, page);
         failed = failed ? { ...failed, rows: failed.rows + (page.failed?.rows ?? 0) } : page.failed;
         note(page.as_of, first.deleted, failed);
         yield* page.rows.slice(0, limit - count) as RowOf<S>[];
         count += page.rows.length;
         if (count >= limit) return;
       }
-      if (first && failed && count === 0)
+      if (!first || !failed || count > 0) return;
+      if (options.index) console.warn(`cairn: ${describeFailures(projection, failed)}`);
+      else
         await reportFailures(
           cluster,
           projection,
@@ -141,7 +168,7 @@ export abstract class RowEndpoints extends LookupEndpoints {
   }
 }
 
-/** Fetches all pages of rows, as of the position of the first page. The caller must compare their generations. */
+/** Fetches all pages of rows. Without an index, they are as of the first page, and the caller must compare their generations. */
 export function rowPages(
   cluster: Cluster,
   projection: string,
@@ -150,6 +177,8 @@ export function rowPages(
   const first = { ...options, limit: Math.min(options.limit ?? rowsPerPage, rowsPerPage) };
   return pages<api.RowPage>(cluster, rowsCall(cluster, projection, first), ({ next, as_of, answer }) => {
     if (next === undefined) return undefined;
+    if (options.index)
+      return rowsCall(cluster, projection, { ...first, after: next, minPosition: `${as_of}@${answer.log}` });
     // A time in the future would resolve to a different position for each page.
     return rowsCall(cluster, projection, {
       ...first,
@@ -168,7 +197,8 @@ async function reportFailures(
   failed: FailedRows,
 ): Promise<void> {
   let total = 0;
-  for await (const page of rowPages(cluster, projection, { ...options, where: undefined, limit: failed.rows + 1 })) {
+  const unfiltered = { ...options, where: undefined, params: undefined, limit: failed.rows + 1 };
+  for await (const page of rowPages(cluster, projection, unfiltered)) {
     total += page.rows.length;
     if (total > failed.rows) break;
   }
@@ -188,9 +218,21 @@ function checkGeneration(projection: string, first: { generation: number }, page
 function rowsCall(
   cluster: Cluster,
   projection: string,
-  { prefix, after, where, limit, ...options }: RowsOptions,
+  { prefix, after, where, params, index, match, descending, limit, ...options }: RowsOptions,
 ): Call {
-  return stateCall(cluster, apiPath("projections", projection, "rows"), options, { prefix, after, where, limit });
+  // JSON would drop the field, and the page would then list the rows of every customer, for example.
+  for (const [field, value] of Object.entries(match ?? {}))
+    if (value === undefined) throw invalid(`match.${field} is undefined: pass a value, or omit the field`);
+  return stateCall(cluster, apiPath("projections", projection, "rows"), options, {
+    prefix,
+    after,
+    where,
+    limit,
+    index,
+    params: params && stringify(params),
+    match: match && stringify(match),
+    order: descending ? "desc" : undefined,
+  });
 }
 
 function stateCall(
