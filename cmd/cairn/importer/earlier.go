@@ -40,7 +40,7 @@ type earlierImports struct {
 const (
 	// maxListedStreams is how many streams may be read one by one.
 	maxListedStreams = 1 << 16
-	// maxEarlierKeys limits the memory of counts to some 60 MB. A row needs up to five keys.
+	// maxEarlierKeys limits the memory of counts to some 70 MB. A row needs up to five keys.
 	maxEarlierKeys = 1 << 20
 	// maxShapes limits the number of field sets that each row is compared with. It affects only the detection of
 	// similar rows, not of identical ones.

@@ -124,6 +124,8 @@ func (im *importer) several(ctx context.Context, names []string) error {
 	switch {
 	case f.Data == "" || f.DryRun || f.Print:
 		return usagef("only --data takes several files, without --dry-run and --print")
+	case f.store() != nil: // separate conversions would miss the deletions in later files
+		return usagef("--from reads one file. Join the parts of a dump with cat, oldest first. To merge different stores, convert each with --print, and import the results with --data")
 	case hasFlagsForOneFile:
 		return usagef("each file needs flags of its own: convert each with --print first, and import the results with --data")
 	}

@@ -24,12 +24,13 @@ import (
 var kurrent = &store{
 	maps:    []string{"stream={streamId}", "type={eventType}", "id={eventId}", "time={updated}", "data={data}", "meta={metaData}"},
 	version: "eventNumber", correlation: "metaData.$correlationId", causation: "metaData.$causationId", quotesData: true,
+	tenant: "tenant_id", noTenant: marten.noTenant,
 	order: "dump the feed oldest first, without overlapping pages. If the store itself repeats the number, correct eventNumber or remove the line",
 	check: checkKurrent, finish: finishKurrent, survey: surveyKurrent, hides: kurrentHides,
 }
 
-// softDeleted is the value of $tb that deletes a stream until its next append. Larger values are reduced to it.
-const softDeleted = math.MaxInt32
+// softDeleted is the value of $tb that deletes a stream until its next append.
+const softDeleted = math.MaxInt
 
 // listedIn returns the stream that contains an entry. The other fields of a resolved link describe its target.
 func listedIn(r record) string { return cmp.Or(textOf(r, "positionStreamId"), textOf(r, "streamId")) }
@@ -87,7 +88,7 @@ func surveyKurrent(s *survey, p *parsed) {
 		s.set(keyOf(stream, "tombstone"), 1)
 	default:
 		number, _ := strconv.Atoi(cmp.Or(textOf(r, "positionEventNumber"), textOf(r, "eventNumber"))) // the next pass rejects an event without one
-		s.set(keyOf(stream, "last"), number)
+		s.set(keyOf(stream, "last"), max(number, s.get(keyOf(stream, "last"))))
 		if s.get(keyOf(stream, "$tb")) == softDeleted { // the dump may end before the metadata that recreates the stream
 			s.set(keyOf(stream, "$tb"), number)
 		}
@@ -110,8 +111,12 @@ func surveyMetadata(s *survey, p *parsed, stream string) {
 	if m.Count > 0 || m.Age > 0 || m.ACL != nil {
 		s.notes.add("warning: %s with $maxAge, $maxCount or $acl, which do not apply after the import: %s. See 'cairn expire' and 'cairn token'", p.line)
 	}
+	if m.Before == math.MaxInt32 && s.get(keyOf(stream, "last")) < math.MaxInt32 { // from a server with 32-bit event numbers
+		m.Before = softDeleted
+	}
+	m.Age = min(m.Age, math.MaxInt32) // so that it fits a time.Duration
 	for name, n := range map[string]int64{"$tb": m.Before, "$maxCount": m.Count, "$maxAge": m.Age} {
-		s.set(keyOf(stream, name), int(min(max(n, 0), math.MaxInt32)))
+		s.set(keyOf(stream, name), int(min(max(n, 0), math.MaxInt)))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -217,7 +218,10 @@ func (m *mapping) timeOf(r record, line int) (int64, error) {
 		return 0, err
 	}
 	d, err := m.values.Date("", text, line)
+	isInfinite := strings.TrimPrefix(text, "-") == "infinity" // Npgsql stores .NET's default time as -infinity
 	switch {
+	case isInfinite, err == nil && !time.Unix(0, d.Time.UnixNano()).Equal(d.Time):
+		return 0, fmt.Errorf("its time %q is out of range; replace it with a time between 1970 and now, or use another field with --map 'time={FIELD}'", text)
 	case err != nil:
 		return 0, err
 	case !d.Zoned:

@@ -34,14 +34,14 @@ type countKey [16]byte
 
 // counts has a number for each key, at first 0. Its memory does not grow with the number of keys.
 type counts struct {
-	recent map[countKey]uint32
+	recent map[countKey]uint64
 	older  *pebble.DB // in dir; what did not fit into recent
 	dir    string
 	most   int   // keys in recent; 0 = mostRecent
 	err    error // the first error of the temporary files; from then on the numbers are wrong
 }
 
-// mostRecent limits the memory of recent to some 5 MB.
+// mostRecent limits the memory of recent to some 6 MB.
 const mostRecent = 1 << 16
 
 func (r *counts) get(key countKey) int {
@@ -49,7 +49,7 @@ func (r *counts) get(key countKey) int {
 	if !found && r.older != nil {
 		value, closer, err := r.older.Get(key[:])
 		if err == nil {
-			n = binary.LittleEndian.Uint32(value)
+			n = binary.LittleEndian.Uint64(value)
 			err = closer.Close()
 		}
 		if !errors.Is(err, pebble.ErrNotFound) {
@@ -61,9 +61,9 @@ func (r *counts) get(key countKey) int {
 
 func (r *counts) set(key countKey, n int) {
 	if r.recent == nil {
-		r.recent = make(map[countKey]uint32)
+		r.recent = make(map[countKey]uint64)
 	}
-	r.recent[key] = uint32(n)
+	r.recent[key] = uint64(n)
 	if r.err == nil && len(r.recent) >= cmp.Or(r.most, mostRecent) {
 		r.fail(r.spill())
 	}
@@ -98,7 +98,7 @@ func (r *counts) spill() (err error) {
 	}
 	batch := r.older.NewBatch()
 	for key, n := range r.recent {
-		if err := batch.Set(key[:], binary.LittleEndian.AppendUint32(nil, n), nil); err != nil {
+		if err := batch.Set(key[:], binary.LittleEndian.AppendUint64(nil, n), nil); err != nil {
 			return err
 		}
 	}

@@ -24,7 +24,7 @@ type survey struct {
 // surveyed imports a file after a survey. It copies a pipe to a temporary file.
 func (im *importer) surveyed(ctx context.Context, in io.Reader, regular *os.File) (err error) {
 	if regular == nil {
-		im.bar.Printf("reading the input to its end, because later records can remove or replace earlier ones")
+		im.bar.Printf("reading the input to its end, because later records can remove or replace earlier ones. To follow a live store, repeat the import instead of keeping the pipe open")
 		if regular, err = os.CreateTemp("", "cairn-import-"); err != nil {
 			return err
 		}

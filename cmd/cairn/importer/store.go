@@ -3,10 +3,12 @@ package importer
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"cairn/event"
 )
@@ -23,7 +25,7 @@ type store struct {
 	correlation, causation string   // optional fields with these IDs
 	tenant                 string   // optional field within which stream names are unique
 	noTenant               []string // its values in a store without tenants
-	quotesData             bool     // JSON records have the data in a string
+	quotesData             bool     // JSON records may have the data in a string
 
 	// check returns a skipped error for a record that is not an application event. All functions are optional.
 	check func(r record) error
@@ -44,17 +46,27 @@ const errInternal skipped = "skipped %s with system events, links or tombstones:
 var stores = map[string]*store{
 	"message-db": {
 		maps:    []string{"stream={stream_name}", "type={type}", "id={id}", "time={time}", "data={data}", "meta={metadata}"},
-		version: "position",
-		order:   "use: order by max(global_position) over (partition by stream_name order by position), position",
+		version: "position", tenant: "tenant_id", noTenant: marten.noTenant,
+		order: "use: order by max(global_position) over (partition by stream_name order by position), position",
 	},
 	"emmett": {
 		maps:    []string{"stream={stream_id}", "type={message_type}", "id={message_id}", "time={created}", "data={message_data}", "meta={message_metadata}"},
 		version: "stream_position", firstVersion: 1, tenant: "partition", noTenant: []string{"emt:default", "global"},
 		kept: []string{"message_kind", "message_schema_version"}, flags: []string{"is_archived"},
-		order: "the ID of an archived stream can be used again, so use: where not is_archived order by global_position",
+		order: "use: order by global_position. If the ID of an archived stream is in use again, give the archived rows another stream_id in the query",
+		check: checkEmmett, quotesData: true, // SQLite stores JSON as text
 	},
 	"marten":    marten,
 	"kurrentdb": kurrent,
+}
+
+// checkEmmett rejects the layout from before Emmett renamed events to messages, whose payload the mapping would miss.
+func checkEmmett(r record) error {
+	if textOf(r, "event_data") != "" && textOf(r, "message_data") == "" {
+		return errors.New("it has the columns of an older Emmett, so select from: (select *, event_id as message_id, event_type as message_type, " +
+			"event_data as message_data, event_metadata as message_metadata, event_schema_version as message_schema_version from emt_events) e")
+	}
+	return nil
 }
 
 // isSet reports whether a Boolean field is true. COPY writes t, and JSON true.
@@ -94,7 +106,7 @@ func (s *store) complete(p *parsed, r record, m *mapping) (err error) {
 		return fmt.Errorf("it has no integer in %q, which is needed to verify the order", s.version)
 	}
 	suffix := ""
-	if tenant := textOf(r, s.tenant); s.tenant != "" && tenant != "" && !slices.Contains(s.noTenant, tenant) {
+	if tenant := textOf(r, s.tenant); tenant != "" && !slices.Contains(s.noTenant, tenant) {
 		suffix = "@" + tenant
 	}
 	if !slices.Contains(m.stream, piece{s.tenant, true}) {
@@ -106,6 +118,9 @@ func (s *store) complete(p *parsed, r record, m *mapping) (err error) {
 		e.Meta = nil
 		addMeta(e, "original_metadata", string(text))
 		p.note("%s with metadata other than a JSON object, imported as text in meta.original_metadata: %s")
+		if bytes.ContainsRune(text, utf8.RuneError) {
+			p.note("warning: %s with binary metadata, of which the dump has lost bytes: %s. To keep it, read it with the store's client, and put it in the dump as Base64")
+		}
 	}
 	if s.correlation != "" {
 		e.CorrelationID = cmp.Or(e.CorrelationID, textOf(r, s.correlation))
@@ -129,6 +144,9 @@ func (s *store) complete(p *parsed, r record, m *mapping) (err error) {
 	}
 	if len(e.Data) == 0 && e.ContentType == "" { // as the log stores it, so that a catch-up finds no difference
 		e.Data = []byte("null")
+		if err == nil && !e.Erased {
+			p.note("%s without data, imported with null: %s. If the data is in another field, add --map 'data={FIELD}'")
+		}
 	}
 	return err
 }
