@@ -13,8 +13,8 @@ const (
 	flushTimeout    = 2 * time.Second // how long a blocked output may delay an exit or a restart
 )
 
-// logOutput writes log lines in the background, and drops them if too many are waiting. Raft logs during elections, so a
-// blocked output, such as a full pipe to a hung journald, would otherwise prevent a failover. It is safe for concurrent use.
+// logOutput writes log lines in the background, and drops the oldest if too many are waiting. Raft logs during elections,
+// so a blocked output, such as a full pipe to a hung journald, would otherwise prevent a failover. It is safe for concurrent use.
 type logOutput struct {
 	to      io.Writer
 	dropped atomic.Uint64 // lines that did not fit in the queue or could not be written
@@ -29,9 +29,9 @@ type logOutput struct {
 func (o *logOutput) Write(line []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.queued >= maxQueuedOutput {
+	for o.queued >= maxQueuedOutput {
+		o.popLocked()
 		o.dropped.Add(1)
-		return len(line), nil
 	}
 	o.queue, o.queued = append(o.queue, bytes.Clone(line)), o.queued+len(line)
 	if o.done == nil {
@@ -46,17 +46,22 @@ func (o *logOutput) drain() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for len(o.queue) > 0 {
-		line := o.queue[0]
+		line := o.popLocked()
 		o.mu.Unlock()
 		if _, err := o.to.Write(line); err != nil {
 			o.dropped.Add(1)
 		}
 		o.mu.Lock()
-		o.queue[0] = nil
-		o.queue, o.queued = o.queue[1:], o.queued-len(line)
 	}
 	close(o.done)
 	o.done = nil
+}
+
+func (o *logOutput) popLocked() []byte {
+	line := o.queue[0]
+	o.queue[0] = nil
+	o.queue, o.queued = o.queue[1:], o.queued-len(line)
+	return line
 }
 
 // flush waits until the queue is empty, or for flushTimeout. It must precede every exit and restart of the process. It
