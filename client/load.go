@@ -85,7 +85,7 @@ func (d *deciding[S]) readOnce(ctx context.Context) (err error) {
 		err = d.model.read(ctx, d.fold)
 	}
 	isUnchecked := d.model.position > 0 && d.model.basis == ""
-	if isUnchecked && !IsUnavailable(err) { // a stale read may also be the cause of an error from Fold
+	if isUnchecked && !IsUnavailable(err) && !errors.Is(err, errStale) { // a stale read may also be the cause of an error from Fold
 		return cmp.Or(d.model.validate(ctx), err)
 	}
 	return err

@@ -42,7 +42,7 @@ type PipelineOptions struct {
 type LineOutcome struct {
 	Line   int // zero-based index of the append in the input sequence
 	Result Result
-	// Err is why the append was rejected, or nil. A conflict of a resent append satisfies [IsUnknown] if the earlier
+	// Err is why the append was rejected, or nil. The rejection of a resent append satisfies [IsUnknown] if the earlier
 	// attempt can still commit.
 	Err error
 }
@@ -356,7 +356,7 @@ func (p *pipeline) receive(node string, conn *lineConn) error {
 			p.c.underWay.noteSettled(line.settles)
 		} else {
 			p.c.underWay.noteRefused(line.settles, out.Err)
-			if line.resent && IsConflict(out.Err) && !a.refused.isFinal() {
+			if line.resent && !a.refused.isFinal() {
 				out.Err = &UnknownError{IDs: line.ids, Err: out.Err}
 			}
 		}

@@ -29,6 +29,7 @@ func TestBasis_ReadAndAppend(t *testing.T) {
 	ts.Do("DELETE", "/v1/streams/b", "").Check(t, 200)
 	ts.Get("/v1/streams/b/events?basis="+basis).Check(t, 404, `"stale":true`)
 	ts.Get("/v1/events?category=b&at_position="+basis).Check(t, 200, `"stale":true`)
+	ts.Get(fmt.Sprint("/v1/events?category=b&at_position=", basis, "&basis=", ts.Store.Last())).Check(t, 200, `"stale":true`)
 	ts.Get("/v1/events?category=a&at_position="+basis).Check(t, 200, field)
 	appendOn(ts, `"stream":"b",`+field).Check(t, 409, `"changed":"deleted"`, `"stream":"b"`)
 	appendOn(ts, `"query":{"category":"b"},`+field).Check(t, 409, `"changed":"deleted"`)

@@ -140,7 +140,9 @@ func (s *Service) events(x *request.Exchange, p *request.Params, from selection)
 		return err
 	}
 	if l.basis != nil {
-		l.basis.After = cmp.Or(l.basis.After, at)
+		if l.basis.After = cmp.Or(l.basis.After, at); !l.isNextPage() { // only validate vouches for a later basis
+			l.basis.After = min(l.basis.After, at)
+		}
 		return x.WithValidity(s.list(l, q, at, as), l.basis, at)
 	}
 	if p.Has("row") {
@@ -271,12 +273,15 @@ func (l *listing) page() error {
 }
 
 // skipped reports whether to_time or a client-supplied before may have excluded newer matching events, in which case
-// the response must not report a head. A before that comes from a next-page URL is recognized by at_position being
-// equal to min_position.
+// the response must not report a head.
 func (l *listing) skipped() bool {
-	p := l.params
-	at, _, named := strings.Cut(p.Text("at_position"), "@")
-	return p.Has("to_time") || p.Has("before") && !(named && at == p.Text("min_position"))
+	return l.params.Has("to_time") || l.params.Has("before") && !l.isNextPage()
+}
+
+// isNextPage recognizes a next-page URL by its at_position, which names the log and is equal to min_position.
+func (l *listing) isNextPage() bool {
+	at, _, named := strings.Cut(l.params.Text("at_position"), "@")
+	return named && at == l.params.Text("min_position")
 }
 
 // lines writes the events as NDJSON.
