@@ -154,10 +154,21 @@ func (c *call) upcast(ctx context.Context) {
 	}
 }
 
+// awaitExpiry waits until the first stream expires. It recreates a stream that has already expired.
 func (c *call) awaitExpiry(ctx context.Context) {
-	for sleep.For(ctx, 300*time.Millisecond) == nil {
-		if _, err := c.of.admin.ReadStream(ctx, c.streams[0], client.ReadOptions{Limit: 1}); client.IsNotFound(err) {
-			return
+	admin := c.of.admin
+	gone := func() bool {
+		_, err := admin.ReadStream(ctx, c.streams[0], client.ReadOptions{Limit: 1})
+		return client.IsNotFound(err)
+	}
+	if gone() {
+		c.rival(ctx)
+	}
+	for polls := 1; sleep.For(ctx, 500*time.Millisecond) == nil && !gone(); polls++ {
+		if polls == 6 {
+			// A restart looks like a clock jump, which delays expiry until the rule is recreated. If that fails, a later call retries.
+			_ = admin.EndExpiry(ctx, history.ExpiringCategory)
+			_, _ = admin.Expire(context.WithoutCancel(ctx), history.ExpiringCategory, expireAfter)
 		}
 	}
 }

@@ -27,6 +27,7 @@ const (
 	leastCalls  = 630 // calls in which each client has each scenario seven times
 	callCost    = 4   // operations of Options.Rate that a call counts for
 
+	expireAfter     = "1s"
 	commandCategory = "command" // the events that the applications' consumer groups deliver
 )
 
@@ -104,7 +105,7 @@ func (d *decisions) open(ctx context.Context) (err error) {
 	if d.admin, err = client.New(client.Config{Nodes: urls, Token: token, Fixed: true}); err != nil {
 		return err
 	}
-	if _, err := d.admin.Expire(ctx, history.ExpiringCategory, "1s"); err != nil {
+	if _, err := d.admin.Expire(ctx, history.ExpiringCategory, expireAfter); err != nil {
 		return err
 	}
 	if err := d.define(ctx, history.LedgerCategory+"-gates", gates); err != nil {
