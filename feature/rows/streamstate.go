@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,15 +49,11 @@ func (rd *Reader) StreamState(ctx context.Context, stream string, at Moment, lea
 // stateOfStream is Reader.StreamState as of a view.
 func stateOfStream(ctx context.Context, v *fsm.View, as Forms, stream string, at Moment) (StreamState, error) {
 	head, err := v.Head(stream)
-	tooLongNow := at == Moment{} && head.Version > maxReplay
-	tooLongThen := maxReplay < at.Version && at.Version <= head.Version
 	switch {
 	case err != nil:
 		return StreamState{}, err
 	case head.Version == 0:
 		return StreamState{AsOf: v.Position()}, ErrNoRow
-	case tooLongNow || tooLongThen:
-		return StreamState{}, ErrTooManyEvents
 	}
 	moment, err := resolve(v, at, stream)
 	if err == nil && at.Version > 0 && v.Deleted(moment.position) {
@@ -66,7 +63,13 @@ func stateOfStream(ctx context.Context, v *fsm.View, as Forms, stream string, at
 		return StreamState{}, err
 	}
 	s := StreamState{Final: moment.final, AsOf: min(v.Position(), moment.position)}
-	if err := s.merge(ctx, v, as, stream); err != nil {
+	var last uint64 // stays 0 for a position or a time
+	if at == (Moment{}) {
+		last = head.Version
+	} else if at.Version <= head.Version {
+		last = at.Version
+	}
+	if err := s.merge(ctx, v, as, stream, last); err != nil {
 		return StreamState{}, err
 	}
 	if s.Version == 0 {
@@ -75,12 +78,15 @@ func stateOfStream(ctx context.Context, v *fsm.View, as Forms, stream string, at
 	return s, nil
 }
 
-// merge merges a stream's events up to AsOf.
-func (s *StreamState) merge(ctx context.Context, v *fsm.View, as Forms, stream string) error {
+// merge merges a stream's events up to AsOf. last is the version of the last one, or 0 if it is unknown; it lets merge
+// reject a long stream without reading it.
+func (s *StreamState) merge(ctx context.Context, v *fsm.View, as Forms, stream string, last uint64) error {
+	var first uint64 // above 1 if the stream was truncated
 	var state projection.MergedState
 	selection := fsm.Selection{Filter: event.Filter{Stream: stream}, Before: s.AsOf + 1}
 	err := v.Each(ctx, selection, func(stored *event.Event) (bool, error) {
-		if s.Version = stored.Version; s.Version > maxReplay {
+		s.Version, first = stored.Version, cmp.Or(first, stored.Version)
+		if max(last, s.Version)-first >= maxReplay {
 			return false, ErrTooManyEvents
 		}
 		if merges, err := hasPayload(v, stored); err != nil || !merges {
