@@ -34,14 +34,23 @@ func Run(f func() error, done func(error)) {
 
 // place returns the source location of the current panic, such as " at /src/order.go:31". Only Run's deferred function
 // may call it.
-func place() string {
-	var callers [32]uintptr
+//
+// A deferred function may recover and panic again, as OpenTelemetry's Span.End does. The frames of the original panic
+// are then still on the stack, so place reports the oldest panic above Run.
+func place() (at string) {
+	var callers [256]uintptr
 	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers[:])])
+	panicked := false // the next frame outside the runtime caused a panic
 	for more := true; more; {
 		var f runtime.Frame
-		if f, more = frames.Next(); !strings.HasPrefix(f.Function, "runtime.") && !strings.HasPrefix(f.Function, "internal/runtime/") {
-			return fmt.Sprintf(" at %s:%d", f.File, f.Line)
+		switch f, more = frames.Next(); {
+		case strings.HasSuffix(f.Function, "/internal/caught.Run"):
+			return at
+		case f.Function == "runtime.gopanic":
+			panicked = true
+		case panicked && !strings.HasPrefix(f.Function, "runtime.") && !strings.HasPrefix(f.Function, "internal/runtime/"):
+			at, panicked = fmt.Sprintf(" at %s:%d", f.File, f.Line), false
 		}
 	}
-	return ""
+	return at
 }
