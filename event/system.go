@@ -169,6 +169,10 @@ const (
 	// ClusterVersionRefolds lets an erasure recompute only the affected rows of a projection.
 	ClusterVersionRefolds = 8
 
+	// ClusterVersionAliases makes projections follow the renames registered from then on, and validates events with the
+	// new name against the renaming schema.
+	ClusterVersionAliases = 9
+
 	// ClusterVersionBasis adds the append condition UnchangedSince, which also fails after an erasure, a deletion or a
 	// schema change that affects the events that a client has read.
 	ClusterVersionBasis = 9

@@ -110,8 +110,7 @@ type Group struct {
 	Types []string // event types that any version of the application subscribes to
 	// Within restricts the subscription to streams that match these patterns. Nil means all streams.
 	Within []string
-	// Names returns the names that an event type has had across schema versions. It may be nil if no type was renamed.
-	Names func(typ string) []string
+	names  func(typ string) []string // set by FollowRenames; may be nil
 	// IgnoredStart, if set, is called for a start event that starts nothing because its tag already has an instance.
 	IgnoredStart func(position uint64)
 }
@@ -226,7 +225,7 @@ func (t *turn) read() error {
 // result of catchUp.
 func (t *turn) isSecondStart(caughtUp error) bool {
 	r := t.report
-	if !r.Opens || t.delivered.Type != r.Begins {
+	if !r.Opens || !t.isAmong(t.delivered.Type, r.Begins) {
 		return false
 	}
 	if caughtUp != nil {
@@ -239,13 +238,15 @@ func (t *turn) isSecondStart(caughtUp error) bool {
 func (t *turn) owner(g *Group) (string, error) {
 	e := t.delivered
 	switch tags := g.Tags(e); {
+	case !t.hears(g, e.Type) && slices.ContainsFunc(g.namesOf(e.Type), func(name string) bool { return t.hears(g, name) }):
+		return "", t.later(e, "this worker reads the event as %s, but its program uses another name of that type: check the schema version that it pins, and that the event can be upcast", e.Type)
 	case !t.hears(g, e.Type):
 		return "", t.later(e, "this worker's program doesn't hear %s: a newer version has added it to group %s. If none hears it any more, take it out of the group", e.Type, g.Name)
 	case len(tags) > 1:
 		return "", park("the event has the tags %s, and belongs to one process only: append one event for each, and drop this one", strings.Join(tags, " and "))
 	case len(tags) == 1:
 		return tags[0], nil
-	case e.Type == t.report.Begins:
+	case g.isAmong(e.Type, t.report.Begins):
 		return "", park("the event begins a process, and has no tag that begins with %s:", g.Key)
 	}
 	return "", done

@@ -107,7 +107,7 @@ func (h *history) catchUp(ctx context.Context, log Reader, delivered *event.Even
 		return park("stream %s has events, and is not that of a process: give the processes another name than %s, which is a category of other streams", h.stream, h.Name)
 	case len(fresh) > 0:
 		return park("the beginning of stream %s was deleted: delete the rest, too, or append %s", h.stream, h.Own(TypeEnded))
-	case delivered.Type != begins:
+	case !h.isAmong(delivered.Type, begins):
 		return done
 	default:
 		*h = *newHistory(h.Group, h.tag)
@@ -238,10 +238,7 @@ func (h *history) take(e *event.Event) error {
 // addStep adds a step's outcome. It ignores events without the expected step ID, because an operator may have appended
 // unrelated events.
 func (h *history) addStep(o *outcome) {
-	names := []string{o.step}
-	if h.Names != nil {
-		names = append(names, h.Names(o.step)...)
-	}
+	names := append([]string{o.step}, h.namesOf(o.step)...)
 	at := slices.IndexFunc(names, func(typ string) bool { return o.ID == h.id(typ, h.counts[typ]) })
 	if at < 0 {
 		return

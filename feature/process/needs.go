@@ -192,7 +192,7 @@ func (n *Needs) Waking(ctx context.Context, g *Group, tag string, begun uint64) 
 			return true
 		}
 		isNew := e.ID != s.cause && r.hears(e.Position)
-		wakes = isNew && (e.Type == g.Own(TypeWoken) || slices.Contains(s.For, e.Type))
+		wakes = isNew && (e.Type == g.Own(TypeWoken) || g.isAmong(e.Type, s.For...))
 		return isNew && !wakes
 	})
 	return wakes, err

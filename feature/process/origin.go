@@ -38,11 +38,11 @@ func (n *Needs) Origins(ctx context.Context, g *Group, tag string) (positions []
 // result is the oldest pending event of that type. Otherwise it is every pending event, and possibly none of them starts
 // the workflow.
 func (n *Needs) PendingStarts(ctx context.Context, g *Group, tag string, pending func(*event.Event) bool) (positions []uint64, known bool, err error) {
-	oldest := map[string][]uint64{} // by type
+	oldest := map[string][]uint64{} // by the oldest name of the type
 	err = n.backward(ctx, g.heardBy(tag), func(e *event.Event) bool {
 		canStart := e.Type != g.Own(TypeWoken) && len(g.Tags(e)) == 1 && g.HearsIn(e.Stream)
 		if canStart && pending(e) {
-			positions, oldest[strings.Clone(e.Type)] = append(positions, e.Position), []uint64{e.Position}
+			positions, oldest[strings.Clone(g.namesOf(e.Type)[0])] = append(positions, e.Position), []uint64{e.Position}
 		}
 		return true
 	})
@@ -86,7 +86,7 @@ func (n *Needs) startType(ctx context.Context, g *Group) (typ string, err error)
 	}
 	err = n.backward(ctx, g.heardBy(tag), func(e *event.Event) bool {
 		if e.Position == start {
-			typ = strings.Clone(e.Type)
+			typ = strings.Clone(g.namesOf(e.Type)[0])
 		}
 		return e.Position > start
 	})

@@ -54,6 +54,7 @@ func (l limit) isShorter(other limit) bool { return l.isRound() && other.isRound
 type question struct {
 	*api.ProcessWait
 	limit
+	group *Group
 }
 
 func (q *question) isSleep() bool { return len(q.For) == 0 && q.Row == nil }
@@ -86,5 +87,5 @@ func (q *question) resembles(n *notes) bool {
 	case len(q.For) == 0:
 		return len(n.For) == 0
 	}
-	return slices.ContainsFunc(q.For, func(typ string) bool { return slices.Contains(n.For, typ) })
+	return slices.ContainsFunc(q.For, func(typ string) bool { return q.group.isAmong(typ, n.For...) })
 }

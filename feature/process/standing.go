@@ -83,7 +83,7 @@ func (s *standing) hear(e *event.Event) (more bool, err error) {
 	}
 	if s.sleeps != nil {
 		s.timeIsUp = s.timeIsUp || e.ID == s.sleeps.ID
-		if s.awaited == nil && pending && slices.Contains(s.sleeps.For, e.Type) {
+		if s.awaited == nil && pending && s.isAmong(e.Type, s.sleeps.For...) {
 			s.awaited = &incoming{time: e.Time, typ: e.Type}
 		}
 	}

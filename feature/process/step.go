@@ -76,7 +76,7 @@ func (t *turn) doubt(s *api.ProcessStep) string {
 	}
 	if at, found := t.find(t.place); found && t.outcomes[at].step == "" && t.outcomes[at].Heard == 0 {
 		for _, o := range ahead {
-			if e := t.returned(o); e != nil && slices.Contains(t.outcomes[at].For, e.Type) {
+			if e := t.returned(o); e != nil && t.isAmong(e.Type, t.outcomes[at].For...) {
 				return fmt.Sprintf("a new version of the program does %s because no %s came in time, but a later wait of the process has got one: do it only 'from now on'", s.Type, e.Type)
 			}
 		}

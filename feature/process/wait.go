@@ -12,7 +12,7 @@ import (
 // wait returns the outcome of a wait, or suspends the workflow if there is none yet.
 func (t *turn) wait(w *api.ProcessWait) (none api.ProcessReply, err error) {
 	l, ok := parseLimit(w.Limit)
-	q := &question{w, l}
+	q := &question{w, l, t.Group}
 	switch {
 	case !ok:
 		return none, park("the limit of a wait must be a duration such as 15m, or a date such as 2027-01-31T09:30:00Z, and not %q", w.Limit)
@@ -128,7 +128,7 @@ func (t *turn) isOver(c *current) (data waitedData, over bool, err error) {
 		switch in := &t.heard[i]; {
 		case in.wakes == c.id && c.given:
 			timeUp = in.position
-		case t.taken[in.position] || !slices.Contains(c.For, in.typ):
+		case t.taken[in.position] || !t.isAmong(in.typ, c.For...):
 		case c.isDate && time.Unix(0, in.time).After(c.until):
 		default:
 			switch err := t.load(t.ctx, t.log, in); {

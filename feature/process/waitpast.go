@@ -31,7 +31,7 @@ func (t *turn) past(q *question) (*api.ProcessOutcome, error) {
 		return nil, park("the event at position %d, which a wait for %q has returned, was deleted, or group %s no longer has its type", o.Heard, q.For, t.Name)
 	case e.Erased:
 		return nil, erased(e)
-	case slices.Contains(q.For, e.Type):
+	case t.isAmong(e.Type, q.For...):
 		f.Event = event.AppendJSON(nil, e)
 		return &f, nil
 	}
@@ -69,7 +69,7 @@ func (o *outcome) wasUp() bool { return o.Heard == 0 && o.waitedData.Row == nil 
 func (t *turn) pastWait(q *question) *outcome {
 	fits := func(o *outcome) bool {
 		e := t.returned(o)
-		hasAwaitedEvent := e != nil && slices.Contains(q.For, e.Type) && !q.isOther(&o.notes)
+		hasAwaitedEvent := e != nil && t.isAmong(e.Type, q.For...) && !q.isOther(&o.notes)
 		return o.step == "" && (q.resembles(&o.notes) || hasAwaitedEvent)
 	}
 	p := t.asleep()

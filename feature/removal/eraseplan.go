@@ -125,7 +125,7 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 		ErasePlan: ErasePlan{Through: v.Position(), asked: target, target: target, hits: map[string]uint64{}, seen: map[uint64]uint64{}},
 		partial:   map[string]bool{}, maxEvents: planner.maxEvents,
 		erasures: planner.m.Erasures(), catalog: planner.m.Catalog(), generations: planner.m.Catalog().Generations(),
-		extracts: v.State(), workflows: workflowGroups(planner.m.Groups()), concerned: map[string]StartedProcess{},
+		extracts: v.State(), workflows: workflowGroups(planner.m), concerned: map[string]StartedProcess{},
 	}
 	if slices.ContainsFunc(target.Streams, event.IsSystem) {
 		return p.ErasePlan, &event.InvalidError{Field: "stream", Reason: "is a system stream, which can't be erased"}

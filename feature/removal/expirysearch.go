@@ -161,7 +161,7 @@ func (s *ExpirySearch) classify(ctx context.Context, v *fsm.View, ends []uint64)
 	if err != nil {
 		return step, nil, nil, err
 	}
-	needed := newNeededEvents(v, s.Machine.Groups())
+	needed := newNeededEvents(v, s.Machine)
 	for i, t := range targets {
 		group := open[t.Stream]
 		if group == "" {

@@ -149,7 +149,8 @@ func (x *extraction) add(e *event.Event, some []*projection.Generation) {
 		return
 	}
 	found := event.Extract{Position: e.Position, Data: data, Meta: meta, Size: len(e.Data), OfRow: ofRow}
-	if folded.Type != e.Type {
+	isFormerName := func(g *projection.Generation) bool { return g.IsFormerName(e.Type) } // see fold.WithExtract
+	if folded.Type != e.Type || slices.ContainsFunc(counting, isFormerName) {
 		found.Type = folded.Type
 	}
 	x.found = append(x.found, found)

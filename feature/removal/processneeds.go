@@ -90,7 +90,7 @@ type processNeeds struct {
 
 // newNeeds returns an empty processNeeds. The caller must close its view.
 func newNeeds(m fsm.Reader) *processNeeds {
-	return &processNeeds{neededEvents: newNeededEvents(m.View(0), m.Groups()), found: map[string]*NeedingProcess{}}
+	return &processNeeds{neededEvents: newNeededEvents(m.View(0), m), found: map[string]*NeedingProcess{}}
 }
 
 func (n *processNeeds) sorted() (all []NeedingProcess) {
@@ -151,15 +151,16 @@ type neededEvents struct {
 	needs  *process.Needs
 }
 
-func newNeededEvents(v *fsm.View, all *group.Registry) *neededEvents {
-	return &neededEvents{view: v, groups: workflowGroups(all), needs: NeedsOfProcesses(v)}
+func newNeededEvents(v *fsm.View, m fsm.Reader) *neededEvents {
+	return &neededEvents{view: v, groups: workflowGroups(m), needs: NeedsOfProcesses(v)}
 }
 
 // workflowGroups returns the consumer groups that drive workflows.
-func workflowGroups(all *group.Registry) (groups []*process.Group) {
-	for _, g := range all.All() {
+func workflowGroups(m fsm.Reader) (groups []*process.Group) {
+	for _, g := range m.Groups().All() {
 		if processes := process.GroupOf(g.Name, g.Key, g.Match.Types); processes != nil {
 			processes.Within = g.Match.Within
+			processes.FollowRenames(m.Catalog().Types().Names)
 			groups = append(groups, processes)
 		}
 	}

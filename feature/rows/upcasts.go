@@ -10,8 +10,8 @@ import (
 )
 
 // UpcastAffects searches the events that a projection has folded after a position for one that the
-// pending schema's upcast changes. If there is none, the projection need not be rebuilt for the
-// schema. through is the position up to which that is certain. It may read the whole log, until ctx is done.
+// pending schema's upcast changes. If there is none and the schema adds no alias, the projection need not be
+// rebuilt. through is the position up to which that is certain. It may read the whole log, until ctx is done.
 func UpcastAffects(ctx context.Context, m fsm.Reader, name string, after uint64) (found bool, through uint64, err error) {
 	v := m.View(0)
 	defer v.Close()
@@ -19,6 +19,9 @@ func UpcastAffects(ctx context.Context, m fsm.Reader, name string, after uint64)
 	pending, _, _ := c.Pending()
 	if pending == nil {
 		return false, after, nil
+	}
+	if c.LacksAliases(name) {
+		return true, after, nil
 	}
 	live, next := c.Find(name)
 	for _, g := range []*projection.Generation{live, next} {

@@ -98,6 +98,12 @@ func WithExtract(rows Source, deletions *removed.Deletions, g *projection.Genera
 	if !whole || n <= 0 || !ok {
 		return nil, &index.CorruptError{Key: extractKey(e.Position), Reason: "malformed extract"}
 	}
+	// An extract from before a rename lacks the fields that rules for the new name read. A later one has the new name,
+	// or repeats the stored name if no upcast converts the event.
+	if repeatsName := value[0]&extractRenamed != 0 && left.Type == e.Type; g.IsFormerName(left.Type) && !repeatsName {
+		left.Type = e.Type
+		return &left, nil
+	}
 	left.Erased, left.DataSize, left.Data, left.Meta = false, uint32(size), data, meta
 	left.Schema = event.BeforeSchemas // an extract is already upcast, so prevent a second upcast
 	return &left, nil

@@ -143,6 +143,7 @@ func (c *Catalog) define(body *event.ProjectionDefined, position uint64) (*Catal
 	if err != nil {
 		return nil, event.Refuse("projection %s: %v", body.Name, err)
 	}
+	g.Projection = c.WithAliases(g.Projection)
 	n, known := c.names[body.Name]
 	g.ID, g.Unseen = position, n.unseen(g.Definition(), c.deleted)
 	newest, same := n.newest(), c.Defines(g.Definition())
@@ -213,6 +214,7 @@ func (c *Catalog) Newest(name string) *Generation { return c.names[name].newest(
 // Pins returns the schema version, by event type, to which a generation of p defined now would upcast events. That is
 // the latest version, even if pending, of each type that p may match and of the types to which those were renamed.
 func (c *Catalog) Pins(p *Projection) map[string]uint32 {
+	p = c.WithAliases(p)
 	pins := make(map[string]uint32)
 	for _, t := range c.coming.Types() {
 		if !p.MayMatchType(t) {
@@ -387,4 +389,4 @@ func (c *Catalog) Stranded(g *Generation, e *event.Event) (keys []string) {
 }
 
 // MayMatchType reports whether an event of a type can match.
-func (p *Projection) MayMatchType(typ string) bool { return p.def.Match.mayMatchType(typ) }
+func (p *Projection) MayMatchType(typ string) bool { return p.match.mayMatchType(typ) }

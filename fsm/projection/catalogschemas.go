@@ -38,7 +38,7 @@ func (c *Catalog) register(body *event.SchemaRegistered, position uint64) (*Cata
 	case c.schemas >= maxSchemas:
 		return nil, event.Refuse("there are already %d schemas, which is the limit", maxSchemas)
 	}
-	if name := c.losesRules(r); name != "" {
+	if name := c.losesRules(r, coming); name != "" {
 		return nil, event.Refuse("projection %s has rules for type %s, but its events would be read as type %s, which has none: add rules for %s to the projection first",
 			name, r.Type, r.Renamed, r.Renamed)
 	}
@@ -47,7 +47,7 @@ func (c *Catalog) register(body *event.SchemaRegistered, position uint64) (*Cata
 	}
 	next := *c
 	next.coming, next.schemas, next.newest = coming, c.schemas+1, r
-	if r.Converts() && len(c.folding(body.Type)) > 0 {
+	if r.Converts() && len(next.folding(body.Type)) > 0 {
 		next.pending = &Pending{Type: body.Type, Number: body.Number, ID: position}
 	} else {
 		next.types = coming
@@ -65,12 +65,12 @@ func (c *Catalog) checkNewest(before *Catalog) error {
 
 // losesRules returns the name of a projection that has rules for a type, but none for the new name
 // that a registration gives the type. It returns "" if there is none.
-func (c *Catalog) losesRules(r *schema.Registration) string {
+func (c *Catalog) losesRules(r *schema.Registration, coming *schema.Registry) string {
 	if r.Renamed == "" {
 		return ""
 	}
 	for _, g := range c.Generations() {
-		d := g.Definition()
+		d := g.Definition().withAliases(coming)
 		if d.Rules(r.Type) && !d.Rules(r.Renamed) {
 			return g.Name
 		}
@@ -82,7 +82,7 @@ func (c *Catalog) losesRules(r *schema.Registration) string {
 func (c *Catalog) folding(typ string) []string {
 	return slices.DeleteFunc(c.Names(), func(name string) bool {
 		n := c.names[name]
-		return !n.live.folds(typ) && !n.next.folds(typ)
+		return !n.live.folds(typ) && !n.next.folds(typ) && !c.LacksAliases(name)
 	})
 }
 
@@ -117,7 +117,7 @@ func (c *Catalog) enforceSchema(body *event.SchemaLiveKeeps, position uint64) (*
 		return nil, event.Refuse("schema %d of type %s is not registered", body.Number, body.Type)
 	}
 	for _, name := range lacking {
-		if !slices.Contains(body.Keeps, name) {
+		if !slices.Contains(body.Keeps, name) || c.LacksAliases(name) {
 			return nil, event.Refuse("projection %s has no generation for schema %d of type %s", name, body.Number, body.Type)
 		}
 	}

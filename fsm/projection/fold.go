@@ -98,6 +98,7 @@ func (in *Input) parse(needData, ofMeta bool) error {
 // it belongs to no row. An error, which may be ErrBudget, means that the key cannot be computed and the event cannot be
 // applied.
 func (p *Projection) Key(in *Input) (key string, ok bool, err error) {
+	in.nameFor(p)
 	if p.Parted() {
 		if ok, err := in.divide(p); err != nil || !ok {
 			return "", false, err
@@ -143,6 +144,7 @@ func (p *Projection) Step(state []byte, in *Input, guards bool) (next []byte, ch
 	if err := in.budget.spend(2 * textSteps(state)); err != nil { // for reading the state and writing the next one
 		return nil, false, nil, err
 	}
+	in.nameFor(p)
 	before := p.init
 	if state != nil {
 		if before, err = expr.Parse(state); err != nil {

@@ -70,9 +70,10 @@ func (d *Definition) Warnings() []string {
 	return warnings
 }
 
-// CheckNames returns an *Error if a definition has a name that can never match, unless the projection has this definition already.
+// CheckNames returns an *Error if a definition has a name that can never match or omits a name of a renamed type,
+// unless the projection has this definition already.
 func (c *Catalog) CheckNames(d *Definition) error {
-	if faults := append(d.Match.Faults(), d.typeFaults()...); len(faults) > 0 && !c.Defines(d) {
+	if faults := slices.Concat(d.Match.Faults(), d.typeFaults(), c.SkippedNames(d)); len(faults) > 0 && !c.Defines(d) {
 		return faults[0]
 	}
 	return nil

@@ -21,6 +21,10 @@ type Projection struct {
 	init     expr.Value
 	rules    map[string]*rules // rules for each event type that the definition lists
 	others   *rules            // rules for all other event types
+
+	match  Match             // the filter of def, extended to aliases
+	listed map[string]string // the name that def lists, by alias
+	former []string          // the aliases that are older than their listed name
 }
 
 // rules are the rules for the events of one type.
@@ -53,7 +57,7 @@ type program struct {
 // Compile compiles a definition for an expression engine. d must come from ParseDefinition, and
 // must not be changed afterwards. The error is an *Error.
 func Compile(d *Definition, engine int) (*Projection, error) {
-	p := &Projection{def: d, byStream: strings.TrimSpace(d.Key) == "event.stream", rules: map[string]*rules{}}
+	p := &Projection{def: d, match: d.Match, byStream: strings.TrimSpace(d.Key) == "event.stream", rules: map[string]*rules{}}
 	var err error
 	if p.init, err = expr.Parse(d.Init); err != nil {
 		return nil, wrong("init", "%v", err)
@@ -156,14 +160,14 @@ func (p *Projection) Ends() bool { return len(p.def.Ends) > 0 }
 func (p *Projection) ByStream() bool { return p.byStream }
 
 // Filter returns a filter that selects all events that match, and possibly others.
-func (p *Projection) Filter() event.Filter { return p.def.Match.Filter() }
+func (p *Projection) Filter() event.Filter { return p.match.Filter() }
 
 // Matches reports whether the projection selects an event. An event that was imported already erased never matches.
-func (p *Projection) Matches(e *event.Event) bool { return !e.ErasedCopy && p.def.Match.Matches(e) }
+func (p *Projection) Matches(e *event.Event) bool { return !e.ErasedCopy && p.match.Matches(e) }
 
 // rulesOf returns the rules for the events of a type.
 func (p *Projection) rulesOf(typ string) *rules {
-	if r := p.rules[typ]; r != nil {
+	if r := p.rules[p.Listed(typ)]; r != nil {
 		return r
 	}
 	return p.others

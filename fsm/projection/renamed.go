@@ -54,6 +54,7 @@ func (c *Catalog) checkVersion(version uint32) error {
 // strays returns a message if events of a renamed type don't reach the rules that are meant for
 // them, and "" otherwise.
 func (d *Definition) strays(types *schema.Registry) string {
+	d = d.withAliases(types)
 	for _, old := range types.Types() {
 		now := types.Current(old)
 		if now == old {
@@ -79,6 +80,7 @@ func (d *Definition) strays(types *schema.Registry) string {
 // definition has rules for the new name, but events from before the type's first schema keep the
 // old name.
 func (c *Catalog) OldNames(d *Definition) iter.Seq2[string, string] {
+	d = d.withAliases(c.coming)
 	return func(yield func(old, now string) bool) {
 		for _, old := range c.coming.Types() {
 			now := c.coming.Current(old)

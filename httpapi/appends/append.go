@@ -219,7 +219,7 @@ func (s *Service) appendOne(x *request.Exchange, a *event.Append, key string, co
 // append.
 func prepare(x *request.Exchange, a *event.Append, key string) error {
 	keyIDs(a, key)
-	x.Schemas.Stamp(a.Events)
+	x.Schemas.Stamp(x.Node.Reads, a.Events)
 	addTrace(x, a.Events)
 	if err := a.Check(); err != nil {
 		return err

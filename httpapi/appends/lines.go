@@ -316,7 +316,7 @@ func (l *lineAppends) parse(line []byte, p *pending) {
 	if err == nil {
 		err = authorizeAppend(l.lines.x, &p.append)
 	}
-	l.lines.x.Schemas.Stamp(p.append.Events)
+	l.lines.x.Schemas.Stamp(l.s.Reads, p.append.Events)
 	if err != nil {
 		p.append, p.fault = event.Append{}, l.s.ProblemOf(err)
 	}

@@ -1,6 +1,7 @@
 package processes
 
 import (
+	"fmt"
 	"net/http"
 	"reflect"
 	"strings"
@@ -57,6 +58,7 @@ func (s *Service) report(x *request.Exchange, name string) error {
 	if err != nil {
 		return err
 	}
+	schemas := s.Reads.Catalog().Types().Count()
 	var all *process.Group
 	err = s.Confirmed(ctx, func() error {
 		g = s.Reads.Groups().Find(name)
@@ -71,11 +73,14 @@ func (s *Service) report(x *request.Exchange, name string) error {
 	if err := groups.CheckWork(x, name); err != nil { // check again, because the group may have been defined while the body was being read
 		return err
 	}
-	cache, err := s.workflows.CacheFor(x.Schemas.String()) // get the cache before reading, so that data from before an erasure cannot enter a cache created after it
+	log, err := s.logOf(ctx, x, g)
 	if err != nil {
 		return err
 	}
-	log, err := s.logOf(ctx, x, g)
+	adopted := log.form.Know(append([]string{r.Begins}, r.Hears...))
+	// Get the cache before reading, so that data from before an erasure cannot enter a cache created after it. The key
+	// counts the schemas, because one may have become active since the conversion was chosen.
+	cache, err := s.workflows.CacheFor(fmt.Sprintf("%d %s%q", schemas, x.Schemas, adopted))
 	if err != nil {
 		return err
 	}

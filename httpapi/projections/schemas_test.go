@@ -157,7 +157,7 @@ func TestSchemas_NewName(t *testing.T) {
 	if got := ts.Get("/v1/events?type=Paid&raw=true").Body; strings.Contains(got, "Received") {
 		t.Errorf("as stored: %s", got)
 	}
-	ts.Get("/v1/events?schema=Paid:2").Check(t, 400, "renamed it to Received")
+	ts.Get("/v1/events?schema=Paid:2").Check(t, 200, `"type":"Received"`, `{"sum":5}`, `{"sum":7}`, `{"sum":6}`)
 	// A condition sees what a read sees.
 	ts.Post("/v1/append", `{"events":[{"stream":"order-2","type":"Paid","data":{"amount":1}}],"conditions":[{"query":{"items":[{"types":["Received"]}]},"after":5}]}`).Check(t, 409, "condition-failed")
 	ts.Get("/v1/types").Check(t, 200, `"renamed":"Received"`, `"unnamed":1`)

@@ -11,6 +11,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/fsm"
 	"cairn/fsm/projection/schema"
 )
 
@@ -77,10 +78,14 @@ func (n SchemaNumbers) String() string {
 }
 
 // Stamp sets the client's declared schema version on each event that specifies none.
-func (n SchemaNumbers) Stamp(events []event.Event) {
+func (n SchemaNumbers) Stamp(m fsm.Reader, events []event.Event) {
+	if len(n) == 0 {
+		return
+	}
+	types := m.Catalog().Types()
 	for i := range events {
 		if e := &events[i]; e.Schema == 0 {
-			e.Schema = n[e.Type]
+			e.Schema = types.Pinned(e, n)
 		}
 	}
 }
@@ -136,6 +141,19 @@ func (n *Node) Converter(ctx context.Context, q ReadOptions) (Converter, error) 
 	return f, nil
 }
 
+// Know makes f present renamed event types under the names that the client handles, as schema.Reader.Knowing does. It
+// returns the names for which that changes the conversion.
+func (f *Converter) Know(names []string) (adopted []string) {
+	reader, ok := f.Upcasts.(*schema.Reader)
+	if !ok {
+		reader, _ = f.Types.Reader(nil) // only a requested version can be missing
+	}
+	if reader, adopted = reader.Knowing(names); len(adopted) > 0 {
+		f.Upcasts, f.Source, f.Stops = reader, reader, true
+	}
+	return adopted
+}
+
 // Widen extends q to match events that are stored under other names of a renamed event type.
 func (f *Converter) Widen(q event.Query) event.Query {
 	if f.Types == nil {
@@ -164,11 +182,16 @@ func (f *Converter) Converted(e *event.Event) (*event.Event, error) {
 
 // upcast converts e to the requested schema version.
 func (f *Converter) upcast(e *event.Event) (SentEvent, error) {
-	if f.Upcasts == nil || e.Erased && !f.Stops || !f.Upcasts.NeedsUpcast(e.Type, e.Schema) {
+	if f.Upcasts == nil || !f.Upcasts.NeedsUpcast(e.Type, e.Schema) {
 		return SentEvent{Event: e}, nil
 	}
 	f.copy = *e
-	err := f.Upcasts.Upcast(&f.copy, 0)
+	var err error
+	if !e.Erased || f.Stops {
+		err = f.Upcasts.Upcast(&f.copy, 0)
+	} else if f.Types != nil {
+		f.Types.RenameErased(&f.copy)
+	}
 	if errors.As(err, new(*schema.BeyondError)) {
 		return SentEvent{}, err
 	}

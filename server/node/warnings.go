@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"cairn/fsm/access"
+	"cairn/fsm/projection"
 )
 
 // logWarnings warns about stored projections, consumer groups and tokens that refer to names that can never match. New
@@ -17,7 +18,8 @@ func (n *Node) logWarnings() {
 	}
 	catalog := n.machine.Catalog()
 	for _, name := range catalog.Names() {
-		warn("projection", name, catalog.Newest(name).Definition().Warnings())
+		d := catalog.Newest(name).Definition()
+		warn("projection", name, append(d.Warnings(), projection.Sentences(catalog.SkippedNames(d))...))
 	}
 	for _, g := range n.machine.Groups().All() {
 		warn("group", g.Name, g.Warnings())

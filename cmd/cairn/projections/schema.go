@@ -49,9 +49,9 @@ and, after the first version, an "upcast" and "examples" that test it. Optional 
   unnamed        the version for clients that do not specify one; later versions inherit it
   from           direct upcasts from older versions, by number; "0" is for events that
                  predate schema 1
-  renamed        the type's new name. Reads and conditions on either name match both, unless
-                 events of the new type already existed. Projections see the new name, so
-                 first give them rules for both names, and keep both in "match"
+  renamed        the type's new name, which clients that pin this version read. Filters on
+                 either name match both, unless the new name was already in use. If the
+                 upcast is not "data", first give projections rules for both names
   assert_format  true enforces "format": date, date-time, time, duration, email, hostname,
                  ipv4, ipv6, uri, uri-reference, iri, iri-reference, uri-template, uuid,
                  json-pointer and relative-json-pointer

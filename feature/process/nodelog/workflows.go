@@ -36,7 +36,8 @@ func (s *Workflows) Of(g *group.Group) *process.Group {
 	}
 	all := process.GroupOf(g.Name, g.Key, g.Match.Types)
 	if all != nil {
-		all.Within, all.Names = g.Match.Within, s.Reads.Catalog().Types().Names
+		all.Within = g.Match.Within
+		all.FollowRenames(s.Reads.Catalog().Types().Names)
 		all.IgnoredStart = func(position uint64) {
 			s.Logger.Warn("workflow start ignored because its tag was already used", "group", g.Name, "position", position)
 		}

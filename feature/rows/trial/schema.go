@@ -274,7 +274,7 @@ func exampleOf(g *projection.Generation, typ string, number uint32, data []byte)
 // expects reports whether g is certain to receive events of a type, because it names the type or matches all streams.
 // Otherwise the type may never occur in its streams.
 func expects(g *projection.Generation, typ string) bool {
-	d := g.Definition()
+	d, typ := g.Definition(), g.Listed(typ)
 	_, when := d.When[typ]
 	_, guards := d.Guards[typ]
 	_, parts := d.Parts[typ]

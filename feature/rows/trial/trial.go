@@ -324,7 +324,7 @@ func defined(m fsm.Reader, c *projection.Catalog, d *projection.Definition) (*pr
 
 // generation returns the generation that a projection would get if it were defined now.
 func generation(m fsm.Reader, c *projection.Catalog, name string, p *projection.Projection, engine int) *projection.Generation {
-	return &projection.Generation{Projection: p, Name: name, Engine: engine, Schemas: c.Pins(p), Version: m.ClusterVersion()}
+	return &projection.Generation{Projection: c.WithAliases(p), Name: name, Engine: engine, Schemas: c.Pins(p), Version: m.ClusterVersion()}
 }
 
 // checkOldNames refuses a definition that has rules only for the new name of a renamed type, if

@@ -79,7 +79,7 @@ func attended(ctx context.Context, m fsm.Reader, v *fsm.View, g *group.Group) (f
 
 // readySince returns the time since which an event has been deliverable, or 0 if none is.
 func readySince(ctx context.Context, m fsm.Reader, v *fsm.View, g *group.Group, now int64) (since int64, err error) {
-	def, rows := withNewNames(m, g), v.State()
+	def, rows := withAllNames(m, g), v.State()
 	err = group.EachDue(rows, g, group.Span{Since: m.Idle(g).Since, Until: now + 1}, func(d group.Due) (bool, error) {
 		row, err := group.RowOf(rows, g, d.ID)
 		if err != nil || row == nil || row.Parked {

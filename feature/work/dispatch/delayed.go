@@ -18,7 +18,7 @@ func Delayed(ctx context.Context, m fsm.Reader, g *group.Group, now int64, limit
 	v := m.View(0)
 	defer v.Close()
 	all = []api.DelayedEvent{}
-	def := withNewNames(m, g)
+	def := withAllNames(m, g)
 	err = group.EachDue(v.State(), g, group.Span{Since: now + 1, Until: math.MaxInt64}, func(d group.Due) (bool, error) {
 		row, err := group.RowOf(v.State(), g, d.ID)
 		if err != nil || row == nil || !row.Pauses(now) {

@@ -31,7 +31,7 @@ func HandlingOf(ctx context.Context, m fsm.Reader, position uint64, now int64, b
 	due, groups := fsm.PageEnd(ctx), m.Groups()
 	eras := sync.OnceValues(func() (map[string][]era, error) { return erasOf(ctx, v, groups, position) })
 	for _, g := range groups.All() {
-		def := withNewNames(m, g)
+		def := withAllNames(m, g)
 		if !may(g.Name) || !def.Match.Matches(&e) {
 			continue
 		}
@@ -55,7 +55,7 @@ type handlingSearch struct {
 	ctx   context.Context
 	view  *fsm.View
 	group *group.Group
-	def   *group.Definition // includes the new names of renamed event types
+	def   *group.Definition // includes all names of renamed event types
 	id    group.ID
 	event *event.Event
 	now   int64

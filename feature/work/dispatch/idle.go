@@ -59,7 +59,7 @@ func SkipIdle(ctx context.Context, m *fsm.Machine, groups []*group.Group, after,
 	}
 	defs := make(map[*group.Group]*group.Definition, len(groups))
 	for _, g := range groups {
-		defs[g] = withNewNames(m, g)
+		defs[g] = withAllNames(m, g)
 	}
 	v := m.View(through)
 	defer v.Close()

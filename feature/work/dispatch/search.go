@@ -57,7 +57,7 @@ const (
 func Find(ctx context.Context, m *fsm.Machine, g *group.Group, requests []Request, now, until int64) (Found, error) {
 	v := m.View(0)
 	defer v.Close()
-	s := &search{ctx: ctx, view: v, group: g, def: withNewNames(m, g), requests: requests, assigned: map[group.ID]*assignment{}, leases: make([]event.Leased, len(requests))}
+	s := &search{ctx: ctx, view: v, group: g, def: withAllNames(m, g), requests: requests, assigned: map[group.ID]*assignment{}, leases: make([]event.Leased, len(requests))}
 	from, err := group.Cursor(v.State(), g)
 	if err != nil || from > v.Position() {
 		return Found{}, err
@@ -92,16 +92,15 @@ func Find(ctx context.Context, m *fsm.Machine, g *group.Group, requests []Reques
 	return s.result()
 }
 
-// withNewNames returns g's definition, extended to match the newer names of renamed event types.
-func withNewNames(m fsm.Reader, g *group.Group) *group.Definition {
+// withAllNames returns g's definition, extended to match all names of renamed event types.
+func withAllNames(m fsm.Reader, g *group.Group) *group.Definition {
 	if len(g.Match.Types) == 0 {
 		return g.Definition
 	}
 	d := *g.Definition
 	types, all := m.Catalog().Types(), []string(nil)
 	for _, typ := range d.Match.Types {
-		names := types.Names(typ)
-		all = append(append(all, typ), names[slices.Index(names, typ)+1:]...)
+		all = append(all, types.Names(typ)...)
 	}
 	slices.Sort(all)
 	d.Match.Types = slices.Compact(all)

@@ -55,7 +55,7 @@ func StateOf(ctx context.Context, m fsm.Reader, g *group.Group, now int64) (Stat
 	searched := m.Idle(g).Through // read it before the cursor, or it could hide events that are leased in between
 	v := m.View(0)
 	defer v.Close()
-	c := &groupCount{ctx: ctx, view: v, def: withNewNames(m, g), now: now}
+	c := &groupCount{ctx: ctx, view: v, def: withAllNames(m, g), now: now}
 	var err error
 	if c.Cursor, err = group.Cursor(v.State(), g); err != nil {
 		return c.State, err

@@ -8,10 +8,11 @@ var EventNames = []string{
 	"causation_id", "compensates", "correlation_id", "data", "id", "meta", "position", "stream", "tags", "time", "type", "version",
 }
 
-// Indexes of "data" and "meta" in EventNames.
+// Indexes of "data", "meta" and "type" in EventNames.
 const (
 	EventData = 3
 	EventMeta = 5
+	EventType = 10
 )
 
 // EventMembers returns the values of EventNames for an event. Data and meta are null: the caller

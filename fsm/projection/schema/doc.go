@@ -19,7 +19,8 @@
 //
 // A registration may rename the type. Its upcast then produces an event of the new type, at the version that was that
 // type's latest at registration time, or 0 if it had none. Later versions of the new type apply from there. A renamed
-// type accepts no further schemas, and accepts new events only at an older version.
+// type accepts no further schemas, and accepts new events only at an older version. If the new name was unused, the
+// renaming version describes version 0 of that name, and a client can request it like any other version.
 //
 // # Validation of registrations
 //

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 
@@ -26,7 +27,7 @@ import (
 // Reader converts events to the schema versions that one client expects. It is immutable and safe for concurrent use.
 type Reader struct {
 	registry *Registry
-	named    map[string]uint32 // schema version that the client requested, by event type; never 0
+	named    map[string]uint32 // schema version that the client requested, by event type
 }
 
 // BeyondError reports that an event cannot be downcast to the older schema version that a client reads.
@@ -43,16 +44,21 @@ func (e *BeyondError) Error() string {
 		"which the client reads: update the client to request a later schema, or register a schema with a downcast and \"from\" for schema %d", e.Position, e.Schema, e.Type, e.Number, e.Known, e.Number)
 }
 
-// MissingError reports that a client requested a schema version that is not active, or one that renamed its type.
+// MissingError reports that a client requested a schema version that is not active, or one that merged its type
+// into an existing one.
 type MissingError struct {
 	Type    string
 	Schema  uint32
-	Renamed string // new type name set by that version; "" if the version does not exist
+	Renamed string        // new type name set by that version; "" if the version does not exist
+	instead *Registration // the version that introduced the name Type, or nil
 }
 
 func (e *MissingError) Error() string {
 	if e.Renamed != "" {
 		return fmt.Sprintf("schema %d of type %s renamed it to %s: name a schema of that type", e.Schema, e.Type, e.Renamed)
+	}
+	if r := e.instead; r != nil {
+		return fmt.Sprintf("type %s has no schema %d: request %s:%d, the version that introduced this name", e.Type, e.Schema, r.Type, r.Number)
 	}
 	return fmt.Sprintf("type %s has no schema %d", e.Type, e.Schema)
 }
@@ -60,16 +66,19 @@ func (e *MissingError) Error() string {
 // Reader returns a Reader for a client that requests the given schema versions, by event type. Any error is a
 // *MissingError.
 func (g *Registry) Reader(named map[string]uint32) (*Reader, error) {
+	places := maps.Clone(named)
 	for typ, number := range named {
 		r := g.Registration(typ, number)
 		if r == nil {
-			return nil, &MissingError{Type: typ, Schema: number}
+			return nil, &MissingError{Type: typ, Schema: number, instead: g.Renaming(typ)}
 		}
-		if r.Renamed != "" {
+		if r.Continues {
+			places[r.Renamed] = named[r.Renamed]
+		} else if r.Renamed != "" {
 			return nil, &MissingError{Type: typ, Schema: number, Renamed: r.Renamed}
 		}
 	}
-	return &Reader{g, named}, nil
+	return &Reader{g, places}, nil
 }
 
 // Registry returns the schemas that the reader uses.
@@ -126,7 +135,7 @@ func (g *Registry) first(typ string) string {
 func (r *Reader) place(of string) (typ string, number uint32) {
 	first := r.registry.first(of)
 	for name := first; name != ""; name, _ = r.registry.Renamed(name) {
-		if n := r.named[name]; n != 0 {
+		if n, ok := r.named[name]; ok {
 			typ, number = name, n
 		}
 	}
@@ -156,12 +165,15 @@ func (r *Reader) Upcast(e *event.Event, _ uint32) error {
 	g := r.registry
 	known, number := r.place(e.Type)
 	switch {
-	case event.IsSystem(e.Stream), e.Erased && known == "":
+	case event.IsSystem(e.Stream):
+		return nil
+	case e.Erased && known == "":
+		g.RenameErased(e)
 		return nil
 	case known == "":
 		return g.Upcast(e, 0)
 	case e.ContentType != "" || e.Erased:
-		if !g.leads(e.Type, known) {
+		if !g.leads(e.Type, known) || e.Erased && e.Type != known && g.isAlias(known) {
 			e.Type, e.Schema = known, number
 		}
 		return nil

@@ -229,12 +229,15 @@ func (g *Registry) Registration(typ string, number uint32) *Registration {
 }
 
 // Validate checks the data of a new event against a schema of its type. Number 0 means the newest.
-// A type without schemas accepts any data.
+// A type without schemas accepts any data, unless it inherits the schema that introduced its name.
 //
 // The error is a *Violation. It is also returned if there is no schema with that number, and if the
 // schema renamed the type: events can have the old name only with an older schema.
 func (g *Registry) Validate(typ string, number uint32, data []byte) error {
 	newest := g.Newest(typ)
+	if newest == 0 && g.isAlias(typ) {
+		return g.validateRenamed(typ, data)
+	}
 	if newest == 0 {
 		return nil
 	}

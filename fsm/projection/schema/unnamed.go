@@ -19,11 +19,11 @@ func (g *Registry) Unnamed(typ string) uint32 {
 func (g *Registry) Choose(e *event.Event) (uint32, error) {
 	unnamed := g.Unnamed(e.Type)
 	err := g.Validate(e.Type, unnamed, e.Data)
-	if err == nil {
+	if err == nil || e.Erased {
 		return unnamed, nil
 	}
 	c := g.types[e.Type]
-	if c.steps[len(c.steps)-1].Version < event.ClusterVersionForms {
+	if c == nil || c.steps[len(c.steps)-1].Version < event.ClusterVersionForms {
 		return 0, err
 	}
 	readable := func(number uint32) bool {

@@ -1,0 +1,121 @@
+package projection
+
+import (
+	"maps"
+	"slices"
+
+	"cairn/fsm/projection/expr"
+	"cairn/fsm/projection/schema"
+)
+
+// A projection that lists one name of a renamed event type also selects the other names. An event with a name that the
+// definition omits is applied as if it had the listed name, so the rename leaves the rows unchanged. The exception is a
+// rename that converts the data: rules for the old name were not written for the result, so Catalog.Decide requires
+// rules for the new name.
+//
+// A generation's aliases never change. A rename that adds one rebuilds the projection.
+
+// aliases returns the filter of d extended to all names of its types, and the listed name for each omitted one.
+func (d *Definition) aliases(types *schema.Registry) (match Match, listed map[string]string) {
+	match, listed = d.Match, map[string]string{}
+	inMatch := func(name string) bool { return slices.Contains(d.Match.Types, name) }
+	for _, names := range types.Aliases() {
+		if slices.ContainsFunc(names, inMatch) {
+			match.Types = slices.Compact(slices.Sorted(slices.Values(slices.Concat(match.Types, names))))
+		}
+		lists := inMatch
+		if slices.ContainsFunc(names, d.Rules) {
+			lists = d.Rules
+		}
+		older := "" // the latest listed name, unless a rename has converted the data since
+		for i, name := range names {
+			if lists(name) {
+				older = name
+			} else if older != "" && types.Renaming(name).KeepsData() {
+				listed[name] = older
+			} else {
+				older = ""
+				// Events that no upcast converts keep their old name.
+				if newer := slices.IndexFunc(names[i:], lists); newer >= 0 {
+					listed[name] = names[i+newer]
+				}
+			}
+		}
+	}
+	return match, listed
+}
+
+// withAliases returns a definition that spells out the aliases of d.
+func (d *Definition) withAliases(types *schema.Registry) *Definition {
+	full := *d
+	match, listed := d.aliases(types)
+	full.Match, full.Guards = match, aliased(d.Guards, listed)
+	full.When, full.Ends, full.Parts = aliased(d.When, listed), aliased(d.Ends, listed), aliased(d.Parts, listed)
+	return &full
+}
+
+// aliased returns byType with an entry for each alias. It does not modify byType.
+func aliased[V any](byType map[string]V, listed map[string]string) map[string]V {
+	if len(listed) == 0 {
+		return byType
+	}
+	all := maps.Clone(byType)
+	for alias, name := range listed {
+		if v, ok := byType[name]; ok {
+			all[alias] = v
+		}
+	}
+	return all
+}
+
+// WithAliases returns p as a generation that is defined now would run it. The result is p itself if nothing differs.
+func (c *Catalog) WithAliases(p *Projection) *Projection {
+	match, listed := p.def.aliases(c.coming)
+	if slices.Equal(match.Types, p.match.Types) && maps.Equal(listed, p.listed) {
+		return p
+	}
+	next := *p
+	next.match, next.listed, next.former = match, listed, nil
+	for alias, name := range listed {
+		if names := c.coming.Names(name); slices.Index(names, alias) < slices.Index(names, name) {
+			next.former = append(next.former, alias)
+		}
+	}
+	return &next
+}
+
+// LacksAliases reports whether the pending schema gives the named projection a new alias.
+func (c *Catalog) LacksAliases(name string) bool {
+	lacks := func(g *Generation) bool { return g != nil && c.WithAliases(g.Projection) != g.Projection }
+	return lacks(c.names[name].live) || lacks(c.names[name].next)
+}
+
+// Listed returns the name under which the definition refers to a type.
+func (p *Projection) Listed(typ string) string {
+	if name, ok := p.listed[typ]; ok {
+		return name
+	}
+	return typ
+}
+
+// IsFormerName reports whether the definition lists typ only under a later name.
+func (p *Projection) IsFormerName(typ string) bool { return slices.Contains(p.former, typ) }
+
+// nameFor sets event.type to the name that p lists. Projections share an Input, so each must set it.
+func (in *Input) nameFor(p *Projection) {
+	in.members[expr.EventType] = expr.TextOf(p.Listed(in.event.Type))
+}
+
+// SkippedNames returns an *Error for each name of a renamed type that match.types omits although it lists another one.
+// That is possible only for renames from before event.ClusterVersionAliases.
+func (c *Catalog) SkippedNames(d *Definition) (faults []error) {
+	match, _ := d.aliases(c.coming)
+	for _, typ := range d.Match.Types {
+		for _, name := range c.coming.Names(typ) {
+			if !match.mayMatchType(name) {
+				faults = append(faults, wrong("match.types", "lists %s, but skips the events stored under its other name %s: list both", typ, name))
+			}
+		}
+	}
+	return faults
+}
