@@ -74,7 +74,7 @@ var methods = map[string][3]string{
 
 // omitted lists the operations that clients need not provide, with the reason. The Go client has many of them for the CLI.
 var omitted = []struct{ reason, operations string }{
-	{"cluster administration is done with the CLI", "transfer resumeWork upgradeCluster resizeCluster removeMember"},
+	{"cluster administration is done with the CLI", "transfer resumeWork upgradeCluster resizeCluster removeMember tryRelease"},
 	{"a known gap: TypeScript and Python manage access only through request()", "listTokens createToken revokeToken limitToken admitUser listProviders setProvider removeProvider"},
 	{"only the CLI and the web UI sign users in", "howToSignIn signIn"},
 	{"only backup and repair tools transfer files", "logFiles readSegment readSegmentHead takeSnapshot noteBackup readState readStateHead"},

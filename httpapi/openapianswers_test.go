@@ -142,6 +142,8 @@ func checkTypes(check func(method, path, target, body string, headers ...string)
 	check("GET", path, target, "")
 	check("GET", path, "/v1/types/T/schemas/9", "")
 	check("GET", "/v1/types", "/v1/types", "")
+	check("POST", "/v1/releases/try", "/v1/releases/try", `{"steps":[{"kind":"schema","name":"V","number":1,"definition":{"schema":{}}},
+		{"kind":"projection","name":"p","definition":{}},{"kind":"group","name":"g","definition":{"attempts":0}}]}`, apitest.IsJSON)
 }
 
 // checkTree has every route of the tree answer as it is described.

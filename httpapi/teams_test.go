@@ -76,7 +76,7 @@ var verdicts = map[int]string{
 		GET /v1/tree/consistency, GET /v1/tree/checkpoint, GET /v1/tree/tile/{level}/{tile}, GET /v1/keys, POST /mcp, POST /v1/reads,
 		GET /v1/usage, GET /v1/sign-in, POST /v1/sign-in`,
 	forAllButMetrics: `GET /v1/types, GET /v1/types/{type}/schemas/{number}`,
-	forDefiners:      `GET /v1/projections, GET /v1/groups, POST /v1/projections/try`,
+	forDefiners:      `GET /v1/projections, GET /v1/groups, POST /v1/projections/try, POST /v1/releases/try`,
 	forOwn: `PUT /v1/projections/{name}, GET /v1/projections/{name}, DELETE /v1/projections/{name}, GET /v1/projections/{name}/rows,
 		GET /v1/projections/{name}/rows/{key}, GET /v1/projections/{name}/rows/{key}/history, GET /v1/projections/{name}/changes,
 		PUT /v1/types/{type}/schemas/{number}, PUT /v1/groups/{name}, GET /v1/groups/{name}, DELETE /v1/groups/{name},

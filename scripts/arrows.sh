@@ -52,8 +52,9 @@ allowed() {
     httpapi/timers) echo "$core" feature httpapi/request httpapi/form httpapi/groups ;; # timers are in force when groups are
     httpapi/appends) echo "$core" feature httpapi/request httpapi/form httpapi/groups httpapi/timers httpapi/proofs ;; # an append may settle events, wait, or ask for receipts
     httpapi/processes) echo "$core" feature httpapi/request httpapi/appends httpapi/groups httpapi/projections httpapi/timers ;; # a process is made of all these
+    httpapi/releases) echo "$core" feature httpapi/request httpapi/groups httpapi/processes httpapi/projections ;; # it simulates their requests
     httpapi) echo "$core" clients proof cluster feature httpapi/request httpapi/form httpapi/ui httpapi/apipage httpapi/admin httpapi/listener \
-      httpapi/appends httpapi/groups httpapi/projections httpapi/proofs httpapi/reads httpapi/processes httpapi/removals httpapi/timers httpapi/tokens ;;
+      httpapi/appends httpapi/groups httpapi/projections httpapi/proofs httpapi/reads httpapi/processes httpapi/releases httpapi/removals httpapi/timers httpapi/tokens ;;
     server/node) echo "$core" snapshot/datadir cluster feature httpapi proof client ;;
     server) echo event internal log snapshot snapshot/datadir cluster server/node ;;
     cmd) echo "$core" bench jepsen-lite snapshot/datadir client client/process proof cluster feature server ;;

@@ -76,7 +76,7 @@ func TestApply_Releases(t *testing.T) {
 	putFiles(t, dir, "schemas/Paid/2.yaml", paidInCents, "projections/till.yaml", tillOfBoth,
 		"projections/last.yaml", `{"name":"last","match":{"category":"till"},"when":{"Paid":"{'cents': event.data.cents}"}}`,
 		"groups/mail.json", `{"name":"mail","attempts":5}`, "processes/ship.yaml", "name: ship\nkey: order\nbegins: Placed\nhears: [Sent]")
-	n.apply(t, dir, "--yes", 0, "/attempts 20 -> 5", "/when/Paid", "rows are rebuilt", "keeps hearing Paid", "refused only if", "applied 5 steps")
+	n.apply(t, dir, "--yes", 0, "/attempts 20 -> 5", "/when/Paid", "rows are rebuilt", "keeps hearing Paid", "applied 5 steps")
 	if got := n.ok(t, "", "projection", "rows", "last"); !strings.Contains(got, `"cents":200`) {
 		t.Errorf("got rows %s", got)
 	}

@@ -26,15 +26,23 @@ func (s *Service) define(x *request.Exchange, name string) error {
 	if err := readForm(x, request.MaxDefinition, &d); err != nil {
 		return err
 	}
-	if err := process.Check(name, &d); err != nil {
+	if err := s.Define(x.Within(request.AppendTimeout), x, name, &d); err != nil {
+		return err
+	}
+	x.SetPosition(s.Applied())
+	return x.AnswerNothing()
+}
+
+// Define creates or extends the consumer group of a workflow, and creates the projection that lists its instances.
+func (s *Service) Define(ctx context.Context, x *request.Exchange, name string, d *api.ProcessDefinition) error {
+	if err := process.Check(name, d); err != nil {
 		return request.Problemf(api.CodeInvalidRequest, "definition of process %s: %v", name, err)
 	}
-	ctx := x.Within(request.AppendTimeout)
 	if err := s.groups.CheckInForce(ctx); err != nil {
 		return err
 	}
 	for overtaken := true; overtaken; { // retry if another application version changed the group concurrently
-		err := s.defineGroup(ctx, x, name, &d)
+		err := s.defineGroup(ctx, x, name, d)
 		if overtaken = request.HasCode(err, api.CodeConditionFailed); err != nil && !overtaken {
 			return s.ChangeError(err)
 		}
@@ -48,8 +56,7 @@ func (s *Service) define(x *request.Exchange, name string) error {
 	if live, next := s.Reads.Catalog().Find(name); live == nil && next != nil { // wait, so that the list of instances is readable when the response arrives
 		s.projections.AwaitLive(ctx, name, next.ID)
 	}
-	x.SetPosition(s.Applied())
-	return x.AnswerNothing()
+	return nil
 }
 
 // defineGroup creates the workflow's consumer group, or adds missing event types to the existing group.

@@ -64,7 +64,7 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 		State      string     `json:"state"`
 		Trial      *api.Trial `json:"trial,omitempty"`
 		Warnings   []string   `json:"warnings,omitempty"`
-	}{name, o.First, state, tried, warnings})
+	}{name, o.First, state, tried.Trial, warnings})
 }
 
 // defineTries is the maximum number of attempts to commit a definition that conflicts with concurrent schema

@@ -97,20 +97,20 @@ func (s *Service) foldAttempt(ctx context.Context, a *trial.Attempt, most time.D
 
 // tryDefinition tests a new projection definition against existing events. Unless force is set, it rejects a definition
 // that fails for all of them or whose guards would reject every append.
-func (s *Service) tryDefinition(ctx context.Context, x *request.Exchange, name string, body []byte, force bool) (*api.Trial, error) {
+func (s *Service) tryDefinition(ctx context.Context, x *request.Exchange, name string, body []byte, force bool) (none api.StepTrial, err error) {
 	if err := s.AwaitCurrent(ctx); err != nil {
-		return nil, err
+		return none, err
 	}
 	t, err := trial.Definition(ctx, s.Reads, name, body)
 	if err != nil || t.Tried == 0 && len(t.Examples) == 0 && t.Unseen == 0 {
-		return nil, err
+		return none, err
 	}
 	if path, why := t.Refusal(); why != "" && !force {
-		return nil, &schema.Error{Path: path, Message: why}
+		return none, &schema.Error{Path: path, Message: why}
 	}
 	if t.Lost != nil && !x.Caller.Rights.Admin {
-		return nil, x.Access.Lacks("admin", "The event at position %d has no key, so the guards could never go live, and schemas and deletions of others "+
+		return none, x.Access.Lacks("admin", "The event at position %d has no key, so the guards could never go live, and schemas and deletions of others "+
 			"would wait for them. Give it a key, or null if it belongs to no row", t.Lost.Position)
 	}
-	return new(t.Summary()), nil
+	return api.StepTrial{Trial: new(t.Summary()), Refusals: t.GuardRefusals()}, nil
 }

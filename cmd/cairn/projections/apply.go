@@ -44,9 +44,10 @@ Existing projections are updated first, so they must handle both the current and
 schema versions. Schemas, new projections, processes and groups follow. The command waits
 until all are active, indefinitely unless you set --timeout.
 
-Nothing is written if the plan refuses a step. The steps are not atomic: after a failure or
-an interruption, run the command again to resume. Definitions that exist only in the cluster
-are listed as unmanaged, and are never deleted.`,
+A node simulates the steps in order, and nothing is written if it refuses one. The steps are
+not atomic: after a failure or an interruption, run the command again to resume. Definitions
+that exist only in the cluster are listed as unmanaged, and are never deleted. An edit that a
+release does not apply, such as an existing group's start, is listed as kept.`,
 		Example: `  cairn apply -f definitions --dry-run --exit-code
   cairn apply -f definitions --context prod --yes`,
 		Args: cli.NoArgs,

@@ -39,7 +39,7 @@ func (p *Plan) perform(ctx context.Context, s *Step, before func(*Step, bool) er
 	case now.Action == Refused:
 		*s = *now
 		return errors.New(now.Reason)
-	case now.Action == Unchanged:
+	case now.isSettled():
 		return nil
 	case !s.covers(now):
 		return errConcurrent
@@ -54,7 +54,7 @@ func (p *Plan) perform(ctx context.Context, s *Step, before func(*Step, bool) er
 
 // covers reports whether approving s also approves now, a later plan for the same definition.
 func (s *Step) covers(now *Step) bool {
-	if now.Action == Wait || s.Kind == "group" && s.Provisional { // the latter was created by its process
+	if now.Action == Wait || s.ofProcess {
 		return true
 	}
 	return now.Action == s.Action && jsondiff.Text(now.Changes) == jsondiff.Text(s.Changes)
@@ -72,7 +72,7 @@ func (p *Plan) verify(ctx context.Context) error {
 		now, err := fresh.step(ctx, s)
 		if err == nil && now.Action == Wait {
 			err = now.run(ctx)
-		} else if err == nil && now.Action != Unchanged {
+		} else if err == nil && !now.isSettled() {
 			err = errors.New("it differs from its file: another client has redefined it, or the token may not define all of it")
 		}
 		if err != nil {

@@ -9,25 +9,26 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"cairn/client"
+	"cairn/client/api"
 	"cairn/cmd/cairn/definitions"
 	"cairn/fsm/group"
 	"cairn/internal/jsonparts"
 )
 
-// currentGroup returns a consumer group's definition and its position, or nil and 0 if the group does not exist.
-func (p *planner) currentGroup(ctx context.Context, name string) (*group.Definition, uint64, error) {
+// currentGroup returns a consumer group's definition and status. The definition is nil if the group does not exist.
+func (p *planner) currentGroup(ctx context.Context, name string) (*group.Definition, client.Group, error) {
 	g, err := p.c.Group(ctx, name)
 	if client.IsNotFound(err) {
-		return nil, 0, nil
+		return nil, g, nil
 	}
 	if err != nil {
-		return nil, 0, err
+		return nil, g, err
 	}
 	d, err := parseGroup(name, &g.GroupDefinition, nil)
 	if err != nil {
-		return nil, 0, fmt.Errorf("this release of cairn can't read the cluster's definition: %w", err)
+		return nil, g, fmt.Errorf("this release of cairn can't read the cluster's definition: %w", err)
 	}
-	return d, g.Defined, nil
+	return d, g, nil
 }
 
 // parseGroup is group.Parse for a definition in the form of the API.
@@ -65,7 +66,8 @@ func (p *planner) compareGroups(s *Step, old, next *group.Definition) error {
 // planGroup plans a consumer group. If ofProcess is true, an earlier step creates the group.
 func planGroup(d definitions.Group, ofProcess bool) planFunc {
 	return func(ctx context.Context, p *planner, s *Step) error {
-		old, defined, err := p.currentGroup(ctx, d.Name)
+		s.request = api.ReleaseStep{Kind: s.Kind, Name: d.Name, Definition: d.JSON}
+		old, status, err := p.currentGroup(ctx, d.Name)
 		if err != nil {
 			return err
 		}
@@ -74,7 +76,7 @@ func planGroup(d definitions.Group, ofProcess bool) planFunc {
 			return refusal{err}
 		}
 		form := client.GroupDefinition{
-			Match: next.MatchForm(), Key: next.Key, Lease: next.Lease, Attempts: next.Attempts, OnFailure: next.OnFailure, Replaces: &defined,
+			Match: next.MatchForm(), Key: next.Key, Lease: next.Lease, Attempts: next.Attempts, OnFailure: next.OnFailure, Replaces: &status.Defined,
 		}
 		s.run = func(ctx context.Context) error {
 			_, err := p.c.DefineGroup(ctx, d.Name, form)
@@ -85,15 +87,30 @@ func planGroup(d definitions.Group, ofProcess bool) planFunc {
 		}
 		switch {
 		case old != nil:
+			if slices.Contains(d.Fields, "start") {
+				noteStart(s, start, &status)
+			}
 			return noteOmitted(s, &d, old)
 		case ofProcess:
-			s.Provisional = true
+			s.Provisional, s.ofProcess = true, true
 		case start.After != nil:
 			form.Start = strings.TrimSuffix(fmt.Sprintf("%d@%s", *start.After, start.Log), "@") // the log is optional
 		case !slices.Contains(d.Fields, "start"):
 			s.notef("delivers only new events; 'start: beginning' includes existing ones")
 		}
 		return nil
+	}
+}
+
+// noteStart reports a start that differs from that of an existing group. A release never moves a group, because that would
+// repeat or skip deliveries.
+func noteStart(s *Step, start group.Start, g *client.Group) {
+	const note = "'start' applies only to a new group, and this one starts after position %d; 'cairn group seek' moves it"
+	switch isNow := start.After == nil; {
+	case isNow && g.After == 0, !isNow && *start.After != g.After:
+		s.keepf(note, g.After)
+	case isNow && g.After != g.Defined: // the position at which the group was created is unknown
+		s.notef(note, g.After)
 	}
 }
 

@@ -12,8 +12,10 @@ import (
 	"slices"
 
 	"cairn/client"
+	"cairn/client/api"
 	"cairn/cmd/cairn/definitions"
 	"cairn/cmd/cairn/jsondiff"
+	"cairn/event"
 	"cairn/fsm/projection/schema"
 )
 
@@ -26,6 +28,7 @@ const (
 	Change    Action = "change"
 	Wait      Action = "wait" // the definition is stored but not active yet
 	Unchanged Action = "unchanged"
+	Kept      Action = "kept" // the file differs from the cluster, but only in ways that a release does not apply
 	Refused   Action = "refused"
 	Unmanaged Action = "unmanaged" // the definition exists only in the cluster
 )
@@ -37,7 +40,8 @@ type Step struct {
 	Action  Action            `json:"action"`
 	Source  string            `json:"source,omitzero"`
 	Changes []jsondiff.Change `json:"changes,omitempty"`
-	Reason  string            `json:"reason,omitzero"` // why the step is refused
+	Renamed string            `json:"renamed,omitzero"` // the new name that a schema gives its type
+	Reason  string            `json:"reason,omitzero"`  // why the step is refused
 	Notes   []string          `json:"notes,omitempty"`
 
 	// The trials are set only if they found problems.
@@ -47,8 +51,10 @@ type Step struct {
 	Provisional bool `json:"provisional,omitzero"` // earlier steps may change this step's differences or trial
 	Done        bool `json:"done,omitzero"`        // Apply has completed the step
 
-	plan planFunc
-	run  func(context.Context) error // performs the step and waits until it takes effect
+	request   api.ReleaseStep // the step as a node simulates it
+	ofProcess bool            // the step adjusts a group that an earlier step creates
+	plan      planFunc
+	run       func(context.Context) error // performs the step and waits until it takes effect
 }
 
 // planFunc fills in a step from the current state of the cluster.
@@ -60,6 +66,16 @@ func (s *Step) String() string { return s.Kind + " " + s.Name }
 func (s *Step) Pending() bool {
 	return !s.Done && slices.Contains([]Action{Create, Change, Wait}, s.Action)
 }
+
+// keepf notes a difference between the file and the cluster that the step leaves in place.
+func (s *Step) keepf(format string, args ...any) {
+	if s.notef(format, args...); s.Action == Unchanged {
+		s.Action = Kept
+	}
+}
+
+// isSettled reports whether the cluster is as close to the file as a release can bring it.
+func (s *Step) isSettled() bool { return s.Action == Unchanged || s.Action == Kept }
 
 func (s *Step) notef(format string, args ...any) {
 	s.Notes = append(s.Notes, fmt.Sprintf(format, args...))
@@ -82,8 +98,9 @@ type refusal struct{ error }
 
 // planner plans consecutive steps, and remembers how they affect later ones.
 type planner struct {
-	c       *client.Client
-	version uint32 // cluster version
+	c         *client.Client
+	version   uint32 // cluster version
+	simulates bool   // a node will simulate the steps, so provisional ones need no trial
 
 	registered, coming *schema.Registry // schemas before and after the planned steps; nil until needed
 	redefines          bool             // a planned step changes an existing projection
@@ -107,8 +124,9 @@ func (p *planner) step(ctx context.Context, base *Step) (*Step, error) {
 type Plan struct {
 	Steps []*Step
 
-	c       *client.Client
-	version uint32
+	c         *client.Client
+	version   uint32
+	simulated bool // a node can simulate the steps
 }
 
 // NewPlan compares set with a cluster of the given cluster version.
@@ -120,22 +138,82 @@ func NewPlan(ctx context.Context, c *client.Client, version uint32, set *definit
 	if err := set.CheckProcessNames(func(name string) bool { return contains(existing, "process", name) }); err != nil {
 		return nil, fmt.Errorf("nothing was changed, because a file conflicts with a process in the cluster: %w", err)
 	}
-	plan, p := &Plan{c: c, version: version}, &planner{c: c, version: version}
-	for _, base := range order(set, existing) {
-		s, err := p.step(ctx, base)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", base, err)
+	// A projection that switches to a new name should follow the rename. That fails if its current definition cannot
+	// handle the new schemas.
+	plan, switching := &Plan{c: c, version: version}, switchingNames(set, existing)
+	if err = plan.fill(ctx, order(set, existing, switching)); err == nil && len(switching) > 0 && (plan.Err() != nil || !plan.simulated) {
+		err = plan.fill(ctx, order(set, existing, nil))
+		for _, s := range plan.Steps {
+			if old := switching[s.Name]; old != "" && s.Kind == "projection" && s.Pending() {
+				s.notef("warning: its rules and guards skip %s events until the rename is active; list both names to avoid that", old)
+			}
 		}
-		plan.Steps = append(plan.Steps, s)
+	}
+	if err != nil {
+		return nil, err
 	}
 	plan.Steps = append(plan.Steps, unmanaged(existing, plan.Steps)...)
 	return plan, nil
 }
 
+// fill plans the given steps, and simulates them if the cluster, the token and their size allow it.
+func (p *Plan) fill(ctx context.Context, steps []*Step) error {
+	why := fmt.Sprintf("that needs cluster version %d", event.ClusterVersionAliases)
+	if p.simulated = p.version >= event.ClusterVersionAliases; p.simulated {
+		if err := p.planSteps(ctx, steps); err != nil {
+			return err
+		}
+		err := p.simulate(ctx)
+		problem, ok := errors.AsType[*client.Problem](err)
+		if !ok || problem.Code != client.CodeForbidden && problem.Code != client.CodeTooLarge {
+			return err
+		}
+		p.simulated, why = false, problem.Detail
+	}
+	err := p.planSteps(ctx, steps)
+	if first := slices.IndexFunc(p.Steps, (*Step).Pending); first >= 0 {
+		p.Steps[first].notef("warning: the release was not simulated, so any step may still be rejected: %s", why)
+	}
+	return err
+}
+
+func (p *Plan) planSteps(ctx context.Context, steps []*Step) error {
+	planner := &planner{c: p.c, version: p.version, simulates: p.simulated}
+	p.Steps = nil
+	for _, base := range steps {
+		s, err := planner.step(ctx, base)
+		if err != nil {
+			return fmt.Errorf("%s: %w", base, err)
+		}
+		p.Steps = append(p.Steps, s)
+	}
+	return nil
+}
+
+// switchingNames maps each existing projection whose file lists only the new name of a planned rename to the old name.
+func switchingNames(set *definitions.Set, existing []*Step) map[string]string {
+	old := map[string]string{}
+	for _, s := range set.Schemas {
+		r := &s.Registration
+		if r.Renamed == "" || contains(existing, "schema", s.Name) {
+			continue
+		}
+		for _, p := range set.Projections {
+			d := p.Definition
+			byRules := d.Rules(r.Renamed) && !d.Rules(r.Type)
+			byMatch := slices.Contains(d.Match.Types, r.Renamed) && !slices.Contains(d.Match.Types, r.Type)
+			if (byRules || byMatch) && contains(existing, "projection", p.Name) {
+				old[p.Name] = r.Type
+			}
+		}
+	}
+	return old
+}
+
 // order returns the unplanned steps. Existing projections precede schemas, so that they can handle the new versions
 // when these become active. New projections follow them, so that they need to handle only the latest. Processes precede
-// groups, because a group's file may adjust the group of a process.
-func order(set *definitions.Set, existing []*Step) []*Step {
+// groups, because a group's file may adjust the group of a process. late holds existing projections to treat as new.
+func order(set *definitions.Set, existing []*Step, late map[string]string) []*Step {
 	var first, rest []*Step
 	add := func(to *[]*Step, kind string, d definitions.Document, plan planFunc) {
 		*to = append(*to, &Step{Kind: kind, Name: d.Name, Source: d.Source, plan: plan})
@@ -145,7 +223,7 @@ func order(set *definitions.Set, existing []*Step) []*Step {
 	}
 	for _, d := range set.Projections {
 		to := &rest
-		if contains(existing, "projection", d.Name) {
+		if contains(existing, "projection", d.Name) && late[d.Name] == "" {
 			to = &first
 		}
 		add(to, "projection", d.Document, planProjection(d))

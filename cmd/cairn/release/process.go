@@ -10,6 +10,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"cairn/client"
+	"cairn/client/api"
 	"cairn/cmd/cairn/definitions"
 	"cairn/feature/process"
 	"cairn/fsm/projection"
@@ -20,13 +21,18 @@ import (
 func planProcess(d definitions.Process) planFunc {
 	return func(ctx context.Context, p *planner, s *Step) error {
 		s.run = func(ctx context.Context) error { return p.c.DefineProcesses(ctx, d.Name, d.Definition) }
+		body, err := json.Marshal(d.Definition)
+		if err != nil {
+			return err
+		}
+		s.request = api.ReleaseStep{Kind: s.Kind, Name: d.Name, Definition: body}
 		if err := p.processGroup(ctx, s, &d); err != nil {
 			return err
 		}
 		list, err := p.c.Projection(ctx, d.Name)
 		switch {
 		case client.IsNotFound(err):
-			if s.Action == Unchanged {
+			if s.isSettled() {
 				s.Action = Change
 				s.notef("the projection that lists its instances is missing, and is created")
 			}
@@ -34,7 +40,7 @@ func planProcess(d definitions.Process) planFunc {
 			return err
 		case !process.IsList(d.Name, list.Definition):
 			return refusal{errors.New("an unrelated projection has this name; delete it, or rename the process")}
-		case s.Action == Unchanged:
+		case s.isSettled():
 			return p.awaitProjection(s, &list)
 		}
 		return nil
@@ -56,10 +62,13 @@ func (p *planner) processGroup(ctx context.Context, s *Step, d *definitions.Proc
 			return refusal{fmt.Errorf("the group of this name must select events by type alone, but matches %s; rename the process", old.MatchForm())}
 		}
 	}
+	if old != nil && len(d.Definition.Hears) > 0 {
+		s.notef("'begins' and 'hears' are compared as one list, because only workers know which type begins a process")
+	}
 	needed := process.Types(d.Name, &d.Definition, nil)
 	for _, typ := range match.Types {
 		if !slices.Contains(needed, typ) {
-			s.notef("keeps hearing %s, which running workers may need", typ)
+			s.keepf("keeps hearing %s, which running workers may need", typ)
 		}
 	}
 	match.Types = process.Types(d.Name, &d.Definition, match.Types)

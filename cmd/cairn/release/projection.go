@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"cairn/client"
+	"cairn/client/api"
 	"cairn/cmd/cairn/definitions"
 	"cairn/cmd/cairn/jsondiff"
 	"cairn/fsm/projection"
@@ -13,6 +14,7 @@ import (
 
 func planProjection(d definitions.Projection) planFunc {
 	return func(ctx context.Context, p *planner, s *Step) error {
+		s.request = api.ReleaseStep{Kind: s.Kind, Name: d.Name, Definition: d.JSON}
 		s.run = func(ctx context.Context) error {
 			defined, err := p.c.DefineProjection(ctx, d.Name, d.JSON)
 			if err != nil {
@@ -42,7 +44,7 @@ func planProjection(d definitions.Projection) planFunc {
 		if len(s.Changes) == 0 {
 			return p.awaitProjection(s, &now)
 		}
-		s.Action, p.redefines = Change, true
+		s.Action, s.Provisional, p.redefines = Change, p.converts, true
 		s.notef("all rows are rebuilt")
 		return p.tryProjection(ctx, s, &d)
 	}
@@ -62,21 +64,29 @@ func (p *planner) awaitProjection(s *Step, now *client.Projection) error {
 
 func (p *planner) tryProjection(ctx context.Context, s *Step, d *definitions.Projection) error {
 	s.Notes = append(s.Notes, d.Definition.Warnings()...)
+	if s.Provisional && p.simulates {
+		return nil
+	}
 	_, t, err := p.c.TryProjection(ctx, d.JSON, client.TryOptions{Limit: 1})
 	if err != nil {
 		return err
 	}
-	if t.Failed > 0 || t.Deleted > 0 || len(t.Examples) > 0 {
-		s.Trial = &t.Trial
-	}
 	if !t.Complete {
 		s.notef("the trial ended at position %d; 'cairn projection try --for' covers more events", t.Through)
 	}
-	for _, e := range t.Refusals {
-		s.notef("a guard would refuse the event at position %d of %s: %s", e.Position, e.Stream, e.Reason)
-	}
+	s.recordTrial(&t.Trial, t.Refusals)
 	if t.Refusal != "" {
 		return s.judge(t.Refusal + " (see 'cairn projection apply --help')")
 	}
 	return nil
+}
+
+// recordTrial adds the findings of a projection's trial to s. t may be nil.
+func (s *Step) recordTrial(t *client.Trial, refusals []api.GuardRefusal) {
+	if t != nil && (t.Failed > 0 || t.Deleted > 0 || len(t.Examples) > 0) {
+		s.Trial = t
+	}
+	for _, e := range refusals {
+		s.notef("a guard would refuse the event at position %d of %s: %s", e.Position, e.Stream, e.Reason)
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"cairn/client"
+	"cairn/client/api"
 	"cairn/cmd/cairn/definitions"
 	"cairn/event"
 	"cairn/fsm/projection"
@@ -74,6 +75,7 @@ func planSchema(d definitions.Schema) planFunc {
 			}
 		}
 		r.Engine, r.Version = projection.EngineAt(p.version), projection.SchemaVersionAt(p.version)
+		s.request = api.ReleaseStep{Kind: s.Kind, Name: r.Type, Number: r.Number, Definition: body}
 		s.run = func(ctx context.Context) error {
 			_, err := p.c.RegisterSchema(ctx, r.Type, r.Number, body)
 			return err
@@ -94,6 +96,10 @@ func planSchema(d definitions.Schema) planFunc {
 		}
 		s.Action, s.Provisional = Create, p.redefines || p.converts
 		p.coming, p.converts = next, p.converts || r.Converts()
+		if s.Renamed = r.Renamed; r.Renamed != "" {
+			unpinned, _ := next.Reader(nil) // only a requested version can be missing
+			s.notef("renames %s to %s; clients that pin no version read %s", r.Type, r.Renamed, unpinned.Name(r.Type))
+		}
 		for _, warning := range r.Warnings() {
 			s.notef("warning: %s", warning)
 		}
@@ -102,6 +108,9 @@ func planSchema(d definitions.Schema) planFunc {
 		}
 		if r.Number > p.registered.Newest(r.Type)+1 { // a node can try only the next version
 			s.Provisional = true
+			return nil
+		}
+		if s.Provisional && p.simulates {
 			return nil
 		}
 		return p.trySchema(ctx, s, &d)

@@ -122,9 +122,13 @@ func tryForms(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, al
 		if !all && !g.Guarding() || maps.Equal(then.Schemas, c.Pins(g.Projection)) {
 			continue
 		}
-		result, err := tryForm(ctx, m, newTrial(next, then), newTrial(c, g))
+		now := newTrial(c, g)
+		result, err := tryForm(ctx, m, newTrial(next, then), now)
 		if err != nil {
 			return nil, err
+		}
+		if g.ID > simulated { // it has no stored rows, so only the baseline knows its failures
+			result.Stops = slices.DeleteFunc(result.Stops, now.hasFailed)
 		}
 		result.Stops, err = newStops(m, g, result.Stops)
 		if err != nil {
@@ -146,6 +150,14 @@ func tryForm(ctx context.Context, m fsm.Reader, then, now *trial) (Result, error
 // currently stored rows, as if the latest events were appended again.
 func (t *trial) beside(now *trial) {
 	t.now, t.stored, now.stored = now, now.gen, now.gen
+}
+
+// hasFailed is rows.HasFailed for the rows of a dry run.
+func (t *trial) hasFailed(f api.FailedRow) bool {
+	if row := t.rows[f.Key]; row != nil && !row.unknown {
+		return row.shown.Failed != nil
+	}
+	return slices.ContainsFunc(t.Stops, func(own api.FailedRow) bool { return own.Key == f.Key && (f.Key != "" || own.Position == f.Position) })
 }
 
 // newStops returns the failures that g has not already recorded.
