@@ -233,17 +233,19 @@ func TestSchema_Docs(t *testing.T) {
 		t.Fatal(err)
 	}
 	types := schema.Empty()
-	euros, err := schema.Parse("Paid", 1, []byte(`{"schema":{"properties":{"amount":{"type":"number"}}}}`))
-	if err == nil {
-		types, err = types.With(euros)
-	}
-	if err != nil {
-		t.Fatal(err)
+	for typ, body := range map[string]string{"Paid": `{"schema":{"properties":{"amount":{"type":"number"}}}}`, "ParcelPickedUp": `{"schema":{"type":"object"}}`} {
+		first, err := schema.Parse(typ, 1, []byte(body))
+		if err == nil {
+			types, err = types.With(first)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
 	for i, document := range []struct {
 		typ    string
 		number uint32
-	}{{"ProductAdded", 1}, {"ProductAdded", 2}, {"Paid", 2}, {"ProductAdded", 3}} {
+	}{{"ProductAdded", 1}, {"ProductAdded", 2}, {"Paid", 2}, {"ParcelPickedUp", 2}, {"ProductAdded", 3}} {
 		_, after, begun := bytes.Cut(rest, []byte("```yaml\n"))
 		text, after, ended := bytes.Cut(after, []byte("```"))
 		rest = after
