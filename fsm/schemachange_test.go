@@ -200,7 +200,7 @@ func TestSchema_NewNameWaits(t *testing.T) {
 	claims.Continues = true
 	if c, err := event.SystemCommand(event.StreamTypes, event.TypeSchemaRegistered, claims.Event()); err != nil {
 		t.Fatal(err)
-	} else if o := Decided(t, m, l.Add(c)); o.Code != event.Refused {
+	} else if o := Decided(t, m, l.Add(c)); o.Code != event.NotNow {
 		t.Errorf("it claims that the name had no events: %+v", o)
 	}
 	c, err := event.SystemCommand(event.StreamTypes, event.TypeSchemaRegistered, renamed("Received").Event())
