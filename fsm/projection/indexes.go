@@ -37,6 +37,12 @@ const (
 	asNoCase = "nocase"
 )
 
+// These bound the time that Apply spends on a field. Stored entries depend on them, so they must never change.
+const (
+	maxFolded   = 512 // leading characters whose case asNoCase ignores
+	maxTimeText = 64  // bytes of the longest text that asTime parses
+)
+
 // decodeIndexes reads the member "indexes". An empty object leaves d.Indexes nil.
 func (d *Definition) decodeIndexes(dec *event.Decoder) error {
 	all := map[string][]string{}
@@ -142,7 +148,7 @@ func (f indexField) appendKey(dst []byte, v expr.Value) []byte {
 		text, _ := v.AppendJSON(nil, MaxState) // it was parsed from at most that many bytes
 		return sortkey.AppendNumber(dst, string(text))
 	case expr.String:
-		if f.collation == asTime {
+		if f.collation == asTime && len(v.Text()) <= maxTimeText {
 			if t, ok := sortkey.ParseTime(v.Text()); ok {
 				return sortkey.AppendTime(dst, t)
 			}
@@ -154,8 +160,14 @@ func (f indexField) appendKey(dst []byte, v expr.Value) []byte {
 
 // text returns a string in the form in which the field compares it.
 func (f indexField) text(v expr.Value) string {
-	if f.collation == asNoCase {
-		return sortkey.FoldCase(v.Text())
+	text, characters := v.Text(), 0
+	if f.collation != asNoCase {
+		return text
 	}
-	return v.Text()
+	for at := range text {
+		if characters++; characters > maxFolded {
+			return sortkey.FoldCase(text[:at]) + text[at:]
+		}
+	}
+	return sortkey.FoldCase(text)
 }
