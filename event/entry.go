@@ -37,6 +37,9 @@ import (
 //   - bit 2: a trace context follows: the traceparent as encoded by AppendTrace, then the tracestate (since
 //     ClusterVersionTraces).
 //
+// Since ClusterVersionAtomicTimers, a client's append may end with an event in StreamTimers that has no type. That event
+// is not stored. Its data is an encoded system command, which sets timers if the append is accepted.
+//
 // The time is the leader's clock in Unix nanoseconds. An entry has no checksum of its own. The Raft log store adds one,
 // which also covers the entry's index.
 const EntryFormat = 1

@@ -180,6 +180,9 @@ const (
 	// ClusterVersionIndexes adds secondary indexes to projection definitions.
 	ClusterVersionIndexes = 9
 
+	// ClusterVersionAtomicTimers lets one command append events and set timers, or replace a timer.
+	ClusterVersionAtomicTimers = 9
+
 	// ClusterVersionNewest is the highest version that this release supports. A new log starts with it if all nodes
 	// support it.
 	ClusterVersionNewest = 9

@@ -1,5 +1,10 @@
 package event
 
+import (
+	"encoding/json"
+	"slices"
+)
+
 // The system stream and event types of timers (scheduled appends). They require ClusterVersionGroups.
 const (
 	StreamTimers = "$timers"
@@ -19,6 +24,43 @@ const (
 // TimerSet creates a timer. The event's position is the timer's number, and the event's ID is the timer's ID.
 type TimerSet struct {
 	Due int64 `json:"due"` // when to propose the append, in Unix nanoseconds
+	// Attached means that the timer was set atomically with the next client append in the log.
+	Attached bool `json:"attached,omitzero"`
+}
+
+// IsAttachedTimer reports whether e sets a timer that belongs to the next client append in the log.
+func IsAttachedTimer(e *Event) bool {
+	if e.Stream != StreamTimers || e.Type != TypeTimerSet {
+		return false
+	}
+	var body TimerSet
+	return json.Unmarshal(e.Data, &body) == nil && body.Attached
+}
+
+// MaxAppendTimers is the maximum number of timers that one append can set.
+const MaxAppendTimers = 16
+
+// AttachTimers adds timer-set and timer-append events to a validated append, as described at [EntryFormat]. Only nodes
+// call it. It returns a *TooLargeError if the result exceeds MaxAppendBytes.
+func (a *Append) AttachTimers(events []Event) error {
+	data := EncodeCommand(nil, &Command{Kind: KindSystem, Seed: NewSeed(), Append: Append{Events: events}})
+	size := len(data)
+	for i := range a.Events {
+		size += a.Events[i].size()
+	}
+	if err := within("append", size, MaxAppendBytes); err != nil {
+		return err
+	}
+	a.Events = append(slices.Clip(a.Events), Event{Stream: StreamTimers, Data: data})
+	return nil
+}
+
+// SplitTimers returns the client's events and the encoded command that AttachTimers added, or nil if there is none.
+func (a *Append) SplitTimers() (events []Event, attached []byte) {
+	if last := len(a.Events) - 1; last > 0 && a.Events[last].Stream == StreamTimers && a.Events[last].Type == "" {
+		return a.Events[:last], a.Events[last].Data
+	}
+	return a.Events, nil
 }
 
 // TimerEnded finishes a timer without appending its events. A Failed event with the reason may follow.

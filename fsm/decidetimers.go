@@ -8,7 +8,7 @@ import (
 	"cairn/fsm/group"
 )
 
-// decideTimer validates and applies a command that creates or ends a timer (a scheduled append).
+// decideTimer validates and applies a command that creates, ends or replaces a timer (a scheduled append).
 func (d *decider) decideTimer(c *event.Command, now int64) (event.Outcome, error) {
 	if err := d.dropReasons(c, 1); err != nil {
 		return event.Outcome{}, err
@@ -19,16 +19,28 @@ func (d *decider) decideTimer(c *event.Command, now int64) (event.Outcome, error
 			return event.Outcome{Code: event.Duplicate, First: position, Last: position, Time: now}, err
 		}
 	}
-	d.work.Next(d.state.groups, d.state.version, d.m.image.index)
-	e.Position, e.Time = d.next(), now
-	statuses, open, err := workOf(&d.work, e)
-	if err != nil {
-		return event.Outcome{}, err
+	if last := &c.Append.Events[len(c.Append.Events)-1]; e.Type == event.TypeTimerSet && last.Type == event.TypeTimerEnded {
+		// An erased timer is pending until it is due. Its replacement would store the erased data again.
+		var old event.TimerEnded
+		if err := json.Unmarshal(last.Data, &old); err != nil || d.state.Erasures.Erased(old.Position+1) {
+			return event.Outcome{Code: event.NotOpen}, err
+		}
 	}
-	if !open {
-		return event.Outcome{Code: event.NotOpen}.WithSettled(statuses), nil
+	return d.acceptTimers(&d.work, c, now)
+}
+
+// acceptTimers accepts a command of '$timers' events, unless it ends a timer that is not pending. Before
+// ClusterVersionAtomicTimers, nodes propose only commands that set or end a single timer.
+func (d *decider) acceptTimers(work *group.Rules, c *event.Command, now int64) (o event.Outcome, err error) {
+	work.Next(d.state.groups, d.state.version, d.m.image.index)
+	events := c.Append.Events
+	for i := range events {
+		events[i].Position, events[i].Time = d.next()+uint64(i), now
+		if statuses, open, err := workOf(work, &events[i]); err != nil || !open {
+			return event.Outcome{Code: event.NotOpen}.WithSettled(statuses), err
+		}
 	}
-	if e.Type == event.TypeTimerSet && !d.state.groups.Timers() {
+	if events[0].Type == event.TypeTimerSet && !d.state.groups.Timers() {
 		used := event.Event{Stream: event.StreamGroups, Type: event.TypeTimersUsed, Data: []byte("{}")}
 		used.Position = d.next() + uint64(len(c.Append.Events))
 		if d.state.groups, err = d.state.groups.With(&used); err != nil {
@@ -36,9 +48,11 @@ func (d *decider) decideTimer(c *event.Command, now int64) (event.Outcome, error
 		}
 		c.Append.Events = append(c.Append.Events, used)
 	}
-	o, err := d.accept(c, now, d.work.Changes.Pairs)
-	if err == nil && e.Type == event.TypeTimerSet {
-		err = d.noteDue(e, now)
+	o, err = d.accept(c, now, work.Changes.Pairs)
+	for i := 0; i < len(events) && err == nil; i++ {
+		if events[i].Type == event.TypeTimerSet {
+			err = d.noteDue(&events[i], now)
+		}
 	}
 	return o, err
 }

@@ -28,12 +28,19 @@ func (s ids) repetition(a *event.Append, version uint32) (*repetition, error) {
 	if err != nil || !known {
 		return nil, err
 	}
-	earlier, err := s.earlier(first, len(a.Events))
+	events, attached := a.SplitTimers()
+	earlier, err := s.earlier(first, len(events))
 	if err != nil {
 		return nil, err
 	}
 	same := func(stored, sent event.Event) bool { return s.repeats(&stored, &sent, version) }
-	if earlier == nil || !slices.EqualFunc(earlier, a.Events, same) {
+	isRetry := earlier != nil && slices.EqualFunc(earlier, events, same)
+	if isRetry && attached != nil {
+		if isRetry, err = s.repeatsTimers(first, attached); err != nil {
+			return nil, err
+		}
+	}
+	if !isRetry {
 		o, err := s.reused(a, version)
 		return &repetition{outcome: o, certain: version < event.ClusterVersionKeys}, err
 	}

@@ -151,9 +151,13 @@ func inBorrowed(from *archive.Dir, err error) bool {
 
 // endIn reads a segment up to the last requested append, and reports whether a later one follows.
 func (r *restore) endIn(s Segment) (ended bool, err error) {
+	attached := false // the events are timers that must not be restored without the next append
 	return r.read(s, func(_ *eventlog.Frame, record *eventlog.DumpedRecord) bool {
 		e := &record.Event
-		if e.AppendPlace+1 >= e.AppendSize {
+		if e.AppendPlace == 0 {
+			attached = event.IsAttachedTimer(e)
+		}
+		if e.AppendPlace+1 >= e.AppendSize && !attached {
 			r.last, r.lastTime = e.Position, e.Time
 		}
 		return e.Position < r.Position

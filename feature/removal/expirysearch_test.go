@@ -218,9 +218,9 @@ func TestExpiry_Waits(t *testing.T) {
 	w.say("k-2")
 	timed := func(stream string, due time.Duration) uint64 {
 		a := One(stream, "Late")
-		c, refusal, err := work.TimerCommand(w.m.Machine, &a, "", time.Unix(0, int64(due)))
-		if refusal != nil || err != nil {
-			t.Fatalf("%+v, %v", refusal, err)
+		c, err := work.TimerCommand(&a, "", event.TimerSet{Due: int64(due)})
+		if err != nil {
+			t.Fatal(err)
 		}
 		return w.apply(c).First
 	}

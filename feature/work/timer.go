@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"time"
+	"slices"
 
 	"cairn/event"
 	"cairn/fsm"
@@ -15,20 +15,11 @@ import (
 // maxTimer is the maximum encoded size of a scheduled append in bytes.
 const maxTimer = 64 << 10
 
-// TimerCommand returns the command that schedules a for the time due. It validates a against the current schemas and
-// pins their versions. If validation fails, it returns the rejection as a non-nil outcome, unless a timer with this ID
-// already exists, so that retries succeed. If id is empty, an ID is generated.
-func TimerCommand(m fsm.Reader, a *event.Append, id string, due time.Time) (event.Command, *event.Outcome, error) {
-	refusal, err := m.Check(a)
-	if refusal != nil && id != "" {
-		if _, unknown := TimerByID(m, id); unknown == nil {
-			refusal = nil
-		}
-	}
-	if err != nil || refusal != nil {
-		return event.Command{}, refusal, err
-	}
+// TimerCommand returns the command that schedules a. The caller must have pinned its schema versions with
+// fsm.Machine.Check. If id is empty, an ID is generated.
+func TimerCommand(a *event.Append, id string, body event.TimerSet) (event.Command, error) {
 	waits := event.Command{Kind: event.KindAppend, Seed: event.NewSeed(), Append: *a}
+	waits.Append.Events = slices.Clone(a.Events)
 	waits.Append.Unnamed, waits.Append.Schemas = nil, 0
 	for i := range waits.Append.Events {
 		if e := &waits.Append.Events[i]; e.Schema == 0 {
@@ -37,11 +28,11 @@ func TimerCommand(m fsm.Reader, a *event.Append, id string, due time.Time) (even
 	}
 	data := event.EncodeCommand(nil, &waits)
 	if len(data) > maxTimer {
-		return event.Command{}, nil, &event.TooLargeError{Field: "timer", Size: len(data), Limit: maxTimer}
+		return event.Command{}, &event.TooLargeError{Field: "timer", Size: len(data), Limit: maxTimer}
 	}
-	c, err := event.SystemCommand(event.StreamTimers, event.TypeTimerSet, event.TimerSet{Due: due.UnixNano()})
+	c, err := event.SystemCommand(event.StreamTimers, event.TypeTimerSet, body)
 	if err != nil {
-		return c, nil, err
+		return c, err
 	}
 	set := &c.Append.Events[0]
 	set.ID, set.IDChosen = id, id != ""
@@ -49,17 +40,18 @@ func TimerCommand(m fsm.Reader, a *event.Append, id string, due time.Time) (even
 	c.Append.Events = append(c.Append.Events, event.Event{
 		Stream: event.StreamTimers, Type: event.TypeTimerAppend, ContentType: event.AppendContent, Data: data,
 	})
-	return c, nil, nil
+	return c, nil
 }
 
 // Timer is a scheduled append, either pending or finished.
 type Timer struct {
-	ID       string
-	Position uint64        // position of the event that set the timer; the next event holds the append
-	Set, Due int64         // creation and due times in Unix nanoseconds
-	By       string        // name of the caller that set it
-	ByNumber uint64        // that caller's token number, as in event.Event
-	Append   *event.Append // nil if it was erased
+	ID        string
+	Position  uint64        // position of the event that set the timer; the next event holds the append
+	Set, Due  int64         // creation and due times in Unix nanoseconds
+	Requested []byte        // the requested time as JSON, if the timer has a key
+	By        string        // name of the caller that set it
+	ByNumber  uint64        // that caller's token number, as in event.Event
+	Append    *event.Append // nil if it was erased
 	// Result is how the timer ended, as in event.TimerEnded. It is empty while the timer is pending.
 	Result string
 	First  uint64 // position of the first event of its append, if it has fired
@@ -109,7 +101,7 @@ func timerOf(v *fsm.View, e *event.Event) (Timer, error) {
 	if err := json.Unmarshal(e.Data, &body); err != nil {
 		return Timer{}, fmt.Errorf("timer at position %d: %w", e.Position, err)
 	}
-	t := Timer{ID: e.ID, Position: e.Position, Set: e.Time, Due: body.Due, By: e.By, ByNumber: e.ByNumber}
+	t := Timer{ID: e.ID, Position: e.Position, Set: e.Time, Due: body.Due, Requested: e.Meta, By: e.By, ByNumber: e.ByNumber}
 	waits, err := v.Stored(e.Position + 1)
 	if err != nil {
 		return t, err

@@ -130,10 +130,6 @@ func TestTimers_RepeatedAfterASchema(t *testing.T) {
 	if again := SetTimer(w, waits(), "a", time.Minute); again.Code != event.Duplicate || again.First != first.First {
 		t.Errorf("a repeated request: %+v, want the timer at %d", again, first.First)
 	}
-	other := waits()
-	if _, refusal, err := work.TimerCommand(w.M.Machine, &other, "b", time.Unix(0, int64(w.Now))); refusal == nil || err != nil {
-		t.Errorf("another timer is not checked: %+v, %v", refusal, err)
-	}
 	w.Now += time.Minute
 	if got := fire(w); len(got) != 1 || !got[0].OK() {
 		t.Errorf("when it is due: %+v", got)

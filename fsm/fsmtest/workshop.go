@@ -374,9 +374,12 @@ func Hand(w *Workshop) event.Settlement {
 // SetTimer schedules an append to run after the duration in. The outcome's First field is the timer's position.
 func SetTimer(w *Workshop, a event.Append, id string, in time.Duration) event.Outcome {
 	w.T.Helper()
-	c, refusal, err := work.TimerCommand(w.M.Machine, &a, id, time.Unix(0, int64(w.Now+in)))
-	if err != nil || refusal != nil {
-		w.T.Fatalf("set a timer: %+v, %v", refusal, err)
+	if _, err := w.M.Check(&a); err != nil { // pins the schema versions
+		w.T.Fatalf("check a timer: %v", err)
+	}
+	c, err := work.TimerCommand(&a, id, event.TimerSet{Due: int64(w.Now + in)})
+	if err != nil {
+		w.T.Fatalf("set a timer: %v", err)
 	}
 	return w.Apply(c)
 }

@@ -15,6 +15,7 @@ import (
 	"cairn/event/cloudevent"
 	"cairn/fsm/access"
 	"cairn/httpapi/request"
+	"cairn/httpapi/timers"
 	"cairn/internal/idempotency"
 )
 
@@ -139,17 +140,17 @@ func (s *Service) appendToStreams(x *request.Exchange) error {
 		return err
 	}
 	defer body.Release()
-	a, when, err := decodeTimed(body.B)
+	t, err := decodeTimed(body.B)
 	if err != nil {
 		return err
 	}
-	if err := x.Meter.Admit(when == nil && len(a.Settles) > 0); err != nil {
+	if err := x.Meter.Admit(t.When == nil && len(t.Append.Settles) > 0); err != nil {
 		return err
 	}
-	if when != nil {
-		return s.appendLater(x, &a, when, key)
+	if t.When != nil {
+		return s.appendLater(x, t, key)
 	}
-	return s.appendOne(x, &a, key, http.StatusConflict)
+	return s.appendOne(x, &t.Append, key, http.StatusConflict, t.attached...)
 }
 
 // eventPrefix returns the field path prefix, such as "events[2].", for errors about event i of n.
@@ -182,8 +183,8 @@ func (s *Service) appendPrepared(ctx context.Context, x *request.Exchange, a *ev
 	return o, nil
 }
 
-// appendOne performs a single append and responds with its outcome.
-func (s *Service) appendOne(x *request.Exchange, a *event.Append, key string, conflictStatus int) error {
+// appendOne performs a single append, sets the attached timers, and responds with its outcome.
+func (s *Service) appendOne(x *request.Exchange, a *event.Append, key string, conflictStatus int, attached ...timers.Scheduled) error {
 	if err := prepare(x, a, key); err != nil {
 		return err
 	}
@@ -191,6 +192,11 @@ func (s *Service) appendOne(x *request.Exchange, a *event.Append, key string, co
 		x.Meter.Charge(len(a.Events) - 1) // a rejection would cause a redelivery
 	} else if err := x.Meter.AdmitEvents(len(a.Events)); err != nil {
 		return err
+	}
+	if len(attached) > 0 {
+		if err := s.attachTimers(x, a, key, attached); err != nil {
+			return err
+		}
 	}
 	o, err := s.appendPrepared(x.Request.Context(), x, a, conflictStatus)
 	if err != nil {
@@ -209,6 +215,11 @@ func (s *Service) appendOne(x *request.Exchange, a *event.Append, key string, co
 	body := s.Budget.NewBuffer()
 	defer body.Release()
 	body.B = appendOutcome(body.B, &o, 0)
+	if len(attached) > 0 {
+		if body.B, err = s.encodeTimers(x, body.B, &o); err != nil {
+			return err
+		}
+	}
 	if x.WithReceipt {
 		s.proofs.AppendReceipts(x.Request.Context(), body, &o)
 	}
@@ -266,6 +277,7 @@ func (s *Service) propose(ctx context.Context, x *request.Exchange, a *event.App
 		err = s.groups.SetSettledKeys(ctx, a, x.Log)
 	}
 	if err != nil {
+		a.Events, _ = a.SplitTimers()
 		p := s.ProblemOf(err)
 		s.Metrics.Appends.WithLabelValues(string(p.Code)).Inc()
 		s.refused(ctx, a, &event.Outcome{}, p)
@@ -278,6 +290,7 @@ func (s *Service) propose(ctx context.Context, x *request.Exchange, a *event.App
 			o, err = s.Cluster.Propose(ctx, a)
 		}
 	}
+	a.Events, _ = a.SplitTimers()
 	return o, s.recordOutcome(ctx, x, a, &o, err, conflictStatus)
 }
 
@@ -293,6 +306,8 @@ func (s *Service) recordOutcome(ctx context.Context, x *request.Exchange, a *eve
 		p = s.groups.SettleProblem(ctx, a, o)
 	case o.Code == event.CallerUnknown:
 		p = cmp.Or(request.CallerChanged(access.Of(ctx)), request.OutcomeProblem(o, len(a.Events), conflictStatus))
+	case o.Code == event.IDReused && len(o.Reused) == 1 && o.Reused[0].Stream == event.StreamTimers:
+		p = request.Problemf(api.CodeIDReused, "timer %s already exists, so nothing was written: use another key for the new timer, or none", o.Reused[0].ID)
 	case !o.OK():
 		mayRead := o.Conflict != nil && access.Of(ctx).MissingQuery(&a.Conditions[o.Conflict.Condition].Query) == ""
 		if c := o.Conflict; c != nil && c.IsMatch() && !mayRead {

@@ -3,6 +3,7 @@ package appends
 import (
 	"time"
 
+	"cairn/client/api"
 	"cairn/httpapi/form"
 )
 
@@ -70,6 +71,22 @@ type AppendRequest struct {
 	// are checked when the timer fires.
 	At time.Time `json:"at,omitzero"`
 	In string    `json:"in,omitzero"` // Like `at`, as a duration from now, such as `90s`, `15m` or `2d`.
+	// With `at` or `in`, the ID of a pending timer to cancel atomically. If it has finished, was cancelled or erased, or
+	// has a different replacement, the response is 409 `already-settled`. Retries are safe without an `Idempotency-Key`.
+	Replaces string `json:"replaces,omitzero"`
+	// Timers to set if and only if the append is accepted. They count towards its size. Not allowed with `at` or `in`.
+	Timers []NewTimer `json:"timers,omitzero" api:"max=16"`
+}
+
+// A timer that is set atomically with an append. It requires either `at` or `in`.
+type NewTimer struct {
+	Events     []form.NewStreamEvent `json:"events" api:"min=1 max=10000"`
+	Conditions []Condition           `json:"conditions,omitzero" api:"max=64"` // Checked when the timer fires.
+	At         time.Time             `json:"at,omitzero"`                      // When the timer is due.
+	In         string                `json:"in,omitzero"`                      // Like `at`, as a duration from now.
+	// Determines the timer's ID, like the `Idempotency-Key` of a scheduled append. If another timer has this key, the
+	// append fails with 409 `id-reused`.
+	Key string `json:"key,omitzero" api:"min=1 max=240"`
 }
 
 // One line of an NDJSON append request: an append with an optional request ID.
@@ -77,7 +94,7 @@ type AppendLine struct {
 	Request form.LineRequest `json:"request,omitzero"`
 	// The equivalent of the Idempotency-Key header for this line.
 	IdempotencyKey string `json:"idempotency_key,omitzero" api:"min=1 max=240"`
-	AppendRequest  `api:"-at -in"`
+	AppendRequest  `api:"-at -in -replaces -timers"`
 }
 
 // The result of an append. `version` is present if the append was to a single stream.
@@ -96,6 +113,8 @@ type Appended struct {
 	// With `receipt=true`, each event's receipt as returned by `/v1/receipts/{position}`. Omitted if the receipts
 	// cannot be created in time.
 	Receipts []string `json:"receipts,omitzero"`
+	// The timers that the append has set, in request order.
+	Timers []api.TimerSet `json:"timers,omitzero"`
 }
 
 // The response to one NDJSON line: the append's result with a status, or a problem document.
@@ -108,7 +127,7 @@ type LineAnswer struct {
 		// `request` ID.
 		Leader   string `json:"leader,omitzero"`
 		Status   uint   `json:"status" api:"enum=200|201"`
-		Appended `api:"-receipts"`
+		Appended `api:"-receipts -timers"`
 	}
 	Kind2 form.Problem
 }

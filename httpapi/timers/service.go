@@ -1,5 +1,5 @@
 // Package timers implements the HTTP routes for scheduled appends (timers). To create one, package appends validates
-// the append and calls Service.Set.
+// the append and calls Service.Set, Attach or Replace.
 //
 // Package httpapi creates a Service with New and serves its Routes. A Service is safe for concurrent use.
 package timers

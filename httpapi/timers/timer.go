@@ -2,6 +2,7 @@ package timers
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -68,32 +69,20 @@ func (m *Moment) Due(now time.Time) (time.Time, error) {
 	return at, nil
 }
 
-// Set schedules a for the time at, which is the result of when.Due. The append must already be validated and
-// authorized. key is an optional idempotency key: a second call with the same key returns the first call's timer,
-// unless that timer belongs to another team.
-func (s *Service) Set(ctx context.Context, caller *access.Caller, a *event.Append, when *Moment, at time.Time, key string) (api.TimerSet, error) {
+// Set sets the timer r, which must already be validated and authorized. A second call with the same key returns the
+// first call's timer, unless that timer belongs to another team.
+func (s *Service) Set(ctx context.Context, caller *access.Caller, r *Scheduled) (api.TimerSet, error) {
+	a, when, key := &r.Append, r.When, r.Key
 	if err := s.groups.CheckInForce(ctx); err != nil {
 		return api.TimerSet{}, err
 	}
 	var c event.Command
 	err := s.Confirmed(ctx, func() (err error) {
-		id := ""
-		if key != "" {
-			if id, _, err = work.TimerID(s.Reads, key, caller.MayAppend); err != nil {
-				return err
-			}
-		}
-		var refusal *event.Outcome
-		if c, refusal, err = work.TimerCommand(s.Reads, a, id, at); refusal != nil {
-			return request.OutcomeProblem(refusal, len(a.Events), http.StatusConflict)
-		}
+		c, err = s.command(caller, r, event.TimerSet{}, false)
 		return err
 	})
 	if err != nil {
 		return api.TimerSet{}, err
-	}
-	if key != "" {
-		c.Append.Events[0].Meta = when.form()
 	}
 	o, err := s.Commit(ctx, c)
 	if err != nil && key == "" {
@@ -113,7 +102,7 @@ func (s *Service) Set(ctx context.Context, caller *access.Caller, a *event.Appen
 		return api.TimerSet{}, err
 	}
 	if o.Code == event.Duplicate && t.IsForeign(caller.MayAppend) { // another team took the ID concurrently
-		return s.Set(ctx, caller, a, when, at, key)
+		return s.Set(ctx, caller, r)
 	}
 	if isOthers := t.ByNumber != 0 && t.By != caller.Name; o.Code == event.Duplicate && t.Append == nil && isOthers {
 		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "another token used this Idempotency-Key for a timer that was erased: nothing was written")
@@ -123,7 +112,7 @@ func (s *Service) Set(ctx context.Context, caller *access.Caller, a *event.Appen
 	}
 	if o.Code == event.Duplicate && when.moves(&t, &e, s.Now()) && !wakesWorkflow(a) {
 		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "this Idempotency-Key belongs to timer %s, which is due at %s: nothing was written. "+
-			"To reschedule, set a timer with a new key and cancel this one", t.ID, time.Unix(0, t.Due).UTC().Format(time.RFC3339Nano))
+			"To reschedule, send its ID in replaces", t.ID, time.Unix(0, t.Due).UTC().Format(time.RFC3339Nano))
 	}
 	if o.Code == event.Duplicate && !when.meant(&t, &e, s.Now()) {
 		return api.TimerSet{}, request.Problemf(api.CodeAlreadySettled, "the timer of this Idempotency-Key has ended already: it was %s. If this repeats a request, there is nothing to do; another timer needs another key", t.Result)
@@ -196,7 +185,7 @@ func (m *Moment) meant(t *work.Timer, set *event.Event, now int64) bool {
 // sameWaiting reports whether sent could be a retry of the scheduled event waits. Events with different schema versions
 // cannot be compared and are assumed to match.
 func sameWaiting(waits, sent event.Event) bool {
-	return waits.Schema != sent.Schema || event.SameContent(&waits, &sent)
+	return waits.Schema != cmp.Or(sent.Schema, event.BeforeSchemas) || event.SameContent(&waits, &sent)
 }
 
 // listTimers handles GET /v1/timers.
@@ -265,6 +254,11 @@ func (s *Service) timerNamed(ctx context.Context, x *request.Exchange) (work.Tim
 	if err != nil {
 		return work.Timer{}, err
 	}
+	return s.timerWithID(ctx, x, id)
+}
+
+// timerWithID returns a timer, if the caller may append its events.
+func (s *Service) timerWithID(ctx context.Context, x *request.Exchange, id string) (work.Timer, error) {
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return work.Timer{}, err
 	}

@@ -1,0 +1,147 @@
+package work_test
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/event"
+	"cairn/feature/work"
+	. "cairn/fsm/fsmtest"
+)
+
+// timerModel predicts the outcomes of appends with timers, and of replacements.
+type timerModel struct {
+	t        *testing.T
+	rng      *rand.Rand
+	node     *Node
+	ledger   *Ledger
+	appended map[string][]string // timer IDs by event ID
+	used     map[string]bool
+	pending  map[string]bool
+	erased   map[string]bool
+}
+
+func (m *timerModel) anyID() string { return fmt.Sprint(m.rng.IntN(60)) }
+
+func (m *timerModel) set(id string, attached bool) event.Command {
+	c, err := work.TimerCommand(new(One("reminder-"+id, "Due")), id, event.TimerSet{Due: 1, Attached: attached})
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return c
+}
+
+func (m *timerModel) expect(c event.Command, want event.Outcome) (accepted bool) {
+	m.t.Helper()
+	before := m.node.Position()
+	got := Decided(m.t, m.node, m.ledger.Add(c))
+	accepted = want.Code == event.Accepted
+	if got.Code != want.Code || accepted && got.Last != m.node.Position() || !accepted && before != m.node.Position() {
+		m.t.Fatalf("got %+v and positions %d to %d, want code %v", got, before, m.node.Position(), want.Code)
+	}
+	return accepted
+}
+
+func (m *timerModel) append() {
+	id, timers := m.anyID(), slices.Compact([]string{m.anyID(), m.anyID()})
+	a, want := Amount("purse-1", "Deposited", "1"), event.Accepted
+	switch original := m.appended[id]; {
+	case original != nil && m.rng.IntN(3) > 0:
+		timers, want = original, event.Duplicate
+	case original != nil:
+		timers, want = append(slices.Clone(original), "extra"), event.IDReused
+	case slices.ContainsFunc(timers, func(id string) bool { return m.used[id] }):
+		want = event.IDReused
+	case m.rng.IntN(4) == 0:
+		a, want = Amount("purse-1", "Withdrawn", "1000"), event.GuardFailed
+	case m.rng.IntN(4) == 0:
+		a.Conditions, want = []event.Condition{{Kind: event.StreamExists, Stream: "missing"}}, event.ConditionFailed
+	}
+	WithID(id)(&a.Events[0])
+	var events []event.Event
+	for _, id := range timers {
+		events = append(events, m.set(id, true).Append.Events...)
+	}
+	if err := a.AttachTimers(events); err != nil {
+		m.t.Fatal(err)
+	}
+	if m.expect(Appended(a), event.Outcome{Code: want}) {
+		m.appended[id] = timers
+		for _, id := range timers {
+			m.used[id], m.pending[id] = true, true
+		}
+	}
+}
+
+// change fires, erases or replaces a timer.
+func (m *timerModel) change(id string) {
+	old, err := work.TimerByID(m.node.Machine, id)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	want := event.Outcome{Code: event.NotOpen}
+	if m.pending[id] && !m.erased[id] {
+		want.Code = event.Accepted
+	}
+	switch action := m.rng.IntN(3); {
+	case action == 0 && !m.erased[id]:
+		m.erased[id] = m.expect(Erasing(m.t, m.node, old.Position+1), event.Outcome{Code: event.Accepted})
+	case action == 1 && !m.erased[id]:
+		old.Append.Settles = []event.Settlement{{Group: event.StreamTimers, Position: old.Position}}
+		m.expect(Appended(*old.Append), want)
+		delete(m.pending, id)
+	default:
+		next := m.anyID()
+		cancel, err := work.EndTimerCommand(old.Position, event.TimerCancelled, "")
+		if err != nil {
+			m.t.Fatal(err)
+		}
+		c := m.set(next, false)
+		c.Append.Events = append(c.Append.Events, cancel.Append.Events...)
+		if m.used[next] {
+			want.Code = event.Duplicate
+		}
+		if m.expect(c, want) {
+			delete(m.pending, id)
+			m.used[next], m.pending[next] = true, true
+		}
+	}
+}
+
+func TestTimers_AtomicModel(t *testing.T) {
+	for seed := range uint64(8) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			fs := vfs.NewMem()
+			m := &timerModel{t, rand.New(rand.NewPCG(seed, 1)), OpenMachine(t, fs, nil), NewLedger(t),
+				map[string][]string{}, map[string]bool{}, map[string]bool{}, map[string]bool{}}
+			Outcomes(t, m.node, m.ledger.Logs)
+			Define(t, m.ledger, m.node, "purse", PurseDefinition)
+			for step := range 150 {
+				if id := m.anyID(); m.used[id] {
+					m.change(id)
+				} else {
+					m.append()
+				}
+				timers, _, err := work.Timers(m.node.Machine, 0, 0, 100, 1<<20)
+				got := map[string]bool{}
+				for _, timer := range timers {
+					got[timer.ID] = true
+				}
+				if err != nil || !maps.Equal(got, m.pending) {
+					t.Fatalf("step %d: pending %v, %v; want %v", step, got, err, m.pending)
+				}
+			}
+			if err := m.node.Close(); err != nil {
+				t.Fatal(err)
+			}
+			if found := CompareStateWith(t, fs, MainGeneration+"/state", MainGeneration+"/log"); len(found) > 0 {
+				t.Errorf("the rebuilt state differs: %q", found)
+			}
+		})
+	}
+}

@@ -1,0 +1,91 @@
+package fsm
+
+import (
+	"slices"
+
+	"cairn/event"
+	"cairn/fsm/group"
+	"cairn/fsm/index"
+)
+
+// The timers that are attached to a client's append are stored as one system append, directly before the client's
+// events and in the same frame. They come first so that every prefix of the log that has the events also has the timers.
+
+// acceptWithTimers is like accept, but also sets the timers in the encoded command attached, if there is one. It
+// accepts both or neither.
+func (d *decider) acceptWithTimers(c *event.Command, attached []byte, now int64, pairs []index.Pair) (event.Outcome, error) {
+	if attached == nil {
+		return d.accept(c, now, pairs)
+	}
+	timers, err := event.DecodeCommand(attached)
+	if err != nil {
+		return event.Outcome{}, err
+	}
+	timers.Append.ByNumber = c.Append.ByNumber
+	for _, e := range timers.Append.Events {
+		if !e.IDChosen {
+			continue
+		}
+		if position, known, err := d.m.image.index.Lookup(e.ID, e.Stream); err != nil || known {
+			return event.Outcome{Code: event.IDReused, Reused: []event.IDAt{{ID: e.ID, Stream: e.Stream, Position: position}}}, err
+		}
+	}
+	first := d.next() + uint64(len(timers.Append.Events))
+	if !d.state.groups.Timers() {
+		first++ // acceptTimers adds a timers-used event
+	}
+	o, pairs, err := d.stage(c, first, now, pairs)
+	if err != nil || !o.OK() {
+		return o, err
+	}
+	var work group.Rules // d.work still holds the acknowledgements of c
+	if set, err := d.acceptTimers(&work, &timers, now); err != nil || !set.OK() {
+		return set, err
+	}
+	return o, d.commit(c, pairs)
+}
+
+// AttachedTimers returns the timer-set and timer-append events, in pairs, of the append that starts at position first.
+func (v *View) AttachedTimers(first uint64) ([]event.Event, error) {
+	return v.ids().attachedTimers(first)
+}
+
+func (s ids) attachedTimers(first uint64) ([]event.Event, error) {
+	last, err := s.read(first - 1)
+	if err != nil || last.Stream != event.StreamTimers && last.Stream != event.StreamGroups {
+		return nil, err
+	}
+	events, err := s.earlier(first-uint64(last.AppendSize), int(last.AppendSize))
+	if err != nil || len(events) == 0 || !event.IsAttachedTimer(&events[0]) {
+		return nil, err
+	}
+	return slices.DeleteFunc(events, func(e event.Event) bool { return e.Stream != event.StreamTimers }), nil
+}
+
+// repeatsTimers reports whether the append that starts at position first scheduled the same events as the encoded
+// command attached. Due times are not compared, because a retry may compute them again. An erased timer matches any.
+func (s ids) repeatsTimers(first uint64, attached []byte) (bool, error) {
+	sent, err := event.DecodeCommand(attached)
+	if err != nil {
+		return false, err
+	}
+	stored, err := s.attachedTimers(first)
+	if err != nil || len(stored) != len(sent.Append.Events) {
+		return false, err
+	}
+	for i := range stored {
+		if stored[i].Type != event.TypeTimerAppend || stored[i].Erased {
+			continue
+		}
+		original, err := event.DecodeCommand(stored[i].Data)
+		if err != nil {
+			return false, err
+		}
+		retry, err := event.DecodeCommand(sent.Append.Events[i].Data)
+		same := func(a, b event.Event) bool { return event.SameContent(&a, &b) }
+		if err != nil || !slices.EqualFunc(original.Append.Events, retry.Append.Events, same) {
+			return false, err
+		}
+	}
+	return true, nil
+}

@@ -1,0 +1,95 @@
+package timers
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"cairn/client/api"
+	"cairn/event"
+	"cairn/feature/work"
+	"cairn/httpapi/request"
+)
+
+// Replace atomically cancels the pending timer id and sets next, which must already be validated and authorized. Its key
+// must be derived from id, so that a retry finds the replacement.
+func (s *Service) Replace(ctx context.Context, x *request.Exchange, id string, next *Scheduled) (api.TimerSet, error) {
+	if err := s.checkAtomic(ctx, "replaces"); err != nil {
+		return api.TimerSet{}, err
+	}
+	old, err := s.timerWithID(ctx, x, id)
+	if err != nil {
+		return api.TimerSet{}, err
+	}
+	if old.Append != nil && wakesWorkflow(old.Append) {
+		return api.TimerSet{}, request.Problemf(api.CodeInvalidRequest, "the timeout of a workflow's wait cannot be moved: use 'cairn process wake' to end the wait")
+	}
+	c, err := s.command(x.Caller, next, event.TimerSet{}, false)
+	if err != nil {
+		return api.TimerSet{}, err
+	}
+	cancel, err := work.EndTimerCommand(old.Position, event.TimerCancelled, "")
+	if err != nil {
+		return api.TimerSet{}, err
+	}
+	c.Append.Events = append(c.Append.Events, cancel.Append.Events...)
+	switch o, err := s.Commit(ctx, c); {
+	case o.Code == event.NotOpen:
+		return api.TimerSet{}, errNotPending(id)
+	case err != nil:
+		return api.TimerSet{}, s.ChangeError(err)
+	case o.Code == event.Accepted:
+		return api.TimerSet{Timer: c.Append.Events[0].ID, At: next.Due.UTC()}, nil
+	}
+	t, err := work.TimerByID(s.Reads, c.Append.Events[0].ID)
+	if err != nil {
+		return api.TimerSet{}, err
+	}
+	if t.IsForeign(x.Caller.MayAppend) { // another team took the ID concurrently
+		return s.Replace(ctx, x, id, next)
+	}
+	if t.Append != nil && old.Result != event.TimerCancelled {
+		if err := s.keepOne(ctx, old, &t); err != nil {
+			return api.TimerSet{}, err
+		}
+	}
+	set := api.TimerSet{Timer: t.ID, At: time.Unix(0, t.Due).UTC()}
+	if !next.repeats(&t) {
+		return api.TimerSet{}, request.Problemf(api.CodeAlreadySettled, "timer %s was already replaced by %s (due at %s): use that ID",
+			id, set.Timer, set.At.Format(time.RFC3339))
+	}
+	return set, nil
+}
+
+func errNotPending(id string) error {
+	return request.Problemf(api.CodeAlreadySettled, "timer %s has finished, or was cancelled or erased: set a new timer instead", id)
+}
+
+// keepOne completes a call of a release 0.6 client, which sets the replacement and cancels the old timer in separate
+// requests. If the old timer has finished in between, keepOne cancels the replacement and fails.
+func (s *Service) keepOne(ctx context.Context, old work.Timer, replacement *work.Timer) error {
+	err := s.Cancel(ctx, old.Position)
+	if err == nil {
+		err = s.AwaitCurrent(ctx)
+	}
+	if err == nil {
+		old, err = work.TimerByID(s.Reads, old.ID)
+	}
+	if err != nil || old.Result == event.TimerCancelled {
+		return err
+	}
+	if err := s.Cancel(ctx, replacement.Position); err != nil {
+		return err
+	}
+	return errNotPending(old.ID)
+}
+
+// repeats reports whether r is a retry of the request that set the replacement t, and t was neither cancelled nor erased.
+func (r *Scheduled) repeats(t *work.Timer) bool {
+	if t.Append == nil || t.Result == event.TimerCancelled || !slices.EqualFunc(t.Append.Events, r.Append.Events, sameWaiting) {
+		return false
+	}
+	sameDelay := r.When.At.IsZero() && (time.Duration(t.Due-t.Set)-r.When.In).Abs() < time.Minute
+	return sameDelay || bytes.Equal(t.Requested, r.When.form())
+}
