@@ -2,8 +2,10 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"cairn/client/api"
@@ -18,13 +20,22 @@ const dueTolerance = time.Minute
 // If the old timer has finished, was cancelled or erased, or has a different replacement, the error satisfies
 // [IsAlreadySettled].
 //
-// The new timer is set before the old one is cancelled, so a failure never leaves the caller without a timer. If the call is
-// interrupted, both may be pending: repeat it.
+// The replacement is atomic, and the call is safe to repeat. Below cluster version 9 it takes several requests, so both
+// timers may be pending until an interrupted call is repeated.
 func (c *Client) RescheduleTimer(ctx context.Context, id string, at time.Time, a event.Append) (TimerSet, error) {
 	if a.Key != "" {
 		return TimerSet{}, invalidRequest("omit the key: rescheduling derives it from the ID of the old timer")
 	}
 	a.Key = api.DerivedID("", id, "reschedule", 0)
+	set, err := c.setTimer(ctx, "at", at.UTC().Format(time.RFC3339Nano), id, a)
+	if p, ok := errors.AsType[*Problem](err); ok && p.Code == CodeInvalidRequest && strings.Contains(p.Detail, `"replaces"`) {
+		return c.rescheduleInSteps(ctx, id, at, a)
+	}
+	return set, err
+}
+
+// rescheduleInSteps sets the new timer and then cancels the old one, for clusters that cannot do both atomically.
+func (c *Client) rescheduleInSteps(ctx context.Context, id string, at time.Time, a event.Append) (TimerSet, error) {
 	newID := a.Key + "/0"
 	old, err := c.Timer(ctx, id)
 	if err == nil && timerState(&old) != api.TimerWaiting {

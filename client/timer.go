@@ -27,32 +27,29 @@ import (
 // A Key cannot be reused after its timer has finished. Doing so returns a *[Problem] with [CodeAlreadySettled], unless
 // that timer had the same due time and has fired.
 func (c *Client) AppendAt(ctx context.Context, at time.Time, a event.Append) (TimerSet, error) {
-	return c.setTimer(ctx, "at", at.UTC().Format(time.RFC3339Nano), a)
+	return c.setTimer(ctx, "at", at.UTC().Format(time.RFC3339Nano), "", a)
 }
 
 // AppendIn is like [Client.AppendAt], but takes a delay, which is measured by the cluster's clock rather than the local
 // one. Each call produces a different due time, so handlers that may run twice should use AppendAt.
 func (c *Client) AppendIn(ctx context.Context, in time.Duration, a event.Append) (TimerSet, error) {
-	return c.setTimer(ctx, "in", max(in, 0).String(), a)
+	return c.setTimer(ctx, "in", max(in, 0).String(), "", a)
 }
 
-func (c *Client) setTimer(ctx context.Context, member, when string, a event.Append) (TimerSet, error) {
+func (c *Client) setTimer(ctx context.Context, member, when, replaces string, a event.Append) (TimerSet, error) {
 	key := a.Key
 	if key == "" {
 		key = event.NewID()
 	}
-	a.Events = c.cfg.Tracing.traced(ctx, a.Events)
+	r := change(http.MethodPost, withQuery("/v1/append", c.cfg.readAs(nil, false)), nil)
 	var w appendjson.Encoder
-	w.Append(&a)
-	if w.Err != nil {
+	c.beginAppend(ctx, &w, r, a)
+	optionalMember(&w, member, when)
+	optionalMember(&w, "replaces", replaces)
+	if w.Raw("}"); w.Err != nil {
 		return TimerSet{}, fmt.Errorf("encode append: %w", &encodingError{w.Err})
 	}
-	body := fmt.Appendf(w.B[:len(w.B)-1], `,%q:%q}`, member, when)
-	r := change(http.MethodPost, withQuery("/v1/append", c.cfg.readAs(nil, false)), nil)
-	r.body, r.header = body, map[string]string{headerIdempotencyKey: key}
-	for i := range a.Conditions {
-		r.position = max(r.position, a.Conditions[i].After)
-	}
+	r.body, r.header = w.B, map[string]string{headerIdempotencyKey: key}
 	set, err := fetch[TimerSet](ctx, c, r)
 	return set, explainUnknown(err, "the timer was set; call it again with the same key")
 }

@@ -1,0 +1,105 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"cairn/event"
+	"cairn/event/appendjson"
+)
+
+// NewTimer is a timer for [Client.AppendWithTimers].
+type NewTimer struct {
+	At         time.Time         // when the timer is due
+	In         time.Duration     // the delay by the cluster's clock, if At is zero
+	Events     []event.Event     // each must name its stream
+	Conditions []event.Condition // checked when the timer fires
+	// Key is optional, and determines the timer's ID as in [Client.AppendAt]. If another timer has this key, the append
+	// fails with [CodeIDReused].
+	Key string
+}
+
+// AppendWithTimers is like [Client.AppendMany], but also sets timers, which it returns in the same order. The events and
+// the timers commit together or not at all. A retry returns the original timers. It requires cluster version 9.
+func (c *Client) AppendWithTimers(ctx context.Context, a event.Append, timers ...NewTimer) (Result, []TimerSet, error) {
+	if err := c.checkSettles(a.Settles); err != nil {
+		return Result{}, nil, err
+	}
+	var ids []string
+	a.Events, ids = withIDs(answering(c.underWay.answered(a.Settles), a.Events))
+	a.Events = c.underWay.tagged(&a)
+	r, err := c.timersRequest(ctx, a, timers)
+	if err != nil {
+		return Result{}, nil, fmt.Errorf("encode append: %w", &encodingError{err})
+	}
+	response, err := c.do(ctx, r)
+	if err != nil {
+		if unknown, ok := errors.AsType[*unknownOutcomeError](err); ok {
+			err = &UnknownError{IDs: ids, Err: unknown.error}
+		}
+		c.underWay.noteRefused(a.Settles, err)
+		return Result{}, nil, err
+	}
+	c.underWay.noteSettled(a.Settles)
+	var form struct {
+		resultForm
+		Timers []TimerSet `json:"timers"`
+	}
+	var result Result
+	if err = response.decode(&form); err == nil {
+		result, err = form.result()
+	}
+	if err != nil {
+		return Result{}, nil, &UnknownError{IDs: ids, Err: err}
+	}
+	result.IDs = ids
+	return result, form.Timers, nil
+}
+
+func (c *Client) timersRequest(ctx context.Context, a event.Append, timers []NewTimer) (*call, error) {
+	r := change(http.MethodPost, withQuery("/v1/append", c.cfg.readAs(nil, false)), nil)
+	if a.Key != "" {
+		r.header = map[string]string{headerIdempotencyKey: a.Key}
+	}
+	var w appendjson.Encoder
+	c.beginAppend(ctx, &w, r, a)
+	w.Raw(`,"timers":[`)
+	for i, t := range timers {
+		if i > 0 {
+			w.Raw(",")
+		}
+		c.beginAppend(ctx, &w, r, event.Append{Events: t.Events, Conditions: t.Conditions})
+		if t.At.IsZero() {
+			optionalMember(&w, "in", max(t.In, 0).String())
+		} else {
+			optionalMember(&w, "at", t.At.UTC().Format(time.RFC3339Nano))
+		}
+		optionalMember(&w, "key", t.Key)
+		w.Raw("}")
+	}
+	w.Raw("]}")
+	r.body = w.B
+	return r, w.Err
+}
+
+// beginAppend encodes a without its closing brace, and records the positions of its conditions in r.
+func (c *Client) beginAppend(ctx context.Context, w *appendjson.Encoder, r *call, a event.Append) {
+	a.Events = c.cfg.Tracing.traced(ctx, a.Events)
+	w.Raw("{")
+	w.Members(&a)
+	for i := range a.Conditions {
+		r.position = max(r.position, a.Conditions[i].After)
+	}
+}
+
+// optionalMember encodes a comma and a JSON member, unless value is empty.
+func optionalMember(w *appendjson.Encoder, name, value string) {
+	if value != "" && w.Err == nil {
+		w.B, w.Err = jsontext.AppendQuote(fmt.Appendf(w.B, ",%q:", name), value)
+	}
+}
