@@ -162,7 +162,9 @@ func (f *Node) Last() uint64 {
 
 // meet panics if a is invalid, and otherwise calls the test's Hook.
 func (f *Node) meet(ctx context.Context, a *event.Append) error {
-	if err := a.Check(); err != nil {
+	sent := *a
+	sent.Events, _ = a.SplitTimers()
+	if err := sent.Check(); err != nil {
 		panic("an append that breaks a rule got through: " + err.Error())
 	}
 	if hook := get(f, &f.Hook); hook != nil {
