@@ -76,6 +76,7 @@ var methods = map[string][3]string{
 var omitted = []struct{ reason, operations string }{
 	{"cluster administration is done with the CLI", "transfer resumeWork upgradeCluster resizeCluster removeMember tryRelease"},
 	{"a known gap: TypeScript and Python manage access only through request()", "listTokens createToken revokeToken limitToken admitUser listProviders setProvider removeProvider"},
+	{"operators list finished workflows with the CLI or the web UI", "listFinishedProcesses"},
 	{"only the CLI and the web UI sign users in", "howToSignIn signIn"},
 	{"only backup and repair tools transfer files", "logFiles readSegment readSegmentHead takeSnapshot noteBackup readState readStateHead"},
 	{"monitoring systems call these directly", "ready readyHead healthy healthyHead metrics"},

@@ -139,6 +139,7 @@ func largeTargets(placed, last uint64, erasure, stateFile string) map[string][]s
 		"/v1/groups/{name}/delayed":                 {"/v1/groups/mailer/delayed"},
 		"/v1/groups/{name}/parked":                  {"/v1/groups/mailer/parked"},
 		"/v1/processes/{name}/cancellations":        {"/v1/processes/fulfil/cancellations"},
+		"/v1/processes/{name}/finished":             {"/v1/processes/fulfil/finished"},
 		"/v1/types/{type}/schemas/{number}":         {"/v1/types/Noted/schemas/1"},
 		"/v1/erasures/{id}":                         {"/v1/erasures/" + erasure},
 		"/v1/timers/{id}":                           {"/v1/timers/timer-0%2F0"},

@@ -102,6 +102,7 @@ func checkProcesses(t *testing.T, ts *apitest.Server, check func(method, path, t
 	for _, command := range [][2]string{{"wake", ""}, {"retry", ""}, {"cancel", ""}, {"cancel", `,"reason":"late"`}, {"end", ""}, {"end", ""}} {
 		check("POST", path+"/"+command[0], at+"/"+command[0], `{"process":"order:1"`+command[1]+`}`, apitest.IsJSON)
 		check("GET", path+"/cancellations", at+"/cancellations", "")
+		check("GET", path+"/finished", at+"/finished", "")
 	}
 	ts.Do("POST", "/v1/streams/fulfil-2/events", `[{"type":"fulfil.Begun","tags":["order:2"]}]`, apitest.IsJSON).Check(t, 201) // no event will wake it
 	check("POST", path+"/retry", at+"/retry", `{"process":"order:2"}`, apitest.IsJSON)

@@ -34,6 +34,7 @@ func (c *Cache) take(g *Group, tag string) *history {
 	}
 	delete(c.all, key)
 	c.size -= h.size
+	h.Group = g // its callbacks belong to the current report
 	return h
 }
 

@@ -18,7 +18,8 @@ const (
 	TypeNotDone = "NotDone"
 	TypeReached = "Reached"
 	TypeEnded   = "Ended"
-	TypeWoken   = "Woken" // appended to the stream named after the definition
+	TypeWoken   = "Woken"   // appended to the stream named after the definition
+	TypeIgnored = "Ignored" // appended to the same stream as Woken
 )
 
 // These are the payloads of the internal events. Workers from earlier releases also read and write them.
@@ -48,6 +49,9 @@ type (
 	}
 	endedData struct {
 		Failure *string `json:"failure,omitempty"`
+	}
+	ignoredData struct {
+		Start uint64 `json:"start"`
 	}
 	wokenData struct {
 		Cancel *string `json:"cancel"`

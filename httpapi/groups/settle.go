@@ -61,6 +61,15 @@ func (s *Service) settleWork(x *request.Exchange, name string) error {
 	if err != nil {
 		return err
 	}
+	for i := range results {
+		if r := &results[i]; r.Result == event.ResultDone {
+			if stalls, err := s.stalls(ctx, g, r.Position, r.Fence); err != nil {
+				return err
+			} else if stalls {
+				r.Result, given[i].reason = event.ResultRetry, stallReason
+			}
+		}
+	}
 	failed, err := s.work.SetKeys(g, results, func(i int) string { return given[i].reason })
 	if err != nil {
 		return err
@@ -72,6 +81,9 @@ func (s *Service) settleWork(x *request.Exchange, name string) error {
 	answer := api.Settled{Results: make([]api.SettledResult, len(results))}
 	for i := range results {
 		answer.Results[i] = api.SettledResult{Position: results[i].Position, Status: http.StatusOK}
+		if statuses[i] == event.SettleOK && results[i].Result != given[i].result.Result { // the event will be redelivered
+			statuses[i] = event.LeaseLost
+		}
 		if code := settleCode(statuses[i]); code != "" {
 			answer.Results[i].Status, answer.Results[i].Type = http.StatusConflict, api.CodePrefix+string(code)
 		}
@@ -174,6 +186,13 @@ func (s *Service) SetSettledKeys(ctx context.Context, a *event.Append, log strin
 	}
 	if err := s.HasFence(ctx, lastFence(a), log); err != nil {
 		return err
+	}
+	for i := range a.Settles {
+		if g := s.Reads.Groups().Find(a.Settles[i].Group); g != nil {
+			if err := s.checkWorkflowAck(ctx, g, a, &a.Settles[i]); err != nil {
+				return err
+			}
+		}
 	}
 	v := s.Reads.View(0).WithDeleted()
 	defer v.Close()

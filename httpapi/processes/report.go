@@ -84,7 +84,18 @@ func (s *Service) report(x *request.Exchange, name string) error {
 	if err != nil {
 		return err
 	}
+	ignored := false
+	all.IgnoredStart = func(uint64) { ignored = true }
 	reply, err := process.Report(ctx, log, all, &r, cache)
+	if err == nil && ignored {
+		err = log.recordIgnored(ctx, all, r.Position)
+	}
+	if err == nil && reply.Leave != nil && reply.Leave.How == api.LeaveDone {
+		var settled bool
+		if settled, err = s.groups.AcknowledgeForWorkflow(ctx, g, r.Position, r.Fence); settled {
+			reply.Leave = &api.ProcessLeave{How: api.LeaveSettled}
+		}
+	}
 	if err != nil {
 		return s.ChangeError(err)
 	}

@@ -32,6 +32,20 @@ func (s *Service) Routes() []request.Route {
 			Answers: []request.Given{{Status: 200, Form: "ProcessCancellations", Text: "The pending cancellations."}},
 		},
 		{
+			Method: "GET", Path: "/v1/processes/{name}/finished", Handle: request.WithName(s.listFinished), May: groups.MayWork, Traits: request.TakesParams,
+			ID: "listFinishedProcesses", Summary: "List finished workflows and ignored start events",
+			More: "Requires the same permissions as a worker, and omits workflows whose streams the caller may not read. A page can be " +
+				"short or empty, so continue until `next` is absent.",
+			Params: request.Reads(
+				request.Param{Name: "outcome", Form: "string enum=completed|failed|cancelled|terminated|erased|ignored", Text: "Match this outcome."},
+				request.Param{Name: "from_time", Form: "time.Time", Text: "Match outcomes at or after this time."},
+				request.Param{Name: "to_time", Form: "time.Time", Text: "Match outcomes before this time."},
+				request.Param{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Maximum number of items per page."},
+				request.Param{Name: "after", Form: "uint min=1", Text: "Cursor of the previous page. The `next` URL sets it."},
+			),
+			Answers: []request.Given{{Status: 200, Form: "FinishedProcesses", Text: "A page of outcomes, newest first."}},
+		},
+		{
 			Method: "PUT", Path: "/v1/processes/{name}", Handle: request.WithName(s.define), May: groups.MayWork, Traits: request.Writes,
 			ID: "defineProcesses", Summary: "Define a workflow, or add event types to it",
 			More: "Creates the workflow's consumer group and the projection that lists its instances. The `admin` permission, or `define` for " +

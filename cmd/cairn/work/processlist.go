@@ -24,6 +24,7 @@ import (
 
 func newProcessList(a *cli.App) *cobra.Command {
 	onlyParked := false
+	var finished finishedFlags
 	cmd := &cobra.Command{
 		Use:   "list [NAME]",
 		Short: "List active processes and what they are waiting for",
@@ -32,16 +33,25 @@ steps and what they are waiting for. Parked processes come first, with the reaso
 process is marked as such until it ends. 'cairn read' shows the full history of a process, even
 after it has ended: for the fulfil process of order:71, run 'cairn read fulfil-71'.
 
-Without a name, list the processes that require manual intervention, across all definitions.`,
+Without a name, list the processes that require manual intervention, across all definitions.
+With --finished, --outcome, --since or --until, list finished processes instead.`,
 		Example: `  cairn process list
   cairn process list fulfil
   cairn process list fulfil --parked
+  cairn process list fulfil --outcome failed --since 2026-01-31
   cairn process list fulfil --output json | jq -r 'select(.waiting.until < "2026-02") | .process'`,
 		Args: cli.RangeArgs(0, 1, "at most one process name"),
 	}
 	cmd.Flags().BoolVar(&onlyParked, "parked", false, "only processes that require manual intervention")
+	finished.register(cmd)
 	a.FullFlag(cmd)
 	cmd.RunE = a.Connected(func(ctx context.Context, c *client.Client, args []string) error {
+		if finished != (finishedFlags{}) {
+			if onlyParked || len(args) == 0 {
+				return cli.Usagef(cmd, "to list finished processes, give a process name and omit --parked")
+			}
+			return finished.list(ctx, a, cmd, c, args[0])
+		}
 		l, err := newProcessLister(ctx, c)
 		if err != nil {
 			return err

@@ -38,9 +38,6 @@ func (s *Workflows) Of(g *group.Group) *process.Group {
 	if all != nil {
 		all.Within = g.Match.Within
 		all.FollowRenames(s.Reads.Catalog().Types().Names)
-		all.IgnoredStart = func(position uint64) {
-			s.Logger.Warn("workflow start ignored because its tag was already used", "group", g.Name, "position", position)
-		}
 	}
 	return all
 }

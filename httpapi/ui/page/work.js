@@ -7,6 +7,7 @@ import { ask, each, Problem, path } from "./api.js";
 import { entryItem, keyOf } from "./attention.js";
 import { h, show } from "./dom.js";
 import { eventAt } from "./event.js";
+import { finishedProcesses } from "./finished.js";
 import { groupDetails, groupHead, groupRow } from "./groups.js";
 import { complaint, later } from "./later.js";
 import { every } from "./live.js";
@@ -67,12 +68,7 @@ export function work({ root, place, signal, who, title }) {
     h("h2", null, "Processes"),
     h("table", { class: "lines timers" }, processHead(mayAct), processes),
     moreProcesses,
-    mayReadAll(who) &&
-      h(
-        "p",
-        { class: "note more" },
-        h("a", { href: to(["state"], { prefix: `${only}-` }) }, "All processes, including finished ones"),
-      ),
+    only && mayWorkFor(who, only) && finishedProcesses(only, signal),
   );
   const list = h("div", null, h("h2", null, "Consumer groups"), h("table", { class: "lines" }, groupHead(), groups));
   const then = h(

@@ -305,3 +305,19 @@ test("a process says what it waits for, and a conversation what was said", async
   await talk.getByText("At 10:15.").waitFor();
   assert.match(await talk.innerText(), /^user\s+A train to Lisbon\?\s+assistant called find_train.*At 10:15\.$/s);
 });
+
+test("finished processes are filtered by outcome and date", async () => {
+  await ui.ask("/v1/groups/ship", { match: { types: ["Packed", "ship.Woken"] }, key: "tag:parcel" }, "PUT");
+  await ui.append("ship-1", "ship.Ended", {}, { causation_id: "start" });
+  await ui.append("ship-2", "ship.Ended", { failure: "<b>no van</b>" }, { causation_id: "start" });
+  await ui.append("ship", "ship.Ignored", { start: 2 }, { tags: ["parcel:1"] });
+  const page = await ui.open("#/work/ship");
+  await page.getByText("Finished processes and ignored starts").click();
+  await page.getByRole("row", { name: /^ship-1 completed/ }).waitFor();
+  await page.getByRole("row", { name: /^ship-1 ignored Event 2/ }).waitFor();
+  await page.getByLabel("Outcome").selectOption("failed");
+  await page.getByRole("row", { name: "ship-2 failed <b>no van</b>" }).waitFor();
+  assert.equal(await page.getByRole("row", { name: /^ship-1/ }).count(), 0);
+  await page.getByLabel("Through").fill("2001-01-01");
+  await page.getByText("No finished process matches.").waitFor();
+});

@@ -1,0 +1,80 @@
+package process
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"cairn/client/api"
+	"cairn/event"
+)
+
+// Endings returns a query for the events that Finished describes. If outcome is not empty, it omits types that cannot
+// have that outcome.
+func (g *Group) Endings(outcome string) event.Query {
+	switch outcome {
+	case "":
+		return g.ownTypes(TypeEnded, TypeIgnored)
+	case api.ProcessIgnored:
+		return g.ownTypes(TypeIgnored)
+	}
+	return g.ownTypes(TypeEnded)
+}
+
+// Finished describes an event that matches Endings. It returns nil if the event is not in a stream of g.
+func (n *Needs) Finished(ctx context.Context, g *Group, e *event.Event) (*api.FinishedProcess, error) {
+	f := &api.FinishedProcess{Position: e.Position, Time: timeOf(e)}
+	if tags := g.Tags(e); e.Type == g.Own(TypeIgnored) && e.Stream == g.Name && len(tags) == 1 {
+		var data ignoredData
+		_ = json.Unmarshal(e.Data, &data) // the position is unknown after an erasure
+		f.Process, f.Stream, f.Outcome, f.Start = strings.Clone(tags[0]), g.Stream(tags[0]), api.ProcessIgnored, data.Start
+		return f, nil
+	}
+	tag, own := g.Owner(e.Stream)
+	if !own || e.Type != g.Own(TypeEnded) {
+		return nil, nil
+	}
+	f.Process, f.Stream = tag, g.Stream(tag)
+	var data endedData
+	if json.Unmarshal(e.Data, &data) == nil && data.Failure != nil {
+		f.Reason = *data.Failure
+	}
+	switch {
+	case e.CausationID == "": // workers always name the delivered event as the cause
+		f.Outcome = api.ProcessTerminated
+	case e.Erased:
+		f.Outcome = api.ProcessErased
+	case data.Failure == nil:
+		f.Outcome = api.ProcessCompleted
+	default:
+		f.Outcome = api.ProcessFailed
+		wakes := event.Query{Items: []event.QueryItem{{Types: []string{g.Own(TypeWoken)}, Tags: []string{tag}}}}
+		return f, n.backward(ctx, event.Filter{Query: wakes}, func(w *event.Event) bool {
+			c := g.cancellationOf(w)
+			if received := c != nil && w.Position < f.Position && g.HearsIn(w.Stream); received && (w.Erased || strings.Contains(f.Reason, c.reason)) {
+				f.Outcome = api.ProcessCancelled
+			}
+			return f.Outcome == api.ProcessFailed
+		})
+	}
+	return f, nil
+}
+
+// Ignored returns the event that records that start, which was passed to Group.IgnoredStart, started nothing. It returns
+// nil if the workflow has used start, which a seek or the end command can cause to be delivered after its end.
+func (n *Needs) Ignored(ctx context.Context, g *Group, start *event.Event) (*event.Event, error) {
+	tag := g.Tags(start)[0]
+	origins, err := n.Origins(ctx, g, tag)
+	if err != nil || len(origins) == 0 || start.Position <= slices.Min(origins) {
+		return nil, err
+	}
+	if consumed, err := n.consumed(ctx, g, tag, start.Position); err != nil || consumed {
+		return nil, err
+	}
+	return &event.Event{
+		Stream: g.Name, Type: g.Own(TypeIgnored), ID: api.DerivedID(start.Stream, start.ID, g.Own(TypeIgnored), 0), IDChosen: true,
+		Tags: []string{tag}, CausationID: start.ID, CorrelationID: cmp.Or(start.CorrelationID, start.ID), Data: encode(ignoredData{start.Position}),
+	}, nil
+}

@@ -1,0 +1,55 @@
+package process
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"cairn/event"
+)
+
+// Stalls reports whether a started workflow would stall if the delivery of e with the given fencing token were
+// acknowledged now. It does not recognize start events, because nodes do not store the start type.
+func (n *Needs) Stalls(ctx context.Context, g *Group, e *event.Event, fence uint64) (bool, error) {
+	tags := g.Tags(e)
+	if len(tags) != 1 {
+		return false, nil
+	}
+	var last uint64
+	err := n.backward(ctx, event.Filter{Stream: g.Stream(tags[0])}, func(e *event.Event) bool {
+		last = e.Position
+		return false
+	})
+	if err != nil || last > fence { // the workflow has advanced during this lease
+		return false, err
+	}
+	r, err := n.run(ctx, g, tags[0])
+	switch {
+	case r == nil:
+		return false, err
+	case r.sleeps == nil:
+		return true, nil
+	case e.Type == g.Own(TypeWoken):
+		return e.ID == r.sleeps.ID || e.ID == r.sleeps.rowWoken || e.Position > last || g.IsCancellation(e), nil
+	case !g.isAmong(e.Type, r.sleeps.For...) || e.Position <= r.After:
+		return false, nil
+	}
+	consumed, err := n.consumed(ctx, g, tags[0], e.Position)
+	return !consumed, err
+}
+
+// isAmong reports whether types contains typ under any of its names.
+func (g *Group) isAmong(typ string, types ...string) bool {
+	has := func(name string) bool { return slices.Contains(types, name) }
+	return has(typ) || g.Names != nil && slices.ContainsFunc(g.Names(typ), has)
+}
+
+// consumed reports whether a wait of the workflow identified by tag has returned the event at position.
+func (n *Needs) consumed(ctx context.Context, g *Group, tag string, position uint64) (found bool, err error) {
+	err = n.backward(ctx, event.Filter{Stream: g.Stream(tag), Query: g.ownTypes(TypeWaited)}, func(e *event.Event) bool {
+		var w waitedData
+		found = json.Unmarshal(e.Data, &w) == nil && w.Heard == position
+		return !found && e.Position > position
+	})
+	return found, err
+}

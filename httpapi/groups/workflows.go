@@ -1,0 +1,74 @@
+package groups
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"cairn/client/api"
+	"cairn/event"
+	"cairn/feature/process"
+	"cairn/feature/removal"
+	"cairn/fsm"
+	"cairn/fsm/group"
+	"cairn/httpapi/request"
+)
+
+// stallsSince is the first cluster version at which all nodes have AcknowledgeForWorkflow.
+const stallsSince = event.ClusterVersionAtomicTimers
+
+const stallReason = "a consumer acknowledged this event without running its workflow: give that consumer a group of its own"
+
+// stalls reports whether g drives workflows, and acknowledging a delivery would stall one. This node must have applied
+// the fence.
+func (s *Service) stalls(ctx context.Context, g *group.Group, position, fence uint64) (bool, error) {
+	all := process.GroupOf(g.Name, g.Key, g.Match.Types)
+	if all == nil || s.Reads.ClusterVersion() < stallsSince {
+		return false, nil
+	}
+	all.Within, all.Names = g.Match.Within, s.Reads.Catalog().Types().Names
+	check := func() (bool, error) {
+		v := s.Reads.View(0)
+		defer v.Close()
+		switch e, err := v.Event(position); {
+		case errors.Is(err, fsm.ErrDeleted):
+			return false, nil
+		case err != nil:
+			return false, err
+		default:
+			return removal.NeedsOfProcesses(v).Stalls(ctx, all, &e, fence)
+		}
+	}
+	if stalls, err := check(); err != nil || !stalls {
+		return false, err
+	}
+	if err := s.AwaitCurrent(ctx); err != nil { // the worker may have reported to another node
+		return false, err
+	}
+	return check()
+}
+
+// checkWorkflowAck rejects an append that acknowledges a delivery which a workflow needs, unless it advances a workflow.
+func (s *Service) checkWorkflowAck(ctx context.Context, g *group.Group, a *event.Append, ack *event.Settlement) error {
+	if slices.ContainsFunc(a.Events, func(e event.Event) bool { return event.Category(e.Stream) == g.Name }) {
+		return nil
+	}
+	if stalls, err := s.stalls(ctx, g, ack.Position, ack.Fence); err != nil || !stalls {
+		return err
+	}
+	return request.Problemf(api.CodeInvalidRequest, "settles: a workflow of group %s needs event %d: give this consumer a group of its own", g.Name, ack.Position)
+}
+
+// AcknowledgeForWorkflow acknowledges a delivery that a workflow does not need, if the worker's own acknowledgement would
+// be mistaken for another consumer's. It reports whether it did.
+func (s *Service) AcknowledgeForWorkflow(ctx context.Context, g *group.Group, position, fence uint64) (bool, error) {
+	if stalls, err := s.stalls(ctx, g, position, fence); err != nil || !stalls {
+		return false, err
+	}
+	results := []event.Result{{Position: position, Fence: fence, Result: event.ResultDone}}
+	_, err := s.work.SetKeys(g, results, func(int) string { return "" })
+	if err == nil {
+		_, err = s.work.Settle(ctx, g, "", results, nil)
+	}
+	return err == nil, err
+}

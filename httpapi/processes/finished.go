@@ -1,0 +1,80 @@
+package processes
+
+import (
+	"context"
+	"errors"
+	"math"
+	"net/http"
+	"strconv"
+
+	"cairn/client/api"
+	"cairn/event"
+	"cairn/feature/process"
+	"cairn/feature/removal"
+	"cairn/fsm"
+	"cairn/httpapi/request"
+)
+
+// maxExamined bounds the events that one page of finished workflows examines, because outcomes are not indexed.
+const maxExamined = 20_000
+
+// listFinished handles GET /v1/processes/{name}/finished.
+func (s *Service) listFinished(x *request.Exchange, name string) error {
+	p, outcome := x.Params(), ""
+	if p.Has("outcome") {
+		outcome = p.Choice("outcome", api.ProcessCompleted, api.ProcessFailed, api.ProcessCancelled, api.ProcessTerminated, api.ProcessErased, api.ProcessIgnored)
+	}
+	limit := int(p.Number("limit", 100, 1, 1000))
+	selection := fsm.Selection{
+		Filter: event.Filter{FromTime: p.Moment("from_time"), ToTime: p.Moment("to_time")}, Before: p.Number("after", 0, 1, math.MaxInt64), Backward: true,
+	}
+	if _, err := x.AwaitRead(p); err != nil {
+		return err
+	}
+	ctx := x.Within(request.MaxTimeout)
+	_, all, err := s.open(ctx, x, name)
+	if err != nil {
+		return err
+	}
+	selection.Filter.Query = all.Endings(outcome)
+	v := s.Reads.View(0)
+	x.SetPosition(v.Position())
+	var page api.FinishedProcesses
+	needs, examined, size := removal.NeedsOfProcesses(v), 0, 0
+	err = v.Each(ctx, selection, func(e *event.Event) (bool, error) {
+		f, err := needs.Finished(ctx, all, e)
+		listed := f != nil && (outcome == "" || f.Outcome == outcome) && x.Caller.MayRead(f.Stream)
+		full := len(page.Finished) == limit || size > request.PageBytes
+		if examined++; examined > maxExamined || listed && full {
+			page.Next = x.NextAfter(strconv.FormatUint(e.Position+1, 10))
+		} else if listed {
+			page.Finished, size = append(page.Finished, *f), size+len(f.Reason)
+		}
+		return page.Next == "", err
+	})
+	v.Close()
+	if err != nil {
+		return err
+	}
+	return x.AnswerJSON(http.StatusOK, &page)
+}
+
+// recordIgnored records that the start event at position started nothing. The workflow does not depend on the record, so
+// a rejected append is not an error.
+func (l *nodeLog) recordIgnored(ctx context.Context, all *process.Group, position uint64) error {
+	start, _, err := l.Event(ctx, position)
+	if err != nil || start == nil {
+		return err
+	}
+	v := l.Reads.View(0)
+	record, err := removal.NeedsOfProcesses(v).Ignored(ctx, all, start)
+	v.Close()
+	if record == nil {
+		return err
+	}
+	l.workflows.Logger.Warn("workflow start ignored because its tag was already used", "group", all.Name, "position", position)
+	if _, err = l.Append(ctx, &event.Append{Events: []event.Event{*record}}); errors.As(err, new(*process.Refusal)) {
+		return nil
+	}
+	return err
+}
