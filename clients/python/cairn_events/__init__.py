@@ -1,6 +1,7 @@
 """Client of Cairn, an event store that a cluster agrees on."""
 
 from ._aggregate import Aggregate
+from ._appends import NewTimer
 from ._checkpoint import AsyncCheckpoint, Checkpoint, CheckpointFile
 from ._client import AsyncCairn, Cairn
 from ._decide import Decision
@@ -16,6 +17,6 @@ from .errors import CairnError, Closed, Conflict, OutcomeUnknown, Problem, Unava
 
 __all__ = [
     "Aggregate", "AsyncCairn", "AsyncCheckpoint", "AsyncProcess", "AsyncProcessTest", "Cairn", "CairnError", "Checkpoint", "CheckpointFile", "Closed",
-    "Conflict", "Decision", "Delivery", "Event", "Failure", "OutcomeUnknown", "Park", "Problem", "Process", "ProcessStatus", "ProcessTest", "RetryIn",
-    "RowBatch", "Step", "Unavailable", "reaction_id",
+    "Conflict", "Decision", "Delivery", "Event", "Failure", "NewTimer", "OutcomeUnknown", "Park", "Problem", "Process", "ProcessStatus", "ProcessTest",
+    "RetryIn", "RowBatch", "Step", "Unavailable", "reaction_id",
 ]

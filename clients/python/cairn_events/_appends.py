@@ -6,7 +6,7 @@ import base64
 import random
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import KW_ONLY, dataclass, replace
 from typing import Any
 
 from ._event import Delivery, Event, new_id
@@ -15,6 +15,7 @@ from ._payload import payload
 from ._reads import Reads, texts
 from ._requests import Request, may_hold_later
 from ._shared import FailedLine, Sharing
+from ._times import When, parse_time
 from ._trace import current_trace
 from .errors import CairnError, DiskFull, LogChanged, OutcomeUnknown, Problem, ProjectionBuilding, Unavailable
 from .types import Appended, Condition
@@ -54,6 +55,20 @@ class Held:
         return self.lost or self.ends()
 
 
+@dataclass(frozen=True, slots=True)
+class NewTimer:
+    """A timer to set atomically with an append. Events without a stream, and version, refer to the append's stream.
+
+    version and conditions are checked when the timer fires. key determines the timer's ID as in append_at, and must be unused."""
+
+    when: When
+    events: Event | Sequence[Event]
+    _: KW_ONLY
+    version: int | None = None
+    conditions: Sequence[Condition] = ()
+    key: str = ""
+
+
 def lease_of(event: Delivery) -> tuple[str, int, int]:
     """Identify a lease. If one ends early, two handlers of this program can have the same event."""
     return event.group, event.position, event.fence
@@ -70,6 +85,7 @@ class Appends(Reads):
     async def append(
         self, stream: str | None, events: Event | Iterable[Event], *, version: int | Event | None = None,
         exists: bool | None = None, conditions: Iterable[Condition] = (), key: str = "", settles: Delivery | None = None,
+        timers: Iterable[NewTimer] = (),
     ) -> Appended:
         """Append events, all or none. When it returns, they are on the disks of a majority.
 
@@ -83,13 +99,24 @@ class Appends(Reads):
         A program that may be restarted gives its events ids, or passes a key. The same append is then in the log
         once, however often it is made. settles is an event of a group that the append answers, in one step. It is the
         cause of the new events, unless they name another one, or the program gives ids or a key.
+
+        timers are set if and only if the append commits, and are listed in ["timers"] of the result. They require cluster version 9.
         """
         last = version if isinstance(version, Event) else Event("")
         required = self._conditions(stream, version.version if isinstance(version, Event) else version, exists, conditions)
         batch = as_list(events)
         if settles and last.log:  # both are checked: here the event, and by the request what it settles
             self._caller.history.log_for(last.log, last.position, True)
-        return await self._append([stream_for(event, stream) for event in batch], batch, required, key, settles, last.log, last.position)
+        return await self._append([stream_for(event, stream) for event in batch], batch, required, key, settles, last.log, last.position,
+                                  timers=[self._timer_form(timer, stream) for timer in timers])
+
+    def _timer_form(self, timer: NewTimer, stream: str | None) -> dict[str, Any]:
+        member, due = parse_time(timer.when)
+        events = [self._form(event, event.stream or stream or "") for event in as_list(timer.events)]
+        form: dict[str, Any] = {member: due, "events": events, "conditions": self._conditions(stream, timer.version, None, timer.conditions)}
+        if timer.key:
+            form["key"] = timer.key
+        return form
 
     @staticmethod
     def _conditions(stream: str | None, version: int | None, exists: bool | None, more: Iterable[Condition]) -> list[Condition]:
@@ -106,6 +133,7 @@ class Appends(Reads):
     async def _append(
         self, streams: Sequence[str], events: Sequence[Event], conditions: Sequence[Condition], key: str = "",
         settles: Delivery | None = None, log: str = "", position: int = 0, is_final: Callable[[Problem], bool] | None = None,
+        timers: Sequence[Mapping[str, Any]] = (),
     ) -> Appended:
         """Append each event to its stream. The versions in the conditions were read in log, up to position.
 
@@ -122,7 +150,10 @@ class Appends(Reads):
                 events = [replace(event, tags=[*dict.fromkeys([*texts(event.tags), *held.tags])]) for event in events]
             ids = [event.id or (f"{key}/{i}" if key else new_id()) for i, event in enumerate(events)]  # as the cluster would make them
             members = self._members(streams, events, ids, conditions, settles)
-            request = self._request(members, conditions, settles, log, position)
+            if timers:
+                members += b',"timers":' + encode(timers).encode()
+            request = self._request(members, [*conditions, *(c for timer in timers for c in timer["conditions"])], settles, log, position)
+            request.alone = bool(timers)
             if key and all(event.id for event in events):  # then it tells a repeated append from that of another program
                 request.header["Idempotency-Key"] = key
             request.is_final = is_final
@@ -168,7 +199,7 @@ class Appends(Reads):
         failed = None
         self._appending.append(None)
         try:
-            if len(self._appending) > 1 and not request.header:
+            if len(self._appending) > 1 and not request.header and not request.alone:
                 try:
                     named = self._caller.history.log_for(request.log, request.position, True)
                     answer: Appended | None = await self._sharing.append(members, named, query)

@@ -51,6 +51,8 @@ class Request:
     """It must not be sent again if an attempt may have succeeded."""
     limit: float = 0
     """Seconds for one attempt; 0 = attempt_timeout."""
+    alone: bool = False
+    """The append cannot be sent as a line on a shared connection."""
     may_be_missing: bool = False
     """A not-found problem is returned as a response."""
     is_final: Callable[[Problem], bool] | None = None
@@ -59,7 +61,7 @@ class Request:
     def in_log(self, log: str) -> Request:
         """Return a copy that names another log. dataclasses.replace takes much longer."""
         return Request(self.target, self.method, self.body, self.header, log, self.position, self.leader, self.write, self.once, self.limit,
-                       self.may_be_missing, self.is_final)
+                       self.alone, self.may_be_missing, self.is_final)
 
 
 class NotSent(OSError):

@@ -47,9 +47,16 @@ class Timers(Appends):
         the error is AlreadySettled. Reusing the key with a different date raises IdReused: see reschedule_timer.
         A retry that computes now + delay again is an exception: if the new date is not earlier, and the delay is within one
         minute of the first call's, the result is the existing timer with its original date."""
+        return await self._set_timer(when, stream, events, self._conditions(stream, version, exists, conditions), key)
+
+    async def _set_timer(
+        self, when: When, stream: str | None, events: Event | Iterable[Event], required: list[Condition], key: str, replaces: str | None = None,
+    ) -> TimerSet:
         form: dict[str, Any] = {"events": [self._form(event, stream_for(event, stream)) for event in as_list(events)]}
-        if required := self._conditions(stream, version, exists, conditions):
+        if required:
             form["conditions"] = required
+        if replaces is not None:
+            form["replaces"] = replaces
         member, time = parse_time(when)
         form[member] = time
         request = Request("/v1/append", "POST", encode(form).encode(), {"Idempotency-Key": key or new_id()}, position=highest(required),
@@ -65,11 +72,17 @@ class Timers(Appends):
         must be empty: it is derived from id, so a timer has at most one replacement, even with concurrent calls. Raise
         AlreadySettled if the old timer has finished, was cancelled or erased, or has a different replacement.
 
-        The new timer is set before the old one is cancelled, so a failure never leaves you without a timer. If the call is
-        interrupted, both may be pending: repeat it."""
+        The replacement is atomic, and the call is safe to repeat. Below cluster version 9 it takes several requests, so both
+        timers may be pending until an interrupted call is repeated."""
         if key:
             raise InvalidRequest({"status": 400, "detail": "omit the key: rescheduling derives it from the ID of the old timer"})
         key = reaction_id(Event("", id=id), "reschedule")
+        events, required = as_list(events), self._conditions(stream, version, exists, conditions)
+        try:
+            return await self._set_timer(when, stream, events, required, key, id)
+        except InvalidRequest as error:
+            if '"replaces"' not in error.detail:
+                raise
         replacement = f"{key}/0"
         if (state := _state_of(await self.timer(id))) != "waiting":
             try:
@@ -77,7 +90,7 @@ class Timers(Appends):
             except NotFound:
                 raise AlreadySettled({"status": 409, "detail": f"timer {id} was {state}: set a new timer instead"}) from None
         try:
-            new = await self.append_at(when, stream, events, version=version, exists=exists, conditions=conditions, key=key)
+            new = await self._set_timer(when, stream, events, required, key)
         except (IdReused, AlreadySettled):
             new = None  # another call set the replacement, but may have been interrupted before cancelling the old timer
         try:

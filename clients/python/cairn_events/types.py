@@ -3,6 +3,14 @@
 from typing import Any, Literal, TypeAlias, TypedDict
 
 
+class TimerSet(TypedDict):
+    """The response to scheduling an append."""
+    timer: str
+    """ID of the timer."""
+    at: str
+    """When the append is due."""
+
+
 class _Appended(TypedDict):
     first_position: int
     last_position: int
@@ -25,6 +33,8 @@ class Appended(_Appended, total=False):
     receipts: list[str]
     """With `receipt=true`, each event's receipt as returned by `/v1/receipts/{position}`. Omitted if the
     receipts cannot be created in time."""
+    timers: list[TimerSet]
+    """The timers that the append has set, in request order."""
 
 
 class RowFailure(TypedDict):
@@ -1569,14 +1579,6 @@ class Timer(_Timer, total=False):
     """Name of the token that set the timer."""
     events: list[dict[str, Any]]
     """The events to append. Omitted if they were erased."""
-
-
-class TimerSet(TypedDict):
-    """The response to scheduling an append."""
-    timer: str
-    """ID of the timer."""
-    at: str
-    """When the append is due."""
 
 
 class _TypesTypes(TypedDict):

@@ -2,6 +2,7 @@
 
 import threading
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
@@ -12,7 +13,7 @@ from typing import Any
 from unittest import mock
 from uuid import uuid4
 
-from cairn_events import Cairn, Event, Process, ProcessTest
+from cairn_events import Cairn, Event, NewTimer, Process, ProcessTest
 from cairn_events.errors import AlreadySettled, InvalidEvent, InvalidRequest
 
 from tests.proxy import Proxy, need_cairn
@@ -145,6 +146,18 @@ class Mistakes(unittest.TestCase):
         cairn.append("b-1", Event("Lent", data, meta={"request": uuid}))
         self.assertEqual({"terms": {"book": [str(uuid), "2030-01-02", "2030-01-02T00:00:00.000000Z", 1.5]}}, cairn.event_at("b-1", 1).data)
         self.assertRaisesRegex(ValueError, "time zone", cairn.append, "b-1", Event("Lent", datetime.fromisoformat("2030-01-02")))
+
+    def test_concurrent_appends_with_timers(self) -> None:
+        cairn, due = self.connect(), Event("Due")
+
+        def place(n: int) -> list[str]:
+            result = cairn.append(f"a-{n}", Event("Placed"), key="place", timers=[NewTimer("1h", due, version=1, key=f"k{n}"), NewTimer("2h", due)])
+            return [timer["timer"] for timer in result.get("timers", [])]
+
+        with ThreadPoolExecutor(4) as pool:
+            ids = list(pool.map(place, range(8)))
+        self.assertEqual(place(0), ["k0/0", ids[0][1]])
+        self.assertCountEqual([timer["id"] for timer in cairn.timers()], [one for pair in ids for one in pair])
 
     def test_rescheduling_with_another_delay(self) -> None:
         cairn, due = self.connect(), Event("Due")

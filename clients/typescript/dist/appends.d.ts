@@ -8,6 +8,7 @@ export interface Append {
     readonly events: readonly api.NewStreamEvent[];
     readonly conditions?: readonly api.Condition[];
     readonly settles?: readonly api.Settlement[];
+    readonly timers?: readonly api.NewTimer[];
 }
 /** The parameters of an append that are not part of its body. */
 export interface AppendContext {

@@ -8,6 +8,7 @@ import { type FollowOptions } from "./follow.js";
 import { type FollowRowsOptions, type RowBatch } from "./followrows.js";
 import { GroupEndpoints } from "./groups.js";
 import { type Place } from "./history.js";
+import { type NewTimer } from "./newtimer.js";
 import { type ProcessOptions } from "./process.js";
 import type { Process } from "./processapi.js";
 import { type StepVerdict } from "./processcommands.js";
@@ -70,6 +71,8 @@ export interface AppendOptions {
      * another worker. A `work` handler receives its delivery.
      */
     settles?: readonly Delivery[] | undefined;
+    /** Timers to set if and only if the append commits. The result lists them. Requires cluster version 9. */
+    timers?: readonly NewTimer[] | undefined;
     /** An idempotency key. Repeating the append with the same key, even after a restart, stores the events only once. */
     key?: string | undefined;
     /** Aborting it makes the call throw the signal's reason. An append that was already sent may still commit. */
@@ -105,8 +108,8 @@ export declare abstract class Client extends GroupEndpoints {
      * that the key is derived from `id`, so a timer has at most one replacement, even with concurrent calls. It throws
      * `AlreadySettled` if the old timer has finished, was cancelled or erased, or has a different replacement.
      *
-     * The new timer is set before the old one is cancelled, so a failure never leaves you without a timer. If the call is
-     * interrupted, both may be pending: repeat it.
+     * The replacement is atomic, and the call is safe to repeat. Below cluster version 9 it takes several requests, so
+     * both timers may be pending until an interrupted call is repeated.
      */
     rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: Omit<AppendOptions, "key">): Promise<api.TimerSet>;
     rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, events: NewEvent<E> | readonly NewEvent<E>[], options?: Omit<AppendOptions, "key">): Promise<api.TimerSet>;

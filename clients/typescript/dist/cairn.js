@@ -10,6 +10,7 @@ import { part } from "./history.js";
 import { complete, newId } from "./ids.js";
 import { stringify } from "./json.js";
 import { checkNames, invalid } from "./names.js";
+import { timerOf } from "./newtimer.js";
 import { address } from "./nodes.js";
 import { checkOptions } from "./options.js";
 import { define, work } from "./process.js";
@@ -53,7 +54,7 @@ export class Client extends GroupEndpoints {
     #appendOf(given, defaultKey) {
         const stream = typeof given[0] === "string" ? given.shift() : undefined;
         const [events, options = {}] = given;
-        checkOptions("append", options, ["version", "exists", "conditions", "settles", "key", "signal"]);
+        checkOptions("append", options, ["version", "exists", "conditions", "settles", "timers", "key", "signal"]);
         const { version, exists, conditions = [], settles = [], key = defaultKey, signal } = options;
         if (stream !== undefined)
             checkNames(streamPath(stream));
@@ -67,7 +68,9 @@ export class Client extends GroupEndpoints {
             if (exists !== undefined)
                 all.push({ stream, exists });
         }
-        const positions = all.map((condition) => ("query" in condition ? part(condition.after).position : 0));
+        const timers = (options.timers ?? []).map((timer) => timerOf(this.#cluster, timer, stream));
+        const checked = [...all, ...timers.flatMap((timer) => timer.conditions ?? [])];
+        const positions = checked.map((condition) => ("query" in condition ? part(condition.after).position : 0));
         const place = latest(this.#cluster.history, { position: Math.max(0, ...positions), log: "" }, settles);
         const listed = [events].flat();
         const addressed = stream === undefined ? listed : listed.map((event) => addressedTo(stream, event));
@@ -75,23 +78,23 @@ export class Client extends GroupEndpoints {
         const answers = (key === undefined ? answering : tagged)(settles, addressed);
         const completed = complete(this.#cluster, answers, stream, key === undefined);
         const append = { events: completed, ...(all.length > 0 && { conditions: all }), ...settling(settles) };
-        return { append, key, place, signal, settles };
+        return { append: { ...append, ...(timers.length > 0 && { timers }) }, key, place, signal, settles };
     }
     appendAt(when, ...given) {
-        return this.#setTimer(when, given, undefined);
+        return this.#setTimer(when, given);
     }
     async rescheduleTimer(id, when, ...given) {
         if (this.#appendOf([...given]).key !== undefined)
             throw invalid("omit the key: rescheduling derives it from the ID of the old timer");
-        return reschedule(this, id, timerTime(when), (key) => this.#setTimer(when, given, key));
+        return reschedule(this, id, timerTime(when), (key, replaces) => this.#setTimer(when, [...given], key, replaces));
     }
-    async #setTimer(when, given, derivedKey) {
+    async #setTimer(when, given, derivedKey, replaces) {
         const { append, key = newId(), place, signal } = this.#appendOf(given, derivedKey);
         const time = timerTime(when);
         return send(this, {
             method: "POST",
             path: withQuery("/v1/append", { schema: schemasOf(this.#cluster) }),
-            body: stringify({ ...append, ...time }),
+            body: stringify({ ...append, ...time, ...(replaces !== undefined && { replaces }) }),
             headers: { ...currentTrace(), "idempotency-key": key },
             write: true,
             place,

@@ -8,5 +8,5 @@ export declare function reschedule(timers: Timers, id: string, time: {
     at: string;
 } | {
     in: string;
-}, setTimer: (key: string) => Promise<api.TimerSet>): Promise<api.TimerSet>;
+}, setTimer: (key: string, replaces?: string) => Promise<api.TimerSet>): Promise<api.TimerSet>;
 export {};

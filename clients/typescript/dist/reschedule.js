@@ -1,4 +1,4 @@
-import { AlreadySettled, IdReused, NotFound } from "./errors.js";
+import { AlreadySettled, IdReused, InvalidRequest, NotFound } from "./errors.js";
 import { reactionId } from "./ids.js";
 import { milliseconds } from "./settling.js";
 /** The allowance for clock skew and commit latency when due times are compared, in milliseconds. */
@@ -6,6 +6,14 @@ const dueTolerance = 60_000;
 /** Replaces a timer. The key of the replacement is derived from `id`, so the cluster stores at most one. */
 export async function reschedule(timers, id, time, setTimer) {
     const key = await reactionId({ stream: "", id }, "reschedule");
+    try {
+        return await setTimer(key, id);
+    }
+    catch (error) {
+        if (!(error instanceof InvalidRequest && error.document.detail?.includes('"replaces"')))
+            throw error;
+    }
+    // The cluster cannot replace a timer atomically, so set the new one first and then cancel the old one.
     const newId = `${key}/0`;
     const state = stateOf(await timers.timer(id));
     if (state !== "waiting")

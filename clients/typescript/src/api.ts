@@ -22,6 +22,8 @@ export type Appended = {
    * receipts cannot be created in time.
    */
   receipts?: string[];
+  /** The timers that the append has set, in request order. */
+  timers?: TimerSet[];
 };
 
 /** The result of a dry run of a projection definition against existing events. */
@@ -937,6 +939,22 @@ export type NewStreamEvent = {
    * it. Below cluster version 4 it is stored as an ordinary event.
    */
   erased?: boolean;
+};
+
+/** A timer that is set atomically with an append. It requires either `at` or `in`. */
+export type NewTimer = {
+  events: NewStreamEvent[];
+  /** Checked when the timer fires. */
+  conditions?: Condition[];
+  /** When the timer is due. */
+  at?: string;
+  /** Like `at`, as a duration from now. */
+  in?: string;
+  /**
+   * Determines the timer's ID, like the `Idempotency-Key` of a scheduled append. If another timer has this
+   * key, the append fails with 409 `id-reused`.
+   */
+  key?: string;
 };
 
 /** The response to retrying or dropping parked events. */

@@ -18,6 +18,7 @@ export interface Append {
   readonly events: readonly api.NewStreamEvent[];
   readonly conditions?: readonly api.Condition[];
   readonly settles?: readonly api.Settlement[];
+  readonly timers?: readonly api.NewTimer[];
 }
 
 /** The parameters of an append that are not part of its body. */
@@ -184,6 +185,7 @@ export class Appends {
 
   /** Returns the shared connection or batch for an append, or undefined if it needs a separate request. */
   #shared(node: string, log: string, append: Append): Lines | Batches | undefined {
+    if (append.timers) return undefined;
     const lines = this.#lines;
     if (lines?.usable && lines.node === node && lines.log === log) return lines;
     const concurrent = this.#open > 1;

@@ -31,6 +31,7 @@ import { type Place, part } from "./history.js";
 import { complete, newId } from "./ids.js";
 import { stringify } from "./json.js";
 import { checkNames, invalid } from "./names.js";
+import { type NewTimer, timerOf } from "./newtimer.js";
 import { address } from "./nodes.js";
 import { checkOptions } from "./options.js";
 import { define, type ProcessOptions, work } from "./process.js";
@@ -101,6 +102,8 @@ export interface AppendOptions {
    * another worker. A `work` handler receives its delivery.
    */
   settles?: readonly Delivery[] | undefined;
+  /** Timers to set if and only if the append commits. The result lists them. Requires cluster version 9. */
+  timers?: readonly NewTimer[] | undefined;
   /** An idempotency key. Repeating the append with the same key, even after a restart, stores the events only once. */
   key?: string | undefined;
   /** Aborting it makes the call throw the signal's reason. An append that was already sent may still commit. */
@@ -159,7 +162,7 @@ export abstract class Client extends GroupEndpoints {
   #appendOf(given: unknown[], defaultKey?: string) {
     const stream = typeof given[0] === "string" ? (given.shift() as string) : undefined;
     const [events, options = {}] = given as [NewEvent | readonly NewEvent[], AppendOptions?];
-    checkOptions("append", options, ["version", "exists", "conditions", "settles", "key", "signal"]);
+    checkOptions("append", options, ["version", "exists", "conditions", "settles", "timers", "key", "signal"]);
     const { version, exists, conditions = [], settles = [], key = defaultKey, signal } = options;
     if (stream !== undefined) checkNames(streamPath(stream));
     const all = [...conditions];
@@ -169,7 +172,9 @@ export abstract class Client extends GroupEndpoints {
       if (version !== undefined) all.push({ stream, version: version as number });
       if (exists !== undefined) all.push({ stream, exists });
     }
-    const positions = all.map((condition) => ("query" in condition ? part(condition.after).position : 0));
+    const timers = (options.timers ?? []).map((timer) => timerOf(this.#cluster, timer, stream));
+    const checked = [...all, ...timers.flatMap((timer) => timer.conditions ?? [])];
+    const positions = checked.map((condition) => ("query" in condition ? part(condition.after).position : 0));
     const place = latest(this.#cluster.history, { position: Math.max(0, ...positions), log: "" }, settles);
     const listed = [events].flat() as NewEvent[];
     const addressed = stream === undefined ? listed : listed.map((event) => addressedTo(stream, event));
@@ -177,7 +182,7 @@ export abstract class Client extends GroupEndpoints {
     const answers = (key === undefined ? answering : tagged)(settles, addressed);
     const completed = complete(this.#cluster, answers, stream, key === undefined);
     const append = { events: completed, ...(all.length > 0 && { conditions: all }), ...settling(settles) };
-    return { append, key, place, signal, settles };
+    return { append: { ...append, ...(timers.length > 0 && { timers }) }, key, place, signal, settles };
   }
 
   /**
@@ -201,7 +206,7 @@ export abstract class Client extends GroupEndpoints {
     options?: AppendOptions,
   ): Promise<api.TimerSet>;
   appendAt(when: Date | string, ...given: unknown[]): Promise<api.TimerSet> {
-    return this.#setTimer(when, given, undefined);
+    return this.#setTimer(when, given);
   }
 
   /**
@@ -209,8 +214,8 @@ export abstract class Client extends GroupEndpoints {
    * that the key is derived from `id`, so a timer has at most one replacement, even with concurrent calls. It throws
    * `AlreadySettled` if the old timer has finished, was cancelled or erased, or has a different replacement.
    *
-   * The new timer is set before the old one is cancelled, so a failure never leaves you without a timer. If the call is
-   * interrupted, both may be pending: repeat it.
+   * The replacement is atomic, and the call is safe to repeat. Below cluster version 9 it takes several requests, so
+   * both timers may be pending until an interrupted call is repeated.
    */
   rescheduleTimer<E extends AnyEvent>(
     id: string,
@@ -228,16 +233,21 @@ export abstract class Client extends GroupEndpoints {
   async rescheduleTimer(id: string, when: Date | string, ...given: unknown[]): Promise<api.TimerSet> {
     if (this.#appendOf([...given]).key !== undefined)
       throw invalid("omit the key: rescheduling derives it from the ID of the old timer");
-    return reschedule(this, id, timerTime(when), (key) => this.#setTimer(when, given, key));
+    return reschedule(this, id, timerTime(when), (key, replaces) => this.#setTimer(when, [...given], key, replaces));
   }
 
-  async #setTimer(when: Date | string, given: unknown[], derivedKey: string | undefined): Promise<api.TimerSet> {
+  async #setTimer(
+    when: Date | string,
+    given: unknown[],
+    derivedKey?: string,
+    replaces?: string,
+  ): Promise<api.TimerSet> {
     const { append, key = newId(), place, signal } = this.#appendOf(given, derivedKey);
     const time = timerTime(when);
     return send(this, {
       method: "POST",
       path: withQuery("/v1/append", { schema: schemasOf(this.#cluster) }),
-      body: stringify({ ...append, ...time }),
+      body: stringify({ ...append, ...time, ...(replaces !== undefined && { replaces }) }),
       headers: { ...currentTrace(), "idempotency-key": key },
       write: true,
       place,

@@ -1,5 +1,5 @@
 import type * as api from "./api.js";
-import { AlreadySettled, IdReused, NotFound } from "./errors.js";
+import { AlreadySettled, IdReused, InvalidRequest, NotFound } from "./errors.js";
 import { reactionId } from "./ids.js";
 import { milliseconds } from "./settling.js";
 
@@ -16,9 +16,15 @@ export async function reschedule(
   timers: Timers,
   id: string,
   time: { at: string } | { in: string },
-  setTimer: (key: string) => Promise<api.TimerSet>,
+  setTimer: (key: string, replaces?: string) => Promise<api.TimerSet>,
 ): Promise<api.TimerSet> {
   const key = await reactionId({ stream: "", id }, "reschedule");
+  try {
+    return await setTimer(key, id);
+  } catch (error) {
+    if (!(error instanceof InvalidRequest && error.document.detail?.includes('"replaces"'))) throw error;
+  }
+  // The cluster cannot replace a timer atomically, so set the new one first and then cancel the old one.
   const newId = `${key}/0`;
   const state = stateOf(await timers.timer(id));
   if (state !== "waiting")

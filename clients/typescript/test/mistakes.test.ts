@@ -166,6 +166,19 @@ test("decide may modify the initial state", async () => {
   }
 });
 
+test("concurrent appends set their timers once", async () => {
+  using cairn = new Cairn(await faulty.begin("{}"));
+  const due = { when: "1h", events: { type: "Due" }, version: 1 };
+  const place = async (n: number) => {
+    const timers = [{ ...due, key: `k${n}` }, due];
+    const appended = await cairn.append(`a-${n}`, { type: "Placed", id: "place" }, { timers });
+    return appended.timers?.map(({ timer }) => timer);
+  };
+  const ids = (await Promise.all([0, 1, 2].map(place))).flat();
+  assert.deepEqual(await place(0), ["k0/0", ids[1]]);
+  assert.deepEqual((await cairn.timers().toArray()).map(({ id }) => id).sort(), ids.sort());
+});
+
 test("rescheduling with another delay is not a retry", async () => {
   using cairn = new Cairn(await faulty.begin("{}"));
   const { timer } = await cairn.appendAt("1h", "a-1", { type: "Due" });

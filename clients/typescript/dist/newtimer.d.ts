@@ -1,0 +1,17 @@
+import type * as api from "./api.js";
+import type { Cluster } from "./cluster.js";
+import type { NewEvent } from "./events.js";
+/** A timer to set atomically with an append. Events without a stream, and `version`, refer to the append's stream. */
+export interface NewTimer {
+    /** A date, or a duration such as `15m`. */
+    when: Date | string;
+    events: NewEvent | readonly NewEvent[];
+    /** The version that the stream must have when the timer fires. */
+    version?: number | undefined;
+    /** Further conditions, which are also checked when the timer fires. */
+    conditions?: readonly api.Condition[] | undefined;
+    /** Determines the timer's ID, as in `appendAt`. If another timer has this key, the append throws `IdReused`. */
+    key?: string | undefined;
+}
+/** Converts a timer to its request form. */
+export declare function timerOf(cluster: Cluster, timer: NewTimer, stream: string | undefined): api.NewTimer;
