@@ -3,7 +3,6 @@ package process
 import (
 	"context"
 	"encoding/json"
-	"slices"
 
 	"cairn/event"
 )
@@ -36,12 +35,6 @@ func (n *Needs) Stalls(ctx context.Context, g *Group, e *event.Event, fence uint
 	}
 	consumed, err := n.consumed(ctx, g, tags[0], e.Position)
 	return !consumed, err
-}
-
-// isAmong reports whether types contains typ under any of its names.
-func (g *Group) isAmong(typ string, types ...string) bool {
-	has := func(name string) bool { return slices.Contains(types, name) }
-	return has(typ) || g.Names != nil && slices.ContainsFunc(g.Names(typ), has)
 }
 
 // consumed reports whether a wait of the workflow identified by tag has returned the event at position.

@@ -26,7 +26,8 @@ func (s *Service) stalls(ctx context.Context, g *group.Group, position, fence ui
 	if all == nil || s.Reads.ClusterVersion() < stallsSince {
 		return false, nil
 	}
-	all.Within, all.Names = g.Match.Within, s.Reads.Catalog().Types().Names
+	all.Within = g.Match.Within
+	all.FollowRenames(s.Reads.Catalog().Types().Names)
 	check := func() (bool, error) {
 		v := s.Reads.View(0)
 		defer v.Close()
