@@ -160,7 +160,8 @@ func (l *lineAppends) proposeAll(lines []*pending) {
 // setOutcome stores the result of a proposed line. applied is this node's current applied position.
 func (p *pending) setOutcome(o *event.Outcome, fault *request.Problem, applied uint64) {
 	if fault != nil {
-		if p.request != nil { // report the position in the line, because the Cairn-Position header was already sent
+		hasPosition := fault.Code == api.CodeLeaseLost || fault.Code == api.CodeAlreadySettled // of the delivered event
+		if p.request != nil && !hasPosition { // report the position in the line, because the Cairn-Position header was already sent
 			fault.Number("position", max(applied, o.AsOf()))
 		}
 		p.fail(fault)

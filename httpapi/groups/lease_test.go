@@ -120,6 +120,10 @@ func TestAppend_Settles(t *testing.T) {
 	if a := w.Want(409, w.Post("/v1/append", answer(got[0], "2"))); !strings.Contains(a.Body, api.CodeAlreadySettled) || !strings.Contains(a.Body, `"group":"mailer","position":`+fmt.Sprint(got[0].Event.Position)) {
 		t.Errorf("another answer: %s", a.Body)
 	}
+	line := `{"request":1,` + strings.ReplaceAll(answer(got[0], "2")[1:], "\n", "") + "\n"
+	if a := w.Do("POST", "/v1/append", line, apitest.IsLines); !strings.Contains(a.Body, api.CodeAlreadySettled) || strings.Count(a.Body, `"position":`) != 1 {
+		t.Errorf("got %s, want already-settled with one position", a.Body)
+	}
 	w.Now.Add(int64(time.Minute))
 	next := w.Lease(`{}`)
 	lines := answer(got[1], "3") + "\n" + answer(next[0], "4") + "\n" + answer(next[0], "4")
