@@ -8,12 +8,13 @@ import time
 import weakref
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Hashable
-from functools import partial
+from functools import cached_property
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from ._event import Event
+from ._factory import SharedParts
 from ._model import Cursor
-from ._snapshot import Objects, snapshot
+from ._snapshot import Objects, snapshot, snapshot_by_clone
 
 S = TypeVar("S")
 
@@ -23,8 +24,8 @@ class Aggregate(Generic[S]):
     after an erasure, a deletion, a schema change or a restore, and always before cluster version 9.
 
     begin is a class or a function that creates the initial state. fold may modify the state, which must depend only on the events.
-    clone returns a deep copy. By default, constants such as marker objects keep their identity, and a state is not cached if a copy
-    could behave differently: it contains a closure, or fold has stored a part of it elsewhere.
+    clone returns a deep copy, and is not used if that is doubtful. Constants such as marker objects keep their identity, and a state is
+    not cached if a copy could behave differently: it contains a closure, or fold has stored a part of it elsewhere.
 
     The cache holds up to entries states, and drops each after max_age seconds without use, which limits how long erased data
     remains in memory. Create one Aggregate per fold. Threads and clients may share it."""
@@ -40,6 +41,11 @@ class Aggregate(Generic[S]):
         self.begin = begin
         self.fold = fold
         self.cache = StateCache(clone, entries, max_age)
+
+    @cached_property
+    def shared_parts(self) -> SharedParts:
+        """For internal use."""
+        return SharedParts(self.begin, allow_services=True)
 
 
 class _Entry(NamedTuple):
@@ -73,12 +79,8 @@ class StateCache(Generic[S]):
         """Store a copy of box[0]. Pass each state only once, because an object that occurs in two calls is taken for a constant."""
         with self._lock:
             earlier = self._states.get(key)
-        copy: Callable[[], Any] | None
-        shared: Objects = {}
-        if self.clone:
-            copy = partial(self.clone, self.clone(box[0]))
-        else:
-            copy, shared = snapshot(box, earlier.shared if earlier else {})
+        shared: Objects = earlier.shared if earlier else {}
+        copy, shared = snapshot_by_clone(box, shared, self.clone) if self.clone else snapshot(box, shared)
         if earlier and not copy:
             copy, cursor = earlier.copy, earlier.cursor
         with self._lock:

@@ -184,7 +184,7 @@ class Decides(Appends):
     async def _decided(self, source: Source, decide: Callable[[Any], Any]) -> list[Event] | Exception:
         """Return the events or the exception of decide, and record in source whether it modified the state."""
         try:
-            with preserving(source.shared()) as outcome:
+            with source.shared_parts.guard(), preserving(source.shared()) as outcome:
                 is_modified = watch(source.state)
                 try:
                     returned = decide(source.state)

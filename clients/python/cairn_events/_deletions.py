@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import warnings
-
 from ._appends import Appends
 from ._decide import OMITTED
 from ._endpoints import write_request
 from ._event import new_id
 from ._json import encode
 from ._requests import CHANGE_LIMIT, Request, path, with_query
+from ._warn import warn
 from .types import Deletion, DeletionPlan, Expiry, ExpiryRule
 
 
@@ -33,7 +32,7 @@ class Deletions(Appends):
         No node returns the events any more. To repeat it changes nothing. version is the expected version of the stream:
         if it differs, the call raises ConditionFailed."""
         if before is None:
-            warnings.warn(f"before=None deletes all of {stream}: omit before if that is intended, or call truncate", stacklevel=2)
+            warn(f"before=None deletes all of {stream}: omit before if that is intended, or call truncate")
         deletion: Deletion = await self._caller.fetch(_delete_request(stream, None if before is OMITTED else before, version, dry_run=False))
         return deletion
 

@@ -9,13 +9,29 @@ import time
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta, timezone
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .types import Settlement
 
 
+class _Stated:
+    """Records the keyword arguments if one is empty, so that the test kit can distinguish meta=None from an omitted meta."""
+
+    __slots__ = ("_stated",)
+
+    if not TYPE_CHECKING:  # type checkers must use the signature of __init__
+
+        def __new__(cls, /, *_: object, **given: object) -> _Stated:
+            event = object.__new__(cls)
+            if "log" not in given:  # reads and dataclasses.replace pass fields that nobody stated
+                for name, value in given.items():
+                    if name != "data" and not value:
+                        event._stated = tuple(given)
+            return event
+
+
 @dataclass(slots=True)
-class Event:
+class Event(_Stated):
     """An event. To append one, give its type and data. The cluster sets the members from position on.
 
     Events can be matched by type and data::

@@ -13,12 +13,13 @@ from itertools import chain
 from types import MemberDescriptorType, SimpleNamespace
 from typing import Any
 
+_SCALARS: frozenset[type] = frozenset({type(None), str, int, float, bool})
 _CONTAINERS: tuple[type, ...] = (dict, list, set, deque, bytearray)
 _COLLECTIONS: tuple[type, ...] = (*_CONTAINERS, tuple, frozenset)
 
 
 @lru_cache(maxsize=1024)
-def _is_record(kind: type) -> bool:
+def is_record(kind: type) -> bool:
     """Report whether attributes of this class are state. Those of loggers, paths and other standard classes are not."""
     if kind is SimpleNamespace or kind.__module__ in ("collections", "__main__"):
         return not issubclass(kind, (Enum, type, tuple))
@@ -32,7 +33,7 @@ def _declared(kind: type, descriptor: type) -> list[str]:
 
 def _attributes(value: Any) -> dict[str, Any]:
     kind: Any = value.__class__
-    if not _is_record(kind):
+    if not is_record(kind):
         return {}
     caches = _declared(kind, cached_property)  # filling one is not a modification
     names = _declared(kind, MemberDescriptorType)
@@ -40,6 +41,18 @@ def _attributes(value: Any) -> dict[str, Any]:
         return dict(getattr(value, "__dict__", {}))
     slots = {name: getattr(value, name) for name in names if hasattr(value, name)}
     return slots | {name: member for name, member in getattr(value, "__dict__", {}).items() if name not in caches}
+
+
+@lru_cache(maxsize=1024)
+def _mutable_defaults(kind: type) -> dict[str, object]:
+    members = {name: member for base in reversed(kind.__mro__) if is_record(base) for name, member in vars(base).items()}
+    return {name: member for name, member in members.items() if not name.startswith("__") and is_mutable(member) and not hasattr(member, "__get__")}
+
+
+def class_attributes(value: Any) -> list[tuple[str, object]]:
+    """Return the mutable attributes that an object inherits from its class."""
+    kind: Any = value.__class__
+    return [item for item in _mutable_defaults(kind).items() if item[0] not in getattr(value, "__dict__", ())] if is_record(kind) else []
 
 
 def _items(value: Any) -> list[Any]:
@@ -56,7 +69,7 @@ def _members(value: object) -> list[Any]:
 def is_mutable(value: Any) -> bool:
     """Report whether Contents tracks this object."""
     frozen = getattr(getattr(value.__class__, "__dataclass_params__", None), "frozen", False)
-    return issubclass(value.__class__, _CONTAINERS) or _is_record(value.__class__) and not frozen
+    return issubclass(value.__class__, _CONTAINERS) or is_record(value.__class__) and not frozen
 
 
 def reachable(root: object, opaque: Container[int] = ()) -> Iterator[object]:
@@ -65,11 +78,40 @@ def reachable(root: object, opaque: Container[int] = ()) -> Iterator[object]:
     pending = [root]
     while pending:
         value = pending.pop()
-        if value is not None and type(value) not in (str, int, float, bool) and id(value) not in seen:
+        if type(value) not in _SCALARS and id(value) not in seen:
             seen.add(id(value))
             yield value
             if id(value) not in opaque:
                 pending += _members(value)
+
+
+def counterparts(root: object, copied: object, constants: Container[int]) -> dict[int, object] | None:
+    """Return the copy of each object in root by the original's id, or None if a value, a class or the identity of a constant is lost."""
+    found: dict[int, object] = {}
+    pending: list[tuple[Any, Any]] = [(root, copied)]
+    while pending:
+        a, b = pending.pop()
+        if a is b and a.__class__ in _SCALARS:
+            continue
+        if a.__class__ is not b.__class__ or id(a) in constants and a is not b:
+            return None
+        if a.__class__ in _SCALARS:
+            if a != b:
+                return None
+        elif id(a) in found:
+            if found[id(a)] is not b:
+                return None
+        elif id(a) not in constants:
+            found[id(a)] = b
+            items, others, attributes, named = _items(a), _items(b), _attributes(a), _attributes(b)
+            if len(items) != len(others) or attributes.keys() != named.keys():
+                return None
+            if issubclass(a.__class__, (set, frozenset)):
+                items, others = sorted(items, key=hash), sorted(others, key=hash)
+            pending += zip(items, others, strict=True)
+            if attributes:
+                pending += [(member, named[name]) for name, member in attributes.items()]
+    return found
 
 
 def detached(root: object, modified: list[object]) -> object:

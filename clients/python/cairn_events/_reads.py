@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import warnings
 from collections.abc import AsyncGenerator, Iterable, Mapping
 from typing import Any, TypeVar, cast
 from urllib.parse import parse_qsl
@@ -13,6 +12,7 @@ from ._event import Delivery, Event
 from ._json import encode
 from ._requests import CHANGE_LIMIT, Request, checked, path, with_query
 from ._times import seconds
+from ._warn import warn
 from .types import Cluster, Query, QueryItem
 
 _PAGE = 1000
@@ -36,11 +36,16 @@ def read_event(document: dict[str, Any], log: str, kind: type[E], **more: Any) -
 def read_events(documents: list[dict[str, Any]], log: str) -> list[Event]:
     """Return the events of a page. Those with only the usual members take half the time, because Python need not
     search for the parameters by their names."""
-    return [
-        Event(d["type"], d["data"], stream=d["stream"], id=d["id"], position=d["position"], version=d["version"], time=d["time"],
-              tags=d.get("tags", ()), by=d.get("by", ""), log=log)
-        if _ALWAYS <= d.keys() <= _USUAL else read_event(d, log, Event)
-        for d in documents]
+    events: list[Event] = []
+    for d in documents:
+        if _ALWAYS <= d.keys() <= _USUAL:
+            event = object.__new__(Event)  # Event.__new__ is slower, and only serves the test kit
+            Event.__init__(event, d["type"], d["data"], stream=d["stream"], id=d["id"], position=d["position"], version=d["version"],
+                           time=d["time"], tags=d.get("tags", ()), by=d.get("by", ""), log=log)
+        else:
+            event = read_event(d, log, Event)
+        events.append(event)
+    return events
 
 
 def place(at: int | str | None) -> tuple[int, str]:
@@ -70,7 +75,7 @@ def choosing(category: str | None, type: str | Iterable[str], tag: str | Iterabl
     chosen = {"category": category, "type": texts(type), "tag": texts(tag), "correlation_id": correlation_id}
     for name, value in chosen.items():
         if value == "":
-            warnings.warn(f"{name}='' selects all events: omit it if that is intended. Is a variable empty?", stacklevel=3)
+            warn(f"{name}='' selects all events: omit it if that is intended. Is a variable empty?")
         elif isinstance(value, list) and "" in value:
             raise ValueError(f"{name} can't be ''; is a variable empty?")
     return chosen

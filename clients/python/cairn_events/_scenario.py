@@ -14,6 +14,7 @@ from ._aggregate import Aggregate
 from ._appends import as_list
 from ._decide import OMITTED, decided_events
 from ._event import Event, rfc3339
+from ._factory import SharedParts
 from ._json import decoder, encode
 from ._payload import payload
 from ._reads import query_of, texts
@@ -68,6 +69,7 @@ def given(
     check_selection(names, decode(encode(selection)))
     default_stream = names[0] if names else "" if any(selection.values()) else "test"
     create = aggregate.begin if aggregate else factory_of(begin)
+    shared = aggregate.shared_parts if aggregate else SharedParts(create)
     protected = begin if not create and protected_parts(begin) else None
     events = list(_recorded(replace(event, stream=event.stream or default_stream or "test") for event in history))
     for event in events:
@@ -78,6 +80,10 @@ def given(
         data = event.data if event.content_type else decode(encode(payload(event.data)))
         meta = decode(encode(payload(event.meta or None)))
         return replace(event, data=data, meta=meta, tags=texts(event.tags), stream=event.stream or default_stream)
+
+    def guarded(decide: Callable[[S], Event | Iterable[Event]]) -> list[Event] | Exception:
+        with shared.guard():
+            return run(decide)
 
     def run(decide: Callable[[S], Event | Iterable[Event]]) -> list[Event] | Exception:
         """Return the new events or the rejection. An exception that is raised instead is a defect in the code under test."""
@@ -103,7 +109,7 @@ def given(
         check_append(decided, events)
         return decided
 
-    return Given(run, store)
+    return Given(guarded, store)
 
 
 @dataclass(frozen=True)
@@ -126,7 +132,7 @@ class Scenario:
     _store: Callable[[Event], Event]
 
     def then_events(self, expected: Event | Iterable[Event]) -> None:
-        """Assert the new events: their type and data, and any other attribute that the expected event sets, including tags=[] and meta={}."""
+        """Assert the new events: their type and data, and any other attribute that the expected event sets, even to an empty value."""
         patterns = as_list(expected)
         wanted = [self._compared(event, event) for event in patterns]
         for prefix in _RUNS:
@@ -154,7 +160,8 @@ class Scenario:
             raise AssertionError(f"{prefix}expected {expected.__name__}, got the events {[event.type for event in result]}")
 
     def _compared(self, event: Event, pattern: Event) -> dict[str, Any]:
-        stated = [field.name for field in fields(Event) if field.name == "data" or getattr(pattern, field.name) != field.default]
+        explicit = ("data", *getattr(pattern, "_stated", ()))
+        stated = [field.name for field in fields(Event) if field.name in explicit or getattr(pattern, field.name) != field.default]
         stored = self._store(event)
         return {name: getattr(stored, name) for name in stated}
 

@@ -13,6 +13,7 @@ from typing import Any, NoReturn
 from ._aggregate import Aggregate
 from ._calls import Caller
 from ._event import Event
+from ._factory import SharedParts
 from ._fallback import Stale
 from ._model import Model
 from ._objects import reachable, watch
@@ -31,6 +32,7 @@ class Source(ABC):
     def __init__(self, model: Model) -> None:
         self.model = model
         self.state: Any = None
+        self.shared_parts = SharedParts(None)
         self.modified = False
         """decide has modified the state, so it is no longer the fold of the events."""
 
@@ -71,6 +73,7 @@ class Folded(Source):
         begin = None if self._create else begin
         self._begin, self._fold, self._aggregate, self._fail_on_erased = begin, fold, aggregate, fail_on_erased
         self._key = (model.caller, tuple(model.streams), model.query_key, fail_on_erased) if aggregate else None
+        self.shared_parts = aggregate.shared_parts if aggregate else SharedParts(self._create)
         self._parts = protected_parts(begin)
         self._begin_is_lost = watch(begin if self._parts is None else None)  # a protected begin is always restored
         self._start(use_cache=True)
@@ -102,7 +105,8 @@ class Folded(Source):
             events = await self.model.read()
             changed = bool(events)
             if not self.modified:
-                await self._apply(events)
+                with self.shared_parts.guard():
+                    await self._apply(events)
                 events.clear()  # the cache would take their data for shared objects
                 self._offer()
                 return changed

@@ -9,7 +9,6 @@ import copy
 import inspect
 import threading
 import time
-import warnings
 from collections.abc import Callable, Generator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -17,6 +16,7 @@ from functools import partial
 from typing import Any, cast, get_origin
 
 from ._objects import Contents, detached, is_mutable, reachable
+from ._warn import warn
 
 _TURN = 1.0
 """Seconds for which a callback excludes other threads. Without a limit, callbacks that wait for each other would deadlock."""
@@ -95,7 +95,7 @@ def protected_parts(begin: object) -> set[int] | None:
     try:
         copy.deepcopy(begin)
     except Exception as error:  # noqa: BLE001 - classes refuse copying with arbitrary exceptions
-        warnings.warn(f"begin cannot be copied ({error}): pass a function that creates the initial state", stacklevel=4)
+        warn(f"begin cannot be copied ({error}): pass a function that creates the initial state")
         return None
     finally:
         _release(loans)

@@ -50,8 +50,9 @@ class Mistakes(unittest.TestCase):
             self.assertRaisesRegex(ValueError, "first version to keep", cairn.truncate, "a-1", before=before)
         cairn.truncate("a-1", before=2)
         self.assertEqual([2], [event.version for event in cairn.read("a-1")])
-        with self.assertWarnsRegex(UserWarning, "truncate"):
+        with self.assertWarnsRegex(UserWarning, "truncate") as caught:
             cairn.delete("a-1", before=None)
+        self.assertEqual(__file__, caught.filename)
         self.assertEqual([], list(cairn.read(category="a")))
 
     def test_new_event_for_another_stream_is_rejected(self) -> None:

@@ -1,5 +1,7 @@
 """The cache of an aggregate must not change what a state means."""
 
+import copy
+import threading
 import unittest
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -8,6 +10,7 @@ from decimal import Decimal
 from typing import Any
 
 from cairn_events import Aggregate, Cairn, Event
+from cairn_events.testing import given
 
 from tests.proxy import Proxy
 
@@ -27,6 +30,11 @@ class Account:
     moves: list[Any] = field(default_factory=list)
 
 
+def move(account: Any, event: Event) -> Any:
+    account.moves.append(event.version)
+    return account
+
+
 class Snapshots(unittest.TestCase):
     def setUp(self) -> None:
         proxy = Proxy()
@@ -35,13 +43,13 @@ class Snapshots(unittest.TestCase):
         self.addCleanup(self.cairn.close)
         self.folds = 0
 
-    def states(self, begin: Callable[[], Any], fold: Callable[[Any, Event], Any]) -> list[Any]:
+    def states(self, begin: Callable[[], Any], fold: Callable[[Any, Event], Any], clone: Callable[[Any], Any] | None = None) -> list[Any]:
         """Return the states after each of six events of a new stream, and count the calls of fold."""
         def counting(state: Any, event: Event) -> Any:
             self.folds += 1
             return fold(state, event)
 
-        aggregate, stream, self.folds = Aggregate(begin=begin, fold=counting), self.cairn.position(), 0
+        aggregate, stream, self.folds = Aggregate(begin=begin, fold=counting, clone=clone), self.cairn.position(), 0
         states = []
         for n in range(6):
             self.cairn.append(stream, Event("Moved", {"n": [n]}))
@@ -89,3 +97,41 @@ class Snapshots(unittest.TestCase):
             return account
 
         self.assertEqual([1, 2, 3, 4, 5, 6], [len(state.moves) for state in self.states(Account, fold)])
+
+    def check_clone(self, status: Callable[[], object], clone: Callable[[Any], Any]) -> list[Any]:
+        states = self.states(lambda: Account(status()), move, clone)
+        self.assertEqual([1, 2, 3, 4, 5, 6], [len(state.moves) for state in states])
+        return [state.status for state in states]
+
+    def test_a_clone_does_not_change_the_state(self) -> None:
+        marker = Plain()
+        clones: list[Callable[[Any], Any]] = [copy.copy, copy.deepcopy, lambda _: Account()]
+        for clone in clones:
+            self.assertEqual([marker] * 6, self.check_clone(lambda: marker, clone))
+            self.assertLessEqual(self.folds, 7)
+        self.check_clone(threading.Lock, lambda state: Account(threading.Lock(), [*state.moves]))
+        self.assertEqual(6, self.folds)
+        with self.assertWarnsRegex(UserWarning, "not cached"):
+            self.check_clone(threading.Lock, copy.copy)
+
+    def test_a_factory_must_not_share_what_is_modified(self) -> None:
+        def factories() -> list[Callable[[], Any]]:
+            whole, part = Account(), Account()
+            return [lambda: whole, lambda: copy.copy(part), type("Shared", (), {"moves": []})]
+
+        self.cairn.append("a", Event("Moved"))
+        for begin in factories():
+            for stream in ("a", "empty"):
+                self.assertRaisesRegex(TypeError, "inside begin", self.cairn.decide, stream, begin=begin, fold=move, decide=lambda _: [])
+        for begin in factories():
+            with self.assertRaisesRegex(TypeError, "inside begin"):
+                self.cairn.decide("empty", begin=begin, fold=move, decide=lambda state: Event("Moved", move(state, Event("Moved")).moves))
+        for begin in factories():
+            self.assertRaisesRegex(TypeError, "inside begin", self.states, begin, move)
+        for begin in factories():
+            self.assertRaisesRegex(TypeError, "inside begin", given([Event("Moved")], begin=begin, fold=move).when(lambda _: []).then_events, [])
+
+    def test_an_aggregate_may_use_a_service(self) -> None:
+        service = Account()
+        with self.assertWarnsRegex(UserWarning, "keep it out of the state"):
+            self.states(lambda: [service], lambda state, event: [move(state[0], event)])

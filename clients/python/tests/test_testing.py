@@ -4,6 +4,7 @@ import os
 import threading
 import unittest
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import count
 from typing import Any
 from unittest import mock
@@ -69,9 +70,11 @@ class Testing(unittest.TestCase):
         self.assertRaisesRegex(AssertionError, "returned None", forgetful.then_raises, TypeError)
 
     def test_every_stated_field_is_compared(self) -> None:
-        scenario = given([], begin=NOTHING, fold=collect).when(lambda _: Event("A", tags=["t"], meta={"a": 1}))
+        scenario = given([], begin=NOTHING, fold=collect).when(lambda _: Event("A", tags=["t"], meta={"a": 1}, correlation_id="c"))
         scenario.then_events(Event("A"))
-        stated: list[dict[str, Any]] = [{"tags": []}, {"meta": {}}, {"meta": {"a": True}}, {"schema": 2}]
+        scenario.then_events(Event("A", causation_id=""))
+        scenario.then_events(replace(Event("B"), type="A"))
+        stated: list[dict[str, Any]] = [{"tags": []}, {"meta": {}}, {"meta": {"a": True}}, {"schema": 2}, {"tags": ()}, {"meta": None}, {"correlation_id": ""}]
         stated += [{name: "x"} for name in ("stream", "id", "correlation_id", "causation_id", "compensates", "traceparent", "content_type")]
         for members in stated:
             self.assertRaises(AssertionError, scenario.then_events, Event("A", **members))
