@@ -1,4 +1,4 @@
-import { type StateFactory } from "./begin.js";
+import { type Guard, type StateFactory } from "./begin.js";
 import type { AnyEvent, Recorded } from "./events.js";
 import type { Cursor } from "./model.js";
 import type { Snapshot } from "./snapshot.js";
@@ -9,7 +9,7 @@ export interface AggregateOptions<E extends AnyEvent, S, B = () => S> {
     fold: (state: S, event: Recorded<E>) => S | Promise<S>;
     /**
      * Returns a deep copy that keeps constants that are compared with ===. It is required for class instances, and to cache a
-     * state with getters. Without it, each event is folded twice to find the constants, unless the state is a primitive.
+     * state with getters. A copy that may behave differently from the original is not used.
      */
     clone?: (state: S) => S;
     cache?: {
@@ -32,6 +32,8 @@ export declare class Aggregate<E extends AnyEvent, S> {
     /** @internal */
     readonly clone: ((state: S) => S) | undefined;
     constructor(options: AggregateOptions<E, S, StateFactory<S>>);
+    /** @internal */
+    get guard(): Guard;
     /** @internal */
     get(key: string): {
         state: Snapshot<S>;

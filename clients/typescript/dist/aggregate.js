@@ -1,5 +1,5 @@
 import { startTimer, unref } from "./attempt.js";
-import { createState } from "./begin.js";
+import { createState, guardShared } from "./begin.js";
 import { checkStrictly } from "./options.js";
 import { milliseconds } from "./settling.js";
 /**
@@ -15,6 +15,7 @@ export class Aggregate {
     fold;
     /** @internal */
     clone;
+    #guard;
     #entries;
     #maxAge;
     /** Least recently used first. */
@@ -34,9 +35,13 @@ export class Aggregate {
             throw new TypeError('aggregate: entries must be 0 or more, and maxAge a duration such as "10m"');
     }
     /** @internal */
+    get guard() {
+        this.#guard ??= guardShared(this.begin, this.clone !== undefined);
+        return this.#guard;
+    }
+    /** @internal */
     get(key) {
-        const cached = this.#states.get(key);
-        return cached?.state.isModified?.() ? undefined : cached;
+        return this.#states.get(key);
     }
     /** @internal */
     put(key, state, cursor) {

@@ -2,7 +2,7 @@ import { isRefused, mayStillSucceed, noteRefused } from "./answers.js";
 import { abortable, pause } from "./attempt.js";
 import { Batches } from "./batches.js";
 import { AlreadySettled, ConditionFailed, IdReused, LeaseLost, OutcomeUnknown, Problem } from "./errors.js";
-import { parse, stringify } from "./json.js";
+import { parse, stringifyEvents } from "./json.js";
 import { Lines } from "./lines.js";
 import { Refusal } from "./refusal.js";
 import { mayHoldLater } from "./retries.js";
@@ -63,7 +63,7 @@ export class Appends {
     }
     async #append(append, { key, place, signal, isConclusive }) {
         signal?.throwIfAborted();
-        const body = stringify(append);
+        const body = stringifyEvents(append);
         const ids = append.events.flatMap((event) => event.id ?? []);
         // The header carries the trace context until the client knows that nodes accept it in events.
         const headers = { ...currentTrace(), ...(key !== undefined && { "idempotency-key": key }) };

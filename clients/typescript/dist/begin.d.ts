@@ -5,7 +5,17 @@ export declare function createState<S>(owner: {
     begin: StateFactory<S>;
 }): S;
 /**
- * Takes two results of a factory, and returns a function that throws if an object that they share has been modified, as happens
- * with `begin: () => initial`. Nested class instances are ignored, because they may be services.
+ * Call it before a callback runs, and call its result afterwards. `awaited` means that other code has run in between, and
+ * may have made the modification.
  */
-export declare function guardShared(state: unknown, other: unknown): () => void;
+export type Guard = () => (awaited: boolean) => void;
+/**
+ * Rejects modifications of the objects that the results of a factory share, as with `begin: () => initial`. With
+ * `allowServices`, nested class instances only cause a warning.
+ */
+export declare function guardShared(create: () => unknown, allowServices: boolean): Guard;
+/**
+ * Warns if another decision has modified a class instance in a `begin` that is a value. That is not an error, because the
+ * application may have reset the instance, or may continue from an earlier state on purpose.
+ */
+export declare function guardValue(begin: unknown): Guard;

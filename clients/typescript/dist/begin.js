@@ -1,4 +1,5 @@
-import { differs, isObject, isPlain, reachable } from "./objects.js";
+import { contentsOf, differs, isObject, isPlain, reachable } from "./objects.js";
+import { warnOnce } from "./options.js";
 /** Calls `owner.begin`, with `new` if it is a class. */
 export function createState(owner) {
     const { begin } = owner;
@@ -14,21 +15,54 @@ function isClass(begin) {
     // A class that was compiled to ES5 differs from a function only by its methods.
     return !prototype.writable || Reflect.ownKeys(prototype.value).length > 1;
 }
-/** Objects that a factory reuses and a fold has modified. Later decisions must not start from them either. */
+/** Objects of an initial state that a callback has modified. Later decisions must not start from them. */
 const corrupted = new WeakSet();
+const reused = "an object that every call of begin returns was modified: create that object inside begin, or keep it out of the state";
 /**
- * Takes two results of a factory, and returns a function that throws if an object that they share has been modified, as happens
- * with `begin: () => initial`. Nested class instances are ignored, because they may be services.
+ * Rejects modifications of the objects that the results of a factory share, as with `begin: () => initial`. With
+ * `allowServices`, nested class instances only cause a warning.
  */
-export function guardShared(state, other) {
-    const includes = (value) => value === state || value === other ? isObject(value) : isPlain(value);
-    const inOther = reachable(other, includes);
-    const shared = [...reachable(state, includes)].filter(([object]) => inOther.has(object));
+export function guardShared(create, allowServices) {
+    const state = create();
+    const inOther = reachable(create(), isObject);
+    const shared = [...reachable(state, isObject).keys()].filter((object) => inOther.has(object));
+    const isData = (value) => (value === state ? isObject(value) : isPlain(value));
+    const strict = allowServices ? reachable(state, isData) : inOther;
     return () => {
-        for (const [object, original] of shared)
-            if (differs(object, original))
-                corrupted.add(object);
-        if (shared.some(([object]) => corrupted.has(object)))
-            throw new TypeError("fold modified an object that every call of begin returns: create that object inside begin");
+        const modified = modifiedAmong(shared);
+        return (awaited) => {
+            for (const object of modified()) {
+                if (!awaited && strict.has(object))
+                    corrupted.add(object);
+                else
+                    warnOnce(reused);
+            }
+            if (shared.some((object) => corrupted.has(object)))
+                throw new TypeError(reused);
+        };
     };
+}
+/** The guard of the decision that last modified each object. */
+const modifiers = new WeakMap();
+/**
+ * Warns if another decision has modified a class instance in a `begin` that is a value. That is not an error, because the
+ * application may have reset the instance, or may continue from an earlier state on purpose.
+ */
+export function guardValue(begin) {
+    const restored = reachable(begin, isPlain);
+    const parts = [...reachable(begin, isObject).keys()].filter((part) => !restored.has(part));
+    const guard = () => {
+        if (parts.some((part) => (modifiers.get(part) ?? guard) !== guard))
+            warnOnce("begin contains the changes of another decision: pass a class or a function instead of an instance");
+        const modified = modifiedAmong(parts);
+        return () => {
+            for (const part of modified())
+                modifiers.set(part, guard);
+        };
+    };
+    return guard;
+}
+function modifiedAmong(objects) {
+    const originals = objects.map((object) => [object, contentsOf(object)]);
+    return () => originals.filter(([object, original]) => differs(object, original)).map(([object]) => object);
 }

@@ -8,7 +8,7 @@ import { followRows } from "./followrows.js";
 import { GroupEndpoints } from "./groups.js";
 import { part } from "./history.js";
 import { complete, newId } from "./ids.js";
-import { stringify } from "./json.js";
+import { stringifyEvents } from "./json.js";
 import { checkNames, invalid } from "./names.js";
 import { timerOf } from "./newtimer.js";
 import { address } from "./nodes.js";
@@ -94,7 +94,7 @@ export class Client extends GroupEndpoints {
         return send(this, {
             method: "POST",
             path: withQuery("/v1/append", { schema: schemasOf(this.#cluster) }),
-            body: stringify({ ...append, ...time, ...(replaces !== undefined && { replaces }) }),
+            body: stringifyEvents({ ...append, ...time, ...(replaces !== undefined && { replaces }) }),
             headers: { ...currentTrace(), "idempotency-key": key },
             write: true,
             place,

@@ -1,4 +1,5 @@
 import type { Aggregate } from "./aggregate.js";
+import { type Guard } from "./begin.js";
 import type { AnyModel, Decider } from "./decider.js";
 import type { AnyEvent, NewEvent, Recorded } from "./events.js";
 import { type Snapshot } from "./snapshot.js";
@@ -13,6 +14,7 @@ export declare class Fold<E extends AnyEvent, S> {
     readonly shared: S | undefined;
     /** Reports whether a class instance in `shared` was modified, which makes a restart impossible. */
     readonly beginIsLost: () => boolean;
+    readonly guard: Guard;
     constructor(model: AnyModel<E, S>);
     /** Reports whether a restart is possible whatever the callbacks modify. */
     get restartable(): boolean;
@@ -21,7 +23,8 @@ export declare class Fold<E extends AnyEvent, S> {
     apply(events: readonly Recorded[]): Promise<void>;
 }
 /** Returns the state after `decide`, which may have modified it, and the new events. It leaves `shared` unchanged. */
-export declare function runCommand<E extends AnyEvent, S>(decide: Decider<E, S>["decide"], { state, shared }: {
+export declare function runCommand<E extends AnyEvent, S>(decide: Decider<E, S>["decide"], { state, shared, guard }: {
     state: S;
     shared?: S | undefined;
+    guard?: Guard;
 }): Promise<[S, readonly NewEvent<E>[]]>;

@@ -1,8 +1,8 @@
-import { createState, guardShared } from "./begin.js";
+import { createState, guardShared, guardValue } from "./begin.js";
 import { Erased } from "./errors.js";
 import { copyJson } from "./json.js";
 import { isObject, isPlain, isReference, reachable, watch } from "./objects.js";
-import { snapshotByClone, snapshotOfTwin } from "./snapshot.js";
+import { snapshotOfTwin } from "./snapshot.js";
 import { preserving } from "./state.js";
 /** The state of one decision while events are applied to it. It does no I/O, so the test kit uses it too. */
 export class Fold {
@@ -14,6 +14,7 @@ export class Fold {
     shared;
     /** Reports whether a class instance in `shared` was modified, which makes a restart impossible. */
     beginIsLost;
+    guard;
     #create;
     #reducer;
     #failOnErased;
@@ -28,6 +29,7 @@ export class Fold {
         else
             this.shared = reducer.begin;
         this.beginIsLost = watch(this.shared);
+        this.guard = this.aggregate?.guard ?? (this.#create ? guardShared(this.#create, false) : guardValue(this.shared));
         this.#reducer = reducer;
         this.#failOnErased = model.failOnErased ?? false;
     }
@@ -48,21 +50,19 @@ export class Fold {
         const before = this.snapshot;
         const clone = this.aggregate?.clone;
         // The fold may keep or modify the data of an event, so the twin needs its own.
-        const copies = before && !clone ? copyJson(events) : [];
-        const check = this.#create && isObject(this.state) ? guardShared(this.#create(), this.#create()) : undefined;
-        const state = await this.#reduce(this.state, events, check);
+        const copies = before ? copyJson(events) : [];
+        const state = await this.#reduce(this.state, events);
         this.state = state;
         this.#initial = false;
         if (!before)
             return;
-        if (clone)
-            this.snapshot = snapshotByClone(state, clone);
-        else if (isReference(state))
-            this.snapshot = snapshotOfTwin(state, await this.#reduce(before.copy(), copies));
+        if (isReference(state))
+            this.snapshot = snapshotOfTwin(state, await this.#reduce(before.copy(), copies), clone);
         else
             this.snapshot = { copy: () => state };
     }
-    async #reduce(from, events, check) {
+    async #reduce(from, events) {
+        const check = this.guard();
         let state = from;
         try {
             for (const event of events) {
@@ -74,22 +74,35 @@ export class Fold {
             }
         }
         finally {
-            check?.();
+            check(false);
         }
         return state;
     }
 }
 /** Returns the state after `decide`, which may have modified it, and the new events. It leaves `shared` unchanged. */
-export async function runCommand(decide, { state, shared }) {
+export async function runCommand(decide, { state, shared, guard }) {
     const withState = (events) => {
         if (!Array.isArray(events))
             throw new TypeError("decide must return an array of events, or [] if there is nothing to do");
         return [state, events];
     };
-    return preserving(shared, () => {
-        const events = decide(state);
-        return "then" in Object(events)
-            ? Promise.resolve(events).then(withState)
-            : withState(events);
-    });
+    const check = guard?.();
+    let awaited = false;
+    try {
+        const result = preserving(shared, () => {
+            const events = decide(state);
+            return "then" in Object(events)
+                ? Promise.resolve(events).then(withState)
+                : withState(events);
+        });
+        if (!(result instanceof Promise))
+            return result;
+        result.catch(() => undefined); // the check may throw before the result is awaited
+        check?.(false);
+        awaited = true;
+        return await result;
+    }
+    finally {
+        check?.(awaited);
+    }
 }

@@ -1,6 +1,8 @@
 export declare function parse(text: string): unknown;
 /** Encodes JSON on one line. It throws for NaN and infinities instead of writing null. */
 export declare function stringify(value: unknown): string;
+/** Like `stringify`, but it also throws for a Set or a Map whose entries would be lost. */
+export declare function stringifyEvents(value: unknown): string;
 /** Returns a deep copy of a result of `parse`. */
 export declare function copyJson<T>(value: T): T;
 /** The type of a `T` after a round trip through JSON. */

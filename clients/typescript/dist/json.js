@@ -26,6 +26,13 @@ export function parse(text) {
 }
 /** Encodes JSON on one line. It throws for NaN and infinities instead of writing null. */
 export function stringify(value) {
+    return encode(value, false);
+}
+/** Like `stringify`, but it also throws for a Set or a Map whose entries would be lost. */
+export function stringifyEvents(value) {
+    return encode(value, true);
+}
+function encode(value, keepsEntries) {
     let found = false;
     const text = JSON.stringify(value, function (name, replaced) {
         const original = this[name]; // the application may have defined BigInt.prototype.toJSON
@@ -35,6 +42,8 @@ export function stringify(value) {
         }
         if (typeof replaced === "number" && !Number.isFinite(replaced))
             throw new TypeError(`${name}: JSON cannot represent ${replaced}`);
+        if (keepsEntries && replaced?.size > 0 && ["Set", "Map"].includes(replaced[Symbol.toStringTag]))
+            throw new TypeError(`${name}: JSON cannot represent a Set or a Map; use [...set] or Object.fromEntries(map)`);
         return replaced;
     });
     return found ? text.replace(marked, "$1") : text;

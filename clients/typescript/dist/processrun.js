@@ -1,6 +1,6 @@
 import { InvalidEvent, InvalidRequest, TooLarge } from "./errors.js";
 import { reactionId } from "./ids.js";
-import { stringify } from "./json.js";
+import { stringify, stringifyEvents } from "./json.js";
 import { Failure, restored, stored } from "./processfailure.js";
 import { Park, RetryIn, reasonOf, textOf } from "./settling.js";
 import { parseTime, timeFormats } from "./times.js";
@@ -263,7 +263,7 @@ export class Run {
         finally {
             this.#inStep = undefined;
         }
-        const unstorable = whyNoJson(data) ?? whyNoJson(step.also);
+        const unstorable = whyNoJson(data) ?? whyNoJson(step.also, stringifyEvents);
         if (unstorable)
             return this.#report({ did: { ...which, unstorable } });
         return this.#report({ did: { ...which, data, also: step.also } }).catch((error) => {
@@ -347,9 +347,9 @@ function limitOf(time) {
     return "at" in parsed ? parsed.at : parsed.in;
 }
 /** Returns why a value cannot be encoded as JSON, or undefined if it can. */
-function whyNoJson(value) {
+function whyNoJson(value, encode = stringify) {
     try {
-        return stringify(value) === undefined ? `it is not JSON-serializable: it is a ${typeof value}` : undefined;
+        return encode(value) === undefined ? `it is not JSON-serializable: it is a ${typeof value}` : undefined;
     }
     catch (error) {
         return `it is not JSON-serializable: ${reasonOf(error)}`;

@@ -5,7 +5,7 @@ import { Erased } from "./errors.js";
 import { queryOf, withoutRecordedFields } from "./events.js";
 import { Fold, runCommand } from "./fold.js";
 import { newId } from "./ids.js";
-import { parse, stringify } from "./json.js";
+import { parse, stringifyEvents } from "./json.js";
 import { checkAppend, checkEvent, checkSelection } from "./rules.js";
 /** Marks a given event as erased, so that `fold` receives it with `erased` set and null as its data. */
 export function erased(event) {
@@ -82,7 +82,7 @@ function inStream(event, defaultStream) {
     return { ...event, stream };
 }
 function throughJson(event) {
-    return parse(stringify({ ...event }));
+    return parse(stringifyEvents({ ...event }));
 }
 function withData(event) {
     return event.data_base64 === undefined ? { data: null, ...event } : event;

@@ -1,53 +1,97 @@
 // Snapshots of folded state, for the cache of an aggregate. A copy must behave exactly like the original, so a state for
 // which that is doubtful gets no snapshot.
-import { contentsOf, haveSameClass, isObject, isPlain, isReference, reachable, watch, withCopies } from "./objects.js";
+import { contentsOf, haveSameClass, isObject, isPlain, isReference, reachable, withCopies } from "./objects.js";
 import { warnOnce } from "./options.js";
 /**
  * Returns a snapshot of `twin`, which was folded from the same events as `state` but independently. An object that occurs in
  * both was not created by the fold. It is a constant that the application may compare with ===, so copies share it.
+ * If `clone` is doubtful, plain data is copied without it.
  */
-export function snapshotOfTwin(state, twin) {
+export function snapshotOfTwin(state, twin, clone) {
+    const flaw = clone && flawOf(state, twin, clone(twin));
+    if (clone && !flaw)
+        return { copy: () => clone(twin) };
     const inState = reachable(state, isReference);
     const parts = reachable(twin, (value) => isReference(value) && !inState.has(value));
     for (const [part, { properties }] of parts) {
+        if (flaw && !isPlain(part))
+            return uncached(flaw);
         if (!isPlain(part))
             throw new TypeError("aggregate: the state contains a class instance or a function, so clone is required");
         // A getter may be a closure over the original's objects.
         if (properties.some(([, property]) => !("value" in property)))
-            return uncached("it has a getter or a setter; pass clone, or compute the value in a function");
+            return uncached(flaw ?? "it has a getter or a setter; pass clone, or compute the value in a function");
     }
     return { copy: () => withCopies(twin, parts) };
-}
-/** Returns a snapshot that uses the application's `clone`. */
-export function snapshotByClone(state, clone) {
-    const kept = clone(state);
-    if (!isFaithful(state, kept))
-        return uncached("clone lost a value, a getter or the class of an object; return an exact, deep copy");
-    return { copy: () => clone(kept), isModified: watch(kept) };
 }
 function uncached(reason) {
     warnOnce(`aggregate: the state is not cached, because ${reason}`);
     return undefined;
 }
-/** Reports whether a copy has all values, accessors and classes of the original. */
-function isFaithful(original, copy) {
-    const pairs = [[original, copy]];
-    const seen = new Set();
-    for (const [a, b] of pairs) {
-        if (Object.is(a, b) || (typeof a === "function" && typeof b === "function"))
-            continue;
-        if (!isObject(a) || !isObject(b) || !haveSameClass(a, b))
-            return false;
-        if (seen.has(a))
-            continue;
-        seen.add(a);
-        const { properties, entries } = contentsOf(a);
-        for (const [key, { value, get }] of properties) {
-            const copied = Object.getOwnPropertyDescriptor(b, key);
-            pairs.push(get ? [get, copied?.get] : [value, copied?.value]);
+const inexact = "clone lost a value, a getter or the class of an object; return an exact, deep copy";
+/** Returns why a copy of `twin` may behave differently, and the remedy. */
+function flawOf(state, twin, copied) {
+    const pending = [[state, twin, copied]];
+    const copies = new Map();
+    for (const [other, original, copy] of pending) {
+        if (!isReference(original)) {
+            if (!Object.is(original, copy))
+                return inexact;
         }
-        if (entries.length > 0)
-            pairs.push([entries.flat(), contentsOf(b).entries.flat()]);
+        else if (original === other) {
+            if (copy !== original)
+                return "clone copied a constant, which breaks ===; keep constants as they are";
+        }
+        else if (copies.has(original)) {
+            if (copies.get(original) !== copy)
+                return "clone made two copies of one object; copy each object once";
+        }
+        else {
+            copies.set(original, copy);
+            if (!isReference(copy) || !isReference(other) || !haveSameClass(original, copy))
+                return inexact;
+            if (copy === original && !(isObject(copy) && Object.isFrozen(copy)))
+                return "clone shares an object or a function with the original; create it anew, or freeze an immutable object";
+            const getters = privateGetters(Object.getPrototypeOf(original));
+            if (!getters)
+                return "clone may lose #private fields; give their class a clone method, and call it";
+            const all = [other, original, copy];
+            const { properties, entries } = contentsOf(original);
+            for (const [key, { get }] of properties)
+                pending.push(all.map((object) => Object.getOwnPropertyDescriptor(object, key)?.[get ? "get" : "value"]));
+            for (const key of getters)
+                pending.push(all.map((object) => readPrivate(object, key)));
+            if (entries.length > 0)
+                pending.push(all.map((object) => contentsOf(object).entries.flat()));
+        }
     }
-    return true;
+    return undefined;
+}
+function readPrivate(object, getter) {
+    try {
+        return Reflect.get(object, getter);
+    }
+    catch {
+        return Symbol(); // Object.create omits private fields, and a missing one equals nothing
+    }
+}
+const gettersByPrototype = new WeakMap();
+/**
+ * Returns the getters that only return a #private field, and are therefore safe to call. Returns undefined if another such
+ * field exists, unless its class has a method to copy itself. Only the source of a class reveals these fields.
+ */
+function privateGetters(prototype) {
+    if (!prototype)
+        return [];
+    if (gettersByPrototype.has(prototype))
+        return gettersByPrototype.get(prototype);
+    const owner = Object.getOwnPropertyDescriptor(prototype, "constructor")?.value;
+    const source = typeof owner === "function" ? Function.prototype.toString.call(owner) : "";
+    const exposed = [...source.matchAll(/\bget (\w+)\(\)\s*\{\s*return (this\.#\w+);?\s*\}/g)];
+    const hidden = source.match(/this\.#\w+(?![\w(])/g)?.some((field) => !exposed.some((match) => match[2] === field));
+    const trusted = !hidden || "clone" in prototype || "copy" in prototype;
+    const inherited = trusted ? privateGetters(Object.getPrototypeOf(prototype)) : undefined;
+    const getters = inherited?.concat(exposed.map(([, name = ""]) => name));
+    gettersByPrototype.set(prototype, getters);
+    return getters;
 }

@@ -1,5 +1,5 @@
 import { startTimer, unref } from "./attempt.js";
-import { createState, type StateFactory } from "./begin.js";
+import { createState, type Guard, guardShared, type StateFactory } from "./begin.js";
 import type { AnyEvent, Recorded } from "./events.js";
 import type { Cursor } from "./model.js";
 import { checkStrictly } from "./options.js";
@@ -13,7 +13,7 @@ export interface AggregateOptions<E extends AnyEvent, S, B = () => S> {
   fold: (state: S, event: Recorded<E>) => S | Promise<S>;
   /**
    * Returns a deep copy that keeps constants that are compared with ===. It is required for class instances, and to cache a
-   * state with getters. Without it, each event is folded twice to find the constants, unless the state is a primitive.
+   * state with getters. A copy that may behave differently from the original is not used.
    */
   clone?: (state: S) => S;
   cache?: {
@@ -38,6 +38,7 @@ export class Aggregate<E extends AnyEvent, S> {
   readonly fold: (state: S, event: Recorded<E>) => S | Promise<S>;
   /** @internal */
   readonly clone: ((state: S) => S) | undefined;
+  #guard: Guard | undefined;
   readonly #entries: number;
   readonly #maxAge: number;
   /** Least recently used first. */
@@ -59,9 +60,14 @@ export class Aggregate<E extends AnyEvent, S> {
   }
 
   /** @internal */
+  get guard(): Guard {
+    this.#guard ??= guardShared(this.begin, this.clone !== undefined);
+    return this.#guard;
+  }
+
+  /** @internal */
   get(key: string): { state: Snapshot<S>; cursor: Cursor } | undefined {
-    const cached = this.#states.get(key);
-    return cached?.state.isModified?.() ? undefined : cached;
+    return this.#states.get(key);
   }
 
   /** @internal */

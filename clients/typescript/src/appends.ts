@@ -6,7 +6,7 @@ import type { Call } from "./call.js";
 import type { Cluster } from "./cluster.js";
 import { AlreadySettled, ConditionFailed, IdReused, LeaseLost, OutcomeUnknown, Problem } from "./errors.js";
 import type { Parted } from "./history.js";
-import { parse, stringify } from "./json.js";
+import { parse, stringifyEvents } from "./json.js";
 import { Lines } from "./lines.js";
 import { Refusal } from "./refusal.js";
 import { mayHoldLater } from "./retries.js";
@@ -88,7 +88,7 @@ export class Appends {
 
   async #append(append: Append, { key, place, signal, isConclusive }: AppendContext): Promise<api.Appended> {
     signal?.throwIfAborted();
-    const body = stringify(append);
+    const body = stringifyEvents(append);
     const ids = append.events.flatMap((event) => event.id ?? []);
     // The header carries the trace context until the client knows that nodes accept it in events.
     const headers = { ...currentTrace(), ...(key !== undefined && { "idempotency-key": key }) };

@@ -1,4 +1,5 @@
-import { differs, isObject, isPlain, reachable } from "./objects.js";
+import { contentsOf, differs, isObject, isPlain, reachable } from "./objects.js";
+import { warnOnce } from "./options.js";
 
 /** Creates an initial state: a function such as `() => ({ balance: 0 })`, or a class whose constructor needs no arguments. */
 export type StateFactory<S> = (() => S) | (new () => S);
@@ -18,21 +19,62 @@ function isClass<S>(begin: StateFactory<S>): begin is new () => S {
   return !prototype.writable || Reflect.ownKeys(prototype.value).length > 1;
 }
 
-/** Objects that a factory reuses and a fold has modified. Later decisions must not start from them either. */
+/** Objects of an initial state that a callback has modified. Later decisions must not start from them. */
 const corrupted = new WeakSet<object>();
 
 /**
- * Takes two results of a factory, and returns a function that throws if an object that they share has been modified, as happens
- * with `begin: () => initial`. Nested class instances are ignored, because they may be services.
+ * Call it before a callback runs, and call its result afterwards. `awaited` means that other code has run in between, and
+ * may have made the modification.
  */
-export function guardShared(state: unknown, other: unknown): () => void {
-  const includes = (value: unknown): value is object =>
-    value === state || value === other ? isObject(value) : isPlain(value);
-  const inOther = reachable(other, includes);
-  const shared = [...reachable(state, includes)].filter(([object]) => inOther.has(object));
+export type Guard = () => (awaited: boolean) => void;
+
+const reused =
+  "an object that every call of begin returns was modified: create that object inside begin, or keep it out of the state";
+
+/**
+ * Rejects modifications of the objects that the results of a factory share, as with `begin: () => initial`. With
+ * `allowServices`, nested class instances only cause a warning.
+ */
+export function guardShared(create: () => unknown, allowServices: boolean): Guard {
+  const state = create();
+  const inOther = reachable(create(), isObject);
+  const shared = [...reachable(state, isObject).keys()].filter((object) => inOther.has(object));
+  const isData = (value: unknown): value is object => (value === state ? isObject(value) : isPlain(value));
+  const strict = allowServices ? reachable(state, isData) : inOther;
   return () => {
-    for (const [object, original] of shared) if (differs(object, original)) corrupted.add(object);
-    if (shared.some(([object]) => corrupted.has(object)))
-      throw new TypeError("fold modified an object that every call of begin returns: create that object inside begin");
+    const modified = modifiedAmong(shared);
+    return (awaited) => {
+      for (const object of modified()) {
+        if (!awaited && strict.has(object)) corrupted.add(object);
+        else warnOnce(reused);
+      }
+      if (shared.some((object) => corrupted.has(object))) throw new TypeError(reused);
+    };
   };
+}
+
+/** The guard of the decision that last modified each object. */
+const modifiers = new WeakMap<object, Guard>();
+
+/**
+ * Warns if another decision has modified a class instance in a `begin` that is a value. That is not an error, because the
+ * application may have reset the instance, or may continue from an earlier state on purpose.
+ */
+export function guardValue(begin: unknown): Guard {
+  const restored = reachable(begin, isPlain);
+  const parts = [...reachable(begin, isObject).keys()].filter((part) => !restored.has(part));
+  const guard: Guard = () => {
+    if (parts.some((part) => (modifiers.get(part) ?? guard) !== guard))
+      warnOnce("begin contains the changes of another decision: pass a class or a function instead of an instance");
+    const modified = modifiedAmong(parts);
+    return () => {
+      for (const part of modified()) modifiers.set(part, guard);
+    };
+  };
+  return guard;
+}
+
+function modifiedAmong(objects: object[]): () => object[] {
+  const originals = objects.map((object) => [object, contentsOf(object)] as const);
+  return () => originals.filter(([object, original]) => differs(object, original)).map(([object]) => object);
 }

@@ -29,7 +29,7 @@ import { type FollowRowsOptions, followRows, type RowBatch } from "./followrows.
 import { GroupEndpoints } from "./groups.js";
 import { type Place, part } from "./history.js";
 import { complete, newId } from "./ids.js";
-import { stringify } from "./json.js";
+import { stringifyEvents } from "./json.js";
 import { checkNames, invalid } from "./names.js";
 import { type NewTimer, timerOf } from "./newtimer.js";
 import { address } from "./nodes.js";
@@ -247,7 +247,7 @@ export abstract class Client extends GroupEndpoints {
     return send(this, {
       method: "POST",
       path: withQuery("/v1/append", { schema: schemasOf(this.#cluster) }),
-      body: stringify({ ...append, ...time, ...(replaces !== undefined && { replaces }) }),
+      body: stringifyEvents({ ...append, ...time, ...(replaces !== undefined && { replaces }) }),
       headers: { ...currentTrace(), "idempotency-key": key },
       write: true,
       place,

@@ -1,11 +1,11 @@
 import type { Aggregate } from "./aggregate.js";
-import { createState, guardShared, type StateFactory } from "./begin.js";
+import { createState, type Guard, guardShared, guardValue, type StateFactory } from "./begin.js";
 import type { AnyModel, Decider } from "./decider.js";
 import { Erased } from "./errors.js";
 import type { AnyEvent, NewEvent, Recorded } from "./events.js";
 import { copyJson } from "./json.js";
 import { isObject, isPlain, isReference, reachable, watch } from "./objects.js";
-import { type Snapshot, snapshotByClone, snapshotOfTwin } from "./snapshot.js";
+import { type Snapshot, snapshotOfTwin } from "./snapshot.js";
 import { preserving } from "./state.js";
 
 /** The state of one decision while events are applied to it. It does no I/O, so the test kit uses it too. */
@@ -18,6 +18,7 @@ export class Fold<E extends AnyEvent, S> {
   readonly shared: S | undefined;
   /** Reports whether a class instance in `shared` was modified, which makes a restart impossible. */
   readonly beginIsLost: () => boolean;
+  readonly guard: Guard;
   readonly #create: (() => S) | undefined;
   readonly #reducer: Pick<Decider<E, S>, "fold">;
   readonly #failOnErased: boolean;
@@ -30,6 +31,7 @@ export class Fold<E extends AnyEvent, S> {
     if (typeof reducer.begin === "function") this.#create = () => createState(reducer as { begin: StateFactory<S> });
     else this.shared = reducer.begin;
     this.beginIsLost = watch(this.shared);
+    this.guard = this.aggregate?.guard ?? (this.#create ? guardShared(this.#create, false) : guardValue(this.shared));
     this.#reducer = reducer;
     this.#failOnErased = model.failOnErased ?? false;
   }
@@ -52,18 +54,17 @@ export class Fold<E extends AnyEvent, S> {
     const before = this.snapshot;
     const clone = this.aggregate?.clone;
     // The fold may keep or modify the data of an event, so the twin needs its own.
-    const copies = before && !clone ? copyJson(events) : [];
-    const check = this.#create && isObject(this.state) ? guardShared(this.#create(), this.#create()) : undefined;
-    const state = await this.#reduce(this.state, events, check);
+    const copies = before ? copyJson(events) : [];
+    const state = await this.#reduce(this.state, events);
     this.state = state;
     this.#initial = false;
     if (!before) return;
-    if (clone) this.snapshot = snapshotByClone(state, clone);
-    else if (isReference(state)) this.snapshot = snapshotOfTwin(state, await this.#reduce(before.copy(), copies));
+    if (isReference(state)) this.snapshot = snapshotOfTwin(state, await this.#reduce(before.copy(), copies), clone);
     else this.snapshot = { copy: () => state };
   }
 
-  async #reduce(from: S, events: readonly Recorded[], check?: () => void): Promise<S> {
+  async #reduce(from: S, events: readonly Recorded[]): Promise<S> {
+    const check = this.guard();
     let state = from;
     try {
       for (const event of events) {
@@ -73,7 +74,7 @@ export class Fold<E extends AnyEvent, S> {
         state = next instanceof Promise ? await next : next;
       }
     } finally {
-      check?.();
+      check(false);
     }
     return state;
   }
@@ -82,17 +83,28 @@ export class Fold<E extends AnyEvent, S> {
 /** Returns the state after `decide`, which may have modified it, and the new events. It leaves `shared` unchanged. */
 export async function runCommand<E extends AnyEvent, S>(
   decide: Decider<E, S>["decide"],
-  { state, shared }: { state: S; shared?: S | undefined },
+  { state, shared, guard }: { state: S; shared?: S | undefined; guard?: Guard },
 ): Promise<[S, readonly NewEvent<E>[]]> {
   const withState = (events: readonly NewEvent<E>[]): [S, readonly NewEvent<E>[]] => {
     if (!Array.isArray(events))
       throw new TypeError("decide must return an array of events, or [] if there is nothing to do");
     return [state, events];
   };
-  return preserving(shared, () => {
-    const events = decide(state);
-    return "then" in Object(events)
-      ? Promise.resolve(events).then(withState)
-      : withState(events as readonly NewEvent<E>[]);
-  });
+  const check = guard?.();
+  let awaited = false;
+  try {
+    const result = preserving(shared, () => {
+      const events = decide(state);
+      return "then" in Object(events)
+        ? Promise.resolve(events).then(withState)
+        : withState(events as readonly NewEvent<E>[]);
+    });
+    if (!(result instanceof Promise)) return result;
+    result.catch(() => undefined); // the check may throw before the result is awaited
+    check?.(false);
+    awaited = true;
+    return await result;
+  } finally {
+    check?.(awaited);
+  }
 }

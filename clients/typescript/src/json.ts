@@ -32,6 +32,15 @@ export function parse(text: string): unknown {
 
 /** Encodes JSON on one line. It throws for NaN and infinities instead of writing null. */
 export function stringify(value: unknown): string {
+  return encode(value, false);
+}
+
+/** Like `stringify`, but it also throws for a Set or a Map whose entries would be lost. */
+export function stringifyEvents(value: unknown): string {
+  return encode(value, true);
+}
+
+function encode(value: unknown, keepsEntries: boolean): string {
   let found = false;
   const text = JSON.stringify(value, function (this: Record<string, unknown>, name, replaced) {
     const original = this[name]; // the application may have defined BigInt.prototype.toJSON
@@ -41,6 +50,8 @@ export function stringify(value: unknown): string {
     }
     if (typeof replaced === "number" && !Number.isFinite(replaced))
       throw new TypeError(`${name}: JSON cannot represent ${replaced}`);
+    if (keepsEntries && replaced?.size > 0 && ["Set", "Map"].includes(replaced[Symbol.toStringTag]))
+      throw new TypeError(`${name}: JSON cannot represent a Set or a Map; use [...set] or Object.fromEntries(map)`);
     return replaced;
   });
   return found ? text.replace(marked, "$1") : text;

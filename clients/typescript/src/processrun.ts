@@ -2,7 +2,7 @@ import type * as api from "./api.js";
 import { InvalidEvent, InvalidRequest, TooLarge } from "./errors.js";
 import type { Recorded } from "./events.js";
 import { reactionId } from "./ids.js";
-import { stringify } from "./json.js";
+import { stringify, stringifyEvents } from "./json.js";
 import type { Process, Step } from "./processapi.js";
 import { Failure, restored, stored } from "./processfailure.js";
 import type { Ways } from "./processways.js";
@@ -285,7 +285,7 @@ export class Run implements Process {
     } finally {
       this.#inStep = undefined;
     }
-    const unstorable = whyNoJson(data) ?? whyNoJson(step.also);
+    const unstorable = whyNoJson(data) ?? whyNoJson(step.also, stringifyEvents);
     if (unstorable) return this.#report({ did: { ...which, unstorable } });
     return this.#report({ did: { ...which, data, also: step.also } }).catch((error: unknown) => {
       if (![TypeError, InvalidRequest, InvalidEvent, TooLarge].some((kind) => error instanceof kind)) throw error;
@@ -375,9 +375,9 @@ function limitOf(time: string | Date): string {
 }
 
 /** Returns why a value cannot be encoded as JSON, or undefined if it can. */
-function whyNoJson(value: unknown): string | undefined {
+function whyNoJson(value: unknown, encode = stringify): string | undefined {
   try {
-    return stringify(value) === undefined ? `it is not JSON-serializable: it is a ${typeof value}` : undefined;
+    return encode(value) === undefined ? `it is not JSON-serializable: it is a ${typeof value}` : undefined;
   } catch (error) {
     return `it is not JSON-serializable: ${reasonOf(error)}`;
   }

@@ -7,7 +7,7 @@ import { Erased } from "./errors.js";
 import { type AnyEvent, type NewEvent, queryOf, type Recorded, withoutRecordedFields } from "./events.js";
 import { Fold, runCommand } from "./fold.js";
 import { newId } from "./ids.js";
-import { parse, stringify } from "./json.js";
+import { parse, stringifyEvents } from "./json.js";
 import { checkAppend, checkEvent, checkSelection } from "./rules.js";
 
 /** A decider with a history. */
@@ -107,7 +107,7 @@ function inStream(event: NewEvent, defaultStream: string | undefined): NewStream
 }
 
 function throughJson(event: NewEvent): NewEvent {
-  return parse(stringify({ ...event })) as NewEvent;
+  return parse(stringifyEvents({ ...event })) as NewEvent;
 }
 
 function withData(event: NewEvent): NewEvent {

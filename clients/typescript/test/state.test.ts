@@ -90,8 +90,22 @@ test("cached and uncached decisions see the same state", async (t) => {
     s.bare.cycle === s,
     Object.isSealed(s),
   ]);
-  const shallow = (account: Account) => Object.assign(new Account(), account);
-  await compare<Account>({ begin: Account, fold: push, clone: shallow }, (account) => account.moves.splice(0));
+  const deep = (account: Account) => Object.assign(new Account(), structuredClone(account));
+  await compare<Account>({ begin: Account, fold: push, clone: deep }, (account) => account.moves.splice(0));
+  await compare<unknown[]>({ begin: () => [], fold: (_, e) => [markers[e.data % 3]], clone: structuredClone }, (s) =>
+    s.map(indexOf),
+  );
+  class Exposed {
+    #n: number;
+    constructor(n = 0) {
+      this.#n = n;
+    }
+    get n() {
+      return this.#n;
+    }
+  }
+  const exposed = { begin: Exposed, fold: (s: Exposed) => new Exposed(s.n + 1) };
+  await compare<Exposed>({ ...exposed, clone: (s) => new Exposed(s.n) }, (s) => s.n);
   assert.equal(warn.mock.callCount(), 0, "these states are cached");
 
   const withGetter = () => {
@@ -108,6 +122,28 @@ test("cached and uncached decisions see the same state", async (t) => {
   for (const begin of [Account, withGetter])
     await compare<Account>({ begin, fold: push, clone: structuredClone }, balance);
   assert.equal(warn.mock.callCount(), 2);
+
+  class Hidden {
+    #n = 0;
+    next() {
+      return ++this.#n;
+    }
+  }
+  class Arrow {
+    n = 0;
+    next = () => ++this.n;
+  }
+  const shallow = <S extends object>(begin: new () => S) => ({ begin, clone: (s: S) => Object.assign(new begin(), s) });
+  await compare<Account>({ ...shallow(Account), fold: push }, (account) => account.moves.splice(0));
+  await compare<Exposed>({ ...exposed, ...shallow(Exposed) }, (s) => s.n);
+  type Counter = { next(): number };
+  const count = (s: Counter) => {
+    s.next();
+    return s;
+  };
+  for (const begin of [Hidden, Arrow])
+    await compare<Counter>({ ...shallow<Counter>(begin), fold: count }, (s) => s.next());
+  assert.equal(warn.mock.callCount(), 4);
 });
 
 test("every decision has a position that includes what it read and wrote", async () => {
@@ -115,4 +151,50 @@ test("every decision has a position that includes what it read and wrote", async
   const { position, appended } = await cairn.decide({ ...model, decide: () => [moved(1)] });
   assert.equal(position, appended?.last_position);
   assert.equal((await cairn.decide({ ...model, decide: () => [] })).position, position);
+});
+
+test("concurrent loads with a shallow clone apply each event once", async () => {
+  const cached = aggregate<AnyEvent, { moves: number[] }>({
+    begin: () => ({ moves: [] }),
+    fold: push,
+    clone: (s) => ({ ...s }),
+  });
+  const load = async () => (await cairn.load(cached, { streams: ["shallow"] })).state.moves;
+  await load();
+  await cairn.append("shallow", moved(1));
+  assert.deepEqual(await Promise.all([load(), load()]), [[1], [1]]);
+});
+
+test("state does not leak silently between decisions", async (t) => {
+  const warn = t.mock.method(console, "warn", () => undefined);
+  await cairn.append("leak", moved(1));
+  const base = { streams: ["leak"], decide: () => [] };
+  const modify = (s: { moves: number[] }) => [moved(s.moves.push(1))];
+  for (const decide of [modify, async (s: { moves: number[] }) => modify(s)]) {
+    const moves: number[] = [];
+    await assert.rejects(cairn.decide({ ...base, begin: () => ({ moves }), fold: (s) => s, decide }), /inside begin/);
+  }
+  const nested = (account: Account) => ({
+    begin: () => ({ account }),
+    fold: (_: unknown, e: AnyEvent) => ({ account: push(account, e) }),
+  });
+  await assert.rejects(cairn.decide({ ...base, ...nested(new Account()) }), /inside begin/);
+  const begin = new Account();
+  for (const warnings of [0, 1]) {
+    await cairn.decide({ ...base, begin, fold: push<Account> });
+    assert.equal(warn.mock.callCount(), warnings);
+  }
+  const withService = aggregate<AnyEvent, { account: Account }>({ ...nested(new Account()), clone: (s) => ({ ...s }) });
+  await cairn.decide({ ...base, aggregate: withService });
+  assert.equal(warn.mock.callCount(), 2);
+});
+
+test("the entries of a Set or a Map are not dropped from an event", async () => {
+  for (const seats of [new Set([1]), new Map([[1, 2]])]) {
+    const event = { type: "Booked", data: { seats } };
+    const scenario = given({ begin: () => 0, fold: (n) => n }, []).when(() => [event]);
+    await assert.rejects(cairn.append("seats", event), /seats: JSON cannot/);
+    await assert.rejects(cairn.appendAt("1h", "seats", event), /seats: JSON cannot/);
+    await assert.rejects(scenario.thenEvents([event]), /seats: JSON cannot/);
+  }
 });
