@@ -1392,13 +1392,13 @@ class _RowState(TypedDict):
 
 class RowState(_RowState, total=False):
     failed: Failure
-    origins: ValueOrigins
     basis: str
     """Identifies the state that was read. Pass it in an append condition, or as the `basis` parameter of a
     read that continues from this state. Omitted with `stale`, and before cluster version 9."""
     stale: bool
     """Selected events were erased, deleted or upcast after the position of the read, or after its `basis`
     parameter. Discard any state that you have derived from them, and read again from the start."""
+    origins: ValueOrigins
 
 
 class SchemaTrialUnreadable(TypedDict):

@@ -1450,7 +1450,6 @@ export type RowState = {
     final: boolean;
     as_of: AsOf;
     generation: Generation;
-    origins?: ValueOrigins;
     /**
      * Identifies the state that was read. Pass it in an append condition, or as the `basis` parameter of a
      * read that continues from this state. Omitted with `stale`, and before cluster version 9.
@@ -1461,6 +1460,7 @@ export type RowState = {
      * parameter. Discard any state that you have derived from them, and read again from the start.
      */
     stale?: boolean;
+    origins?: ValueOrigins;
 };
 /**
  * The result of a dry run of a schema registration. It tests up to 1,000 of the newest events of the type,

@@ -1502,7 +1502,6 @@ export type RowState = {
   final: boolean;
   as_of: AsOf;
   generation: Generation;
-  origins?: ValueOrigins;
   /**
    * Identifies the state that was read. Pass it in an append condition, or as the `basis` parameter of a
    * read that continues from this state. Omitted with `stale`, and before cluster version 9.
@@ -1513,6 +1512,7 @@ export type RowState = {
    * parameter. Discard any state that you have derived from them, and read again from the start.
    */
   stale?: boolean;
+  origins?: ValueOrigins;
 };
 
 /**
