@@ -15,8 +15,10 @@ func (n *Needs) Stalls(ctx context.Context, g *Group, e *event.Event, fence uint
 		return false, nil
 	}
 	var last uint64
+	var byNode, byEarlier bool // who stored the last event; both are false if that is unknown
 	err := n.backward(ctx, event.Filter{Stream: g.Stream(tags[0])}, func(e *event.Event) bool {
-		last = e.Position
+		last, byNode = e.Position, len(e.Meta) > 0
+		byEarlier, _ = g.byEarlierWorker(e)
 		return false
 	})
 	if err != nil || last > fence { // the workflow has advanced during this lease
@@ -28,6 +30,8 @@ func (n *Needs) Stalls(ctx context.Context, g *Group, e *event.Event, fence uint
 		return false, err
 	case r.sleeps == nil:
 		return true, nil
+	case e.Type == g.Own(TypeWoken) && !byNode: // a worker from before release 0.4 stores nothing unless its wait ends
+		return e.ID == r.sleeps.ID && r.sleeps.Until != nil || g.IsCancellation(e) && !byEarlier, nil
 	case e.Type == g.Own(TypeWoken):
 		return e.ID == r.sleeps.ID || e.ID == r.sleeps.rowWoken || e.Position > last || g.IsCancellation(e), nil
 	case !g.isAmong(e.Type, r.sleeps.For...) || e.Position <= r.After:

@@ -111,3 +111,27 @@ func TestOtherConsumer_WorkersAreUnaffected(t *testing.T) {
 		s.lease().acknowledge().Check(t, 200, `"status":200`)
 	}
 }
+
+// Workers from before release 0.4 store their own waits, and acknowledge wake-ups without reporting to a node.
+func TestOtherConsumer_EarlierWorkersAreUnaffected(t *testing.T) {
+	const timeout, accepted = `,"until":"2090-01-01T00:00:00Z"`, `"status":200`
+	for _, c := range []struct{ name, until, woken, want string }{
+		{"timer of a previous wait", timeout, `"id":"previous"`, accepted},
+		{"wake without a timeout", "", `"id":"other"`, accepted},
+		{"timeout that a deploy removed", "", `"id":"wait"`, accepted},
+		{"cancellation", timeout, `"data":{"cancel":"late"}`, accepted},
+		{"timeout is still protected", timeout, `"id":"wait"`, "lease-lost"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := serveShop(t)
+			s.add("Placed", 1)
+			r := s.lease()
+			s.Post("/v1/append", fmt.Sprintf(`{"events":[{"stream":"fulfil-1","type":"fulfil.Begun","tags":["order:1"],"data":{"after":%d}},
+				{"stream":"fulfil-1","type":"fulfil.Waiting","tags":["order:1"],"data":{"id":"wait","for":["Paid"]%s}}]}`,
+				r.Event.Position, c.until)).Check(t, 201)
+			r.acknowledge().Check(t, 200, accepted)
+			s.Post("/v1/streams/fulfil/events", `{"type":"fulfil.Woken","tags":["order:1"],`+c.woken+`}`).Check(t, 201)
+			s.lease().acknowledge().Check(t, 200, c.want)
+		})
+	}
+}
