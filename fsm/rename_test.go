@@ -189,3 +189,23 @@ func TestRename_DeletedEvents(t *testing.T) {
 	r.erase(r.commit(r.add("s-3", "New", 4), nil))
 	r.wantSum("sum", "New", 2)
 }
+
+// An event with the new name is validated again if its node had not applied the rename.
+func TestRename_AppendCheckedBeforeRename(t *testing.T) {
+	r := newRenameLog(t, fsmtest.NewLedger(t))
+	valid, invalid := r.add("s-1", "New", 1), r.add("s-2", "New", -1)
+	fsmtest.PutSchema(t, r.l, r.m, "Old", 1,
+		`{"schema":{"properties":{"amount":{"minimum":0}}},"upcast":"data","renamed":"New","examples":[{"old":{},"new":{}}]}`)
+	for _, c := range []event.Command{valid, invalid} {
+		if o := fsmtest.Decided(t, r.m, r.l.Add(c)); o.Code != event.SchemaChanged {
+			t.Fatalf("unvalidated append: got %+v, want SchemaChanged", o)
+		}
+	}
+	if o, err := r.m.Check(&invalid.Append); err != nil || o == nil || o.Code != event.SchemaViolation {
+		t.Errorf("second check of invalid data: got %+v, %v, want SchemaViolation", o, err)
+	}
+	if o, err := r.m.Check(&valid.Append); err != nil || o != nil {
+		t.Fatalf("second check of valid data: got %+v, %v", o, err)
+	}
+	r.commit(valid, nil)
+}

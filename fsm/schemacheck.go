@@ -63,6 +63,7 @@ func (m *Machine) Check(a *event.Append) (*event.Outcome, error) {
 		a.Events[i].Schema = 0
 	}
 	a.Unnamed, a.Schemas = nil, 0
+	types := catalog.Types()
 	for i := range a.Events {
 		if version < event.ClusterVersionErasedCopies { // older nodes cannot store an event that arrives already erased
 			a.Events[i].Erased = false
@@ -70,8 +71,8 @@ func (m *Machine) Check(a *event.Append) (*event.Outcome, error) {
 		if version < event.ClusterVersionTraces {
 			a.Events[i].Trace = ""
 		}
-		if e := &a.Events[i]; e.Schema == 0 && version >= event.ClusterVersionForms && catalog.Types().Newest(e.Type) > 0 {
-			a.Unnamed, a.Schemas = append(a.Unnamed, i), catalog.Types().Count()
+		if e := &a.Events[i]; e.Schema == 0 && version >= event.ClusterVersionForms && (types.Newest(e.Type) > 0 || types.IsAlias(e.Type)) {
+			a.Unnamed, a.Schemas = append(a.Unnamed, i), types.Count()
 		}
 	}
 	for i := range a.Events {
@@ -93,7 +94,7 @@ func (m *Machine) Check(a *event.Append) (*event.Outcome, error) {
 	for i := range a.Events {
 		e := &a.Events[i]
 		if e.Schema == 0 {
-			e.Schema = catalog.Types().Unnamed(e.Type) // only a retry can still lack its version, and deduplication ignores it
+			e.Schema = types.Unnamed(e.Type) // only a retry can still lack its version, and deduplication ignores it
 		}
 		switch {
 		case e.ID != "" || version >= event.ClusterVersionPlaceIDs:
@@ -194,7 +195,8 @@ func (d *decider) stale(a *event.Append) bool {
 	types := d.state.catalog.Types()
 	if outdated := a.Schemas != 0 && a.Schemas != types.Count(); !outdated && !slices.ContainsFunc(a.Events, func(e event.Event) bool {
 		_, behind := d.frame.stale[e.Stream]
-		return behind || e.Schema == 0 && types.Newest(e.Type) > 0
+		// A new name without schemas of its own has no version, so only a.Schemas shows that Check knew the rename.
+		return behind || e.Schema == 0 && (types.Newest(e.Type) > 0 || a.Schemas == 0 && types.IsAlias(e.Type))
 	}) {
 		return false
 	}

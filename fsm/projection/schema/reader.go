@@ -173,7 +173,7 @@ func (r *Reader) Upcast(e *event.Event, _ uint32) error {
 	case known == "":
 		return g.Upcast(e, 0)
 	case e.ContentType != "" || e.Erased:
-		if !g.leads(e.Type, known) || e.Erased && e.Type != known && g.isAlias(known) {
+		if !g.leads(e.Type, known) || e.Erased && e.Type != known && g.IsAlias(known) {
 			e.Type, e.Schema = known, number
 		}
 		return nil

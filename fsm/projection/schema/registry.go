@@ -235,7 +235,7 @@ func (g *Registry) Registration(typ string, number uint32) *Registration {
 // schema renamed the type: events can have the old name only with an older schema.
 func (g *Registry) Validate(typ string, number uint32, data []byte) error {
 	newest := g.Newest(typ)
-	if newest == 0 && g.isAlias(typ) {
+	if newest == 0 && g.IsAlias(typ) {
 		return g.validateRenamed(typ, data)
 	}
 	if newest == 0 {

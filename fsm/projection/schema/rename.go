@@ -16,8 +16,8 @@ func (g *Registry) Renaming(name string) *Registration {
 	return g.Registration(older, g.Newest(older))
 }
 
-// isAlias reports whether name was introduced under the rules of event.ClusterVersionAliases.
-func (g *Registry) isAlias(name string) bool {
+// IsAlias reports whether name was introduced under the rules of event.ClusterVersionAliases.
+func (g *Registry) IsAlias(name string) bool {
 	r := g.Renaming(name)
 	return r != nil && r.Version >= event.ClusterVersionAliases
 }
@@ -28,7 +28,7 @@ func (g *Registry) Aliases() (all [][]string) {
 	for _, first := range slices.Sorted(maps.Values(g.older)) {
 		names := g.Names(first)
 		names = names[slices.Index(names, first):]
-		if !g.isAlias(first) && g.isAlias(names[1]) {
+		if !g.IsAlias(first) && g.IsAlias(names[1]) {
 			all = append(all, names)
 		}
 	}
@@ -62,7 +62,7 @@ func (g *Registry) Pinned(e *event.Event, named map[string]uint32) uint32 {
 
 // RenameErased gives an erased event the latest name of its type, which Upcast cannot do without the data.
 func (g *Registry) RenameErased(e *event.Event) {
-	if name := g.Current(e.Type); name != e.Type && g.isAlias(name) {
+	if name := g.Current(e.Type); name != e.Type && g.IsAlias(name) {
 		e.Type, e.Schema = name, g.Newest(name)
 	}
 }
