@@ -164,6 +164,9 @@ func TestRename_EarlierVersionKeepsRows(t *testing.T) {
 	r.commit(r.add("s-1", "New", 2), nil)
 	r.erase(r.commit(r.add("s-1", "New", 4), nil))
 	r.wantSum("sum", "New", 2)
+	r.commit(rows.DefineCommand(r.m.Machine, "sum", []byte(`{"indexes":{"sum":["sum"]},`+sumOf("New", 0)[1:])))
+	r.commit(fsmtest.Enforced(t, r.m, "sum"), nil)
+	r.wantSum("sum", "New", 2)
 	if _, err := rows.DefineCommand(r.m.Machine, "other", []byte(sumOf("New", 0))); err == nil || !strings.Contains(err.Error(), "other name Old") {
 		t.Errorf("a new definition that would skip events: got %v", err)
 	}

@@ -71,9 +71,9 @@ func (d *Definition) Warnings() []string {
 }
 
 // CheckNames returns an *Error if a definition has a name that can never match or omits a name of a renamed type,
-// unless the projection has this definition already.
+// unless the projection has this definition already, apart from its indexes.
 func (c *Catalog) CheckNames(d *Definition) error {
-	if faults := slices.Concat(d.Match.Faults(), d.typeFaults(), c.SkippedNames(d)); len(faults) > 0 && !c.Defines(d) {
+	if faults := slices.Concat(d.Match.Faults(), d.typeFaults(), c.SkippedNames(d)); len(faults) > 0 && !c.Defines(d) && c.Reindexes(d) == nil {
 		return faults[0]
 	}
 	return nil
