@@ -89,6 +89,23 @@ func TestIndex_AddedToOldProjection(t *testing.T) {
 	}
 }
 
+// A decision that read a row stays valid when only the indexes change.
+func TestIndex_IsNotARedefinition(t *testing.T) {
+	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
+	defer m.Close()
+	Outcomes(t, m, l.Logs)
+	Define(t, l, m, "a", `{"init":{"n":0}}`)
+	read := m.Position()
+	Define(t, l, m, "a", `{"init":{"n":0},"indexes":{"n":["n"]}}`)
+	if live, _ := m.Catalog().Find("a"); len(live.Indexes()) != 1 || m.Catalog().RedefinedAfter("a", read) {
+		t.Error("the new index is not live, or counts as a redefinition")
+	}
+	Define(t, l, m, "a", `{"init":{"n":1},"indexes":{"n":["n"]}}`)
+	if !m.Catalog().RedefinedAfter("a", read) {
+		t.Error("a new initial state does not count as a redefinition")
+	}
+}
+
 // Only time limits the search of a filter. The clock stands still here, so the first page has the matches at the end.
 func TestFilter_FillsPage(t *testing.T) { synctest.Test(t, filterFillsPage) }
 

@@ -1,7 +1,6 @@
 package projection
 
 import (
-	"bytes"
 	"maps"
 	"slices"
 )
@@ -52,7 +51,8 @@ func (c *Catalog) TypesChangedAfter(position uint64) []string {
 }
 
 // RedefinedAfter reports whether a projection has no live generation, or got its current rules after position. A rebuild
-// for an erasure or a schema does not count, because it changes only the rows of the affected events.
+// for an erasure or a schema does not count, because it changes only the rows of the affected events. Neither does a
+// change of the indexes.
 func (c *Catalog) RedefinedAfter(name string, position uint64) bool {
 	n := c.names[name]
 	return n.live == nil || n.redefined > position
@@ -71,5 +71,5 @@ func sameRules(a, b *Generation) bool {
 	if a == nil || a == b {
 		return a == b
 	}
-	return a.Engine == b.Engine && a.Unseen.Len() == b.Unseen.Len() && bytes.Equal(a.Definition().Canonical(), b.Definition().Canonical())
+	return a.Engine == b.Engine && a.Unseen.Len() == b.Unseen.Len() && a.Definition().SameRows(b.Definition())
 }
