@@ -21,8 +21,11 @@ type RowsOptions struct {
 	Params any
 	// Index is the name of the projection's index that sorts the rows. It excludes Prefix, AtPosition and AtTime.
 	Index string
-	// Match is a map or struct with values for leading fields of Index. The last of them may have a [Range] instead.
-	Match any
+	// Match has a scalar value for each of the leading fields of Index. A nil value selects only the rows in which the
+	// field is null or missing.
+	Match map[string]any
+	// Range limits the first field of Index that is not in Match.
+	Range map[string]Range
 	// Descending reverses the order of Index.
 	Descending bool
 	// Failed, if non-nil, receives a summary of the rows for which Where could not be evaluated. Read it after the
@@ -61,7 +64,7 @@ func (f *FailedRows) add(more FailedRows) {
 // rowsPage is the page size of row iterators.
 const rowsPage = 500
 
-// Range selects the values of an index field in [RowsOptions.Match]. Nil bounds and an empty Prefix are ignored.
+// Range selects the values of an index field in [RowsOptions.Range]. Nil bounds and an empty Prefix are ignored.
 type Range struct {
 	GT     any    `json:"gt,omitempty"`
 	GTE    any    `json:"gte,omitempty"`
@@ -158,7 +161,7 @@ func (o *RowsOptions) encode(v url.Values) error {
 			v.Set(name, text)
 		}
 	}
-	for name, value := range map[string]any{"match": o.Match, "params": o.Params} {
+	for name, value := range map[string]any{"match": o.Match, "range": o.Range, "params": o.Params} {
 		text, err := json.Marshal(value)
 		if err != nil {
 			return fmt.Errorf("encode %s: %w", name, err)

@@ -471,7 +471,7 @@ func TestProjection_Usage(t *testing.T) {
 func TestProjectionRows_Index(t *testing.T) {
 	f := accounts(t)
 	f.ok(t, `{"name":"events","key":"string(event.position)","when":{"*":"{'n': event.position}"},"indexes":{"n":["n"]}}`, "projection", "apply", "-f", "-")
-	args := strings.Fields(`projection rows events --index n --match {"n":{"gte":7,"lte":9}} --desc --limit 1 --where state.n!=params.n --params {"n":8}`)
+	args := strings.Fields(`projection rows events --index n --range {"n":{"gte":7,"lte":9}} --desc --limit 1 --where state.n!=params.n --params {"n":8}`)
 	code, out, errs := f.run(t, "", args...)
 	after, found := strings.CutPrefix(strings.TrimSpace(errs), "cairn: continue with ")
 	if code != 0 || !found || !strings.HasPrefix(out, `{"key":"9"`) {
@@ -480,7 +480,15 @@ func TestProjectionRows_Index(t *testing.T) {
 	if code, out, errs = f.run(t, "", append(args, after)...); code != 0 || errs != "" || !strings.HasPrefix(out, `{"key":"7"`) {
 		t.Errorf("last page: exit %d, %s%s", code, out, errs)
 	}
-	if code, _, errs = f.run(t, "", "projection", "rows", "events", "--match", "n=1"); code == 0 || !strings.Contains(errs, "must be a JSON object") {
-		t.Errorf("invalid JSON: exit %d, %s", code, errs)
+	for flag, want := range map[string]string{
+		`--match=n=1`:               "must be a JSON object",
+		`--match=`:                  "must be a JSON object",
+		`--match={"n":{}}`:          "use range",
+		`--range={"n":{"ne":1}}`:    "gt, gte, lt, lte or prefix",
+		`--range={"n":{"gt":null}}`: "must not be null",
+	} {
+		if code, _, errs = f.run(t, "", "projection", "rows", "events", "--index=n", flag); code == 0 || !strings.Contains(errs, want) {
+			t.Errorf("%s: exit %d, %s", flag, code, errs)
+		}
 	}
 }

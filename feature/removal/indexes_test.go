@@ -58,7 +58,7 @@ func expectIndexes(t *rapid.T, m *Node) (compared int) {
 			slices.Reverse(want)
 		}
 		if least := rapid.Int64Range(-3, 4).Draw(t, "least"); least > 0 {
-			q.Index.Match = expr.MapOf(fields[:1], []expr.Value{expr.MapOf([]string{"gte"}, []expr.Value{expr.NumberOf(least)})})
+			q.Index.Range = expr.MapOf(fields[:1], []expr.Value{expr.MapOf([]string{"gte"}, []expr.Value{expr.NumberOf(least)})})
 			want = slices.DeleteFunc(want, func(s rows.State) bool { return numbersOf(t, s, fields)[0] < float64(least) })
 		}
 		compared += len(want)

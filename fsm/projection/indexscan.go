@@ -2,6 +2,7 @@ package projection
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
@@ -16,9 +17,11 @@ import (
 // IndexQuery selects a range of a secondary index.
 type IndexQuery struct {
 	Name string
-	// Match maps leading fields of the index to their values. The last of them may instead have an object with the
-	// operators gt, gte, lt, lte and prefix. The zero Value selects all rows.
-	Match      expr.Value
+	// Match maps leading fields of the index to scalar values. The zero Value selects all rows.
+	Match expr.Value
+	// Range maps the next field to an object with the operators gt, gte, lt, lte and prefix. It is separate from Match,
+	// so that user input in place of a value can never select a range.
+	Range      expr.Value
 	Descending bool
 }
 
@@ -49,34 +52,63 @@ func (p *Projection) Scan(q IndexQuery, cursor string) (*Scan, error) {
 	}
 	s := &Scan{Index: p.indexes[at], Descending: q.Descending, equal: []byte{byte(at)}}
 	s.From, s.To = s.equal, sortkey.End(s.equal)
-	for name := range q.Match.Members() {
-		if !s.has(name) {
-			return nil, badQuery("match", "index %s has no field %q, only %v: filter other fields with where", s.Name, name, p.def.Indexes[s.Name])
+	known := func(parameter string, fields expr.Value) error {
+		for name := range fields.Members() {
+			if !s.has(name) {
+				return badQuery(parameter, "index %s has no field %q, only %v: filter other fields with where", s.Name, name, p.def.Indexes[s.Name])
+			}
 		}
+		return nil
 	}
-	for i, f := range s.fields[:q.Match.Len()] {
-		v, given := q.Match.Member(f.name)
-		if !given || v.Kind() == expr.Map && i < q.Match.Len()-1 {
-			return nil, badQuery("match", "needs a single value for %q, because it also has a later field of index %s", f.name, s.Name)
-		}
-		if err := s.restrict(f, v); err != nil {
-			return nil, err
-		}
+	if err := cmp.Or(known("match", q.Match), known("range", q.Range)); err != nil {
+		return nil, err
+	}
+	if err := s.applyMatch(q.Match); err != nil {
+		return nil, err
+	}
+	if err := s.applyRange(q); err != nil {
+		return nil, err
 	}
 	return s, s.resume(cursor)
 }
 
-// restrict limits the next field to a value, or to a range if v is an object.
-func (s *Scan) restrict(f indexField, v expr.Value) error {
-	if v.Kind() != expr.Map {
-		key, err := f.operand(v)
+// applyMatch limits each leading field to its value.
+func (s *Scan) applyMatch(match expr.Value) error {
+	for _, f := range s.fields[:match.Len()] {
+		v, given := match.Member(f.name)
+		if !given {
+			return badQuery("match", "needs a value for %q, because it also has a later field of index %s", f.name, s.Name)
+		}
+		if v.Kind() == expr.Map || v.Kind() == expr.List {
+			return badQuery("match."+f.name, "must be a string, a number, a boolean or null: to select several values, use range or where")
+		}
+		key, err := f.operand("match."+f.name, v)
+		if err != nil {
+			return err
+		}
 		s.equal = slices.Concat(s.equal, key)
 		s.within(s.equal)
-		return err
 	}
-	for operator, bound := range v.Members() {
-		if err := s.bound(f, operator, bound); err != nil {
-			return err
+	return nil
+}
+
+// applyRange limits the field that follows those of q.Match.
+func (s *Scan) applyRange(q IndexQuery) error {
+	for name, bounds := range q.Range.Members() {
+		if _, matched := q.Match.Member(name); matched {
+			return badQuery("range."+name, "is also in match: remove one of them")
+		}
+		f := s.fields[q.Match.Len()]
+		if f.name != name {
+			return badQuery("range."+name, "needs a value in match for %q, which comes earlier in index %s: add it, or use where", f.name, s.Name)
+		}
+		if bounds.Kind() != expr.Map {
+			return badQuery("range."+name, "must be an object with gt, gte, lt, lte or prefix: pass a single value in match")
+		}
+		for operator, v := range bounds.Members() {
+			if err := s.bound(f, operator, v); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -84,7 +116,7 @@ func (s *Scan) restrict(f indexField, v expr.Value) error {
 
 // bound applies one operator of a range.
 func (s *Scan) bound(f indexField, operator string, v expr.Value) error {
-	path := "match." + f.name + "." + operator
+	path := "range." + f.name + "." + operator
 	switch {
 	case v.Kind() == expr.Null:
 		return badQuery(path, "must not be null: omit it for an open range")
@@ -93,7 +125,7 @@ func (s *Scan) bound(f indexField, operator string, v expr.Value) error {
 	case operator == "prefix" && (v.Kind() != expr.String || f.collation == asTime):
 		return badQuery(path, "applies only to text: use gte and lt")
 	}
-	key, err := f.operand(v)
+	key, err := f.operand(path, v)
 	if err != nil {
 		return err
 	}
@@ -116,13 +148,13 @@ func (s *Scan) bound(f indexField, operator string, v expr.Value) error {
 }
 
 // operand returns the sort key of a value in a query.
-func (f indexField) operand(v expr.Value) ([]byte, error) {
+func (f indexField) operand(path string, v expr.Value) ([]byte, error) {
 	key := f.appendKey(nil, v)
 	switch {
 	case key[0] == sortkey.Other:
-		return nil, badQuery("match."+f.name, "must be compared with a string, a number, a boolean or null")
+		return nil, badQuery(path, "must be a string, a number or a boolean")
 	case key[0] != sortkey.Time && key[0] != sortkey.Null && f.collation == asTime:
-		return nil, badQuery("match."+f.name, "must be compared with a time, such as 2026-03-05 or 2026-03-05T08:00:00+01:00")
+		return nil, badQuery(path, "must be a time, such as 2026-03-05 or 2026-03-05T08:00:00+01:00")
 	}
 	return key, nil
 }

@@ -47,7 +47,8 @@ func (s *Service) Routes() []request.Route {
 					"be short or empty and still have `next`."},
 				request.Param{Name: "params", Form: "string max=4096", Text: "A JSON object that `where` can read as `params`. Use it for user input."},
 				request.Param{Name: "index", Form: "string", Text: "Sort the current rows by this index of the projection. Cannot be combined with `prefix`, `at_position` or `at_time`."},
-				request.Param{Name: "match", Form: "string max=4096", Text: "A JSON object with values for leading fields of `index`. The last of them may have a range instead: " +
+				request.Param{Name: "match", Form: "string max=4096", Text: "A JSON object with a string, number, boolean or null for each of the leading fields of `index`."},
+				request.Param{Name: "range", Form: "string max=4096", Text: "A JSON object that maps the first field of `index` that is not in `match` to " +
 					"an object with `gt`, `gte`, `lt`, `lte` or `prefix`."},
 				request.Param{Name: "order", Form: "string enum=asc|desc default=asc", Text: "The direction in which `index` is read."},
 				request.ParamAtPosition,

@@ -10,7 +10,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// maxQueryValue limits the parameters match and params, and an index cursor, in bytes.
+// maxQueryValue limits the parameters match, range and params, and an index cursor, in bytes.
 const maxQueryValue = 4096
 
 // rowQueryOf parses the parameters of a row listing.
@@ -18,19 +18,20 @@ func rowQueryOf(p *request.Params, at rows.Moment) rows.Query {
 	q := rows.Query{At: at, Bytes: request.PageBytes, Limit: int(p.Number("limit", request.DefaultLimit, 1, request.MaxRows)), Where: where(p)}
 	descending := p.Choice("order", "asc", "desc") == "desc"
 	if p.Text("index") == "" {
-		if descending || p.Has("match") {
-			p.Fault("index", "is required for match and for descending order: name one of the projection's indexes")
+		if descending || p.Has("match") || p.Has("range") {
+			p.Fault("index", "is required for match, range and descending order: name one of the projection's indexes")
 		}
 		q.Prefix, q.After = p.Bounded("prefix", request.MaxRowKey), p.Bounded("after", request.MaxRowKey)
 		return q
 	}
 	if p.Text("prefix") != "" {
-		p.Fault("prefix", "cannot be combined with index: use match, or key.startsWith() in where")
+		p.Fault("prefix", "cannot be combined with index: use range, or key.startsWith() in where")
 	}
 	if p.Has("at_position") || p.Has("at_time") {
 		p.Fault("index", "covers only the current rows: filter past rows with where")
 	}
-	q.Index = projection.IndexQuery{Name: p.Bounded("index", request.MaxRowKey), Match: jsonObject(p, "match"), Descending: descending}
+	q.Index = projection.IndexQuery{Name: p.Bounded("index", request.MaxRowKey), Descending: descending}
+	q.Index.Match, q.Index.Range = jsonObject(p, "match"), jsonObject(p, "range")
 	q.After = p.Bounded("after", maxQueryValue)
 	return q
 }
@@ -58,7 +59,7 @@ func jsonObject(p *request.Params, name string) expr.Value {
 	}
 	v, err := expr.Parse([]byte(p.Bounded(name, maxQueryValue)))
 	if err != nil || v.Kind() != expr.Map {
-		p.Fault(name, `must be a JSON object, such as {"status":"open"}`)
+		p.Fault(name, `must be a JSON object with a member per field: {"FIELD": ...}`)
 	}
 	return v
 }

@@ -253,7 +253,7 @@ func TestRows_Index(t *testing.T) {
 	c := newClient(t, nil, f.URL)
 	define(t, c, `{"indexes":{"n":["n"]}}`)
 	o := client.RowsOptions{
-		Index: "n", Match: map[string]any{"n": client.Range{GT: 0}}, Descending: true, Limit: 2,
+		Index: "n", Range: map[string]client.Range{"n": {GT: 0}}, Descending: true, Limit: 2,
 		Where: "key != params.key", Params: map[string]string{"key": "s-599"},
 	}
 	page, err := c.RowsPage(ctx, "p", o)
@@ -272,6 +272,14 @@ func TestRows_Index(t *testing.T) {
 	}
 	if want != 0 {
 		t.Errorf("the iteration ended before row %d", want)
+	}
+	o = client.RowsOptions{Index: "n", Match: map[string]any{"n": nil}}
+	if page, err := c.RowsPage(ctx, "p", o); err != nil || len(page.Rows) != 0 {
+		t.Errorf("nil in Match: got %d rows, %v", len(page.Rows), err)
+	}
+	o.Match["n"] = map[string]any{}
+	if _, err := c.RowsPage(ctx, "p", o); err == nil || !strings.Contains(err.Error(), "use range") {
+		t.Errorf("an object in Match: got %v", err)
 	}
 }
 

@@ -28,9 +28,9 @@ def _state_request(
     return Request(with_query(target, parameters), log=log, position=position)
 
 
-def _selection(params: Mapping[str, object] | None, index: str, match: Mapping[str, object] | None, descending: bool) -> dict[str, Any]:
+def _selection(index: str, descending: bool, **mappings: Mapping[str, object] | None) -> dict[str, Any]:
     """Return the query parameters for an index and for the values of a filter, which are encoded like event data."""
-    objects = {name: encode(payload(dict(value))) for name, value in (("params", params), ("match", match)) if value}
+    objects = {name: encode(payload(dict(value))) for name, value in mappings.items() if value}
     return objects | {"index": index, "order": "desc" if descending else ""}
 
 
@@ -74,16 +74,20 @@ class Rows(Endpoints):
 
     async def rows_page(
         self, projection: str, *, prefix: str = "", after: str | None = None, where: str = "", limit: int | None = None,
-        params: Mapping[str, object] | None = None, index: str = "", match: Mapping[str, object] | None = None, descending: bool = False,
+        params: Mapping[str, object] | None = None, index: str = "", match: Mapping[str, object] | None = None,
+        range: Mapping[str, Mapping[str, object]] | None = None, descending: bool = False,
         at_position: int | str | None = None, at_time: datetime | str | None = None, min_position: int | str | None = None, local: bool = False,
     ) -> RowPage:
         """Return one page of rows. Pass its "next" as after to get the following page; the last page has no "next".
 
-        index sorts by one of the projection's indexes, and match has values for its leading fields. The last of them may have a
-        range instead: a dict with "gt", "gte", "lt", "lte" or "prefix". where is a CEL filter that can read user input from params.
-        It searches for up to a second, so a short page need not be the last. "failed" describes the rows for which it failed."""
+        index sorts by one of the projection's indexes, and match has scalar values for its leading fields. None selects only the rows
+        in which the field is null or missing. range maps the next field to a dict with "gt", "gte", "lt", "lte" or "prefix".
+
+        where is a CEL filter that can read user input from params. It searches for up to a second, so a short page need not be the last.
+        "failed" describes the rows for which it failed."""
+        selection = _selection(index, descending, params=params, match=match, range=range)
         request = _state_request(path("projections", projection, "rows"), at_position, at_time, min_position, local,
-                                 prefix=prefix, after=after, where=where, limit=limit, **_selection(params, index, match, descending))
+                                 prefix=prefix, after=after, where=where, limit=limit, **selection)
         result: RowPage = await self._caller.fetch(request)
         if not result["rows"]:
             _warn_of_failures(projection, result)
@@ -91,7 +95,8 @@ class Rows(Endpoints):
 
     async def rows(
         self, projection: str, *, prefix: str = "", after: str | None = None, where: str = "", limit: int | None = None,
-        params: Mapping[str, object] | None = None, index: str = "", match: Mapping[str, object] | None = None, descending: bool = False,
+        params: Mapping[str, object] | None = None, index: str = "", match: Mapping[str, object] | None = None,
+        range: Mapping[str, Mapping[str, object]] | None = None, descending: bool = False,
         at_position: int | str | None = None, at_time: datetime | str | None = None, min_position: int | str | None = None, local: bool = False,
     ) -> AsyncGenerator[Row, None]:
         """Iterate over the rows of a projection in key order, all as of the same position. Each row is a dict.
@@ -101,7 +106,7 @@ class Rows(Endpoints):
 
         With index (see rows_page), each page is current, so a row whose indexed fields change meanwhile may be missed or repeated.
         Failures of where then only cause a warning."""
-        selection = _selection(params, index, match, descending)
+        selection = _selection(index, descending, params=params, match=match, range=range)
         generation, start, matched, failures, reason = 0, after, False, 0, ""
         while limit != 0:
             request = _state_request(path("projections", projection, "rows"), at_position, at_time, min_position, local,

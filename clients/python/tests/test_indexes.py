@@ -4,6 +4,7 @@ import unittest
 from datetime import datetime, timedelta, timezone
 
 from cairn_events import Event
+from cairn_events.errors import InvalidRequest
 from cairn_events.testing import start_cairn
 
 from tests.proxy import need_cairn
@@ -21,10 +22,13 @@ class Indexes(unittest.TestCase):
             cairn.define_projection("parcels", {"indexes": {"to": ["nocase(to)", "time(at)"]}})
             for start in (0, 505):
                 cairn.append(None, [Event("Sent", {"to": name, "at": minute(n)}, stream=f"p-{n}") for n in range(start, start + 505)])
-            match = {"to": name.lower(), "at": {"gt": minute(1)}}
-            page = cairn.rows_page("parcels", index="to", match=match, descending=True, limit=2)
-            rest = cairn.rows("parcels", index="to", match=match, descending=True, after=page["next"],
+            match, later = {"to": name.lower()}, {"at": {"gt": minute(1)}}
+            page = cairn.rows_page("parcels", index="to", match=match, range=later, descending=True, limit=2)
+            rest = cairn.rows("parcels", index="to", match=match, range=later, descending=True, after=page["next"],
                               where="state.to == params.to", params={"to": name})
             self.assertEqual([f"p-{n}" for n in range(1009, 1, -1)], [row["key"] for row in [*page["rows"], *rest]])
+            self.assertEqual([], cairn.rows_page("parcels", index="to", match={"to": None})["rows"])
+            with self.assertRaisesRegex(InvalidRequest, "use range"):
+                cairn.rows_page("parcels", index="to", match={"to": {}})
             with self.assertWarnsRegex(UserWarning, "where failed"):
                 self.assertEqual([], list(cairn.rows("parcels", index="to", where="state.missing")))

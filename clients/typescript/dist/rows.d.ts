@@ -25,8 +25,10 @@ export interface RowsOptions extends StateOptions {
     params?: Record<string, unknown> | undefined;
     /** Sorts by this index of the projection. It excludes `prefix`, `atPosition` and `atTime`. */
     index?: string | undefined;
-    /** Values for leading fields of `index`. The last of them may have a range instead. */
-    match?: Record<string, IndexValue | IndexRange | null> | undefined;
+    /** Values for leading fields of `index`. `null` selects only the rows in which the field is null or missing. */
+    match?: Record<string, IndexValue | null> | undefined;
+    /** Limits the first field of `index` that is not in `match`. */
+    range?: Record<string, IndexRange> | undefined;
     /** Reverses the order of `index`. */
     descending?: boolean | undefined;
     limit?: number | undefined;

@@ -14,6 +14,7 @@ const rowsOptionNames = [
     "params",
     "index",
     "match",
+    "range",
     "descending",
     "limit",
 ];
@@ -130,11 +131,21 @@ function checkGeneration(projection, first, page) {
     if (page.generation !== first.generation)
         throw new Error(`projection ${projection} got a new definition during the read: restart the read`);
 }
-function rowsCall(cluster, projection, { prefix, after, where, params, index, match, descending, limit, ...options }) {
-    // JSON would drop the field, and the page would then list the rows of every customer, for example.
-    for (const [field, value] of Object.entries(match ?? {}))
-        if (value === undefined)
-            throw invalid(`match.${field} is undefined: pass a value, or omit the field`);
+/** Rejects what JSON would drop, because the page would then list the rows of every customer, for example. */
+function checkMatch(match) {
+    const prototype = match && Object.getPrototypeOf(match);
+    // Object.prototype, in any realm, has no prototype itself.
+    if (!match || (prototype && Object.getPrototypeOf(prototype)))
+        throw invalid('match must be a plain object, such as { status: "open" }');
+    for (const [field, value] of Object.entries(match)) {
+        const text = stringify(value);
+        if (text === undefined || (text === "null" && value !== null))
+            throw invalid(`match.${field} is undefined or invalid: pass a string, number, boolean, Date or null`);
+    }
+}
+function rowsCall(cluster, projection, { prefix, after, where, params, index, match, range, descending, limit, ...options }) {
+    if (match !== undefined)
+        checkMatch(match);
     return stateCall(cluster, apiPath("projections", projection, "rows"), options, {
         prefix,
         after,
@@ -143,6 +154,7 @@ function rowsCall(cluster, projection, { prefix, after, where, params, index, ma
         index,
         params: params && stringify(params),
         match: match && stringify(match),
+        range: range && stringify(range),
         order: descending ? "desc" : undefined,
     });
 }

@@ -33,8 +33,10 @@ export interface RowsOptions extends StateOptions {
   params?: Record<string, unknown> | undefined;
   /** Sorts by this index of the projection. It excludes `prefix`, `atPosition` and `atTime`. */
   index?: string | undefined;
-  /** Values for leading fields of `index`. The last of them may have a range instead. */
-  match?: Record<string, IndexValue | IndexRange | null> | undefined;
+  /** Values for leading fields of `index`. `null` selects only the rows in which the field is null or missing. */
+  match?: Record<string, IndexValue | null> | undefined;
+  /** Limits the first field of `index` that is not in `match`. */
+  range?: Record<string, IndexRange> | undefined;
   /** Reverses the order of `index`. */
   descending?: boolean | undefined;
   limit?: number | undefined;
@@ -67,6 +69,7 @@ const rowsOptionNames = [
   "params",
   "index",
   "match",
+  "range",
   "descending",
   "limit",
 ] as const;
@@ -215,14 +218,25 @@ function checkGeneration(projection: string, first: { generation: number }, page
     throw new Error(`projection ${projection} got a new definition during the read: restart the read`);
 }
 
+/** Rejects what JSON would drop, because the page would then list the rows of every customer, for example. */
+function checkMatch(match: object): void {
+  const prototype = match && Object.getPrototypeOf(match);
+  // Object.prototype, in any realm, has no prototype itself.
+  if (!match || (prototype && Object.getPrototypeOf(prototype)))
+    throw invalid('match must be a plain object, such as { status: "open" }');
+  for (const [field, value] of Object.entries(match)) {
+    const text: string | undefined = stringify(value);
+    if (text === undefined || (text === "null" && value !== null))
+      throw invalid(`match.${field} is undefined or invalid: pass a string, number, boolean, Date or null`);
+  }
+}
+
 function rowsCall(
   cluster: Cluster,
   projection: string,
-  { prefix, after, where, params, index, match, descending, limit, ...options }: RowsOptions,
+  { prefix, after, where, params, index, match, range, descending, limit, ...options }: RowsOptions,
 ): Call {
-  // JSON would drop the field, and the page would then list the rows of every customer, for example.
-  for (const [field, value] of Object.entries(match ?? {}))
-    if (value === undefined) throw invalid(`match.${field} is undefined: pass a value, or omit the field`);
+  if (match !== undefined) checkMatch(match);
   return stateCall(cluster, apiPath("projections", projection, "rows"), options, {
     prefix,
     after,
@@ -231,6 +245,7 @@ function rowsCall(
     index,
     params: params && stringify(params),
     match: match && stringify(match),
+    range: range && stringify(range),
     order: descending ? "desc" : undefined,
   });
 }

@@ -14,7 +14,7 @@ test("pages of an index", async (t) => {
     data: { to, at: new Date(n) },
   }));
   await cairn.append(events);
-  const list = { index: "to", match: { to: to.toLowerCase(), at: { gt: new Date(1) } }, descending: true };
+  const list = { index: "to", match: { to: to.toLowerCase() }, range: { at: { gt: new Date(1) } }, descending: true };
   const page = await cairn.rowsPage("parcels", { ...list, limit: 2 });
   const rest = cairn.rows("parcels", { ...list, after: page.next, where: "state.to == params.to", params: { to } });
   const keys = [...page.rows, ...(await rest.toArray())].map(({ key }) => key);
@@ -24,6 +24,10 @@ test("pages of an index", async (t) => {
   );
   // @ts-expect-error: the types reject undefined too
   await assert.rejects(cairn.rowsPage("parcels", { index: "to", match: { to: undefined } }), /match.to is undefined/);
+  const values = [{}, { gt: "" }, [], () => to, Symbol(), new Date(Number.NaN)];
+  for (const match of [null, "", new Map([["to", to]]), ...values.map((value) => ({ to: value }))])
+    await assert.rejects(cairn.rowsPage("parcels", { index: "to", match: match as never }), /match(\.to| must)/);
+  assert.deepEqual((await cairn.rowsPage("parcels", { index: "to", match: { to: null } })).rows, []);
   await assert.rejects(
     cairn.rows("parcels", { where: "state.x == params.to", params: { to } }).toArray(),
     /where failed/,

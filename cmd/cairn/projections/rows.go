@@ -1,10 +1,12 @@
 package projections
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
 
+	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/spf13/cobra"
 
@@ -16,7 +18,7 @@ import (
 
 type rowsFlags struct {
 	prefix, after, where string
-	index, match, params string
+	index                string
 	descending           bool
 	limit                int
 	moment               asOfFlags
@@ -31,8 +33,8 @@ func newProjectionRows(a *cli.App) *cobra.Command {
 time or position.
 
 With --index, read the current rows in the order of one of the projection's indexes. --match
-gives values for its leading fields. The last of them may have a range instead, with gt, gte,
-lt, lte or prefix. A row whose indexed fields change meanwhile may be missed or repeated.
+gives values for its leading fields, and --range limits the next field with gt, gte, lt, lte
+or prefix. A row whose indexed fields change meanwhile may be missed or repeated.
 
 Dates are in your local time zone. Historical rows are computed with the current definition,
 and omit streams that have since been deleted. Removed rows are not listed, but 'cairn why'
@@ -40,7 +42,7 @@ still shows their history.`,
 		Example: `  cairn projection rows account
   cairn projection rows account --prefix account-4 --limit 10
   cairn projection rows account --where 'state.balance < 0'
-  cairn projection rows account --index by_balance --match '{"balance":{"gte":100}}' --desc
+  cairn projection rows account --index by_balance --range '{"balance":{"gte":100}}' --desc
   cairn projection rows account --at 2025-12-31 --output json`,
 		Args: oneProjection,
 		RunE: func(cmd *cobra.Command, args []string) error { return projectionRows(a, cmd, args[0], &f) },
@@ -49,9 +51,10 @@ still shows their history.`,
 	flags.StringVar(&f.prefix, "prefix", "", "only rows whose keys have this prefix")
 	flags.StringVar(&f.after, "after", "", "start after this key, or after this cursor of --index")
 	flags.StringVar(&f.where, "where", "", "only rows for which this expression over key and state is true")
-	flags.StringVar(&f.params, "params", "", "JSON object that --where can read as params")
+	flags.String("params", "", "JSON object that --where can read as params")
 	flags.StringVar(&f.index, "index", "", "sort by this index of the projection")
-	flags.StringVar(&f.match, "match", "", "JSON object with values for leading fields of --index")
+	flags.String("match", "", "JSON object with values for leading fields of --index")
+	flags.String("range", "", "JSON object with gt, gte, lt, lte or prefix for the next field of --index")
 	flags.BoolVar(&f.descending, "desc", false, "read --index in descending order")
 	cli.LimitFlag(cmd, &f.limit)
 	f.moment.register(cmd, false)
@@ -64,11 +67,12 @@ func projectionRows(a *cli.App, cmd *cobra.Command, name string, f *rowsFlags) e
 	var gone client.DeletedRows
 	o := client.RowsOptions{Prefix: f.prefix, After: f.after, Limit: f.limit, Where: f.where, Failed: &failed, Deleted: &gone}
 	o.Index, o.Descending = f.index, f.descending
-	var err error
-	if o.Match, err = objectFlag(cmd, "match", f.match); err != nil {
-		return err
-	}
-	if o.Params, err = objectFlag(cmd, "params", f.params); err != nil {
+	err := cmp.Or(
+		objectFlag(cmd, "match", `{"status":"open"}`, &o.Match),
+		objectFlag(cmd, "range", `{"total":{"gte":10,"lt":20}}`, &o.Range),
+		objectFlag(cmd, "params", `{"least":10}`, &o.Params),
+	)
+	if err != nil {
 		return err
 	}
 	if o.StateOptions, err = f.moment.options(cmd); err != nil {
@@ -97,15 +101,22 @@ func projectionRows(a *cli.App, cmd *cobra.Command, name string, f *rowsFlags) e
 	return cli.ExplainProjection(name, err)
 }
 
-// objectFlag returns the JSON object in a flag, or nil if the flag is empty.
-func objectFlag(cmd *cobra.Command, name, text string) (any, error) {
-	if text == "" {
-		return nil, nil
+// objectFlag decodes the JSON object in a flag, if the flag is set. Values stay encoded, so numbers keep their digits.
+// An empty flag is an error, because an unset shell variable would otherwise select all rows.
+func objectFlag(cmd *cobra.Command, name, example string, into any) error {
+	flag := cmd.Flag(name)
+	if !flag.Changed {
+		return nil
 	}
-	if v := jsontext.Value(text); v.IsValid() && v.Kind() == '{' {
-		return v, nil
+	verbatim := json.WithUnmarshalers(json.UnmarshalFunc(func(text []byte, v *any) error {
+		*v = jsontext.Value(text).Clone()
+		return nil
+	}))
+	text := jsontext.Value(flag.Value.String())
+	if text.Kind() != '{' || json.Unmarshal(text, into, verbatim, json.RejectUnknownMembers(true)) != nil {
+		return cli.Usagef(cmd, "--%s must be a %s, such as '%s'", name, flag.Usage, example)
 	}
-	return nil, cli.Usagef(cmd, `--%s must be a JSON object, such as '{"status":"open"}'`, name)
+	return nil
 }
 
 // rowsWithCursor iterates over o.Limit rows, and stores the cursor of the remaining ones in next.

@@ -17,7 +17,8 @@ export function loadMenu(place, signal, changed) {
   const field = (/** @type {string} */ id, /** @type {string} */ placeholder) =>
     h("input", { id, placeholder, value: place.query.get(id), autocomplete: "off", spellcheck: "false", input: typed });
   const [prefix, where] = [field("prefix", "account-4"), field("where", "state.balance < 0")];
-  const match = field("match", '{"open": true, "total": {"gte": 100}}');
+  const match = field("match", '{"open": true}');
+  const range = field("range", '{"total": {"gte": 100}}');
   const index = h("select", { id: "index", change: typed }, h("option", { value: place.query.get("index") ?? "" }));
   const descending = h("input", { type: "checkbox", checked: place.query.get("order") === "desc", change: typed });
   const choice = [h("label", { for: "index" }, "Index"), index];
@@ -25,6 +26,8 @@ export function loadMenu(place, signal, changed) {
   const byIndex = [
     h("label", { for: "match" }, "Values of its leading fields, in JSON"),
     match,
+    h("label", { for: "range" }, "Range of the next field, in JSON"),
+    range,
     h("p", { class: "column" }, h("label", null, descending, "Descending")),
   ];
   const summary = h("strong");
@@ -46,6 +49,7 @@ export function loadMenu(place, signal, changed) {
       index: index.value,
       prefix: index.value ? "" : prefix.value,
       match: index.value && match.value,
+      range: index.value && range.value,
       order: index.value && descending.checked ? "desc" : "",
       where: where.value,
     };
@@ -67,7 +71,8 @@ export function loadMenu(place, signal, changed) {
     const now = query();
     for (const one of byKey) one.hidden = now.index !== "";
     for (const one of byIndex) one.hidden = now.index === "";
-    const parts = [now.prefix && `keys that begin with ${now.prefix}`, now.match, now.where].filter(Boolean);
+    const keys = now.prefix && `keys that begin with ${now.prefix}`;
+    const parts = [keys, now.match, now.range, now.where].filter(Boolean);
     show(summary, parts.length > 0 && `Loaded only: ${parts.join(", ")}.`);
   }
 

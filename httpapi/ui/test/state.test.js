@@ -246,7 +246,8 @@ test("the Load menu selects and sorts rows with an index, also after a reload", 
   await page.getByLabel("Descending").check();
   await page.getByLabel("Values of its leading fields").fill('{"weight": 9}');
   await page.getByText('index weight has no field "weight"').waitFor();
-  await page.getByLabel("Values of its leading fields").fill('{"kg": {"gte": 9}}');
+  await page.getByLabel("Values of its leading fields").fill("");
+  await page.getByLabel("Range of the next field").fill('{"kg": {"gte": 9}}');
   for (const reloads of [false, true]) {
     if (reloads) await page.reload();
     await page.getByText("3 rows", { exact: true }).waitFor();
