@@ -73,6 +73,7 @@ func (c *Client) timersRequest(ctx context.Context, a event.Append, timers []New
 		if i > 0 {
 			w.Raw(",")
 		}
+		t.Events = c.underWay.tagged(&event.Append{Events: t.Events, Settles: a.Settles})
 		c.beginAppend(ctx, &w, r, event.Append{Events: t.Events, Conditions: t.Conditions})
 		if t.At.IsZero() {
 			optionalMember(&w, "in", max(t.In, 0).String())

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"cairn/client"
 	"cairn/event"
@@ -27,5 +28,22 @@ func TestWork_InheritTags(t *testing.T) {
 				t.Errorf("way %d: got %+v, want one event with the tags %v", i, got, want)
 			}
 		}
+	}
+}
+
+// An erasure by tag must reach a timer that a handler has set together with its result.
+func TestWork_TimersInheritTags(t *testing.T) {
+	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`)})
+	s.Add(event.Event{Stream: "order-1", Type: "OrderPlaced", Tags: []string{"customer:1"}, Data: []byte("{}")})
+	c := newClient(t, nil, s.URL)
+	startWork(t, c, func(ctx context.Context, d *client.Delivery) error {
+		mail := []event.Event{{Stream: "mail", Type: "MailSent"}}
+		_, _, err := c.AppendWithTimers(ctx, event.Append{Events: mail, Settles: []event.Settlement{d.Settlement()}}, client.NewTimer{In: time.Hour, Events: mail})
+		return err
+	}, client.WorkOptions{InheritTags: true})
+	waitGroup(t, c, "all is done", isIdle)
+	must(c.Erase(t.Context(), client.ErasureRequest{Tag: "customer:1", Reason: "test"}))
+	if got := streamOf(s, event.StreamTimers); len(got) != 1 || !got[0].Erased {
+		t.Errorf("got %+v, want one erased timer", got)
 	}
 }

@@ -148,6 +148,8 @@ class Appends(Reads):
                 events = answers(settles, events)
             if held and held.tags:
                 events = [replace(event, tags=[*dict.fromkeys([*texts(event.tags), *held.tags])]) for event in events]
+                for form in (form for timer in timers for form in timer["events"]):
+                    form["tags"] = [*dict.fromkeys([*form.get("tags", ()), *held.tags])]
             ids = [event.id or (f"{key}/{i}" if key else new_id()) for i, event in enumerate(events)]  # as the cluster would make them
             members = self._members(streams, events, ids, conditions, settles)
             if timers:

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from datetime import timedelta
 from typing import Any
 
-from cairn_events import AsyncProcess, AsyncProcessTest, Cairn, Delivery, Event, Failure, Park, Process, ProcessTest, Step
+from cairn_events import AsyncProcess, AsyncProcessTest, Cairn, Delivery, Event, Failure, NewTimer, Park, Process, ProcessTest, Step
 from tests.proxy import Proxy, need_cairn
 
 PLACED = Event("OrderPlaced", tags=["order:7"])
@@ -172,7 +172,7 @@ class Nodes(unittest.TestCase):
                     if event.data == 0:
                         return mail
                     if event.data == 1:
-                        client.append("mail", mail, key="second", settles=event)
+                        client.append("mail", mail, key="second", settles=event, timers=[NewTimer(timedelta(days=1), Event("Reminded", "Ann"))])
                     else:
                         client.decide("mail", begin=0, fold=lambda n, _: n, decide=lambda n: mail, settles=event)
                         stop.set()
@@ -184,6 +184,7 @@ class Nodes(unittest.TestCase):
                 client.request("POST", "/v1/erasures", {"tag": "customer:1", "reason": "asked for"})
                 tags = ["customer:1"] * inherit + ["mail:1", "order:7"]
                 self.assertEqual([(tags, inherit)] * 3, [(sorted(event.tags), event.erased) for event in client.read("mail")])
+                self.assertEqual([inherit], [event.erased for event in client.read("$timers")])
 
 
 if __name__ == "__main__":

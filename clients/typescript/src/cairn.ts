@@ -172,7 +172,9 @@ export abstract class Client extends GroupEndpoints {
       if (version !== undefined) all.push({ stream, version: version as number });
       if (exists !== undefined) all.push({ stream, exists });
     }
-    const timers = (options.timers ?? []).map((timer) => timerOf(this.#cluster, timer, stream));
+    const timers = (options.timers ?? []).map((timer) =>
+      timerOf(this.#cluster, { ...timer, events: tagged(settles, [timer.events].flat()) }, stream),
+    );
     const checked = [...all, ...timers.flatMap((timer) => timer.conditions ?? [])];
     const positions = checked.map((condition) => ("query" in condition ? part(condition.after).position : 0));
     const place = latest(this.#cluster.history, { position: Math.max(0, ...positions), log: "" }, settles);

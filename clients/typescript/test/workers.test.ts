@@ -90,12 +90,13 @@ for (const inheritTags of [false, true])
     );
     const stop = new AbortController();
     const mail = { stream: "mail", type: "MailSent", data: "Ann", tags: ["mail:1", "order:7"] };
+    const timers = [{ when: "24h", events: mail }];
     const working = cairn.work(
       "mailer",
       async ({ data }, delivery) => {
         const settles = [delivery];
         if (data === 0) return { ...mail, id: "sent" };
-        if (data === 1) return void (await cairn.append("mail", mail, { key: "second", settles }));
+        if (data === 1) return void (await cairn.append("mail", mail, { key: "second", settles, timers }));
         await cairn.decide({ streams: ["mail"], begin: 0, fold: (n) => n, decide: () => [mail], settles });
         return stop.abort(new Error("enough"));
       },
@@ -106,4 +107,6 @@ for (const inheritTags of [false, true])
     const got = (await cairn.read("mail").toArray()).map(({ tags = [], erased = false }) => [[...tags].sort(), erased]);
     const want = [inheritTags ? ["customer:1", ...mail.tags] : mail.tags, inheritTags];
     assert.deepEqual(got, [want, want, want]);
+    const [timer] = await cairn.read("$timers").toArray();
+    assert.equal(timer?.erased ?? false, inheritTags);
   });
