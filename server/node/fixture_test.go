@@ -105,7 +105,10 @@ func TestFixture_New(t *testing.T) {
 			eraseInFixture(t, n, "order-20")
 		case 37: // refolds a projection with guards
 			eraseInFixture(t, n, "account-6")
+		case 24:
+			indexInFixture(t, n)
 		case 38:
+			attachInFixture(t, n)
 			decideInFixture(t, n)
 		case 30:
 			if err := n.Cluster().Snapshot(t.Context()); err != nil {
