@@ -68,7 +68,7 @@ export class Client extends GroupEndpoints {
             if (exists !== undefined)
                 all.push({ stream, exists });
         }
-        const timers = (options.timers ?? []).map((timer) => timerOf(this.#cluster, timer, stream));
+        const timers = (options.timers ?? []).map((timer) => timerOf(this.#cluster, { ...timer, events: tagged(settles, [timer.events].flat()) }, stream));
         const checked = [...all, ...timers.flatMap((timer) => timer.conditions ?? [])];
         const positions = checked.map((condition) => ("query" in condition ? part(condition.after).position : 0));
         const place = latest(this.#cluster.history, { position: Math.max(0, ...positions), log: "" }, settles);
