@@ -3,6 +3,8 @@ package node_test
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"cairn/internal/eventually"
@@ -55,8 +57,10 @@ func attachInFixture(t *testing.T, n *node.Node) {
 		`{"events":[{"stream":"hold-9","type":"Held","id":"h"}],"timers":[{"key":"expire-9","at":"2090-01-01T00:00:00Z",` + expired + `}]}`,
 		`{"replaces":"expire-9/0","at":"2091-01-01T00:00:00Z",` + expired + `}`,
 	} {
-		if status := nodetest.Ask(t, n, "POST", "/v1/append", body, nil); status >= 300 {
-			t.Fatalf("%s: status %d", body, status)
+		w, r := httptest.NewRecorder(), httptest.NewRequest("POST", "http://localhost/v1/append", strings.NewReader(body))
+		r.Header.Set("Content-Type", "application/json") // nodetest.Ask adds an idempotency key, which a replacement must not have
+		if n.Parts().Server.ServeHTTP(w, r); w.Code >= 300 {
+			t.Fatalf("%s: %s", body, w.Body)
 		}
 	}
 }
