@@ -161,7 +161,7 @@ func (l *lineAppends) proposeAll(lines []*pending) {
 func (p *pending) setOutcome(o *event.Outcome, fault *request.Problem, applied uint64) {
 	if fault != nil {
 		hasPosition := fault.Code == api.CodeLeaseLost || fault.Code == api.CodeAlreadySettled // of the delivered event
-		if p.request != nil && !hasPosition { // report the position in the line, because the Cairn-Position header was already sent
+		if p.request != nil && !hasPosition {                                                  // report the position in the line, because the Cairn-Position header was already sent
 			fault.Number("position", max(applied, o.AsOf()))
 		}
 		p.fail(fault)

@@ -29,8 +29,8 @@ func TestDelete_Stream(t *testing.T) {
 		t.Errorf("a dry run wrote %d events", n-before)
 	}
 	ts.Do("DELETE", path+"?before=3", "").Check(t, 200, `{"stream":"thread-7","events":2,"first":3}`)
-	ts.Get(events).Check(t, 200, `"version":3,`, `"version":5}`)
-	ts.Get(events+"?type=Said").Check(t, 200, `"version":3,`, `"version":5}`)
+	ts.Get(events).Check(t, 200, `"version":3,`, `"version":5,"basis"`)
+	ts.Get(events+"?type=Said").Check(t, 200, `"version":3,`, `"version":5,"basis"`)
 	ts.Get(events+"?type=Said&order=desc&from=2").Check(t, 200, `"events":[]`)
 	ts.Get(events+"?from=2").Check(t, 410, `urn:cairn:error:deleted`, `"stream":"thread-7"`, `"first_version":3`)
 	ts.Get(events+"?from=2&type=Said").Check(t, 410, `"first_version":3`)
@@ -192,7 +192,7 @@ func TestDelete_GrowsBetweenParts(t *testing.T) {
 		}
 		ts.Do("DELETE", path, "", key, at).Check(t, 200, want)
 		ts.Do("DELETE", path, "", key, at).Check(t, 200, `"events":0,"first":101001}`)
-		ts.Get(path+"/events").Check(t, 200, `"version":101001}`)
+		ts.Get(path+"/events").Check(t, 200, `"version":101001,"basis"`)
 	}
 }
 
