@@ -77,7 +77,8 @@ func FuzzDecodeAppend(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		a, _, err := decodeTimed(body)
+		timed, err := decodeTimed(body)
+		a := &timed.Append
 		if err != nil {
 			if !ofForm(err) {
 				t.Fatalf("%v is not an error of form", err)
@@ -109,7 +110,7 @@ func TestDecode_TooManyParts(t *testing.T) {
 		`{"events":[{"tags":` + texts + `}]}`,
 	} {
 		allocs := testing.AllocsPerRun(1, func() {
-			if _, _, err := decodeTimed([]byte(body)); err == nil || !strings.Contains(err.Error(), "over the limit") {
+			if _, err := decodeTimed([]byte(body)); err == nil || !strings.Contains(err.Error(), "over the limit") {
 				t.Errorf("%.40s: %v", body, err)
 			}
 		})

@@ -216,7 +216,7 @@ func TestSchemas_NewNameAfterPrecheck(t *testing.T) {
 	ts.Do("PUT", "/v1/types/Paid/schemas/2", `{"schema":{},"renamed":"Received","upcast":"data","examples":[{"old":{"amount":5},"new":{"amount":5}}]}`, apitest.IsJSON).Check(t, 201)
 	query := event.Query{Items: []event.QueryItem{{Types: []string{"Received"}}}}
 	got, err := ts.Store.Apply(1_900_000_000_000_000_000, event.Command{Kind: event.KindAppend, Seed: event.NewSeed(), VerifiedTo: verified, Append: event.Append{
-		Events:     []event.Event{{Stream: "order-2", Type: "Received", Data: []byte(`{"amount":1}`)}},
+		Events:     []event.Event{{Stream: "order-2", Type: "Reminded", Data: []byte(`{"amount":1}`)}},
 		Conditions: []event.Condition{{Kind: event.NoMatch, Query: query}},
 	}})
 	if err != nil || got[0].Code != event.ConditionFailed {

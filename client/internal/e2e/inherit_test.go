@@ -43,7 +43,7 @@ func TestWork_TimersInheritTags(t *testing.T) {
 	}, client.WorkOptions{InheritTags: true})
 	waitGroup(t, c, "all is done", isIdle)
 	must(c.Erase(t.Context(), client.ErasureRequest{Tag: "customer:1", Reason: "test"}))
-	if got := streamOf(s, event.StreamTimers); len(got) != 1 || !got[0].Erased {
-		t.Errorf("got %+v, want one erased timer", got)
+	if got := streamOf(s, event.StreamTimers); len(got) != 2 || !got[1].Erased {
+		t.Errorf("got %+v, want a timer and its erased append", got)
 	}
 }

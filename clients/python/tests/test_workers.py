@@ -184,7 +184,7 @@ class Nodes(unittest.TestCase):
                 client.request("POST", "/v1/erasures", {"tag": "customer:1", "reason": "asked for"})
                 tags = ["customer:1"] * inherit + ["mail:1", "order:7"]
                 self.assertEqual([(tags, inherit)] * 3, [(sorted(event.tags), event.erased) for event in client.read("mail")])
-                self.assertEqual([inherit], [event.erased for event in client.read("$timers")])
+                self.assertEqual([inherit], [event.erased for event in client.read("$timers") if event.type == "timer-append"])
 
 
 if __name__ == "__main__":

@@ -107,6 +107,6 @@ for (const inheritTags of [false, true])
     const got = (await cairn.read("mail").toArray()).map(({ tags = [], erased = false }) => [[...tags].sort(), erased]);
     const want = [inheritTags ? ["customer:1", ...mail.tags] : mail.tags, inheritTags];
     assert.deepEqual(got, [want, want, want]);
-    const [timer] = await cairn.read("$timers").toArray();
+    const [, timer] = await cairn.read("$timers").toArray();
     assert.equal(timer?.erased ?? false, inheritTags);
   });
