@@ -53,7 +53,7 @@ def members(kind: type) -> Iterator[str]:
             yield f"{kind.__name__} is {base.__name__}"
     for name in public:
         value = getattr(kind, name, None)
-        yield call(f"{kind.__name__}.{name}", value) if inspect.isroutine(value) else f"{kind.__name__}.{name}"
+        yield call(f"{kind.__name__}.{name}", value) if inspect.isroutine(value) and callable(value) else f"{kind.__name__}.{name}"
 
 
 def exports(module: str, names: list[str]) -> Iterator[str]:
