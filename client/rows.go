@@ -21,11 +21,12 @@ type RowsOptions struct {
 	Params any
 	// Index is the name of the projection's index that sorts the rows. It excludes Prefix, AtPosition and AtTime.
 	Index string
-	// Match has a scalar value for each of the leading fields of Index. A nil value selects only the rows in which the
+	// Match is a map with a scalar for each of the leading fields of Index. A nil value selects only the rows in which the
 	// field is null or missing.
-	Match map[string]any
-	// Range limits the first field of Index that is not in Match.
-	Range map[string]Range
+	Match any
+	// Range is a map[string]Range that limits the first field of Index that is not in Match. Both fields are interfaces,
+	// so that RowsOptions stays comparable.
+	Range any
 	// Descending reverses the order of Index.
 	Descending bool
 	// Failed, if non-nil, receives a summary of the rows for which Where could not be evaluated. Read it after the

@@ -277,7 +277,7 @@ func TestRows_Index(t *testing.T) {
 	if page, err := c.RowsPage(ctx, "p", o); err != nil || len(page.Rows) != 0 {
 		t.Errorf("nil in Match: got %d rows, %v", len(page.Rows), err)
 	}
-	o.Match["n"] = map[string]any{}
+	o.Match = map[string]any{"n": map[string]any{}}
 	if _, err := c.RowsPage(ctx, "p", o); err == nil || !strings.Contains(err.Error(), "use range") {
 		t.Errorf("an object in Match: got %v", err)
 	}

@@ -67,14 +67,17 @@ func projectionRows(a *cli.App, cmd *cobra.Command, name string, f *rowsFlags) e
 	var gone client.DeletedRows
 	o := client.RowsOptions{Prefix: f.prefix, After: f.after, Limit: f.limit, Where: f.where, Failed: &failed, Deleted: &gone}
 	o.Index, o.Descending = f.index, f.descending
+	var match map[string]any
+	var bounds map[string]client.Range
 	err := cmp.Or(
-		objectFlag(cmd, "match", `{"status":"open"}`, &o.Match),
-		objectFlag(cmd, "range", `{"total":{"gte":10,"lt":20}}`, &o.Range),
+		objectFlag(cmd, "match", `{"status":"open"}`, &match),
+		objectFlag(cmd, "range", `{"total":{"gte":10,"lt":20}}`, &bounds),
 		objectFlag(cmd, "params", `{"least":10}`, &o.Params),
 	)
 	if err != nil {
 		return err
 	}
+	o.Match, o.Range = match, bounds
 	if o.StateOptions, err = f.moment.options(cmd); err != nil {
 		return err
 	}
