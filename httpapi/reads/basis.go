@@ -19,7 +19,7 @@ func basisOf(p *request.Params, from *selection, as request.Format) *event.Condi
 	inQuery := !withSystemEvents && !slices.ContainsFunc(beyondQueries, p.Has)
 	if as != request.AsPage || !inQuery {
 		if p.Has("basis") {
-			p.Fault("basis", "applies only to JSON pages that select events by stream, category, type or tag")
+			p.Fault("basis", "applies only to JSON pages of whole events that are selected by stream, category, type or tag")
 		}
 		return nil
 	}
@@ -43,5 +43,5 @@ func (l *listing) validate() (form.Validity, error) {
 	return validity, err
 }
 
-// beyondQueries lists the filter parameters that a query cannot express.
-var beyondQueries = append([]string{"stream_prefix", "from_time", "to_time", "text", "row"}, attributeParams...)
+// beyondQueries lists the parameters with which a page shows less than a query selects.
+var beyondQueries = append([]string{"stream_prefix", "from_time", "to_time", "text", "row", "preview"}, attributeParams...)
