@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// The package has everything that its package.json promises.
+// The npm package contains every file that its package.json references.
 func TestForNPM(t *testing.T) {
 	zipped, err := gzip.NewReader(bytes.NewReader(Package("cairn-events.tgz")))
 	if err != nil {

@@ -10,11 +10,10 @@ import (
 	"pgregory.net/rapid"
 )
 
-// family is logs that were restored from each other. An event is known by its
-// id, whatever log it stands in.
+// family is a set of logs that were restored from each other. An event has the same ID in all of them.
 type family struct {
 	logs  [][]Event
-	names map[string]int // places in logs
+	names map[string]int // indexes into logs
 	next  int
 }
 
@@ -27,7 +26,7 @@ func (f *family) add(log int, typ string, body any) {
 	f.logs[log] = append(f.logs[log], Event{Type: typ, Position: uint64(len(f.logs[log]) + 1), ID: fmt.Sprint(f.next), Data: data})
 }
 
-// own returns the events of '$log'.
+// own returns the events of the system stream $log.
 func (f *family) own(log int) (events []Event) {
 	for _, e := range f.logs[log] {
 		if e.Type != "T" {
@@ -37,7 +36,7 @@ func (f *family) own(log int) (events []Event) {
 	return events
 }
 
-// common returns up to where two logs have the same events.
+// common returns the length of the common prefix of two logs.
 func (f *family) common(a, b int) (n uint64) {
 	for i, e := range f.logs[a] {
 		if i == len(f.logs[b]) || f.logs[b][i].ID != e.ID {
@@ -48,9 +47,8 @@ func (f *family) common(a, b int) (n uint64) {
 	return n
 }
 
-// However logs are restored from each other, to whatever position: the log that
-// one was restored from is an ancestor, and so is each that its events name,
-// and with each it has the events up to that position, and no further.
+// After any sequence of restores, a log's ancestors include its source and every log named in its events. The log shares
+// events with each ancestor exactly up to the reported position.
 func TestAncestors(t *testing.T) {
 	chains := 0
 	rapid.Check(t, func(t *rapid.T) {
@@ -106,8 +104,7 @@ func TestAncestors(t *testing.T) {
 	}
 }
 
-// A recovery goes on from a position before its own event. What stands between
-// them is not known to be in the log before.
+// A recovery continues from a position before the recovery event. The events in between may be missing from the previous log.
 func TestAncestors_Recovered(t *testing.T) {
 	f := &family{logs: [][]Event{nil}}
 	f.add(0, TypeLogCreated, LogCreated{LogID: "a"})

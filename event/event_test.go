@@ -22,7 +22,7 @@ func TestDecodeNew_KeepsDataAsSent(t *testing.T) {
 	}
 }
 
-func TestDecodeNew_Refuses(t *testing.T) {
+func TestDecodeNew_RejectsInvalidInput(t *testing.T) {
 	deep := strings.Repeat("[", MaxDepth) + strings.Repeat("]", MaxDepth)
 	for _, tt := range []struct{ name, body, field string }{
 		{"no object", `[]`, "body"},
@@ -132,7 +132,7 @@ func TestAppendCheck_Limits(t *testing.T) {
 	}
 }
 
-// anyEvent draws an event of the form in which it is appended.
+// anyEvent generates an event as a client would append it.
 func anyEvent(t *rapid.T) Event {
 	text := rapid.StringN(1, 12, -1)
 	e := Event{
@@ -225,7 +225,7 @@ func TestJSON_RoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		e := anyEvent(t)
 		e.Position, e.Version, e.Time = 7, 3, rapid.Int64Range(0, 1<<62).Draw(t, "time")
-		e.IDChosen = false // is not part of the form
+		e.IDChosen = false // not encoded in JSON
 		b := AppendJSON(nil, &e)
 		got, err := DecodeEvent(b)
 		if err != nil {

@@ -22,7 +22,7 @@ func TestFields_AreKnown(t *testing.T) {
 func TestFields_InJSON(t *testing.T) {
 	want := eventtest.With(eventtest.Content, eventtest.Naming, eventtest.Placing, eventtest.Noting)
 	got, err := event.DecodeEvent(event.AppendJSON(nil, &want))
-	want.ErasedCopy, want.IDChosen, want.AppendSize, want.AppendPlace, want.AppendKey, want.ByNumber = false, false, 0, 0, "", 0 // of no interest to who reads
+	want.ErasedCopy, want.IDChosen, want.AppendSize, want.AppendPlace, want.AppendKey, want.ByNumber = false, false, 0, 0, "", 0 // not exposed to readers
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v, %v\nwant %+v", got, err, want)
 	}
@@ -32,7 +32,7 @@ func TestFields_InJSONSize(t *testing.T) {
 	for name := range eventtest.Fields {
 		var e event.Event
 		eventtest.Fill(&e, name, strings.Repeat("\x01", 10_000))
-		if name == "Data" || name == "Meta" { // are JSON
+		if name == "Data" || name == "Meta" { // these must be valid JSON
 			eventtest.Fill(&e, name, strings.Repeat("a", 10_000))
 		}
 		if size := len(event.AppendJSON(nil, &e)); size > e.JSONSize() {
@@ -49,7 +49,7 @@ func TestFields_InCommands(t *testing.T) {
 	}
 }
 
-// What two events have to have in common to be the same is their content, all of it.
+// SameContent compares all content fields and no others.
 func TestFields_Compared(t *testing.T) {
 	one := eventtest.With(eventtest.Content, eventtest.Naming)
 	for name, part := range eventtest.Fields {

@@ -14,7 +14,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// quoted is s as a JSON string, as the library writes it.
+// quoted encodes s as a JSON string with the library encoder.
 func quoted(s string) string {
 	b, err := jsontext.AppendQuote(nil, s)
 	if err != nil {
@@ -23,7 +23,7 @@ func quoted(s string) string {
 	return string(b)
 }
 
-// plainly is AppendJSON without its short cuts.
+// plainly is a reference implementation of AppendJSON without fast paths.
 func plainly(e *Event) string {
 	var members []string
 	add := func(name, value string) { members = append(members, fmt.Sprintf("%q:%s", name, value)) }
@@ -63,8 +63,7 @@ func plainly(e *Event) string {
 	return "{" + strings.Join(members, ",") + "}"
 }
 
-// texts draws names with and without what needs an escape, at every place of
-// the words that isPlain looks at.
+// texts generates strings with and without escapes, at every offset in the machine words that isPlain examines.
 func texts() *rapid.Generator[string] {
 	plain := rapid.StringMatching(`[ -!#-\[\]-~]{0,40}`)
 	odd := rapid.SampledFrom([]string{`"`, `\`, "\x00", "\x1f", "\n", "\x7f", "ü", "\u2028", "<", "\U0001f600", "\ufffd"})
@@ -73,7 +72,7 @@ func texts() *rapid.Generator[string] {
 	}))
 }
 
-func TestAppendJSON_SameBytes(t *testing.T) {
+func TestAppendJSON_MatchesReference(t *testing.T) {
 	text := texts()
 	rapid.Check(t, func(t *rapid.T) {
 		e := Event{
@@ -101,7 +100,7 @@ func TestAppendJSON_SameBytes(t *testing.T) {
 	})
 }
 
-// Every byte, at every place of a text of some length.
+// Checks every byte value at every offset, in strings of up to 20 bytes.
 func TestIsPlain(t *testing.T) {
 	for size := 1; size <= 20; size++ {
 		for at := range size {
@@ -126,7 +125,7 @@ func TestFormatTime_SameAsLibrary(t *testing.T) {
 	})
 }
 
-// Events that timers have appended say when they were due.
+// An event appended by a timer includes the timer's due time.
 func TestJSON_FiredTimer(t *testing.T) {
 	want := Event{Position: 9, Stream: "a", Type: "T", Data: []byte("{}"), Settles: []Settlement{{Group: StreamTimers, Key: FormatTime(5), Position: 7}}}
 	got, err := DecodeEvent(AppendJSON(nil, &want))

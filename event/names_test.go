@@ -8,14 +8,14 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestNames_Faults(t *testing.T) {
+func TestNames_ValidationErrors(t *testing.T) {
 	var tags []string
 	for i := range MaxTags + 1 {
 		tags = append(tags, fmt.Sprint("t", i))
 	}
 	for _, c := range []struct {
 		names Names
-		want  []string // the beginning of each fault
+		want  []string // the prefix of each error
 	}{
 		{Names{}, nil},
 		{Names{Category: ".", StreamPrefix: ".", Streams: []string{".-1"}, Types: []string{"*"}, Tags: tags[1:]}, nil},
@@ -41,7 +41,7 @@ func TestNames_Faults(t *testing.T) {
 	}
 }
 
-// A filter is refused exactly if there is no stream that it matches.
+// A filter is rejected if and only if no stream name can match it.
 func TestFilter_CheckNames(t *testing.T) {
 	streams := []string{""}
 	for i := 0; len(streams[i]) < 4; i++ {

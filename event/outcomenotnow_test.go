@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Nodes of earlier releases know no code for it, so it has the bytes that they send and expect.
-func TestOutcome_NotNowBetweenNodes(t *testing.T) {
+// Earlier releases have no code for NotNow, so it must keep the encoding that they use.
+func TestOutcome_NotNowWireFormat(t *testing.T) {
 	o := Outcome{Code: NotNow, Reason: "busy"}
 	want := []byte("\x05\x0ftry again: busy")
 	if got := EncodeOutcome(nil, &o); !bytes.Equal(got, want) {

@@ -74,7 +74,7 @@ func TestSameNumber(t *testing.T) {
 	}
 }
 
-// Moving the point and the exponent against each other changes nothing.
+// Shifting the decimal point and adjusting the exponent yields an equal number.
 func TestSameNumber_AnyExponent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		digits := rapid.StringMatching(`[1-9][0-9]{0,30}`).Draw(t, "digits")

@@ -44,7 +44,7 @@ func signedBy(t *testing.T, seed byte, header []byte) (signed []byte, key string
 	return signed, key, h
 }
 
-func TestHead_OneForm(t *testing.T) {
+func TestHead_CanonicalEncoding(t *testing.T) {
 	signed, key, h := signedBy(t, 1, []byte("header"))
 	_, other, _ := signedBy(t, 2, []byte("header"))
 	if o, err := Open(signed, []string{other, key}); err != nil || o.Head != h || len(o.Signers) != 1 || o.Signers[0] != key {

@@ -11,7 +11,7 @@ import (
 
 const testLog = "0192f0c1-0000-7000-8000-000000000001"
 
-// What a client writes, a node reads as the same append.
+// A node decodes the same append that the client encoded.
 func TestAppend_RoundTrip(t *testing.T) {
 	want := event.Append{
 		Events: []event.Event{

@@ -8,7 +8,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// valueEnd finds the end of every valid value, wherever it stands.
+// valueEnd finds the end of every valid JSON value, regardless of what follows it.
 func FuzzValueEnd(f *testing.F) {
 	for _, seed := range []string{`{"a":["\"",{"b":1}]}`, `"\\"`, `-1.5e3`, `true`, `[[],{}]`, `"é"`, `""`} {
 		f.Add([]byte(seed), []byte(`,1`))

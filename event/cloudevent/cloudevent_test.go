@@ -41,7 +41,7 @@ func decode(t *testing.T, more string) event.Event {
 	return e
 }
 
-func TestAppend_WhatWasDecoded(t *testing.T) {
+func TestAppend_EncodesDecodedEvent(t *testing.T) {
 	const place, isJSON = `,"cairnposition":"5","cairnversion":"2"`, `,"datacontenttype":"application/json"`
 	for _, test := range []struct {
 		in, want  string
@@ -62,7 +62,7 @@ func TestAppend_WhatWasDecoded(t *testing.T) {
 	}
 }
 
-func TestDecode_NamesTheFault(t *testing.T) {
+func TestDecode_ErrorNamesAttribute(t *testing.T) {
 	for more, want := range map[string]string{
 		`,"time":"noon"`:                           "time: must be a time",
 		`,"Zone":"b"`:                              "Zone: is not a valid attribute name",
@@ -76,7 +76,7 @@ func TestDecode_NamesTheFault(t *testing.T) {
 	}
 }
 
-// A retry in binary mode becomes the event that structured mode has stored, unless it says something else.
+// A retry in binary mode is normalized to the event stored in structured mode, unless its attributes differ.
 func TestSpellAs_OtherMode(t *testing.T) {
 	stored := decode(t, `,"subject":"a b","time":"2026-01-31T10:30:00+01:00","tries":3,"data":{"n":1}`)
 	for _, test := range []struct {
@@ -105,10 +105,10 @@ func TestSpellAs_OtherMode(t *testing.T) {
 	}
 }
 
-// strict reports whether b is JSON that a node takes.
+// strict reports whether b is JSON that a node accepts.
 func strict(b []byte) bool { return jsontext.Value(b).IsValid() && event.CheckDepth(b) == nil }
 
-// Whatever is in meta, an event comes out as a CloudEvent.
+// Every event encodes as a valid CloudEvent, whatever its metadata contains.
 func FuzzAppend(f *testing.F) {
 	f.Add("1", "/s", []byte(`{"cloudevent":{"id":"1","source":"/s","x":1}}`), []byte(`1`), "")
 	f.Add("1", "/s", []byte(`{"cloudevent":{"id":"1","source":"/s","data":false,"datacontenttype":"a/b"}}`), []byte(`null`), "")

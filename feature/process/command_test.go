@@ -10,7 +10,7 @@ import (
 	"cairn/feature/process"
 )
 
-// inState returns the process of shop in a state. It will be paid when its wait begins, unless it sleeps.
+// inState returns the shop workflow in the given state. The payment is appended in advance, unless the workflow should be sleeping.
 func inState(t *testing.T, state string) *world {
 	w := newWorld(t, shop)
 	if state != api.ProcessSleeping {
@@ -19,7 +19,7 @@ func inState(t *testing.T, state string) *world {
 	switch state {
 	case api.ProcessNotBegun:
 		return w
-	case api.ProcessRunning: // its worker has given the event back
+	case api.ProcessRunning: // the worker has released the event for a retry
 		w.beforeEffect = at("Shipped", func() { panic(leaving{How: api.LeaveRetry, In: "0s"}) })
 	case api.ProcessRetrying:
 		w.beforeEffect = at("Shipped", func() { panic(busy) })
@@ -34,7 +34,7 @@ func inState(t *testing.T, state string) *world {
 	return w
 }
 
-// Each command in each state: what is answered, and what has happened before any time has passed.
+// Checks the response and the immediate effects of each command in each workflow state.
 func TestTell(t *testing.T) {
 	const (
 		all     = "Charged Shipped Mailed"
@@ -109,7 +109,7 @@ func TestTell_EndWhileFirstStepRetries(t *testing.T) {
 	w.want("", "{}")
 }
 
-// A wake that is sent again doesn't end the next wait, too.
+// A retried wake command must not also end the next wait.
 func TestTell_Repeated(t *testing.T) {
 	w := newWorld(t, func(p calls) { sleep(p, day); p.do("Charged", nil); sleep(p, day); p.do("Charged", nil) })
 	w.work(0)
@@ -122,7 +122,7 @@ func TestTell_Repeated(t *testing.T) {
 	w.want("Charged", "")
 }
 
-func TestTell_EarlierWorker(t *testing.T) {
+func TestTell_HistoryFromOlderWorker(t *testing.T) {
 	w := newWorld(t, shop)
 	w.must(w.Add(event.Event{Stream: "fulfil-7", Type: "fulfil.Begun", Data: []byte(`{"after":1}`)},
 		event.Event{Stream: "fulfil-7", Type: "fulfil.Waiting", Data: []byte(`{"id":"a","for":[],"until":"2031-01-01T00:00:00Z"}`)}))
@@ -153,14 +153,14 @@ func TestTell_Invalid(t *testing.T) {
 	}
 }
 
-// A worker gets the process while the node decides about the command.
-func TestTell_Overtaken(t *testing.T) {
+// A worker leases the workflow while the node is evaluating the command.
+func TestTell_RacesWithLease(t *testing.T) {
 	for _, to := range []string{api.CommandCancel, api.CommandEnd} {
 		w := newWorld(t, shop)
 		w.meanwhile = func() {
 			_, err := w.Next(w.Clock)
 			w.must(err)
-			w.add("Noted", "1") // nodes append an event for the lease
+			w.add("Noted", "1") // stands in for the lease event that a node would append
 		}
 		if answer := w.mustTell(to, api.ProcessCommand{Reason: "late"}); !strings.Contains(answer.Done, "a worker has begun comes to its end") {
 			t.Errorf("%s: %+v", to, answer)
@@ -168,8 +168,8 @@ func TestTell_Overtaken(t *testing.T) {
 	}
 }
 
-// Two versions of a program have each left a step without an outcome. The person's result is for the one that the reason names.
-func TestTell_TwoUnsureSteps(t *testing.T) {
+// Two application versions each leave a step without an outcome. The operator's result applies to the step named in the parking reason.
+func TestTell_TwoStepsWithUnknownOutcome(t *testing.T) {
 	w := newWorld(t, nil)
 	w.afterEffect = func(_, _ string) { panic(crash) }
 	for _, typ := range []string{"OnceA", "OnceB"} {
@@ -187,7 +187,7 @@ func TestTell_TwoUnsureSteps(t *testing.T) {
 	w.want("OnceA OnceB", "{}")
 }
 
-// A payment comes before its order, and a person cancels while no worker runs.
+// A payment arrives before its order, and an operator cancels the workflow while no worker runs.
 func TestTell_CancelBeforeTheFirstEvent(t *testing.T) {
 	w := newWorld(t, shop)
 	const other = "order:8"
@@ -199,11 +199,11 @@ func TestTell_CancelBeforeTheFirstEvent(t *testing.T) {
 	w.work(0)
 	add("Placed")
 	w.work(2 * day)
-	w.want("Charged Shipped Mailed", "{}") // of the first order alone
+	w.want("Charged Shipped Mailed", "{}") // only the first order has effects
 }
 
-// The answer to a wake says what comes first.
-func TestTell_WakeComesLate(t *testing.T) {
+// The response to a wake command reports an event or cancellation that takes precedence.
+func TestTell_WakeAfterEventOrCancel(t *testing.T) {
 	for want, before := range map[string]func(*world){
 		"goes on with Paid":    func(w *world) { w.add("Paid", "1") },
 		"is cancelled already": func(w *world) { w.cancel() },

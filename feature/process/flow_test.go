@@ -19,7 +19,7 @@ func shop(p calls) {
 	p.do("Mailed", nil)
 }
 
-// at returns a hook that calls f in the steps of a type.
+// at returns a hook that calls f in steps of the given type.
 func at(step string, f func()) func(key, typ string) {
 	return func(_, typ string) {
 		if typ == step {
@@ -28,7 +28,7 @@ func at(step string, f func()) func(key, typ string) {
 	}
 }
 
-func TestCancel_ComesFirst(t *testing.T) {
+func TestCancel_TakesPrecedence(t *testing.T) {
 	for name, before := range map[string]func(*world){
 		"while it sleeps":           func(*world) {},
 		"after its time has passed": func(w *world) { w.idle(2 * day) },
@@ -66,7 +66,7 @@ func TestCancel_InStep(t *testing.T) {
 	}
 }
 
-// Doing the step again might start it, and leaving it out might leave it without its undoing.
+// An operator must supply the outcome: repeating the step could cause its effect, and skipping it could omit its compensation.
 func TestCancel_AfterCrash(t *testing.T) {
 	for want, says := range map[string]api.ProcessCommand{"Charged UnCharged": {Result: []byte("1")}, "Charged": {NotDone: true}} {
 		w := newWorld(t, shop)
@@ -92,7 +92,7 @@ func TestCancel_BeforeRestart(t *testing.T) {
 	w.want("Charged UnCharged", cancelled)
 }
 
-func TestCancel_LateStep(t *testing.T) {
+func TestCancel_InsertedStep(t *testing.T) {
 	w := newWorld(t, shop)
 	w.work(0)
 	w.deploy(func(p calls) { p.do("Greeted", nil); shop(p) })
@@ -105,8 +105,8 @@ func TestCancel_LateStep(t *testing.T) {
 	w.want("Charged Greeted UnCharged UnGreeted", cancelled)
 }
 
-// A deploy adds something before the line from which all dates are computed.
-func TestLate_KeepsTime(t *testing.T) {
+// A deploy inserts an operation before the call from which the workflow computes all its dates.
+func TestInserted_PreservesWorkflowTime(t *testing.T) {
 	monthly := func(p calls) {
 		start := p.now()
 		for month := range 12 {
@@ -132,8 +132,8 @@ func TestLate_KeepsTime(t *testing.T) {
 	}
 }
 
-// A sleep that is added after a new step is slept, although the step has not moved the time.
-func TestLate_SleepAfterStep(t *testing.T) {
+// A sleep that follows an inserted step lasts its full duration, although the step does not advance workflow time.
+func TestInserted_SleepAfterStep(t *testing.T) {
 	rest := func(p calls) { p.do("Opened", nil); p.wait(api.ProcessWait{For: []string{"Paid"}}) }
 	w := newWorld(t, rest)
 	w.work(10 * day)
@@ -145,7 +145,7 @@ func TestLate_SleepAfterStep(t *testing.T) {
 	w.want("Opened Warned Blocked", "")
 }
 
-func TestRow_OrderOfLog(t *testing.T) {
+func TestRow_WaitFollowsLogOrder(t *testing.T) {
 	set := func(w *world, state []byte) { w.must(w.SetRow("invoices", "7", state)) }
 	for name, test := range map[string]struct {
 		away func(*world)
@@ -169,7 +169,8 @@ func TestRow_OrderOfLog(t *testing.T) {
 	}
 }
 
-// The process is on day 10 of a trial of 30 days, which is followed by a charge and a month. With names no duration is taken for another one.
+// The workflow is on day 10 of a 30-day trial, followed by a charge and a month's sleep. After a deploy, names keep the
+// sleeps from being confused.
 func TestNamedSleeps(t *testing.T) {
 	program := func(lines ...string) func(calls) {
 		return func(p calls) {
@@ -203,7 +204,7 @@ func TestNamedSleeps(t *testing.T) {
 	}
 }
 
-// A wait that is added doesn't take the event of one with another name.
+// An inserted wait does not consume the event of a wait with another name.
 func TestNamedWaits(t *testing.T) {
 	paid := func(p calls, name string) { p.do(name, p.wait(api.ProcessWait{For: []string{"Paid"}, Name: name})) }
 	rest := func(p calls) { paid(p, "Price"); p.wait(api.ProcessWait{For: []string{"Signed"}}) }
@@ -218,7 +219,7 @@ func TestNamedWaits(t *testing.T) {
 }
 
 // A move of the group wakes no process that has nothing to do.
-func TestSeek_LetsSleep(t *testing.T) {
+func TestSeek_DoesNotWakeIdleWorkflow(t *testing.T) {
 	w := newWorld(t, shop)
 	w.work(0)
 	w.add("Signed", "1")
@@ -228,7 +229,8 @@ func TestSeek_LetsSleep(t *testing.T) {
 	}
 }
 
-// The group forgets that workers have crashed when a person retries the event that it has parked for that.
+// When an operator retries an event that was parked after worker crashes, the group resets its attempts. The step's outcome
+// must remain unknown.
 func TestCancel_AfterLastAttempt(t *testing.T) {
 	w := newWorld(t, shop)
 	w.afterEffect = at("Charged", func() { panic(crash) })
@@ -241,8 +243,8 @@ func TestCancel_AfterLastAttempt(t *testing.T) {
 	}
 }
 
-// A worker has undone the steps and crashed. The next one has a new step, and a person can leave that out.
-func TestCancel_LateStepAfterUndoing(t *testing.T) {
+// A worker crashes during compensation. The next worker has a new step, which an operator can skip.
+func TestCancel_InsertedStepAfterCompensation(t *testing.T) {
 	w := newWorld(t, func(p calls) { p.do("Opened", nil); shop(p) })
 	w.work(0)
 	w.cancel()
@@ -256,8 +258,8 @@ func TestCancel_LateStepAfterUndoing(t *testing.T) {
 	w.want("Opened Charged UnCharged UnChecked UnOpened", cancelled)
 }
 
-// A condition can't be evaluated, and the time is up before a person has repaired the row.
-func TestRow_RepairedLate(t *testing.T) {
+// A row condition cannot be evaluated, and the wait times out before an operator repairs the row.
+func TestRow_RepairedAfterTimeout(t *testing.T) {
 	w := newWorld(t, func(p calls) {
 		p.do("Saw", p.wait(api.ProcessWait{Row: &api.ProcessRow{Projection: "invoices", Key: "7"}, Limit: "1h"}))
 	})

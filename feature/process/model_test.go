@@ -18,8 +18,9 @@ var (
 	modelRuns = flag.Uint64("model-runs", 1000, "how many seeds TestModel tries")
 )
 
-// Random functions meet crashes, absent workers, deploys, moves of their group, erasures and people. The truth is the same function, run straight through. A person answers
-// what the process asks, and never lies. So the effects have to be those of the truth, up to a cancellation or an end.
+// Runs random workflows under crashes, worker outages, deploys, group seeks, erasures and operator commands. The operator
+// always reports step outcomes correctly, so the effects must match an uninterrupted run, up to any cancellation or forced
+// end.
 func TestModel(t *testing.T) {
 	for seed := *modelSeed; seed < *modelSeed+*modelRuns; seed++ {
 		m := newModel(t, seed)
@@ -33,7 +34,7 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// program is a function, and each of its lines. got is what the last wait has returned.
+// program is a workflow function or one of its statements. got holds the result of the last wait.
 type program func(p calls, start time.Time, got *string)
 
 func randomProgram(rng *rand.Rand, names *int, depth int) program {
@@ -79,7 +80,7 @@ func randomProgram(rng *rand.Rand, names *int, depth int) program {
 	}
 }
 
-// fate says when the event or the row comes for which a process sleeps.
+// fate specifies when an awaited event or row arrives.
 type fate int
 
 const (
@@ -88,11 +89,11 @@ const (
 	never
 )
 
-// truth runs a function straight through.
+// truth is the reference run, which executes a workflow without interruptions.
 type truth struct {
 	begun   time.Time
-	fates   []fate              // of the waits for events and rows at which it sleeps
-	slept   int                 // how many of them are past
+	fates   []fate              // one for each blocking wait for an event or row
+	slept   int                 // number of fates consumed
 	late    map[string][]string // events that no wait has returned, by type
 	effects []string
 	failure string
@@ -128,18 +129,18 @@ func (t *truth) now() time.Time { return t.begun }
 
 func (t *truth) fail(reason string) { panic(leaving{Reason: reason}) }
 
-// model is one process with all that happens to it.
+// model is one workflow and the faults injected into it.
 type model struct {
 	*world
 	rng   *rand.Rand
 	lines program
 	truth truth
-	met   map[string]bool // ids of the waits that have met their fate
+	met   map[string]bool // IDs of the waits whose fate has been applied
 
-	stopsAt   int               // at which of its chances a person cancels or ends it
+	stopsAt   int               // the opportunity at which the operator cancels or ends the workflow
 	stopped   string            // the command that was accepted
-	answer    api.ProcessAnswer // to it
-	begunThen string            // the key of the step that was under way then
+	answer    api.ProcessAnswer // the response to that command
+	begunThen string            // the key of the step that was running at that time
 	fault     string
 }
 
@@ -158,7 +159,7 @@ func newModel(t *testing.T, seed uint64) *model {
 			m.fault = fmt.Sprintf("%s has started after: %s", typ, m.answer.Done)
 		}
 		m.mayStop(key)
-		if m.chance(4) && !m.keys[key] { // a step that fails has not happened
+		if m.chance(4) && !m.keys[key] { // a failed step has no effect
 			panic([]leaving{crash, busy, stuck}[rng.IntN(3)])
 		}
 	}
@@ -181,7 +182,7 @@ func (m *model) mayStop(underWay string) {
 	m.answer, m.stopped, m.begunThen = m.mustTell(to, api.ProcessCommand{Reason: "told"}), to, underWay
 }
 
-// play returns what went wrong.
+// play runs the workflow to its end and describes any violation.
 func (m *model) play() string {
 	for round := 0; m.ending() == "" && m.fault == ""; round++ {
 		if round == 1000 {
@@ -207,7 +208,7 @@ func (m *model) play() string {
 	return m.judge()
 }
 
-// deployNew adds a step or a wait before all else.
+// deployNew inserts a step or a wait at the start of the workflow.
 func (m *model) deployNew() {
 	if before := m.function; m.chance(2) {
 		m.deploy(func(p calls) { p.do("New", nil); before(p) })
@@ -223,11 +224,11 @@ func (m *model) deployNew() {
 	}
 }
 
-// disturb has something happen to the events of the process in its group.
+// disturb injects a random fault into the delivery of the workflow's events.
 func (m *model) disturb() {
 	switch m.rng.IntN(12) {
 	case 0:
-		if len(m.Events("fulfil-7")) > 0 { // otherwise it never begins
+		if len(m.Events("fulfil-7")) > 0 { // otherwise the workflow would never start
 			m.seek()
 		}
 	case 1:
@@ -237,7 +238,7 @@ func (m *model) disturb() {
 	}
 }
 
-// meetFate has that happen for which the process has just begun to sleep. No worker runs meanwhile.
+// meetFate applies the fate of the wait that has just begun. No worker runs meanwhile.
 func (m *model) meetFate() {
 	var wait struct {
 		ID    string
@@ -275,9 +276,9 @@ func (m *model) meetFate() {
 	}
 }
 
-// help is a person who finds out whether a step has happened.
+// help acts as the operator who determines whether a step took effect.
 func (m *model) help() {
-	if m.stopped != "" && m.deploys > 0 && strings.Contains(m.backlog().Why, "Nothing was undone") { // the new wait comes before what names the steps that undo
+	if m.stopped != "" && m.deploys > 0 && strings.Contains(m.backlog().Why, "Nothing was undone") { // the inserted wait precedes the registration of the compensations
 		m.answer, m.stopped = m.mustTell(api.CommandEnd, api.ProcessCommand{Reason: "told"}), api.CommandEnd
 		return
 	}
@@ -292,7 +293,7 @@ func (m *model) help() {
 	m.mustTell(api.CommandRetry, command)
 }
 
-// judge compares a process that has ended with the truth. The step that a deploy has added is left out.
+// judge compares a finished workflow with the reference run, ignoring steps that a deploy inserted.
 func (m *model) judge() string {
 	var did, undid, toUndo []string
 	for _, effect := range m.effects {

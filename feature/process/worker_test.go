@@ -24,11 +24,11 @@ const (
 
 var definition = api.ProcessDefinition{Key: "order", Begins: "Placed", Hears: []string{"Paid", "Signed", "Approved"}}
 
-// calls are what the function of a process can do.
+// calls lists the operations available to a workflow function.
 type calls interface {
-	// do does a step, and names another one that undoes it. Types that begin with Once can't be repeated, and those with Bad fail.
+	// do runs a step and registers its compensation. Types that start with Once must not be repeated, and those that start with Bad fail.
 	do(typ string, input any)
-	// wait returns the data of an event or the state of a row, or "" if the time was up.
+	// wait returns the event's data or the row's state, or "" on timeout.
 	wait(w api.ProcessWait) string
 	now() time.Time
 	fail(reason string)
@@ -40,7 +40,7 @@ func sleepUntil(p calls, date time.Time) {
 	p.wait(api.ProcessWait{Limit: date.Format(time.RFC3339Nano)})
 }
 
-// world has one process, and a worker that runs only when the test says so.
+// world has one workflow, and a worker that the test drives explicitly.
 type world struct {
 	*memory.Cluster
 	t        *testing.T
@@ -49,17 +49,17 @@ type world struct {
 	function func(calls)
 	deploys  int
 
-	effects []string        // in their order; each key counts once
-	keys    map[string]bool // of these
-	// These may leave the function.
+	effects []string        // in order, deduplicated by idempotency key
+	keys    map[string]bool // the idempotency keys of effects
+	// These hooks may panic to exit the workflow function.
 	beforeEffect, afterEffect func(key, typ string)
-	// meanwhile is called once before the next append. The node has read the process then.
+	// meanwhile is called once, after the node has read the workflow and before its next append.
 	meanwhile func()
 	// beforeOutcome becomes meanwhile for each report that may store an outcome.
 	beforeOutcome func()
 }
 
-// Row can't evaluate the state "broken".
+// Row fails for the state "broken".
 func (w *world) Row(ctx context.Context, row *api.ProcessRow, from, through uint64) ([]byte, error) {
 	state, err := w.Cluster.Row(ctx, row, from, through)
 	if string(state) == `"broken"` {
@@ -68,7 +68,7 @@ func (w *world) Row(ctx context.Context, row *api.ProcessRow, from, through uint
 	return state, err
 }
 
-// Append is that of the cluster.
+// Append calls the meanwhile hook before it appends.
 func (w *world) Append(ctx context.Context, a *event.Append) (event.Outcome, error) {
 	if f := w.meanwhile; f != nil {
 		w.meanwhile = nil
@@ -126,13 +126,13 @@ func (w *world) add(typ, data string) {
 
 func (w *world) deploy(function func(calls)) { w.function, w.deploys = function, w.deploys+1 }
 
-// work lets time pass while the worker runs.
+// work advances the clock while the worker runs.
 func (w *world) work(d time.Duration) {
 	for end := w.Clock.Add(d); w.turn(end); {
 	}
 }
 
-// turn has the worker handle one event, if there is one up to a time.
+// turn handles one event, if one becomes available by the given time.
 func (w *world) turn(end time.Time) bool {
 	d, err := w.Next(end)
 	if w.must(err); d != nil {
@@ -141,7 +141,7 @@ func (w *world) turn(end time.Time) bool {
 	return d != nil
 }
 
-// idle lets time pass while no worker runs.
+// idle advances the clock while no worker runs.
 func (w *world) idle(d time.Duration) { w.must(w.Pass(d)) }
 
 func (w *world) tell(to string, c api.ProcessCommand) (api.ProcessAnswer, error) {
@@ -189,7 +189,7 @@ func (w *world) want(effects, ending string) {
 	}
 }
 
-// leaving is the panic with which a function is left. These leave it from within a step.
+// leaving is the panic value that exits a workflow function. The values below exit it from within a step.
 type leaving api.ProcessLeave
 
 var (
@@ -312,7 +312,7 @@ func (r *run) step(s api.ProcessStep, effect string) *api.ProcessOutcome {
 	switch {
 	case strings.HasPrefix(s.Type, "Bad"):
 		s.Failure = &s.Type
-	case !r.keys[key] || s.Once: // nobody recognises the repetition of such a step
+	case !r.keys[key] || s.Once: // a Once step is not deduplicated by its key
 		r.keys[key], r.effects = true, append(r.effects, effect)
 	}
 	r.afterEffect(key, s.Type)

@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// A voter that can't be asked stops nothing while a majority answers, and one
-// that answers is always waited for.
+// An unreachable voter does not block activation while a majority responds, but every voter that responds must have finished the build.
 func TestLeastOf(t *testing.T) {
 	answers := func(built uint64) *voter { return &voter{id: "b", alive: true, built: built} }
 	mute := func() *voter { return &voter{id: "m", alive: true, err: errors.New("refused")} }
@@ -15,7 +14,7 @@ func TestLeastOf(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		others []*voter
-		want   uint64 // 0 = an error
+		want   uint64 // zero if an error is expected
 	}{
 		{"alone", nil, 9},
 		{"others are behind", []*voter{answers(7), answers(8)}, 7},
@@ -35,8 +34,8 @@ func TestLeastOf(t *testing.T) {
 	}
 }
 
-// People are told once of what stands still, not of what is being built.
-func TestHeldUp(t *testing.T) {
+// A stalled activation is reported once. A build in progress is not reported.
+func TestDelays_ReportsStallOnce(t *testing.T) {
 	h := delays{}
 	start := time.Unix(0, 0)
 	reason := errors.New("n2 can't be asked")
@@ -48,7 +47,7 @@ func TestHeldUp(t *testing.T) {
 		{0, reason, false},
 		{liveGrace - 1, reason, false},
 		{liveGrace, errNotBuilt, false},
-		{liveGrace, reason, false}, // from here
+		{liveGrace, reason, false}, // the grace period restarts here
 		{2*liveGrace - 1, reason, false},
 		{2 * liveGrace, reason, true},
 		{9 * liveGrace, reason, false},

@@ -16,14 +16,13 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// copied is a program that keeps the rows of a projection, as of a position.
+// copied is a client's copy of a projection's rows at a position.
 type copied struct {
 	rows  map[string]string
 	after uint64
 }
 
-// follow continues the copy until nothing more has changed, with answers of any size. meanwhile is called
-// before each answer.
+// follow updates the copy with random page sizes until it has caught up. It calls meanwhile before each page.
 func (c *copied) follow(t *rapid.T, m *Node, name string, meanwhile func()) (compared rows.CompareReason) {
 	goal := uint64(0)
 	for more := true; more; {
@@ -76,9 +75,8 @@ func rowsAt(t Failer, m *Node, name string, at uint64) map[string]string {
 	return rows
 }
 
-// Whoever follows the rows of a projection has all of them as of the position of each last answer,
-// whatever was appended, defined and erased, and whichever schemas came.
-func TestRowChanges_AreTheRows(t *testing.T) {
+// After each final page, a subscriber's copy equals the rows at that position, across appends, definitions, erasures and schema changes.
+func TestRowChanges_ReproduceRows(t *testing.T) {
 	seen := map[rows.CompareReason]int{}
 	rapid.Check(t, func(t *rapid.T) {
 		m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
@@ -105,7 +103,7 @@ func TestRowChanges_AreTheRows(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if refused != nil { // its type has another name now, and its upcast fails
+				if refused != nil { // the type was renamed, and its upcast fails
 					continue
 				}
 				if o := Decided(t, m, l.Add(Appended(a))); o.OK() {
@@ -166,8 +164,8 @@ func changing(t *rapid.T) event.Event {
 	return e
 }
 
-// Who was away for most of a long log compares. Otherwise the changes since then are looked through.
-func TestRowChanges_Absence(t *testing.T) {
+// A subscriber that missed most of a long log must compare all rows. Otherwise the node scans for the changes since its position.
+func TestRowChanges_LongAbsence(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()
 	Outcomes(t, m, l.Logs)

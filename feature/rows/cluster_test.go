@@ -18,8 +18,7 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// Clients that withdraw at once, through all nodes and over changes of the
-// leader, never take an account below zero.
+// Concurrent withdrawals through all nodes never overdraw an account, even across leader changes.
 func TestGuard_HoldsForManyClientsAndLeaders(t *testing.T) {
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nil)
@@ -58,7 +57,7 @@ func TestGuard_HoldsForManyClientsAndLeaders(t *testing.T) {
 	clients.Go(func() {
 		for range 3 {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-			_ = first.Cluster().Transfer(ctx, "") // it may fail: the load goes on
+			_ = first.Cluster().Transfer(ctx, "") // the load continues even if the transfer fails
 			cancel()
 		}
 	})
@@ -67,7 +66,7 @@ func TestGuard_HoldsForManyClientsAndLeaders(t *testing.T) {
 		t.Error("no withdrawal was refused: the guard was not tried")
 	}
 	for _, w := range nodes {
-		first.Await(w) // the last withdrawals may have been decided there
+		first.Await(w) // w may have applied the last withdrawals first
 	}
 	for _, w := range nodes {
 		for i := range accountCount {
@@ -79,7 +78,7 @@ func TestGuard_HoldsForManyClientsAndLeaders(t *testing.T) {
 	}
 }
 
-// balance reads an account on a node, as of all that another one has.
+// balance reads an account on w, at the position that other has applied.
 func balance(w *nodetest.Node, other *nodetest.Node, account string) int {
 	w.T.Helper()
 	_, position := other.Machine().Applied()
@@ -94,9 +93,9 @@ func balance(w *nodetest.Node, other *nodetest.Node, account string) int {
 	return row.Balance
 }
 
-// Rows come with a snapshot, or are folded by who was away: projections with
-// guards are there before the first append is applied, others follow.
-func TestProjection_RowsComeWithASnapshot(t *testing.T) {
+// A lagging node receives rows in a snapshot or folds them itself. Guarded projections are ready before it applies the first
+// append, and the others catch up later.
+func TestProjection_RowsAfterSnapshotInstall(t *testing.T) {
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nil)
 	first.Define("account", nodetest.Accounts)
@@ -109,7 +108,7 @@ func TestProjection_RowsComeWithASnapshot(t *testing.T) {
 	second.Expect("snapshot fetched", 1)
 	expectRows(t, second, first)
 
-	// Away until Raft's log no longer has what it lacks.
+	// Stop a node until the entries that it needs have been compacted.
 	third := nodetest.Start(t, "n3", nil, first.Gossip)
 	third.Await(first)
 	eventually.True(t, "three voters", func() bool { return first.Voters() == 3 })
@@ -133,9 +132,8 @@ func TestProjection_RowsComeWithASnapshot(t *testing.T) {
 	expectRows(t, second, first)
 }
 
-// A voter whose HTTP address nobody reaches does not keep projections from going
-// live. What is not there can't be deleted, and the list shows what there is.
-func TestProjection_LiveWithoutAVoterThatCantBeAsked(t *testing.T) {
+// A voter with an unreachable HTTP address does not block activation. The test also lists and deletes projections.
+func TestProjection_ActivatesWithUnreachableVoter(t *testing.T) {
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nil)
 	nodetest.Start(t, "n2", nil, first.Gossip)
@@ -157,9 +155,8 @@ func TestProjection_LiveWithoutAVoterThatCantBeAsked(t *testing.T) {
 	}
 }
 
-// A schema with an upcast has only those projections built anew that have events of its
-// type.
-func TestProjection_SchemaOfOtherEvents(t *testing.T) {
+// A schema with an upcast rebuilds only the projections that contain events of its type.
+func TestProjection_UpcastRebuildsOnlyAffected(t *testing.T) {
 	t.Parallel()
 	n := nodetest.Start(t, "n1", nil)
 	merged := func(category string) string { return fmt.Sprintf(`{"match":{"category":%q}}`, category) }
@@ -180,8 +177,8 @@ func TestProjection_SchemaOfOtherEvents(t *testing.T) {
 	}
 }
 
-// A definition whose guards would refuse every append does not go live, and clients go on appending.
-func TestProjection_BlockedBesideWriters(t *testing.T) {
+// A definition whose guards would reject every append is not activated, and appends continue.
+func TestProjection_BlockedDefinitionUnderLoad(t *testing.T) {
 	t.Parallel()
 	n := nodetest.Start(t, "n1", nil)
 	const guards = `"when":{"*":"{'sum': (has(state.sum) ? state.sum : 0) + event.data.amount}"},"guards":{"Paid":[{"rule":"event.data.amount > 0"}]}}`
@@ -205,7 +202,7 @@ func TestProjection_BlockedBesideWriters(t *testing.T) {
 	}
 	eventually.True(t, "events without a key", func() bool { _, now := n.Machine().Applied(); return now > 4*100 })
 	var status api.Projection
-	eventually.True(t, "the definition", func() bool { // beside so many appends the answer may be to try again
+	eventually.True(t, "the definition", func() bool { // under this load, the request may need a retry
 		return n.Ask(t, "PUT", "/v1/projections/paid?force=true", `{"key":"event.data.amount > 90 ? event.data.who : event.stream",`+guards, nil) < 300
 	})
 	eventually.True(t, "the event that is in the way", func() bool {
@@ -228,7 +225,7 @@ func TestProjection_BlockedBesideWriters(t *testing.T) {
 // expectRows compares the rows of all projections of two nodes.
 func expectRows(t *testing.T, got, want *nodetest.Node) {
 	t.Helper()
-	want.Await(got) // the last events may have been decided there
+	want.Await(got) // got may have applied the last events first
 	_, position := want.Machine().Applied()
 	for _, name := range want.Machine().Catalog().Names() {
 		page := func(w *nodetest.Node) string {

@@ -17,10 +17,10 @@ import (
 	"cairn/internal/sample"
 )
 
-// Events with many parts, rows that end and begin again or stop, schemas, erasures, restarts, rebuilds and
-// installed snapshots: lists, rows and histories are those of a plain fold without the erased events, now and as
-// of every position. That holds while the old generation is in force, and after the next one is.
-func TestEndedRows_EqualTheFold(t *testing.T) {
+// Random histories combine multi-part events, rows that end, restart or stop, schemas, erasures, restarts, rebuilds and
+// snapshot installs. At every position, lists, rows and histories must match a reference fold without the erased events,
+// both before and after the next generation is activated.
+func TestEndedRows_MatchReferenceFold(t *testing.T) {
 	sample.Checks(t, 15)
 	rapid.Check(t, func(t *rapid.T) {
 		l := NewLedger(t)
@@ -28,7 +28,7 @@ func TestEndedRows_EqualTheFold(t *testing.T) {
 		defer func() { _ = steady.Close() }()
 		Outcomes(t, steady, l.Logs)
 		names := map[string]string{"open": OpenDefinition, "purse": PurseDefinition, "lines": LinesDefinition}
-		stops := rapid.Bool().Draw(t, "rows stop") // then no guard keeps such events away
+		stops := rapid.Bool().Draw(t, "rows stop") // if so, no guard rejects the events that stop rows
 		if !stops {
 			names["stock"] = StockDefinition
 		}
@@ -101,7 +101,7 @@ func anyEnding(t *rapid.T, l *Ledger, m *Node, stops bool) {
 		}
 		e := One(rapid.SampledFrom([]string{"a-1", "a-2", "b-1"}).Draw(t, "stream"), rapid.SampledFrom([]string{"Deposited", "Withdrawn", "Other"}).Draw(t, "type")).Events[0]
 		whole := amounts[:2]
-		if e.Type == "Other" { // no guard is for it, and its amount matters to upcasts alone
+		if e.Type == "Other" { // this type has no guard, and only upcasts read its amount
 			whole = amounts
 		}
 		e.Data = fmt.Appendf(nil, `{"amount":%s,"lines":[%s]}`, rapid.SampledFrom(whole).Draw(t, "amount"), strings.Join(lines, ","))
@@ -110,9 +110,8 @@ func anyEnding(t *rapid.T, l *Ledger, m *Node, stops bool) {
 	Decided(t, m, l.Add(Stamped(t, m, a)))
 }
 
-// Before their version, definitions with ended rows or parts are refused before they are proposed, and by
-// Apply.
-func TestDefinition_NeedsItsVersion(t *testing.T) {
+// Below the required cluster version, definitions with ends or parts are rejected both before the proposal and by Apply.
+func TestDefinition_RequiresClusterVersion(t *testing.T) {
 	needsVersion(t, "ends", PurseDefinition, event.ClusterVersionEnds)
 	needsVersion(t, "parts", `{"parts":{"*":"event.data.lines"}}`, event.ClusterVersionParts)
 }

@@ -16,8 +16,8 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// While a projection is not built again after an erasure, a read that takes too long says why.
-func TestRow_ErasedTakesLong(t *testing.T) {
+// Until a projection is rebuilt after an erasure, a read that times out names the erasure as the cause.
+func TestRow_TimeoutAfterErasure(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()
 	Outcomes(t, m, l.Logs)
@@ -39,7 +39,7 @@ func TestRow_ErasedTakesLong(t *testing.T) {
 	}
 }
 
-// brief is a context whose time is over after some looks at it.
+// brief is a context that expires after it has been checked a given number of times.
 type brief struct {
 	context.Context
 	looks int
@@ -52,10 +52,9 @@ func (b *brief) Err() error {
 	return nil
 }
 
-// Each read of a row with erased events may be too short for all of its events. The next one continues
-// where it ended. What is kept for that never has data that were erased later, or events from after the
-// time that is asked for.
-func TestRow_ErasedInSeveralReads(t *testing.T) {
+// If a read times out while refolding a row with erased events, the next read resumes the work. The saved progress never
+// exposes data that was erased later, or events after the requested time.
+func TestRow_RefoldResumesAcrossReads(t *testing.T) {
 	for name, key := range map[string]string{"a row for a stream": "event.stream", "another key": "'account-1'"} {
 		t.Run(name, func(t *testing.T) {
 			m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
@@ -101,8 +100,7 @@ func TestRow_ErasedInSeveralReads(t *testing.T) {
 	}
 }
 
-// A row that an event stopped stays stopped when another of its events is erased, and goes on when that
-// event itself is: now and after the projection was built again.
+// A stopped row resumes only if the event that stopped it is erased, both before and after the rebuild.
 func TestRow_StoppedAndErased(t *testing.T) {
 	const sum = `"init":{"n":0},"when":{"Paid":"{'n': state.n + event.data.amount}"}}`
 	const upcast = `{"schema":{},"upcast":"{'amount': data.amount + 0}","examples":[{"old":{"amount":2},"new":{"amount":2}}]}`

@@ -8,7 +8,7 @@ import (
 	"cairn/fsm/projection"
 )
 
-// The tests of this package use package fsmtest, which imports this one. So they stand outside, and see the inside through this file.
+// The tests are in an external package because fsmtest imports this one. This file exports the internals that they need.
 
 const LongAbsence = longAbsence
 

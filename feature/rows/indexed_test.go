@@ -106,7 +106,7 @@ func TestIndex_IsNotARedefinition(t *testing.T) {
 	}
 }
 
-// Only time limits the search of a filter. The clock stands still here, so the first page has the matches at the end.
+// Only time limits a filtered scan. The clock is frozen here, so the first page includes the matches at the end.
 func TestFilter_FillsPage(t *testing.T) { synctest.Test(t, filterFillsPage) }
 
 func filterFillsPage(t *testing.T) {

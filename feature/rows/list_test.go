@@ -15,13 +15,13 @@ import (
 	"cairn/fsm/projection"
 )
 
-// hurried is a context that says it has no time left, but does not end.
+// hurried is a context whose deadline has passed but that is never cancelled.
 type hurried struct{ context.Context }
 
 func (hurried) Deadline() (time.Time, bool) { return time.Unix(0, 0), true }
 
-// A read that lacks time returns a shorter page. So the next one gets further, however much work it is.
-func TestPages_EndWhenTimeIsShort(t *testing.T) {
+// A read that runs out of time returns a shorter page, so paging always makes progress.
+func TestPages_ShortenedNearDeadline(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()
 	Outcomes(t, m, l.Logs)

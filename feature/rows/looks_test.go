@@ -14,10 +14,9 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// An answer takes several looks at what goes on changing: at the log, at the rows, and at
-// more rows. It has every event up to the position that it names, and none beyond. Here all
-// that can change does so after the first look.
-func TestAnswer_IsAsOfItsEarliestLook(t *testing.T) {
+// A read accesses the log and the rows several times, and here they change after the first access. The result must reflect
+// exactly the events up to the position that it reports.
+func TestRead_ConsistentUnderAppends(t *testing.T) {
 	const (
 		byStream = `{"match":{"category":"account"},"init":{"names":""},"when":{"Paid":"{'names': state.names + event.data.name}"}`
 		byTag    = `{"match":{"category":"account"},"key":"event.tags[0]","init":{"names":""},"when":{"Paid":"{'names': state.names + event.data.name}"}`
@@ -51,7 +50,7 @@ func TestAnswer_IsAsOfItsEarliestLook(t *testing.T) {
 				_, position := m.Applied()
 				next := 'd'
 
-				// later opens a reader, and has the rows go on before it looks at them.
+				// later opens a reader, and then changes the rows before the reader accesses them.
 				later := func(at rows.Moment) *rows.RowReader {
 					t.Helper()
 					_, position = m.Applied()
@@ -93,7 +92,7 @@ func TestAnswer_IsAsOfItsEarliestLook(t *testing.T) {
 				}
 				want += "g"
 
-				// A moment that is yet to come ends where the view does.
+				// A future position is clamped to the position of the view.
 				s, err = later(rows.Moment{Position: position + 100}).Row(t.Context(), "account-1")
 				if err != nil || s.Final || s.AsOf != position || string(s.Row.State) != state(want) {
 					t.Errorf("row as of what is to come: %s, %+v, %v; want %s as of %d", s.Row.State, s, err, want, position)
@@ -103,9 +102,8 @@ func TestAnswer_IsAsOfItsEarliestLook(t *testing.T) {
 	}
 }
 
-// The pages of one list are as of one moment, whatever is appended between two looks at the
-// rows.
-func TestRows_LooksAreAsOfTheFirst(t *testing.T) {
+// All pages of a list reflect the same position, despite appends between them.
+func TestRows_PagesShareOnePosition(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()
 	Outcomes(t, m, l.Logs)
@@ -146,9 +144,8 @@ func TestRows_LooksAreAsOfTheFirst(t *testing.T) {
 	}
 }
 
-// What is erased while an answer is put together is in all of it or in none: two events that
-// one erasure names never part.
-func TestAnswer_ErasedMeanwhile(t *testing.T) {
+// A result reflects a concurrent erasure either completely or not at all.
+func TestRead_ConcurrentErasure(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	t.Cleanup(func() { _ = m.Close() })
 	Outcomes(t, m, l.Logs)
@@ -176,7 +173,7 @@ func TestAnswer_ErasedMeanwhile(t *testing.T) {
 		t.Errorf("trial of another erasure: %+v, %v", trial, err)
 	}
 
-	// Who gets that answer asks again, once the erasure is known.
+	// RetryIfErased repeats a read that an erasure has invalidated.
 	tries := 0
 	s, err := rows.RetryIfErased(t.Context(), m.Machine, func() (rows.StreamState, error) {
 		if tries++; tries == 1 {

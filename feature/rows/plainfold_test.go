@@ -25,11 +25,9 @@ import (
 	"cairn/internal/sample"
 )
 
-// Every interleaving of appends, definitions, schemas, savepoints, restarts, crashes,
-// rebuilds and snapshot installs gives the rows of a plain fold over the log, on
-// every machine, now and as of every position; and what the machines leave on the
-// disk is that too.
-func TestProjections_EqualTheFold(t *testing.T) {
+// After any interleaving of appends, definitions, schemas, savepoints, restarts, crashes, rebuilds and snapshot installs,
+// each machine's rows match a reference fold at every position. So do the rows on disk.
+func TestProjections_MatchReferenceFold(t *testing.T) {
 	sample.Checks(t, 20)
 	rapid.Check(t, func(t *rapid.T) {
 		l := NewLedger(t)
@@ -60,7 +58,7 @@ func TestProjections_EqualTheFold(t *testing.T) {
 	})
 }
 
-// anyStep applies one drawn entry to the machine.
+// anyStep applies one random entry to the machine.
 func anyStep(t *rapid.T, l *Ledger, m *Node) {
 	names := map[string]string{"account": AccountDefinition, "total": TotalDefinition, "merged": MergedDefinition, "open": OpenDefinition, "purse": PurseDefinition}
 	name := rapid.SampledFrom(slices.Sorted(maps.Keys(names))).Draw(t, "projection")
@@ -86,7 +84,7 @@ func anyStep(t *rapid.T, l *Ledger, m *Node) {
 		Outcomes(t, m, []*raft.Log{l.Add(c)})
 	case 2, 3:
 		if _, g := m.Catalog().Find(name); g != nil {
-			// In one entry with appends before and after it.
+			// Activate the projection between two appends of the same entry.
 			deposit := Stamped(t, m, Amount("a-1", "Deposited", "5"))
 			Outcomes(t, m, []*raft.Log{l.Add(deposit, Enforced(t, m, name), deposit)})
 		}
@@ -100,7 +98,7 @@ func anyStep(t *rapid.T, l *Ledger, m *Node) {
 					rapid.SampledFrom([]string{"Deposited", "Withdrawn", "Other"}).Draw(t, "type"),
 					rapid.SampledFrom([]string{"1", "2.5", "3", "3", "1e0", `"x"`}).Draw(t, "amount")).Events...)
 			}
-			if refused, err := m.Check(&a); err != nil || refused != nil { // it stamps the schemas
+			if refused, err := m.Check(&a); err != nil || refused != nil { // Check also sets the schema versions
 				t.Fatalf("check: %+v, %v", refused, err)
 			}
 			commands = append(commands, Appended(a))
@@ -109,7 +107,7 @@ func anyStep(t *rapid.T, l *Ledger, m *Node) {
 	}
 }
 
-// anySchemaStep registers a schema, or goes on with one that is pending.
+// anySchemaStep registers a schema, or advances a pending one.
 func anySchemaStep(t *rapid.T, l *Ledger, m *Node) {
 	pending, lacking, _ := m.Catalog().Pending()
 	switch {
@@ -118,7 +116,7 @@ func anySchemaStep(t *rapid.T, l *Ledger, m *Node) {
 		for _, name := range lacking {
 			found, through, err := rows.UpcastAffects(t.Context(), m.Machine, name, 0)
 			if found || err != nil {
-				return // it has to be built anew
+				return // the projection must be rebuilt
 			}
 			looked = min(looked, through)
 		}
@@ -152,7 +150,7 @@ func anySchemaStep(t *rapid.T, l *Ledger, m *Node) {
 	}
 }
 
-// compareWithFold holds machines against a plain fold over the first one's log.
+// compareWithFold compares the machines with a reference fold over the first one's log.
 func compareWithFold(t *rapid.T, machines ...*Node) {
 	a := machines[0]
 	v := a.View(0).WithDeleted()
@@ -191,7 +189,7 @@ func compareWithFold(t *rapid.T, machines ...*Node) {
 			then := lives.Then(position, plain)
 			for _, m := range machines {
 				compareRows(t, m, name, rows.Moment{Position: position}, then)
-				if err != nil || next.Time > e.Time { // all of that time are folded: it is the same moment
+				if err != nil || next.Time > e.Time { // e is the last event with this time, so time and position select the same state
 					comparePage(t, m, name, rows.Moment{Time: e.Time}, position, then)
 				}
 				if g.ByStream() && g.Matches(&e) {
@@ -206,9 +204,8 @@ func compareWithFold(t *rapid.T, machines ...*Node) {
 	}
 }
 
-// upcasted makes of an event what it would have been, had it been appended in the
-// form that a generation folds: each schema of anySchemaStep adds one to the
-// amount. It reports whether there is such a form.
+// upcasted converts an event to the schema version that g folds, and reports whether that is possible. Each schema from
+// anySchemaStep adds one to the amount.
 func upcasted(t *rapid.T, g *projection.Generation, e event.Event) (event.Event, bool) {
 	more := int(g.Schemas[e.Type]) - int(e.Schema)
 	if more <= 0 {
@@ -240,7 +237,7 @@ func plainFold(t *rapid.T, g *projection.Generation, rows map[string]PlainRow, s
 		if err != nil && g.Parted() {
 			continue // this part has no row
 		}
-		if err != nil { // none of the other keys is of the data
+		if err != nil { // no other key depends on the data
 			t.Fatalf("key: %v", err)
 		}
 		row := rows[key]
@@ -259,7 +256,7 @@ func plainFold(t *rapid.T, g *projection.Generation, rows map[string]PlainRow, s
 	}
 	for key := range changes {
 		row := rows[key]
-		if deleted { // its effect stays, but nobody learns of the event
+		if deleted { // a deleted event keeps its effect but is hidden from readers
 			continue
 		}
 		row.History = append(slices.Clip(row.History), string(row.State))
@@ -293,7 +290,7 @@ func compareHistories(t *rapid.T, m *Node, name string, rows map[string]PlainRow
 	}
 }
 
-// compareRows reads all rows as of a Moment: at once, in small pages, and in the way of a log with very many rows.
+// compareRows reads all rows at a Moment in three ways: on one page, on small pages, and with the strategy for large projections.
 func compareRows(t *rapid.T, m *Node, name string, at rows.Moment, then ThenRows) {
 	_, position := m.Applied()
 	asOf := position

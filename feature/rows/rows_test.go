@@ -17,8 +17,7 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// What nobody waits for any more ends.
-func TestReplay_EndsWithItsContext(t *testing.T) {
+func TestReplay_StopsOnCancellation(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
 	l := NewLedger(t)
@@ -58,7 +57,7 @@ func TestStreamState(t *testing.T) {
 		Decided(t, m, l.Add(Appended(One(stream, "Paid", func(e *event.Event) { e.Data, e.Schema = []byte(data), 1 }))))
 	}
 	paid("b-1", `{"amount":2}`)
-	paid("b-1", `{"amount":"x"}`) // as a node may have let in that did not know the schema
+	paid("b-1", `{"amount":"x"}`) // a node that did not know the schema yet could have accepted this
 	for range 4 {
 		paid("b-2", `{"`+event.NewID()+`":"`+strings.Repeat("x", 300<<10)+`"}`)
 	}
@@ -85,9 +84,8 @@ func TestStreamState(t *testing.T) {
 	}
 }
 
-// Rows as of an early moment cost what there was then, not what has come since. Where it is
-// not recorded which event has made a row the answers are the same.
-func TestRows_AsOfEarly(t *testing.T) {
+// A read at an early position visits only the rows that existed then. Cluster versions without birth records return the same result.
+func TestRows_EarlyPositionSkipsLaterRows(t *testing.T) {
 	for version, visited := range map[uint32]int{event.ClusterVersionBirths: 2, event.ClusterVersionBirths - 1: 101} {
 		m := OpenMachine(t, vfs.NewMem(), nil)
 		defer m.Close()
@@ -146,8 +144,7 @@ func TestRows_AsOfEarly(t *testing.T) {
 	}
 }
 
-// Of a long row the state is kept now and then: to read it as of a moment takes
-// a bounded number of events.
+// A row with many events has periodic checkpoints, so a historical read replays a bounded number of events.
 func TestRow_AsOf_ReplaysFewEvents(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), func(o *fsm.Options) { o.SavepointEvents = 700 })
 	defer m.Close()
@@ -182,8 +179,7 @@ func TestRow_AsOf_ReplaysFewEvents(t *testing.T) {
 	}
 }
 
-// BenchmarkRows_Early asks for the rows as of the first of many events, each of which has
-// made a row.
+// BenchmarkRows_Early reads the rows as of the first of many events, each of which creates a row.
 func BenchmarkRows_Early(b *testing.B) {
 	for _, size := range []int{10_000, 100_000} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {

@@ -11,8 +11,8 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// A team's change of a projection is blocked. The schema that waits for it goes in force, so that the next one can come.
-func TestSchema_BesideABlockedChangeOfATeam(t *testing.T) {
+// A team's projection change is blocked. The schema that waits for it is still activated, so that it does not block the next schema.
+func TestSchema_ActivatesDespiteBlockedTeamChange(t *testing.T) {
 	t.Parallel()
 	const guarded = `{"match":{"category":"person"},"key":"%s","when":{"Named":"{'name': event.data.name}"},"guards":{"Named":[{"rule":"event.data.name != ''"}]}}`
 	w := nodetest.Start(t, "n1", nil)
@@ -30,11 +30,11 @@ func TestSchema_BesideABlockedChangeOfATeam(t *testing.T) {
 		propose(event.SystemCommand(event.StreamAccess, event.TypeTokenCreated, event.TokenCreated{Name: name, Hash: access.NewSecret().Hash(), Rights: r}))
 	}
 	own := []string{"person*"}
-	token("reader", event.Rights{Define: own, Read: own}) // it may not change guards
+	token("reader", event.Rights{Define: own, Read: own}) // this token may not change guards
 	token("other", event.Rights{Define: []string{"other*"}, Read: own, Append: own})
 	w.Define("persons", fmt.Sprintf(guarded, "event.stream"))
 	w.Name("Publica", "customer:8", 1)
-	propose(rows.DefineCommand(w.Machine(), "persons", fmt.Appendf(nil, guarded, "event.data.nowhere"))) // a request would be refused
+	propose(rows.DefineCommand(w.Machine(), "persons", fmt.Appendf(nil, guarded, "event.data.nowhere"))) // the API would reject this definition
 	const schema = `{"schema":{"required":["name"]},"upcast":"data","examples":[{"old":{"name":"a"},"new":{"name":"a"}}]}`
 	if code := w.Ask(t, "PUT", "/v1/types/Named/schemas/1?stop_rows=true", schema, nil); code != 202 {
 		t.Fatalf("the projection is no team's yet, but the schema has status %d", code)

@@ -12,9 +12,8 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// loadedCatalog returns the catalog that a restart would read from the log.
-// A node that stops does not wait until the whole log was searched.
-func TestUpcastAffects_Stops(t *testing.T) {
+// Shutdown does not wait for a scan of the whole log.
+func TestUpcastAffects_StopsOnShutdown(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
 	l := NewLedger(t)

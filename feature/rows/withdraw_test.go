@@ -11,10 +11,10 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// A definition whose guards would refuse every append never goes live. An erasure does not wait for it,
-// nor for a schema that waits for it: the definition in force is built again in its place, and the
-// status says so until somebody applies a definition.
-func TestErase_EndsBesideABlockedDefinition(t *testing.T) {
+// A definition whose guards would reject every append is never activated. An erasure waits neither for it nor for a schema
+// that depends on it. The active definition is rebuilt instead, and the status reports this until another definition is
+// applied.
+func TestErase_CompletesDespiteBlockedDefinition(t *testing.T) {
 	t.Parallel()
 	const guarded = `{"match":{"category":"%s"},"key":"%s","when":{"Named":"{'name': event.data.name}"},"guards":{"Named":[{"rule":"event.data.name != ''"}]}}`
 	for name, category := range map[string]string{"of the same projection": "person", "of another, through a schema": "company"} {
@@ -29,8 +29,8 @@ func TestErase_EndsBesideABlockedDefinition(t *testing.T) {
 			if out, err := w.Cluster().Propose(t.Context(), &company); err != nil || !out.OK() {
 				t.Fatalf("%+v, %v", out, err)
 			}
-			// A request would be refused, because the definition is tried first. Only events that come while
-			// it is being built can block it.
+			// Bypass the API, whose trial run would reject the definition. In production, only events that arrive during the
+			// build can block it.
 			c, err := rows.DefineCommand(w.Machine(), "blocked", fmt.Appendf(nil, guarded, category, "event.data.nowhere"))
 			if err != nil {
 				t.Fatal(err)
@@ -78,14 +78,13 @@ func TestErase_EndsBesideABlockedDefinition(t *testing.T) {
 	}
 }
 
-// A projection whose first definition is blocked does not hold up a new schema of its type.
-func TestSchema_BesideABlockedFirstDefinition(t *testing.T) {
+func TestSchema_ActivatesDespiteBlockedFirstDefinition(t *testing.T) {
 	t.Parallel()
 	const guarded = `{"match":{"category":"person"},"key":"%s","when":{"Named":"{'name': event.data.name}"},"guards":{"Named":[{"rule":"event.data.name != ''"}]}}`
 	w := nodetest.Start(t, "n1", nil)
 	w.Define("people", fmt.Sprintf(guarded, "event.stream"))
 	w.Name("Publica", "customer:8", 1)
-	c, err := rows.DefineCommand(w.Machine(), "blocked", fmt.Appendf(nil, guarded, "event.data.nowhere")) // a request would be refused
+	c, err := rows.DefineCommand(w.Machine(), "blocked", fmt.Appendf(nil, guarded, "event.data.nowhere")) // the API would reject this definition
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,9 +12,9 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// After the clocks were a year ahead, what workers hold comes free no earlier than their lease says, and at most
-// twice as late. The next events of a key go on, and timers fire at their time.
-func TestClock_WorkGoesOn(t *testing.T) {
+// After clocks that were a year ahead are corrected, leases expire after one to two lease durations. Later events of the key
+// are delivered, and timers fire on time.
+func TestClock_WorkContinuesAfterCorrection(t *testing.T) {
 	t.Parallel()
 	var off atomic.Int64
 	off.Store(int64(365 * 24 * time.Hour))
@@ -45,7 +45,7 @@ func TestClock_WorkGoesOn(t *testing.T) {
 		}
 		return delivery{Position: l.Deliveries[0].Event.Position, Fence: l.Deliveries[0].Fence, Key: l.Deliveries[0].Key}
 	}
-	settle := func(d delivery) bool { // false if its lease was over, on a busy machine
+	settle := func(d delivery) bool { // false if the lease has expired, which can happen on a busy machine
 		t.Helper()
 		answer := fmt.Sprintf(`{"events":[{"stream":"answers","type":"Answered","data":{}}],"settles":[{"group":"orders","position":%d,"fence":%d}]}`, d.Position, d.Fence)
 		status := n.Ask(t, "POST", "/v1/append", answer, nil)
@@ -55,7 +55,7 @@ func TestClock_WorkGoesOn(t *testing.T) {
 		return status < 300
 	}
 	begun := time.Now()
-	dead := take() // whoever has it never answers
+	dead := take() // this delivery is never acknowledged
 	off.Store(0)
 	for settled, again := 0, false; settled < 4; {
 		d := take()

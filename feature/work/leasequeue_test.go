@@ -22,8 +22,8 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// team works for the group orders on several nodes. Each worker answers an event by an append that settles
-// it, and tries again elsewhere when a node leaves.
+// team runs workers for the group orders on several nodes. Each worker acknowledges an event with an append, and retries on
+// another node if its node stops.
 type team struct {
 	t     *testing.T
 	nodes []atomic.Pointer[string] // their URLs
@@ -31,7 +31,7 @@ type team struct {
 	all   sync.WaitGroup
 }
 
-// post sends a request until a node answers it, beginning with one of them. It returns "" when the work is over.
+// post tries the nodes, starting with the given one, until one responds. It returns "" once the workers are stopped.
 func (m *team) post(node int, path, key, body string) (status int, answer string) {
 	for m.ctx.Err() == nil {
 		req, err := http.NewRequestWithContext(m.ctx, http.MethodPost, *m.nodes[node%len(m.nodes)].Load()+path, strings.NewReader(body))
@@ -83,14 +83,13 @@ func (m *team) work(worker int) {
 	}
 }
 
-// Twenty workers wait on three nodes while their leader is started again: every event is answered once, and
-// those of a stream in order.
-func TestLeaseQueue_LeaderLeaves(t *testing.T) {
+// Twenty workers poll three nodes while the leader restarts. Every event is acknowledged once, in stream order.
+func TestLeaseQueue_LeaderRestarts(t *testing.T) {
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nil)
 	nodes := []*nodetest.Node{first, nodetest.Start(t, "n2", nil, first.Gossip), nodetest.Start(t, "n3", nil, first.Gossip)}
 	eventually.True(t, "three voters", func() bool { return first.Voters() == 3 })
-	for _, n := range nodes { // a follower sends it to the leader
+	for _, n := range nodes { // a follower forwards the request to the leader
 		eventually.True(t, "the group", func() bool { return n.Ask(t, "PUT", "/v1/groups/orders", `{"match":{"category":"order"}}`, nil) < 300 })
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -145,7 +144,7 @@ func TestLeaseQueue_LeaderLeaves(t *testing.T) {
 	}
 }
 
-// After a restore nothing is handed out until somebody says so.
+// After a restore, no events are delivered until an operator resumes work.
 func TestLeaseQueue_HeldAfterRestore(t *testing.T) {
 	t.Parallel()
 	old := nodetest.Start(t, "n1", nil)
@@ -184,7 +183,7 @@ func TestLeaseQueue_HeldAfterRestore(t *testing.T) {
 	}
 }
 
-// A worker that waits gets events as soon as a pause ends by itself.
+// A waiting worker receives events as soon as a timed pause expires.
 func TestLeaseQueue_PauseEnds(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nil)
@@ -205,7 +204,7 @@ func TestLeaseQueue_PauseEnds(t *testing.T) {
 	}
 }
 
-// Workers that wait cost nothing while nothing happens.
+// Waiting workers cause no searches while the log is idle.
 func TestLeaseQueue_IdleWaits(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nil)
@@ -242,7 +241,7 @@ func TestLeaseQueue_IdleWaits(t *testing.T) {
 	})
 }
 
-// Workers that wait for a group hear at once that it was deleted.
+// Pending lease requests return as soon as their group is deleted.
 func TestLeaseQueue_GroupDeleted(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nil)

@@ -10,12 +10,12 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// Appends fire when their time has come, in order and not before. Their conditions are decided then.
+// Timers fire in order and never early. Their conditions are evaluated when they fire.
 func TestTimers_Fire(t *testing.T) {
 	t.Parallel()
 	leader := nodetest.Start(t, "n1", nil)
 	eventually.True(t, "it to lead", func() bool { return leader.Cluster().Ready() == nil })
-	w := nodetest.Start(t, "n2", nil, leader.Gossip) // any node takes the requests
+	w := nodetest.Start(t, "n2", nil, leader.Gossip) // followers also accept these requests
 	eventually.True(t, "the second node", func() bool { return w.Cluster().Ready() == nil })
 	var later, sooner, never api.TimerSet
 	for _, set := range []struct {

@@ -87,7 +87,7 @@ func TestTimers(t *testing.T) {
 	}
 }
 
-// An erasure reaches what timers hold, whether they have fired or not.
+// An erasure includes the events stored in timers, whether or not they have fired.
 func TestTimers_Erased(t *testing.T) {
 	w := NewWorkshop(t, SeededRand())
 	defer w.M.Close()
@@ -118,11 +118,11 @@ func TestTimers_Erased(t *testing.T) {
 	}
 }
 
-// A request that is repeated after its type got a schema gets the first timer, whose append keeps its form.
+// A request that is retried after its type gained a schema returns the original timer, whose append keeps its schema version.
 func TestTimers_RepeatedAfterASchema(t *testing.T) {
 	w := NewWorkshop(t, SeededRand())
 	defer w.M.Close()
-	waits := func() event.Append { return One("order-1", "Paid") } // Check notes schemas in it
+	waits := func() event.Append { return One("order-1", "Paid") } // a new value each time, because Check sets its schema versions
 	first := SetTimer(w, waits(), "a", time.Minute)
 	if o := Register(t, w.L, w.M, "Paid", 1, FirstSchema); !o.OK() {
 		t.Fatalf("schema: %+v", o)
@@ -136,8 +136,7 @@ func TestTimers_RepeatedAfterASchema(t *testing.T) {
 	}
 }
 
-// Before a timer is due nothing is decided about its append, whatever the leader's clock says: the condition
-// that fails now may hold then.
+// Even if the leader's clock is fast, a timer's append is not evaluated before it is due, because a failing condition may hold by then.
 func TestTimers_FastClock(t *testing.T) {
 	w := NewWorkshop(t, SeededRand())
 	defer w.M.Close()
@@ -159,7 +158,7 @@ func TestTimers_FastClock(t *testing.T) {
 	}
 }
 
-// An answer that is refused settles nothing.
+// A rejected append does not acknowledge its delivery.
 func TestSettle_IDReused(t *testing.T) {
 	w := NewWorkshop(t, SeededRand())
 	defer w.M.Close()
@@ -176,8 +175,8 @@ func TestSettle_IDReused(t *testing.T) {
 	}
 }
 
-// Who may look at a timer may not always know the event that refused it.
-func TestFinalRefusal_NamesNoPosition(t *testing.T) {
+// A caller that can read a timer may lack permission to read the conflicting event.
+func TestFinalRefusal_OmitsPosition(t *testing.T) {
 	o := event.Outcome{Code: event.ConditionFailed, Conflict: &event.Conflict{Kind: event.NoMatch, Position: 812}}
 	if reason, again := work.FinalRefusal(&o); reason != "the query matches an event" || again {
 		t.Errorf("got %q, %t", reason, again)

@@ -43,7 +43,7 @@ func TestCases(t *testing.T) {
 	}
 }
 
-// decode keeps all digits of numbers, and refuses members that the runner does not know.
+// decode preserves the precision of numbers and rejects unknown fields.
 func decode(b []byte, v any) error {
 	d := json.NewDecoder(strings.NewReader(string(b)))
 	d.UseNumber()
@@ -107,7 +107,7 @@ type step struct {
 }
 
 type arguments struct {
-	Stream               *string // nil = there is none
+	Stream               *string // nil if absent
 	Category, Type, Tag  string
 	Events               []json.RawMessage
 	Version              *uint64
@@ -125,7 +125,7 @@ type arguments struct {
 	AtPosition           uint64 `json:"at_position"`
 	Add                  json.RawMessage
 	Take, Fail, Parallel int
-	Does                 map[string]deed // by type of the event
+	Does                 map[string]deed // by event type
 	Erased               bool
 	Throw                bool
 	Checkpoint           string
@@ -135,7 +135,7 @@ type arguments struct {
 	FromNow              bool `json:"from_now"`
 }
 
-// deed is what a handler does with an event.
+// deed specifies how a handler responds to an event.
 type deed struct {
 	Return json.RawMessage
 	Throw  *string
@@ -144,12 +144,12 @@ type deed struct {
 	Size   int
 }
 
-// program is the program of a case.
+// program is the client application that runs a case.
 type program struct {
 	t       *testing.T
 	cluster *cluster
 	client  *client.Client
-	folder  string // of checkpoints
+	folder  string // checkpoint directory
 	sums    *client.Aggregate[sum]
 }
 
@@ -195,7 +195,7 @@ func (p *program) steps(steps []step) {
 	}
 }
 
-// step runs a step as often as it says, and checks what the program sees.
+// step runs a step the specified number of times and checks each result.
 func (p *program) step(number int, s *step) {
 	begun := time.Now()
 	var runs sync.WaitGroup
@@ -225,7 +225,7 @@ func (p *program) step(number int, s *step) {
 	}
 }
 
-// numbered returns a step in whose texts # is a number.
+// numbered returns a copy of s with every # replaced by n.
 func (p *program) numbered(s *step, n int) (one step) {
 	text, err := json.Marshal(s)
 	if err == nil {
@@ -237,7 +237,7 @@ func (p *program) numbered(s *step, n int) (one step) {
 	return one
 }
 
-// codeOf returns the code by which the cases know an error.
+// codeOf returns the error code that the case files use for err.
 func codeOf(err error) string {
 	var refused *client.Problem
 	switch {
@@ -255,7 +255,7 @@ func codeOf(err error) string {
 	return err.Error()
 }
 
-// plain returns v as maps, lists and texts.
+// plain converts v to generic JSON values.
 func plain(v any) (a any) {
 	b, err := json.Marshal(v)
 	if err == nil {
@@ -267,7 +267,7 @@ func plain(v any) (a any) {
 	return a
 }
 
-// differs returns what of want got lacks; "" = nothing.
+// differs describes a part of want that is missing from got. It returns "" if got matches.
 func differs(want, got any) string {
 	switch want := want.(type) {
 	case map[string]any:
@@ -467,7 +467,7 @@ func filter(a *arguments) event.Filter {
 	return f
 }
 
-// forms returns events as they are sent over HTTP.
+// forms returns the events in their HTTP encoding.
 func forms(events []event.Event) []json.RawMessage {
 	list := make([]json.RawMessage, len(events))
 	for i := range events {
@@ -548,7 +548,7 @@ func (p *program) work(ctx context.Context, a *arguments, meanwhile []step) (any
 	return seen, err
 }
 
-// handle does with an event what a case says.
+// handle processes a delivery as the case specifies.
 func (p *program) handle(ctx context.Context, d *client.Delivery, does *deed) error {
 	long := strings.Repeat("x", does.Size)
 	var answers []json.RawMessage
@@ -559,7 +559,7 @@ func (p *program) handle(ctx context.Context, d *client.Delivery, does *deed) er
 		return client.Park(strings.ReplaceAll(*does.Park, "…", long))
 	case does.Retry != "":
 		return client.RetryIn(duration(does.Retry), "the case says so")
-	case decode(bytes.ReplaceAll(does.Return, []byte("…"), []byte(long)), &answers) != nil: // a handler in Go can't return such a value
+	case decode(bytes.ReplaceAll(does.Return, []byte("…"), []byte(long)), &answers) != nil: // a Go handler cannot return such a value
 		return nil
 	}
 	return p.answer(ctx, d, slices.DeleteFunc(answers, func(b json.RawMessage) bool {
@@ -568,7 +568,7 @@ func (p *program) handle(ctx context.Context, d *client.Delivery, does *deed) er
 	})...)
 }
 
-// answer appends events, which settle the delivery.
+// answer appends events and acknowledges the delivery atomically.
 func (p *program) answer(ctx context.Context, d *client.Delivery, answers ...json.RawMessage) error {
 	var events []event.Event
 	for _, b := range answers {

@@ -13,7 +13,7 @@ import (
 	"cairn/event"
 )
 
-// processes are those of a case, and what their functions do.
+// processes defines the workflow of a case.
 type processes struct {
 	Name, Key, Begins string
 	Hears             []string
@@ -21,7 +21,7 @@ type processes struct {
 	Run               []act
 }
 
-// act is one thing that a function does: the first of Do, Undo, Wait, Fail and Restart that it has.
+// act is one workflow operation. The first of Do, Undo, Wait, Fail and Restart that is set applies.
 type act struct {
 	Do, Undo  string
 	Returns   json.RawMessage
@@ -49,7 +49,7 @@ type act struct {
 	FromNowOn string `json:"from_now_on"`
 }
 
-// done is a step that was done.
+// done records one execution of a step.
 type done struct {
 	Step    string `json:"step"`
 	Key     string `json:"key"`
@@ -61,10 +61,10 @@ type function struct {
 	*processes
 	mu    sync.Mutex
 	steps []done
-	came  map[string]bool // to what a function has come before
+	came  map[string]bool // points that the workflow has already reached
 }
 
-// processes works until the steps beside it are done.
+// processes runs a worker until the concurrent steps in meanwhile finish.
 func (p *program) processes(ctx context.Context, a *processes, meanwhile []step) (any, error) {
 	working, stop := context.WithCancelCause(ctx)
 	var beside sync.WaitGroup
@@ -82,7 +82,7 @@ func (p *program) processes(ctx context.Context, a *processes, meanwhile []step)
 	return f.steps, err
 }
 
-// first reports whether something happens for the first time.
+// first reports whether this is the first call with these arguments.
 func (f *function) first(what ...any) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -129,7 +129,7 @@ func (f *function) run(p *process.Process) error {
 			last, err = wait(p, a)
 		case a.Fail != "":
 			err = process.Failure(a.Fail)
-		case p.Begun.Type == f.Name+".Begun": // it has restarted
+		case p.Begun.Type == f.Name+".Begun": // the workflow has restarted
 		default:
 			p.Restart(a.Restart)
 		}
@@ -180,7 +180,7 @@ func waitRow(p *process.Process, a *act) (state json.RawMessage) {
 	return state
 }
 
-// step returns what a step does.
+// step returns the step function for a.
 func (f *function) step(typ string, a *act, last json.RawMessage) func(context.Context, *process.Step) (json.RawMessage, error) {
 	return func(_ context.Context, s *process.Step) (json.RawMessage, error) {
 		f.mu.Lock()

@@ -8,7 +8,7 @@ import (
 	"cairn/client/api"
 )
 
-// processCommand is the step tell_process.
+// processCommand has the arguments of tell_process.
 type processCommand struct {
 	Name, Tag, To, Reason string
 	Result                json.RawMessage

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A process sleeps for an hour, as a test in another language plays it.
+// Runs a workflow with a one-hour sleep through the protocol that tests in other languages use.
 func TestServe(t *testing.T) {
 	const report = `{"report":{"begins":"Placed","worker":"w","fence":99,"attempt":1,`
 	talk := [][2]string{

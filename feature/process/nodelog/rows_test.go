@@ -6,7 +6,7 @@ import (
 	"cairn/client/api"
 )
 
-// A process sleeps since position 10, and the watch has read its row up to 50.
+// A workflow has been waiting since position 10, and its row has been checked up to position 50.
 func TestCheckedRows(t *testing.T) {
 	row := api.ProcessRow{Projection: "stock", Key: "tea", Where: "state.left > 0"}
 	var c CheckedRows

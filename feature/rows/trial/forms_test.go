@@ -6,8 +6,7 @@ import (
 	"cairn/event"
 )
 
-// At the end of a long log, the events are tried on the rows of this moment. A rule could not add to a row
-// without its past.
+// In a long log, the trial applies the newest events to the existing rows, because rules may depend on a row's earlier state.
 func TestTrial_ComparesNewestEvents(t *testing.T) {
 	m := newNode(t)
 	m.register("Paid", 1, inEuros)

@@ -12,7 +12,7 @@ import (
 	"cairn/httpapi/memnode"
 )
 
-// node is a state machine in memory, for one test.
+// node is an in-memory state machine for one test.
 type node struct {
 	*fsm.Machine
 	t    *testing.T
@@ -21,7 +21,7 @@ type node struct {
 
 func newNode(t *testing.T) *node { return newNodeAt(t, event.ClusterVersionNewest) }
 
-// newNodeAt begins under a cluster version.
+// newNodeAt creates a node at the given cluster version.
 func newNodeAt(t *testing.T, version uint32) *node {
 	t.Helper()
 	n, err := memnode.Open(vfs.NewMem())
@@ -35,7 +35,6 @@ func newNodeAt(t *testing.T, version uint32) *node {
 	return &node{n.Machine, t, n}
 }
 
-// apply has a command decided.
 func (n *node) apply(c event.Command, err error) event.Outcome {
 	n.t.Helper()
 	if err != nil {
@@ -53,7 +52,7 @@ func (n *node) append(a event.Append) event.Outcome {
 	return n.apply(event.Command{Kind: event.KindAppend, Append: a, Seed: event.NewSeed()}, nil)
 }
 
-// define defines a projection and puts it in force.
+// define defines and activates a projection.
 func (n *node) define(name, definition string) {
 	n.t.Helper()
 	if o := n.apply(rows.DefineCommand(n.Machine, name, []byte(definition))); !o.OK() {
@@ -74,7 +73,6 @@ func (n *node) register(typ string, number uint32, body string) {
 	}
 }
 
-// amount is an append of an event with an amount.
 func amount(stream, typ, amount string) event.Append {
 	return event.Append{Events: []event.Event{{Stream: stream, Type: typ, ID: event.NewID(), Data: []byte(`{"amount":` + amount + `}`)}}}
 }

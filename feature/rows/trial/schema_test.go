@@ -40,7 +40,7 @@ const (
 	moved   = `{"schema":{"required":["cents"]},"upcast":"{'cents': data.amount * 100}","examples":[{"old":{"amount":5},"new":{"cents":500}}]}`
 )
 
-// No event is there yet, but the example shows that a guard would refuse each of the new form.
+// No event exists yet, but the schema's example shows that a guard would reject every event of the new version.
 func TestPreviewSchema_TriesExamplesOnProjections(t *testing.T) {
 	m := newNode(t)
 	m.register("Withdrawn", 1, inEuros)
@@ -54,7 +54,7 @@ func TestPreviewSchema_TriesExamplesOnProjections(t *testing.T) {
 		!strings.Contains(got.Examples[0].Reason, `event.data has no member "amount"`) {
 		t.Errorf("%+v, %v", got, err)
 	}
-	m.define("shop", `{"match":{"category":"shop"},"when":{"*":"{'n': event.data.amount}"},"guards":{"Sold":[{"rule":"true"}]}}`) // nobody withdraws there
+	m.define("shop", `{"match":{"category":"shop"},"when":{"*":"{'n': event.data.amount}"},"guards":{"Sold":[{"rule":"true"}]}}`) // this category has no withdrawals
 	if faults, err := Schema(t.Context(), m.Machine, e, r); err != nil || len(faults.Examples) != 1 || faults.Examples[0].Projection != "account" || !reflect.DeepEqual(faults, got.Faults) {
 		t.Errorf("with guards: %+v, %v; the preview has %+v", faults, err, got.Faults)
 	}
@@ -71,14 +71,14 @@ func TestPreviewSchema_TriesExamplesOnProjections(t *testing.T) {
 		t.Errorf("it stops the registration: %+v", got.Faults)
 	}
 
-	// The same when the schema is there first.
+	// The check also applies if the schema is registered before the projection.
 	m.register("Paid", 1, moved)
 	for definition, want := range map[string]int{
 		`{"init":{"n":0},"when":{"Paid":"{'n': state.n + event.data.amount}"},"guards":{"Paid":[{"rule":"event.data.amount > 0"}]}}`: 1,
 		`{"init":{"n":0},"when":{"Paid":"{'n': state.n + event.data.cents}"},"guards":{"Paid":[{"rule":"event.data.cents > 0"}]}}`:   0,
-		`{"when":{"Paid":"{'n': state.opened + event.data.cents}"}}`:                                                                 0, // the row has a past
+		`{"when":{"Paid":"{'n': state.opened + event.data.cents}"}}`:                                                                 0, // depends on the row's earlier state
 		`{"when":{"*":"{'n': event.data.amount}"}}`:                                                                                  1,
-		`{"match":{"category":"shop"},"when":{"*":"{'n': event.data.amount}"}}`:                                                      0, // nobody pays there
+		`{"match":{"category":"shop"},"when":{"*":"{'n': event.data.amount}"}}`:                                                      0, // this category has no payments
 	} {
 		if tried, err := Definition(t.Context(), m.Machine, "paid", []byte(definition)); err != nil || len(tried.Examples) != want {
 			t.Errorf("%s: %+v, %v", definition, tried, err)
@@ -86,7 +86,7 @@ func TestPreviewSchema_TriesExamplesOnProjections(t *testing.T) {
 	}
 }
 
-// As docs/schemas.md makes cents of euros: programs go on, but projections fold 100 times as much.
+// Converts euros to cents, as in docs/schemas.md. Clients keep working, but projections would fold amounts 100 times as large.
 func TestPreviewSchema_ComparesProjections(t *testing.T) {
 	m := newNode(t)
 	m.register("Paid", 1, inEuros)
@@ -120,7 +120,7 @@ func TestPreviewSchema_ComparesProjections(t *testing.T) {
 		t.Errorf("changed: %+v, want %+v", got.Changed, want)
 	}
 
-	// The amount stays, the cents are new, and a projection is ready for both forms.
+	// This schema keeps amount and adds cents, and the projection handles both versions.
 	const both = "(has(event.data.cents) ? event.data.cents : event.data.amount * 100)"
 	m.define("ready", `{"when":{"Paid":"{'sum': state.?sum.orValue(0) + `+both+`}"},"guards":{"Paid":[{"rule":"`+both+` <= 100000"}]}}`)
 	e, r = schemaEvent(t, m, "Paid", 2, `{"schema":{},"upcast":"{'amount': data.amount, 'cents': data.amount * 100}","examples":[{"old":{"amount":5},"new":{"amount":5,"cents":500}}]}`)
@@ -129,7 +129,7 @@ func TestPreviewSchema_ComparesProjections(t *testing.T) {
 	}
 }
 
-// Deleted events keep the form in which they were counted. So a total would add euros to cents.
+// Deleted events keep the schema version in which they were folded, so a total would add euros to cents.
 func TestPreviewSchema_DeletedEvents(t *testing.T) {
 	m := newNode(t)
 	m.register("Paid", 1, inEuros)
@@ -174,8 +174,8 @@ func TestPreviewSchema_DeletedEvents(t *testing.T) {
 	}
 }
 
-// Who writes 5 means euros. From the next schema on it would be 5 cents, and 5.5 nothing at all.
-func TestPreviewSchema_SendsEventsAgain(t *testing.T) {
+// Existing writers send euros. Under the next schema, 5 would mean 5 cents, and 5.5 would be invalid.
+func TestPreviewSchema_RevalidatesStoredEvents(t *testing.T) {
 	m := newNode(t)
 	m.register("Paid", 1, inEuros)
 	m.define("sum", `{"when":{"Paid":"{'odd': event.data.amount == 700 ? event.data.none : 1}"}}`)
@@ -201,9 +201,9 @@ func TestPreviewSchema_SendsEventsAgain(t *testing.T) {
 	}
 }
 
-// Programs that name no schema read the new form, unless the schema says how they go on. Then they must also be able to
-// read what new programs append.
-func TestPreviewSchema_Unnamed(t *testing.T) {
+// Clients that specify no schema version read the new one, unless the schema keeps them on an earlier version. In that case
+// they must also be able to read events from new clients.
+func TestPreviewSchema_ClientsWithoutSchemaVersion(t *testing.T) {
 	const downcast = `,"downcast":"{'amount': data.%s / 100}"`
 	for registration, want := range map[string]string{
 		moved: `{"amount":5} {"cents":500} `,

@@ -12,7 +12,7 @@ import (
 	"cairn/fsm/projection/schema"
 )
 
-// trialMachine has some accounts, one of them with a text for an amount.
+// trialMachine returns a node with a few accounts, one of which has a string as an amount.
 func trialMachine(t *testing.T) *node {
 	m := newNode(t)
 	for _, a := range []event.Append{
@@ -30,7 +30,7 @@ func TestTryDefinition(t *testing.T) {
 	for _, test := range []struct {
 		name, definition string
 		tried, failed    int
-		first            string // of the failures
+		first            string // the first failure
 	}{
 		{"as it should be", accountDefinition, 5, 1, `"a-3" 5 when.Deposited`},
 		{"a member that is misspelt", strings.ReplaceAll(accountDefinition, "event.data.amount", "event.data.amuont"), 5, 5, `"a-1" 2 when.Deposited`},
@@ -62,12 +62,11 @@ func TestTryDefinition(t *testing.T) {
 	}
 }
 
-// At the end of a long log the rows have a past: that a rule misses something in
-// them says nothing.
-func TestTrial_WithoutThePast(t *testing.T) {
+// A trial on the tail of a long log lacks the rows' earlier state, so a missing state field is not a failure.
+func TestTrial_IgnoresMissingEarlierState(t *testing.T) {
 	m := trialMachine(t)
 	for definition, want := range map[string][2]int{
-		`{"match":{"category":"a"},"when":{"*":"{'n': state.opened + 1}"}}`:               {3, 3}, // of a-2 and a-3, which begin there
+		`{"match":{"category":"a"},"when":{"*":"{'n': state.opened + 1}"}}`:               {3, 3}, // from a-2 and a-3, whose first events are in the tail
 		`{"match":{"category":"a"},"when":{"*":"{'n': event.data.amuont}"}}`:              {4, 4},
 		`{"match":{"category":"a"},"key":"event.type","when":{"*":"{'n': state.n + 1}"}}`: {0, 0},
 	} {
@@ -134,8 +133,7 @@ func TestTrySchema_NamesTheRowsThatWouldStop(t *testing.T) {
 	}
 }
 
-// Events from before the first schema of a type keep its name where that schema has
-// no upcast. The rules for them stay when the type is renamed.
+// If a type's first schema has no upcast, earlier events keep the old type name after a rename. A definition must keep its rules for them.
 func TestTryDefinition_KeepsRulesOfTheOldName(t *testing.T) {
 	m := trialMachine(t)
 	m.register("Withdrawn", 1, `{"schema":{}}`)
@@ -155,16 +153,16 @@ func TestTryDefinition_KeepsRulesOfTheOldName(t *testing.T) {
 	}
 }
 
-// An event whose row can't be told would have guards refuse all that they are asked about. The trial says so before
-// the definition is in the log.
-func TestDefinition_NamesAnEventOfAnUnknownRow(t *testing.T) {
+// If an event's key cannot be computed, guards would reject every append that they check. The trial reports this before the
+// definition is stored.
+func TestDefinition_ReportsEventWithoutKey(t *testing.T) {
 	const definition = `{"key":"event.data.owner","init":{"cents":0},
 		"when":{"Deposited":"{'cents': state.cents + event.data.cents}","Withdrawn":"{'cents': state.cents - event.data.cents}"},
 		"guards":{"Withdrawn":[{"rule":"state.cents >= event.data.cents"}]}}`
 	const upcast = `{"schema":{},"upcast":"{'owner': data.who, 'cents': data.amount * 100}","examples":[{"old":{"who":"a","amount":2},"new":{"owner":"a","cents":200}}]}`
 	for name, test := range map[string]struct {
 		typ, data  string
-		schema     string // of the type; "" = none
+		schema     string // the type's schema, if any
 		definition string
 		lost       bool
 	}{
@@ -189,8 +187,8 @@ func TestDefinition_NamesAnEventOfAnUnknownRow(t *testing.T) {
 	}
 }
 
-// A definition that the cluster version does not know yet is refused before it is proposed.
-func TestDefinition_NeedsItsVersion(t *testing.T) {
+// A definition that needs a newer cluster version is rejected before it is proposed.
+func TestDefinition_RequiresClusterVersion(t *testing.T) {
 	for definition, needed := range map[string]uint32{
 		`{"init":{"n":0},"when":{"*":"{'n': 1}"},"ends":{"*":"state.n == 0"}}`: event.ClusterVersionEnds,
 		`{"parts":{"*":"event.data.lines"}}`:                                   event.ClusterVersionParts,

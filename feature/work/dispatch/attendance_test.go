@@ -8,7 +8,7 @@ import (
 	"cairn/feature/work/dispatch"
 )
 
-// A group lacks a worker when events could be handed out and nobody takes them, and not when they wait for something else.
+// A group lacks a worker only if events are deliverable and no worker leases them.
 func TestAttendance(t *testing.T) {
 	w := newWorkshop(t)
 	missing := func(when string, want bool) {
@@ -37,7 +37,7 @@ func TestAttendance(t *testing.T) {
 		t.Errorf("the last worker: %+v, %v", a, err)
 	}
 	w.apply(appended(one("k-2")))
-	w.settle(w.hand(), event.ResultDone) // without a name
+	w.settle(w.hand(), event.ResultDone) // an anonymous worker
 	if a, err := dispatch.AttendanceOf(t.Context(), w.m, w.group(), int64(w.now)); err != nil || a.Worker != "ann" || a.Missing {
 		t.Errorf("after a worker without a name: %+v, %v", a, err)
 	}
@@ -51,7 +51,7 @@ func TestAttendance(t *testing.T) {
 	missing("while the group is paused", false)
 }
 
-// Lists of groups ask again and again. They read only what is new.
+// Group listings call AttendanceOf repeatedly, so it should read only new events.
 func BenchmarkAttendance_WorkersWithoutNames(b *testing.B) {
 	w := newWorkshop(b)
 	for range 1000 {

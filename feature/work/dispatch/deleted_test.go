@@ -10,9 +10,9 @@ import (
 	"cairn/feature/work/dispatch"
 )
 
-// An event waits an hour for its next attempt. If its stream is deleted and begins anew, the new event doesn't wait, too. Nor do
-// later events of its key if the group no longer matches it.
-func TestFind_AfterAPauseOfAnEventThatIsGone(t *testing.T) {
+// An event's next attempt is delayed by an hour. That delay must not apply to later events of its key if its stream is
+// deleted, or if the group no longer matches it.
+func TestFind_BackoffOfRemovedEvent(t *testing.T) {
 	typed := func(stream, typ string) event.Append {
 		a := one(stream)
 		a.Events[0].Type = typ

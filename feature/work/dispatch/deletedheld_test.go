@@ -9,9 +9,9 @@ import (
 	"cairn/feature/work/dispatch"
 )
 
-// A worker has an event whose stream is deleted, and gives it back for an hour. The next event of its key does not wait for that,
-// also if somebody has asked for work meanwhile.
-func TestFind_GivenBackAfterItsDeletion(t *testing.T) {
+// A worker requests a retry in an hour for an event whose stream was deleted during the lease. The key's next event is not
+// delayed, even if another worker polled in between.
+func TestFind_RetryOfDeletedEvent(t *testing.T) {
 	w := newWorkshop(t)
 	w.apply(appended(one("k-1")))
 	job := w.hand()

@@ -6,8 +6,8 @@ import (
 	"cairn/feature/work/dispatch"
 )
 
-// A worker that asks again while its first request still waits gets the same events, and no others are kept from the rest.
-func TestDispatch_AskedAgainMeanwhile(t *testing.T) {
+// A worker that retries a pending request gets the same events, and the remaining events stay available to other workers.
+func TestDispatch_RetryOfPendingRequest(t *testing.T) {
 	w := newWorkshop(t)
 	for _, stream := range []string{"k-1", "k-2", "k-3"} {
 		w.apply(appended(one(stream)))

@@ -1,6 +1,6 @@
 package dispatch
 
-// For tests, which are outside because the node in memory imports this package.
+// Exported for the tests, which are in an external package because memnode imports this one.
 const (
 	SearchWindow = searchWindow
 	MaxBusy      = maxBusy

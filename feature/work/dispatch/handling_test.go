@@ -12,7 +12,7 @@ import (
 	"cairn/feature/work/dispatch"
 )
 
-// A person asks whether anybody has dealt with an event, at any time of its life.
+// HandlingOf reports an event's processing status at each stage of its delivery.
 func TestHandling(t *testing.T) {
 	w := newWorkshop(t)
 	w.define("others", `{"match":{"category":"x"}}`)
@@ -59,7 +59,7 @@ func TestHandling(t *testing.T) {
 		t.Errorf("it was done at %d, not %d", h.Time.UnixNano(), w.now)
 	}
 
-	// An append may be the answer. It names the event as its cause.
+	// An append can acknowledge the event, and names it as its cause.
 	second := lease("r3", "eve")
 	v := w.m.View(0)
 	cause, err := v.Event(later)
@@ -75,7 +75,7 @@ func TestHandling(t *testing.T) {
 		t.Errorf("the answer is at %d, not %d", h.Answer, at)
 	}
 
-	// After a move the group hands all out again, and what was done before still counts for a person.
+	// After a seek the group redelivers all events, but earlier acknowledgements are still reported.
 	for i := range 300 {
 		w.now += time.Second
 		w.apply(appended(one("k-2")))
@@ -90,7 +90,7 @@ func TestHandling(t *testing.T) {
 	}
 }
 
-// Hundreds of parked events have few causes.
+// Hundreds of parked events are grouped into a few causes.
 func TestCauses(t *testing.T) {
 	w := newWorkshop(t)
 	park := func(stream, reason string) {
@@ -122,7 +122,7 @@ func TestCauses(t *testing.T) {
 		t.Errorf("the next one: %+v, more: %v, %v", of, more, err)
 	}
 
-	for i := range 203 { // with the two above, five causes too many
+	for i := range 203 { // with the two above, this exceeds the limit by five causes
 		park(fmt.Sprint("k-many", i), strings.Repeat("x", i+1))
 	}
 	causes, err = dispatch.Causes(t.Context(), w.m, w.group())
@@ -134,7 +134,7 @@ func TestCauses(t *testing.T) {
 	}
 }
 
-// A node counts what is parked again and again while pages are open.
+// A node counts parked events repeatedly while the web UI is open.
 func BenchmarkCauses(b *testing.B) {
 	const events = 20_000
 	w := newWorkshop(b)

@@ -17,7 +17,7 @@ import (
 
 const workStream = event.StreamGroupPrefix + "mailer"
 
-// workshop is a state machine in memory with the group mailer, which has the events of category k.
+// workshop is an in-memory state machine with the consumer group mailer, which matches category k.
 type workshop struct {
 	t    testing.TB
 	m    *fsm.Machine
@@ -47,7 +47,7 @@ func (w *workshop) define(name, definition string) {
 
 func (w *workshop) group() *group.Group { return w.m.Groups().Find("mailer") }
 
-// apply has a command decided at the present time. It must be accepted.
+// apply applies a command at the current time and requires it to be accepted.
 func (w *workshop) apply(c event.Command) event.Outcome {
 	w.t.Helper()
 	o, err := w.ProposeSystem(context.Background(), c)
@@ -67,7 +67,7 @@ func (w *workshop) ProposeSystem(_ context.Context, c event.Command) (event.Outc
 
 func (w *workshop) LogTime() int64 { return int64(w.now) }
 
-// dispatch hands out events as the leader does.
+// dispatch leases events as the leader does.
 func (w *workshop) dispatch(g *group.Group, r dispatch.Request) *dispatch.Lease {
 	w.t.Helper()
 	leases, err := dispatch.Dispatch(w.t.Context(), w.m, w, g, []dispatch.Request{r})
@@ -77,7 +77,7 @@ func (w *workshop) dispatch(g *group.Group, r dispatch.Request) *dispatch.Lease 
 	return leases[0]
 }
 
-// hand hands out the first event that waits, and returns its delivery.
+// hand leases the first pending event and returns its delivery.
 func (w *workshop) hand() event.Settlement {
 	w.t.Helper()
 	found, err := dispatch.Find(w.t.Context(), w.m, w.group(), []dispatch.Request{{Max: 1, Run: 1}}, int64(w.now), math.MaxInt64)
@@ -88,7 +88,7 @@ func (w *workshop) hand() event.Settlement {
 	return event.Settlement{Group: "mailer", Key: k.Key, Position: k.Positions[0], Fence: w.apply(*found.Command).First}
 }
 
-// settle says what became of an event that a worker has.
+// settle records the result for a leased event.
 func (w *workshop) settle(job event.Settlement, result string) {
 	w.t.Helper()
 	r := event.Result{Key: job.Key, Position: job.Position, Fence: job.Fence, Result: result}
@@ -104,7 +104,6 @@ func systemCommand(t testing.TB, stream, typ string, body any) event.Command {
 	return c
 }
 
-// one is an append of one event.
 func one(stream string) event.Append {
 	return event.Append{Events: []event.Event{{Stream: stream, Type: "T", ID: event.NewID(), Data: []byte(`{}`)}}}
 }

@@ -11,7 +11,7 @@ import (
 	"cairn/fsm"
 )
 
-// A group may have work again because of its events, and of all that happens to them.
+// A group stops being idle when a matching event arrives or the state of one of its events changes.
 func TestSkipIdle(t *testing.T) {
 	w := newWorkshop(t)
 	w.define("other", `{"match":{"category":"o"}}`)
@@ -58,7 +58,7 @@ func TestSkipIdle(t *testing.T) {
 	}
 }
 
-// A group without work is not searched again before something happens or falls due.
+// An idle group is not searched again until an event arrives or a deadline passes.
 func TestHasWork(t *testing.T) {
 	w := newWorkshop(t)
 	ask := func(want bool) (next int64) {

@@ -11,7 +11,7 @@ import (
 	"cairn/feature/work/dispatch"
 )
 
-// interrupted calls a function while something looks whether its context has ended, the second time.
+// interrupted is a context that calls a function the second time it is checked for cancellation.
 type interrupted struct {
 	context.Context
 	looks int
@@ -25,8 +25,8 @@ func (i *interrupted) Err() error {
 	return nil
 }
 
-// While a search runs, a worker settles the event for which the later ones of its key wait. The search has
-// passed one of these already, so it must not hand out the next one.
+// During a search, a worker acknowledges the event that blocks its key. The search has already skipped the key's next event,
+// so it must not deliver a later one.
 func TestFind_SettledMeanwhile(t *testing.T) {
 	w := newWorkshop(t)
 	add := func(stream string) { w.apply(appended(one(stream))) }
@@ -61,9 +61,8 @@ func TestFind_SettledMeanwhile(t *testing.T) {
 	}
 }
 
-// Events of other streams, however many, hide none of a group that no index helps to find. A new leader does not
-// have to look at all of them again.
-func TestFind_FarAway(t *testing.T) {
+// A group whose filter has no index finds its events behind any number of unrelated ones. A new leader does not rescan them all.
+func TestFind_BeyondSearchWindow(t *testing.T) {
 	w := newWorkshop(t)
 	w.define("two", `{"match":{"streams":["a","b"]}}`)
 	g := w.m.Groups().Find("two")
@@ -84,7 +83,7 @@ func TestFind_FarAway(t *testing.T) {
 	}
 }
 
-// However many keys are busy, another one does not wait for them.
+// Any number of busy keys must not delay another key.
 func TestFind_ManyBusyKeys(t *testing.T) {
 	w := newWorkshop(t)
 	busy := event.Append{}
@@ -104,8 +103,8 @@ func TestFind_ManyBusyKeys(t *testing.T) {
 	lease("2", 1)
 }
 
-// What was handed out and settled since the last savepoint costs later searches nothing.
-func TestFind_PassesNothingSettled(t *testing.T) {
+// Events that were acknowledged since the last savepoint do not slow down later searches.
+func TestFind_SettledEventsAddNoCost(t *testing.T) {
 	w := newWorkshop(t)
 	search := func() {
 		if d, err := dispatch.Find(t.Context(), w.m, w.group(), []dispatch.Request{{Max: 1, Run: 1}}, int64(w.now), int64(w.now)+1); err != nil || d.Command != nil {
@@ -130,7 +129,7 @@ func TestFind_PassesNothingSettled(t *testing.T) {
 		}
 		w.apply(systemCommand(t, workStream, event.TypeSettled, done))
 	}
-	w.now += 30*time.Second + time.Millisecond // the leases of half of them would have ended
+	w.now += 30*time.Second + time.Millisecond // half of the leases would have expired by now
 	w.apply(appended(one("other")))
 	search()
 	if after := testing.AllocsPerRun(10, search); after > before+20 {
@@ -138,9 +137,9 @@ func TestFind_PassesNothingSettled(t *testing.T) {
 	}
 }
 
-// A group gets another match between a search and its proposal, which would pass events that the group matches now. A search
-// that began with the earlier match doesn't say that there are none.
-func TestFind_NewMatchMeanwhile(t *testing.T) {
+// The group's filter changes between a search and its proposal, which would skip events that now match. A search with the
+// old filter must not mark the group as idle.
+func TestFind_ConcurrentFilterChange(t *testing.T) {
 	w := newWorkshop(t)
 	w.apply(appended(one("other-1")))
 	_, want := w.m.Applied()

@@ -16,7 +16,7 @@ import (
 	"cairn/fsm/group"
 )
 
-// An erasure names the groups that may still do something because of an event.
+// An erasure lists the groups that may still process an event.
 func TestGroupsWith(t *testing.T) {
 	w := newWorkshop(t)
 	has := func(p uint64) bool {
@@ -46,13 +46,13 @@ func TestGroupsWith(t *testing.T) {
 	}
 }
 
-// hurried is a context that says it has no time left, but does not end.
+// hurried is a context whose deadline has passed but that is never cancelled.
 type hurried struct{ context.Context }
 
 func (hurried) Deadline() (time.Time, bool) { return time.Unix(0, 0), true }
 
-// A list that lacks time is shorter. So the next one gets further, however much work it is.
-func TestStates_EndWhenTimeIsShort(t *testing.T) {
+// A listing that runs out of time returns a shorter page, so paging always makes progress.
+func TestStates_ShortenedNearDeadline(t *testing.T) {
 	w := newWorkshop(t)
 	w.define("a", `{}`)
 	w.define("b", `{}`)
