@@ -14,8 +14,8 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// BenchmarkApply applies entries of 100 events of 256 bytes each to a machine
-// on disk: what every node spends on an event, savepoints included.
+// BenchmarkApply measures each node's cost per event, including savepoints. It applies entries of 100 events of 256 bytes to
+// a machine on disk.
 func BenchmarkApply(b *testing.B) {
 	for _, streams := range []int{1, 1_000, 1_000_000} {
 		b.Run(fmt.Sprintf("%d streams", streams), func(b *testing.B) {
@@ -42,9 +42,8 @@ func BenchmarkApply(b *testing.B) {
 	}
 }
 
-// BenchmarkGuard applies the same appends of one event each to a machine with a
-// guarding projection and to one without, turn by turn. Each event passes one guard
-// and is merged into a small row.
+// BenchmarkGuard applies the same single-event appends alternately to machines with and without a guarded projection. Each
+// event passes one guard and is merged into a small row.
 func BenchmarkGuard(b *testing.B) {
 	plain, guarded := OpenMachine(b, vfs.NewMem(), nil), OpenMachine(b, vfs.NewMem(), nil)
 	defer plain.Close()

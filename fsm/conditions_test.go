@@ -13,8 +13,7 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// Conditions that look through too much of the log are refused before anything is
-// proposed, and nothing goes on for a caller who has gone.
+// Conditions that scan too much of the log are rejected before the proposal, and a scan stops when its caller cancels.
 func TestPrecheck_Bounded(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), func(o *fsm.Options) { o.ConditionSteps = 20_000 })
 	defer m.Close()

@@ -24,7 +24,7 @@ func rng(t *rapid.T) *rand.Rand {
 	return rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "crash seed"), 1))
 }
 
-// script is a fixed history that rolls, seals and saves several times.
+// script returns a fixed history with several segment rotations and savepoints.
 func script() ([]*raft.Log, *model) {
 	mod := born()
 	var entries []entry
@@ -39,8 +39,7 @@ func script() ([]*raft.Log, *model) {
 	return rafted(entries), mod
 }
 
-// runScript applies the script, waiting for each savepoint, and promises what the machine
-// said to be durable. It stops at the first error.
+// runScript applies the script, waits for each savepoint, and passes each durable index to promise. It stops at the first error.
 func runScript(fs vfs.FS, logs []*raft.Log, promise func(index uint64)) error {
 	m, err := TryOpen(fs, func(o *fsm.Options) { o.SavepointEvents, o.OnFatal = 7, func(error) {} })
 	if err != nil {
@@ -61,8 +60,8 @@ func runScript(fs vfs.FS, logs []*raft.Log, promise func(index uint64)) error {
 	return err
 }
 
-// expectRecovery opens what a crash left and goes on: the savepoint must be at
-// least what was promised, and the end must be that of the model.
+// expectRecovery reopens the machine after a crash and replays the log. The savepoint must cover the promised index, and the
+// final state must match the model.
 func expectRecovery(t *testing.T, fs vfs.FS, logs []*raft.Log, promised uint64, mod *model) {
 	t.Helper()
 	m := OpenMachine(t, fs, func(o *fsm.Options) { o.SavepointEvents = 7 })
@@ -79,8 +78,7 @@ func expectRecovery(t *testing.T, fs vfs.FS, logs []*raft.Log, promised uint64, 
 	expectEvents(t, m, mod.events)
 }
 
-// TestMachine_CrashPoints crashes after every single file operation, with parts
-// of what was not synced kept.
+// Crashes after each file operation, keeping part of the unsynced data.
 func TestMachine_CrashPoints(t *testing.T) {
 	logs, mod := script()
 	run := func(fs vfs.FS, promise func(uint64)) error { return runScript(fs, logs, promise) }
@@ -100,8 +98,7 @@ func TestMachine_CrashPoints(t *testing.T) {
 
 var errCrash = errors.New("injected failure")
 
-// TestMachine_FailsEachOperation lets every single file operation fail, and after every other one all that follow.
-// Whatever the machine makes of it, nothing it promised may be lost.
+// Fails each file operation in turn. In every second run, all later operations fail too. Data that was reported as durable must survive.
 func TestMachine_FailsEachOperation(t *testing.T) {
 	logs, mod := script()
 	total := countWrites(t, logs)
@@ -130,7 +127,7 @@ func TestMachine_FailsEachOperation(t *testing.T) {
 		if err != nil {
 			stopped++
 		}
-		// What a dead process leaves: all it wrote, and no locks.
+		// Simulate a process crash: all writes survive, and the locks are released.
 		left := mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(uint64(at), 7))})
 		if !seen.Again(t, left, promised) {
 			expectRecovery(t, left, logs, promised, mod)

@@ -15,8 +15,7 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// Who appended is part of an event, and one whose token was revoked appends no more: as of
-// the log, after a restart, and where it is folded again.
+// Events record their author, and a revoked token cannot append. This also holds after a restart and after a rebuild.
 func TestMachine_Access(t *testing.T) {
 	fs := vfs.NewMem()
 	m := OpenMachine(t, fs, nil)
@@ -41,7 +40,7 @@ func TestMachine_Access(t *testing.T) {
 		a.ByNumber = by
 		propose(event.Command{Kind: event.KindAppend, Append: a})
 	}
-	create(0) // 1 event: before its cluster version
+	create(0) // the cluster version does not support tokens yet
 	system(0, event.StreamLog, event.TypeClusterVersion, event.ClusterVersion{Version: event.ClusterVersionAccess})
 	create(event.ByOperator) // position 3
 	create(event.ByOperator)
@@ -106,7 +105,7 @@ func TestMachine_Access(t *testing.T) {
 	m = OpenMachine(t, fs, nil)
 	look(m)
 
-	// The name can be erased, when nobody is let in by it any more.
+	// A token's name can be erased once the token is no longer valid.
 	if _, err := m.PlanErasure(t.Context(), removal.EraseTarget{Positions: []uint64{4}}); err == nil {
 		t.Error("that the cluster asks who calls could be erased")
 	}
@@ -125,9 +124,9 @@ func TestMachine_Access(t *testing.T) {
 	look(m)
 }
 
-// Where the cluster asks who calls, nobody may define a projection without a token, but nodes define
-// it again as it is by themselves. Before the cluster version that brings this, they can't either.
-func TestMachine_OwnDefinitions(t *testing.T) {
+// With authentication required, defining a projection needs a token. From ClusterVersionOwnDefinitions, nodes may redefine
+// an unchanged projection without one.
+func TestMachine_NodeRedefinesWithoutToken(t *testing.T) {
 	const changed = `{"match":{"category":"a"},"init":{"n":1},"when":{"T":"{}"}}`
 	for version, want := range map[uint32]event.OutcomeCode{
 		event.ClusterVersionOwnDefinitions - 1: event.CallerUnknown,

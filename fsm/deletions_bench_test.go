@@ -14,8 +14,8 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// BenchmarkDelete_Others measures what other streams notice of deletions: reads of all events, reads by type, and appends
-// with a version as their condition. One stream in ten is deleted, or none.
+// BenchmarkDelete_Others measures how deletions affect other streams: full reads, reads by type, and appends with an
+// expected version. Either no stream or one in ten is deleted.
 func BenchmarkDelete_Others(b *testing.B) {
 	const streams, each = 1_000, 100
 	for _, part := range []int{0, 10} {

@@ -19,7 +19,7 @@ import (
 	"cairn/internal/sample"
 )
 
-// delete deletes a stream, or its versions before one.
+// delete deletes or truncates a stream.
 func (m *model) delete(target removal.DeleteTarget) {
 	for i := range m.events {
 		if e := &m.events[i]; e.Stream == target.Stream && (target.Before == 0 || e.Version < target.Before) {
@@ -28,9 +28,9 @@ func (m *model) delete(target removal.DeleteTarget) {
 	}
 }
 
-// With deletions among them, appends are decided as the model does, and reads show what it has: on a node that applied
-// everything, and on others that were restarted, crashed, were rebuilt from the log or installed a snapshot.
-func TestDelete_LikeTheModel(t *testing.T) {
+// Appends and reads match the model across deletions, both on an undisturbed node and on nodes that restart, crash, rebuild
+// from the log or install a snapshot.
+func TestDelete_MatchesModel(t *testing.T) {
 	sample.Checks(t, 25)
 	deletions := 0
 	sample.CheckUntil(t, func(t *rapid.T) {
@@ -83,7 +83,7 @@ func TestDelete_LikeTheModel(t *testing.T) {
 	}
 }
 
-// copyEvents adds the events of the log that the model does not decide about.
+// copyEvents copies the events that the model does not produce itself from a machine's log.
 func (m *model) copyEvents(t Failer, from *Node) {
 	t.Helper()
 	v := from.View(0)
@@ -97,7 +97,7 @@ func (m *model) copyEvents(t Failer, from *Node) {
 	}
 }
 
-// compare holds what a machine shows against the model.
+// compare checks a machine's reads against the model.
 func (m *model) compare(t Failer, with *Node) {
 	t.Helper()
 	left := slices.DeleteFunc(slices.Clone(m.events), func(e event.Event) bool { return m.deleted[e.Position] })

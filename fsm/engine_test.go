@@ -11,10 +11,9 @@ import (
 	"cairn/fsm/projection/expr"
 )
 
-// A definition is folded by the engine that it was made for, whatever the cluster
-// knows by now and whoever folds its log again. Applied again under a newer
-// cluster version it goes over, and not back.
-func TestDefinition_GoesOverToDecimals(t *testing.T) {
+// A definition keeps its expression engine across cluster upgrades and replays. Applying it again after an upgrade switches
+// it permanently to the newer engine.
+func TestDefinition_UpgradesToDecimals(t *testing.T) {
 	fs := vfs.NewMem()
 	m := OpenMachine(t, fs, nil)
 	l := NewLedgerAt(t, event.ClusterVersionProjections)
@@ -71,7 +70,7 @@ func TestDefinition_GoesOverToDecimals(t *testing.T) {
 		t.Errorf("it went back: %+v", o)
 	}
 
-	// Another node decides the same from the same entries.
+	// Another node reaches the same outcomes from the same entries.
 	twin := OpenMachine(t, vfs.NewMem(), nil)
 	defer func() { _ = twin.Close() }()
 	Outcomes(t, twin, l.Logs)
@@ -83,8 +82,8 @@ func TestDefinition_GoesOverToDecimals(t *testing.T) {
 	ExpectState(t, twin, "account", "a-2", rows.Moment{}, `{"balance":0.8}`)
 }
 
-// Definitions from before cluster version 4 keep their results: an optional access below null fails.
-func TestDefinition_GoesOverToNulls(t *testing.T) {
+// Definitions from before cluster version 4 keep their behaviour: an optional access on null fails.
+func TestDefinition_UpgradesToNulls(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer func() { _ = m.Close() }()
 	l := NewLedgerAt(t, event.ClusterVersionNulls-1)

@@ -24,10 +24,9 @@ import (
 const countingGuard = `{"match":{"category":"account"},"key":"event.stream","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + event.data.amount}"},
  "guards":{"Paid":[{"rule":"state.sum < 4","message":"enough"}]}}`
 
-// A machine whose files are never wiped and one that wipes whatever it may, crashes and is
-// started again, decide alike, through any order of appends, erasures, deletions, generations and
-// releases; and so does one whose state is folded from the wiped log.
-func TestErase_WipedAndWholeDecideAlike(t *testing.T) {
+// Three machines must agree after any sequence of appends, erasures, deletions, generations and releases: one that never
+// wipes its files, one that wipes eagerly and crashes, and one rebuilt from the wiped log.
+func TestErase_WipingDoesNotChangeOutcomes(t *testing.T) {
 	sample.Checks(t, 25)
 	var wiped, crashes, refused, released int
 	check := func(t *rapid.T) {

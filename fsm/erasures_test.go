@@ -13,8 +13,8 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// From the moment it is applied nobody reads an erased payload: not by any read, not in a
-// row, not as of the past, also after a restart. A repeat is known by its id.
+// Once an erasure is applied, no read, row or historical read exposes the payload, even after a restart. Retries are still
+// deduplicated by ID.
 func TestErase_HiddenAfterRestart(t *testing.T) {
 	fs := vfs.NewMem()
 	m, l := OpenMachine(t, fs, nil), NewLedger(t)
@@ -78,10 +78,9 @@ func erasingAgain(t Failer, position uint64, m *Node) event.Command {
 	return c
 }
 
-// The generation that has folded an event goes on as it is until one that was defined after
-// the erasure takes its place, with rows that never had the event: whether the log is
-// folded whole or wiped.
-func TestErase_GuardsGoOver(t *testing.T) {
+// Guards keep using the generation that folded an erased event until a later generation without the event replaces it,
+// whether or not the log has been wiped.
+func TestErase_GuardsSwitchGeneration(t *testing.T) {
 	const guarding = `{"match":{"category":"account"},"key":"event.stream","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + event.data.amount}"},
  "guards":{"Paid":[{"rule":"state.sum < 3","message":"enough"}]}}`
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
@@ -116,7 +115,7 @@ func TestErase_GuardsGoOver(t *testing.T) {
 	ExpectState(t, m, "ledger", "account-1", rows.Moment{}, `{"sum":3}`)
 }
 
-// A log of an older version can't have an erasure, and says so.
+// An older cluster version rejects erasures with an explanation.
 func TestErase_OldClusterVersion(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedgerAt(t, 2)
 	defer m.Close()
@@ -127,9 +126,8 @@ func TestErase_OldClusterVersion(t *testing.T) {
 	}
 }
 
-// Once a payload is released nothing that a node keeps beside the log depends on it, which has a
-// salted digest of it alone.
-func TestErase_NoChecksumTellsThePayload(t *testing.T) {
+// After a payload is released, no state outside the log depends on it. The log keeps only a salted digest.
+func TestErase_ChecksumsDoNotRevealPayload(t *testing.T) {
 	sum := func(name string, release bool) uint32 {
 		m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 		defer m.Close()
@@ -166,8 +164,8 @@ func TestErase_NoChecksumTellsThePayload(t *testing.T) {
 	}
 }
 
-// The copy of an event that was erased in another log is an erased event from the beginning: it has a
-// version, and no projection or schema asks for its data, also after a restart.
+// An imported copy of an erased event is stored as erased. It has a version, and no projection or schema needs its data,
+// even after a restart.
 func TestErasedCopy(t *testing.T) {
 	const guarding = `{"match":{"category":"account"},"key":"event.stream","init":{"sum":0,"names":""},"when":{"Paid":"{'sum': state.sum + event.data.amount, 'names': event.data.name}"},
  "guards":{"Paid":[{"rule":"event.data.amount > 0","message":"none"}]}}`
@@ -225,7 +223,7 @@ func TestErasedCopy(t *testing.T) {
 	}
 }
 
-// An erasure may be released when no generation is left that has folded its events, and only once.
+// An erasure is released once, and only after every generation that folded its events is gone.
 func TestUnneeded(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()

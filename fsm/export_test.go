@@ -14,7 +14,7 @@ import (
 	eventlog "cairn/log"
 )
 
-// The tests of this package use package fsmtest, which imports this one. So they stand outside, and see the inside through this file.
+// The tests are in an external package because fsmtest imports this one. This file exports the internals that they need.
 
 const (
 	CacheBytes    = cacheBytes
@@ -64,14 +64,14 @@ func (m *Machine) TreeRoot() []byte {
 	return root
 }
 
-// LoadedCatalog returns the catalog that a start would read from the log.
+// LoadedCatalog returns the catalog that a restart would load from the log.
 func (m *Machine) LoadedCatalog() (*projection.Catalog, error) {
 	st := state{position: m.decider.state.position}
 	err := st.load(m.image.index, m.image.log)
 	return st.catalog, err
 }
 
-// AcceptUnseen adds the events of a command to the log without a decision.
+// AcceptUnseen appends a command's events without validating them.
 func (m *Machine) AcceptUnseen(entry *raft.Log, c *event.Command, now int64) error {
 	m.decider.begin(entry, now)
 	if _, err := m.decider.accept(c, now, nil); err != nil {
@@ -81,7 +81,7 @@ func (m *Machine) AcceptUnseen(entry *raft.Log, c *event.Command, now int64) err
 	return m.decider.end(entry, now)
 }
 
-// WrongStates has ways to make the state differ from the log, by how the message about it begins.
+// WrongStates has functions that make the state differ from the log, keyed by the prefix of the expected message.
 var WrongStates = map[string]func(m *Machine){
 	"members":                 func(m *Machine) { m.decider.state.removed = append(m.decider.state.removed, "node-9") },
 	"size of the":             func(m *Machine) { m.decider.state.size++ },
@@ -151,7 +151,7 @@ func (f *Folds) Await(ctx context.Context, generation, position uint64) error {
 	return f.await(ctx, generation, position, nil)
 }
 
-// ReportElsewhere notes progress in another image.
+// ReportElsewhere records progress for another image.
 func (f *Folds) ReportElsewhere(position uint64, g *projection.Generation) {
 	f.report(&image{}, position, g)
 }
@@ -163,7 +163,7 @@ func (f *Folds) IsAwaited() bool {
 	return len(f.waits) > 0
 }
 
-// Notes returns how much the loop remembers about generations.
+// Notes returns the number of per-generation entries that the loop holds.
 func (f *Folds) Notes() int { return len(f.gone) + len(f.taken) + len(f.progress) + len(f.readers) }
 
 // StopFolds stops the background folds. The returned function runs them until they are idle, in the state that the loop has if

@@ -15,7 +15,7 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// From an erasure on, no read returns what is left of an erased event, and the extracts of others go on.
+// After an erasure, no read returns the erased event's extract. Other extracts are unaffected.
 func TestExtracts_Erased(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()

@@ -26,7 +26,7 @@ func owned(owner string) event.Command {
 	return Appended(One("a-1", "T", func(e *event.Event) { e.Data = []byte(data) }))
 }
 
-// startBuilding defines a projection without putting it in force.
+// startBuilding defines a projection without activating it.
 func startBuilding(t Failer, l *Ledger, m *Node, name, definition string) {
 	t.Helper()
 	c, err := rows.DefineCommand(m.Machine, name, []byte(definition))
@@ -38,12 +38,12 @@ func startBuilding(t Failer, l *Ledger, m *Node, name, definition string) {
 	}
 }
 
-// An event that may belong to any row came while a new definition was built. Its guards would refuse
-// every append, so it does not go live.
-func TestBlocked_TheOldDefinitionStaysInForce(t *testing.T) {
+// An event whose key cannot be computed arrives while a new definition is being built. The definition's guards would reject
+// every append, so it is not activated.
+func TestBlocked_OldDefinitionStaysActive(t *testing.T) {
 	for name, test := range map[string]struct {
 		version   uint32
-		sameEntry bool // the event comes in the entry that would put the definition in force
+		sameEntry bool // the event is in the same entry as the activation
 		closed    bool
 	}{
 		"an earlier entry":        {event.ClusterVersionBlocked, false, false},
@@ -69,7 +69,7 @@ func TestBlocked_TheOldDefinitionStaysInForce(t *testing.T) {
 			if live.OK() != test.closed {
 				t.Errorf("put in force: %+v", live)
 			}
-			for range 2 { // and after a start
+			for range 2 { // the second pass follows a restart
 				if o := Decided(t, m, l.Add(owned("bob"))); o.OK() == test.closed {
 					t.Errorf("an append: %+v, %+v", o, o.Guard)
 				}
@@ -105,8 +105,7 @@ func waitBuilt(t *testing.T, m *Node, generation, position uint64) error {
 	return m.Folds().Await(t.Context(), generation, position)
 }
 
-// A schema waits for a projection that is blocked. The others were taken over by Apply, go on being
-// built, and have every event once.
+// A schema waits for a blocked projection. The other projections, which Apply had taken over, continue building and fold each event once.
 func TestBlocked_ASchemaWaits(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -149,8 +148,8 @@ func TestBlocked_ASchemaWaits(t *testing.T) {
 	ExpectState(t, m, "b", "ann", rows.Moment{}, `{"n":4}`)
 }
 
-// A schema does not wait for a projection whose first definition is blocked. That one is built on for the
-// schema, and goes live when it is mended. Up to version 3 the schema takes all with it.
+// A schema does not wait for a projection whose first definition is blocked. That projection continues building with the
+// schema, and is activated once it is fixed. Up to cluster version 3, the schema waits for all projections.
 func TestBlocked_ASchemaDoesNotWaitForAFirstDefinition(t *testing.T) {
 	for version, want := range map[uint32]bool{event.ClusterVersionLater - 1: false, event.ClusterVersionLater: true} {
 		fs := vfs.NewMem()
@@ -200,9 +199,8 @@ func TestBlocked_ASchemaDoesNotWaitForAFirstDefinition(t *testing.T) {
 	}
 }
 
-// A definition may replace one that refuses every append already: a schema or an erasure may wait for
-// it.
-func TestBlocked_NotWhereTheOldOneIsNoBetter(t *testing.T) {
+// A blocked definition may replace one that already rejects every append, because a schema or an erasure may be waiting for it.
+func TestBlocked_MayReplaceBlockedDefinition(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
 	l := NewLedgerAt(t, event.ClusterVersionBlocked-1)
@@ -217,8 +215,8 @@ func TestBlocked_NotWhereTheOldOneIsNoBetter(t *testing.T) {
 	Define(t, l, m, "p", byOwner[:len(byOwner)-1]+`,"init":{"n":0}}`)
 }
 
-// A node defines a projection again, as it knows it. Somebody has changed or deleted it meanwhile: that
-// stays. Up to version 3 the event does not say what it replaces.
+// A node's redefinition must not revert a concurrent change or deletion. Up to cluster version 3, the event does not record
+// which definition it replaces.
 func TestRedefine_NeverUndoesAChange(t *testing.T) {
 	for version, want := range map[uint32]bool{event.ClusterVersionReplaces - 1: true, event.ClusterVersionReplaces: false} {
 		m := OpenMachine(t, vfs.NewMem(), nil)

@@ -15,8 +15,7 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// BenchmarkRow_WhileBuilding reads a row of a projection in force, after an append
-// to it, while others are built over a log of a million events.
+// BenchmarkRow_WhileBuilding appends to an active projection and reads the row, while other projections are built from a million events.
 func BenchmarkRow_WhileBuilding(b *testing.B) {
 	for _, building := range []int{0, 10, 100} {
 		b.Run(fmt.Sprintf("%d being built", building), func(b *testing.B) {
@@ -61,8 +60,7 @@ func BenchmarkRow_WhileBuilding(b *testing.B) {
 	}
 }
 
-// BenchmarkFold_Idle appends one event at a time beside projections that none of them
-// concerns, and waits until all are past it.
+// BenchmarkFold_Idle appends events that match no projection, one at a time, and waits until all projections have passed each.
 func BenchmarkFold_Idle(b *testing.B) {
 	for _, idle := range []int{1, 100} {
 		b.Run(fmt.Sprint(idle), func(b *testing.B) {

@@ -18,8 +18,7 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// Who reads a row waits for that projection alone, however many are being built and
-// whatever else is in force.
+// A row read waits only for its own projection, however many others are active or being built.
 func TestFolds_ReadersGoFirst(t *testing.T) {
 	m, l, _ := stalled(t)
 	others := []string{"another", "third"}
@@ -53,7 +52,7 @@ func TestFolds_ReadersGoFirst(t *testing.T) {
 		}
 	}
 	f.ResetTurns()
-	var order []string // of those that are folded, each when it is up to date
+	var order []string // projections in the order in which they caught up
 	for range 20 * fsm.ShareOf {
 		if _, _, err := f.Fold(); err != nil {
 			t.Fatal(err)
@@ -65,7 +64,7 @@ func TestFolds_ReadersGoFirst(t *testing.T) {
 			}
 		}
 		if len(order) == 1 {
-			if err := <-answer; err != nil { // it is there before anything else is
+			if err := <-answer; err != nil { // the read completes before any other projection is folded
 				t.Fatal(err)
 			}
 			order = append(order, "the answer")
@@ -76,8 +75,8 @@ func TestFolds_ReadersGoFirst(t *testing.T) {
 	}
 }
 
-// An event that concerns no projection takes no turn, however many there are.
-func TestFolds_IdleTakeNoTurns(t *testing.T) {
+// An event that matches no projection schedules no batch, however many projections exist.
+func TestFolds_IdleAreNotScheduled(t *testing.T) {
 	m, l, _ := stalled(t)
 	for i := range 10 {
 		Define(t, l, m, fmt.Sprint("idle", i), MergedDefinition)
@@ -112,11 +111,10 @@ func TestFolds_IdleTakeNoTurns(t *testing.T) {
 	}
 }
 
-// guardedTotal is totalDefinition with a guard.
+// guardedTotal is TotalDefinition with a guard.
 var guardedTotal = strings.Replace(TotalDefinition, `"when"`, `"guards":{"*":[{"rule":"state.n < 100","message":"enough"}]},"when"`, 1)
 
-// stalled is a machine with the projection "total" in force, whose rows are
-// folded no further than position.
+// stalled returns a machine whose active projection "total" has stopped folding at the returned position.
 func stalled(t *testing.T) (m *Node, l *Ledger, position uint64) {
 	t.Helper()
 	m = OpenMachine(t, vfs.NewMem(), nil)
@@ -131,7 +129,7 @@ func stalled(t *testing.T) (m *Node, l *Ledger, position uint64) {
 	return m, l, position
 }
 
-// awaitReader returns once somebody reads a generation's rows, or waits for them.
+// awaitReader waits until a reader is using or waiting for the generation's rows.
 func awaitReader(t *testing.T, m *Node, generation uint64) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); !m.Folds().IsRead(generation); time.Sleep(time.Millisecond) {
@@ -141,8 +139,7 @@ func awaitReader(t *testing.T, m *Node, generation uint64) {
 	}
 }
 
-// Who waits for a generation that ends meanwhile goes on with what is in force
-// then, or learns that nothing is.
+// If a generation ends while a read waits for it, the read uses its successor or reports that there is none.
 func TestRow_GenerationEndsMeanwhile(t *testing.T) {
 	for name, test := range map[string]struct {
 		end  func(m *Node, l *Ledger)
@@ -197,7 +194,7 @@ func TestRow_GenerationEndsMeanwhile(t *testing.T) {
 	}
 }
 
-// An answer that says it is final has all that belongs to its moment.
+// A result marked as final includes every event up to the requested moment.
 func TestRow_FinalIsFolded(t *testing.T) {
 	m, l, before := stalled(t)
 	Decided(t, m, l.Add(Appended(Amount("a-1", "Deposited", "2"))))
@@ -222,8 +219,7 @@ func TestRow_FinalIsFolded(t *testing.T) {
 	}
 }
 
-// Records of a generation that ended go when its end is durable and nobody reads
-// them.
+// A generation's records are deleted once its end is durable and it has no readers.
 func TestFolds_SweepSparesReaders(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), func(o *fsm.Options) { o.SavepointEvents = 4 })
 	defer m.Close()
@@ -249,7 +245,7 @@ func TestFolds_SweepSparesReaders(t *testing.T) {
 		}
 		return len(pairs)
 	}
-	// What is applied becomes durable by and by, as more is.
+	// Append until a savepoint covers everything that is applied now.
 	makeDurable := func() {
 		_, through := m.Applied()
 		for durable := uint64(0); durable < through; _, durable = m.Durable() {
@@ -279,8 +275,7 @@ func TestFolds_SweepSparesReaders(t *testing.T) {
 	}
 }
 
-// How far the rows of another image were says nothing of those here.
-func TestFolds_ReachedInThisDataGeneration(t *testing.T) {
+func TestFolds_ProgressIsPerImage(t *testing.T) {
 	m, _, position := stalled(t)
 	g, _ := m.Catalog().Find("total")
 	if got := m.Folds().Reached(g.ID); got != position {
@@ -292,8 +287,7 @@ func TestFolds_ReachedInThisDataGeneration(t *testing.T) {
 	}
 }
 
-// Taking a generation over ends when the machine has stopped.
-func TestTakeOver_EndsWithTheMachine(t *testing.T) {
+func TestTakeOver_StopsWhenMachineFails(t *testing.T) {
 	m, _, _ := stalled(t)
 	gone := errors.New("the disk is gone")
 	_ = m.Fail(gone)
@@ -306,9 +300,8 @@ func TestTakeOver_EndsWithTheMachine(t *testing.T) {
 	}
 }
 
-// A node that is far behind may have to fold for hours in Apply. It can be stopped
-// meanwhile, in the middle of an entry, and goes on from there.
-func TestTakeOver_GivesWayToTheEnd(t *testing.T) {
+// A lagging node may fold for hours inside Apply. It can be stopped in the middle of that entry, and resumes after a restart.
+func TestTakeOver_InterruptedByShutdown(t *testing.T) {
 	fs := vfs.NewMem()
 	sound := func(o *fsm.Options) {
 		o.SavepointEvents, o.OnFatal = 1000, func(err error) { t.Errorf("fatal: %v", err) }

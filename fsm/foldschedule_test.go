@@ -6,8 +6,8 @@ import (
 	"cairn/fsm/projection"
 )
 
-// What is urgent goes first, each in its turn; and the rest gets on all the same.
-func TestTurns(t *testing.T) {
+// Urgent generations run first, in round-robin order, without starving the others.
+func TestSchedule_Priorities(t *testing.T) {
 	urgencies := map[string]urgency{"a": building, "b": building, "c": live, "d": live, "e": awaited, "f": upToDate}
 	var all schedule
 	for _, name := range []string{"a", "b", "c", "d", "e", "f"} {
@@ -22,7 +22,7 @@ func TestTurns(t *testing.T) {
 		return got
 	}
 	for _, step := range []struct {
-		done string // has nothing to do any more
+		done string // has no work left
 		want string
 	}{{"", "eeeeeeeaeeeeeeeb"}, {"e", "cdcdcdcadcdcdcdb"}, {"c", "dddddddadddddddb"}, {"d", "abababababababab"}, {"a", "bbbbbbbbbbbbbbbb"}, {"b", ""}} {
 		urgencies[step.done] = upToDate

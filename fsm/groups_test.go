@@ -17,9 +17,9 @@ import (
 	"cairn/internal/sample"
 )
 
-// Whatever workers and leaders do, each event is settled once, and the events of a key in their order.
-// Nothing is forgotten. Restarts, crashes, rebuilds and installed snapshots give the same records.
-func TestGroups_KeepTheirPromises(t *testing.T) {
+// Under random worker and leader actions, every event is settled exactly once, in order within its key. Restarts, crashes,
+// rebuilds and snapshot installs produce the same records.
+func TestGroups_SettleOnceInOrder(t *testing.T) {
 	sample.Checks(t, 25)
 	handed := 0
 	rapid.Check(t, func(t *rapid.T) {
@@ -50,7 +50,7 @@ func TestGroups_KeepTheirPromises(t *testing.T) {
 	}
 }
 
-// follow has two other nodes apply the log, with all that may happen to them, and compares the records.
+// follow applies the log on two replicas with random faults, and compares their records.
 func follow(t *rapid.T, w *Workshop) {
 	a, b := &Replica{Logs: w.L.Logs, Fs: crashfs.New()}, &Replica{Logs: w.L.Logs, Fs: crashfs.New()}
 	a.Open(t)
@@ -73,15 +73,15 @@ func follow(t *rapid.T, w *Workshop) {
 
 var _ group.Reader = (*index.Index)(nil)
 
-// A group is moved only in the pause during which the mover saw that no worker has events. Otherwise others would get
-// these too. Nobody need end the pause: whoever wanted to move the group may be gone.
+// A seek is accepted only during the pause in which its caller saw no leases. Otherwise two workers could hold the same
+// event. The pause expires by itself, because the caller may have crashed.
 func TestGroups_MovedOnlyWhilePaused(t *testing.T) {
 	w := NewWorkshop(t, SeededRand())
 	defer w.M.Close()
 	w.Apply(Appended(One("k-1", "T")))
 	refuse := func(why string, paused uint64) {
 		t.Helper()
-		// If it were a reason to try again, the older of two requests would win.
+		// If this outcome were retryable, the older of two requests would win.
 		if o := moved(w, 0, paused); o.Code != event.Refused {
 			t.Errorf("%s: %+v", why, o)
 		}

@@ -10,7 +10,7 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// An outcome has the cost of guards only if they took long, and if all nodes can read it.
+// An outcome includes the guard cost only if it is high and the cluster version supports the field.
 func TestApply_GuardCost(t *testing.T) {
 	for _, c := range []struct {
 		version uint32

@@ -15,14 +15,14 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// entry is one Raft entry as tests write it down.
+// entry describes one Raft entry.
 type entry struct {
 	time    int64
 	appends []event.Append
 }
 
-// rafted turns entries into a Raft log that begins with the birth of the log.
-// Seeds are a function of the place, so that it can be made again.
+// rafted converts entries to a Raft log that starts by creating the event log. Seeds derive from the indexes, so the result
+// is reproducible.
 func rafted(entries []entry) []*raft.Log {
 	logs := []*raft.Log{birth(SegmentSize)}
 	for i, e := range entries {
@@ -46,7 +46,7 @@ func birth(segmentSize int64) *raft.Log {
 	return &raft.Log{Index: BirthIndex, Term: 1, Data: event.EncodeEntry(nil, 1, [][]byte{event.EncodeCommand(nil, &created)})}
 }
 
-// born is the model of a log that has nothing but its birth.
+// born returns the model of a log that contains only its creation event.
 func born() *model {
 	data := fmt.Sprintf(`{"log_id":%q,"segment_size":%d,"cluster_version":1}`, LogID, SegmentSize)
 	return &model{time: 1, events: []event.Event{{
@@ -66,7 +66,7 @@ func segmentNames(t Failer, fs vfs.FS, dir string) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".seg") })
 }
 
-// logBytes returns the log's segments, name and contents.
+// logBytes returns the names and contents of the log's segments.
 func logBytes(t Failer, fs vfs.FS, m *Node) string {
 	t.Helper()
 	dir := m.Images.LogDir()
@@ -86,7 +86,7 @@ func logBytes(t Failer, fs vfs.FS, m *Node) string {
 	return all.String()
 }
 
-// expectEvents holds what a machine answers against the model.
+// expectEvents checks a machine's reads against the model.
 func expectEvents(t Failer, m *Node, want []event.Event) {
 	t.Helper()
 	v := m.View(0)
@@ -116,7 +116,7 @@ func expectEvents(t Failer, m *Node, want []event.Event) {
 	}
 }
 
-// expectFilters holds filtered reads against the model.
+// expectFilters checks filtered reads against the model.
 func expectFilters(t Failer, m *Node, want []event.Event) {
 	t.Helper()
 	v := m.View(0)

@@ -12,8 +12,7 @@ import (
 	eventlog "cairn/log"
 )
 
-// An event is found by any id that a read has shown, also by one that the server made,
-// and whatever its clock said.
+// An event can be found by its ID, including a server-generated one, even if the node's clock was wrong.
 func TestView_EventByID(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -26,7 +25,7 @@ func TestView_EventByID(t *testing.T) {
 			a = One("a", "T", WithID(event.NewID()))
 		}
 		ids = append(ids, a.Events[0].ID)
-		at := now + int64(i)*int64(time.Minute) // ids are of now: nearly all clocks were wrong
+		at := now + int64(i)*int64(time.Minute) // the IDs contain the current time, so nearly all entry times differ from them
 		entries = append(entries, entry{time: at, appends: []event.Append{a, One("b", "T")}})
 	}
 	Outcomes(t, m, rafted(entries))

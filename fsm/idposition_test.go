@@ -17,7 +17,7 @@ import (
 
 func withoutID(e *event.Event) { e.ID = "" }
 
-// asRead is an append of events as reads show them, with the ids that they got.
+// asRead returns an append of stored events, including their assigned IDs.
 func asRead(t Failer, m *Node, first, last uint64) event.Append {
 	t.Helper()
 	v := m.View(0)
@@ -35,9 +35,9 @@ func asRead(t Failer, m *Node, first, last uint64) event.Append {
 	return a
 }
 
-// An event that came without an id is known by the one that it got, without being indexed:
-// sent again it is a repeat, and nothing else in its stream can have that id.
-func TestMachine_IDsOfPlaces(t *testing.T) {
+// An ID derived from the position is deduplicated without being indexed: resending the event is a duplicate, and no other
+// event in its stream can use the ID.
+func TestMachine_PositionIDs(t *testing.T) {
 	fs := vfs.NewMem()
 	m := OpenMachine(t, fs, nil)
 	l := NewLedger(t)
@@ -66,7 +66,7 @@ func TestMachine_IDsOfPlaces(t *testing.T) {
 	moved.Events[0].Stream = "c"
 	conditional := asRead(t, m, 3, 3)
 	conditional.Conditions = []event.Condition{{Kind: event.StreamMissing, Stream: "a"}}
-	for round := range 2 { // the second time all is in a savepoint
+	for round := range 2 { // the second round reads from a savepoint
 		for name, test := range map[string]struct {
 			a     event.Append
 			code  event.OutcomeCode
@@ -91,7 +91,7 @@ func TestMachine_IDsOfPlaces(t *testing.T) {
 		m = OpenMachine(t, fs, nil)
 	}
 	defer m.Close()
-	// Another stream may have the same id, from then on as one that its client chose.
+	// Another stream may use the same ID, where it counts as client-supplied.
 	for _, want := range []event.OutcomeCode{event.Accepted, event.Duplicate} {
 		if o := Decided(t, m, l.Add(Appended(moved))); o.Code != want {
 			t.Errorf("in another stream: %+v, want code %v", o, want)
@@ -99,9 +99,8 @@ func TestMachine_IDsOfPlaces(t *testing.T) {
 	}
 }
 
-// However long a stream is, and whatever the clock said, its events are found by the ids
-// that they got, and an id that is not there is known to be none.
-func TestMachine_IDsOfPlacesInALongStream(t *testing.T) {
+// Lookups of position-derived IDs are exact, regardless of stream length and clock errors.
+func TestMachine_PositionIDsInLongStream(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
 	l := NewLedger(t)
@@ -129,8 +128,8 @@ func TestMachine_IDsOfPlacesInALongStream(t *testing.T) {
 	}
 }
 
-// Only nodes that know how are asked to give ids: before that they are made where the
-// append comes in, and before the log's birth nobody knows.
+// Before ClusterVersionPlaceIDs, the receiving node generates IDs instead of Apply. Until the log is created, the version is
+// unknown, so the append is rejected.
 func TestCheck_CompletesIDs(t *testing.T) {
 	for version, made := range map[uint32]bool{event.ClusterVersionPlaceIDs - 1: true, event.ClusterVersionPlaceIDs: false} {
 		m := OpenMachine(t, vfs.NewMem(), nil)
@@ -148,8 +147,7 @@ func TestCheck_CompletesIDs(t *testing.T) {
 	}
 }
 
-// Every node, and whoever applies an entry again, gives the same ids.
-func TestMachine_IDsOfPlacesAreTheSame(t *testing.T) {
+func TestMachine_PositionIDsAreDeterministic(t *testing.T) {
 	l := NewLedger(t)
 	l.Add(Appended(One("a", "T", withoutID)), Appended(One("a", "T", withoutID)))
 	var all [2]event.Append

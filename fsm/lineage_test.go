@@ -28,7 +28,7 @@ func TestLineage_PlaceIn(t *testing.T) {
 			t.Errorf("%s names %d in a log that goes on from its own, %d in another", id, heir.positionIn(id), stranger.positionIn(id))
 		}
 	}
-	// Nodes of all versions must give the same one, for ever.
+	// Every release must derive the same ID.
 	if got, want := id(5), "01a3185c-507b-7000-8000-0005d4070001"; got != want {
 		t.Errorf("the id of position 5 is %s, want %s", got, want)
 	}

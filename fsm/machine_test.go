@@ -27,9 +27,8 @@ func anyEntries(t *rapid.T) []entry {
 	}), 1, 40).Draw(t, "entries")
 }
 
-// TestMachine_Deterministic applies one history to a machine that is left alone
-// and to one that takes savepoints, is restarted and crashes at random, with
-// other batches. Both must decide as the model does and hold the same bytes.
+// Applies one history to an undisturbed machine, and to one with different batches and random savepoints, restarts and
+// crashes. Both must match the model and store identical bytes.
 func TestMachine_Deterministic(t *testing.T) {
 	var rolls, savepoints, crashes uint64
 	rapid.Check(t, func(t *rapid.T) {
@@ -57,7 +56,7 @@ func TestMachine_Deterministic(t *testing.T) {
 			Outcomes(t, m, logs[at:at+n])
 			at += n
 			switch rapid.IntRange(0, 3).Draw(t, "then") {
-			case 0: // restart; Raft gives some entries again
+			case 0: // restart; Raft replays some entries
 				if err := m.Close(); err != nil {
 					t.Fatalf("close: %v", err)
 				}
@@ -120,7 +119,7 @@ func TestMachine_RetryWithinOneEntry(t *testing.T) {
 	}
 }
 
-// One id that the client chose makes the whole append safe to send again.
+// One client-supplied ID makes the whole append idempotent.
 func TestMachine_RetryWhereSomeHaveIDs(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -140,7 +139,7 @@ func TestMachine_RetryWhereSomeHaveIDs(t *testing.T) {
 	}
 }
 
-func TestMachine_RefusesBeforeBirth(t *testing.T) {
+func TestMachine_RejectsBeforeLogCreation(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
 	logs := rafted([]entry{{time: 5, appends: []event.Append{One("a", "T")}}})
@@ -152,7 +151,7 @@ func TestMachine_RefusesBeforeBirth(t *testing.T) {
 	}
 }
 
-func TestMachine_SecondBirthIsNoOp(t *testing.T) {
+func TestMachine_SecondLogCreationIsNoOp(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
 	logs := rafted(nil)
@@ -164,7 +163,7 @@ func TestMachine_SecondBirthIsNoOp(t *testing.T) {
 	}
 }
 
-func TestMachine_SystemStreamsAreClosed(t *testing.T) {
+func TestMachine_RejectsAppendsToSystemStreams(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
 	got := Outcomes(t, m, rafted([]entry{{time: 5, appends: []event.Append{One("$log", "T"), {}}}}))
@@ -175,7 +174,7 @@ func TestMachine_SystemStreamsAreClosed(t *testing.T) {
 	}
 }
 
-func TestMachine_UnknownFormsStopIt(t *testing.T) {
+func TestMachine_StopsOnUnknownFormat(t *testing.T) {
 	newer, err := event.SystemCommand(event.StreamLog, event.TypeClusterVersion, event.ClusterVersion{Version: fsm.SupportedVersion + 1})
 	if err != nil {
 		t.Fatal(err)
@@ -230,8 +229,7 @@ func TestMachine_RemovalOutlivesRestart(t *testing.T) {
 	}
 }
 
-// The size of the cluster counts from its cluster version on, and outlives a restart, as
-// does the same read from the log.
+// The cluster size is accepted from the cluster version that introduced it. It survives a restart and a rebuild from the log.
 func TestMachine_Size(t *testing.T) {
 	fs := vfs.NewMem()
 	m := OpenMachine(t, fs, nil)
@@ -330,10 +328,9 @@ func TestMachine_ViewStaysAsOfItsPosition(t *testing.T) {
 	}
 }
 
-// Equal content is a repeat however it is spelt, and what was stored stays as it was
-// sent. Under older cluster versions, and where their entries are applied again, it is
-// another event.
-func TestMachine_RetrySpeltAnew(t *testing.T) {
+// A retry with equal content in another JSON encoding is a duplicate, and the stored bytes do not change. Entries of older
+// cluster versions treat it as a different event.
+func TestMachine_RetryWithDifferentEncoding(t *testing.T) {
 	said := func(data, meta string, tags ...string) event.Append {
 		return One("a", "T", WithID("k"), func(e *event.Event) { e.Data, e.Meta, e.Tags = []byte(data), []byte(meta), tags })
 	}

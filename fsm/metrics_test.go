@@ -14,7 +14,7 @@ import (
 	"cairn/fsm/projection"
 )
 
-// The machine's metrics register together, and show what it did.
+// The machine's metrics register without conflicts and reflect its activity.
 func TestMachine_Collectors(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()

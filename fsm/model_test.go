@@ -10,17 +10,16 @@ import (
 	"cairn/event"
 )
 
-// model is the state machine as simply as it can be written: a slice of events
-// and loops over it. The machine must decide as it does.
+// model is the reference implementation of the state machine: a slice of events that is scanned linearly.
 type model struct {
 	events []event.Event
 	time   int64
 
-	newest  bool            // it has the rules of the newest cluster version, not those of the first
+	newest  bool            // use the rules of the newest cluster version instead of the first
 	deleted map[uint64]bool // by position
 }
 
-// living is version for conditions: a stream whose last event is deleted has none.
+// living returns the stream version that conditions see, which is zero if the last event is deleted.
 func (m *model) living(stream string) (n uint64) {
 	for i := range m.events {
 		if e := &m.events[i]; e.Stream == stream {
@@ -50,7 +49,7 @@ func (m *model) find(stream, id string) (position uint64) {
 	return 0
 }
 
-// apply decides the appends of one entry.
+// apply returns the outcomes of one entry's appends.
 func (m *model) apply(time int64, appends []event.Append) []event.Outcome {
 	outcomes := make([]event.Outcome, len(appends))
 	for i := range appends {
@@ -114,7 +113,7 @@ func (m *model) violation(c event.Condition) *event.Conflict {
 func (m *model) retry(a *event.Append) (event.Outcome, bool) {
 	var reused []event.IDAt
 	known := false
-	var earlier []event.Event // from where the append began that has the first known id
+	var earlier []event.Event // starts with the stored append that contains the first known ID
 	for i, e := range a.Events {
 		if !e.IDChosen {
 			continue
@@ -133,9 +132,9 @@ func (m *model) retry(a *event.Append) (event.Outcome, bool) {
 	for i := 0; same && i < len(a.Events); i++ {
 		s, e := earlier[i], a.Events[i]
 		if !s.IDChosen {
-			s.ID, e.ID = "", "" // made anew for each try
+			s.ID, e.ID = "", "" // generated again for each attempt
 		}
-		if m.newest { // the order of tags doesn't count
+		if m.newest { // tag order is ignored
 			s.Tags, e.Tags = slices.Sorted(slices.Values(s.Tags)), slices.Sorted(slices.Values(e.Tags))
 		}
 		same = s.AppendSize == uint32(len(a.Events)) && s.AppendPlace == uint32(i) && s.IDChosen == e.IDChosen &&
@@ -153,8 +152,7 @@ func (m *model) retry(a *event.Append) (event.Outcome, bool) {
 	return o, true
 }
 
-// anyAppend draws an append out of a small world, so that streams, ids and tags
-// meet often.
+// anyAppend generates an append from a small vocabulary, so that streams, IDs and tags often collide.
 func anyAppend(t *rapid.T) event.Append {
 	var a event.Append
 	for i := range rapid.IntRange(1, 3).Draw(t, "events") {

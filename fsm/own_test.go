@@ -12,9 +12,9 @@ import (
 	"cairn/event"
 )
 
-// Nodes pass on what callers ask for, and what they do for workers, but not what only the leader decides. Only what frees space
-// uses the reserve of a full disk.
-func TestOwn(t *testing.T) {
+// Followers forward system events on behalf of clients and workers, but not those that only the leader may propose. Only
+// events that free space may use the disk reserve.
+func TestSystemTypes_ForwardingAndReserve(t *testing.T) {
 	for _, test := range []struct {
 		stream, typ        string
 		forwarded, reserve bool
@@ -36,8 +36,8 @@ func TestOwn(t *testing.T) {
 	}
 }
 
-// Each type that package event declares has its row.
-func TestOwn_Complete(t *testing.T) {
+// systemTypes has an entry for each type that package event declares.
+func TestSystemTypes_Complete(t *testing.T) {
 	known := map[string]bool{}
 	for key, o := range systemTypes {
 		known[key[1]] = true

@@ -16,8 +16,8 @@ func lines(typ string, all ...string) event.Append {
 	return One("order-1", typ, func(e *event.Event) { e.Data = []byte(`{"lines":[` + strings.Join(all, ",") + `]}`) })
 }
 
-// With guards, each line sees what the ones before have left. All hold, or nothing is appended.
-func TestParts_GuardsSeeOneAfterTheOther(t *testing.T) {
+// Each part's guard sees the state left by the previous parts. If any guard fails, nothing is appended.
+func TestParts_GuardsSeeEarlierParts(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()
 	Outcomes(t, m, l.Logs)
@@ -50,7 +50,7 @@ func TestParts_GuardsSeeOneAfterTheOther(t *testing.T) {
 	}
 }
 
-// Without guards, a part that can't be folded stops its own row alone, as the row was before the event.
+// Without guards, a failing part stops only its own row, in its state before the event.
 func TestParts_StopTheirOwnRow(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()
@@ -70,7 +70,7 @@ func TestParts_StopTheirOwnRow(t *testing.T) {
 	}
 }
 
-// The rows that the parts of one event change have the same limit together as those of several events.
+// The rows changed by the parts of one event share the same size limit as those of several events.
 func TestParts_GuardsLimitWhatOneEventWrites(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()

@@ -24,7 +24,7 @@ import (
 	"cairn/snapshot"
 )
 
-// removal is the entry that removes a node for good.
+// memberRemoval returns the entry that permanently removes a node.
 func memberRemoval(t Failer, index uint64, node string) *raft.Log {
 	c, err := event.SystemCommand(event.StreamMembers, event.TypeMemberRemoved, event.MemberRemoved{NodeID: node})
 	if err != nil {
@@ -34,8 +34,7 @@ func memberRemoval(t Failer, index uint64, node string) *raft.Log {
 	return &raft.Log{Index: index, Term: 4, Data: event.EncodeEntry(nil, 200, [][]byte{event.EncodeCommand(nil, &c)})}
 }
 
-// expectSame holds all that two machines answer against each other, and then
-// what they decide about more entries, old ids among them.
+// expectSame compares the reads of two machines, and then their outcomes for further entries, which include retries.
 func expectSame(t Failer, got, want *Node, more []*raft.Log) {
 	t.Helper()
 	if g, w := got.StateToSave(), want.StateToSave(); !reflect.DeepEqual(g, w) {
@@ -71,10 +70,8 @@ func expectSame(t Failer, got, want *Node, more []*raft.Log) {
 	}
 }
 
-// TestFold_IsWhatApplyWouldHaveMade folds random logs, from nothing or from a
-// state that another fold has left, and puts the result in the place of the
-// state that Apply has made.
-func TestFold_IsWhatApplyWouldHaveMade(t *testing.T) {
+// Rebuilds the state from random logs, from scratch or from a partial rebuild, and substitutes it for the state that Apply produced.
+func TestFold_MatchesApply(t *testing.T) {
 	var resumed, retries, saved, subtrees int
 	sample.Checks(t, 25)
 	sample.CheckUntil(t, func(t *rapid.T) {
@@ -94,7 +91,7 @@ func TestFold_IsWhatApplyWouldHaveMade(t *testing.T) {
 		applied := OpenMachine(t, fs, small)
 		Outcomes(t, applied, logs)
 		mod := born()
-		ends := []uint64{1} // positions that end a frame; in ends[i+1] the i-th entry's
+		ends := []uint64{1} // the last position of each frame; entry i ends at ends[i+1]
 		for _, e := range entries {
 			mod.apply(e.time, e.appends)
 			ends = append(ends, uint64(len(mod.events)))
@@ -183,7 +180,7 @@ func mustEvent(t Failer, m *Node, position uint64) event.Event {
 	return e
 }
 
-// closedScript leaves the log and the state of the script.
+// closedScript applies the script, closes the machine and returns its files.
 func closedScript(t *testing.T) (fs *vfs.MemFS, index, position uint64) {
 	logs, _ := script()
 	fs = vfs.NewMem()
@@ -283,8 +280,7 @@ func TestFold_Refuses(t *testing.T) {
 	})
 }
 
-// writeLog writes a log that consists of its birth and one more event, and
-// returns where it ends.
+// writeLog writes a log with its creation event and one more event, and returns its end.
 func writeLog(t *testing.T, fs vfs.FS, e event.Event) uint64 {
 	t.Helper()
 	l, err := eventlog.Open(eventlog.Options{FS: fs, Dir: "logs/main/gen-000001/log"})
@@ -317,9 +313,7 @@ func appendTo(t *testing.T, l *eventlog.Log, index, position uint64, events ...e
 	}
 }
 
-// TestFold_GoesOnAfterACrash crashes before every operation of a fold, with
-// parts of what was not synced kept. Another fold goes on from what is left and
-// comes to the same state.
+// Crashes before each file operation of a rebuild, keeping part of the unsynced data. A second rebuild resumes and reaches the same state.
 func TestFold_GoesOnAfterACrash(t *testing.T) {
 	sampled := sample.OneIn(t, 5)
 	logs, _ := script()

@@ -6,8 +6,8 @@ import (
 	"cairn/event"
 )
 
-// What is wiped before a state is folded that others have with the payload is told.
-func TestFold_Agreed(t *testing.T) {
+// A rebuild fails if a payload is wiped that other nodes still use at that position.
+func TestFold_DetectsPrematureWipe(t *testing.T) {
 	f := stateFold{options: &FoldOptions{}, state: newState(), missing: []uint64{3}}
 	if err := f.complete(); err == nil {
 		t.Error("a wiped event that is not erased yet was passed over")

@@ -10,7 +10,7 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// proposed has an append checked and decided as the leader does.
+// proposed validates and applies an append as the leader does.
 func proposed(t *testing.T, m *Node, l *Ledger, a event.Append) event.Outcome {
 	t.Helper()
 	refusal, err := m.Check(&a)
@@ -27,8 +27,8 @@ func proposed(t *testing.T, m *Node, l *Ledger, a event.Append) event.Outcome {
 	return Decided(t, m, l.Add(c))
 }
 
-// A stale condition counts before a known id, unless the append is a retry. Two appends of the same
-// event with different keys are none. Whoever reads and appends the event again has repeated it.
+// A failed condition takes precedence over a known ID, unless the append is a retry. Appends with different idempotency keys
+// are not retries. If a client rereads the stream and appends the same event, that is a duplicate.
 func TestRetry_ConditionsFirst(t *testing.T) {
 	issued := func(seen uint64, data, key string, query bool) event.Append {
 		a := One("i", "Issued", WithID("1"), func(e *event.Event) { e.Data, e.Tags = []byte(data), []string{"i"} })
@@ -42,7 +42,7 @@ func TestRetry_ConditionsFirst(t *testing.T) {
 		name      string
 		seen      uint64
 		data, key string
-		old, want event.OutcomeCode // under the version before, and since
+		old, want event.OutcomeCode // before and since the cluster version that introduced this rule
 	}{
 		{"a retry", 0, "1", "k", event.Duplicate, event.Duplicate},
 		{"a retry without a key", 0, "1", "", event.Duplicate, event.Duplicate},
@@ -80,8 +80,8 @@ func TestRetry_ConditionsFirst(t *testing.T) {
 	}
 }
 
-// A new event never passes for an erased one. A retry equals all that is left of the erased events,
-// and its outcome says that they are erased.
+// A new event is never mistaken for an erased one. A retry must match all remaining fields of the erased events, and its
+// outcome reports the erasure.
 func TestRetry_OfErased(t *testing.T) {
 	first := event.Append{Events: []event.Event{
 		{Stream: "cust-1", Type: "Registered", ID: "reg-1", IDChosen: true, Tags: []string{"a", "b"}, Data: []byte(`{"name":"Ann"}`)},
@@ -124,8 +124,7 @@ func TestRetry_OfErased(t *testing.T) {
 	}
 }
 
-// Up to version 3, an idempotency key kept the quotes of its header. From version 4 on, a retry is known
-// in whichever form its key comes.
+// Up to cluster version 3, an idempotency key kept the quotes from its header. From version 4, a retry is recognized with or without them.
 func TestRetry_QuotedKeys(t *testing.T) {
 	for _, ids := range [][2]string{{`"k"/0`, `k/0`}, {`k/0`, `"k"/0`}} {
 		for version, want := range map[uint32]event.OutcomeCode{event.ClusterVersionQuotedKeys - 1: event.Accepted, event.ClusterVersionQuotedKeys: event.Duplicate} {

@@ -6,8 +6,8 @@ import (
 	"cairn/fsm/index"
 )
 
-// Nodes that fold alike have one sum, also one that was started in between; one that lacks
-// the beginning of a window says so until the next.
+// Nodes with the same rows have the same checksum, even across a restart. A node that missed the start of a window has no
+// checksum until the next window.
 func TestRowSum(t *testing.T) {
 	pair := func(s string) []index.Pair { return []index.Pair{{Key: []byte("k"), Value: []byte(s)}} }
 	at := func(s *rowSums, position uint64) any {

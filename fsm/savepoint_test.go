@@ -15,8 +15,8 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// A snapshot that came while a savepoint was written is next, however steady the load.
-func TestSnapshot_ComesToItsTurn(t *testing.T) {
+// A snapshot requested during a savepoint runs next, even under continuous load.
+func TestSnapshot_NotStarvedBySavepoints(t *testing.T) {
 	written := make(chan struct{})
 	m := OpenMachine(t, vfs.NewMem(), func(o *fsm.Options) {
 		o.SavepointEvents = 10
@@ -45,7 +45,7 @@ func TestSnapshot_ComesToItsTurn(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Release()
-	if _, err := m.Snapshot(); err != nil { // and the next load has savepoints again
+	if _, err := m.Snapshot(); err != nil { // savepoints resume after the snapshot
 		t.Fatal(err)
 	}
 	before := m.SavepointDone()

@@ -19,7 +19,7 @@ import (
 	"cairn/fsm/projection"
 )
 
-func TestCheck_StampsAndRefuses(t *testing.T) {
+func TestCheck_SetsSchemaVersionAndValidates(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
 	l := NewLedger(t)
@@ -55,7 +55,7 @@ func TestCheck_StampsAndRefuses(t *testing.T) {
 	if _, refused := check(Amount("b-1", "Paid", `"x"`)); !strings.Contains(refused, "/amount") {
 		t.Errorf("data that does not: %s", refused)
 	}
-	// It was checked where schema 1 was not known yet.
+	// This append was validated before schema 1 was known.
 	if o := Decided(t, m, l.Add(Appended(before))); o.Code != event.SchemaChanged {
 		t.Errorf("an append without a schema: %+v", o)
 	}
@@ -69,7 +69,7 @@ func TestCheck_StampsAndRefuses(t *testing.T) {
 	if n, refused := check(withSchema(Amount("b-1", "Paid", "1"), 1)); n != 1 || refused != "" {
 		t.Errorf("a program of yesterday says which schema it writes: %d, %s", n, refused)
 	}
-	// A retry is one, whatever was registered since.
+	// A retry is still recognized after further schemas are registered.
 	retry := known
 	retry.Events = append([]event.Event{}, known.Events...)
 	retry.Events[0].Schema = 0
@@ -82,8 +82,7 @@ func TestCheck_StampsAndRefuses(t *testing.T) {
 	}
 }
 
-// A schema with an upcast waits for the projections that fold its type, and goes
-// into force together with generations that are made for it.
+// A schema with an upcast waits for the projections that fold its type, and is activated atomically with their new generations.
 func TestSchema_GoesLiveWithItsProjections(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -140,7 +139,7 @@ func TestSchema_GoesLiveWithItsProjections(t *testing.T) {
 		t.Errorf("an event of schema 1 beyond the guard: %+v", o)
 	}
 	ExpectState(t, m, "sum", "all", rows.Moment{}, `{"sum":1050}`)
-	// The catalog is folded from the log: a restart finds the same.
+	// A restart loads the same catalog from the log.
 	if c, err := m.LoadedCatalog(); err != nil || c.Types().Newest("Paid") != 2 || len(c.Guarding()) != 1 {
 		t.Errorf("catalog loaded anew: %v", err)
 	}
@@ -170,8 +169,8 @@ func TestPrecheck_CompensatesAnEventOfItsStream(t *testing.T) {
 	}
 }
 
-// A stream may be too long to be read for an id that a server made under an older cluster
-// version: then it is not said to have no such event.
+// IDs generated under an older cluster version require a scan. If the stream is too long to scan, the event must not be
+// reported as missing.
 func TestPrecheck_CompensatesInALongStream(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -223,7 +222,7 @@ func TestPrecheck_CompensatesReadsAStreamOnce(t *testing.T) {
 	}
 }
 
-// What hangs on the append before it shares its fate, as far as it hangs on it.
+// An append that is chained to the previous one fails with it, to the extent that its command kind specifies.
 func TestApply_Chains(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -263,8 +262,7 @@ func TestApply_Chains(t *testing.T) {
 	}
 }
 
-// What stands behind an append that is to be proposed again, in the same entry and
-// in one of its streams, stays behind it.
+// If an append must be proposed again, so must later appends to its streams in the same entry, to preserve their order.
 func TestStale_KeepsTheOrderOfAStream(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -286,8 +284,7 @@ func TestStale_KeepsTheOrderOfAStream(t *testing.T) {
 	}
 }
 
-// A type that has rules is not renamed to one that has none: its guards would be
-// off, and nobody told.
+// A type with rules cannot be renamed to one without rules, because that would silently disable its guards.
 func TestSchema_RenameKeepsRules(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -303,7 +300,7 @@ func TestSchema_RenameKeepsRules(t *testing.T) {
 	}
 }
 
-// The history of a row names types as reads do: by what they are called now.
+// Like event reads, a row's history uses the current type names.
 func TestHistory_NamesRenamedTypes(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -321,7 +318,7 @@ func TestHistory_NamesRenamedTypes(t *testing.T) {
 	}
 }
 
-// One append may not have Apply read and write rows without end, nor evaluate.
+// The row accesses and evaluations that one append causes in Apply are limited.
 func TestGuard_BoundsTheWorkOfAnAppend(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -344,8 +341,7 @@ func TestGuard_BoundsTheWorkOfAnAppend(t *testing.T) {
 	}
 }
 
-// Bringing the events of an append to the schema of a guarding projection counts
-// as work of the append.
+// Upcasts for a guarded projection count against the append's work budget.
 func TestGuard_BoundsTheUpcastsOfAnAppend(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -368,8 +364,8 @@ func TestGuard_BoundsTheUpcastsOfAnAppend(t *testing.T) {
 	ExpectState(t, m, "sum", "b-1", rows.Moment{}, `{"n":1}`)
 }
 
-// An old event that no upcast brings to the form that a projection folds stops its
-// row, as one does that can't be folded: what a guard would be asked is not known.
+// An old event that cannot be upcast stops its row, like one that cannot be folded. The guard then rejects appends, because
+// the row's state is unknown.
 func TestGuard_RefusesAfterAnEventThatCantBeUpcast(t *testing.T) {
 	const deposits = `"Deposited":"{'cents': state.cents + event.data.cents}"`
 	const withdrawals = `"Withdrawn":"{'cents': state.cents - event.data.cents}"`
@@ -424,17 +420,16 @@ func TestGuard_RefusesAfterAnEventThatCantBeUpcast(t *testing.T) {
 	}
 }
 
-// An event from before the guards whose row can't be told may be of any: the guards refuse
-// what they are asked about, whatever it is that they lack. Nothing else stands still, and
-// what no rule is for doesn't matter.
-func TestGuard_RefusesAfterAnEventOfAnUnknownRow(t *testing.T) {
+// An earlier event whose key cannot be computed could belong to any row, so the guards reject every event that they check.
+// Other appends continue, and events without a rule are ignored.
+func TestGuard_RejectsAfterEventWithoutKey(t *testing.T) {
 	const definition = `{"key":"event.data.owner","init":{"cents":0},
 		"when":{"Deposited":"{'cents': state.cents + event.data.cents}","Withdrawn":"{'cents': state.cents - event.data.cents}"},
 		"guards":{"Withdrawn":[{"rule":"state.cents >= event.data.cents"}]}}`
 	const upcast = `{"schema":{},"upcast":"{'owner': data.who, 'cents': data.amount * 100}","examples":[{"old":{"who":"a","amount":2},"new":{"owner":"a","cents":200}}]}`
 	for name, test := range map[string]struct {
 		typ, data  string
-		schema     string // of the type; "" = none
+		schema     string // the type's schema, if any
 		definition string
 		code       event.OutcomeCode
 	}{
@@ -447,7 +442,7 @@ func TestGuard_RefusesAfterAnEventOfAnUnknownRow(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fs := vfs.NewMem()
 			m := OpenMachine(t, fs, nil)
-			l := NewLedgerAt(t, event.ClusterVersionStranded) // later versions don't let it go live
+			l := NewLedgerAt(t, event.ClusterVersionStranded) // later versions would not activate the definition
 			Outcomes(t, m, l.Logs)
 			moved := func(typ, data string) event.Outcome {
 				return Decided(t, m, l.Add(Appended(One("a-1", typ, func(e *event.Event) { e.Data, e.Schema = []byte(data), m.Catalog().Types().Newest(typ) }))))
@@ -459,7 +454,7 @@ func TestGuard_RefusesAfterAnEventOfAnUnknownRow(t *testing.T) {
 				}
 			}
 			Define(t, l, m, "account", test.definition)
-			for range 2 { // and after a start
+			for range 2 { // the second pass follows a restart
 				if o := moved("Deposited", `{"owner":"ann","cents":100}`); !o.OK() {
 					t.Errorf("%+v, %+v", o, o.Guard)
 				}
@@ -482,9 +477,9 @@ func TestGuard_RefusesAfterAnEventOfAnUnknownRow(t *testing.T) {
 	}
 }
 
-// A generation from before that rule is folded as it always was; the same definition
-// again makes one that knows it.
-func TestGeneration_KeepsTheRulesOfItsTime(t *testing.T) {
+// An older generation keeps its original handling of failed upcasts. Applying the definition again creates a generation with
+// the current rules.
+func TestGeneration_KeepsRulesOfItsClusterVersion(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
 	l := NewLedger(t)
@@ -514,8 +509,7 @@ func TestGeneration_KeepsTheRulesOfItsTime(t *testing.T) {
 	}
 }
 
-// An event that is imported as from before the schemas of its type is one: it is read
-// through the first upcast, and keeps its old name on the way in.
+// An event imported with BeforeSchemas is stored under its old type name, and is read through the first upcast.
 func TestCheck_BeforeSchemas(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -548,7 +542,7 @@ func TestCheck_BeforeSchemas(t *testing.T) {
 	}
 }
 
-// Nodes of before can't read such an append: none is made as long as there may be any.
+// Older nodes cannot decode such an append, so it is rejected until the cluster version advances.
 func TestCheck_BeforeSchemasNeedsTheVersion(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -572,7 +566,7 @@ func TestCheck_BeforeSchemasNeedsTheVersion(t *testing.T) {
 	}
 }
 
-// An event that would keep an old name does not pass by the guards for the new one.
+// An event that keeps an old type name must not bypass the guards of the new name.
 func TestCheck_BeforeSchemasAndGuards(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()

@@ -24,8 +24,8 @@ const (
 		"guards":{"Paid":[{"rule":"state.cents < 1000000"}]}}`
 )
 
-// An amount in euros may look like one in cents. Who names no schema means what he always meant: also
-// two schemas later, and through a node that has not applied the newest schemas.
+// An amount in euros is also valid as cents. Appends that specify no schema version keep their meaning, even two schemas
+// later or through a lagging node.
 func TestSchema_DataThatFitsBoth(t *testing.T) {
 	m, behind := OpenMachine(t, vfs.NewMem(), nil), OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -56,7 +56,7 @@ func TestSchema_DataThatFitsBoth(t *testing.T) {
 	ExpectState(t, m, "sum", "all", rows.Moment{}, `{"cents":6750}`)
 }
 
-// through has an append decided that another node receives, which may be behind.
+// through validates an append on node by, which may lag, and applies it on m.
 func through(t Failer, l *Ledger, m, by *Node, a *event.Append) event.Outcome {
 	t.Helper()
 	for {
@@ -70,7 +70,7 @@ func through(t Failer, l *Ledger, m, by *Node, a *event.Append) event.Outcome {
 	}
 }
 
-// A node that does not know the newest schema does not take data for that of an older one.
+// A node that has not applied the newest schema must not assign its data to an older version.
 func TestSchema_ThroughANodeThatIsBehind(t *testing.T) {
 	for unnamed, want := range map[string]uint32{`"unnamed":1,`: 1, "": 2} {
 		m, behind := OpenMachine(t, vfs.NewMem(), nil), OpenMachine(t, vfs.NewMem(), nil)
@@ -91,9 +91,8 @@ func TestSchema_ThroughANodeThatIsBehind(t *testing.T) {
 	}
 }
 
-// Events from before the first schema count as its own from the next schema on. A generation that was
-// built before keeps them as they are, whatever version the cluster has by then. So all nodes have the
-// same rows, whether they folded event by event, or were built anew.
+// From the second schema on, events that predate the first schema are treated as its version. Older generations leave them
+// unchanged, even after an upgrade, so incremental folds and rebuilds produce the same rows.
 func TestGuard_EventsFromBeforeTheFirstSchema(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -146,7 +145,7 @@ func TestGuard_EventsFromBeforeTheFirstSchema(t *testing.T) {
 	}
 }
 
-// The forms of cluster version 4 are refused while a node may not know them.
+// The schema fields of cluster version 4 are rejected while some node may not support them.
 func TestSchema_NeedsTheVersion(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -158,7 +157,7 @@ func TestSchema_NeedsTheVersion(t *testing.T) {
 	if o := Register(t, l, m, "Paid", 2, paidCents); o.Code != event.Refused || !strings.Contains(o.Reason, "cluster version 4") {
 		t.Errorf("%+v", o)
 	}
-	// Nor do older data count as it did not.
+	// The rules for choosing a schema version are also unchanged.
 	if o := Register(t, l, m, "Paid", 2, strings.Replace(paidCents, `"unnamed":1,`, "", 1)); !o.OK() {
 		t.Fatalf("%+v", o)
 	}
@@ -172,8 +171,7 @@ func TestSchema_NeedsTheVersion(t *testing.T) {
 	}
 }
 
-// The new name of a type has no events before the schema is in force that says so: programs that know
-// the old name would miss them.
+// Events with a type's new name are not accepted until the rename is active, because readers of the old name would miss them.
 func TestSchema_NewNameWaits(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()

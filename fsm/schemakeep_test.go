@@ -11,8 +11,7 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// A schema is in force without building the projections anew that have no event of its
-// type, and those fold by it from there on.
+// Projections without events of a schema's type are not rebuilt for it, and use it for later events.
 func TestSchema_KeepsRowsWithoutItsType(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -64,7 +63,7 @@ func TestSchema_KeepsRowsWithoutItsType(t *testing.T) {
 		}
 		Decided(t, m, l.Add(c))
 	}
-	enforce(event.Refused, "plain", "guarded", "late", "counting") // "paid" has one
+	enforce(event.Refused, "plain", "guarded", "late", "counting") // "paid" has an event of the type
 	again("paid")
 	pay("b-1", `{"amount":1}`, 1)
 	enforce(event.Refused, "plain", "guarded", "late", "counting") // "late" has one now
@@ -80,7 +79,7 @@ func TestSchema_KeepsRowsWithoutItsType(t *testing.T) {
 		}
 	}
 	pay("a-1", `{"cents":250}`, 2)
-	pay("a-1", `{"amount":1}`, 1) // by a node that had not heard of it
+	pay("a-1", `{"amount":1}`, 1) // through a node that does not know the new schema
 	ExpectState(t, m, "plain", "a-1", rows.Moment{}, `{"sum":350}`)
 	ExpectState(t, m, "guarded", "a-1", rows.Moment{}, `{"sum":350}`)
 	ExpectState(t, m, "late", "b-1", rows.Moment{}, `{"sum":100}`)

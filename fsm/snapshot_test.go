@@ -29,7 +29,7 @@ func TestMachine_InstallsSnapshotOfAnother(t *testing.T) {
 	if e, err := before.Event(3); err != nil || e.Position != 3 {
 		t.Errorf("an open view after the install: %+v, %v", e, err)
 	}
-	// Another install must not take away what it reads either.
+	// A second install must not delete the view's files either.
 	Outcomes(t, m1, logs[18:20])
 	m1.AwaitSavepoint()
 	Take(t, m1, s1)
@@ -39,7 +39,7 @@ func TestMachine_InstallsSnapshotOfAnother(t *testing.T) {
 	}
 	before.Close()
 
-	// Both go on, and the one that was installed can be given to others too.
+	// Both machines continue, and the one that installed a snapshot can serve snapshots itself.
 	Outcomes(t, m1, logs[20:])
 	Outcomes(t, m2, logs[10:])
 	expectEvents(t, m2, mod.events)
@@ -85,7 +85,7 @@ func TestMachine_DropsCheckpointOfUnusedSnapshot(t *testing.T) {
 	}
 }
 
-// A snapshot may be wanted before anything new has come.
+// A snapshot can be requested before any new entry is applied.
 func TestMachine_SnapshotAfterOpen(t *testing.T) {
 	logs, _ := script()
 	fs := vfs.NewMem()
@@ -117,8 +117,8 @@ func TestMachine_RefusesOlderSnapshot(t *testing.T) {
 	}
 }
 
-// A snapshot that lacks what a node has applied is of a cluster that has forgotten it.
-func TestMachine_RefusesToForget(t *testing.T) {
+// If a snapshot lacks events that the node has applied, the cluster has lost data.
+func TestMachine_RejectsSnapshotMissingAppliedEvents(t *testing.T) {
 	logs, _ := script()
 	fs1, fs2 := vfs.NewMem(), vfs.NewMem()
 	var fatal error
@@ -139,8 +139,7 @@ func TestMachine_RefusesToForget(t *testing.T) {
 	}
 }
 
-// TestMachine_LostStateIsRefused takes the state away below a savepoint: the
-// node must not start afresh.
+// If the state directory is missing after a savepoint, the node must not start with an empty state.
 func TestMachine_LostStateIsRefused(t *testing.T) {
 	logs, _ := script()
 	fs := vfs.NewMem()

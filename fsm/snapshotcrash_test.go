@@ -19,10 +19,8 @@ import (
 	"cairn/snapshot"
 )
 
-// TestMachine_CrashInSnapshot and TestMachine_CrashInInstall lose power at each
-// write of a node that takes snapshots and of one that is given them: state
-// machine, snapshot store and checkpoints as they are in a node. Whatever is
-// left starts, has what was promised, goes on, and can be given to others.
+// This test and TestMachine_CrashInInstall simulate a power failure at each write while a node creates or installs a
+// snapshot. The node must restart with all durable data, continue applying, and be able to serve a snapshot.
 func TestMachine_CrashInSnapshot(t *testing.T) {
 	logs, mod := script()
 	crashAtEachWrite(t, logs, mod, func(fs vfs.FS, promise func(uint64)) error {
@@ -64,7 +62,7 @@ func TestMachine_CrashInInstall(t *testing.T) {
 	})
 }
 
-// crashAtEachWrite runs a node, and starts what a loss of power leaves, at each write.
+// crashAtEachWrite runs a node, and restarts it from the state of a power failure at each write.
 func crashAtEachWrite(t *testing.T, logs []*raft.Log, mod *model, run func(fs vfs.FS, promise func(index uint64)) error) {
 	t.Helper()
 	all := crashes(t, run, func(at int) []int { return []int{at % 4 * 33} })
@@ -81,15 +79,14 @@ func crashAtEachWrite(t *testing.T, logs []*raft.Log, mod *model, run func(fs vf
 	}
 }
 
-// crash is what may be on the disk after a loss of power.
+// crash is a possible disk state after a power failure.
 type crash struct {
-	at, percent int // before which write, and how much is kept of what was not synced
+	at, percent int // the write that the crash precedes, and the share of unsynced data that survives
 	fs          *crashfs.MemFS
-	promised    uint64 // the entry up to which all was durable
+	promised    uint64 // the last index that was reported as durable
 }
 
-// crashes runs a node once, and returns what a loss of power before each of its writes may leave, for each of the percentages. What
-// another one leaves, too, is not in it again. With -short, only some are.
+// crashes runs a node once, and returns the distinct crash states before each write, for each percentage. With -short, it returns a sample.
 func crashes(t *testing.T, run func(fs vfs.FS, promise func(index uint64)) error, percents func(at int) []int) (all []crash) {
 	t.Helper()
 	step := 1
@@ -126,8 +123,7 @@ func crashes(t *testing.T, run func(fs vfs.FS, promise func(index uint64)) error
 	return all
 }
 
-// noReuse is a MemFS that creates a file instead of reusing one: MemFS locks itself twice for that, and hangs if a CrashClone
-// comes in between.
+// noReuse creates files instead of reusing them. MemFS.ReuseForWrite takes its lock twice, and deadlocks with a concurrent CrashClone.
 type noReuse struct{ *crashfs.MemFS }
 
 func (fs noReuse) ReuseForWrite(oldName, newName string, category vfs.DiskWriteCategory) (vfs.File, error) {
@@ -137,7 +133,7 @@ func (fs noReuse) ReuseForWrite(oldName, newName string, category vfs.DiskWriteC
 	return fs.Create(newName, category)
 }
 
-// tryNode opens a machine and its snapshots in folders that are there for good.
+// tryNode opens a machine and its snapshot store in directories that have been synced.
 func tryNode(fs vfs.FS) (*Node, *snapshot.Store, error) {
 	if err := snapshot.MakeDir(fs, "raft/snapshots", 0o755); err != nil {
 		return nil, nil, err
@@ -153,8 +149,8 @@ func tryNode(fs vfs.FS) (*Node, *snapshot.Store, error) {
 	return m, s, nil
 }
 
-// startAgain starts a node as package cluster does, which installs a snapshot
-// that is newer than the state, and gives its state to another node.
+// startAgain restarts a node as package cluster does, installing any snapshot that is newer than the state. It then
+// transfers the state to another node.
 func startAgain(t *testing.T, fs vfs.FS, logs []*raft.Log, promised uint64, mod *model) error {
 	t.Helper()
 	m, s, err := tryNode(fs)

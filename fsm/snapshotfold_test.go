@@ -32,7 +32,7 @@ func copyDir(t Failer, from, to vfs.FS, source, target string) {
 	}
 }
 
-// applyAll leaves what a machine makes of a Raft log, and says what it is as of.
+// applyAll applies a Raft log to a new machine, and returns its files and a manifest of their position.
 func applyAll(t Failer, logs []*raft.Log, edit func(*fsm.Options)) (*vfs.MemFS, *snapshot.Manifest) {
 	t.Helper()
 	fs := vfs.NewMem()
@@ -45,7 +45,7 @@ func applyAll(t Failer, logs []*raft.Log, edit func(*fsm.Options)) (*vfs.MemFS, 
 	return fs, &snapshot.Manifest{Version: 1, LogID: LogID, Index: index, Position: position}
 }
 
-// ahead has a machine fold the log of another one, which it is given.
+// ahead copies another machine's log to m, and folds it up to the manifest's position.
 func ahead(t Failer, m *Node, from vfs.FS, man *snapshot.Manifest) (bool, error) {
 	t.Helper()
 	fs := m.FS
@@ -56,10 +56,8 @@ func ahead(t Failer, m *Node, from vfs.FS, man *snapshot.Manifest) (bool, error)
 	return m.FoldToSnapshot(context.Background(), man, "incoming/log", "incoming/state")
 }
 
-// TestFoldToSnapshot_IsWhatApplyWouldHaveMade folds what a machine lacks of random
-// logs, while it stands still and while it applies and saves, and opens a
-// machine on the result.
-func TestFoldToSnapshot_IsWhatApplyWouldHaveMade(t *testing.T) {
+// Folds the missing suffix of a random log while the machine is idle or applying entries, and opens another machine on the result.
+func TestFoldToSnapshot_MatchesApply(t *testing.T) {
 	sample.Checks(t, 25)
 	folds, refusals, beside := 0, 0, 0
 	rapid.Check(t, func(t *rapid.T) {
@@ -176,13 +174,13 @@ func TestFoldToSnapshot_Refuses(t *testing.T) {
 		if folded, err := ahead(t, m, fs, man); folded || err == nil {
 			t.Errorf("FoldToSnapshot = %v, %v", folded, err)
 		}
-		// It is in order once the log is.
+		// The fold succeeds once the log is correct.
 		if folded, err := ahead(t, m, full, man); !folded || err != nil {
 			t.Errorf("FoldToSnapshot = %v, %v", folded, err)
 		}
 	})
 	t.Run("can't write", func(t *testing.T) {
-		disk := atomic.Bool{} // is full
+		disk := atomic.Bool{} // true while the disk is full
 		m := OpenMachine(t, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 			if disk.Load() && op.Kind == errorfs.OpFileWrite && strings.HasPrefix(op.Path, "incoming/state/") && strings.Contains(op.Path, "temporary.") {
 				return syscall.ENOSPC
@@ -199,7 +197,7 @@ func TestFoldToSnapshot_Refuses(t *testing.T) {
 			t.Errorf("FoldToSnapshot = %v, %v", folded, err)
 		}
 		disk.Store(false)
-		refused(t, m, man) // and the next state is fetched
+		refused(t, m, man) // the next install downloads the state instead
 		Outcomes(t, m, logs[23:])
 	})
 }

@@ -24,7 +24,7 @@ func compareState(t Failer, fs vfs.FS, dir string) []string {
 	return CompareStateWith(t, fs, dir, MainGeneration+"/log")
 }
 
-// What Apply has made agrees with its log, wherever the savepoints fell.
+// The state that Apply produces matches its log, regardless of when savepoints occur.
 func TestStateCheck_AgreesWithApply(t *testing.T) {
 	sample.Checks(t, 25)
 	rapid.Check(t, func(t *rapid.T) {
@@ -42,7 +42,7 @@ func TestStateCheck_AgreesWithApply(t *testing.T) {
 	})
 }
 
-// Whatever a state knows that its log does not say is found.
+// The check finds each kind of state that does not follow from the log.
 func TestStateCheck_FindsDifferences(t *testing.T) {
 	logs, _ := script()
 	logs = append(logs, memberRemoval(t, logs[len(logs)-1].Index+1, "node-8"))
@@ -65,7 +65,7 @@ func TestStateCheck_FindsDifferences(t *testing.T) {
 	}
 }
 
-// An index that lacks an event, though its savepoint says otherwise.
+// The index lacks a posting for an event that its savepoint covers.
 func TestStateCheck_FindsMissingPostings(t *testing.T) {
 	logs, _ := script()
 	fs := vfs.NewMem()
@@ -103,8 +103,7 @@ func TestStateCheck_FindsMissingPostings(t *testing.T) {
 	}
 }
 
-// Rows, and what they are read from as of earlier moments, that are not what the
-// log gives are found and named.
+// The check reports rows and row checkpoints that do not follow from the log.
 func TestStateCheck_FindsWrongRows(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(m *Node, account, total fold.Keys) []index.Pair
@@ -147,10 +146,10 @@ func TestStateCheck_FindsWrongRows(t *testing.T) {
 				Decided(t, m, l.Add(Appended(a)))
 			}
 			_, position := m.Applied()
-			if _, err := m.Row(context.Background(), "total", "Deposited", rows.Moment{}, position); err != nil { // it is folded
+			if _, err := m.Row(context.Background(), "total", "Deposited", rows.Moment{}, position); err != nil { // waits until the row is folded
 				t.Fatal(err)
 			}
-			m.BeginSavepoint() // or the overlay would hide what is written past it
+			m.BeginSavepoint() // otherwise the overlay would hide the direct writes
 			m.AwaitSavepoint()
 			account, _ := m.Catalog().Find("account")
 			total, _ := m.Catalog().Find("total")

@@ -30,7 +30,7 @@ func rebuild(w *Workshop) (differences []string, err error) {
 	return s.CompareRows(context.Background(), "logs/main/gen-000001/log", "scratch", func(string, uint64, uint64) {})
 }
 
-// move has the group begin anew after a position.
+// move seeks the group to a position.
 func move(w *Workshop, after uint64) {
 	w.T.Helper()
 	if o := moved(w, after, pause(w, time.Minute)); !o.OK() {
@@ -38,7 +38,7 @@ func move(w *Workshop, after uint64) {
 	}
 }
 
-// pause pauses the group for some time, 0 = until it is resumed, and returns the position that says so.
+// pause pauses the group for a duration, or indefinitely if it is zero, and returns the position of the pause event.
 func pause(w *Workshop, last time.Duration) uint64 {
 	w.T.Helper()
 	o := w.Apply(SystemCommand(w.T, event.StreamGroups, event.TypeGroupPaused, event.GroupPaused{Name: "mailer", Paused: true, For: int64(last)}))
@@ -48,13 +48,13 @@ func pause(w *Workshop, last time.Duration) uint64 {
 	return o.First
 }
 
-// moved decides whether the group begins anew after a position, during the pause that began at another one.
+// moved applies a seek that refers to the pause at position paused, and returns its outcome.
 func moved(w *Workshop, after, paused uint64) event.Outcome {
 	w.T.Helper()
 	return w.Apply(SystemCommand(w.T, event.StreamGroups, event.TypeGroupMoved, event.GroupMoved{Name: "mailer", After: after, Paused: paused}))
 }
 
-// What a group did before it was deleted, defined anew or moved stays in the log, and applies in a rebuild.
+// A rebuild can replay a group's events from before it was deleted, redefined or moved.
 func TestFold_WorkOfFormerGroups(t *testing.T) {
 	w := NewWorkshop(t, SeededRand())
 	definition := event.GroupDefined{Name: "mailer", Definition: []byte(`{"match":{"category":"k"}}`)}
@@ -82,8 +82,8 @@ func TestFold_WorkOfFormerGroups(t *testing.T) {
 	}
 }
 
-// An event of a group or timer that was accepted, and does not apply in a rebuild, is an error. Otherwise the new
-// state would silently differ from that of the other nodes.
+// A rebuild fails if a stored group or timer event no longer applies. Otherwise the new state would silently differ from
+// that of the other nodes.
 func TestFold_WorkThatDoesNotApply(t *testing.T) {
 	for name, accepted := range map[string]func(*Workshop) event.Command{
 		"handed out": func(w *Workshop) event.Command {
@@ -119,7 +119,7 @@ func TestFold_WorkThatDoesNotApply(t *testing.T) {
 	}
 }
 
-// acceptUnseen adds the events of a command to the log without a decision.
+// acceptUnseen appends a command's events without validating them.
 func acceptUnseen(w *Workshop, c *event.Command) {
 	w.T.Helper()
 	w.L.Index++

@@ -11,15 +11,15 @@ import (
 	eventlog "cairn/log"
 )
 
-func TestHashChildren_IsThatOfRFC6962(t *testing.T) {
+func TestHashChildren_MatchesRFC6962(t *testing.T) {
 	left, right := sha256.Sum256([]byte("left")), sha256.Sum256([]byte("right"))
 	if got, want := hashChildren(left[:], right[:]), rfc6962.DefaultHasher.HashChildren(left[:], right[:]); !bytes.Equal(got, want) {
 		t.Errorf("got %x, want %x", got, want)
 	}
 }
 
-// BenchmarkTree is what an event of 256 bytes costs in Apply so that it can be proved: the
-// digest of its payload, its leaf, and its part of the tree and of what is kept of that.
+// BenchmarkTree measures the Merkle tree's cost in Apply for a 256-byte event: the payload digest, the leaf hash, and its
+// share of computed and stored interior nodes.
 func BenchmarkTree(b *testing.B) {
 	t := newTree()
 	payload, header := make([]byte, 16+256), make([]byte, 180)

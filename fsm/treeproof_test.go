@@ -15,7 +15,7 @@ import (
 	eventlog "cairn/log"
 )
 
-// theirTree is the tree over a machine's records as golang.org/x/mod makes it.
+// theirTree is the Merkle tree that golang.org/x/mod computes from a machine's records.
 type theirTree struct{ hashes []tlog.Hash }
 
 func (t *theirTree) ReadHashes(indexes []int64) ([]tlog.Hash, error) {
@@ -44,7 +44,7 @@ func (t *theirTree) root(tb testing.TB, size uint64) tlog.Hash {
 	return root
 }
 
-// manyEvents returns a history of n events after the birth, in appends of 500.
+// manyEvents returns a history of n events, in appends of 500.
 func manyEvents(n int) []entry {
 	var entries []entry
 	for n > 0 {
@@ -66,15 +66,14 @@ func asHashes(hashes [][]byte) []tlog.Hash {
 	return theirs
 }
 
-// TestView_Proofs has golang.org/x/mod check the roots and proofs of a tree that is
-// high enough for all kinds of nodes: hashed from records, kept by Apply, and kept
-// in memory.
+// Verifies roots and proofs with golang.org/x/mod. The tree is tall enough to have nodes that are hashed from records,
+// stored by Apply, and cached in memory.
 func TestView_Proofs(t *testing.T) {
 	const events = 2<<fsm.UpperLevel + 700
 	fs := vfs.NewMem()
 	m := OpenMachine(t, fs, nil)
 	Outcomes(t, m, rafted(manyEvents(events-1)))
-	if err := m.Close(); err != nil { // what is proved after a start comes from the disk
+	if err := m.Close(); err != nil { // after a restart, proofs are read from disk
 		t.Fatal(err)
 	}
 	m = OpenMachine(t, fs, nil)
@@ -114,7 +113,7 @@ func TestView_Proofs(t *testing.T) {
 	}
 }
 
-func TestView_ProofsOfWhatIsNotThere(t *testing.T) {
+func TestView_ProofsOutOfRange(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
 	v := m.View(0)
@@ -140,7 +139,7 @@ func TestMachine_BlockChanged(t *testing.T) {
 	var disks []vfs.FS
 	history := manyEvents(999)
 	for _, typ := range []string{"T", "U"} {
-		history[0].appends[0].Events[299].Type = typ // at position 301, after the birth
+		history[0].appends[0].Events[299].Type = typ // position 301, because the log starts with its creation event
 		fs := vfs.NewMem()
 		m := OpenMachine(t, fs, nil)
 		Outcomes(t, m, rafted(history))
@@ -167,7 +166,7 @@ func TestMachine_BlockChanged(t *testing.T) {
 	check(512)
 }
 
-// BenchmarkView proves random events of a million, and heads of random sizes, after a start.
+// BenchmarkView measures proofs for random events and tree sizes in a log of a million events, after a restart.
 func BenchmarkView(b *testing.B) {
 	const events = 1 << 20
 	fs := vfs.NewMem()

@@ -10,7 +10,7 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// A request that was cut off at a stop may still ask for a view.
+// A request that was interrupted by shutdown may still open a view.
 func TestView_AfterClose(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	Outcomes(t, m, l.Logs)

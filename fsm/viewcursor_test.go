@@ -14,8 +14,7 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// slowFS is a file system on a slow disk. It counts the reads of segments, and
-// those that somebody asked for beforehand.
+// slowFS simulates a slow disk. It counts segment reads and prefetches.
 type slowFS struct {
 	vfs.FS
 	slow              atomic.Bool
@@ -58,8 +57,7 @@ func (f *slowReads) Prefetch(int64, int64) error {
 	return nil
 }
 
-// When reads have to wait for the disk, those that will follow are asked for
-// together; what comes is the same.
+// On a slow disk, the cursor prefetches the following reads and returns the same events.
 func TestCursor_PrefetchesOnASlowDisk(t *testing.T) {
 	fs := &slowFS{FS: vfs.NewMem()}
 	m := OpenMachine(t, fs, nil)

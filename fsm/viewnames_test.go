@@ -12,8 +12,7 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// A page of names takes bounded work, however many names the log has that the caller may not know, or that came
-// after the position asked for.
+// Listing a page of names takes bounded work, however many names are hidden from the caller or newer than the requested position.
 func TestNames_BoundedWork(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), func(o *fsm.Options) { o.SavepointEvents = 1000 }), NewLedger(t)
 	defer m.Close()

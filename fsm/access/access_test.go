@@ -14,9 +14,9 @@ func TestCaller_Streams(t *testing.T) {
 	for _, test := range []struct {
 		pattern   string
 		yes, no   []string // streams
-		under     string   // a prefix of which all may be read
+		under     string   // a prefix whose streams are all readable
 		notUnder  string
-		categorys bool // all of category order may be read
+		categorys bool // the whole category order is readable
 	}{
 		{"order-7", []string{"order-7"}, []string{"order-77", "order-", "order", "Order-7"}, "", "order-7", false},
 		{"order-*", []string{"order-7", "order-", "order"}, []string{"orders", "orde", "border-7", "$order-7"}, "order-e", "order", true},
@@ -62,7 +62,7 @@ func TestCaller_Streams(t *testing.T) {
 	}
 }
 
-// A right to append may be for one type of events only. The colon counts only after a '*'.
+// An append permission can be limited to one event type. The colon is a separator only after a '*'.
 func TestCaller_MayAppendType(t *testing.T) {
 	shop := &Caller{Rights: event.Rights{Append: []string{"order-*:OrderPlaced", "order-*:a:b", "*:Note", "order-1:x", "cart-*"}}}
 	for _, test := range []struct {
@@ -95,8 +95,7 @@ func TestCaller_MayAppendType(t *testing.T) {
 	}
 }
 
-// Who looks for the categories that a caller may read finds each once, and looks at no others but those of system
-// streams.
+// Listing a caller's categories finds each readable one once, and visits no others except those of system streams.
 func TestCaller_Categories(t *testing.T) {
 	categories := []string{"", "a", "ab", "abc", "abd", "b", "$types", "$log", "x"}
 	patterns := []string{"*", "a*", "ab*", "ab-*", "ab-*", "abc", "a-1*", "b-*", "-*", "x", "$types"}

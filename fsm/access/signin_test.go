@@ -56,8 +56,8 @@ func TestSignIn_NoSecrets(t *testing.T) {
 	}
 }
 
-// Nodes propose what they saw a moment ago.
-func TestSignIn_LateProposals(t *testing.T) {
+// A node's proposal can be based on state that has since changed.
+func TestSignIn_StaleProposals(t *testing.T) {
 	h, role, user, _ := signedIn(t)
 	read := event.ProviderRead{Name: "co", Replaces: h.Provider("co").Position}
 	h.add(0, event.TypeProviderRead, read)
@@ -75,7 +75,7 @@ func TestSignIn_LateProposals(t *testing.T) {
 	}
 }
 
-// A node that reads the log after an erasure knows the same as one that was there.
+// A node that replays the log after an erasure reaches the same state as one that applied the original events.
 func TestSignIn_Erased(t *testing.T) {
 	h, _, user, grant := signedIn(t)
 	middle := h.add(grant, event.TypeTokenCreated, event.TokenCreated{Name: "middle", Hash: []byte("1")})
@@ -112,7 +112,7 @@ func TestSignIn_Restored(t *testing.T) {
 	}
 }
 
-// A new right must be added to addRights.
+// A new permission must be added to addRights.
 func TestAddRights_All(t *testing.T) {
 	var all, got event.Rights
 	for _, field := range reflect.ValueOf(&all).Elem().Fields() {

@@ -32,7 +32,7 @@ func (m *memory) WriteRows(pairs []index.Pair) error {
 	return nil
 }
 
-// many is n events of stream b, each of its own type.
+// many returns n events of stream b, each with a different type.
 func many(n int, data string) *memory {
 	m := &memory{rows: make(map[string][]byte)}
 	for i := range n {
@@ -51,10 +51,9 @@ func generation(t *testing.T, definition string) *projection.Generation {
 	return g
 }
 
-// A batch ends when what it has to write is much, and the next one goes on behind
-// it without losing an event.
+// A batch ends at its write size limit, and the next batch continues without skipping an event.
 func TestBatch_Bytes(t *testing.T) {
-	const n = 120 // one batch but for the bytes
+	const n = 120 // would fit in one batch without the size limit
 	m := many(n, `{"text":"`+strings.Repeat("x", 60<<10)+`"}`)
 	g := generation(t, `{"match":{"stream_prefix":"b"},"key":"event.type","when":{"*":"{'text': event.data.text}"}}`)
 	batches := 0
@@ -88,8 +87,8 @@ func TestBatch_BytesOfParts(t *testing.T) {
 	}
 }
 
-// Who reads rows between two batches sees appends whole, and each event counts once.
-func TestBatch_EndsWithAnAppend(t *testing.T) {
+// Between batches, rows reflect only whole appends, and each event exactly once.
+func TestBatch_EndsAtAppendBoundary(t *testing.T) {
 	const n = 3 * BatchEvents
 	m := many(n, `{}`)
 	for i := range m.events {
@@ -131,9 +130,8 @@ func TestBatch_BoundsFailuresWithoutRow(t *testing.T) {
 	}
 }
 
-// A batch is a part of an append while nobody can read the rows, and ends soon when
-// somebody waits for others.
-func TestBatch_EndsForReaders(t *testing.T) {
+// A batch may split an append while its rows are not yet readable. It ends early if a reader waits for another projection.
+func TestBatch_YieldsToReaders(t *testing.T) {
 	const n = 2 * BatchEvents
 	m := many(n, `{}`)
 	for i := range m.events {
@@ -148,9 +146,8 @@ func TestBatch_EndsForReaders(t *testing.T) {
 	}
 }
 
-// A projection writes nothing for events that change no row, but for its cursor now
-// and then.
-func TestBatch_WritesWhatChanges(t *testing.T) {
+// Events that change no row cause no writes, except for periodic cursor updates.
+func TestBatch_WritesOnlyChanges(t *testing.T) {
 	const n = 2 * CursorEvery
 	m := many(n, `{}`)
 	g := generation(t, `{"match":{"types":["T9"]},"when":{"*":"{}"}}`)

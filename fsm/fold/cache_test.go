@@ -11,7 +11,7 @@ import (
 	"cairn/fsm/projection"
 )
 
-// Whatever a build remembers between its batches, it stores the same rows as one that remembers nothing.
+// A build stores the same rows with and without the cache.
 func TestCache_SameRows(t *testing.T) {
 	g := generation(t, `{"match":{"stream_prefix":"b"},"key":"event.data.row","init":{"n":0},"when":{"Added":"{'n': state.n + 1}"},"ends":{"Ended":"true"}}`)
 	rapid.Check(t, func(t *rapid.T) {

@@ -11,7 +11,7 @@ import (
 	"cairn/fsm/index"
 )
 
-// records is the index, in memory.
+// records is an in-memory index.
 type records map[string][]byte
 
 func (r records) Row(key []byte) ([]byte, uint64, error) { return r[string(key)], 0, nil }
@@ -31,13 +31,13 @@ func (r records) RowsBefore(prefix, from, to []byte, limit int) (pairs []index.P
 	return pairs, nil
 }
 
-// node applies what happens to the group "g", as the state machine does.
+// node applies the events of group "g" as the state machine does.
 type node struct {
 	t        *testing.T
 	registry *Registry
 	records  records
 	version  uint32
-	position uint64 // of the last event that the group has written; those that it hands out are below 1000
+	position uint64 // position of the group's last system event; delivered events are below 1000
 	now      int64
 }
 
@@ -76,7 +76,7 @@ func (n *node) mustDecide(typ string, body any) {
 	}
 }
 
-// apply lets the rules judge an event, and stores their changes. A refused event must have none.
+// apply evaluates an event with the rules and stores their changes. A rejected event must cause no changes.
 func (n *node) apply(judge func(r *Rules) (accepted bool, err error)) bool {
 	n.t.Helper()
 	var r Rules
@@ -103,19 +103,19 @@ func (n *node) cursor() uint64 {
 	return position
 }
 
-// lease applies a proposal. If it is accepted, n.position is its fence.
+// lease applies a proposal. If it is accepted, n.position is its fencing token.
 func (n *node) lease(l event.Leased) bool {
 	n.t.Helper()
 	return n.apply(func(r *Rules) (bool, error) { return r.Lease(n.group(), &l, n.position, n.now) })
 }
 
-// proposal hands out the events of one key, and moves the cursor to the last of them.
+// proposal returns a lease for the events of one key that moves the cursor to the last of them.
 func (n *node) proposal(k event.KeyLeased) event.Leased {
 	g, from := n.group(), n.cursor()
 	return event.Leased{Begin: g.Begin, Match: g.Matched, From: from, To: max(from, slices.Max(k.Positions)), Keys: []event.KeyLeased{k}}
 }
 
-// handOut requires that the events of a key are handed out, and returns their fence.
+// handOut leases the events of a key, requires success, and returns the fencing token.
 func (n *node) handOut(k event.KeyLeased) uint64 {
 	n.t.Helper()
 	if !n.lease(n.proposal(k)) {
@@ -124,7 +124,7 @@ func (n *node) handOut(k event.KeyLeased) uint64 {
 	return n.position
 }
 
-// settle requires that a result has a status.
+// settle applies a result and checks its status.
 func (n *node) settle(want event.SettleStatus, result event.Result) {
 	n.t.Helper()
 	n.apply(func(r *Rules) (bool, error) {

@@ -18,24 +18,24 @@ const (
 
 var modelKeys = []string{"a", "b", "c"}
 
-// queue is a key in the model. The rules store only where its open events begin, but the model lists them all.
+// queue models one key. The rules store only where its unacknowledged events begin, but the model lists them all.
 type queue struct {
 	open           []uint64 // up to the cursor
-	held           int      // how many of them a worker has
+	held           int      // number of open events that are leased
 	fence          uint64
 	due            int64
-	attempts, lost uint32 // of the first one
+	attempts, lost uint32 // for the first open event
 	parked         bool
 }
 
-// model does at random what leaders, workers and people do, also too late or wrongly. It knows what the rules must say.
+// model performs random leader, worker and operator actions, including stale and invalid ones, and predicts their outcomes.
 type model struct {
 	*node
 	random *rand.Rand
-	keys   []string // of the events, by position
+	keys   []string // event keys by position
 	queues map[string]*queue
 	at     uint64         // the cursor
-	seen   map[string]int // what has happened
+	seen   map[string]int // number of occurrences of each outcome
 }
 
 // Each key has one worker at a time, its events are settled in order, and no event is forgotten.
@@ -73,7 +73,7 @@ func TestRules_Model(t *testing.T) {
 	}
 }
 
-// propose hands out the next events of a key, and moves the cursor past some more.
+// propose leases the next events of a key, and moves the cursor past a few more.
 func (m *model) propose(key string) {
 	q := m.queues[key]
 	l := event.Leased{Begin: m.group().Begin, From: m.at, To: min(m.at+m.random.Uint64N(4), uint64(len(m.keys)-1))}
@@ -91,7 +91,7 @@ func (m *model) propose(key string) {
 	count := 1 + m.random.IntN(min(3, len(events)))
 	k := event.KeyLeased{Key: key, Positions: events[:count], Attempt: q.attempts + 1, More: count < len(events)}
 	want := len(q.open) == 0 || !q.parked && m.now >= q.due
-	switch m.random.IntN(12) { // a leader that is behind
+	switch m.random.IntN(12) { // sometimes simulate a stale leader
 	case 0:
 		l.From, want = l.From-1, false
 	case 1:
@@ -122,7 +122,7 @@ func (m *model) propose(key string) {
 	q.held, q.fence, q.due, q.attempts = count, m.position, m.now+modelLease, k.Attempt
 }
 
-// answer sends a result for an event of a key: mostly for the first open one, and mostly with the right fence.
+// answer sends a result for an event of a key, usually for the first open event and with the correct fencing token.
 func (m *model) answer(key string) {
 	q := m.queues[key]
 	results := []string{event.ResultDone, event.ResultRetry, event.ResultRetry, event.ResultPark, event.ResultExtend, event.ResultExpired, event.ResultRedo, event.ResultDrop}
@@ -199,7 +199,7 @@ func (q *queue) next(now int64) {
 	}
 }
 
-// compare requires that the records say what the model says.
+// compare checks the stored records against the model.
 func (m *model) compare() {
 	if got := m.cursor(); got != m.at {
 		m.t.Fatalf("the cursor is at %d, want %d", got, m.at)

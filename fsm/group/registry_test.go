@@ -7,7 +7,7 @@ import (
 	"cairn/event"
 )
 
-// Two programs read a group and change it at the same time: the second change is refused, wherever it was checked before.
+// If two clients change a group concurrently, the second change is rejected, even if it passed an earlier check.
 func TestRegistry_Replaces(t *testing.T) {
 	r := NewRegistry()
 	define := func(position uint64, definition string, replaces uint64) error {

@@ -9,7 +9,7 @@ import (
 	"cairn/event"
 )
 
-// Rows of both forms, as they are stored.
+// Pins the stored bytes of both row formats.
 func TestRow_Format(t *testing.T) {
 	row := Row{Open: []uint64{300, 302}, More: true, At: 5, Fence: 310, Attempts: 4, Lost: 2, Begun: 301}
 	for _, test := range []struct {
@@ -18,7 +18,7 @@ func TestRow_Format(t *testing.T) {
 		lost    uint32
 		begun   uint64
 	}{
-		{event.ClusterVersionRedelivered - 1, "010105b602040" + "0ac0202", 0, math.MaxUint64}, // what older rows don't say may be so
+		{event.ClusterVersionRedelivered - 1, "010105b602040" + "0ac0202", 0, math.MaxUint64}, // old rows lack Begun, so any event may have been started
 		{event.ClusterVersionRedelivered, "020105b602040" + "002ad02ac0202", 2, 301},
 	} {
 		b := row.encode(test.version)

@@ -9,12 +9,12 @@ import (
 	"cairn/event"
 )
 
-// first is the first attempt at events of the key "a".
+// first returns the first delivery attempt for events of key "a".
 func first(positions ...uint64) event.KeyLeased {
 	return event.KeyLeased{Key: "a", Positions: positions, Attempt: 1}
 }
 
-// With on_failure "skip" a parked event holds nothing back. If a person wants it again, it comes by itself.
+// With on_failure "skip", a parked event does not block its key. If an operator retries it, it is delivered separately.
 func TestRules_Skip(t *testing.T) {
 	n := newNode(t, `{"on_failure":"skip"}`)
 	fence := n.handOut(first(2, 3))
@@ -24,7 +24,7 @@ func TestRules_Skip(t *testing.T) {
 		t.Fatalf("want event 2 parked and event 3 settled; parked are %v", n.parked())
 	}
 	n.settle(event.SettleOK, event.Result{Position: 2, Result: event.ResultRedo})
-	n.handOut(first(4)) // its key goes on meanwhile
+	n.handOut(first(4)) // later events of the key are still delivered
 	fence = n.handOut(event.KeyLeased{Key: "a", Alone: true, Positions: []uint64{2}, Attempt: 1})
 	n.settle(event.SettleOK, event.Result{Key: "a", Position: 2, Fence: fence, Result: event.ResultDone})
 	if n.isOpen("a", 2) || !n.isOpen("a", 4) || n.parked() != nil {
@@ -32,7 +32,7 @@ func TestRules_Skip(t *testing.T) {
 	}
 }
 
-// The cluster settles a deleted event, but not while a worker has it.
+// The cluster settles a deleted event, but not while it is leased.
 func TestRules_Deleted(t *testing.T) {
 	n := newNode(t, `{"lease":"10s"}`)
 	k := first(2)
@@ -47,17 +47,17 @@ func TestRules_Deleted(t *testing.T) {
 	n.now += 10 * second
 	n.settle(event.SettleOK, deleted)
 	n.settle(event.AlreadySettled, deleted)
-	n.settle(event.LeaseLost, event.Result{Key: "a", Position: 4, Result: event.ResultDeleted}) // only the cursor stands for all the rest
+	n.settle(event.LeaseLost, event.Result{Key: "a", Position: 4, Result: event.ResultDeleted}) // only the cursor position can settle all remaining events
 	n.settle(event.SettleOK, event.Result{Key: "a", Position: 5, Result: event.ResultDeleted})
 	if len(n.records) != 1 {
 		t.Errorf("want only the cursor left: %q", n.records)
 	}
 }
 
-// The row says up to where earlier workers may have begun, so that the next one can be warned.
+// The row records the last event that an earlier worker may have started, so that the next worker can be warned.
 func TestRules_Begun(t *testing.T) {
 	for name, test := range map[string]struct {
-		result *event.Result // nil = the lease ends
+		result *event.Result // nil means that the lease expires
 		want   uint64
 	}{
 		"lease ends":         {nil, 3},
@@ -78,8 +78,7 @@ func TestRules_Begun(t *testing.T) {
 	}
 }
 
-// A proposal doesn't count if the group has changed since the leader searched. One that is made afterwards counts,
-// unless the group is stopped.
+// A proposal is rejected if the group has changed since the leader's search. A new proposal is accepted unless the group is stopped.
 func TestRules_GroupChangedMeanwhile(t *testing.T) {
 	for name, test := range map[string]struct {
 		change  func(n *node)
@@ -107,7 +106,7 @@ func TestRules_GroupChangedMeanwhile(t *testing.T) {
 	}
 }
 
-// A group is moved only in the pause that was made for it, because otherwise workers may have events.
+// A seek is accepted only during the pause that was started for it, because otherwise workers may hold leases.
 func TestRegistry_MoveNeedsItsPause(t *testing.T) {
 	n := newNode(t, `{}`)
 	n.mustDecide(event.TypeGroupPaused, event.GroupPaused{Name: "g", Paused: true, For: second})

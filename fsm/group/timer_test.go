@@ -45,7 +45,7 @@ func TestTimer_EndsOnce(t *testing.T) {
 	}
 }
 
-// Timers are listed by their time, also if they fill several pages.
+// Timers are listed by due time, across several pages.
 func TestEachTimer(t *testing.T) {
 	n := newNode(t, `{}`)
 	var want, got []uint64

@@ -11,9 +11,8 @@ import (
 	"cairn/event"
 )
 
-// BenchmarkCommit is a history that grows: each iteration adds 100,000 events of
-// two million streams, with three tags each, and commits them. Run it with a
-// fixed number of iterations (-benchtime 30x): what it shows is of the last third.
+// BenchmarkCommit adds and commits 100,000 events per iteration, spread over two million streams and with three tags each.
+// Use a fixed iteration count (-benchtime 30x), because it reports only the last third.
 func BenchmarkCommit(b *testing.B) {
 	const perCommit, streams = 100_000, 2_000_000
 	x, _, err := Open(Options{FS: vfs.Default, Dir: b.TempDir()})

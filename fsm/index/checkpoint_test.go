@@ -7,9 +7,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A crash while the store is opened may leave it without a WAL. Pebble then
-// opens it without writing to its MANIFEST, and takes that for an empty one when
-// it makes a checkpoint.
+// A crash during Open can leave the store without a WAL. Pebble then opens it without writing to the MANIFEST, and treats
+// the MANIFEST as empty in a checkpoint.
 func TestCheckpoint_BeforePebbleWritesItsManifest(t *testing.T) {
 	fs := vfs.NewMem()
 	o := Options{FS: fs, Dir: "state"}

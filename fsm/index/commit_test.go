@@ -43,7 +43,7 @@ func TestCommit_Positions(t *testing.T) {
 	}
 	mustPanic(t, "a gap", func() { x.Add(&event.Event{Position: 5, Version: 1, Stream: "g"}) })
 	mustPanic(t, "a position again", func() { x.Add(&event.Event{Position: 3, Version: 1, Stream: "g"}) })
-	x.Freeze() // of nothing
+	x.Freeze() // freezes an empty overlay
 	if err := x.Commit(Savepoint{Index: 9, Position: 3}); err != nil {
 		t.Errorf("a savepoint of commands that added no event: %v", err)
 	}
@@ -59,8 +59,8 @@ func mustPanic(t *testing.T, what string, f func()) {
 	f()
 }
 
-// A table takes records in the order of their keys only, and a commit has all sorts.
-func TestCommit_AllSorts(t *testing.T) {
+// An sstable accepts keys only in order, so a commit must sort correctly across all record kinds.
+func TestCommit_AllRecordKinds(t *testing.T) {
 	rng := rand.New(rand.NewPCG(6, 6))
 	m := newModel()
 	for range 300 {
@@ -90,8 +90,7 @@ func TestCommit_AllSorts(t *testing.T) {
 	}
 }
 
-// A stream whose versions don't follow those in the store is damage: Commit refuses it if it reads
-// the stream's head, else the next reader of the stream finds it.
+// A gap in a stream's versions is corruption. Commit detects it if it reads the stream's head. Otherwise the next reader does.
 func TestCommit_GapInVersions(t *testing.T) {
 	lim := defaultLimits
 	lim.spill = 2 // the head is read at every second version
@@ -113,7 +112,7 @@ func TestCommit_GapInVersions(t *testing.T) {
 	}
 }
 
-// Pebble calls Fatalf and expects to be ended by it.
+// Pebble expects Fatalf not to return.
 func TestStore_FatalEndsTheCall(t *testing.T) {
 	var told atomic.Int32
 	x, _, err := Open(Options{FS: vfs.NewMem(), Dir: "state", OnError: func(error) { told.Add(1) }})
@@ -130,7 +129,7 @@ func TestStore_FatalEndsTheCall(t *testing.T) {
 		t.Errorf("guard: %v, returned %t", err, returned.Load())
 	}
 	err = x.store.guard(func() error { panic("again") })
-	if err == nil || err.Error() != "boom 1" { // the first failure stays
+	if err == nil || err.Error() != "boom 1" { // the first error is kept
 		t.Errorf("guard: %v", err)
 	}
 	if err := x.Commit(Savepoint{}); err == nil {
@@ -165,9 +164,8 @@ func TestOpen_IsExclusive(t *testing.T) {
 	}
 }
 
-// Most look-ups are for streams and ids that are new: the filters of the last
-// level, where most keys are, must answer them too.
-func TestHead_MissingIsAnsweredByFilters(t *testing.T) {
+// Most lookups are for new streams and IDs, so the Bloom filters must also be used in the last level, which holds most keys.
+func TestHead_MissesUseBloomFilters(t *testing.T) {
 	x := build(t, defaultLimits, tagged(5000, func(int) string { return "t" }), 2)
 	if err := dbOf(&x.store).Compact(t.Context(), []byte{0}, []byte{255}, false); err != nil {
 		t.Fatal(err)
@@ -212,8 +210,7 @@ func TestCheckpoint_IsTheLastCommit(t *testing.T) {
 	s.verify(t, after, scriptRounds, scriptRounds, "checkpoint")
 }
 
-// A record that this package did not write is an error, not an answer.
-func TestOpen_RefusesUnknownForms(t *testing.T) {
+func TestOpen_RejectsUnknownFormats(t *testing.T) {
 	fs := vfs.NewMem()
 	x, _, err := Open(Options{FS: fs, Dir: "state"})
 	if err != nil {
@@ -271,8 +268,8 @@ func TestOpen_RefusesUnknownForms(t *testing.T) {
 	isCorrupt("Open", err)
 }
 
-// OverlayBytes decides when a savepoint is due: it must be what the heap says.
-func TestOverlay_BytesAreHonest(t *testing.T) {
+// OverlayBytes triggers savepoints, so it must be close to the actual heap usage.
+func TestOverlay_SizeMatchesHeap(t *testing.T) {
 	for _, c := range []struct {
 		what string
 		make func(rng *rand.Rand, i int) event.Event
@@ -326,8 +323,7 @@ func heapInUse() uint64 {
 	return m.HeapAlloc
 }
 
-// The overlay must not hold on to what an event's strings are cut from: an
-// entry of the Raft log.
+// An event's strings point into a Raft entry, which the overlay must not retain.
 func TestOverlay_CopiesStrings(t *testing.T) {
 	text := strings.Clone("account-1 Opened customer:1 id-1")
 	x, _, err := Open(Options{FS: vfs.NewMem(), Dir: "state"})

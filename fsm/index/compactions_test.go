@@ -6,10 +6,10 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// compactable is a store in which something waits to be compacted.
+// compactable is a fake store with pending compactions.
 type compactable struct {
 	waiting, running int
-	asked            func() // called when it is asked what waits
+	asked            func() // called when the scheduler polls for pending compactions
 }
 
 func (s *compactable) GetAllowedWithoutPermission() int { return 1 }
@@ -55,8 +55,7 @@ func TestCompactions(t *testing.T) {
 	runs(2, "when nothing waits")
 	tries(true, "when none runs")
 
-	// A store that comes with something new while it is asked is refused, and must be
-	// asked again.
+	// A compaction that is requested during a poll is denied, so the scheduler must poll again.
 	s.asked = func() {
 		s.asked = nil
 		s.waiting++

@@ -11,9 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// One goroutine adds and freezes, one commits, some read: every view must
-// answer like the model as of its position, from its opening to its end,
-// whatever is added, frozen and committed meanwhile.
+// One goroutine adds and freezes, one commits, and several read. Each view must match the model at its position for its whole lifetime.
 func TestView_WhileAddingAndCommitting(t *testing.T) {
 	const seed, events, batch, readers = 11, 800, 7, 3
 	rng := rand.New(rand.NewPCG(seed, 1))
@@ -25,7 +23,7 @@ func TestView_WhileAddingAndCommitting(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var applied, commits, across atomic.Uint64 // across: views that lived through a commit
+	var applied, commits, across atomic.Uint64 // across counts the views that spanned a commit
 	var done atomic.Bool
 	var wg sync.WaitGroup
 	freezes, committed := make(chan uint64), make(chan struct{}, 1)
@@ -109,7 +107,7 @@ func (m *model) checkSlowly(t reporter, v *View, rng *rand.Rand) {
 	compare(t, it, want, false, rng, "a stream read slowly")
 }
 
-// fatal ends a goroutine that is not the test's own.
+// fatal reports failures from goroutines other than the test's own.
 type fatal struct {
 	t    *testing.T
 	seed int
@@ -133,7 +131,7 @@ func TestClose_RefusesWhileViewsAreOpen(t *testing.T) {
 		t.Fatal("closed with a view open")
 	}
 	v.Close()
-	v.Close() // no matter
+	v.Close() // closing twice is harmless
 	for range 2 {
 		if err := x.Close(); err != nil {
 			t.Fatal(err)

@@ -20,14 +20,13 @@ import (
 	"cairn/internal/sample"
 )
 
-// script is a fixed run of appends and commits, and what must be there after
-// each of them.
+// script is a fixed sequence of appends and commits, with the expected state after each.
 type script struct {
 	limits limits
 	rounds [][]event.Event
 	all    *model
 	extras []map[string]string // by number of commits
-	seen   samefiles.Seen      // by verify
+	seen   samefiles.Seen      // disk states that verify has already checked
 }
 
 const (
@@ -58,9 +57,8 @@ func (s *script) savepoint(commits int) Savepoint {
 	return Savepoint{Index: uint64(10 * commits), Position: uint64(perRound * commits), Extra: fmt.Append(nil, "extra ", commits)}
 }
 
-// pairs are those of the append that ends a round, counted from 1: one row has
-// the round's number, one is there in every second round. Those of writeRows lie
-// between them.
+// pairs returns the rows written by the last append of a round, counted from 1. One row holds the round number, and the
+// other exists only in odd rounds. The keys of writeRows sort between them.
 func (s *script) pairs(round int) []Pair {
 	odd := []byte(nil)
 	if round%2 == 1 {
@@ -69,12 +67,10 @@ func (s *script) pairs(round int) []Pair {
 	return []Pair{{[]byte("in/round"), fmt.Append(nil, round)}, {[]byte("z/in/odd"), odd}}
 }
 
-// writesPerRound is how often writeRows writes.
+// writesPerRound is the number of writes in each call of writeRows.
 const writesPerRound = 3
 
-// writeRows writes rows past the overlay: each time the same two with the
-// number of the writing, and after every other one of a kind that DropRows takes
-// away again.
+// writeRows bypasses the overlay. Each write sets the same two rows to a sequence number. It also writes rows that DropRows removes again.
 func (s *script) writeRows(x *Index, round int) error {
 	for i := range writesPerRound {
 		n := fmt.Append(nil, writesPerRound*round+i+1)
@@ -126,9 +122,8 @@ func (s *script) checkRows(t *testing.T, x *Index, commits int, what string) {
 	}
 }
 
-// run plays the script, until the end or the first error: half-way it closes
-// the index and opens it again. It tells before and after each Commit which of
-// them are certain and which may be there.
+// run executes the script until the first error, and reopens the index halfway. Before and after each Commit, it reports how
+// many commits are certainly and possibly durable.
 func (s *script) run(o Options, committed func(certain, possible int)) (x *Index, err error) {
 	if x, _, err = open(o, s.limits); err != nil {
 		return nil, err
@@ -162,8 +157,7 @@ func (s *script) run(o Options, committed func(certain, possible int)) (x *Index
 	return x, nil
 }
 
-// verify opens what a crash left and checks that it is exactly the state of one
-// savepoint.
+// verify opens the index after a crash and checks that it matches exactly one savepoint.
 func (s *script) verify(t *testing.T, fs vfs.FS, certain, possible int, what string) {
 	t.Helper()
 	if s.seen.Again(t, fs, certain, possible) {
@@ -261,8 +255,7 @@ func hasTerm(e *event.Event, k kind, text string) bool {
 	}
 }
 
-// noReuse is a MemFS that creates a file instead of reusing one: MemFS locks
-// itself twice for that, and hangs if a CrashClone comes in between.
+// noReuse creates files instead of reusing them. MemFS.ReuseForWrite takes its lock twice, and deadlocks with a concurrent CrashClone.
 type noReuse struct{ *crashfs.MemFS }
 
 func (fs noReuse) ReuseForWrite(oldName, newName string, category vfs.DiskWriteCategory) (vfs.File, error) {
@@ -272,15 +265,14 @@ func (fs noReuse) ReuseForWrite(oldName, newName string, category vfs.DiskWriteC
 	return fs.Create(newName, category)
 }
 
-// crash is what the disk may hold after a power failure.
+// crash is a possible disk state after a power failure.
 type crash struct {
 	fs                *crashfs.MemFS
 	certain, possible int
 	what              string
 }
 
-// recorder is a file system that notes, before each operation that changes
-// something, what a crash at this moment may leave.
+// recorder is a file system that records possible crash states before each mutating operation.
 type recorder struct {
 	vfs.FS
 	mu                sync.Mutex // Pebble writes from several goroutines
@@ -299,7 +291,7 @@ func newRecorder(mem *crashfs.MemFS) *recorder {
 		defer r.mu.Unlock()
 		r.ops++
 		percents := []int{0, 10, 50, 100}
-		if op.Kind == errorfs.OpFileSync && op.Path == "gen/state" { // names that came and went, in any order
+		if op.Kind == errorfs.OpFileSync && op.Path == "gen/state" { // any subset of the directory's changes may survive
 			percents = append(percents, 20, 30, 40, 45, 55, 60, 70, 80)
 		}
 		for _, percent := range percents {
@@ -324,8 +316,7 @@ func crashClone(mem *crashfs.MemFS, percent int, seed uint64) *crashfs.MemFS {
 	return mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(seed, uint64(percent)))})
 }
 
-// A commit has rows on both sides of some that writeRows wrote: while these are in a
-// memtable, its tables are noted in the WAL alone.
+// The committed sstables overlap rows from writeRows. While those rows are in a memtable, only the WAL references the sstables.
 func TestCrash_Commit(t *testing.T) {
 	for _, memTable := range []uint64{smallLimits.memTable, 1 << 20} {
 		what := fmt.Sprintf("memtables of %d bytes", memTable)
@@ -354,7 +345,7 @@ func TestCrash_Commit(t *testing.T) {
 	}
 }
 
-// A crash while what an earlier crash left is being opened.
+// Crashes during recovery from an earlier crash.
 func TestCrash_Open(t *testing.T) {
 	s := newScript(9)
 	mem := crashfs.New()
@@ -362,7 +353,7 @@ func TestCrash_Open(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	left := crashClone(mem, 50, 1) // of an index that is not closed
+	left := crashClone(mem, 50, 1) // the index is still open
 	if err := x.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -404,7 +395,7 @@ func TestError_Commit(t *testing.T) {
 			OnError: func(err error) { mu.Lock(); defer mu.Unlock(); told = append(told, err) }},
 			func(c, p int) { certain, possible = c, p })
 		mu.Lock()
-		if len(told) > 2 { // by two indexes, one after the other
+		if len(told) > 2 { // the script opens the index twice, and each instance may report once
 			t.Fatalf("operation %d: told of %d errors: %v", n, len(told), told)
 		}
 		if err != nil && len(told) == 0 && !errors.Is(err, errorfs.ErrInjected) {

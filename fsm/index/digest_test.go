@@ -27,7 +27,7 @@ func digestOf(events []event.Event) *Digest {
 	return d
 }
 
-// digestIndex is an index whose terms have all forms.
+// digestIndex returns an index that uses every encoding of an index term.
 func digestIndex(t *testing.T, seed uint64) (*Index, []event.Event) {
 	rng := rand.New(rand.NewPCG(seed, 3))
 	m := newModel()
@@ -39,7 +39,7 @@ func digestIndex(t *testing.T, seed uint64) (*Index, []event.Event) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = x.Close() })
-	if err := x.WriteRows([]Pair{{[]byte("row"), []byte("of a projection")}}); err != nil { // no part of a digest
+	if err := x.WriteRows([]Pair{{[]byte("row"), []byte("of a projection")}}); err != nil { // rows are not part of the digest
 		t.Fatal(err)
 	}
 	for i := range m.events {
@@ -57,14 +57,14 @@ func digestIndex(t *testing.T, seed uint64) (*Index, []event.Event) {
 	return x, m.events
 }
 
-// differences compares the store as it is now.
+// differences compares the current store with a digest.
 func differences(t *testing.T, x *Index, d *Digest) []string {
 	t.Helper()
 	committed, err := x.store.newCommitted(x.committed.base)
 	if err != nil {
 		t.Fatal(err)
 	}
-	x.mu.Lock() // its janitor looks at gen now and then
+	x.mu.Lock() // a background goroutine also reads the committed state
 	old := x.committed
 	x.committed = committed
 	x.mu.Unlock()
@@ -143,8 +143,7 @@ func TestDigest_FindsEveryChange(t *testing.T) {
 	}
 }
 
-// A log whose events are others, or have other versions, does not fit.
-func TestDigest_OfOtherEvents(t *testing.T) {
+func TestDigest_DetectsDifferentEvents(t *testing.T) {
 	x, events := digestIndex(t, 8)
 	for name, change := range map[string]func(e *event.Event){
 		"stream":      func(e *event.Event) { e.Stream = "another" },
@@ -168,7 +167,7 @@ func TestDigest_OfOtherEvents(t *testing.T) {
 	}
 }
 
-// An index that is opened to be read only is compared, and nothing is written.
+// A read-only index can be compared with a digest, and writes no files.
 func TestOpen_ReadOnly(t *testing.T) {
 	fs := vfs.NewMem()
 	if _, _, err := Open(Options{FS: fs, Dir: "state", ReadOnly: true}); err == nil {

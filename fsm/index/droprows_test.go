@@ -7,8 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Dropping the rows under one prefix leaves those under every other one, whatever
-// its last bytes are.
+// Dropping a prefix preserves the rows of all other prefixes, whatever its last bytes are.
 func TestDropRows_LeavesTheOthers(t *testing.T) {
 	const low, high = 0x0f70, 0x1090
 	key := func(id uint64) []byte { return binary.BigEndian.AppendUint64(nil, id) }

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// The kinds of event.Attributes as they are on disk.
+// The stored kind values for event.Attributes.
 const (
 	kindCorrelation kind = 5
 	kindCausation   kind = 6
@@ -79,7 +79,7 @@ func TestFormat_GoldenValues(t *testing.T) {
 	}
 }
 
-func TestFormat_RefusesDamage(t *testing.T) {
+func TestFormat_RejectsCorruption(t *testing.T) {
 	key := blockKey(nil, []byte{4, 'x'}, 7)
 	for what, value := range map[string][]byte{
 		"head: empty":                       {},
@@ -122,8 +122,7 @@ func wantCorrupt(t *testing.T, what string, decode func() error) {
 	}
 }
 
-// FuzzDecoders: no bytes make a decoder panic or allocate without bound, and
-// what is decoded has one encoding, the one it came from.
+// No input makes a decoder panic or allocate without bound, and every decoded value encodes back to its input.
 func FuzzDecoders(f *testing.F) {
 	short := head{count: 3, first: 300, tail: []uint64{300, 301, 1000}}
 	long := head{count: 9, first: 7, block: blockHead{ordinal: 4, count: 3, first: 500, last: 900}, tail: []uint64{901, 2000}}

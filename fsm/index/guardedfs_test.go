@@ -9,8 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// MemFS never lets a removal survive a crash that its directory's sync did not
-// cover, so the crash tests can't show what goes wrong without this order.
+// In MemFS, an unsynced removal never survives a crash, so the crash tests cannot verify this order.
 func TestGuardedFS_SyncsBeforeMarkersMove(t *testing.T) {
 	const dir = "gen/state"
 	var mu sync.Mutex

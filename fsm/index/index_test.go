@@ -25,10 +25,10 @@ type machine struct {
 	dir    string
 	x      *Index
 	model  *model
-	frozen uint64            // position at the freeze that is not committed, if x.Frozen()
-	held   map[string]string // extra keys as of that
+	frozen uint64            // position of the uncommitted freeze, if x.Frozen()
+	held   map[string]string // extra keys at that freeze
 	saved  Savepoint
-	extra  map[string]string // as of the savepoint
+	extra  map[string]string // extra keys at the savepoint
 }
 
 func (m *machine) open() {
@@ -67,7 +67,7 @@ func (m *machine) commit() {
 	m.saved, m.extra = sp, m.held
 }
 
-// tally counts what the steps of machines led to.
+// tally counts the code paths that the random steps have covered.
 type tally struct {
 	answers                          seen
 	blocks, merged, unread, reopened uint64
@@ -108,15 +108,14 @@ func run(t reporter, steps []int, seed uint64, n *tally) {
 	shut()
 }
 
-func TestIndex_AnswersLikeTheModel(t *testing.T) {
+func TestIndex_MatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		seed := rapid.Uint64().Draw(t, "seed")
 		run(t, rapid.SliceOfN(rapid.IntRange(0, 9), 1, 30).Draw(t, "steps"), seed, &tally{})
 	})
 }
 
-// What the property test draws differs from run to run; these steps do not, and
-// lead to every sort of answer and every path of a commit.
+// Unlike the property test, these fixed steps are guaranteed to cover every kind of result and every commit path.
 func TestIndex_EverySortOfAnswerComesUp(t *testing.T) {
 	sample.Scenario(t, 1)
 	var n tally
@@ -137,8 +136,8 @@ func TestIndex_EverySortOfAnswerComesUp(t *testing.T) {
 	}
 }
 
-// checkBlocks reads the whole store: each list's blocks are full but for the
-// last, their ordinals follow one another, and the head says what they hold.
+// checkBlocks scans the store. In each posting list, all blocks but the last must be full, their ordinals must be
+// consecutive, and the head must match them.
 func checkBlocks(t reporter, x *Index) {
 	it, err := snapshotOf(x.committed).NewIter(&pebble.IterOptions{LowerBound: []byte{prefixHead}, UpperBound: []byte{prefixHead + 1}})
 	if err != nil {
@@ -148,7 +147,7 @@ func checkBlocks(t reporter, x *Index) {
 	for valid := it.First(); valid; valid = it.Next() {
 		term := it.Key()[1:]
 		h, err := decodeHead(it.Key(), it.Value(), nil)
-		// A term other than a stream has a short tail in all likelihood only.
+		// Only streams have a strict bound on their tails. For other terms, the bound is probabilistic.
 		if err != nil || kind(term[0]) == kindStream && uint64(len(h.tail)) >= 2*smallLimits.spill {
 			t.Fatalf("head of %q: %v, a tail of %d", term, err, len(h.tail))
 		}
@@ -177,7 +176,7 @@ func checkBlocks(t reporter, x *Index) {
 	}
 }
 
-// checkAll compares the index as of now and as of a random position before.
+// checkAll compares the index with the model at the latest position and at a random earlier one.
 func (m *machine) checkAll(t reporter, rng *rand.Rand, s *seen) {
 	for _, at := range []uint64{m.model.last(), rng.Uint64N(m.model.last() + 1)} {
 		v := m.x.View(at)

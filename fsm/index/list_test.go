@@ -12,7 +12,7 @@ import (
 	"cairn/event"
 )
 
-// build opens an index with the events committed in as many savepoints.
+// build opens an index and commits the events in the given number of savepoints.
 func build(t *testing.T, lim limits, events []event.Event, savepoints int) *Index {
 	t.Helper()
 	x, _, err := open(Options{FS: vfs.NewMem(), Dir: "state"}, lim)
@@ -51,9 +51,8 @@ func both2(a, b string) event.Query {
 	return event.Query{Items: []event.QueryItem{{Tags: []string{a, b}}}}
 }
 
-// Two long lists that never meet: what is read of them depends on how often
-// they interleave, and never exceeds each block once.
-func TestConflict_TagsThatNeverMeet(t *testing.T) {
+// The cost of intersecting two disjoint posting lists depends on how often they interleave. No block is read twice.
+func TestConflict_DisjointTags(t *testing.T) {
 	const n = 200_000
 	for _, c := range []struct {
 		what     string
@@ -87,8 +86,8 @@ func TestConflict_TagsThatNeverMeet(t *testing.T) {
 	}
 }
 
-// A part of a long history costs what lies in it, in either direction.
-func TestSelect_ReadsItsPartOnly(t *testing.T) {
+// A range read loads only the blocks in that range, in either direction.
+func TestSelect_ReadsOnlyItsRange(t *testing.T) {
 	const n = 20_000
 	x := build(t, limits{spill: 8, block: 64, readNew: 8, readShare: 8, memTable: 1 << 20, versionSets: 8}, tagged(n, func(i int) string { return []string{"a", "b"}[i%2] }), 3)
 	for _, backward := range []bool{false, true} {
@@ -109,8 +108,7 @@ func TestSelect_ReadsItsPartOnly(t *testing.T) {
 	}
 }
 
-// A stream's version is found by a few blocks, wherever it stands and however
-// unevenly the stream grew.
+// Finding any version of a stream reads only a few blocks, however unevenly the stream grew.
 func TestStream_VersionThroughBlockOrdinals(t *testing.T) {
 	const n = 60_000
 	rng := rand.New(rand.NewPCG(3, 3))
@@ -119,7 +117,7 @@ func TestStream_VersionThroughBlockOrdinals(t *testing.T) {
 	versions := map[string]uint64{}
 	for i := range n {
 		name := "long"
-		if i > 1000 && i < 30_000 || rng.IntN(3) == 0 { // a long silence, then mixed
+		if i > 1000 && i < 30_000 || rng.IntN(3) == 0 { // a long gap, then interleaved with other streams
 			name = "other"
 		}
 		versions[name]++
@@ -151,9 +149,8 @@ func TestStream_VersionThroughBlockOrdinals(t *testing.T) {
 	}
 }
 
-// What a filter asks for is left to the reader's own check where the index
-// would cost more.
-func TestSelect_LeavesOutLongParts(t *testing.T) {
+// If using the index for part of a filter would cost more than it saves, the reader checks that part.
+func TestSelect_SkipsUnselectiveTerms(t *testing.T) {
 	events := tagged(20_000, func(i int) string { return map[bool]string{true: "rare", false: "common"}[i == 7 || i == 19_990] })
 	x := build(t, limits{spill: 8, block: 64, readNew: 8, readShare: 8, memTable: 1 << 20, versionSets: 8}, events, 2)
 	v := x.View(20_000)
@@ -182,8 +179,7 @@ func TestSelect_LeavesOutLongParts(t *testing.T) {
 	}
 }
 
-// The streams of an overlay are sorted a part at a time; every page must be
-// complete all the same.
+// An overlay's streams are sorted incrementally, but every page must still be complete.
 func TestStreams_ManyInTheOverlay(t *testing.T) {
 	x := build(t, defaultLimits, tagged(1000, func(int) string { return "t" }), 1)
 	rng := rand.New(rand.NewPCG(5, 5))
@@ -240,7 +236,7 @@ func TestStreams_ManyInTheOverlay(t *testing.T) {
 	}
 }
 
-// meanwhile is a lock after whose first release something else happens.
+// meanwhile is a lock that runs a function when it is first released.
 type meanwhile struct{ happens func() }
 
 func (m *meanwhile) Lock() {}
@@ -252,9 +248,8 @@ func (m *meanwhile) Unlock() {
 	}
 }
 
-// A listing can do with names that came, and were sorted in by another one, after it
-// had begun.
-func TestListStreams_BesideAnother(t *testing.T) {
+// A listing tolerates names that are added, and sorted by another listing, after it has started.
+func TestListStreams_ConcurrentListing(t *testing.T) {
 	o := newOverlay(1)
 	add := func(n int) {
 		for range n {

@@ -13,9 +13,8 @@ import (
 	"cairn/event"
 )
 
-// A store that was written, and opened last, under Pebble's own merger, as older
-// programs do, is opened and goes on with MERGE records; and as long as it has
-// none, an older program can open it again.
+// Older releases use Pebble's default merger. Their stores can be opened and extended with MERGE records. Until a store has
+// such a record, an older release can still open it.
 func TestMerger_OpensOldStores(t *testing.T) {
 	fs := vfs.NewMem()
 	events := tagged(3000, func(i int) string { return fmt.Sprint(i % 100) })
@@ -64,11 +63,10 @@ func TestMerger_OpensOldStores(t *testing.T) {
 	}
 }
 
-// mergeAll puts records, the oldest first, together in an order that rng
-// chooses: parts of them first, by either method.
+// mergeAll merges records, given oldest first, in a random grouping and direction.
 func mergeAll(t *testing.T, key []byte, records [][]byte, rng *rand.Rand) ([]byte, error) {
 	t.Helper()
-	if len(records) > 2 && rng.IntN(2) == 0 { // a compaction of some
+	if len(records) > 2 && rng.IntN(2) == 0 { // simulate a partial compaction
 		from := rng.IntN(len(records) - 1)
 		to := from + 2 + rng.IntN(len(records)-from-1)
 		part, err := mergeAll(t, key, records[from:to], rng)
@@ -84,7 +82,7 @@ func mergeAll(t *testing.T, key []byte, records [][]byte, rng *rand.Rand) ([]byt
 	}
 	own := bytes.Clone(records[first])
 	m, err := headMerger.Merge(key, own)
-	clear(own) // it is the caller's
+	clear(own) // the merger must not retain the caller's buffer
 	for i := first + step; err == nil && i >= 0 && i < len(records); i += step {
 		own = bytes.Clone(records[i])
 		if step > 0 {
@@ -150,8 +148,8 @@ func TestMerger_OrderOfMergingDoesNotMatter(t *testing.T) {
 	}
 }
 
-// Records that do not belong together, or are damaged, make no head at all.
-func TestMerger_RefusesDamage(t *testing.T) {
+// Inconsistent or corrupt records produce an error instead of a head.
+func TestMerger_RejectsCorruption(t *testing.T) {
 	short := (&head{count: 2, first: 5, tail: []uint64{5, 9}}).encode(nil)
 	later := (&head{count: 1, first: 20, tail: []uint64{20}}).encode(nil)
 	long := (&head{count: 4, first: 20, block: blockHead{count: 4, first: 20, last: 30}}).encode(nil)
@@ -176,7 +174,7 @@ func TestMerger_RefusesDamage(t *testing.T) {
 		{"bytes left over", tag, [][]byte{append(bytes.Clone(short), 1), later}},
 		{"an unknown form", tag, [][]byte{short, {9, 1, 1}}},
 		{"an empty record", tag, [][]byte{{}, later}},
-		// What older programs, which would concatenate them, make of two records.
+		// The default merger of older releases would concatenate two records.
 		{"two records in one", stream, [][]byte{append(bytes.Clone(short), added...), gap}},
 	} {
 		for seed := range uint64(4) {
@@ -192,9 +190,8 @@ func TestMerger_RefusesDamage(t *testing.T) {
 	}
 }
 
-// A store with such records gives an error to every reader, and the flush or
-// compaction that meets them ends it.
-func TestMerger_DamageInTheStore(t *testing.T) {
+// Inconsistent records fail every read, and stop the store when a flush or compaction merges them.
+func TestMerger_CorruptionInStore(t *testing.T) {
 	told := make(chan error, 1)
 	x, _, err := open(Options{FS: vfs.NewMem(), Dir: "state", OnError: func(err error) { told <- err }}, defaultLimits)
 	if err != nil {
@@ -235,9 +232,8 @@ func TestMerger_DamageInTheStore(t *testing.T) {
 	}
 }
 
-// However events are split over commits, and whatever was flushed and compacted
-// in between, the index answers as if there had been one commit.
-func TestMerge_AnySplitGivesTheSame(t *testing.T) {
+// Results do not depend on how events are split into commits, or on flushes and compactions between them.
+func TestMerge_IndependentOfCommitBoundaries(t *testing.T) {
 	unread := uint64(0)
 	for seed := range uint64(12) {
 		rng := rand.New(rand.NewPCG(seed, 7))
@@ -289,8 +285,7 @@ func TestMerge_AnySplitGivesTheSame(t *testing.T) {
 	}
 }
 
-// Terms that get one posting at a time are never looked at for their length, and
-// their tails stay short all the same.
+// Tails stay short for terms that gain one posting per commit, although commits do not track their length.
 func TestMerge_TailsStayShort(t *testing.T) {
 	const n = 3000
 	lim := limits{spill: 32, block: 128, readNew: 8, readShare: 8, memTable: 1 << 20, versionSets: 8}

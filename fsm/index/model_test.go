@@ -10,8 +10,7 @@ import (
 	"cairn/event"
 )
 
-// model is what an index must answer, kept in the simplest way: all events in
-// order, looked through from end to end.
+// model is the reference implementation of the index: a list of all events that is scanned linearly.
 type model struct {
 	events []event.Event // position p is at p-1
 	extra  map[string]string
@@ -19,7 +18,7 @@ type model struct {
 
 func newModel() *model { return &model{extra: map[string]string{}} }
 
-// cut takes the model back to what a savepoint covers.
+// cut rolls the model back to a savepoint.
 func (m *model) cut(position uint64, extra map[string]string) {
 	m.events = m.events[:position:position]
 	m.extra = map[string]string{}
@@ -70,8 +69,7 @@ func (m *model) streams(prefix, after string, limit int, at uint64) (found []eve
 	return found
 }
 
-// The words that events and queries are made of: few, so that they meet, and
-// with the borders where keys could be mistaken for one another.
+// The vocabulary of events and queries is small, so that they often match, and includes names whose keys could be confused.
 var (
 	streamWords = []string{
 		"a", "a-", "a-1", "a-10", "a-2", "ab-1", "b-1", "b-1\x00", "b-1\x00\xff", "ü-1", "$log", "$members", "$m-1",
@@ -102,7 +100,7 @@ func (m *model) add(rng *rand.Rand) *event.Event {
 		Compensates:   pick(rng, idWords),
 	}
 	for rng.IntN(3) > 0 && len(e.Tags) < 6 {
-		e.Tags = append(e.Tags, pick(rng, tagWords)) // twice the same is possible
+		e.Tags = append(e.Tags, pick(rng, tagWords)) // duplicate tags are possible
 	}
 	if rng.IntN(2) == 0 {
 		e.ID, e.IDChosen = fmt.Sprintf("id-%d", rng.IntN(50)), true
@@ -165,7 +163,7 @@ func randomFilter(rng *rand.Rand) (f event.Filter) {
 	return f
 }
 
-// indexed reports whether f asks for anything there is an index for.
+// indexed reports whether any part of f can use an index.
 func indexed(f *event.Filter) bool {
 	all := len(f.Query.Items) == 0 || slices.ContainsFunc(f.Query.Items, func(it event.QueryItem) bool {
 		return len(it.Types) == 0 && len(it.Tags) == 0
@@ -174,8 +172,7 @@ func indexed(f *event.Filter) bool {
 		strings.Contains(f.StreamPrefix, "-")
 }
 
-// seen counts what the checks came across, so that a test can fail if it was
-// not there.
+// seen counts the cases that the checks have covered, so that a test can fail if one never occurred.
 type seen struct {
 	exact, inexact, unindexed, conflicts, free int
 }
@@ -186,7 +183,7 @@ type reporter interface {
 	Fatalf(format string, args ...any)
 }
 
-// check asks a view one of everything and compares the answers.
+// check runs one query of each kind on a view and compares the results with the model.
 func (m *model) check(t reporter, v *View, rng *rand.Rand, s *seen) {
 	t.Helper()
 	m.checkLookups(t, v, rng)
@@ -288,7 +285,7 @@ func (m *model) checkLookups(t reporter, v *View, rng *rand.Rand) {
 	}
 }
 
-// randomID returns one that an event may have, or one like it.
+// randomID returns an ID that an event may have, or a similar one.
 func randomID(rng *rand.Rand) string {
 	return pick(rng, []string{fmt.Sprintf("id-%d", rng.IntN(50)), fmt.Sprintf("0190b5c8-7f1e-7abc-8def-0123456789%02x", rng.IntN(100))})
 }
@@ -372,7 +369,7 @@ func (m *model) checkSelect(t reporter, v *View, rng *rand.Rand, s *seen) {
 	it, exact, ok := v.Select(&f, after, before, backward)
 	if !ok {
 		s.unindexed++
-		// No part of a filter that contradicts itself needs an index.
+		// A contradictory filter needs no index.
 		if indexed(&f) && !contradicts(&f) {
 			t.Fatalf("%s: no index, but there is one", what)
 		}

@@ -46,7 +46,7 @@ type overlayRow struct {
 func compareRows(a, b *overlayRow) int { return strings.Compare(a.key, b.key) }
 
 // Heap memory per element of a map from strings to slices or pointers, and of a row.
-// TestOverlay_BytesAreHonest measures them.
+// TestOverlay_SizeMatchesHeap measures them.
 const (
 	mapSlotBytes = 40
 	rowBytes     = 48

@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-func TestPacedFile_Rests(t *testing.T) {
+func TestPacedFile_Throttles(t *testing.T) {
 	const pieces, work = 100, time.Millisecond
 	for _, test := range []struct {
 		above, waiting int64
@@ -53,13 +53,13 @@ func TestPacedFile_Rests(t *testing.T) {
 	}
 }
 
-// slowCompactions lets a compaction write nothing before it is stopped.
+// slowCompactions blocks compaction writes until stop is closed.
 type slowCompactions struct {
 	vfs.FS
 	begun chan struct{}
 	once  *sync.Once
 	stop  <-chan struct{}
-	wrote *atomic.Int64 // calls
+	wrote *atomic.Int64 // number of write calls
 }
 
 type slowTable struct {
@@ -82,8 +82,8 @@ func (f slowTable) Write(p []byte) (int, error) {
 	return f.File.Write(p)
 }
 
-// Close does not wait for a compaction, and nothing is lost by it.
-func TestClose_EndsACompaction(t *testing.T) {
+// Close aborts a running compaction without losing data.
+func TestClose_AbortsCompaction(t *testing.T) {
 	mem, stop := vfs.NewMem(), make(chan struct{})
 	slow := slowCompactions{mem, make(chan struct{}), new(sync.Once), stop, new(atomic.Int64)}
 	x, _, err := Open(Options{FS: slow, Dir: "state", OnError: func(err error) { t.Error(err) }})
@@ -120,7 +120,7 @@ func TestClose_EndsACompaction(t *testing.T) {
 	}
 }
 
-// Who only writes rows may have to wait for a compaction too.
+// A caller that only writes rows can also stall until a compaction runs.
 func TestWriteRows_LetsCompactionsBegin(t *testing.T) {
 	lim := defaultLimits
 	lim.memTable = 64 << 10

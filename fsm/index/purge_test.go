@@ -15,7 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// filesWith returns the files of a store that have a text.
+// filesWith returns the store's files that contain text.
 func filesWith(t *testing.T, fs vfs.FS, dir, text string) (found []string) {
 	t.Helper()
 	names, err := fs.List(dir)
@@ -25,7 +25,7 @@ func filesWith(t *testing.T, fs vfs.FS, dir, text string) (found []string) {
 	for _, name := range names {
 		f, err := fs.Open(fs.PathJoin(dir, name))
 		if errors.Is(err, os.ErrNotExist) {
-			continue // it has gone since
+			continue // deleted since the listing
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -41,7 +41,7 @@ func filesWith(t *testing.T, fs vfs.FS, dir, text string) (found []string) {
 	return found
 }
 
-// purged opens a store whose files had rows named Secretia, which are dropped.
+// purged opens a store with rows named Secretia, for a test to drop and purge.
 func purged(t *testing.T, fs vfs.FS) (x *Index, commit func()) {
 	t.Helper()
 	x, _, err := Open(Options{FS: fs, Dir: "state"})
@@ -98,7 +98,7 @@ func TestPurge_NoFileHasTheKeys(t *testing.T) {
 	}
 }
 
-// Whoever reads as of before keeps the files: Purge says so, instead of that they are gone.
+// An older view keeps the files alive, so Purge must not report success while it is open.
 func TestPurge_WaitsForReaders(t *testing.T) {
 	fs := vfs.NewMem()
 	x, commit := purged(t, fs)
@@ -123,9 +123,8 @@ func TestPurge_WaitsForReaders(t *testing.T) {
 	}
 }
 
-// A table that is being written while Purge looks is none that has to go: once nobody reads what
-// was dropped, Pebble begins to compact by itself.
-func TestPurge_BesideCompactions(t *testing.T) {
+// Pebble starts its own compactions once the dropped rows have no readers. Purge must not wait for the deletion of their output tables.
+func TestPurge_ConcurrentCompactions(t *testing.T) {
 	for range 40 {
 		x, commit := purged(t, vfs.NewMem())
 		commit()
@@ -147,8 +146,8 @@ func TestPurge_BesideCompactions(t *testing.T) {
 	}
 }
 
-// What Purge writes so that files go does not gather.
-func TestPurge_Again(t *testing.T) {
+// The tables that Purge writes to force compactions do not accumulate.
+func TestPurge_TablesDoNotAccumulate(t *testing.T) {
 	x, _ := purged(t, vfs.NewMem())
 	defer x.Close()
 	var most int64

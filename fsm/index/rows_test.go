@@ -17,8 +17,7 @@ import (
 	"cairn/event"
 )
 
-// rowModel is what the rows of an index must be: three layers, in which nil
-// means deleted.
+// rowModel models the rows of an index as three layers, in which nil means deleted.
 type rowModel struct {
 	active, frozen, stored map[string][]byte
 	position               uint64
@@ -173,15 +172,14 @@ func runRows(t reporter, steps []int, seed uint64) {
 	ok(x.Close())
 }
 
-func TestRows_AnswerLikeTheModel(t *testing.T) {
+func TestRows_MatchModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		seed := rapid.Uint64().Draw(t, "seed")
 		runRows(t, rapid.SliceOfN(rapid.IntRange(0, 11), 1, 40).Draw(t, "steps"), seed)
 	})
 }
 
-// A listing sorts an overlay's rows a part at a time; every page must be complete
-// all the same, and those of other prefixes must not be in it.
+// An overlay's rows are sorted incrementally. Every page must still be complete, and exclude other prefixes.
 func TestRows_ManyInTheOverlay(t *testing.T) {
 	x, _, err := open(Options{FS: vfs.NewMem(), Dir: "state"}, defaultLimits)
 	if err != nil {
@@ -225,10 +223,9 @@ func TestRows_ManyInTheOverlay(t *testing.T) {
 	}
 }
 
-// Each append and each WriteRows sets two rows to the same number: no reader may
-// see them differ, nor a row with a number that its position does not allow,
-// while overlays are frozen and committed.
-func TestRows_AsOfOneMoment(t *testing.T) {
+// Each append and each WriteRows call sets two rows to the same number. While overlays are frozen and committed, readers
+// must see equal numbers that are consistent with their position.
+func TestRows_ReadsAreAtomic(t *testing.T) {
 	const seed, least, most = 3, 2000, 1_000_000
 	x, _, err := open(Options{FS: vfs.NewMem(), Dir: "state", CacheBytes: 1 << 20}, smallLimits)
 	if err != nil {

@@ -24,7 +24,7 @@ func TestSortTerms_ByTheirBytes(t *testing.T) {
 			}
 			seen[term.String()] = true
 		}
-		for zeros := range 20 { // terms that differ in the zeroes at their ends alone
+		for zeros := range 20 { // terms that differ only in trailing zeros
 			seen["tail"+strings.Repeat("\x00", zeros)] = true
 		}
 		table := newTermTable()

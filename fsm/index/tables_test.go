@@ -9,8 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// layered is a store whose streams have records of their heads in tables of several
-// levels, and in what was not yet written to a table when it was closed.
+// layered creates a store whose stream heads are spread over several levels and the unflushed WAL.
 func layered(t *testing.T, fs vfs.FS, streams int) history {
 	t.Helper()
 	lim := defaultLimits
@@ -61,8 +60,7 @@ func TestLoadVersions_OfEveryLevel(t *testing.T) {
 			t.Fatalf("%s is at %d, %v; want %d", stream, v, ok, h.versions[stream])
 		}
 	}
-	// With room for some, those that are known are right: also those that were read just
-	// before it was full.
+	// If only some versions fit, the cached ones are correct, including those loaded just before the cache filled.
 	tables, err := x.store.streamTables()
 	if err != nil {
 		t.Fatal(err)
@@ -92,8 +90,8 @@ func TestLoadVersions_OfEveryLevel(t *testing.T) {
 	}
 }
 
-// A table that can't be read gives no version, not a wrong one.
-func TestLoadVersions_Damaged(t *testing.T) {
+// An unreadable table yields no versions rather than wrong ones.
+func TestLoadVersions_CorruptTable(t *testing.T) {
 	fs := vfs.NewMem()
 	layered(t, fs, 2000)
 	x, _, err := Open(Options{FS: fs, Dir: "state"})

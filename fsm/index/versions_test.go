@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// Whatever was thrown out, a version that is found is the one that was put last.
-func TestVersionCache_NeverLies(t *testing.T) {
+// Regardless of evictions, a hit returns the most recently stored version.
+func TestVersionCache_NeverStale(t *testing.T) {
 	c := newVersionCache(8)
 	want := map[string]uint64{}
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -32,7 +32,7 @@ func TestVersionCache_NeverLies(t *testing.T) {
 	}
 }
 
-// Versions may be read in any order: the highest is the one that is known, or none.
+// Versions may be loaded in any order. The cache returns the highest one or a miss.
 func TestVersionCache_Raise(t *testing.T) {
 	for _, most := range []uint64{1, 8, 64, 1 << 10} {
 		c := newVersionCache(most)
@@ -57,7 +57,7 @@ func TestVersionCache_Raise(t *testing.T) {
 	}
 }
 
-// As long as there is room next to nothing is lost, however the table grows.
+// Growing the table loses no entries while it is below its size limit.
 func TestVersionCache_Grows(t *testing.T) {
 	c := newVersionCache(1 << 12)
 	const streams = 4000
@@ -72,12 +72,12 @@ func TestVersionCache_Grows(t *testing.T) {
 			t.Fatalf("s-%d is at %d", i, v)
 		}
 	}
-	if lost > 0 { // sets are full before the table is, but there is room beside it
+	if lost > 0 { // single sets fill before the table does, but their entries overflow
 		t.Errorf("%d of %d versions are lost in %d sets", lost, streams, c.sets)
 	}
 }
 
-// In a full set the stream that was appended to longest ago goes.
+// A full set evicts the least recently appended stream.
 func TestVersionCache_KeepsTheNewest(t *testing.T) {
 	c := newVersionCache(1)
 	for i := range versionWays {
@@ -92,7 +92,7 @@ func TestVersionCache_KeepsTheNewest(t *testing.T) {
 	}
 }
 
-// A version that a slot has no room for is read from the store.
+// A version that is too large for a slot is read from the store.
 func TestVersionCache_HighVersions(t *testing.T) {
 	c := newVersionCache(1)
 	c.put("s", math.MaxUint32-2)

@@ -10,7 +10,7 @@ import (
 	"cairn/event"
 )
 
-// history adds events to an index, one to each of some streams at a time.
+// history adds events to an index, one for each stream in a range.
 type history struct {
 	position uint64
 	versions map[string]uint64
@@ -28,9 +28,8 @@ func (h *history) add(x *Index, from, to int) {
 	}
 }
 
-// Versions that were looked up ahead are those that one would find one by one: of
-// streams in the store, in an overlay, in both, and of none.
-func TestWarmVersions_AreTheVersions(t *testing.T) {
+// Prefetched versions match individual lookups, for streams in the store, in an overlay, in both and in neither.
+func TestWarmVersions_MatchLookups(t *testing.T) {
 	fs := vfs.NewMem()
 	var h history
 	x, _, err := Open(Options{FS: fs, Dir: "state"})
@@ -71,8 +70,7 @@ func TestWarmVersions_AreTheVersions(t *testing.T) {
 	}
 }
 
-// Versions that were loaded are those that a look-up would find, whatever was added and committed
-// while they were being loaded.
+// Preloaded versions match individual lookups, despite concurrent appends and commits.
 func TestOpen_LoadVersions(t *testing.T) {
 	const streams = 3000
 	for _, sets := range []uint64{maxVersionSets, 64} { // with room for all, and for some

@@ -10,8 +10,7 @@ import (
 	"cairn/fsm/projection/schema"
 )
 
-// TestBudget folds the events of one append until it has done too much: always
-// at the same event.
+// Folding an append exhausts the work budget at a deterministic event.
 func TestBudget(t *testing.T) {
 	loop := mustCompile(t, `{"key":"event.data.k","when":{"*":"event.data.l.all(x, x < 5) ? {'n': 1} : null"},"guards":{"*":[{"rule":"event.data.l.exists(x, x == 2)"}]}}`)
 	rows := mustCompile(t, `{"when":{"*":"{'n': event.version}"}}`)
@@ -64,8 +63,7 @@ func TestBudget(t *testing.T) {
 	}
 }
 
-// TestBudget_Upcasts brings the events of one append to a newer schema until it
-// has done too much: always at the same event.
+// Upcasting an append exhausts the work budget at a deterministic event.
 func TestBudget_Upcasts(t *testing.T) {
 	for _, c := range []struct {
 		name, upcast, data string
@@ -102,8 +100,8 @@ func TestBudget_Upcasts(t *testing.T) {
 	}
 }
 
-// A whole append of small events is far from the end of the budget.
-func TestBudget_Plenty(t *testing.T) {
+// An append with the maximum number of small events stays well within the budget.
+func TestBudget_FitsLargestSimpleAppend(t *testing.T) {
 	p := mustCompile(t, accountDefinition)
 	b := NewBudget()
 	var state []byte

@@ -24,9 +24,8 @@ func TestParseDefinition_Defaults(t *testing.T) {
 	}
 }
 
-// TestCanonical_OneForm has definitions that mean the same give the same bytes,
-// and their canonical form read back as itself.
-func TestCanonical_OneForm(t *testing.T) {
+// Equivalent definitions have the same canonical encoding, which is stable when parsed again.
+func TestCanonical_EquivalentDefinitions(t *testing.T) {
 	var first string
 	for _, text := range []string{
 		`{"name":"account","match":{"types":["B","A"],"tags":["y","x"],"streams":["s-2","s-1"]},"init":{"b":1.50,"a":"é"},"guards":{"A":[{"rule":"true","message":"m"}]},"when":{"A":"{}","B":"event.data"}}`,
@@ -103,8 +102,7 @@ func TestDefinition_Refused(t *testing.T) {
 	}
 }
 
-// TestFilter_FindsWhatMatches compares Matches with what its words say, and
-// holds that Filter misses nothing.
+// Compares Matches with its specification, and checks that Filter includes every matching event.
 func TestFilter_FindsWhatMatches(t *testing.T) {
 	var events []event.Event
 	for _, stream := range []string{"a-1", "a-2", "b-1", "a", "$log"} {

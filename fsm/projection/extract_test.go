@@ -16,7 +16,7 @@ import (
 func TestReads_SameResults(t *testing.T) {
 	rules := []struct {
 		rule string
-		data string // of the extract; "" = all of it is needed
+		data string // the extract's data; "" if the whole payload is needed
 	}{
 		{"{'a': event.data.a}", `{"a":1}`},
 		{"{'a': event.data.a + event.data.b.c}", `{"a":1,"b":{"c":2,"d":3}}`},
@@ -85,7 +85,7 @@ func expectSameStep(t interface {
 	}
 }
 
-// The same holds for rules of all kinds together, and for data of all kinds: also for the texts of errors, which are stored.
+// Extracts also preserve results for random combinations of rules and data. That includes error texts, because they are stored.
 func TestReads_AnyData(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		value := rapid.SampledFrom([]string{`1`, `1.50`, `-0`, `"x"`, `null`, `true`, `[1, 2]`, `{"c":1}`, `{"c":"\u00e9"}`})

@@ -40,7 +40,7 @@ func TestStep_Account(t *testing.T) {
 	var state []byte
 	for _, c := range []struct {
 		typ, data string
-		next      string // "" = refused
+		next      string // "" if rejected
 		violation string
 		failure   string
 	}{
@@ -71,7 +71,7 @@ func TestStep_Account(t *testing.T) {
 			state = next
 		}
 	}
-	// Without its guards the fold goes on where they would have held it back.
+	// With guards disabled, the fold applies an event that they would reject.
 	next, _, v, err := p.Step(state, NewInput(&event.Event{Stream: "account-1", Type: "FundsWithdrawn", Data: []byte(`{"amount":101}`)}), false)
 	if string(next) != `{"balance":-1}` || v != nil || err != nil {
 		t.Error(string(next), v, err)
@@ -133,7 +133,7 @@ func TestInput_NotJSON(t *testing.T) {
 		t.Error(string(next), err)
 	}
 	in := NewInput(&event.Event{Stream: "s", Type: "T", Data: []byte(`{`)})
-	for range 2 { // the error of reading it is told each time
+	for range 2 { // the parse error is reported each time
 		if _, _, _, err := p.Step(nil, in, false); err == nil || !strings.HasPrefix(err.Error(), "event.data: JSON at byte 1") {
 			t.Error(err)
 		}
@@ -168,7 +168,7 @@ func TestKey(t *testing.T) {
 	}
 }
 
-// cart is the model of cartDefinition: what a plain program would keep.
+// cart is the reference implementation of cartDefinition.
 type cart struct {
 	Lines map[string]float64 `json:"lines"`
 	Total float64            `json:"total"`
@@ -183,8 +183,7 @@ const cartDefinition = `{"init":{"lines":{},"total":0,"count":0},
          "*":"{'count': state.count + 1}"},
  "guards":{"Removed":[{"rule":"event.data.sku in state.lines","message":"not in the cart"}]}}`
 
-// TestStep_Model folds random events by Step, from bytes to bytes, and by a
-// plain program.
+// Folds random events with Step and with the reference implementation.
 func TestStep_Model(t *testing.T) {
 	p := mustCompile(t, cartDefinition)
 	rapid.Check(t, func(rt *rapid.T) {
@@ -228,8 +227,7 @@ func TestStep_Model(t *testing.T) {
 	})
 }
 
-// TestStep_Shared folds one event by many projections at once, each of which
-// sees the same Input in turn, and in any order of what they read of it.
+// Several projections share one Input, and may read its fields in any order.
 func TestStep_Shared(t *testing.T) {
 	e := &event.Event{Stream: "s", Type: "T", Data: []byte(`{"a":1}`), Meta: []byte(`{"b":2}`)}
 	whens := []string{"{'t': event.type}", "{'a': event.data.a}", "{'b': event.meta.b}", "{'e': event.data, 'm': event.meta}"}
@@ -246,8 +244,7 @@ func TestStep_Shared(t *testing.T) {
 	}
 }
 
-// BenchmarkStep is guard, when, merge and encoding of a small row, with the
-// reading of the event.
+// BenchmarkStep measures parsing an event, evaluating its guard and rule, and merging and encoding a small row.
 func BenchmarkStep(b *testing.B) {
 	p := mustCompile(b, accountDefinition)
 	e := &event.Event{Stream: "account-42", Type: "FundsWithdrawn", ID: "1", Data: []byte(`{"amount":12.5,"currency":"EUR","note":"rent"}`)}
@@ -261,13 +258,13 @@ func BenchmarkStep(b *testing.B) {
 	}
 }
 
-// The rule that ends a row sees the row as the event leaves it. The next event begins from init.
+// The ends rule sees the row's state after the event. The next event starts again from init.
 func TestStep_Ends(t *testing.T) {
 	p := mustCompile(t, `{"init":{"open":0},"when":{"Ordered":"{'open': state.open + event.data.n}","Shipped":"{'open': state.open - event.data.n}"},
 		"ends":{"Shipped":"state.open == 0","Cancelled":true,"Checked":"state.none"},"guards":{"Shipped":[{"rule":"state.open >= event.data.n"}]}}`)
 	var state []byte
 	for _, c := range []struct {
-		typ, data, next string // next "" = there is no row
+		typ, data, next string // next is "" if no row remains
 		changed         bool
 	}{
 		{"Cancelled", `{}`, "", false}, {"Checked", `{}`, "", false},

@@ -44,8 +44,7 @@ func TestMergedState(t *testing.T) {
 	}
 }
 
-// What counts is the state in the end: what is taken out, by the same event or by
-// a later one, does not. On the way there is a bound for memory.
+// The size limit applies to the final state, so removed members do not count. Intermediate states have a separate memory limit.
 func TestMergedState_Bound(t *testing.T) {
 	large := `"` + strings.Repeat("x", 600<<10) + `"`
 	if _, err := merged(t, `{"a":`+large+`}`, `{"b":`+large+`}`); !errors.Is(err, ErrStateTooLarge) {
@@ -77,7 +76,7 @@ func TestMergedState_Bound(t *testing.T) {
 	}
 }
 
-// It is the fold of Merge, and its size is that of its JSON.
+// MergedState equals repeated calls of Merge, and its size equals that of its JSON.
 func TestMergedState_EqualsMerge(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var s MergedState

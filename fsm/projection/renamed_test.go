@@ -9,7 +9,7 @@ import (
 	"cairn/event"
 )
 
-// history makes the events of a catalog and says what becomes of each.
+// history applies events to a catalog and reports their outcomes.
 type history struct {
 	t       *testing.T
 	version uint32
@@ -50,13 +50,12 @@ func (h *history) rename(old, now string, number uint32) error {
 	return h.take(event.StreamTypes, event.TypeSchemaRegistered, event.SchemaRegistered{Type: old, Number: number, Engine: Engine, Body: body})
 }
 
-// A projection whose rules are for a type that is read under another name is not
-// let in, whichever comes first: the new name or the definition.
+// A projection with rules only for the old name of a renamed type conflicts with the rename, whichever is applied first.
 func TestDecide_RulesOfRenamedTypes(t *testing.T) {
 	const rule = `[{"rule":"false"}]`
 	for _, test := range []struct {
 		definition string
-		missing    string // "" = nothing
+		missing    string // "" if no rule is missing
 	}{
 		{`{"when":{"Old":"null"},"guards":{"Old":` + rule + `}}`, "a rule for type Old, but its events are now read as type New"},
 		{`{"when":{"Old":"null","New":"null"},"guards":{"Old":` + rule + `}}`, "guards for type Old, but its events are now read as type New"},
@@ -94,7 +93,6 @@ func TestDecide_RulesOfRenamedTypes(t *testing.T) {
 	}
 }
 
-// A type may have been renamed twice.
 func TestDecide_RulesOfTypesRenamedTwice(t *testing.T) {
 	h := &history{t: t, version: event.ClusterVersionNewest, catalog: NewCatalog()}
 	if err := errors.Join(h.rename("Old", "Between", 1), h.rename("Between", "New", 1)); err != nil {
@@ -107,8 +105,8 @@ func TestDecide_RulesOfTypesRenamedTwice(t *testing.T) {
 	}
 }
 
-// What older nodes let in stays, and does not keep others from being decided.
-func TestDecide_KeepsWhatWasLetIn(t *testing.T) {
+// A definition accepted under an older cluster version stays valid, and does not block other changes.
+func TestDecide_KeepsPreviouslyAcceptedDefinitions(t *testing.T) {
 	const definition = `{"when":{"Old":"null"},"guards":{"Old":[{"rule":"false"}]}}`
 	h := &history{t: t, version: event.ClusterVersionRenamed - 1, catalog: NewCatalog()}
 	if err := errors.Join(h.rename("Old", "New", 1), h.define(definition)); err != nil {
@@ -118,7 +116,7 @@ func TestDecide_KeepsWhatWasLetIn(t *testing.T) {
 	if err := h.rename("Other", "Another", 1); err != nil {
 		t.Errorf("another schema: %v", err)
 	}
-	// The generation for it.
+	// Start the generation that the pending schema needs.
 	if err := h.define(definition); err != nil {
 		t.Errorf("the same definition for a schema that is pending: %v", err)
 	}

@@ -31,7 +31,7 @@ func TestRow_Golden(t *testing.T) {
 	}
 }
 
-// FuzzDecodeRow holds that whatever is read is written as it was.
+// Every decoded row encodes back to its input.
 func FuzzDecodeRow(f *testing.F) {
 	whole := Row{State: []byte(`{"a":1}`), Events: 3, Last: 300, Kept: 2, Since: 9, Begun: 200, Failed: &Failure{Position: 1 << 40, Reason: "it fails"}}
 	encoded := whole.Encode(nil)

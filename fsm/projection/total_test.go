@@ -9,8 +9,8 @@ import (
 	"cairn/fsm/projection/expr"
 )
 
-// All definitions together have a bound, which what is defined already is not held to.
-func TestCatalog_Room(t *testing.T) {
+// The total size of all definitions is limited, but definitions that are already stored are exempt.
+func TestCatalog_TotalSizeLimit(t *testing.T) {
 	c := NewCatalog()
 	defined := func(i int) *event.ProjectionDefined {
 		body := fmt.Sprintf(`{"when":{"T":"state"},"init":{"text":"%s"}}`, strings.Repeat("x", MaxDefinition-1000))
@@ -34,7 +34,7 @@ func TestCatalog_Room(t *testing.T) {
 	if n != maxDefinitions/(MaxDefinition-1000) {
 		t.Errorf("there was room for %d", n)
 	}
-	c, err := c.define(defined(n), uint64(n+1)) // as the log may have it
+	c, err := c.define(defined(n), uint64(n+1)) // an existing log may exceed the limit
 	if err != nil {
 		t.Fatal(err)
 	}

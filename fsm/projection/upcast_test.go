@@ -11,9 +11,8 @@ import (
 	"cairn/fsm/projection/schema"
 )
 
-// registryOf has three schemas of Deposited, the last of which renames it to
-// Credited, and a second of that: the amount became a number of cents, then got
-// a currency, then a note.
+// registryOf returns three schemas of Deposited, the last of which renames it to Credited, and a second schema of Credited.
+// The amount changes to cents, and then gains a currency and a note.
 func registryOf(t *testing.T) *schema.Registry {
 	t.Helper()
 	g := schema.Empty()
@@ -41,15 +40,14 @@ func registryOf(t *testing.T) *schema.Registry {
 	return g
 }
 
-// deposit is one that happened; it is stored in the form of its time.
+// deposit is a deposit that can be encoded in any schema version.
 type deposit struct {
 	quarters int // of a euro
 	who      string
 	position uint64
 }
 
-// as returns the event as a program of some time appended it: 0, 1 = schemas 1
-// and 2 of Deposited, 2, 3 = schemas 1 and 2 of Credited.
+// as encodes the deposit. Forms 0 and 1 are schemas 1 and 2 of Deposited. Forms 2 and 3 are schemas 1 and 2 of Credited.
 func (d deposit) as(form int) *event.Event {
 	e := &event.Event{Position: d.position, Stream: "account-1", Type: "Deposited", ID: "i"}
 	cents := d.quarters * 25
@@ -70,9 +68,7 @@ func (d deposit) as(form int) *event.Event {
 	return e
 }
 
-// TestStep_AfterUpcast folds events that were stored in forms of several times,
-// each brought to the newest, and the same ones made in the newest form: key,
-// row and what guards say are the same after each.
+// Folding upcast events gives the same keys, rows and guard results as folding events written in the newest version.
 func TestStep_AfterUpcast(t *testing.T) {
 	g := registryOf(t)
 	p := mustCompile(t, `{"key":"event.data.who","init":{"balance":0},

@@ -12,7 +12,7 @@ import (
 	"cairn/event"
 )
 
-// erasedAt returns the erasures after one more, which is at a position.
+// erasedAt returns s with an additional erasure at position by.
 func erasedAt(t rapid.TB, s *Erasures, by uint64, wiped bool, positions ...uint64) *Erasures {
 	t.Helper()
 	data, err := json.Marshal(event.PayloadsErased{Positions: positions, Wiped: wiped})
@@ -26,14 +26,13 @@ func erasedAt(t rapid.TB, s *Erasures, by uint64, wiped bool, positions ...uint6
 	return next
 }
 
-// Whatever the erasures overlap in, the first one of an event counts, unless the log never had the payload. Earlier erasures
-// don't change.
+// If erasures overlap, an event belongs to the first one, unless the log never had its payload. Earlier values of Erasures are immutable.
 func TestErasures_Model(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const events, last = 30, 1100
 		var all []*Erasures // after each erasure
 		var wants []map[uint64]uint64
-		want := map[uint64]uint64{} // by position: the first erasure
+		want := map[uint64]uint64{} // the first erasure of each position
 		var s *Erasures
 		for by := uint64(last - rapid.IntRange(0, 2*partsTogether).Draw(t, "erasures")); by < last; by++ {
 			positions := rapid.SliceOfNDistinct(rapid.Uint64Range(1, events), 1, 3, rapid.ID).Draw(t, "erased")
@@ -72,7 +71,7 @@ func TestErasures_Model(t *testing.T) {
 	})
 }
 
-// An erasure takes no longer because much was erased before.
+// The cost of an erasure should not depend on the number of earlier ones.
 func BenchmarkErasures(b *testing.B) {
 	for _, earlier := range []uint64{0, 100_000} {
 		b.Run(strconv.FormatUint(earlier, 10), func(b *testing.B) {

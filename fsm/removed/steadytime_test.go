@@ -7,8 +7,8 @@ import (
 	"cairn/event"
 )
 
-// Only the notes of the last day count, so no more are kept.
-func TestExpiry_KeepsTheClocksOfADay(t *testing.T) {
+// Only the last day's clock records are used, so older ones are dropped.
+func TestExpiry_RetainsOneDayOfClockRecords(t *testing.T) {
 	var x *Expiry
 	with := func(typ string, body any) {
 		t.Helper()

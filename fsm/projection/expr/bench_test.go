@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// BenchmarkEngines compares what the engines take for the expressions of an
-// account, and for numbers that are no shorts.
+// BenchmarkEngines compares the engines on typical account expressions, and on numbers too large for the short representation.
 func BenchmarkEngines(b *testing.B) {
 	const state = `{"balance":1234.56,"amount":99.95,"count":41,"long":0.3333333333333333333333333333333333,"big":12345678901234567890}`
 	for _, source := range []string{
@@ -34,8 +33,7 @@ func BenchmarkEngines(b *testing.B) {
 	}
 }
 
-// BenchmarkStep says how many nanoseconds a step takes where it takes the most:
-// none should be far above 100.
+// BenchmarkStep measures the most expensive evaluation steps. None should take much more than 100 ns.
 func BenchmarkStep(b *testing.B) {
 	const element = `1.234567890123456789012345678901234e-300`
 	state, err := Parse([]byte(`{"t":"2026-01-31T09:30:00Z","l":[` + strings.Repeat(element+",", 9999) + element + `]}`))

@@ -9,8 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// anyDecimal draws what JSON takes for a number: amounts of money, integers, what
-// has more digits than a short, and the ends of the range.
+// anyDecimal generates JSON numbers: money amounts, integers, numbers too large for the short representation, and extreme values.
 func anyDecimal() *rapid.Generator[string] {
 	return rapid.OneOf(
 		rapid.Map(rapid.Int64Range(-1_000_000, 1_000_000), func(n int64) string { return fmt.Sprintf("%d.%02d", n/100, max(n%100, -(n%100))) }),
@@ -31,7 +30,7 @@ func textOf(t *rapid.T, v Value) string {
 	return string(b)
 }
 
-// read returns a number as it is calculated with: one of more than 34 digits is rounded before.
+// read returns a number as arithmetic sees it, rounded to 34 digits.
 func read(t *rapid.T, p *Program, f *frame, text string) Value {
 	v := number(text)
 	if digits := strings.Map(func(r rune) rune {
@@ -49,9 +48,8 @@ func read(t *rapid.T, p *Program, f *frame, text string) Value {
 	return number(textOf(t, rounded))
 }
 
-// TestDecimals_Exact compares sums, differences, products and orders with those of
-// fractions of any size: a result is the true one, or the true one cut to 34
-// digits behind its decimal point, or refused. Shorts are no other numbers.
+// Compares sums, differences, products and comparisons with big.Rat. A result is exact, has its fraction rounded to fit 34
+// digits, or is rejected. The short representation gives the same results.
 func TestDecimals_Exact(t *testing.T) {
 	p := &Program{engine: Decimals, arithmetic: decimals{}}
 	rapid.Check(t, func(t *rapid.T) {
@@ -77,7 +75,7 @@ func TestDecimals_Exact(t *testing.T) {
 			want, text := op(new(big.Rat), x, y), textOf(t, got)
 			is, _ := new(big.Rat).SetString(text)
 			off := new(big.Rat).Sub(is, want)
-			// Half a unit of the 34th digit, and less than one.
+			// The error is at most half a unit of the 34th digit, and less than one.
 			most := new(big.Rat).Mul(new(big.Rat).Abs(want), big.NewRat(1, 2))
 			most.Quo(most, new(big.Rat).SetInt(new(big.Int).Exp(big.NewInt(10), big.NewInt(33), nil)))
 			tiny, _ := new(big.Rat).SetString("1e-6143")
@@ -91,8 +89,7 @@ func TestDecimals_Exact(t *testing.T) {
 	})
 }
 
-// TestDecimals_Integers compares the functions of one number with those of
-// integers of any size.
+// Compares the unary functions with big.Int.
 func TestDecimals_Integers(t *testing.T) {
 	p := &Program{engine: Decimals, arithmetic: decimals{}}
 	rapid.Check(t, func(t *rapid.T) {
@@ -114,7 +111,7 @@ func TestDecimals_Integers(t *testing.T) {
 			if err != nil {
 				continue
 			}
-			// A number of more than 34 digits was rounded before.
+			// Operands with more than 34 digits are rounded first.
 			if is, _ := new(big.Rat).SetString(textOf(t, got)); is.Cmp(new(big.Rat).SetInt(want)) != 0 && len(strings.Trim(a.text, "-0.")) < 34 {
 				t.Fatalf("function %d of %s is %s, not %s", how, a.text, textOf(t, got), want)
 			}

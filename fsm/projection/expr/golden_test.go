@@ -12,11 +12,11 @@ import (
 
 var update = flag.Bool("update", false, "write what the expressions yield into the golden corpus")
 
-// TestGolden holds every result to what it was: a different one on a node with
-// a newer cel-go, Go or engine would make its rows differ from the others'.
-// testdata/golden.txt has an expression a paragraph, its lines behind "> ",
-// then its result as JSON ("= "), the error of its evaluation ("! ") or why it
-// does not compile ("? "). A line "state " sets the variable state from there on.
+// Results must never change, or a node with a newer cel-go, Go or engine would compute different rows.
+//
+// Each paragraph of a golden file has an expression (lines starting with "> "), followed by its JSON result ("= "),
+// evaluation error ("! ") or compile error ("? "). A line starting with "state " sets that variable for the following
+// expressions.
 func TestGolden(t *testing.T) {
 	for engine, file := range map[int]string{Doubles: "testdata/golden.txt", Decimals: "testdata/golden-2.txt", Nulls: "testdata/golden-3.txt"} {
 		t.Run(file, func(t *testing.T) { testGolden(t, engine, file) })

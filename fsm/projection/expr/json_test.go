@@ -16,7 +16,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// plain returns v as encoding/json decodes its text with UseNumber.
+// plain decodes b with encoding/json and UseNumber.
 func plain(t testing.TB, b []byte) any {
 	t.Helper()
 	d := json.NewDecoder(bytes.NewReader(b))
@@ -28,7 +28,7 @@ func plain(t testing.TB, b []byte) any {
 	return v
 }
 
-// anyJSON draws a value as encoding/json has it.
+// anyJSON generates a value in the representation of encoding/json.
 func anyJSON(depth int) *rapid.Generator[any] {
 	return rapid.Custom(func(t *rapid.T) any {
 		most := 6
@@ -64,7 +64,7 @@ func encoded(t testing.TB, v any) []byte {
 	return b
 }
 
-// mergedPlain is RFC 7396 as the RFC writes it down.
+// mergedPlain is a direct implementation of RFC 7396.
 func mergedPlain(target, patch any) any {
 	changes, ok := patch.(map[string]any)
 	if !ok {
@@ -182,8 +182,7 @@ func TestAppendJSON_Limit(t *testing.T) {
 	}
 }
 
-// FuzzParse compares with encoding/json, which takes more: doubled names, text
-// that is not UTF-8, half surrogates.
+// FuzzParse compares Parse with encoding/json, which also accepts duplicate names, invalid UTF-8 and unpaired surrogates.
 func FuzzParse(f *testing.F) {
 	for _, seed := range []string{`{"a":[1,-2.5e3,"x\n\u00e9",true,false,null],"b":{}}`, ` [ ] `, `"\ud83d\ude00"`, `{"a":1,"a":2}`, `-0.0`} {
 		f.Add([]byte(seed))
@@ -210,7 +209,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// doubled reports whether an object of b may name a member twice.
+// doubled reports whether an object in b may have duplicate member names.
 func doubled(b []byte) bool {
 	d := json.NewDecoder(bytes.NewReader(b))
 	var v any
@@ -232,8 +231,7 @@ func doubled(b []byte) bool {
 	return bytes.Count(b, []byte(":")) > members(v)
 }
 
-// TestNumbers_Exact compares sums, differences and products with arithmetic of
-// any size: a whole result is right or refused.
+// Compares sums, differences and products with big.Int. An integer result is either exact or rejected.
 func TestNumbers_Exact(t *testing.T) {
 	near := rapid.OneOf(rapid.Int64Range(-1<<53, 1<<53), rapid.Int64Range(1<<53-4, 1<<53), rapid.Int64Range(-100, 100), rapid.Int64Range(94906260, 94906270))
 	limit := big.NewInt(maxInteger)
@@ -252,8 +250,7 @@ func TestNumbers_Exact(t *testing.T) {
 	})
 }
 
-// TestNumber_Spellings writes integers in many ways: each is read as it is, or
-// refused, but for those that a double is written as.
+// An integer in any notation is parsed exactly or rejected, unless the text is the encoding of a double.
 func TestNumber_Spellings(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		digits := fmt.Sprint(rapid.Int64Range(1<<50, 1<<60).Draw(t, "integer"))

@@ -2,8 +2,7 @@ package expr
 
 import "testing"
 
-// A fault in the evaluator is an error with the same text on all nodes, and leaves nothing behind for the next
-// evaluation.
+// A panic in the evaluator becomes a deterministic error and does not affect the next evaluation.
 func TestEval_Panics(t *testing.T) {
 	p, err := Compile(Newest, "state.map(k, state[k])", "state")
 	if err != nil {

@@ -28,10 +28,8 @@ func run(t testing.TB, source, state string) (string, error) {
 	return string(b), err
 }
 
-// TestEval_SameEachTime repeats what would depend on the order in which Go
-// walks a map: members of data and of literals, inside each other, and which of
-// several errors is told.
-func TestEval_SameEachTime(t *testing.T) {
+// Repeats evaluations that could depend on map iteration order: nested members of data and literals, and the choice among several errors.
+func TestEval_Deterministic(t *testing.T) {
 	var members []string
 	for i := range 40 {
 		members = append(members, fmt.Sprintf(`"k%d":{"b%d":%d,"a":{"x":%d,"w":1}}`, i*7%40, i, i, i))
@@ -70,13 +68,12 @@ func TestEval_SameEachTime(t *testing.T) {
 				t.Fatalf("%.60s…\nfirst %s\nthen  %s", source, first, got)
 			}
 			if i == 20 && len(source) > 200 {
-				break // compiling is what takes the time
+				break // compilation dominates the run time
 			}
 		}
 	}
 }
 
-// TestEval_Concurrent has one program evaluated by many goroutines.
 func TestEval_Concurrent(t *testing.T) {
 	p, err := Compile(Newest, "state.l.map(x, x * math.abs(state.n)).sum()", "state")
 	if err != nil {
@@ -98,8 +95,7 @@ func TestEval_Concurrent(t *testing.T) {
 	wg.Wait()
 }
 
-// TestLimits has what would otherwise take all memory or time end by an error.
-// BenchmarkStep says how long the steps take.
+// Expressions that would exhaust memory or time fail with an error. BenchmarkStep measures the time per step.
 func TestLimits(t *testing.T) {
 	list := "[" + strings.Repeat("1,", 99_999) + "1]"
 	long := `"` + strings.Repeat("a", 500_000) + `"`
@@ -114,8 +110,7 @@ func TestLimits(t *testing.T) {
 		{"state.l.filter(x, x + 1 in state.l)", `{"l":` + list + `}`, "more than 524288 steps"},
 		{"state.l.map(x, state.t.contains('ab'))", `{"l":` + list + `,"t":` + long + `}`, "more than 524288 steps"},
 		{"state.l.exists(x, state.t.matches('(a|aa)+b'))", `{"l":` + list + `,"t":` + long + `}`, "more than 524288 steps"},
-		// What a loop's body costs counts for every element, failures that all()
-		// and || go on after too, and reading the text of a number.
+		// The cost includes the loop body for every element, errors that all() and || absorb, and number parsing.
 		{"state.l.all(x, " + strings.Repeat("x.a || ", 500) + "x.a)", `{"l":` + empty + `}`, "more than 524288 steps"},
 		{"state.l.all(x, !(x != 1 || x == 2))", `{"l":` + list + `}`, "more than 524288 steps"},
 		{"state.l.map(x, cel.bind(a, x, cel.bind(b, a, cel.bind(c, b, c ? a : b))))", `{"l":` + strings.ReplaceAll(list, "1", "true") + `}`, "more than 524288 steps"},
@@ -197,8 +192,7 @@ func TestProgram_Reads(t *testing.T) {
 	}
 }
 
-// TestCompile_Random evaluates random trees of what the language has: whatever
-// comes out, it comes out twice.
+// Evaluates random expressions twice and requires the same result.
 func TestCompile_Random(t *testing.T) {
 	var source func(depth int) *rapid.Generator[string]
 	source = func(depth int) *rapid.Generator[string] {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// The compiler's message names the way, and what it names works.
-func TestCompile_NamesTheWay(t *testing.T) {
+// The compile error suggests a fix, and the suggested expression works.
+func TestCompile_SuggestsFix(t *testing.T) {
 	for _, test := range []struct{ wrong, way, right string }{
 		{"event.time.substring(0, 7)", "write string(event.time).substring(…)", "string(event.time).substring(0, 7) == '2026-01'"},
 		{"event.time.year", "write getFullYear()", "event.time.getFullYear() == 2026"},
@@ -30,7 +30,7 @@ func TestCompile_NamesTheWay(t *testing.T) {
 	}
 }
 
-func TestWay(t *testing.T) {
+func TestEval_SuggestsFix(t *testing.T) {
 	state := `{"placed":"2025-12-31T00:00:00Z"}`
 	for wrong, right := range map[string]string{
 		"event.time - state.placed": "(event.time - timestamp(state.placed)).getHours()",

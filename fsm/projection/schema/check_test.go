@@ -16,7 +16,7 @@ func TestCheck(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		event event.Event
-		want  string // "" = nothing is wrong
+		want  string // "" if valid
 	}{
 		{"no schemas", stored("Other", 0, `1`), ""},
 		{"the store's own", system, ""},
@@ -35,8 +35,7 @@ func TestCheck(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", c.name, err, c.want)
 		}
 	}
-	// The result of the upcast is not what the schema asks for, although the
-	// examples are.
+	// The upcast's result violates the schema, although its examples are valid.
 	g = registered(t, `T 1 {"schema":{"type":"string"},"upcast":"data.name","examples":[{"old":{"name":"a"},"new":"a"}]}`)
 	e := stored("T", 0, `{"name":7}`)
 	if err := g.Check(&e); err == nil || !strings.Contains(err.Error(), "got number, want string") {

@@ -10,7 +10,7 @@ import (
 	"cairn/fsm/projection/expr"
 )
 
-// document compiles a schema that must be a good one.
+// compiled compiles a schema that must be valid.
 func compiled(t testing.TB, source string) *document {
 	t.Helper()
 	d, err := compile(expr.Newest, []byte(source), false)
@@ -59,7 +59,7 @@ func TestCompile_Refuses(t *testing.T) {
 	}
 }
 
-// A file that is there is not read either.
+// A reference to a file is rejected even if the file exists.
 func TestCompile_LoadsNothing(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "x.json")
 	if err := os.WriteFile(file, []byte(`{"type":"string"}`), 0o600); err != nil {
@@ -96,7 +96,7 @@ func TestDocument_Validate(t *testing.T) {
 	}
 }
 
-func TestDocument_ViolationsAreFew(t *testing.T) {
+func TestDocument_LimitsViolations(t *testing.T) {
 	d := compiled(t, `{"items":{"type":"string"}}`)
 	found := d.validate([]byte("[" + strings.Repeat("1,", 5000) + `1]`))
 	if len(found) != maxViolations || found[0].Path != "/0" || found[2].Path != "/10" || found[3].Path != "/100" {
@@ -108,10 +108,9 @@ func TestDocument_ViolationsAreFew(t *testing.T) {
 	}
 }
 
-// A schema of trees that applies two others to the same value costs twice as
-// much with every level. It is good for data that is not deep, and refuses the
-// rest at once.
-func TestDocument_DoublingSchema(t *testing.T) {
+// A recursive schema that applies two subschemas to each value doubles its cost at every level. It validates shallow data,
+// and rejects deep data immediately.
+func TestDocument_ExponentialSchema(t *testing.T) {
 	d := compiled(t, `{"anyOf":[{"properties":{"op":{"const":"add"},"left":{"$ref":"#"}}},{"properties":{"op":{"const":"sub"},"left":{"$ref":"#"}}}]}`)
 	nested := func(depth int) []byte {
 		return []byte(strings.Repeat(`{"op":"sub","left":`, depth) + `{}` + strings.Repeat(`}`, depth))

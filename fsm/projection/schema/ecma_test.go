@@ -9,9 +9,8 @@ import (
 	"cairn/fsm/projection/expr"
 )
 
-// TestPatterns_AreOfECMA262 has texts that a pattern matches, and others. All stand
-// as in JSON.
-func TestPatterns_AreOfECMA262(t *testing.T) {
+// Each case lists matching and non-matching strings. Patterns and strings are JSON-encoded.
+func TestPatterns_FollowECMA262(t *testing.T) {
 	for _, c := range []struct {
 		pattern string
 		texts   string
@@ -34,7 +33,7 @@ func TestPatterns_AreOfECMA262(t *testing.T) {
 		{`^a|[]`, `["a"],["b"]`},
 		{`^[\\b]$`, `["\b"],["b"]`},
 		{`^(?<year>\\d{4})\\/(?:0[1-9]|1[0-2])$`, `["2026/01"],["2026/13"]`},
-		// What RE2 alone has was taken before.
+		// Earlier releases accepted RE2-only syntax.
 		{`(?i)^abc$`, `["ABC"],["abd"]`},
 		{`\\Aabc\\z`, `["abc"],["abcd"]`},
 		{`^[[:alpha:]]+$`, `["abc"],["1"]`},
@@ -52,7 +51,7 @@ func TestPatterns_AreOfECMA262(t *testing.T) {
 	}
 }
 
-func TestPatterns_SayWhatIsNotSupported(t *testing.T) {
+func TestPatterns_ReportUnsupportedSyntax(t *testing.T) {
 	for pattern, want := range map[string]string{
 		`^(?=.*[0-9])`: "lookahead", `^(?!x)`: "lookahead", `(?<=a)b`: "lookbehind", `(?<!a)b`: "lookbehind",
 		`(a)\\1`: `a reference to a group, \1,`, `(?<n>a)\\k<n>`: "a reference to a group", `\\p{IDS}`: `\p{IDS} is unknown`,
@@ -63,15 +62,14 @@ func TestPatterns_SayWhatIsNotSupported(t *testing.T) {
 			t.Errorf("%s: %v, want %q", pattern, err, want)
 		}
 	}
-	// An older engine takes all of them for RE2.
+	// The older engine interprets all patterns as RE2.
 	if _, err := compile(expr.Doubles, []byte(`{"pattern":"\\p{L}"}`), false); err == nil {
 		t.Error("engine 1 knows \\p{L}")
 	}
 }
 
-// A class of characters is the same whatever Unicode the program was built with:
-// another one here means that nodes would disagree.
-func TestProperties_Stay(t *testing.T) {
+// Character classes must not depend on the Unicode version of the build, or nodes would disagree.
+func TestProperties_AreStable(t *testing.T) {
 	h := fnv.New64a()
 	for _, name := range strings.Fields("L Lu Ll Lt Lm Lo M Mn Mc Me N Nd Nl No P Pc Pd Ps Pe Pi Pf Po S Sm Sc Sk So Z Zs Zl Zp Cc Cf " +
 		"Script=Latin Script=Greek Script=Cyrillic Script=Arabic Script=Hebrew Script=Han Script=Hiragana Script=Katakana Script=Hangul Script=Thai Script=Common") {

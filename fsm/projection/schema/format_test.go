@@ -8,8 +8,7 @@ import (
 	"cairn/fsm/projection/expr"
 )
 
-// Data is held to formats where the registration says so, and to each that it may
-// name.
+// Every supported format is validated if the registration sets assert_format.
 func TestAssertFormat(t *testing.T) {
 	body := func(assert, format string) []byte {
 		return []byte(`{"schema":{"properties":{"x":{"format":"` + format + `"}}}` + assert + `}`)

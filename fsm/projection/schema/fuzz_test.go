@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// Whatever is registered and appended, Validate answers. That it does so soon is what
-// the limits of weigher and matching are for; the fuzzer stops where it hangs.
+// Validate terminates for any schema and data. The limits in weigher and matching bound its time, and the fuzzer detects hangs.
 func FuzzValidate(f *testing.F) {
 	for _, s := range []string{
 		`{}`, `{"type":"object","required":["a"],"properties":{"a":{"$ref":"#/$defs/b"}},"$defs":{"b":{"minimum":1,"multipleOf":0.01}}}`,
@@ -48,7 +47,7 @@ func FuzzValidate(f *testing.F) {
 	})
 }
 
-// What Parse takes, it takes again in canonical form, and that form stays.
+// The canonical encoding of any accepted input parses again and is stable.
 func FuzzParse(f *testing.F) {
 	f.Add([]byte(`{"schema":{"a":[1.0,"\u00e9"]},"upcast":"data","renamed":"U","examples":[{"old":1,"new":{"b":1,"a":2}}]}`))
 	f.Add([]byte(`{"schema":{}}`))

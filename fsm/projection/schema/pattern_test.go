@@ -41,8 +41,7 @@ func TestPatterns_Limits(t *testing.T) {
 	}
 }
 
-// What patterns may cost is known before any is matched: by the text that they
-// are for, not by all there is.
+// The cost of patterns is estimated before matching, from only the strings to which they apply.
 func TestPatterns_Matching(t *testing.T) {
 	const mail = `"^[^@]{1,64}@[^@]{1,255}$"`
 	address := strings.Repeat("a", 20) + "@example.com"
@@ -74,8 +73,7 @@ func TestPatterns_Matching(t *testing.T) {
 	}
 }
 
-// BenchmarkMatching matches as much as a schema may: what the limits of patterns
-// mean in time.
+// BenchmarkMatching measures the most expensive pattern matching that the limits allow.
 func BenchmarkMatching(b *testing.B) {
 	const pattern = `^(a|aa){1,100}$`
 	d, err := compile(expr.Newest, []byte(`{"items":{"pattern":"`+pattern+`"}}`), false)

@@ -19,7 +19,7 @@ const (
 		"examples":[{"old":{"amount":5},"new":{"amount":5,"method":"card"}}]}`
 )
 
-// continued is parsed with a new name that had no events.
+// continued registers a rename whose new name has no earlier events.
 func continued(t *testing.T, g *Registry, text string) *Registry {
 	t.Helper()
 	r, err := parsed(text)
@@ -94,7 +94,7 @@ func expectForm(t *testing.T, r *Reader, stored event.Event, want string) {
 	}
 }
 
-// A new name without earlier events is a later schema: who knows the old name gets these events too.
+// A new name without earlier events acts as a later schema version, so readers of the old name also receive its events.
 func TestReader_NewName(t *testing.T) {
 	const renamed = `Paid 2 {"schema":{},"renamed":"Received","upcast":"{'sum': data.amount}","examples":[{"old":{"amount":5},"new":{"sum":5}}]}`
 	const down = `Paid 2 {"schema":{},"renamed":"Received","upcast":"{'sum': data.amount}","downcast":"{'amount': data.sum}","unnamed":1,"examples":[{"old":{"amount":5},"new":{"sum":5}}]}`
@@ -138,7 +138,7 @@ func TestReader_NewName(t *testing.T) {
 	erased.Erased = true
 	expectForm(t, old, erased, `Paid 1 null`)
 
-	// The name was in use: its events are others.
+	// If the new name was already in use, its events remain a separate type.
 	g = registered(t, paid1, renamed)
 	if names := g.Names("Paid"); !slices.Equal(names, []string{"Paid"}) {
 		t.Errorf("names: %q", names)
@@ -152,7 +152,7 @@ func TestReader_NewName(t *testing.T) {
 	}
 }
 
-// Schema 2 lost the cents. Schema 3 takes the first form again, and mends what 2 did to old data.
+// Schema 2 dropped the cents. Schema 3 converts directly from the first version, which restores them for old events.
 func TestFrom(t *testing.T) {
 	const wrong = `Paid 2 {"schema":{"type":"object","required":["sum"]},"upcast":"{'sum': int(data.amount)}","examples":[{"old":{"amount":5},"new":{"sum":5}}]}`
 	const mended = `Paid 3 {"schema":{"type":"object","required":["amount"],"properties":{"amount":{"type":"number"}}},"upcast":"{'amount': data.sum}",
@@ -164,7 +164,7 @@ func TestFrom(t *testing.T) {
 		want   string
 	}{
 		{stored("Paid", 1, `{"amount":5.5}`), 0, `Paid 3 {"amount":5.5}`},
-		{stored("Paid", 1, `{"amount":5.5}`), 2, `Paid 2 {"sum":5}`}, // a projection of that time
+		{stored("Paid", 1, `{"amount":5.5}`), 2, `Paid 2 {"sum":5}`}, // as read by a projection built with schema 2
 		{stored("Paid", 2, `{"sum":5}`), 0, `Paid 3 {"amount":5}`},
 		{stored("Paid", 0, `{"amount":5.5}`), 0, `Paid 3 {"amount":5.5}`}, // fits the first schema
 		{stored("Paid", 0, `"5.5"`), 0, `Paid 3 {"amount":5.5}`},
@@ -183,7 +183,7 @@ func TestFrom(t *testing.T) {
 }
 
 // Under the rules of an older cluster version, data from before the first schema stays as it is.
-func TestUpcast_RulesOfTheirTime(t *testing.T) {
+func TestUpcast_OlderClusterVersion(t *testing.T) {
 	r1, _ := parsed(paid1)
 	r2, _ := parsed(strings.Replace(paid3, "Paid 3", "Paid 2", 1))
 	r3, _ := parsed(`Paid 3 {"schema":{},"upcast":"data","examples":[{"old":{"amount":5,"method":"card"},"new":{"amount":5,"method":"card"}}]}`)
@@ -284,8 +284,8 @@ func TestWith_RefusesOlder(t *testing.T) {
 	}
 }
 
-// While the cluster may have older programs, a schema has no members that these refuse.
-func TestRegistration_OlderPrograms(t *testing.T) {
+// While the cluster may contain older nodes, a registration cannot use fields that they reject.
+func TestRegistration_OlderNodes(t *testing.T) {
 	first, err := Parse("T", 1, []byte(`{"schema":{}}`))
 	if err != nil {
 		t.Fatal(err)

@@ -236,8 +236,7 @@ func TestRegistry_Concurrent(t *testing.T) {
 	all.Wait()
 }
 
-// Release 0.2 rounded numbers of YAML files. The same file is the same schema still, and one that only
-// looks similar is not.
+// Release 0.2 rounded numbers in YAML files. The same file must still count as the same schema, but a merely similar one must not.
 func TestWith_RoundedNumbers(t *testing.T) {
 	const schema = `Paid 1 {"schema":{"maximum":%s,"minimum":9007199254740993,"title":"1.00000000000000000001 \u00fc/<\n"}}`
 	for stored, again := range map[string]string{

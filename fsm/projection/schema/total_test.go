@@ -16,23 +16,23 @@ func registration(t *testing.T, typ, source string) *Registration {
 	return r
 }
 
-// many is a schema of n schemas and itself.
+// many returns a schema with n subschemas.
 func many(n int) string {
 	return `{"allOf":[` + strings.TrimSuffix(strings.Repeat(`{},`, n), ",") + `]}`
 }
 
-func TestRoom(t *testing.T) {
+func TestRegistry_SizeLimit(t *testing.T) {
 	g := Empty()
 	for source, fits := range map[string]bool{
 		many(maxParts - 1): true,
 		many(maxParts):     false,
-		`{"enum":[` + strings.Repeat(`{"a":true},`, maxParts/2) + `1]}`: true, // data
+		`{"enum":[` + strings.Repeat(`{"a":true},`, maxParts/2) + `1]}`: true, // enum values are not subschemas
 	} {
 		if err := g.CheckTotal(registration(t, "T", source)); (err == nil) != fits {
 			t.Errorf("%d bytes: %v", len(source), err)
 		}
 	}
-	large := registration(t, "T", many(maxParts)) // from before there was a limit
+	large := registration(t, "T", many(maxParts)) // registered before the limit existed
 	with, err := g.Restore(large)
 	if err != nil || with.CheckTotal(large) != nil {
 		t.Errorf("what is there is refused: %v, %v", err, with.CheckTotal(large))
@@ -59,9 +59,8 @@ func TestRoom(t *testing.T) {
 	}
 }
 
-// However many schemas there are, what is compiled of them takes a bounded memory, and all
-// can be used.
-func TestShelf(t *testing.T) {
+// Compiled schemas use bounded memory, and evicted ones remain usable.
+func TestRegistry_BoundedCache(t *testing.T) {
 	const most, each = 16 << 20, 2000 * partMemory
 	g := Empty()
 	g.cache.most = most

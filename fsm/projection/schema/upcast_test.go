@@ -60,7 +60,7 @@ func TestUpcast(t *testing.T) {
 
 func describe(e *event.Event) string { return fmt.Sprintf("%s %d %s", e.Type, e.Schema, e.Data) }
 
-func TestUpcast_LeftAlone(t *testing.T) {
+func TestUpcast_SkipsBinaryAndSystemEvents(t *testing.T) {
 	g := registered(t, `T 1 {"schema":{},"upcast":"'new'","examples":[{"old":1,"new":"new"}]}`)
 	picture := stored("T", 0, "\x89PNG")
 	picture.ContentType = "image/png"
@@ -88,7 +88,7 @@ func TestUpcast_Fails(t *testing.T) {
 	if describe(&e) != `ItemAdded 1 {"sku":"a"}` {
 		t.Errorf("the event became %s", describe(&e))
 	}
-	// A later step fails: what the first made must not show.
+	// If a later step fails, the result of the first step must not be visible.
 	g = registered(t, item1, item2, `ItemAdded 3 {"schema":{},"upcast":"data.colour","examples":[{"old":{"sku":"a","price":{"amount":1,"currency":"EUR"},"colour":1},"new":1}]}`)
 	e = stored("ItemAdded", 1, `{"sku":"a","amount":1}`)
 	if err := g.Upcast(&e, 0); err == nil || describe(&e) != `ItemAdded 1 {"sku":"a","amount":1}` {
@@ -129,8 +129,7 @@ func TestUpcastTo(t *testing.T) {
 	}
 }
 
-// Any number of steps one by one give what one call over all of them gives,
-// over new names too.
+// Upcasting one version at a time equals upcasting in one call, including across renames.
 func TestUpcast_StepsCompose(t *testing.T) {
 	upcasts := []string{
 		"data", "{'n': data, 'm': 1}", "[data, data]", "{'was': data, 'at': event.time}", "string(type(data) == map)", "data == null ? 0 : data",
@@ -184,7 +183,7 @@ func TestUpcast_StepsCompose(t *testing.T) {
 	})
 }
 
-// What most reads meet: a registry, but not of this type.
+// Measures the common case, in which the registry has no schema for the type.
 func BenchmarkNeedsUpcast(b *testing.B) {
 	g := registered(b, item1, item2, put1, item3, put2)
 	for b.Loop() {
