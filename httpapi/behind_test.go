@@ -14,8 +14,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// behind is a server whose node lacks something that the cluster has acknowledged. The node applies it only
-// when it asks the cluster, or proposes something.
+// behind is a server that has not applied an acknowledged change. It catches up only when it calls ReadIndex or proposes a command.
 type behind struct {
 	*apitest.Server
 	missed atomic.Pointer[func()]
@@ -34,7 +33,7 @@ func serveBehind(t *testing.T, store *apitest.Node) *behind {
 	return b
 }
 
-// misses says what the cluster has done, and this node has not applied yet.
+// misses sets the committed change that this node has not applied yet.
 func (b *behind) misses(change func()) { b.missed.Store(&change) }
 
 func (b *behind) catchUp() {
@@ -61,7 +60,7 @@ func (b *behind) upgrade(t *testing.T) {
 	}
 }
 
-// lease takes the next event of a group, and returns its position and fence as fields of JSON.
+// lease leases a group's next event, and returns its position and fencing token as JSON fields.
 func (b *behind) lease(t *testing.T, group string) string {
 	t.Helper()
 	var leased struct {
@@ -194,7 +193,7 @@ func TestBehind_Processes(t *testing.T) {
 	})
 }
 
-// A request that asks the cluster learns there that its token was revoked, also if it writes nothing to the log.
+// A request that passes the read barrier detects that its token was revoked, even if it appends nothing.
 func TestBehind_RevokedToken(t *testing.T) {
 	b := serveBehind(t, apitest.NewNode())
 	b.Post(orderEvents, `{"type":"Placed"}`).Check(t, 201)
@@ -224,8 +223,8 @@ func TestBehind_RevokedToken(t *testing.T) {
 	}
 }
 
-// A node that can't ask the cluster says so, and does not refuse. What passes, or is refused whatever the log
-// has, asks nobody.
+// If a rejection might be stale and there is no leader, the node reports that instead. Checks that pass, or that fail
+// regardless of the log, need no ReadIndex.
 func TestBehind_WithoutLeader(t *testing.T) {
 	store := apitest.NewNode()
 	b := serveBehind(t, store)

@@ -59,7 +59,7 @@ func BenchmarkPage(b *testing.B) {
 	}
 }
 
-// What a tab of the web UI asks twice a second: nothing is new, or more events than it can show.
+// Measures the poll that a web UI tab sends twice a second, with no new events and with more than it can show.
 func BenchmarkTab(b *testing.B) {
 	store := apitest.Filled(200)
 	s := benchServer(b, store)
@@ -79,7 +79,7 @@ func BenchmarkTab(b *testing.B) {
 	}
 }
 
-// Lines over one connection, pipelined, of one stream.
+// Measures pipelined appends to one stream over one connection.
 func BenchmarkLines(b *testing.B) {
 	ts := apitest.Serve(b, apitest.NewNode())
 	line := apitest.One("a") + "\n"

@@ -17,9 +17,8 @@ func allowing(origins ...string) func(*httpapi.Options) {
 	return func(o *httpapi.Options) { o.Origins = origins }
 }
 
-// Each answer to an allowed page can be read by it, with all that is described: refusals, and
-// those of routes that do not exist, too.
-func TestPages_Answers(t *testing.T) {
+// An allowed origin can read every response and its documented headers, including errors and unknown routes.
+func TestCORS_Responses(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(3), allowing("https://other.example", "https://app.example"))
 	for _, a := range []apitest.Answer{
 		ts.Get("/v1/events", ofPage),
@@ -46,12 +45,12 @@ func TestPages_Answers(t *testing.T) {
 	}
 }
 
-func TestPages_Preflight(t *testing.T) {
+func TestCORS_Preflight(t *testing.T) {
 	asks := []string{"Access-Control-Request-Method: PUT", "Access-Control-Request-Headers: authorization,ce-id"}
 	for _, tt := range []struct {
 		origins []string
 		page    string
-		allowed string // "" = it is not
+		allowed string // "" if the origin is not allowed
 	}{
 		{nil, ofPage, ""},
 		{[]string{"https://app.example"}, ofPage, "https://app.example"},
@@ -76,8 +75,8 @@ func TestPages_Preflight(t *testing.T) {
 	}
 }
 
-// On loopback a write from another origin is refused, unless that one is allowed.
-func TestPages_Writes(t *testing.T) {
+// On loopback, a cross-origin write is rejected unless its origin is allowed.
+func TestCORS_Writes(t *testing.T) {
 	event := `{"type":"T","data":1}`
 	ts := apitest.Serve(t, apitest.Filled(1), allowing("https://app.example"))
 	if a := ts.Post("/v1/streams/a/events", event, ofPage); a.Status != 201 {

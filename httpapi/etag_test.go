@@ -7,7 +7,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// Entity tags as proxies pass them on, and as tools list them.
+// Accepts weak entity tags, which proxies produce, and lists of tags.
 func TestETag_Append(t *testing.T) {
 	store := apitest.NewNode()
 	ts := apitest.Serve(t, store)
@@ -41,8 +41,8 @@ func TestETag_Head(t *testing.T) {
 	}
 }
 
-// HEAD answers wherever GET does, with the same header and no body; a follower does not stay.
-func TestHead_WhereverGetIs(t *testing.T) {
+// Every GET route supports HEAD, with the same headers and no body. HEAD on a subscription returns immediately.
+func TestHead_MatchesGet(t *testing.T) {
 	store := apitest.Filled(9)
 	store.AddEvents(event.Event{Stream: "a", Type: "T"})
 	ts := apitest.Serve(t, store)

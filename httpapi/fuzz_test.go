@@ -15,8 +15,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// Any query string and headers of any route give an answer that is not 500, and
-// a GET writes nothing.
+// No query string or header causes a 500 on any route, and a GET writes nothing.
 func FuzzRequest(f *testing.F) {
 	store := apitest.Filled(20)
 	s, err := httpapi.New(store.Options())
@@ -38,7 +37,7 @@ func FuzzRequest(f *testing.F) {
 		path := strings.NewReplacer("{stream}", url.PathEscape(name), "{position}", url.PathEscape(name), "{version}", "1", "{id}", url.PathEscape(name), "{name}", url.PathEscape(name),
 			"{key}", url.PathEscape(name), "{type}", url.PathEscape(name), "{number}", "1").Replace(template)
 		if strings.Contains(query, "timeout") && !strings.Contains(query, "timeout=1ms") || strings.Contains(query, "position") && !strings.Contains(query, "timeout=") {
-			query += "&timeout=1ms" // twice is fine too: it is refused
+			query += "&timeout=1ms" // a duplicate parameter is rejected, which is also fine
 		}
 		for _, m := range apitest.Routes {
 			if m.Path != template {
@@ -51,7 +50,7 @@ func FuzzRequest(f *testing.F) {
 			}
 			r.Header = http.Header{"Accept": {accept}, "If-Match": {match}, "Idempotency-Key": {key}, "Last-Event-Id": {query}, "Content-Type": {"application/json"}}
 			if x := (&request.Exchange{Node: s.RequestNode(), Request: r}); x.Accepted(x.Request.URL.Query(), request.AsPage, request.AsLines, request.AsSSE, request.AsBatch) == request.AsSSE || strings.Contains(query, "follow") {
-				return // would stay
+				return // a subscription would never return
 			}
 			before := store.Count()
 			w := httptest.NewRecorder()

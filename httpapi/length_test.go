@@ -16,7 +16,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// withLongStream returns a node whose stream a has so many events of 10 kB. The last one has a tag, and its own data.
+// withLongStream returns a node whose stream a has the given number of 10 kB events. The last event has a tag and the given data.
 func withLongStream(events int, last string) *apitest.Node {
 	store := apitest.NewNode()
 	for range events - 1 {
@@ -26,7 +26,7 @@ func withLongStream(events int, last string) *apitest.Node {
 	return store
 }
 
-// Over HTTP/1.0 only the length shows that a response was cut.
+// In HTTP/1.0, only Content-Length reveals a truncated response.
 func TestHTTP10_ResponsesHaveLength(t *testing.T) {
 	ts := apitest.Serve(t, withLongStream(70, "1"))
 	over10 := func(method, target, header, body string) string {
@@ -47,7 +47,7 @@ func TestHTTP10_ResponsesHaveLength(t *testing.T) {
 		}
 		return string(got)
 	}
-	// After seven events the first part is full, and nothing follows it.
+	// Seven events fill the first chunk exactly.
 	for _, target := range []string{"/v1/streams/a/events", "/v1/events?order=desc", "/v1/events?limit=7", "/v1/events?limit=2", "/v1/events?text=xx"} {
 		for _, accept := range []string{"Accept: application/json", "Accept: application/x-ndjson"} {
 			if over10("GET", target, accept, "") != ts.Get(target, accept).Body {
@@ -69,7 +69,7 @@ func (w interrupted) Write(b []byte) (int, error) {
 	return w.ResponseRecorder.Write(b)
 }
 
-// An erasure makes lines shorter or longer than they were when the length was found.
+// An erasure changes the size of lines after Content-Length has been computed.
 func TestHTTP10_ErasureMeanwhileCutsResponse(t *testing.T) {
 	for _, last := range []string{"1", `"` + strings.Repeat("x", 100) + `"`} {
 		ts := apitest.Serve(t, withLongStream(200, last))

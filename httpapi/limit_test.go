@@ -14,9 +14,8 @@ import (
 	"cairn/httpapi/request"
 )
 
-// Who is over a limit is told it and what there is, both as numbers, and every limit can be
-// asked for beforehand.
-func TestLimit_Told(t *testing.T) {
+// A limit error includes the limit and the actual value as numbers, and /v1/limits lists every limit.
+func TestLimit_ErrorReportsLimitAndActual(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	var limits map[string]int
 	if err := json.Unmarshal([]byte(ts.Get("/v1/limits").Body), &limits); err != nil {
@@ -57,8 +56,8 @@ func TestLimit_Told(t *testing.T) {
 	ts.Get("/v1/streams/a/ids/"+strings.Repeat("i", 300)).Check(t, 413, `"limit":256,"actual":300`)
 }
 
-// Many clients send all before they look for an answer.
-func TestLimit_AnswerToALargeBodyArrives(t *testing.T) {
+// Many clients send the whole body before they read the response.
+func TestLimit_ResponseToOversizedBodyArrives(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	c, err := net.Dial("tcp", strings.TrimPrefix(ts.URL, "http://"))
 	if err != nil {

@@ -26,7 +26,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// dial opens a bare connection and sends text over it.
+// dial opens a raw connection and sends text.
 func dial(ts *apitest.Server, text string) net.Conn {
 	ts.T.Helper()
 	c, err := ts.Dials(context.Background(), "tcp", strings.TrimPrefix(ts.URL, "http://"))
@@ -40,8 +40,7 @@ func dial(ts *apitest.Server, text string) net.Conn {
 	return c
 }
 
-// A body that comes too slowly is given up, whatever the protocol; nothing of
-// it is written.
+// A slow body times out in every protocol, and nothing is appended.
 func TestSlow_Body(t *testing.T) {
 	store := apitest.NewNode()
 	ts := apitest.Serve(t, store, func(o *httpapi.Options) { o.BodyTimeout = 50 * time.Millisecond })
@@ -73,8 +72,8 @@ func TestSlow_Body(t *testing.T) {
 	}
 }
 
-// What is announced as too long is refused before it comes.
-func TestSlow_TooLongIsRefusedAtOnce(t *testing.T) { synctest.Test(t, testSlowTooLong) }
+// An oversized Content-Length is rejected before the body arrives.
+func TestSlow_OversizedBodyIsRejectedEarly(t *testing.T) { synctest.Test(t, testSlowTooLong) }
 
 func testSlowTooLong(t *testing.T) {
 	ts := apitest.ServeInBubble(t, apitest.NewNode())
@@ -89,14 +88,14 @@ func testSlowTooLong(t *testing.T) {
 	}
 }
 
-// One byte now and then is not progress of a line.
+// Trickling single bytes does not extend a line's timeout.
 func TestSlow_Line(t *testing.T) { synctest.Test(t, testSlowLine) }
 
 func testSlowLine(t *testing.T) {
 	store := apitest.NewNode()
 	ts := apitest.ServeInBubble(t, store, func(o *httpapi.Options) { o.BodyTimeout = 100 * time.Millisecond })
 	d := ts.Duplex("/v1/append?on_error=continue")
-	time.Sleep(150 * time.Millisecond) // between lines a client has all the time
+	time.Sleep(150 * time.Millisecond) // there is no timeout between lines
 	d.Send(apitest.One("a"))
 	d.Expect(`"status":201`)
 	var sending sync.WaitGroup
@@ -120,7 +119,7 @@ func testSlowLine(t *testing.T) {
 	sending.Wait()
 }
 
-// A client that never reads is given up, and slows nobody meanwhile.
+// A client that never reads is disconnected, and does not slow down other clients.
 func TestSlow_NeverReads(t *testing.T) { synctest.Test(t, testSlowNeverReads) }
 
 func testSlowNeverReads(t *testing.T) {
@@ -136,7 +135,7 @@ func testSlowNeverReads(t *testing.T) {
 			accept = "Accept: application/x-ndjson\r\n"
 		}
 		c := dial(ts, "GET "+path+" HTTP/1.1\r\nHost: localhost\r\n"+accept+"\r\n")
-		if resp, err := http.ReadResponse(bufio.NewReader(c), nil); err != nil || resp.StatusCode != 200 { // and no more
+		if resp, err := http.ReadResponse(bufio.NewReader(c), nil); err != nil || resp.StatusCode != 200 { // reads only the headers
 			t.Fatal(resp, err)
 		}
 	}
@@ -147,7 +146,7 @@ func testSlowNeverReads(t *testing.T) {
 	}
 }
 
-// noting is a log that remembers its messages.
+// noting is a slog handler that records messages.
 type noting struct{ messages *sync.Map }
 
 func (noting) Enabled(context.Context, slog.Level) bool { return true }
@@ -158,8 +157,7 @@ func (n noting) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// Nor does one of many streams of an HTTP/2 connection, or an NDJSON append
-// whose answers are not read.
+// The stall timeout also applies to one HTTP/2 stream, and to an NDJSON append whose responses are not read.
 func TestSlow_NeverReadsHTTP2(t *testing.T) { synctest.Test(t, testSlowNeverReadsHTTP2) }
 
 func testSlowNeverReadsHTTP2(t *testing.T) {
@@ -195,7 +193,6 @@ func testSlowNeverReadsHTTP2(t *testing.T) {
 	d.In.Close()
 }
 
-// What is meant to last is not ended by the deadline for ordinary answers.
 func TestServer_StreamsOutliveTheWriteTimeout(t *testing.T) {
 	synctest.Test(t, testServerStreamsOutliveTheWriteTimeout)
 }
@@ -219,7 +216,7 @@ func testServerStreamsOutliveTheWriteTimeout(t *testing.T) {
 	}
 }
 
-// A follower that stopped reading is given up also when each write is small.
+// A stalled subscriber is disconnected even if each write is small.
 func TestSlow_NeverReadsSmallWrites(t *testing.T) { synctest.Test(t, testSlowNeverReadsSmallWrites) }
 
 func testSlowNeverReadsSmallWrites(t *testing.T) {
@@ -237,7 +234,7 @@ func testSlowNeverReadsSmallWrites(t *testing.T) {
 	})
 }
 
-// idleSubscribers opens n followers that have caught up, over bare connections.
+// idleSubscribers opens n caught-up subscriptions over raw connections.
 func idleSubscribers(ts *apitest.Server, n int) {
 	ts.T.Helper()
 	const request = "GET /v1/events?type=Rare HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n"
@@ -257,8 +254,7 @@ func idleSubscribers(ts *apitest.Server, n int) {
 	}
 }
 
-// Thousands of idle followers cost little, and are not woken by what they did
-// not ask for.
+// Thousands of idle subscribers use little memory, and are not woken by events that they do not match.
 func TestLimits_IdleFollowers(t *testing.T) {
 	const n, most = 2500, 48 << 10
 	store := apitest.Filled(5)
@@ -285,7 +281,7 @@ func TestLimits_IdleFollowers(t *testing.T) {
 		ts.Post("/v1/streams/a/events", `{"type":"Often"}`).Check(t, 201)
 	}
 	ts.Post("/v1/streams/a/events", `{"type":"Last"}`).Check(t, 201)
-	for !strings.Contains(last.Message(), `"type":"Last"`) { // then the node has looked at all of them
+	for !strings.Contains(last.Message(), `"type":"Last"`) { // the node has then processed all events
 	}
 	selects := 0
 	store.Set(func() { selects = store.Readings })
@@ -317,7 +313,7 @@ func TestLimits_Requests(t *testing.T) {
 	ts.Get("/readyz").Check(t, 200)
 	close(leave)
 	wg.Wait()
-	// Followers and append streams have a place of their own.
+	// Subscriptions and streaming appends have a separate limit.
 	f := ts.Follow(ts.HTTP1, "/v1/events", apitest.AsEventStream)
 	f.History()
 	ts.Get("/v1/events?follow=true").Check(t, 503, "urn:cairn:error:overloaded")
@@ -331,8 +327,7 @@ func TestLimits_Requests(t *testing.T) {
 	}
 }
 
-// Bodies that are on their way count against one budget. Who sends few bytes
-// takes nothing from it.
+// Request bodies in flight share one memory budget. Small bodies do not count against it.
 func TestLimits_HeldBytes(t *testing.T) {
 	store := apitest.NewNode()
 	ts := apitest.Serve(t, store, func(o *httpapi.Options) { o.MaxHeldBytes = 4 * request.MaxBody })
@@ -351,7 +346,7 @@ func TestLimits_HeldBytes(t *testing.T) {
 	}
 	eventually.True(t, "the budget is whole again", func() bool { return hasFree(ts, 4*request.MaxBody) })
 	ts.Post("/v1/streams/a/events", `{"type":"T","data":"`+strings.Repeat("x", 1000<<10)+`"}`).Check(t, 201)
-	// One byte each holds nothing, however many announce a lot.
+	// A large Content-Length reserves no memory until the bytes arrive.
 	for range 50 {
 		dial(ts, head+" ")
 	}
@@ -361,7 +356,7 @@ func TestLimits_HeldBytes(t *testing.T) {
 	}
 }
 
-// hasFree reports whether the budget has so many bytes left.
+// hasFree reports whether the budget has the given number of bytes left.
 func hasFree(ts *apitest.Server, bytes int64) bool {
 	free := ts.RequestNode().Budget.Sem.TryAcquire(bytes)
 	if free {
@@ -370,8 +365,7 @@ func hasFree(ts *apitest.Server, bytes int64) bool {
 	return free
 }
 
-// Long lines that together find no memory give back what they have, even if
-// their clients neither send on nor leave.
+// Long lines that together exhaust the budget release their memory, even if their clients stall.
 func TestLimits_LongLines(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode(), func(o *httpapi.Options) { o.MaxHeldBytes = 4 * request.MaxBody })
 	var conns []net.Conn

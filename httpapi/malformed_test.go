@@ -11,8 +11,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// Every limit and every malformed thing of the contract gets its problem, and
-// nothing of it is written.
+// Every malformed or oversized request gets the documented problem, and writes nothing.
 func TestRoutes_Malformed(t *testing.T) {
 	store := apitest.NewNode()
 	store.AddEvents(event.Event{Stream: "a", Type: "T"}, event.Event{Stream: "a", Type: "T"})
@@ -48,7 +47,7 @@ type bad struct {
 	headers            []string
 	status             int
 	code               request.Code
-	detail             string // part of the answer
+	detail             string // substring of the response
 	why                string
 }
 
@@ -140,14 +139,14 @@ func malformedHeaders() []bad {
 	)
 }
 
-// malformedEvents are faults of one event, which every route must find.
+// malformedEvents returns invalid events that every append route must reject.
 func malformedEvents() []bad {
 	deep := strings.Repeat("[", event.MaxDepth) + strings.Repeat("]", event.MaxDepth)
 	long := strings.Repeat("x", event.MaxID+1)
 	tags := strings.Repeat(`"t",`, event.MaxTags) + `"t"`
 	var list []bad
 	for _, c := range []struct {
-		members string // of an event, behind its type
+		members string // the event's fields after its type
 		status  int
 		code    request.Code
 		detail  string
@@ -265,7 +264,7 @@ func malformedReads() []bad {
 		get(path+"?timeout=61s", "timeout")
 		get(path+"?timeout=5", "timeout")
 		get(path+"?timeout=-1s", "timeout")
-		for _, other := range []string{"1@other", "99@other&timeout=10ms"} { // this log is not that far, and need not be
+		for _, other := range []string{"1@other", "99@other&timeout=10ms"} { // a position of another log is rejected without waiting for it
 			list = append(list, bad{method: "GET", path: path + "?min_position=" + other, status: 409, code: api.CodeLogChanged, detail: `"log":"` + apitest.LogID + `"`})
 		}
 		list = append(list, bad{method: "GET", path: path + "?min_position=99&timeout=10ms", status: 503, code: api.CodeTimeout})

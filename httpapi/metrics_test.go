@@ -12,7 +12,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// Every refusal counts under its code, but not that a node tells a probe that it isn't ready.
+// Each rejection is counted by its error code, except for failed readiness probes.
 func TestMetrics_Refusals(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	store := apitest.Filled(1)

@@ -10,7 +10,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// Whatever takes names refuses those that can never match.
+// Every route that accepts names rejects those that can never match.
 func TestNames_Refused(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	const never = "can never match"
@@ -42,7 +42,8 @@ func TestNames_Refused(t *testing.T) {
 	}
 }
 
-// What an earlier release has stored stays in force and can be put again, with warnings. It can't be changed without the mend.
+// Such names from an earlier release stay active, and their definitions can be reapplied with a warning. Any change must
+// also fix the names.
 func TestNames_Stored(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	store := func(stream, typ string, body any) {

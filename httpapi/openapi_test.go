@@ -51,7 +51,7 @@ func TestOpenAPI_RoutesAgree(t *testing.T) {
 	}
 }
 
-// A route takes the query parameters that are described, and no others.
+// Each route accepts exactly the documented query parameters.
 func TestOpenAPI_ParametersAgree(t *testing.T) {
 	d := apitest.OpenDocument(t)
 	ts := apitest.Serve(t, apitest.Filled(20))
@@ -70,7 +70,7 @@ func TestOpenAPI_ParametersAgree(t *testing.T) {
 			}
 		}
 	}
-	free := []string{"GET /healthz", "HEAD /healthz", "GET /readyz", "HEAD /readyz", "GET /metrics"} // probes may carry anything
+	free := []string{"GET /healthz", "HEAD /healthz", "GET /readyz", "HEAD /readyz", "GET /metrics"} // probes ignore their parameters
 	for _, r := range apitest.Routes {
 		key := r.Method + " " + r.Path
 		if slices.Contains(free, key) || r.Method == "HEAD" {
@@ -90,8 +90,7 @@ func TestOpenAPI_ParametersAgree(t *testing.T) {
 	}
 }
 
-// What the running server answers fits the schema that is described for it.
-func TestOpenAPI_AnswersFit(t *testing.T) {
+func TestOpenAPI_ResponsesMatchSchemas(t *testing.T) {
 	d := apitest.OpenDocument(t)
 	ts := apitest.Serve(t, apitest.Filled(60), func(o *httpapi.Options) {
 		o.Metrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Type", "text/plain; version=1") })
@@ -101,7 +100,7 @@ func TestOpenAPI_AnswersFit(t *testing.T) {
 	check := func(method, path, target, body string, headers ...string) {
 		t.Helper()
 		seen[method+" "+path] = true
-		if err := d.HasHeaders(method, path, ts.Do(method, target, body, headers...)); err != nil { // do looks at the rest
+		if err := d.HasHeaders(method, path, ts.Do(method, target, body, headers...)); err != nil { // Do validates the rest of the response
 			t.Errorf("%s %s: %v", method, target, err)
 		}
 	}

@@ -42,7 +42,7 @@ func checkExpiry(check func(verb, path, target, body string, headers ...string))
 	check("DELETE", path, "/v1/expiry/order", "")
 }
 
-// checkGroups tries the routes of groups.
+// checkGroups exercises the consumer group routes.
 func checkGroups(check func(method, path, target, body string, headers ...string)) {
 	at := "/v1/groups/g"
 	check("PUT", groupPath, at, `{"start":"beginning"}`, apitest.IsJSON)
@@ -65,7 +65,7 @@ func checkGroups(check func(method, path, target, body string, headers ...string
 
 const groupPath = "/v1/groups/{name}"
 
-// checkProcesses has a process do a step and sleep, for the test of the API's description. client/process tests the rules.
+// checkProcesses exercises the workflow routes with one step and one sleep. Their behaviour is tested in client/process.
 func checkProcesses(t *testing.T, ts *apitest.Server, check func(method, path, target, body string, headers ...string)) {
 	const path, at = "/v1/processes/{name}", "/v1/processes/fulfil"
 	check("PUT", path, at, `{"key":"order","begins":"Placed","hears":["Paid"]}`, apitest.IsJSON)
@@ -108,7 +108,7 @@ func checkProcesses(t *testing.T, ts *apitest.Server, check func(method, path, t
 	check("POST", path+"/retry", at+"/retry", `{"process":"order:2"}`, apitest.IsJSON)
 }
 
-// checkProjections tries every route about projections and states.
+// checkProjections exercises the projection and state routes.
 func checkProjections(check func(method, path, target, body string, headers ...string)) {
 	const name, rows, stream = "/v1/projections/{name}", "/v1/projections/{name}/rows", "/v1/streams/{stream}/state"
 	check("PUT", name, "/v1/projections/counts", apitest.Counting, apitest.IsJSON)
@@ -133,7 +133,7 @@ func checkProjections(check func(method, path, target, body string, headers ...s
 	check("DELETE", name, "/v1/projections/counts", "")
 }
 
-// checkTypes tries the routes of types.
+// checkTypes exercises the type and schema routes.
 func checkTypes(check func(method, path, target, body string, headers ...string)) {
 	path, target := "/v1/types/{type}/schemas/{number}", "/v1/types/T/schemas/1"
 	check("PUT", path, target, apitest.Registration, apitest.IsJSON)
@@ -147,7 +147,7 @@ func checkTypes(check func(method, path, target, body string, headers ...string)
 		{"kind":"projection","name":"p","definition":{}},{"kind":"group","name":"g","definition":{"attempts":0}}]}`, apitest.IsJSON)
 }
 
-// checkTree has every route of the tree answer as it is described.
+// checkTree exercises the Merkle tree routes.
 func checkTree(check func(method, path, target, body string, headers ...string)) {
 	for path, target := range map[string]string{
 		"/v1/events/{position}/record": "/v1/events/2/record", "/v1/tree/head": "/v1/tree/head", "/v1/tree/checkpoint": "/v1/tree/checkpoint",

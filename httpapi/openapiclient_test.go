@@ -9,8 +9,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// Whoever generates a client has nothing but the document to know that a route
-// wants a Content-Type.
+// A generated client sends a Content-Type only if the document describes a request body.
 func TestOpenAPI_BodiesAgree(t *testing.T) {
 	d := apitest.OpenDocument(t)
 	ts := apitest.Serve(t, apitest.Filled(3))
@@ -24,7 +23,7 @@ func TestOpenAPI_BodiesAgree(t *testing.T) {
 	}
 }
 
-// Generators make types of schemas and of parameters, and names of types of both.
+// Code generators derive type names from both schemas and parameters, so these must not collide.
 func TestOpenAPI_NamesDiffer(t *testing.T) {
 	d := apitest.OpenDocument(t)
 	plain := func(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
@@ -39,8 +38,7 @@ func TestOpenAPI_NamesDiffer(t *testing.T) {
 	}
 }
 
-// To generators in TypeScript a member with a default is one that is always there,
-// also in what a client sends.
+// TypeScript generators treat a field with a default as required, even in requests.
 func TestOpenAPI_MembersHaveNoDefault(t *testing.T) {
 	var walk func(at string, v any)
 	walk = func(at string, v any) {
@@ -64,8 +62,8 @@ func TestOpenAPI_MembersHaveNoDefault(t *testing.T) {
 	walk("", map[string]any(apitest.OpenDocument(t)))
 }
 
-// Every form of an answer can be chosen without a header.
-func TestOpenAPI_FormsAgree(t *testing.T) {
+// Every response format can be selected without an Accept header.
+func TestOpenAPI_FormatsAgree(t *testing.T) {
 	d := apitest.OpenDocument(t)
 	ts := apitest.Serve(t, apitest.Filled(20))
 	ts.Do("PUT", apitest.Concrete("/v1/projections/{name}"), `{"match":{"category":"a"}}`, apitest.IsJSON).Check(t, http.StatusAccepted)
@@ -85,7 +83,7 @@ func TestOpenAPI_FormsAgree(t *testing.T) {
 				t.Errorf("%s %s: %d forms, %d answers", r.Method, r.Path, len(forms), len(answers))
 			}
 			for _, form := range forms {
-				if form == "text/event-stream" { // without end
+				if form == "text/event-stream" { // this response never ends
 					continue
 				}
 				tried++

@@ -12,7 +12,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// A site can point a name of its own at any node that its visitors reach. Its pages can't use the tools of agents all the same.
+// A page must not reach the MCP tools through DNS rebinding.
 func TestOrigin_Tools(t *testing.T) {
 	s := apitest.NewHandler(t, apitest.NewNode(), func(o *httpapi.Options) {
 		o.Hosts, o.Origins = []string{"cairn.example.com"}, []string{"https://app.example"}
@@ -22,7 +22,7 @@ func TestOrigin_Tools(t *testing.T) {
 		host, origin string
 		status       int
 	}{
-		{"10.0.0.5:7070", "", http.StatusOK}, // no browser
+		{"10.0.0.5:7070", "", http.StatusOK}, // not a browser
 		{"10.0.0.5:7070", "http://10.0.0.5:7070", http.StatusOK},
 		{"[fd00::5]:7070", "http://[fd00::5]:7070", http.StatusOK},
 		{"localhost:7070", "http://localhost:7070", http.StatusOK},

@@ -26,7 +26,7 @@ func TestOrigin(t *testing.T) {
 		{loopback, "GET", "[::1]:7070", "", true},
 		{loopback, "GET", "[::1]", "", true},
 		{loopback, "GET", "cairn.example.com", "", true},
-		{loopback, "GET", "", "", true}, // HTTP/1.0: no browser
+		{loopback, "GET", "", "", true}, // HTTP/1.0, so not a browser
 		{loopback, "GET", "evil.example", "", false},
 		{mapped, "GET", "evil.example:7070", "", false},
 		{nil, "GET", "evil.example", "", false},
@@ -34,7 +34,7 @@ func TestOrigin(t *testing.T) {
 		{loopback, "GET", "127.0.0.1.evil.example", "", false},
 		{loopback, "GET", "10.0.0.5", "", false},
 		{public, "GET", "evil.example", "", true},
-		{loopback, "GET", "localhost", "http://evil.example", true}, // reads are guarded by the browser
+		{loopback, "GET", "localhost", "http://evil.example", true}, // the browser's same-origin policy protects reads
 		{loopback, "POST", "localhost:7070", "", true},
 		{loopback, "POST", "localhost:7070", "http://localhost:7070", true},
 		{loopback, "POST", "localhost", "http://localhost:80", true},

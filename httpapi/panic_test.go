@@ -9,9 +9,8 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// A panic while lines are proposed ends none but these lines: nothing is said to be appended that may not be,
-// nothing overtakes them, and the memory that they took is free again.
-func TestPanic_OfLines(t *testing.T) {
+// A panic during a proposal fails only its lines. They are not reported as appended, no line overtakes them, and their memory is released.
+func TestPanic_InLineProposal(t *testing.T) {
 	for _, path := range []string{"/v1/append?on_error=continue", "/v1/append?on_error=continue&duplex=true"} {
 		store := apitest.NewNode()
 		store.Hook = func(_ context.Context, a *event.Append) error {

@@ -13,8 +13,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// restored is a log of 61 events that goes on from position 30 of the log
-// "father", which went on from position 12 of "grandfather".
+// restored returns a log of 61 events that was restored from position 30 of "father", which was restored from position 12 of "grandfather".
 func restored() *apitest.Node {
 	store := apitest.Filled(60)
 	store.Parents = []event.Ancestor{{Log: "grandfather", Position: 12}, {Log: "father", Position: 30}}
@@ -23,7 +22,7 @@ func restored() *apitest.Node {
 
 const inFather = "Cairn-Log: father"
 
-// asked is a request with a place in it.
+// asking is a request that contains a position or version.
 type asking struct {
 	method, path, body string
 	headers            []string
@@ -34,8 +33,7 @@ func ask(ts *apitest.Server, a asking, headers ...string) apitest.Answer {
 	return ts.Do(a.method, a.path, a.body, append(append([]string{apitest.IsJSON}, a.headers...), headers...)...)
 }
 
-// placed are requests with each place that there may be in one: at a position, or
-// a version of the stream a-1, whose 6th event stands at position 28.
+// placed returns a request for each way to specify a position, or a version of stream a-1, whose sixth event is at position 28.
 func placed(position, version int) map[string]asking {
 	p, v := fmt.Sprint(position), fmt.Sprint(version)
 	get := func(path string, headers ...string) asking { return asking{"GET", path, "", headers} }
@@ -70,16 +68,15 @@ func placed(position, version int) map[string]asking {
 	}
 }
 
-// Whatever names a place: one at or before the parting of two logs is the same in
-// both, and one behind it is refused, with the position from which on it would be
-// another.
-func TestPlaces_OfAnAncestor(t *testing.T) {
+// In any request, a position up to the point where two logs diverge is valid in both. A later one is rejected with the last
+// common position.
+func TestPositions_FromAncestorLog(t *testing.T) {
 	ts := apitest.ServeProjections(t)
 	ts.Store.Set(func() { ts.Store.Parents = restored().Parents })
 	const changed = `"type":"urn:cairn:error:log-changed"`
 	own := placed(30, 6)
 	for name, a := range own {
-		// A version that was read may have been followed by others since.
+		// A version condition may still fail, because the stream has grown since.
 		if got := ask(ts, a, inFather); strings.Contains(got.Body, changed) || got.Status >= 300 && !strings.Contains(got.Body, `"expected":6,"actual":12`) {
 			t.Errorf("%s at the parting: %d %s", name, got.Status, got.Body)
 		}
@@ -98,7 +95,7 @@ func TestPlaces_OfAnAncestor(t *testing.T) {
 	}
 }
 
-func TestPlaces_NamedOneByOne(t *testing.T) {
+func TestPositions_WithLogSuffix(t *testing.T) {
 	store := restored()
 	ts := apitest.Serve(t, store)
 	for _, c := range []struct {
@@ -114,7 +111,7 @@ func TestPlaces_NamedOneByOne(t *testing.T) {
 		{"/v1/events/31%40father", 409, `"common_position":30`},
 		{"/v1/events/31@" + apitest.LogID, 200, `"position":31`},
 		{"/v1/events?after=31@" + apitest.LogID + "&min_position=13@grandfather", 409, `"common_position":12`},
-		// What stands beside a position that names its log is of that log.
+		// A position with a log ID also determines the log of the request's other positions.
 		{"/v1/events?after=40&min_position=40&at_position=50@" + apitest.LogID, 200, `"head":50`},
 		{"/v1/events?after=31&at_position=50@" + apitest.LogID, 200, `"head":50`},
 		{"/v1/streams/a-1/events?from=8&at_position=50@" + apitest.LogID, 200, `"version":10`},
@@ -141,9 +138,8 @@ func TestPlaces_NamedOneByOne(t *testing.T) {
 	ts.Get("/v1/events", inFather, "Cairn-Log: "+apitest.LogID).Check(t, 400, "Cairn-Log")
 }
 
-// A client that knows a log from which this one does not go on writes nothing
-// here, and still learns what log this is.
-func TestPlaces_ForeignClient(t *testing.T) {
+// A client of an unrelated log cannot write, but learns the ID of this log.
+func TestPositions_FromUnrelatedLog(t *testing.T) {
 	store := restored()
 	ts := apitest.Serve(t, store)
 	before := store.Count()
@@ -163,8 +159,7 @@ func TestPlaces_ForeignClient(t *testing.T) {
 	ts.Get("/readyz", "Cairn-Log: son").Check(t, 200)
 }
 
-// Each line of an append stands for itself.
-func TestPlaces_Lines(t *testing.T) {
+func TestPositions_CheckedPerLine(t *testing.T) {
 	ts := apitest.Serve(t, restored())
 	line := func(version int) string {
 		return fmt.Sprintf(`{"events":[{"stream":"new","type":"T"}],"conditions":[{"stream":"a-1","version":%d}]}`, version) + "\n"
@@ -177,8 +172,8 @@ func TestPlaces_Lines(t *testing.T) {
 	}
 }
 
-// What nobody has is told apart from what this node does not have yet.
-func TestPlaces_BeyondTheEnd(t *testing.T) {
+// An uncommitted position is distinguished from one that this node has not applied yet.
+func TestPositions_BeyondTheEnd(t *testing.T) {
 	store := restored()
 	ts := apitest.Serve(t, store)
 	const beyond = `"type":"urn:cairn:error:beyond-end"`
@@ -195,18 +190,18 @@ func TestPlaces_BeyondTheEnd(t *testing.T) {
 	ts.Get("/v1/events?after=62&min_position=62&timeout=10ms").Check(t, 503, "timeout", "min_position 62 does not exist yet")
 	ts.Get("/v1/streams/b/events?from=99").Check(t, 200, `"events":[]`)
 
-	store.SetLimit(50) // it is only behind
+	store.SetLimit(50) // the node is merely lagging
 	time.AfterFunc(20*time.Millisecond, func() { store.SetLimit(0) })
 	ts.Get("/v1/events?after=60").Check(t, 200, `"head":61`)
 	store.SetLimit(50)
-	ts.Post("/v1/append", fmt.Sprintf(after, 60)).Check(t, 201) // and nothing waits for it for long
+	ts.Post("/v1/append", fmt.Sprintf(after, 60)).Check(t, 201) // an append does not wait for the node to catch up
 	store.Set(func() { store.Indexed = cluster.ErrNoLeader })
 	ts.Get("/v1/events?after=60").Check(t, 503, "no-leader")
 }
 
-func TestFollow_OfAnAncestor(t *testing.T) {
+func TestFollow_FromAncestorLog(t *testing.T) {
 	ts := apitest.Serve(t, restored())
-	// It goes on in this log without noticing.
+	// The subscription continues transparently in the restored log.
 	for _, headers := range [][]string{{"Last-Event-ID: 30@father"}, {"Last-Event-ID: 30", inFather}} {
 		if got, at := ts.Follow(ts.HTTP1, "/v1/events?after=99@foreign", append(headers, apitest.AsEventStream)...).History(); len(got) != 31 || got[0] != 31 || at != 61 {
 			t.Errorf("%v: got %v up to %d", headers, got, at)
@@ -216,15 +211,14 @@ func TestFollow_OfAnAncestor(t *testing.T) {
 	ts.Get("/v1/streams/a-1/events?from=8", apitest.AsEventStream, inFather).Check(t, 409, "version 7 of stream", `"common_position":30`)
 }
 
-// A log that does not have what a follower has seen tells it, whether or not the
-// follower says which log that was.
+// A subscriber that is ahead of the log gets an error, whether or not it specifies a log ID.
 func TestFollow_BeyondTheEnd(t *testing.T) {
 	store := apitest.Filled(9)
 	ts := apitest.Serve(t, store, func(o *httpapi.Options) { o.Heartbeat = 10 * time.Millisecond })
 	ts.Get("/v1/events", apitest.AsEventStream, "Last-Event-ID: 12@"+apitest.LogID).Check(t, 409, "beyond-end", `"last_position":10`)
 	ts.Get("/v1/events", apitest.AsEventStream, "Last-Event-ID: 12").Check(t, 409, "beyond-end", `"last_position":10`)
 	ts.Get("/v1/events?follow=true&after=11").Check(t, 409, "beyond-end", `"last_position":10`)
-	// While nobody can tell it waits, and is broken off as soon as somebody can.
+	// Without a leader the subscription waits. It is closed as soon as a leader confirms the end of the log.
 	store.Set(func() { store.Indexed = cluster.ErrNoLeader })
 	f := ts.Follow(ts.HTTP1, "/v1/events", apitest.AsEventStream, "Last-Event-ID: 15@"+apitest.LogID)
 	if m := f.Message(); m != "heartbeat|15@"+apitest.LogID+"|" {
@@ -242,8 +236,8 @@ func TestFollow_BeyondTheEnd(t *testing.T) {
 	}
 }
 
-// A condition may say which log its position or version was read in.
-func TestConditions_OfALog(t *testing.T) {
+// A condition can specify the log in which its position or version was read.
+func TestConditions_WithLogID(t *testing.T) {
 	ts := apitest.Serve(t, restored())
 	for _, c := range []struct {
 		condition string
@@ -261,7 +255,7 @@ func TestConditions_OfALog(t *testing.T) {
 	}
 }
 
-// An EventSource gives up at any status but 200. Clients in Go look at it.
+// An EventSource stops reconnecting at any status other than 200, whereas Go clients rely on the status.
 func TestFollow_RefusedEventSource(t *testing.T) {
 	store := restored()
 	ts := apitest.Serve(t, store)
@@ -286,9 +280,8 @@ func TestFollow_RefusedEventSource(t *testing.T) {
 	problem(ts.Get("/v1/events?timeout=10ms", apitest.AsEventStream, apitest.AsBrowser), "1000", "timeout")
 }
 
-// What comes after the server has looked at what it answers with may not be in the response. So the
-// position of the response is one from before.
-func TestPosition_IsFromBeforeTheLook(t *testing.T) {
+// A response may lack events that arrive after the server has read its state, so its position must be taken before that read.
+func TestPosition_TakenBeforeStateIsRead(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(9))
 	erasure := ts.Post("/v1/erasures", `{"tag":"mod:1","reason":"r"}`).Header.Get("Location")
 	ts.Store.Set(func() { ts.Store.Busy = true })

@@ -12,7 +12,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// checkProfile checks that an answer is a whole profile with a kind of samples.
+// checkProfile checks that a response is a complete profile with the given sample type.
 func checkProfile(t *testing.T, a apitest.Answer, samples string) {
 	t.Helper()
 	a.Check(t, 200)
@@ -43,7 +43,7 @@ func TestProfiles_ForAdmins(t *testing.T) {
 func TestProfiles_ProcessorTime(t *testing.T) {
 	store := apitest.Filled(1)
 	s := apitest.NewHandler(t, store)
-	s.SetWriteTimeout(500 * time.Millisecond) // which the profile outlasts
+	s.SetWriteTimeout(500 * time.Millisecond) // shorter than the profile
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func TestProfiles_ProcessorTime(t *testing.T) {
 	checkProfile(t, ts.Get("/debug/pprof/profile?seconds=1"), "nanoseconds")
 }
 
-// Of two requests for a profile of an hour, one is refused. The other one ends with the server.
+// One of two concurrent CPU profiles is rejected. The other ends at shutdown.
 func TestProfiles_OneAtATime(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(1))
 	answers := make(chan apitest.Answer, 2)

@@ -2,4 +2,4 @@
 
 package httpapi_test
 
-const raceEnabled = true // memory is not what it is without the detector
+const raceEnabled = true // the race detector changes memory use

@@ -11,7 +11,7 @@ import (
 	"cairn/httpapi/memnode"
 )
 
-// A node tells what it refused lately, without data, and each caller only of streams that it may read.
+// A node lists its recent rejections without event data, limited to the streams that the caller may read.
 func TestRefusals(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Do("PUT", "/v1/projections/balance", `{"match":{"category":"account"},"key":"event.data.owner","guards":{"Paid":[{"rule":"event.data.amount < 10","message":"too much"}]}}`, apitest.IsJSON).Check(t, 202, `"live"`)
@@ -54,12 +54,12 @@ func TestRefusals_FoldFailed(t *testing.T) {
 	}
 }
 
-// otherNodes answers for nodes that a test has no machine for.
+// otherNodes fakes the responses of peer nodes.
 type otherNodes map[string][]byte
 
 func (o otherNodes) Ask(context.Context, string) map[string][]byte { return o }
 
-// A person has to see what any node refused, and a missing node must not look like one that refused nothing.
+// The list combines the rejections of all nodes, and distinguishes an unreachable node from one without rejections.
 func TestRefusals_OfAllNodes(t *testing.T) {
 	const theirs = `{"node":"n2","since":"2999-01-01T00:00:00Z","refusals":[
 		{"time":"2999-01-01T00:00:02Z","code":"guard-failed","status":409,"streams":["account-9"],"types":["Paid"],"events":1,"projection":"balance","message":"no"},

@@ -9,7 +9,6 @@ import (
 	"cairn/httpapi/request"
 )
 
-// It remembers the last thousand.
 func TestRefusals_AreBounded(t *testing.T) {
 	r := refusals{now: time.Now}
 	for i := range 2*maxRefusals + 3 {

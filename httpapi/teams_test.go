@@ -14,7 +14,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// teams is a server that two teams share. All that billing must not learn has the word SECRET.
+// teams is a server that two teams share. Everything that billing must not see contains the word SECRET.
 type teams struct {
 	*apitest.Server
 	billing, shop, admin string // headers with their tokens
@@ -38,7 +38,7 @@ func (ts *teams) as(who, request, body string) apitest.Answer {
 	return ts.Do(method, path, body, apitest.IsJSON, who)
 }
 
-// must is as for a request that has to succeed.
+// must sends a request and requires it to succeed.
 func (ts *teams) must(who, request, body string) apitest.Answer {
 	ts.T.Helper()
 	a := ts.as(who, request, body)
@@ -50,13 +50,13 @@ func (ts *teams) must(who, request, body string) apitest.Answer {
 
 func lacking(right string) string { return fmt.Sprintf(`"right":%q`, right) }
 
-// What the right define adds to a route.
+// The access that the define permission grants to a route.
 const (
-	forNobody        = iota + 1 // nothing: it is refused
-	forAll                      // nothing: any token may call it
-	forAllButMetrics            // nothing: any token may call it, but one for metrics alone
-	forDefiners                 // it is allowed, and has only what is the caller's own
-	forOwn                      // it is allowed for the caller's own names
+	forNobody        = iota + 1 // none: the request is rejected
+	forAll                      // not needed: any token may call it
+	forAllButMetrics            // not needed: any token except a metrics-only one may call it
+	forDefiners                 // allowed, but returns only the caller's own items
+	forOwn                      // allowed for the caller's own names
 )
 
 var verdicts = map[int]string{
@@ -87,7 +87,7 @@ var verdicts = map[int]string{
 		GET /v1/processes/{name}/cancellations, GET /v1/processes/{name}/finished`,
 }
 
-// Each route has a verdict, so whoever adds one has to decide what a team may do with it.
+// Every route must be classified, so adding a route requires a decision about team access.
 func TestTeams_AllRoutes(t *testing.T) {
 	verdictOf := map[string]int{}
 	for verdict, list := range verdicts {
@@ -147,7 +147,7 @@ func TestTeams_AllRoutes(t *testing.T) {
 
 const refusing = `"guards":{"*":[{"rule":"false"}]}`
 
-// A refusal names the right that is missing, and a way out.
+// A rejection names the missing permission and a remedy.
 func TestTeams_Definitions(t *testing.T) {
 	ts := serveTeams(t)
 	ts.must(ts.shop, "POST /v1/streams/shop-1/events", `{"type":"billing.Taken","data":{}}`)
@@ -189,7 +189,7 @@ func TestTeams_Definitions(t *testing.T) {
 	}
 }
 
-// What a team has defined belongs to whichever token has the names and the rights.
+// A team's definitions belong to any token with matching name patterns and permissions.
 func TestTeams_OutlivesItsAuthor(t *testing.T) {
 	ts := serveTeams(t)
 	ts.must(ts.billing, "PUT /v1/projections/billing-a", `{"match":{"category":"billing"},`+refusing+`}`)
@@ -200,7 +200,7 @@ func TestTeams_OutlivesItsAuthor(t *testing.T) {
 	ts.must(next, "DELETE /v1/projections/billing-a", "")
 }
 
-func TestTeams_Share(t *testing.T) {
+func TestTeams_ShareOfProjections(t *testing.T) {
 	ts := serveTeams(t)
 	const definition = `{"match":{"within":["public-*"]}}`
 	for i := range 32 {
@@ -211,7 +211,7 @@ func TestTeams_Share(t *testing.T) {
 	ts.must(ts.shop, "PUT /v1/projections/shop-0", definition)
 }
 
-// An admin defines something wide under a team's name, after a node has let the team's request in.
+// An administrator stores a wider definition under a team's name after the node has authorized the team's request.
 func TestTeams_WidenedMeanwhile(t *testing.T) {
 	for _, path := range []string{"/v1/projections/billing-x/rows", "/v1/projections/billing-x", "/v1/groups/billing-x"} {
 		ts := serveTeams(t)
@@ -230,7 +230,7 @@ func TestTeams_WidenedMeanwhile(t *testing.T) {
 	}
 }
 
-// A group that was wider may still have events of others.
+// A group whose filter was narrowed may still hold other teams' events.
 func TestTeams_GroupWasWider(t *testing.T) {
 	ts := serveTeams(t)
 	ts.must(ts.admin, "PUT /v1/groups/billing-x", `{}`)
@@ -241,7 +241,7 @@ func TestTeams_GroupWasWider(t *testing.T) {
 	ts.must(ts.billing, "GET /v1/groups/billing-x/parked", "")
 }
 
-// A process of a team hears its types only in the streams that the team may read.
+// A team's workflow receives events only from streams that the team may read.
 func TestTeams_Process(t *testing.T) {
 	ts := serveTeams(t)
 	ts.must(ts.billing, "PUT /v1/processes/billing_p", `{"key":"order","begins":"Placed","hears":["Paid"]}`)
@@ -272,7 +272,7 @@ func TestTeams_Process(t *testing.T) {
 	ts.as(worker, "POST /v1/query", `{"query":{"items":[{"types":["Paid"]}]}}`).Check(t, 403)
 }
 
-// An admin's projection has events of both teams. A schema of one team neither quotes nor stops it.
+// An administrator's projection contains events of both teams. A team's schema can neither reveal its data nor stop its rows.
 func TestTeams_SchemaAndForeignGuards(t *testing.T) {
 	ts := serveTeams(t)
 	ts.must(ts.admin, "PUT /v1/projections/all", `{"key":"'SECRET'","when":{"billing.Paid":"{'n': event.data.n}"},"guards":{"*":[{"rule":"true"}]}}`)
@@ -292,7 +292,7 @@ func TestTeams_SchemaAndForeignGuards(t *testing.T) {
 	}
 }
 
-// While a schema of one team is pending, another team can't give it more to wait for.
+// While one team's schema is pending, another team cannot add projections that would delay it.
 func TestTeams_ForeignSchemaPending(t *testing.T) {
 	ts := serveTeams(t)
 	ts.must(ts.shop, "PUT /v1/projections/shop-a", `{"match":{"category":"shop"}}`)
@@ -349,8 +349,8 @@ func (ts *teams) propose(t *testing.T, c event.Command) {
 	}
 }
 
-// A first definition that can't go live holds up no schema, so it is no reason to refuse one. A change that can't is one.
-func TestTeams_SchemaBesideOwnBlockedDefinition(t *testing.T) {
+// A blocked first definition does not delay a schema, so the schema is accepted. With a blocked change, it is rejected.
+func TestTeams_SchemaWithOwnBlockedDefinition(t *testing.T) {
 	ts := serveTeams(t)
 	ts.must(ts.billing, "POST /v1/streams/billing-1/events", `{"type":"billing.Paid","data":{}}`)
 	block := func() {

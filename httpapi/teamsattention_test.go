@@ -10,7 +10,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// A projection becomes a team's own through another node, while this one remembers a failure of the wider definition.
+// Another node narrows a projection to one team's streams, while this node has cached a failure of the wider definition.
 func TestTeams_AttentionOfAWiderProjection(t *testing.T) {
 	ts := serveTeams(t)
 	ts.must(ts.shop, "POST /v1/streams/shop-SECRET/events", `{"type":"T","data":{}}`)

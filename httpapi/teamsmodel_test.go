@@ -16,7 +16,7 @@ var (
 	teamsRuns = flag.Uint64("teams-runs", 2, "runs of TestTeams_Model")
 )
 
-// dice makes the requests of teams.
+// dice generates random team requests.
 type dice struct{ *rand.Rand }
 
 func (d dice) of(texts ...string) string { return texts[d.IntN(len(texts))] }
@@ -50,7 +50,7 @@ func (d dice) schema(typ string) (request, body string) {
 	return "PUT /v1/types/" + typ + "/schemas/" + number + d.of("", "?dry_run=true", "?stop_rows=true"), body
 }
 
-// billing tries everything under its own names, and under those of the shop.
+// billing returns an arbitrary request for billing's own names or the shop's.
 func (d dice) billing(last uint64) (request, body string) {
 	name := d.of("billing_a", "billing_b", "billing_wide", "shop_a")
 	switch d.IntN(12) {
@@ -76,7 +76,7 @@ func (d dice) billing(last uint64) (request, body string) {
 		"/v1/projections/"+name+"/rows/Common/history?preview=99", "/v1/groups/"+name+"/parked", "/v1/events/"+at+"/changes", "/v1/events/"+at+"/groups"), ""
 }
 
-// shop goes about its work.
+// shop returns an ordinary request of the shop.
 func (d dice) shop() (request, body string) {
 	switch d.IntN(8) {
 	case 0:
@@ -96,12 +96,12 @@ func (d dice) shop() (request, body string) {
 		`{"type":"` + d.of("shop.Placed", "Common", "billing.Taken") + `","tags":["order:1","SECRET"],"data":{"a":"SECRET"}}`
 }
 
-// varying finds what depends on the events of others, or on chance: positions, times and ids.
+// varying matches the values that depend on other teams' events or on chance: positions, times and IDs.
 var varying = regexp.MustCompile(`"(\w*position|as_of|head|fence|generation|defined|after|cursor|first|last|through)":\d+|position \d+|"basis":"\d+|` +
 	`"(id|time|oldest|expires_in|deletion)":"[^"]*"`)
 
-// The model is a cluster without the billing team. Whatever billing defines, the shop gets the same responses as there, and
-// billing gets nothing that the shop has marked.
+// The model is a cluster without the billing team. Whatever billing defines, the shop gets the same responses as in the
+// model, and billing never sees the shop's marked data.
 func TestTeams_Model(t *testing.T) {
 	for seed := *teamsSeed; seed < *teamsSeed+*teamsRuns; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -126,7 +126,7 @@ func TestTeams_Model(t *testing.T) {
 				var got []string
 				for _, ts := range []*teams{shared, alone} {
 					a := ts.as(ts.shop, request, body)
-					if ts.Store.Enforce(); a.Status == 202 { // whether it was in force in time depends on the machine
+					if ts.Store.Enforce(); a.Status == 202 { // whether it was activated before the response depends on timing
 						a = ts.as(ts.shop, request, body)
 					}
 					if a.Status < 300 && strings.HasPrefix(request, "PUT /v1/types") && !strings.Contains(request, "dry_run") {

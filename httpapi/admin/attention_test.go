@@ -11,7 +11,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// What needs a person comes in one response, without what the caller may not see.
+// One response lists everything that needs an operator, filtered by the caller's permissions.
 func TestAttention(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Get("/v1/attention").Check(t, 200, `{"entries":[]}`)
@@ -48,7 +48,7 @@ func TestAttention(t *testing.T) {
 	ts.Get("/v1/events/4/groups", mailer).Check(t, 403)
 }
 
-// The next request sees what a person has decided, and no decision waits while somebody counts.
+// The next request reflects an operator's action, and actions do not wait for a running count.
 func TestAttention_Decisions(t *testing.T) {
 	w := apitest.ServeWork(t, `{}`)
 	w.AddEvents("a", "b")
@@ -73,7 +73,7 @@ func TestAttention_Decisions(t *testing.T) {
 	if err := w.RequestNode().Turns.Sem.Acquire(t.Context(), turns); err != nil {
 		t.Fatal(err)
 	}
-	w.RequestNode().Decisions.Add(1) // so that what was found before is out of date
+	w.RequestNode().Decisions.Add(1) // invalidates the cached result
 	counted := make(chan apitest.Answer)
 	go func() { counted <- w.Get("/v1/attention") }()
 	eventually.True(t, "somebody counts", func() bool { return w.RequestNode().Turns.Waiting.Load() > 0 })

@@ -8,8 +8,7 @@ import (
 	"cairn/cluster/membership"
 )
 
-// A node whose clock was an hour ahead has kept the archive before. What the archive has now is told by the node with
-// the highest position, whatever the times.
+// The previous archiver's clock was an hour ahead. The status comes from the node with the highest position, regardless of timestamps.
 func TestArchiveOf_HighestPosition(t *testing.T) {
 	now := time.Now()
 	former := membership.Member{ID: "n1", Alive: true, Archive: &membership.Archive{Active: true, Position: 7, Moment: now.Add(time.Hour).UnixNano()}}
@@ -21,8 +20,9 @@ func TestArchiveOf_HighestPosition(t *testing.T) {
 	}
 }
 
-// The archive has lost files, and the node whose turn it is stores them again. What other nodes stored before is no promise.
-func TestArchiveOf_OnlyWhoWouldNotice(t *testing.T) {
+// The archive has lost files, and the active archiver is uploading them again. Reports from former archivers no longer prove
+// a restore point.
+func TestArchiveOf_IgnoresFormerArchivers(t *testing.T) {
 	keeper := &membership.Archive{Active: true}
 	s := cluster.Status{Members: []membership.Member{
 		{ID: "dead", Archive: &membership.Archive{Active: true, Moment: 9, Position: 90, Notice: "long ago"}},

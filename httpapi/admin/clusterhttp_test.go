@@ -14,7 +14,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// Those who poll the status can accept an older response, for which no member is asked. It says what it is as of.
+// Polling clients can accept a cached status, which queries no members. The response reports the position at which it was computed.
 func TestClusterStatus_MaxAge(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(9))
 	ask := func(position uint64, headers ...string) {
@@ -25,7 +25,7 @@ func TestClusterStatus_MaxAge(t *testing.T) {
 	}
 	const old = "Cache-Control: no-transform, max-age=3600"
 	told := ts.Store.Last()
-	ask(told, old) // nobody has asked before
+	ask(told, old) // the cache is empty
 	for _, now := range []string{"Accept: */*", "Cache-Control: max-age=0", "Cache-Control: no-cache", "Cache-Control: max-age=x", "Cache-Control: max-age=-1"} {
 		last := ts.Store.AddEvents(event.Event{Stream: "a", Type: "T"})
 		ask(told, old)
@@ -35,7 +35,7 @@ func TestClusterStatus_MaxAge(t *testing.T) {
 	}
 }
 
-// A restored backup has another log.
+// A restore changes the log ID, which invalidates the cached status.
 func TestClusterStatus_MaxAgeOfAnotherLog(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(9))
 	const old = "Cache-Control: max-age=3600"
@@ -47,8 +47,8 @@ func TestClusterStatus_MaxAgeOfAnotherLog(t *testing.T) {
 	}
 }
 
-// A client that leaves early cuts the questions to the members short. Others don't get what came of it.
-func TestClusterStatus_CutShort(t *testing.T) {
+// A client that disconnects cancels the queries to the members. The partial result must not be served to other clients.
+func TestClusterStatus_CancelledRequestIsNotCached(t *testing.T) {
 	store := apitest.Filled(9)
 	s := apitest.Serve(t, store).Server
 	ask := func(ctx context.Context) string {
@@ -67,7 +67,7 @@ func TestClusterStatus_CutShort(t *testing.T) {
 	}
 }
 
-// Every node tells of the last backup, and of what nobody gets any more.
+// Every node reports the latest backup and removals.
 func TestClusterStatus_BackupsAndErasures(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	if a := ts.Get("/v1/cluster"); strings.Contains(a.Body, "backup") || strings.Contains(a.Body, "removed") {

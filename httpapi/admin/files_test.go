@@ -20,7 +20,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// segment returns what the node has of the log's only segment.
+// segment returns the contents of the node's only segment.
 func segment(f *apitest.Node, t testing.TB) []byte {
 	t.Helper()
 	file, size, err := f.Machine.Storage().OpenSegment(apitest.FirstSegment)
@@ -52,7 +52,7 @@ func TestFiles_List(t *testing.T) {
 	if a.Header.Get("Cairn-Position") != "3" || a.Header.Get("Cairn-Log") != apitest.LogID {
 		t.Errorf("header %v", a.Header)
 	}
-	// It is as recent as any read, and waits like one.
+	// Like any read, the listing is linearizable.
 	ts.Store.Set(func() { ts.Store.Indexed = cluster.ErrNoLeader })
 	if a := ts.Get("/v1/segments"); a.Status != 503 {
 		t.Errorf("without a leader: %d %s", a.Status, a.Body)
@@ -65,7 +65,7 @@ func TestFiles_List(t *testing.T) {
 	}
 }
 
-// Files of the log and of a snapshot's state alike, whole and in parts.
+// Reads log segments and snapshot state files, in full and by range.
 func TestFiles_Read(t *testing.T) {
 	ts := apitest.ServeFiles(t, 0)
 	statePath, state := ts.StateFile(t)
@@ -122,7 +122,7 @@ func TestFiles_Read(t *testing.T) {
 	}
 }
 
-// isProblem says how an answer is not the problem document of a code.
+// isProblem describes how a response differs from the problem document for code.
 func isProblem(a apitest.Answer, code request.Code) string {
 	var p struct {
 		Type   string
@@ -149,7 +149,7 @@ func TestFiles_Refused(t *testing.T) {
 		"/v1/segments/%2Fetc%2Fpasswd":                                     api.CodeNotFound,
 		"/v1/segments/%00":                                                 api.CodeNotFound,
 		"/v1/segments/":                                                    api.CodeNotFound,
-		"/v1/segments/../segments/" + apitest.FirstSegment:                 api.CodeNotFound, // no path is made simpler
+		"/v1/segments/../segments/" + apitest.FirstSegment:                 api.CodeNotFound, // paths are not normalized
 		"/v1/segments/" + apitest.FirstSegment + "/":                       api.CodeNotFound,
 		"/v1/segments/" + apitest.FirstSegment + "?x=1":                    api.CodeInvalidRequest,
 		"/v1/segments/" + apitest.FirstSegment + "?min_position=1":         api.CodeInvalidRequest,
@@ -178,13 +178,13 @@ func TestFiles_TakeSnapshot(t *testing.T) {
 	if err := json.Unmarshal([]byte(a.Body), &info); err != nil || a.Status != 201 || info.ID == "" || info.Index != 3 || info.Position != 3 || info.Bytes == 0 {
 		t.Errorf("%d %s, %v", a.Status, a.Body, err)
 	}
-	if again := ts.Post("/v1/snapshots", ""); again.Body != a.Body { // nothing has followed
+	if again := ts.Post("/v1/snapshots", ""); again.Body != a.Body { // no entries since the first snapshot
 		t.Errorf("%s, and then %s", a.Body, again.Body)
 	}
 	if a.Header.Get("Cairn-Position") != "3" {
 		t.Errorf("header %v", a.Header)
 	}
-	// What a page of another site can send is refused.
+	// Requests that a cross-site page could send without a preflight are rejected.
 	for _, headers := range [][]string{nil, {"Content-Type: text/plain"}, {"Content-Type: application/x-www-form-urlencoded"}} {
 		a := ts.Do("POST", "/v1/snapshots", "", headers...)
 		if err := isProblem(a, api.CodeMediaType); err != "" || a.Status != 415 {
@@ -196,14 +196,13 @@ func TestFiles_TakeSnapshot(t *testing.T) {
 	}
 }
 
-// All files together go out no faster than they may, and slower while appends wait
-// for the disk.
+// All downloads share one rate limit, which is lowered while appends wait for the disk.
 func TestFiles_Rate(t *testing.T) {
 	t.Run("quiet", func(t *testing.T) { testFileRate(t, 1) })
 	t.Run("busy", func(t *testing.T) { testFileRate(t, 8) })
 }
 
-// testFileRate reads two files at a rate that comes to 2 MiB/s.
+// testFileRate downloads two files at a combined rate of 2 MiB/s.
 func testFileRate(t *testing.T, patience int) {
 	const rate, readers = 2 << 20, 2
 	ts := apitest.ServeFiles(t, 384<<10, func(o *httpapi.Options) {
@@ -220,15 +219,15 @@ func testFileRate(t *testing.T, patience int) {
 		})
 	}
 	reading.Wait()
-	// The first piece waits for nothing.
+	// The first chunk is not throttled.
 	least := time.Duration(float64(readers*size-256<<10) / rate * float64(time.Second))
 	if took := time.Since(begun); took < least*9/10 {
 		t.Errorf("%d bytes took %s, at %d a second at least %s are due", readers*size, took, rate, least)
 	}
 }
 
-// A client that leaves ends the sending; one too many is turned away.
-func TestFiles_Leaving(t *testing.T) {
+// A download above the concurrency limit is rejected, and a client that disconnects frees its slot.
+func TestFiles_DisconnectFreesSlot(t *testing.T) {
 	ts := apitest.ServeFiles(t, 8<<20, func(o *httpapi.Options) { o.FileRate, o.MaxStreams = 64<<10, 1 })
 	resp, err := http.Get(ts.URL + "/v1/segments/" + apitest.FirstSegment)
 	if err != nil {

@@ -15,13 +15,13 @@ import (
 	"cairn/httpapi/request"
 )
 
-// unnoticed is a context whose end no select notices. It still tells why it has ended.
+// unnoticed is a context whose Done channel never closes, although it still reports its cancellation cause.
 type unnoticed struct{ context.Context }
 
 func (unnoticed) Done() <-chan struct{} { return nil }
 
-// A revocation ends both the context of a user's request and its Ending. A profile that is not waiting yet may notice either one.
-// The test has it notice Ending, which also ends when the node stops.
+// A revocation cancels both the request's context and its Ending, and a profile may observe either first. This test forces
+// Ending, which is also cancelled at shutdown.
 func TestProfile_RevokedUser(t *testing.T) {
 	node := apitest.Serve(t, apitest.NewNode()).RequestNode()
 	x, _ := node.Begin(httptest.NewRecorder(), httptest.NewRequest("GET", "/debug/pprof/profile", nil), false)

@@ -13,7 +13,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-func TestAppend_Answer(t *testing.T) {
+func TestAppend_Response(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	a := ts.Post("/v1/streams/a%2Fb/events", `[{"type":"T","data":{"n" : 1}},{"type":"T"}]`)
 	a.Check(t, 201)
@@ -33,7 +33,7 @@ func TestAppend_Answer(t *testing.T) {
 	a.CheckHeader(t, "ETag", "", "Location", "/v1/events/4")
 	ts.Post("/v1/streams/c/events", `{"type":"T"}`, "If-None-Match: *").Check(t, 201)
 	ts.Do("POST", "/v1/streams/c/events", "{\"type\":\"T\"}\n\n{\"type\":\"U\"}\r\n", "Content-Type: application/x-ndjson").Check(t, 201, `"version":3`)
-	// As Windows saves files.
+	// Encodings that Windows tools often produce.
 	ts.Post("/v1/streams/c/events", "\ufeff{\"type\":\"T\"}\r\n").Check(t, 400, "byte order mark")
 	ts.Post("/v1/append", "\xff\xfe{\x00").Check(t, 400, "is UTF-16")
 }
@@ -92,7 +92,7 @@ func TestAppend_Conditions(t *testing.T) {
 	if store.Count() != before {
 		t.Errorf("%d events were written", store.Count()-before)
 	}
-	// A node that is behind names a position from which on one sees why.
+	// A lagging node returns a position at which the conflict is visible.
 	store.SetLimit(1)
 	ts.Post("/v1/streams/a/events", `{"type":"T"}`, `If-Match: "1"`).CheckHeader(t, "Cairn-Position", "3")
 	ts.Post("/v1/append", `{"events":[{"stream":"a","type":"T"}],"conditions":[{"query":{"items":[]},"after":2}]}`).CheckHeader(t, "Cairn-Position", "3")
@@ -103,9 +103,8 @@ func TestAppend_Conditions(t *testing.T) {
 		`{"query":{"items":[{"tags":["x:1"]}]},"after":2}]}`).Check(t, 201)
 }
 
-// What goes wrong behind the form of a request must be said in such a way that
-// a client knows whether it may repeat it.
-func TestAppend_Faults(t *testing.T) {
+// The response to a cluster error tells the client whether a retry is safe.
+func TestAppend_ClusterErrors(t *testing.T) {
 	store := apitest.NewNode()
 	ts := apitest.Serve(t, store)
 	for _, c := range []struct {
@@ -152,7 +151,7 @@ func TestAppend_OnCorruptOnce(t *testing.T) {
 	}
 }
 
-// The quotes of the header are no part of the key (RFC 8941).
+// The header's quotes are not part of the key (RFC 8941).
 func TestAppend_QuotedKey(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	for i, key := range []string{`"k"`, `k`, `"k"`} {
@@ -161,7 +160,7 @@ func TestAppend_QuotedKey(t *testing.T) {
 	ts.Get("/v1/streams/a/events").Check(t, 200, `"id":"k/0"`)
 }
 
-// The format with the highest weight counts.
+// The media type with the highest quality value is selected.
 func TestAccepted_Weights(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(3))
 	for accept, want := range map[string]string{
@@ -179,14 +178,14 @@ func TestAccepted_Weights(t *testing.T) {
 	}
 }
 
-// The message names the id that is taken, and not another one of the append.
+// The error names the reused ID, not another ID in the append.
 func TestAppend_NamesReusedID(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Post("/v1/streams/a/events", `{"type":"T","id":"taken"}`).Check(t, 201)
 	ts.Post("/v1/streams/a/events", `[{"type":"T","id":"new"},{"type":"U","id":"taken"}]`).Check(t, 409, `id \"taken\" of stream \"a\" was appended before`)
 }
 
-// JSON Schema takes 1.0 for an integer, and so does the API.
+// Like JSON Schema, the API accepts 1.0 as an integer.
 func TestIntegers_WithFraction(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Post("/v1/append", `{"events":[{"stream":"a","type":"T"}],"conditions":[{"stream":"a","version":0.0}]}`).Check(t, 201)

@@ -33,10 +33,10 @@ func sameJSON(t *testing.T, got, want string) {
 	}
 }
 
-// What came in comes out, whatever of it there was.
+// A read returns all attributes and data that were appended.
 func TestCloudEvent_RoundTrip(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
-	for i, c := range []struct{ name, in, out string }{ // out "" = as in
+	for i, c := range []struct{ name, in, out string }{ // an empty out means the same as in
 		{"least", ``, ``},
 		{"all attributes", `,"subject":"order 7 ü \"x\"","time":"2026-01-31T09:30:00.5+01:00","dataschema":"urn:x:1","datacontenttype":"application/json","data":{"a":[1,2.50]}`, ``},
 		{"extensions", `,"traceparent":"00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01","flag":true,"off":false,"count":-2147483648,"empty":"","areallylongnameforanattribute":"x"`, ``},
@@ -88,7 +88,7 @@ func cmpOr(a, b string) string {
 	return b
 }
 
-// The event as Cairn's own form shows it.
+// Checks how a CloudEvent appears in Cairn's native format.
 func TestCloudEvent_Stored(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	in := apitest.CloudEvent("7", `,"zone":"b","subject":"s","correlationid":"c","causationid":"d","data":{"n" : 1},"time":"2026-01-31T09:30:00Z","count":3`)
@@ -122,7 +122,7 @@ func TestCloudEvent_Binary(t *testing.T) {
 	if a := ts.Get("/v1/events/5", apitest.AsksOne); strings.Contains(a.Body, "data_base64") || !strings.Contains(a.Body, `"datacontenttype":"image/png"`) {
 		t.Errorf("an event without data: %s", a.Body)
 	}
-	// Headers beside a structured event say nothing.
+	// In structured mode, ce- headers are ignored.
 	ts.Do("POST", "/v1/streams/a/events", apitest.CloudEvent("11", ``), apitest.IsCloudEvent, "ce-specversion: 0.3", "ce-id: other").Check(t, 201)
 	ts.Get("/v1/events/6").Check(t, 200, cloudevent.ID("/shop", "11"))
 }
@@ -142,12 +142,12 @@ func TestCloudEvent_Batch(t *testing.T) {
 	if ts.Store.Count() != before {
 		t.Errorf("%d events were written", ts.Store.Count()-before)
 	}
-	// Another source or stream is another event.
+	// The same ID with another source or stream is a different event.
 	ts.Do("POST", "/v1/streams/a/events", strings.Replace(apitest.CloudEvent("1", ``), "/shop", "/store", 1), apitest.IsCloudEvent).Check(t, 201)
 	ts.Do("POST", "/v1/streams/b/events", apitest.CloudEvent("1", ``), apitest.IsCloudEvent).Check(t, 201)
 }
 
-// An empty batch is legal, and says nothing but what its conditions ask.
+// An empty batch is valid, and only evaluates its conditions.
 func TestCloudEvent_EmptyBatch(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Do("POST", "/v1/streams/a/events", apitest.CloudEvent("1", ``), apitest.IsCloudEvent).Check(t, 201)
@@ -171,7 +171,7 @@ func TestCloudEvent_EmptyBatch(t *testing.T) {
 	ts.Post("/v1/streams/a/events", `[]`).Check(t, 400, "at least one")
 }
 
-// An event is one event in whatever mode it comes, and whichever came first.
+// An event is deduplicated across content modes, whichever mode is used first.
 func TestCloudEvent_Modes(t *testing.T) {
 	const json, text = "Content-Type: application/json; charset=utf-8", "Content-Type: text/plain;charset=UTF-8"
 	binary := []string{"ce-specversion: 1.0", "ce-id: 7", "ce-source: /shop", "ce-type: OrderPlaced"}
@@ -218,7 +218,7 @@ func TestCloudEvent_Modes(t *testing.T) {
 	}
 }
 
-// What an earlier version stored without a type as bytes is found by a retry.
+// A retry matches an event without a content type that an earlier release stored as opaque bytes.
 func TestCloudEvent_StoredAsBytes(t *testing.T) {
 	store := apitest.NewNode()
 	store.AddEvents(event.Event{Stream: "a", Type: "OrderPlaced", ID: cloudevent.ID("/shop", "7"), IDChosen: true,
@@ -314,7 +314,7 @@ func TestCloudEvent_Refuses(t *testing.T) {
 	}
 }
 
-// Events that did not come as CloudEvents come out as such too.
+// Native events can also be read as CloudEvents.
 func TestCloudEvent_Native(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Post("/v1/streams/a%2Fb%20%C3%BC/events", `[{"type":"T","id":"mine","data":{"a":1},"tags":["x"],"correlation_id":"c","causation_id":"d","meta":{"actor":"z"}},`+
@@ -328,8 +328,7 @@ func TestCloudEvent_Native(t *testing.T) {
 		`{`+common+`,"id":"three","datacontenttype":"application/json","cairnposition":"4","cairnversion":"3","data":null}]`)
 }
 
-// Meta that a client wrote by itself is believed only if a CloudEvent could
-// have left it.
+// Client-written metadata supplies CloudEvent attributes only if a real CloudEvent could have produced it.
 func TestCloudEvent_ForeignMeta(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	id := cloudevent.ID("/s", "1")
@@ -392,7 +391,7 @@ func TestCloudEvent_Pages(t *testing.T) {
 	ts.Get("/v1/events/2", apitest.AsksBatch).CheckHeader(t, "Content-Type", "application/json")
 }
 
-// A batch larger than what is otherwise sent in parts is whole, with its headers.
+// A batch above the chunking threshold is still sent in one piece, with its paging headers.
 func TestCloudEvent_LargePage(t *testing.T) {
 	store := apitest.NewNode()
 	for range 12 {
@@ -417,9 +416,8 @@ func TestCloudEvent_LargePage(t *testing.T) {
 	held.Release()
 }
 
-// An event that was read as a CloudEvent and is sent back to its stream is the one that is
-// there, though it has another id than a CloudEvent would get.
-func TestCloudEvent_ComesBack(t *testing.T) {
+// A native event that is read as a CloudEvent and resent to its stream is a duplicate, although a CloudEvent would get a different ID.
+func TestCloudEvent_ResendIsDuplicate(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	const path = "/v1/streams/a%2Fb/events"
 	ts.Post(path, `{"type":"T","id":"n","tags":["x"],"correlation_id":"c","meta":{"by":"me"},"data":{"n":1}}`).Check(t, 201)
@@ -433,13 +431,12 @@ func TestCloudEvent_ComesBack(t *testing.T) {
 	for _, change := range [][2]string{{`"n":1`, `"n":2`}, {`"type":"T"`, `"type":"U"`}, {`"correlationid":"c"`, `"correlationid":"d"`}, {`"source"`, `"subject":"s","source"`}} {
 		ts.Do("POST", path, strings.Replace(read, change[0], change[1], 1), apitest.IsCloudEvent).Check(t, 409, "id-reused")
 	}
-	ts.Do("POST", path, strings.Replace(read, `"id":"n"`, `"id":"m"`, 1), apitest.IsCloudEvent).Check(t, 201)            // of another store
-	ts.Do("POST", "/v1/streams/b/events", read, apitest.IsCloudEvent).Check(t, 201)                                      // which is an event of its own
-	ts.Do("POST", path, ts.Get("/v1/events/4", apitest.AsksOne).Body, apitest.IsCloudEvent).Check(t, 200, `"duplicate"`) // as it always was
+	ts.Do("POST", path, strings.Replace(read, `"id":"n"`, `"id":"m"`, 1), apitest.IsCloudEvent).Check(t, 201)            // as if from another store
+	ts.Do("POST", "/v1/streams/b/events", read, apitest.IsCloudEvent).Check(t, 201)                                      // another stream, so a new event
+	ts.Do("POST", path, ts.Get("/v1/events/4", apitest.AsksOne).Body, apitest.IsCloudEvent).Check(t, 200, `"duplicate"`) // an event that was appended as a CloudEvent
 }
 
-// An erased CloudEvent that is read and sent to another stream is an erased event there. Sent back to
-// its own stream, it is a repetition.
+// An erased CloudEvent that is copied to another stream is stored as erased. In its own stream, it is a duplicate.
 func TestCloudEvent_Erased(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Do("POST", "/v1/streams/a/events", apitest.CloudEvent("7", `,"data":{"n":1}`), apitest.IsCloudEvent).Check(t, 201)

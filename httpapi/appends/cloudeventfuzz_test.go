@@ -8,8 +8,7 @@ import (
 	"cairn/event/cloudevent"
 )
 
-// comesBack fails the test if an event that was made of a CloudEvent does not
-// come out as one that makes the same event again.
+// comesBack checks that an event decoded from a CloudEvent survives another round trip.
 func comesBack(t *testing.T, e event.Event) {
 	t.Helper()
 	e.Stream = "s"
@@ -41,7 +40,7 @@ func comesBack(t *testing.T, e event.Event) {
 }
 
 func FuzzDecodeCloudEvent(f *testing.F) {
-	// ce is a CloudEvent with what every one has, and more members.
+	// ce returns a CloudEvent with the required attributes and additional fields.
 	ce := func(id, more string) string {
 		return `{"specversion":"1.0","id":"` + id + `","source":"/shop","type":"OrderPlaced"` + more + `}`
 	}

@@ -14,14 +14,13 @@ import (
 	"cairn/httpapi/request"
 )
 
-// strict reports whether b is one JSON value by the rules of the contract:
-// the decoder of another author, which is told the same.
+// strict uses an independent decoder to report whether b is one JSON value that the API allows.
 func strict(b []byte) bool {
 	v := jsontext.Value(bytes.Clone(b))
 	return v.IsValid() && event.CheckDepth(b) == nil
 }
 
-// ofForm reports whether err is one that a client gets a 4xx for.
+// ofForm reports whether err maps to a 4xx status.
 func ofForm(err error) bool {
 	p, ok := errors.AsType[*request.Problem](err)
 	if !ok {
@@ -33,8 +32,7 @@ func ofForm(err error) bool {
 // tooDeep is nested deeper than any body may be.
 var tooDeep = strings.Repeat("[", event.MaxDepth+1) + strings.Repeat("]", event.MaxDepth+1)
 
-// What is accepted is strict JSON, though the scanner only looks for ends; and
-// nothing panics.
+// No input panics, and accepted input is strict JSON, although the scanner only looks for value boundaries.
 func FuzzDecodeEvents(f *testing.F) {
 	for _, seed := range []string{`{"type":"T"}`, `[{"type":"T","data":[1,2,{"a":"]}\"\\"}]},{"type":"U"}]`, "{\"type\":\"T\"}\n{\"type\":\"U\"}", `[]`, `[{},]`, `[1`, `[{"type":"T"}]]`, `["\\"`, `[{"type":"\"}`, tooDeep} {
 		f.Add([]byte(seed), false)
@@ -101,8 +99,7 @@ func FuzzDecodeAppend(f *testing.F) {
 	})
 }
 
-// What has far too many parts is refused before they are read: in memory each is
-// many times as large as its text.
+// Oversized lists are rejected before they are decoded, because each item takes many times its JSON size in memory.
 func TestDecode_TooManyParts(t *testing.T) {
 	items, texts := "["+strings.Repeat("{},", request.MaxBody/3-100)+"{}]", "["+strings.Repeat(`"",`, request.MaxBody/3-100)+`""]`
 	for _, body := range []string{

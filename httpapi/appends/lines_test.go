@@ -16,8 +16,8 @@ import (
 	"cairn/httpapi/request"
 )
 
-// A request without end does not remember ever more of what was not decided.
-func TestNDJSON_UndecidedLinesAreFew(t *testing.T) {
+// An endless request tracks only a bounded number of lines without an outcome.
+func TestNDJSON_BoundsUndecidedLines(t *testing.T) {
 	l := &lineAppends{link: event.KindAppend, newest: map[string]*pending{}}
 	undecided := func(stream string) (after []*pending) {
 		p := &pending{append: event.Append{Events: []event.Event{{Stream: stream}}}, done: make(chan struct{}), undone: true}
@@ -43,9 +43,9 @@ func TestNDJSON_UndecidedLinesAreFew(t *testing.T) {
 	}
 }
 
-// A token ends while a line waits for another one. The client may still read the responses, and none says that the line
-// was appended.
-func TestLines_EndWhileOneWaits(t *testing.T) {
+// A token becomes invalid while one line waits for another. The client can still read the responses, and none reports that
+// line as appended.
+func TestLines_TokenRevokedWhileLineWaits(t *testing.T) {
 	ctx, end := context.WithCancel(t.Context())
 	end()
 	store, err := memnode.Open(vfs.NewMem())

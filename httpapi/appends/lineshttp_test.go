@@ -22,7 +22,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// An answer comes while the request is still being sent.
+// Responses arrive while the request body is still being sent.
 func TestNDJSON_FullDuplex(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	for _, path := range []string{"/v1/append", "/v1/append?on_error=continue", "/v1/append?duplex=true", "/v1/append?on_error=continue&duplex=true"} {
@@ -114,9 +114,8 @@ func TestNDJSON_GoesOnAfterAFailure(t *testing.T) {
 	}
 }
 
-// In order, lines are decided as they stand, whatever their streams, and yet many at a
-// time; so they are where the first failure ends them. Before all nodes know such appends,
-// only those of one stream travel together.
+// In ordered or stop-on-error mode, lines are batched but applied in request order across all streams. Older cluster
+// versions batch only the lines of one stream.
 func TestNDJSON_Ordered(t *testing.T) { synctest.Test(t, testNDJSONOrdered) }
 
 func testNDJSONOrdered(t *testing.T) {
@@ -125,7 +124,7 @@ func testNDJSONOrdered(t *testing.T) {
 	for i := range lines {
 		id := i
 		if i == refused {
-			id = 0 // of another event
+			id = 0 // reuses another event's ID
 		}
 		fmt.Fprintf(&body, `{"events":[{"stream":"s%d","type":"T","id":"%d","data":%d}]}`+"\n", i/20%7*min(1, id), id, i)
 	}
@@ -134,7 +133,7 @@ func testNDJSONOrdered(t *testing.T) {
 			store := apitest.NewNode()
 			store.Unlinked = unlinked
 			store.Hook = func(context.Context, *event.Append) error {
-				time.Sleep(10 * time.Microsecond) // others gather meanwhile
+				time.Sleep(10 * time.Microsecond) // lets more lines queue up
 				return nil
 			}
 			before := store.Count()
@@ -165,7 +164,7 @@ func testNDJSONOrdered(t *testing.T) {
 	}
 }
 
-// In order, nothing overtakes a line that was not decided, whatever its stream.
+// In ordered mode, no line of any stream overtakes a line without an outcome.
 func TestNDJSON_OrderedAfterAnUndecidedLine(t *testing.T) {
 	store := apitest.NewNode()
 	store.Hook = func(_ context.Context, a *event.Append) error {
@@ -183,8 +182,7 @@ func TestNDJSON_OrderedAfterAnUndecidedLine(t *testing.T) {
 	}
 }
 
-// A line that was not decided may be sent again. What follows it in its stream
-// must not overtake it; other streams go on.
+// A line without an outcome may be retried, so later lines of its stream must not overtake it. Other streams continue.
 func TestNDJSON_NothingOvertakesAnUndecidedLine(t *testing.T) {
 	for _, undecided := range []error{cluster.ErrNoLeader, cluster.ErrOverloaded, apitest.ErrUnknown} {
 		store := apitest.NewNode()
@@ -201,7 +199,7 @@ func TestNDJSON_NothingOvertakesAnUndecidedLine(t *testing.T) {
 		ts := apitest.Serve(t, store)
 		body := strings.Join([]string{apitest.One("a"), apitest.One("b"), apitest.One("a"), apitest.One("a"), apitest.One("b")}, "\n")
 		got := strings.Split(strings.TrimSpace(ts.Do("POST", "/v1/append?on_error=continue", body, apitest.IsLines).Body), "\n")
-		// A line that was proposed together with the first shares its fate.
+		// A line in the same proposal as the first fails with it.
 		want := []string{`"status":50`, `{"status":201,`, `"status":(50|42)`, `"status":(50|42)`, `{"status":201,`}
 		if len(got) != len(want) {
 			t.Fatalf("%d answers: %q", len(got), got)
@@ -214,8 +212,7 @@ func TestNDJSON_NothingOvertakesAnUndecidedLine(t *testing.T) {
 	}
 }
 
-// What is forgotten of the lines before, so that a request may go on without
-// end, must not be that one of them is still open.
+// A long request discards its state for old lines, but must remember those without an outcome.
 func TestNDJSON_RemembersUndecidedLines(t *testing.T) {
 	store := apitest.NewNode()
 	store.Set(func() {
@@ -242,8 +239,7 @@ func TestNDJSON_RemembersUndecidedLines(t *testing.T) {
 	}
 }
 
-// Pipelined lines are under way together, and yet the lines of one stream, and
-// those with a query, happen in the order in which they were sent.
+// Pipelined lines run concurrently, but lines of one stream and lines with a query condition are applied in request order.
 func TestNDJSON_PipelineKeepsOrder(t *testing.T) { synctest.Test(t, testNDJSONPipelineKeepsOrder) }
 
 func testNDJSONPipelineKeepsOrder(t *testing.T) {
@@ -256,7 +252,7 @@ func testNDJSONPipelineKeepsOrder(t *testing.T) {
 		most = max(most, underWay)
 		n := underWay
 		mu.Unlock()
-		time.Sleep(time.Duration(n%7) * 300 * time.Microsecond) // some overtake others
+		time.Sleep(time.Duration(n%7) * 300 * time.Microsecond) // reorders some proposals
 		mu.Lock()
 		underWay--
 		mu.Unlock()
@@ -268,10 +264,10 @@ func testNDJSONPipelineKeepsOrder(t *testing.T) {
 	go func() {
 		for i := range lines {
 			line := fmt.Sprintf(`{"events":[{"stream":"s%d","type":"T","data":%d}]}`, i%20, i)
-			if i%100 == 99 { // no event of this type yet: there would be if a later line overtook
+			if i%100 == 99 { // this condition fails if a later line overtakes it
 				line = fmt.Sprintf(`{"events":[{"stream":"s%d","type":"Q%d","data":%d}],"conditions":[{"query":{"items":[{"types":["Q%d"]}]}}]}`, i%20, i, i, i)
 			}
-			if i%100 == 0 && i > 0 { // and this one exists by now
+			if i%100 == 0 && i > 0 { // this condition depends on an earlier line
 				line = fmt.Sprintf(`{"events":[{"stream":"s%d","type":"T","data":%d}],"conditions":[{"stream":"s19","version":%d}]}`, i%20, i, i/20)
 			}
 			if _, err := io.WriteString(d.In, line+"\n"); err != nil {
@@ -302,16 +298,15 @@ func testNDJSONPipelineKeepsOrder(t *testing.T) {
 	}
 }
 
-// Lines that would only wait for each other are proposed together, in their
-// order, so that a long import into one stream does not cost a round trip each.
-func TestNDJSON_OneStreamTravelsTogether(t *testing.T) {
+// Lines of one stream are proposed together and in order, so that an import does not need a round trip per line.
+func TestNDJSON_BatchesLinesOfOneStream(t *testing.T) {
 	synctest.Test(t, testNDJSONOneStreamTravelsTogether)
 }
 
 func testNDJSONOneStreamTravelsTogether(t *testing.T) {
 	store := apitest.NewNode()
 	store.Hook = func(context.Context, *event.Append) error {
-		time.Sleep(100 * time.Microsecond) // others gather meanwhile
+		time.Sleep(100 * time.Microsecond) // lets more lines queue up
 		return nil
 	}
 	ts := apitest.ServeInBubble(t, store)
@@ -319,9 +314,9 @@ func testNDJSONOneStreamTravelsTogether(t *testing.T) {
 	var body strings.Builder
 	for i := range lines {
 		switch i % 100 {
-		case 50: // is refused, and holds up nobody
+		case 50: // rejected without blocking later lines
 			fmt.Fprintf(&body, `{"events":[{"stream":"a","type":"T"}],"conditions":[{"stream":"a","version":%d}]}`, 1_000_000)
-		case 51: // is decided after all before it
+		case 51: // applied after all earlier lines
 			fmt.Fprintf(&body, `{"events":[{"stream":"a","type":"T","data":%d}],"conditions":[{"stream":"a","version":%d}]}`, i, i-2*(i/100)-1)
 		case 52: // malformed
 			body.WriteString(`{"events":[{"stream":"a"}]}`)
@@ -369,7 +364,7 @@ func TestNDJSON_LinesOverHTTP1(t *testing.T) {
 	ts.Do("POST", "/v1/append", "", apitest.IsLines).Check(t, 200)
 }
 
-// A connection that is kept can be used again after lines over HTTP/1.1.
+// An HTTP/1.1 connection can be reused after an NDJSON request.
 func TestNDJSON_KeepsTheConnection(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	for range 3 {
@@ -380,8 +375,7 @@ func TestNDJSON_KeepsTheConnection(t *testing.T) {
 	}
 }
 
-// A body may take as long as it likes if each line comes in time, also when no
-// read ends where a line does.
+// The body timeout applies per line, even if no read ends at a line boundary.
 func TestNDJSON_LongBody(t *testing.T) { synctest.Test(t, testNDJSONLongBody) }
 
 func testNDJSONLongBody(t *testing.T) {
@@ -415,10 +409,9 @@ func testNDJSONLongBody(t *testing.T) {
 	}
 }
 
-// Slow commits are no fault of a client that has sent everything: neither the
-// time for a line nor that for all of them goes on meanwhile. But over HTTP/1.1 nothing is
-// answered before the end, and proxies give up on that: after half a minute it is said what
-// was decided, and the rest was not attempted.
+// Time spent committing does not count against the client's timeouts. However, HTTP/1.1 responds only at the end, and
+// proxies would time out. After 30 seconds, the node therefore returns the outcomes so far and reports the remaining lines
+// as not attempted.
 func TestNDJSON_SlowCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := apitest.NewNode()
@@ -427,7 +420,7 @@ func TestNDJSON_SlowCommits(t *testing.T) {
 			return nil
 		}
 		ts := apitest.ServeInBubble(t, store)
-		const lines = 9000 // more than HTTP/2 sends ahead
+		const lines = 9000 // exceeds the HTTP/2 flow-control window
 		for name, client := range map[string]*http.Client{"HTTP/1.1": ts.HTTP1, "HTTP/2": ts.HTTP2} {
 			before := store.Count()
 			resp, err := client.Post(ts.URL+"/v1/append", "application/x-ndjson", strings.NewReader(strings.Repeat(apitest.One("a")+"\n", lines)))
@@ -445,8 +438,8 @@ func TestNDJSON_SlowCommits(t *testing.T) {
 	})
 }
 
-// The server's end does not cut off a request whose lines have all been read.
-func TestNDJSON_EndsWithTheServerOverHTTP1(t *testing.T) {
+// Shutdown does not abort a request whose lines have all been read.
+func TestNDJSON_ShutdownOverHTTP1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := apitest.NewNode()
 		store.Hook = func(context.Context, *event.Append) error {
@@ -467,10 +460,10 @@ func TestNDJSON_EndsWithTheServerOverHTTP1(t *testing.T) {
 	})
 }
 
-// A client that breaks off in the middle of a line has not sent that line.
-func TestNDJSON_CutShort(t *testing.T) { testCutShort(t, "/v1/append") }
+// If the client disconnects in the middle of a line, that line is not appended.
+func TestNDJSON_TruncatedLine(t *testing.T) { testCutShort(t, "/v1/append") }
 
-func TestNDJSON_CutShortOverHTTP1(t *testing.T) { testCutShort(t, "/v1/append?duplex=true") }
+func TestNDJSON_TruncatedLineOverHTTP1(t *testing.T) { testCutShort(t, "/v1/append?duplex=true") }
 
 func testCutShort(t *testing.T, path string) {
 	store := apitest.NewNode()
@@ -493,10 +486,10 @@ func testCutShort(t *testing.T, path string) {
 	}
 }
 
-// The server's end lets the lines that were read be answered.
-func TestNDJSON_EndsWithTheServer(t *testing.T) { testEndsWithTheServer(t, "/v1/append") }
+// At shutdown, the server still responds to the lines that it has read.
+func TestNDJSON_Shutdown(t *testing.T) { testEndsWithTheServer(t, "/v1/append") }
 
-func TestNDJSON_EndsWithTheServerInDuplex(t *testing.T) {
+func TestNDJSON_ShutdownInDuplex(t *testing.T) {
 	testEndsWithTheServer(t, "/v1/append?duplex=true")
 }
 
@@ -530,7 +523,7 @@ func testEndsWithTheServer(t *testing.T, path string) {
 	}
 }
 
-// A proxy that gathered what comes bit by bit would hold it back.
+// Streaming responses disable proxy buffering, which would delay them.
 func TestStreams_Unbuffered(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(3))
 	for _, a := range []apitest.Answer{

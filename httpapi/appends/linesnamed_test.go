@@ -12,18 +12,17 @@ import (
 	"cairn/httpapi/request"
 )
 
-// named is one with a request.
+// named returns an append line with a request ID.
 func named(request, stream string) string {
 	return `{"request":` + request + `,` + apitest.One(stream)[1:]
 }
 
-// A line with a request is answered with it as soon as it is decided, whatever became of
-// those before it, of its own stream too.
-func TestLoose_SlowOnesHoldUpNobody(t *testing.T) {
+// A line with a request ID gets its response as soon as it has an outcome, even if earlier lines of its stream are pending.
+func TestNamedLines_SlowLineBlocksNoOther(t *testing.T) {
 	testSlowOnesHoldUpNobody(t, "/v1/append?on_error=continue")
 }
 
-func TestLoose_SlowOnesHoldUpNobodyOverHTTP1(t *testing.T) {
+func TestNamedLines_SlowLineBlocksNoOtherOverHTTP1(t *testing.T) {
 	testSlowOnesHoldUpNobody(t, "/v1/append?on_error=continue&duplex=true")
 }
 
@@ -51,9 +50,8 @@ func testSlowOnesHoldUpNobody(t *testing.T, path string) {
 	}
 }
 
-// Those that come together are proposed together, and each is answered once, the good ones
-// and the bad ones.
-func TestLoose_Together(t *testing.T) {
+// Lines that arrive together are proposed together. Each gets exactly one response, whether or not it is valid.
+func TestNamedLines_Batched(t *testing.T) {
 	store := apitest.NewNode()
 	ts := apitest.Serve(t, store)
 	d := ts.Duplex("/v1/append?on_error=continue")
@@ -96,8 +94,8 @@ func TestLoose_Together(t *testing.T) {
 	}
 }
 
-// Where lines keep their order, a request is a name that comes back.
-func TestLoose_InOrder(t *testing.T) {
+// In ordered modes, the request ID is only echoed.
+func TestNamedLines_InOrder(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	body := named(`7`, "a") + "\n" + named(`"x\n\u00e9"`, "a") + "\n" + apitest.One("a")
 	for _, target := range []string{"/v1/append", "/v1/append?on_error=continue", "/v1/append?on_error=continue&ordered=true"} {
@@ -108,7 +106,7 @@ func TestLoose_InOrder(t *testing.T) {
 	}
 }
 
-func TestLoose_BadRequests(t *testing.T) {
+func TestNamedLines_InvalidRequestID(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	for request, want := range map[string]string{
 		`{}`: "request: must be", `null`: "request: must be", `1.5`: "request: must be", `-1`: "request: must be", `01`: "request: must be", `"\x"`: "request: must be",
@@ -127,8 +125,8 @@ func TestLoose_BadRequests(t *testing.T) {
 	ts.Post("/v1/append", named("1", "a")).Check(t, 400, "not a known member")
 }
 
-// Who learns that another node leads can go there.
-func TestLoose_NamesANewLeader(t *testing.T) {
+// A response reports a leader change, so that the client can reconnect.
+func TestNamedLines_ReportNewLeader(t *testing.T) {
 	store := apitest.NewNode()
 	ts := apitest.Serve(t, store)
 	d := ts.Duplex("/v1/append?on_error=continue")
@@ -141,8 +139,8 @@ func TestLoose_NamesANewLeader(t *testing.T) {
 	}
 }
 
-// A line has an idempotency key like a single append: events without ids get theirs from it, and with
-// ids it tells a retry from another program's append.
+// A line's idempotency key works as in a single append. It generates missing event IDs, and distinguishes a retry from
+// another client's append with the same IDs.
 func TestLines_IdempotencyKey(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	line := func(key, id string) string {

@@ -15,9 +15,9 @@ import (
 	"cairn/httpapi/form"
 )
 
-// No program reads or writes the forms. So these tests compare them with the code that does the work.
+// These types only describe the API, so the tests compare them with the code that encodes and decodes it.
 
-// rules returns the rules for each field of a form, by its name in JSON.
+// rules returns the validation rules of a type's fields, by JSON name.
 func rules[Form any]() map[string]string {
 	all := map[string]string{}
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[Form]()) {
@@ -30,7 +30,7 @@ func rules[Form any]() map[string]string {
 	return all
 }
 
-func TestEvent_HasWhatIsWritten(t *testing.T) {
+func TestEvent_MatchesEncoder(t *testing.T) {
 	written := map[string]any{}
 	for _, e := range []event.Event{
 		{

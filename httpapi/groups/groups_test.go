@@ -18,7 +18,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// What a definition may change, and what the messages say of the rest.
+// Checks which settings a new definition may change, and the errors for the others.
 func TestGroup_Define(t *testing.T) {
 	w := apitest.ServeWork(t, `{"match":{"types":["B","A"]},"key":"correlation_id"}`)
 	put := func(status int, body, want string) {
@@ -53,7 +53,7 @@ func TestGroup_Define(t *testing.T) {
 	w.Want(404, w.Post("/v1/groups/mailer/lease", `{}`))
 }
 
-// From a change of its definition on, a group hands out the events after its cursor that it matches then, and no others.
+// After a definition changes, the group delivers exactly the events after its cursor that match the new filter.
 func TestGroup_NewMatch(t *testing.T) {
 	w := apitest.ServeWork(t, `{"match":{"types":["A","B"]},"lease":"10s"}`)
 	add := func(stream, typ string) uint64 {
@@ -80,13 +80,13 @@ func TestGroup_NewMatch(t *testing.T) {
 		t.Fatal(code)
 	}
 	early := add("order-1", "C")
-	leased() // and notes that there is nothing
+	leased() // also marks the group as idle
 	put(`["A","B","C"]`)
 	if code := w.Settled(leased(early)[0], apitest.Done); code != "" {
 		t.Fatal(code)
 	}
 
-	// A worker has an event that the group doesn't match any more, and others wait for it.
+	// A leased event no longer matches the group, and later events wait for it.
 	open, last := add("order-1", "B"), uint64(0)
 	add("order-1", "B")
 	other := add("order-2", "B")
@@ -115,7 +115,7 @@ func TestGroup_NewMatch(t *testing.T) {
 	}
 }
 
-// Who changes a group says which definition it replaces.
+// A change to a group specifies which definition it replaces.
 func TestGroup_Replaces(t *testing.T) {
 	w := apitest.ServeWork(t, "")
 	put := func(status int, types, replaces string) {
@@ -132,7 +132,7 @@ func TestGroup_Replaces(t *testing.T) {
 	if g := w.Group(); !strings.Contains(string(g.Match), `["A","B"]`) {
 		t.Errorf("%s", g.Match)
 	}
-	// What it leaves out stays. So a program resets no setting that it doesn't know.
+	// Omitted settings are preserved, so an older client does not reset settings that it does not know.
 	set := func(settings string) {
 		w.Want(200, w.Do("PUT", "/v1/groups/mailer", fmt.Sprintf(`{%s,"replaces":%d}`, settings, w.Group().Defined), apitest.IsJSON))
 	}
@@ -143,8 +143,7 @@ func TestGroup_Replaces(t *testing.T) {
 	}
 }
 
-// Before all nodes know it, a group's match can't change.
-func TestGroup_NewMatchTooEarly(t *testing.T) {
+func TestGroup_NewMatchNeedsClusterVersion(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNodeAt(event.ClusterVersionMatches-1))
 	ts.Do("PUT", "/v1/groups/mailer", `{"match":{"types":["A"]}}`, apitest.IsJSON)
 	if a := ts.Do("PUT", "/v1/groups/mailer", `{"match":{"types":["A","B"]}}`, apitest.IsJSON); a.Status != 422 || !strings.Contains(a.Body, "define a group with another name") {
@@ -152,7 +151,7 @@ func TestGroup_NewMatchTooEarly(t *testing.T) {
 	}
 }
 
-// Groups need a cluster version that all nodes know.
+// Consumer groups are rejected until the cluster version supports them.
 func TestGroup_OlderCluster(t *testing.T) {
 	n := apitest.NewNodeAt(event.ClusterVersionGroups - 1)
 	ts := apitest.Serve(t, n)
@@ -170,7 +169,7 @@ func TestGroup_OlderCluster(t *testing.T) {
 	}
 }
 
-// A group begins anew when its workers are done.
+// A seek completes once the workers have settled their leases.
 func TestGroup_Seek(t *testing.T) {
 	w := apitest.ServeWork(t, `{"lease":"10m"}`)
 	w.AddEvents("a", "b", "c")
@@ -207,7 +206,7 @@ func TestGroup_Seek(t *testing.T) {
 	w.Want(503, w.Post("/v1/groups/mailer/seek", `{"time":"`+at+`"}`)) // there may be events that this node lacks
 }
 
-// If the node that moves a group fails, or a person pauses the group meanwhile, nobody has to repair it.
+// No manual repair is needed if the node fails during a seek, or if an operator pauses the group meanwhile.
 func TestGroup_SeekAbandoned(t *testing.T) {
 	w := apitest.ServeWork(t, `{"lease":"10m"}`)
 	w.AddEvents("a", "b")
@@ -241,7 +240,7 @@ func TestGroup_SeekAbandoned(t *testing.T) {
 	}
 	sought := seek(t.Context())
 	w.Want(200, w.Post("/v1/groups/mailer/pause", `{}`))
-	w.Now.Add(int64(time.Hour)) // the leases end
+	w.Now.Add(int64(time.Hour)) // the leases expire
 	if status := <-sought; status != 409 || !w.Group().Paused {
 		t.Errorf("%d, and paused: %v", status, w.Group().Paused)
 	}
@@ -250,8 +249,7 @@ func TestGroup_SeekAbandoned(t *testing.T) {
 	}
 }
 
-// What a narrow token may do with groups.
-func TestGroup_Rights(t *testing.T) {
+func TestGroup_Permissions(t *testing.T) {
 	w := apitest.ServeWork(t, `{}`)
 	w.AddEvents("order-1", "order-2")
 	w.Want(201, w.Do("PUT", "/v1/groups/other", `{}`, apitest.IsJSON))
@@ -304,8 +302,8 @@ func TestGroup_Rights(t *testing.T) {
 	}
 }
 
-// A right that names a type also holds for what answers an event, and for what a timer will append.
-func TestGroup_TypeRights(t *testing.T) {
+// A permission that is limited to an event type also applies to acknowledging appends and to timers.
+func TestGroup_TypePermissions(t *testing.T) {
 	w := apitest.ServeWork(t, `{}`)
 	w.AddEvents("order-1")
 	made := w.Want(201, w.Post("/v1/tokens", `{"name":"typed","work":["mailer"],"append":["mail-*:MailSent"]}`, w.Operator()))
@@ -332,8 +330,8 @@ func TestGroup_TypeRights(t *testing.T) {
 	}
 }
 
-// The first event that is not done is found behind any number of others. A deleted group begins there again.
-func TestGroup_FirstOfMany(t *testing.T) {
+// The oldest unacknowledged event is found among any number of others. A group that is deleted and defined again resumes there.
+func TestGroup_OldestUnacknowledgedEvent(t *testing.T) {
 	w := apitest.ServeWork(t, `{"match":{"category":"order"}}`)
 	first := w.AddEvents("order-z")
 	w.Settled(w.Lease(`{}`)[0], `"result":"retry","in":"16h"`)
@@ -349,7 +347,7 @@ func TestGroup_FirstOfMany(t *testing.T) {
 	}
 }
 
-// The next page is asked for as the first one was, also while there is no leader.
+// The next URL keeps the first page's parameters, so local reads can page without a leader.
 func TestGroups_NextPage(t *testing.T) {
 	w := apitest.ServeWork(t, `{}`)
 	w.Want(201, w.Do("PUT", "/v1/groups/other", `{}`, apitest.IsJSON))

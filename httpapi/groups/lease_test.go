@@ -18,7 +18,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// Two workers share the work; a key's events come one after the other, and each result counts once.
+// Two workers share a group. Each key's events are delivered sequentially, and each result is applied once.
 func TestGroup_Work(t *testing.T) {
 	w := apitest.ServeWork(t, `{"match":{"category":"order"}}`)
 	w.AddEvents("order-1", "order-2", "order-1", "invoice-1")
@@ -73,7 +73,7 @@ func TestGroup_Work(t *testing.T) {
 	}
 }
 
-// The same key gets the same deliveries, until they are somebody else's.
+// A retry with the same key returns the same deliveries, until another worker leases them.
 func TestGroup_IdempotencyKey(t *testing.T) {
 	w := apitest.ServeWork(t, `{}`)
 	w.AddEvents("a", "b", "c")
@@ -101,7 +101,7 @@ func TestGroup_IdempotencyKey(t *testing.T) {
 	}
 }
 
-// An answer and the note that an event was handled are one append.
+// A worker can append events and acknowledge a delivery atomically.
 func TestAppend_Settles(t *testing.T) {
 	w := apitest.ServeWork(t, `{"match":{"category":"order"}}`)
 	w.AddEvents("order-1", "order-2")
@@ -155,7 +155,7 @@ func TestAppend_Settles(t *testing.T) {
 	}
 }
 
-// An erased event is handed out as such.
+// An erased event is delivered with its erased flag.
 func TestGroup_ErasedEvent(t *testing.T) {
 	w := apitest.ServeWork(t, `{"key":"tag:customer"}`)
 	at := w.Store.AddEvents(event.Event{Stream: "a", Type: "T", Tags: []string{"customer:7"}, Data: []byte(`{"name":"A"}`)})
@@ -169,7 +169,7 @@ func TestGroup_ErasedEvent(t *testing.T) {
 	}
 }
 
-// While schemas change, each program gets events in its own form, and what it can't read goes to others.
+// Each worker receives events in its own schema version. Events that it cannot read go to other workers.
 func TestGroup_Schemas(t *testing.T) {
 	w := apitest.ServeWork(t, `{"match":{"types":["OrderPlaced"]}}`)
 	schema := func(number int, body string) {
@@ -207,7 +207,7 @@ func TestGroup_Schemas(t *testing.T) {
 	w.Want(409, w.Post("/v1/groups/mailer/lease?schema=OrderPlaced:7", `{}`))
 }
 
-// lateLeases hands events out when the worker has left already.
+// lateLeases leases events only after the worker has disconnected.
 type lateLeases struct {
 	*apitest.Node
 	left chan struct{}
@@ -222,8 +222,8 @@ func (d lateLeases) Lease(ctx context.Context, name string, want dispatch.Reques
 	return l, err
 }
 
-// A worker that leaves while it gets events keeps nobody waiting, unless it can ask for them again.
-func TestGroup_WorkerLeaves(t *testing.T) {
+// Events leased to a disconnected worker are released, unless it can retry with an idempotency key.
+func TestGroup_WorkerDisconnects(t *testing.T) {
 	for _, key := range []string{"", "k"} {
 		n := apitest.NewNode()
 		queue := lateLeases{n, make(chan struct{})}
@@ -284,8 +284,8 @@ func (q watchedLeases) Lease(ctx context.Context, name string, want dispatch.Req
 	return q.LeaseQueue.Lease(ctx, name, want, wait)
 }
 
-// A worker that stops sends its last key again. From then on its first request takes no events, though the node has not
-// noticed yet that the worker has left.
+// A stopping worker resends its last idempotency key. Its original request then leases nothing, even before the node notices
+// the disconnect.
 func TestGroup_Withdrawn(t *testing.T) {
 	const waits = `{"wait":"1m"}`
 	t.Run("the request waits", func(t *testing.T) {
@@ -329,7 +329,7 @@ func TestGroup_Withdrawn(t *testing.T) {
 	})
 }
 
-// A worker that waits gets an answer when the node stops, and when its token ends.
+// A pending lease request returns when the node stops or the token is revoked.
 func TestGroup_WaitEnds(t *testing.T) {
 	w := apitest.ServeWork(t, `{}`)
 	var made struct{ Token string }
@@ -360,7 +360,7 @@ func TestGroup_WaitEnds(t *testing.T) {
 	}
 }
 
-// A delivery says that its event may have been begun before, unless the cluster knows better.
+// A delivery is marked as redelivered unless the cluster knows that no worker has started it.
 func TestGroup_Redelivered(t *testing.T) {
 	w := apitest.ServeWork(t, `{"match":{"category":"order"}}`)
 	w.AddEvents("order-1", "order-1", "order-1", "order-2")
@@ -386,7 +386,7 @@ func TestGroup_Redelivered(t *testing.T) {
 	got = take("the first one had been begun", true, false, false)
 	w.Settled(got[0], apitest.Done)
 	w.Now.Add(int64(time.Minute))
-	got = take("the worker did not answer", true, true, false) // the third one is of another stream
+	got = take("the worker did not answer", true, true, false) // the third event belongs to another stream
 	w.Settled(got[1], `"result":"retry","begun":false`)
 	w.Settled(got[0], apitest.Done)
 	w.Settled(got[2], apitest.Done)
@@ -404,8 +404,8 @@ func TestGroup_Redelivered(t *testing.T) {
 	w.Want(400, w.Post("/v1/groups/mailer/settle", `{"results":[{"position":3,"fence":4,"result":"done","begun":false}]}`))
 }
 
-// What a group handed out before it was moved, deleted or restored, workers may have begun.
-func TestGroup_RedeliveredByAnotherBeginning(t *testing.T) {
+// Events that were delivered before a group was moved, deleted or restored are marked as redelivered.
+func TestGroup_RedeliveredAfterReset(t *testing.T) {
 	w := apitest.ServeWork(t, `{"match":{"category":"order"}}`)
 	w.AddEvents("order-1")
 	w.Settled(w.Lease(`{}`)[0], apitest.Done)

@@ -15,7 +15,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// After the last attempt a person decides, and later events of the key wait or go on.
+// After its last attempt, an event is parked for an operator. Later events of its key wait or continue, depending on on_failure.
 func TestGroup_Parked(t *testing.T) {
 	for _, onFailure := range []string{"hold", "skip"} {
 		w := apitest.ServeWork(t, `{"attempts":1,"on_failure":"`+onFailure+`"}`)
@@ -57,9 +57,8 @@ func TestGroup_Parked(t *testing.T) {
 	}
 }
 
-// An event is also parked if its last worker never answers. That is the reason then, also next to one that a
-// worker gave.
-func TestGroup_ParkedWithoutAnswer(t *testing.T) {
+// An event is also parked if its last lease expires. Its reason then reports the expiry, alongside any reason from a worker.
+func TestGroup_ParkedAfterLeaseExpiry(t *testing.T) {
 	w := apitest.ServeWork(t, `{"attempts":2}`)
 	w.AddEvents("a", "b", "c")
 	for attempt := 1; attempt <= 2; attempt++ {
@@ -120,7 +119,7 @@ func TestGroup_ErasedReason(t *testing.T) {
 	reasons("b")
 }
 
-// Events that were given back are shown with the time until which they wait, and a person can end that.
+// Delayed events are listed with their retry time, and an operator can retry them early.
 func TestGroup_Delayed(t *testing.T) {
 	w := apitest.ServeWork(t, `{"match":{"category":"order"}}`)
 	w.AddEvents("order-1", "order-1", "order-2", "order-3")
@@ -163,10 +162,10 @@ func TestGroup_Delayed(t *testing.T) {
 	}
 }
 
-// All events that wait until a time are handed out again, however many there are.
+// An operator can retry any number of delayed events.
 func TestGroup_ManyDelayed(t *testing.T) {
 	w := apitest.ServeWork(t, `{"match":{"category":"order"}}`)
-	const all = 1_000 + 2 // more than one request can have
+	const all = 1_000 + 2 // exceeds the limit of one request
 	for i := range all {
 		w.AddEvents("order-" + strconv.Itoa(i))
 	}
@@ -178,7 +177,7 @@ func TestGroup_ManyDelayed(t *testing.T) {
 		w.Want(200, w.Post("/v1/groups/mailer/settle", `{"worker":"w","results":[`+strings.Join(results, ",")+`]}`))
 		left -= len(results)
 	}
-	// Those of one append wait until the same time, and come on one page.
+	// Events that one append delayed have the same retry time, and appear on one page.
 	listed := map[uint64]bool{}
 	for next := "/v1/groups/mailer/delayed?limit=3"; next != ""; {
 		var page api.DelayedEvents
@@ -198,8 +197,7 @@ func TestGroup_ManyDelayed(t *testing.T) {
 	}
 }
 
-// A worker that crashes does not make the pause after a later failure longer.
-func TestGroup_LostLeasesAreNoFailures(t *testing.T) {
+func TestGroup_ExpiredLeasesDoNotIncreaseBackoff(t *testing.T) {
 	w := apitest.ServeWork(t, `{"match":{"category":"order"}}`)
 	w.AddEvents("order-1", "order-1")
 	for range 12 {
@@ -216,17 +214,17 @@ func TestGroup_LostLeasesAreNoFailures(t *testing.T) {
 	}
 }
 
-// A worker crashes again and again at one of its events. The others are not parked with it.
-func TestGroup_CrashesOfOneEvent(t *testing.T) {
+// One event repeatedly crashes its worker. The events leased with it must not be parked.
+func TestGroup_PoisonEventIsParkedAlone(t *testing.T) {
 	w := apitest.ServeWork(t, `{"match":{"category":"order"},"attempts":6}`)
 	bad := w.AddEvents("order-1", "order-2", "order-3", "order-bad")
 	settled := 0
 	for range 12 {
-		var has []apitest.Delivered // by a worker with several handlers
+		var has []apitest.Delivered // leased by a worker with several handlers
 		for got := w.Lease(`{}`); len(got) > 0; got = w.Lease(`{}`) {
 			has = append(has, got...)
 		}
-		if !slices.ContainsFunc(has, func(d apitest.Delivered) bool { return d.Event.Position == bad }) { // else it crashes
+		if !slices.ContainsFunc(has, func(d apitest.Delivered) bool { return d.Event.Position == bad }) { // otherwise the worker crashes
 			for _, d := range has {
 				w.Settled(d, apitest.Done)
 				settled++
@@ -239,8 +237,8 @@ func TestGroup_CrashesOfOneEvent(t *testing.T) {
 	}
 }
 
-// While the cluster has an older version, nothing is written that older nodes don't know. After the upgrade nobody
-// claims that an event is new of which older rows say nothing.
+// Before the upgrade, nothing is written that older nodes cannot read. Afterwards, events in old rows are conservatively
+// marked as redelivered.
 func TestGroup_Upgrade(t *testing.T) {
 	n := apitest.NewNodeAt(event.ClusterVersionRedelivered - 1)
 	w := &apitest.WorkServer{Server: apitest.Serve(t, n)}
@@ -277,8 +275,8 @@ func TestGroup_Upgrade(t *testing.T) {
 	}
 }
 
-// What workers say of delayed events may quote data. So those who only see the group don't get it.
-func TestGroup_DelaysWithoutReasons(t *testing.T) {
+// A retry reason may quote event data, so callers that can only view the group do not receive it.
+func TestGroup_DelayReasonsNeedWorkPermission(t *testing.T) {
 	w := apitest.ServeWork(t, `{"match":{"category":"order"}}`)
 	w.AddEvents("order-1")
 	w.Settled(w.Lease(`{}`)[0], `"result":"retry","in":"16h","reason":"the shop is closed"`)

@@ -9,7 +9,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// ready has a connection for everybody who asks.
+// ready is a listener that always has a connection pending.
 type ready struct{ net.Listener }
 
 func (ready) Accept() (net.Conn, error) {
@@ -17,8 +17,8 @@ func (ready) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// Who comes is let in after those who are served have had a processor.
-func TestListener_LetsOthersGoFirst(t *testing.T) {
+// Accept yields, so that accepted connections are scheduled before more are admitted.
+func TestListener_YieldsToAcceptedConnections(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	const clients = 1000
 	l := Limit(ready{}, clients, request.NewMetrics(nil).Conns)

@@ -14,7 +14,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// secured is a server that speaks TLS, with the certificate of package httptest.
+// secured returns a TLS server with the certificate of package httptest.
 func secured(t *testing.T) (*apitest.Server, *http.Client) {
 	t.Helper()
 	lender := httptest.NewTLSServer(http.NotFoundHandler())
@@ -38,7 +38,7 @@ func TestServer_TLS(t *testing.T) {
 	}
 }
 
-// Who writes http:// for https:// is told so, whatever is asked, and how much is sent with it.
+// Plain HTTP on a TLS port gets an explanatory error, for any request and body size.
 func TestServer_HTTPWithoutTLS(t *testing.T) {
 	s, _ := secured(t)
 	for _, request := range []string{

@@ -13,7 +13,7 @@ import (
 	"cairn/httpapi/openapi"
 )
 
-// read reads some sources in their order. They have ' in the place of a backquote.
+// read parses the sources in order. In them, ' represents a backquote.
 func read(t *testing.T, sources ...string) openapi.Types {
 	dir := t.TempDir()
 	for i, source := range sources {

@@ -14,7 +14,7 @@ const (
 	definition = `{"key":"order","begins":"Placed","hears":["Paid"]}`
 )
 
-// shop is a server with the processes fulfil, one for each order.
+// shop is a server with the workflow fulfil, which has one instance per order.
 type shop struct {
 	*apitest.Server
 	t *testing.T
@@ -38,11 +38,11 @@ func (s shop) add(typ string, order int) {
 	s.Post(fmt.Sprintf("/v1/streams/order-%d/events", order), fmt.Sprintf(`{"type":%q,"tags":["order:%d"]}`, typ, order)).Check(s.t, 201)
 }
 
-// run is a worker's run of the function, for one delivery.
+// run is one execution of the workflow function, for one delivery.
 type run struct {
 	shop
 	apitest.Delivered
-	last uint64 // of the last reply
+	last uint64 // from the last response
 }
 
 // lease takes the next delivery, and waits for it if necessary.
@@ -56,7 +56,7 @@ func (s shop) lease() *run {
 	return &run{shop: s, Delivered: leased.Deliveries[0]}
 }
 
-// report says what the function came to, such as `"opens":true`.
+// report sends a worker's report with the given fields, such as `"opens":true`.
 func (r *run) report(what string, headers ...string) apitest.Answer {
 	r.t.Helper()
 	a := r.Post(fulfil+"/report", fmt.Sprintf(`{"begins":"Placed","hears":["Paid"],"worker":"w","position":%d,"fence":%d,"attempt":%d,"last":%d,%s}`,
@@ -71,14 +71,13 @@ func (r *run) report(what string, headers ...string) apitest.Answer {
 	return a
 }
 
-// park leaves the delivery to a person.
 func (r *run) park(reason string) {
 	r.t.Helper()
 	body := fmt.Sprintf(`{"results":[{"position":%d,"fence":%d,"result":"park","reason":%q}]}`, r.Event.Position, r.Fence, reason)
 	r.Post("/v1/groups/fulfil/settle", body).Check(r.t, 200, `"status":200`)
 }
 
-// sleeps begins the process of an order, and has it sleep at a wait.
+// sleeps starts an order's workflow and suspends it at a wait.
 func (s shop) sleeps(order int, wait string) {
 	s.t.Helper()
 	s.add("Placed", order)

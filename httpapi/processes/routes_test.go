@@ -9,7 +9,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// A definition makes the group and the list. Later ones only add types, because older programs may still run.
+// A definition creates the group and the projection. Later definitions only add types, because older workers may still run.
 func TestDefine(t *testing.T) {
 	s := serveShop(t)
 	s.Get("/v1/groups/fulfil").Check(t, 200, `"key":"tag:order"`, `"Placed"`, `"Paid"`, `"fulfil.Woken"`)
@@ -63,8 +63,8 @@ func TestRoutes_BadInput(t *testing.T) {
 	}
 }
 
-// The node reads and appends with the rights of the caller. A refusal names the right that is missing.
-func TestRoutes_Rights(t *testing.T) {
+// The node reads and appends with the caller's permissions. A rejection names the missing permission.
+func TestRoutes_Permissions(t *testing.T) {
 	s := serveShop(t)
 	s.add("Placed", 1)
 	r := s.lease()
@@ -100,7 +100,7 @@ func TestRoutes_Rights(t *testing.T) {
 	s.Post(fulfil+"/end", order, worker).Check(t, 200, "has ended")
 }
 
-// A process does a step, sleeps, gets the outcome of the step in its next run, and ends.
+// A workflow runs a step, sleeps, receives the step's outcome in its next run, and ends.
 func TestReport(t *testing.T) {
 	s := serveShop(t)
 	s.add("Placed", 1)
@@ -121,7 +121,7 @@ func TestReport(t *testing.T) {
 	s.Get("/v1/streams/fulfil-1/events?order=desc&limit=1").Check(t, 200, "fulfil.Ended")
 }
 
-// The node wakes a process when its row fulfils the condition. A state counts that the row had only for a moment.
+// The node wakes a workflow when its row satisfies the condition, even if only briefly.
 func TestReport_WaitForRow(t *testing.T) {
 	t.Parallel()
 	s := serveShop(t)
@@ -134,7 +134,7 @@ func TestReport_WaitForRow(t *testing.T) {
 	r.report(`"waits":`+wait).Check(t, 200, `"row":{"n":2}`)
 }
 
-// A cancellation counts once, and is listed until the process has ended.
+// A cancellation is idempotent, and is listed until the workflow has ended.
 func TestCommand_Cancel(t *testing.T) {
 	s := serveShop(t)
 	s.sleeps(1, `{"for":["Paid"]}`)
@@ -162,7 +162,7 @@ func TestCommand_Wake(t *testing.T) {
 	r.report(`"waits":`+wait).Check(t, 200, `"outcome"`)
 }
 
-// Only a person can say whether a step has happened that must not be done twice.
+// Only an operator can determine whether an interrupted at-most-once step took effect.
 func TestCommand_Retry(t *testing.T) {
 	s := serveShop(t)
 	s.add("Placed", 1)
@@ -175,7 +175,7 @@ func TestCommand_Retry(t *testing.T) {
 	s.lease().report(`"opens":true`).Check(t, 200, `"step":"Charged"`, `"data":"r-1"`)
 }
 
-// Nothing else would run a process again whose parked event was dropped.
+// After its parked event is dropped, nothing else would resume the workflow.
 func TestDrop_WakesTheProcess(t *testing.T) {
 	t.Parallel()
 	s := serveShop(t)

@@ -10,7 +10,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// An event says which rows it changed, and how. Only who may read a projection learns of it.
+// The response lists how an event changed each row, in the projections that the caller may read.
 func TestEffects(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	pay := func(stream, data string) string {
@@ -46,7 +46,7 @@ func TestEffects(t *testing.T) {
 	ts.Get(second, other).Check(t, 403, "forbidden")
 }
 
-// An event can end a row, and the next one begins another. What came before that one has set none of its values.
+// An event can end a row, and the next event restarts it. Earlier events contribute no values to the new row.
 func TestEffects_EndedRow(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	for _, typ := range []string{"Placed", "Shipped", "Placed"} {
@@ -58,7 +58,7 @@ func TestEffects_EndedRow(t *testing.T) {
 	ts.Get("/v1/projections/open/rows/order-1?origins=true").Check(t, 200, `"origins":{"events":[{"position":4,`, `"set":["/by"]}],"looked_at":1,"complete":true}}`)
 }
 
-// An event with several parts says what it did to each of their rows.
+// A multi-part event lists its change to each row.
 func TestEffects_Parts(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Store.AddEvents(event.Event{Stream: "order-1", Type: "Placed", Data: []byte(`{"lines":[{"sku":"mug","n":1},{"sku":"tea","n":2},{"sku":"mug","n":3}]}`)})
@@ -69,7 +69,7 @@ func TestEffects_Parts(t *testing.T) {
 	ts.Get("/v1/projections/sold/rows/tea?origins=true").Check(t, 200, `"state":{"n":8}`, `"origins":{"events":[{"position":3,`, `"set":["/n"]}],"looked_at":2,"complete":true}}`)
 }
 
-// What an event did to many large rows comes in pages.
+// The changes to many large rows are paginated.
 func TestEffects_Pages(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Store.AddEvents(event.Event{Stream: "a", Type: "Noted", Data: []byte(`{"text":"` + strings.Repeat("x", 60_000) + `"}`)})

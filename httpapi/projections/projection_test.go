@@ -32,7 +32,7 @@ func TestProjection_Define(t *testing.T) {
 	ts.Do("PUT", path, `{"when":{"T":"event.data +\n sum("}}`, apitest.IsJSON).Check(t, http.StatusUnprocessableEntity,
 		`"type":"urn:cairn:error:bad-definition"`, `"detail":"when.T, line 2, column `, `"path":"when.T","line":2,"column":`)
 
-	// The outcome may be unknown, or the cluster promises that nothing was written.
+	// The error distinguishes an unknown outcome from a request that was definitely not written.
 	for _, method := range []string{"PUT", "DELETE"} {
 		ts.Store.Set(func() { ts.Store.Undefined = errors.New("connection lost") })
 		ts.Do(method, path, apitest.Counting, apitest.IsJSON).Check(t, http.StatusGatewayTimeout, `outcome-unknown`, `it is safe to retry`)
@@ -66,7 +66,7 @@ func TestProjection_Row(t *testing.T) {
 	ts.Get("/v1/projections/types/rows/T0?at_version=1").Check(t, http.StatusBadRequest, `the rows of this projection are not streams`)
 }
 
-// A row that has stopped says why, and so does the status of its projection.
+// Both a stopped row and its projection's status report the reason.
 func TestProjection_FailedRow(t *testing.T) {
 	store := apitest.NewNode()
 	store.AddEvents(event.Event{Stream: "a", Type: "T", Data: []byte(`{"n":1}`)}, event.Event{Stream: "a", Type: "T", Data: []byte(`{}`)})
@@ -76,14 +76,14 @@ func TestProjection_FailedRow(t *testing.T) {
 		`"trial":{"tried":2,"failed":1,"failures":[{"key":"a","position":3,"reason":"when.*`)
 	ts.Get(path+"/rows/a").Check(t, http.StatusOK, `"state":{"n":1},"events":1,"position":2,"failed":{"position":3,"reason":"when.*`)
 	ts.Get(path).Check(t, http.StatusOK, `"rows":{"failed":1},"failures":[{"key":"a","position":3,"reason":"when.*`)
-	// Failures take time to find: clients that do not ask for them get none.
+	// Finding failures is expensive, so clients can omit them.
 	if got := ts.Get(path + "?failures=false&consistency=local"); got.Status != http.StatusOK || strings.Contains(got.Body, "fail") {
 		t.Errorf("%d %s", got.Status, got.Body)
 	}
 	ts.Get(path+"?failures=0").Check(t, http.StatusBadRequest, "failures: must be")
 }
 
-// An event that belongs to no known row is not a row that stopped.
+// An event whose key cannot be computed is not counted as a stopped row.
 func TestProjection_FailedWithoutRow(t *testing.T) {
 	store := apitest.NewNode()
 	for _, data := range []string{`{"owner":"x","n":1}`, `{"owner":"x"}`, `{"n":1}`, `{"n":2}`} {
@@ -94,8 +94,7 @@ func TestProjection_FailedWithoutRow(t *testing.T) {
 	ts.Get("/v1/projections/owners").Check(t, http.StatusOK, `"rows":{"failed":3,"unkeyed":2},"failures":[{"key":"x","position":3,`)
 }
 
-// A row is read by the definition there is now, also as of an earlier position:
-// the node asks whether it knows the newest one.
+// Historical reads use the current definition, so they still need the read barrier.
 func TestProjection_OldPositionNewDefinition(t *testing.T) {
 	ts := apitest.ServeProjections(t)
 	ts.Store.Set(func() { ts.Store.Indexed = cluster.ErrNoLeader })
@@ -106,8 +105,7 @@ func TestProjection_OldPositionNewDefinition(t *testing.T) {
 	ts.Get("/v1/projections/counts/rows/a-1?at_position=99&consistency=local&timeout=20ms").Check(t, http.StatusServiceUnavailable, `within 20ms`)
 }
 
-// Until its first generation is live a projection can't be read. One that is defined anew can, and its
-// status shows both generations.
+// A projection is unreadable until its first generation is live. During a rebuild it stays readable, and its status shows both generations.
 func TestProjection_Building(t *testing.T) {
 	ts := apitest.ServeProjections(t)
 	ts.Store.Paused.Store(true)
@@ -204,8 +202,7 @@ func TestProjection_Malformed(t *testing.T) {
 	}
 }
 
-// What a projection or a schema refuses is told with all a client needs to
-// decide again.
+// A rejection by a guard or schema includes the details that a client needs to handle it.
 func TestAppend_Guarded(t *testing.T) {
 	d := apitest.OpenDocument(t)
 	for _, c := range []struct {
@@ -246,7 +243,7 @@ func TestAppend_Guarded(t *testing.T) {
 	}
 }
 
-// The first of several events is named as the others are.
+// The error includes the event's index even if it is the first of several.
 func TestAppend_GuardedFirstOfSeveral(t *testing.T) {
 	outcome := event.Outcome{Code: event.GuardFailed, Guard: &event.GuardFailure{Projection: "account", Key: "a", Rule: "false"}}
 	store := apitest.NewNode()
@@ -256,13 +253,13 @@ func TestAppend_GuardedFirstOfSeveral(t *testing.T) {
 	ts.Post("/v1/append", `{"events":[{"stream":"a","type":"T"}]}`).Check(t, 409, `rejected the event for row`)
 }
 
-// A request never waits longer for a projection than it may take.
+// A request waits for a projection no longer than its timeout.
 func TestProjection_SlowerThanTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := apitest.Filled(60)
 		ts := apitest.ServeInBubble(t, store)
 		ts.Do("PUT", "/v1/projections/counts", apitest.Counting, apitest.IsJSON).Check(t, http.StatusAccepted)
-		store.Segments.Delay.Store(int64(10 * time.Second)) // so that what follows is folded late
+		store.Segments.Delay.Store(int64(10 * time.Second)) // delays the folding of the following events
 		store.AddEvents(event.Event{Stream: "a-1", Type: "T"})
 		begin := time.Now()
 		ts.Get("/v1/projections/counts/rows?timeout=30ms").Check(t, http.StatusServiceUnavailable, "timeout")
@@ -272,8 +269,7 @@ func TestProjection_SlowerThanTimeout(t *testing.T) {
 	})
 }
 
-// A definition that fails for all events there are is refused, unless it is forced; what fails for some
-// is told.
+// A definition that fails for all existing events is rejected unless forced. Partial failures are reported.
 func TestTrial_Definition(t *testing.T) {
 	store := apitest.NewNode()
 	for _, data := range []string{`{"owner":"x"}`, `{}`, `{"owner":"y"}`} {
@@ -297,7 +293,7 @@ func TestTrial_Definition(t *testing.T) {
 	ts.Do("PUT", path+"?force=true", lost, apitest.IsJSON).Check(t, 202, `"failed":1`)
 }
 
-// A schema that stops rows of projections with guards is refused, unless that is wanted.
+// A schema that would stop rows of guarded projections is rejected unless forced.
 func TestTrial_Schema(t *testing.T) {
 	store := apitest.NewNode()
 	for i := range 9 {

@@ -11,7 +11,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// Rows are chosen by an expression, also as of earlier positions.
+// An expression filters the rows, also at earlier positions.
 func TestRows_Where(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	for i := range 40 {
@@ -54,7 +54,7 @@ func TestRows_Where(t *testing.T) {
 	ts.Get(path+url.QueryEscape(`'text'`)).Check(t, 400, "true or false")
 }
 
-// The history of a row tells what each event said, but only to those who may read it.
+// A row's history includes event data only for callers that may read the events.
 func TestRowHistory_WithEvents(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Store.AddEvents(event.Event{Stream: "order-1", Type: "Placed", Data: []byte(`{"total":5,"note":"` + strings.Repeat("x", 100) + `"}`)})

@@ -12,12 +12,11 @@ import (
 	"cairn/httpapi/request"
 )
 
-// readBy has a server bring events to the newest schemas by u.
+// readBy makes the server upcast events with u.
 func readBy(ts *apitest.Server, u request.Upcasts) { ts.Forms.Store(&u) }
 
-// fakeUpcasts wraps the data into an object and renames OldName to NewName, of types whose names begin
-// with "Old" and schemas before 2. Data with "bad" in it can't be upcast, and grow makes it longer by
-// that much.
+// fakeUpcasts converts types that start with "Old" to schema 2: it wraps the data in an object, pads it by grow bytes, and
+// renames OldName to NewName. It fails for data that contains "bad".
 type fakeUpcasts struct{ grow int }
 
 func (fakeUpcasts) NeedsUpcast(typ string, schema uint32) bool {
@@ -86,7 +85,7 @@ func TestRegisterSchema(t *testing.T) {
 	ts.Do("PUT", next, second, apitest.IsJSON).Check(t, 503, "no-leader")
 }
 
-// A schema waits for the projections that are built for it, and the response does not.
+// The request returns while the schema is still waiting for projections to be rebuilt.
 func TestRegisterSchema_Pending(t *testing.T) {
 	ts := apitest.ServeProjections(t)
 	ts.Store.Paused.Store(true)
@@ -99,8 +98,8 @@ func TestListTypes_None(t *testing.T) {
 	apitest.Serve(t, apitest.Filled(3)).Get("/v1/types").Check(t, 200, `{"types":[]}`)
 }
 
-// old is a log with events in old forms at positions 2 to 6: one to rename, one
-// that can't be upcast, one of another type, one that is new, and a picture.
+// old returns a server with five events at positions 2 to 6: one to rename, one whose upcast fails, one of another type, one
+// in the newest version, and an image.
 func old(t *testing.T) *apitest.Server {
 	store := apitest.NewNode()
 	store.AddEvents(event.Event{Stream: "s", Type: "OldName", ID: "1", Schema: 1, Data: []byte(`1`)},
@@ -112,7 +111,6 @@ func old(t *testing.T) *apitest.Server {
 	return ts
 }
 
-// line returns the next line.
 func line(f *apitest.Tail) string {
 	f.T.Helper()
 	if !f.Lines.Scan() {
@@ -121,7 +119,7 @@ func line(f *apitest.Tail) string {
 	return f.Lines.Text()
 }
 
-// readOld reads the events of old in every way.
+// readOld reads the events of old through every read route.
 func readOld(ts *apitest.Server, raw string) map[string]string {
 	got := map[string]string{}
 	for name, path := range map[string]string{"page": "/v1/events?after=1", "stream": "/v1/streams/s/events?from=1"} {
@@ -156,7 +154,7 @@ func TestUpcastOfReads(t *testing.T) {
 	readBy(ts, nil)
 	expect("false", asStored)
 	ts.Get("/v1/events?raw=yes").Check(t, 400, "raw: must be false or true")
-	ts.Get("/v1/streams/s/events?limit=1&raw=true").Check(t, 200, "raw=true") // in next
+	ts.Get("/v1/streams/s/events?limit=1&raw=true").Check(t, 200, "raw=true") // the next URL keeps the parameter
 }
 
 func TestUpcastOfFollowers(t *testing.T) {
@@ -191,7 +189,7 @@ func TestUpcastOfFollowers(t *testing.T) {
 	}
 }
 
-// A follower that is live sees a schema that is registered meanwhile.
+// A live subscription uses a schema that is registered after it started.
 func TestUpcastOfFollowers_Registered(t *testing.T) {
 	ts := old(t)
 	readBy(ts, nil)
@@ -223,14 +221,14 @@ func TestUpcastOfCloudEvents(t *testing.T) {
 	}
 	ts.Get("/v1/events/2?raw=true", apitest.AsksOne).Check(t, 200, `"type":"OldName"`, `"dataschema":"urn:v1"`)
 	ts.Get("/v1/events?after=1", apitest.AsksBatch).Check(t, 200, `"type":"NewName"`, `"cairnupcasterror":"it is \"bad\""`, `"data":"bad"`)
-	// What was read so may come in elsewhere.
+	// An event that was read with an upcast error can be appended elsewhere.
 	ts.Do("POST", "/v1/streams/s/events", apitest.CloudEvent("3", `,"cairnupcasterror":"gone"`), apitest.IsCloudEvent).Check(t, 201)
 	if got := ts.Get("/v1/events/4", apitest.AsksOne).Body; strings.Contains(got, "gone") {
 		t.Errorf("an error of another log is kept: %s", got)
 	}
 }
 
-// An upcast may make an event much larger: there must be room for it.
+// Buffers and page limits must allow for an upcast that makes events much larger.
 func TestUpcast_Grows(t *testing.T) {
 	store := apitest.NewNode()
 	for i := range 40 {
@@ -269,7 +267,7 @@ func TestUpcast_Grows(t *testing.T) {
 	}
 }
 
-// stuckUpcasts do not end with events of type OldStuck until they are let go.
+// stuckUpcasts blocks on events of type OldStuck until letGo is closed.
 type stuckUpcasts struct {
 	fakeUpcasts
 	begun chan struct{}
@@ -284,7 +282,7 @@ func (u stuckUpcasts) Upcast(e *event.Event, to uint32) error {
 	return u.fakeUpcasts.Upcast(e, to)
 }
 
-// A follower whose events take long to upcast stops no other.
+// A slow upcast for one subscriber does not block the others.
 func TestUpcastOfFollowers_SlowOneStopsNoOther(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(1))
 	upcasts := stuckUpcasts{begun: make(chan struct{}), letGo: make(chan struct{})}

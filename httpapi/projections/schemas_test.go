@@ -20,7 +20,7 @@ const (
 		"upcast":"{'amount': data.amount, 'method': 'card'}","examples":[{"old":{"amount":5},"new":{"amount":5,"method":"card"}}]}`
 )
 
-// Programs of different times share a stream: each writes and reads its own form.
+// Old and new clients share a stream, and each writes and reads its own schema version.
 func TestSchemas_SideBySide(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Registers(t, "Paid", euros, strings.Replace(cents, `"unnamed":1,`, "", 1))
@@ -56,8 +56,8 @@ func TestSchemas_SideBySide(t *testing.T) {
 	}
 }
 
-// A history that looks whole is worse than none.
-func TestSchemas_Beyond(t *testing.T) {
+// If an event cannot be converted to the client's version, the read fails instead of returning an incomplete history.
+func TestSchemas_UnconvertibleEvent(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Registers(t, "Paid", euros, cents, cash)
 	const stream = "/v1/streams/order-1/events"
@@ -74,11 +74,11 @@ func TestSchemas_Beyond(t *testing.T) {
 	}
 	ts.Get(stream+"?schema=Paid:2", apitest.AsksBatch).Check(t, 409, which)
 	ts.Get(stream+"?schema=Paid:2", "Accept: application/x-ndjson").Check(t, 409, which)
-	ts.Get(stream).Check(t, 409, which) // schema 2 says that who names none reads schema 1
+	ts.Get(stream).Check(t, 409, which) // schema 2 makes version 1 the default
 	ts.Get(stream+"?schema=Paid:3").Check(t, 200, `"version":5`)
 	ts.Get(stream+"?schema=Paid:2&limit=3").Check(t, 200, `"next":`)
 
-	// A subscriber gets what comes before, and the reason. When it connects again, the status says it.
+	// A subscriber receives the preceding events and then the error. On reconnection, it gets an error status.
 	f := ts.Follow(ts.HTTP1, stream+"?follow=true&schema=Paid:2")
 	for _, want := range []string{`"position":5`, `"position":6`, `"position":7`, `"heartbeat":{"position":7}`, "schema-unknown"} {
 		if got := line(f); !strings.Contains(got, want) {
@@ -90,8 +90,8 @@ func TestSchemas_Beyond(t *testing.T) {
 	ts.Get("/v1/events?follow=true&type=Paid&schema=Paid:2&after=7").Check(t, 409, which)
 }
 
-// A live subscriber is stopped too, behind all that it may get.
-func TestSchemas_BeyondLive(t *testing.T) {
+// A live subscription also stops, after delivering all preceding events.
+func TestSchemas_UnconvertibleLiveEvent(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Registers(t, "Paid", euros, cents, cash)
 	f := ts.Follow(ts.HTTP1, "/v1/streams/order-1/events?follow=true&schema=Paid:2")
@@ -106,7 +106,7 @@ func TestSchemas_BeyondLive(t *testing.T) {
 	}
 }
 
-// Subscribers that read the same history together get it each in their form.
+// Subscribers that share a history read each receive their own schema version.
 func TestSchemas_Followers(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Registers(t, "Paid", euros, strings.Replace(cents, `"unnamed":1,`, "", 1))
@@ -132,7 +132,7 @@ func TestSchemas_Followers(t *testing.T) {
 	}
 }
 
-// A type gets a new name while programs run that know the old one.
+// A type is renamed while clients still use the old name.
 func TestSchemas_NewName(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Registers(t, "Paid", euros)
@@ -158,12 +158,12 @@ func TestSchemas_NewName(t *testing.T) {
 		t.Errorf("as stored: %s", got)
 	}
 	ts.Get("/v1/events?schema=Paid:2").Check(t, 200, `"type":"Received"`, `{"sum":5}`, `{"sum":7}`, `{"sum":6}`)
-	// A condition sees what a read sees.
+	// Conditions match the same events as reads.
 	ts.Post("/v1/append", `{"events":[{"stream":"order-2","type":"Paid","data":{"amount":1}}],"conditions":[{"query":{"items":[{"types":["Received"]}]},"after":5}]}`).Check(t, 409, "condition-failed")
 	ts.Get("/v1/types").Check(t, 200, `"renamed":"Received"`, `"unnamed":1`)
 }
 
-// A program that knows a schema that is not in force yet is asked to wait.
+// A client that requests a pending schema version is told to retry.
 func TestSchemas_Pending(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Registers(t, "Paid", euros)
@@ -176,8 +176,8 @@ func TestSchemas_Pending(t *testing.T) {
 	ts.Get("/v1/events?schema=Paid:3").Check(t, 409, "schema-unknown")
 }
 
-// Also far behind the first parts of a response, none looks whole: a page is refused, and lines are cut off.
-func TestSchemas_BeyondFar(t *testing.T) {
+// Even if the failure occurs after many chunks, the response must not look complete: a page is rejected, and NDJSON is aborted.
+func TestSchemas_UnconvertibleEventLateInResponse(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Registers(t, "Paid", euros, cents, cash)
 	var events []event.Event
@@ -206,8 +206,7 @@ func TestSchemas_BeyondFar(t *testing.T) {
 	}
 }
 
-// The leader has looked for matches of a condition before a type got another name, and the append is
-// decided afterwards.
+// A type is renamed between the leader's precheck of a condition and Apply.
 func TestSchemas_NewNameAfterPrecheck(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Registers(t, "Paid", euros)

@@ -12,8 +12,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// paidTotal sums the payments of a stream and appends one more, as a program does that was written for
-// schema 1.
+// paidTotal sums a stream's payments and appends another, like a client written for schema 1.
 func paidTotal(amount string) client.Decider[[]string] {
 	return client.Decider[[]string]{
 		Streams: []string{"order-1"},
@@ -27,8 +26,7 @@ func paidTotal(amount string) client.Decider[[]string] {
 	}
 }
 
-// The old and the new release of a service run side by side, with one stream, over a schema and a new
-// name of the type.
+// Two releases of a service share a stream across a schema change and a rename.
 func TestClient_Schemas(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	dial := func(schemas map[string]uint32) *client.Client {
@@ -67,7 +65,7 @@ func TestClient_Schemas(t *testing.T) {
 	if e, err := old.EventAt(t.Context(), "order-1", 2); err != nil || e.Schema != 1 || string(e.Data) != `{"amount":7}` {
 		t.Errorf("event: %+v, %v", e, err)
 	}
-	// The old one subscribes until something comes that it can't know.
+	// The old release subscribes until it reaches an event that it cannot read.
 	ts.Do("PUT", "/v1/types/Paid/schemas/3", cash, apitest.IsJSON).Check(t, 201)
 	if _, err := late.AppendMany(t.Context(), event.Append{Events: []event.Event{{Stream: "order-1", Type: "Paid", Schema: 3, Data: []byte(`{"amount":300,"method":"cash"}`)}}}); err != nil {
 		t.Fatal(err)

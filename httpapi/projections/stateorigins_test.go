@@ -9,7 +9,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// A state says which events set its values.
+// A state reports which event set each of its values.
 func TestOrigins(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	add := func(stream, typ, data string) uint64 {
@@ -26,7 +26,7 @@ func TestOrigins(t *testing.T) {
 		`{"position":3,"version":2,"type":"Moved",`, `"set":["/to/street"]},{"position":2,`, `"set":["/to/city"]}],"looked_at":4,"complete":true}}`)
 	ts.Get(path+"&at_version=2").Check(t, 200, `{"events":[{"position":3,`, `"set":["/gone","/lines","/note/a","/to/city","/total"]}],"looked_at":2,"complete":true}}`)
 
-	// In a row, a value is of the event that changed it; others are of the definition.
+	// In a row, a value originates from the event that changed it, or otherwise from the definition.
 	definition := `{"match":{"category":"order"},"init":{"currency":"EUR","n":0},"when":{"*":"{'n': state.n + 1, 'type': event.type, 'total': has(event.data.total) ? event.data.total : null}"}}`
 	ts.Do("PUT", "/v1/projections/orders", definition, apitest.IsJSON).Check(t, 202, `"live"`)
 	ts.Get("/v1/projections/orders/rows/order-1?origins=true").Check(t, 200, `"state":{"currency":"EUR","n":4,"total":5,"type":"Paid"}`,
@@ -36,7 +36,7 @@ func TestOrigins(t *testing.T) {
 	ts.Get("/v1/projections/orders/rows?origins=true").Check(t, 400, "origins")
 }
 
-// A row keeps what it has of deleted events, but nobody learns of these.
+// A row keeps the values from deleted events, but does not reveal those events.
 func TestOrigins_OfDeletedEvents(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Do("PUT", "/v1/projections/all", `{"key":"'all'","match":{"category":"s"}}`, apitest.IsJSON).Check(t, 202, `"live"`)
@@ -52,7 +52,7 @@ func TestOrigins_OfDeletedEvents(t *testing.T) {
 	}
 }
 
-// Only the last events are looked at, and the answer says so.
+// Only the latest events are examined, and the response reports that.
 func TestOrigins_OfManyEvents(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Store.AddEvents(event.Event{Stream: "a-1", Type: "First", Data: []byte(`{"first":1,"n":0}`)})

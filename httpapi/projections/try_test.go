@@ -11,7 +11,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// A definition is tried without being defined: what its rows would be, and what goes wrong.
+// A dry run returns a definition's rows and failures without storing it.
 func TestTryProjection(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	for i, amount := range []string{"5", "7", `"x"`, "1"} {
@@ -32,7 +32,7 @@ func TestTryProjection(t *testing.T) {
 	ts.Post(path+"?limit=1&prefix=account-", definition).Check(t, 200, `"key":"account-0"`, `"more":true`)
 	ts.Post(path+"?prefix=account-1", definition).Check(t, 200, `{"rows":[{"key":"account-1"`, `"more":false`)
 	ts.Post(path+"?after=4", definition).Check(t, 200, `{"rows":[{"key":"account-1","state":{"left":1},"events":1,"position":5}]`)
-	// A guard that reads the row can't be judged without its earlier events.
+	// A guard that reads the row cannot be evaluated without the row's earlier events.
 	reads := strings.Replace(definition, "event.data.amount != 7", "state.left > 0", 1)
 	ts.Post(path, reads).Check(t, 200, `"refusals":[{"stream":"account-0","position":2,`)
 	if a := ts.Post(path+"?after=3", reads); a.Status != 200 || strings.Contains(a.Body, "refusals") {
@@ -52,7 +52,7 @@ func TestTryProjection(t *testing.T) {
 	ts.Post(path, definition, some).Check(t, 403, "read *")
 }
 
-// A trial says what a definition would be told. That is nothing if it is in force already.
+// A dry run reports the same rejection as a real request, and none if the definition is already active.
 func TestTryProjection_Refusal(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Store.AddEvents(event.Event{Stream: "order-1", Type: "Paid", Data: []byte(`{"amount":5}`)}, event.Event{Stream: "order-1", Type: "Noted", Data: []byte(`{}`)})
@@ -80,8 +80,7 @@ func TestTryProjection_Refusal(t *testing.T) {
 	}
 }
 
-// The trial is what a definition then makes of the same events.
-func TestTryProjection_AsDefined(t *testing.T) {
+func TestTryProjection_MatchesRealBuild(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(60))
 	for name, definition := range map[string]string{
 		"counts": apitest.Counting,

@@ -8,7 +8,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// A definition can be read, tried and defined in the form in which people write it.
+// A definition can be read, dry-run and stored as YAML.
 func TestProjection_YAML(t *testing.T) {
 	const yaml = "Content-Type: application/yaml"
 	ts := apitest.Serve(t, apitest.NewNode())

@@ -25,7 +25,7 @@ func decode[T any](t *testing.T, a apitest.Answer) (v T) {
 	return v
 }
 
-// headOf reads a head without a look at its signatures.
+// headOf parses a tree head without verifying its signatures.
 func headOf(t *testing.T, a apitest.Answer) tlog.Tree {
 	t.Helper()
 	lines := strings.Split(a.Body, "\n")
@@ -39,7 +39,7 @@ func headOf(t *testing.T, a apitest.Answer) tlog.Tree {
 	return head
 }
 
-// Tree heads, proofs and receipts belong together, by other people's checks.
+// Independent libraries verify that tree heads, proofs and receipts are consistent.
 func TestTree_Proofs(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(40))
 	head, old := headOf(t, ts.Do("GET", "/v1/tree/head", "")), headOf(t, ts.Do("GET", "/v1/tree/head?size=7", ""))
@@ -90,7 +90,7 @@ func TestTree_Proofs(t *testing.T) {
 	}
 }
 
-// tiles reads tiles over HTTP as C2SP tlog-tiles writes their paths.
+// tiles reads tiles over HTTP, using the paths of C2SP tlog-tiles.
 type tiles struct{ ts *apitest.Server }
 
 func (r tiles) Height() int                         { return 8 }
@@ -102,7 +102,7 @@ func (r tiles) ReadTiles(tiles []tlog.Tile) (all [][]byte, err error) {
 		if a.Status != 200 || a.Header.Get("Content-Type") != "application/octet-stream" || a.Header.Get("Cache-Control") != "no-cache" {
 			return nil, fmt.Errorf("GET %s: %d %v", path, a.Status, a.Header)
 		}
-		// A restored log has other tiles there, so a cache must ask each time.
+		// A restored log has different tiles at the same paths, so caches must revalidate.
 		for tag, want := range map[string]int{a.Header.Get("Etag"): 304, `"another log"`: 200} {
 			if again := r.ts.Get(path, "If-None-Match: "+tag); again.Status != want {
 				return nil, fmt.Errorf("GET %s with the tag %s: %d, want %d", path, tag, again.Status, want)
@@ -113,8 +113,7 @@ func (r tiles) ReadTiles(tiles []tlog.Tile) (all [][]byte, err error) {
 	return all, nil
 }
 
-// A client of tiled logs gets its proofs from the tiles alone, and the entries that
-// they are of.
+// A tiled-log client can compute proofs from the tiles alone, and fetch the corresponding entries.
 func TestTree_Tiles(t *testing.T) {
 	const size = 700
 	ts := apitest.Serve(t, apitest.Filled(size))
@@ -140,8 +139,7 @@ func TestTree_Tiles(t *testing.T) {
 	}
 }
 
-// Heads, tiles and entries may come from different nodes, as through a load balancer: one that
-// is behind the head waits until it has what the head asks for.
+// Behind a load balancer, heads, tiles and entries may come from different nodes. A lagging node waits until it has the requested tile.
 func TestTree_TilesOfAnotherNodesHead(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(300))
 	for _, path := range []string{"0/001.p/44", "entries/001.p/44", "1/000.p/1"} {

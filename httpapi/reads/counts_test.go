@@ -11,7 +11,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// The bars over a log: each has as many events as a read of its time, whatever the filter.
+// For any filter, each histogram bucket counts the same events as a read of its time range.
 func TestCounts(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(60))
 	type counts struct {
@@ -61,7 +61,7 @@ func TestCounts(t *testing.T) {
 	ts.Get("/v1/counts?parts=1&stream_prefix=a-1", some).Check(t, 200, `"events":12}`)
 }
 
-// The largest names are found however many come before them in the alphabet, and counted in full.
+// The names with the most events are found and counted exactly, wherever they sort alphabetically.
 func TestNames_Largest(t *testing.T) {
 	store := apitest.NewNode()
 	store.AddEvents(event.Event{Stream: "y-1", Type: "Y"})
@@ -78,7 +78,7 @@ func TestNames_Largest(t *testing.T) {
 	ts.Get("/v1/names?order=events&kind=category", some).Check(t, 200, `{"names":[{"name":"y","events":1,"position":2}]}`)
 }
 
-// Who waits too long for a turn learns it.
+// A request times out if it waits too long for the read scheduler.
 func TestCounts_Timeout(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(5))
 	turns := int64(max(1, runtime.GOMAXPROCS(0)/2))

@@ -88,7 +88,7 @@ func (l *laggingNode) follow(params string) (ended func() string) {
 	}
 }
 
-// A follower that stays behind sends its subscribers away, and refuses new ones until it has caught up.
+// A follower that keeps lagging disconnects its subscribers, and rejects new ones until it has caught up.
 func TestFollow_Behind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLaggingNode(t, otherServer, 5*time.Second)

@@ -28,14 +28,14 @@ type readAnswer struct {
 	Body            json.RawMessage
 }
 
-// readConn is a request to POST /v1/reads without end.
+// readConn is an open-ended request to POST /v1/reads.
 type readConn struct {
 	t     *testing.T
 	body  *io.PipeWriter
 	lines *bufio.Reader
 }
 
-// openReads opens one. header is "" or "Name: value".
+// openReads opens a readConn. header is "" or "Name: value".
 func openReads(ts *apitest.Server, t *testing.T, via *http.Client, header string) *readConn {
 	t.Helper()
 	from, to := io.Pipe()
@@ -90,7 +90,7 @@ func (c *readConn) ends() {
 	}
 }
 
-// A line gets what a GET gets, also if that is a problem, and the connection goes on.
+// A line gets the same response as a GET, including errors, and the connection stays open.
 func TestReadLines_LikeGet(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	for _, stream := range []string{"a/1", "a/1", "a/1", "secret"} {
@@ -124,7 +124,7 @@ func TestReadLines_LikeGet(t *testing.T) {
 	}
 }
 
-func TestReadLines_WrongLines(t *testing.T) {
+func TestReadLines_InvalidLines(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(3))
 	const good = `{"request":1,"target":"/v1/streams/none/events"}` + "\n"
 	for line, want := range map[string]string{
@@ -140,8 +140,8 @@ func TestReadLines_WrongLines(t *testing.T) {
 	ts.Do("POST", "/v1/reads", good, apitest.IsJSON).Check(t, 415)
 }
 
-// Each line has its own read round.
-func TestReadLines_AskTheCluster(t *testing.T) {
+// Each line passes its own read barrier.
+func TestReadLines_AreLinearizable(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Store.AddEvents(event.Event{Stream: "a", Type: "T"})
 	c := openReads(ts, t, ts.HTTP2, "")
@@ -152,7 +152,7 @@ func TestReadLines_AskTheCluster(t *testing.T) {
 	}
 }
 
-// Long pages are redirected, and reads that wait delay no other.
+// Long pages are redirected, and waiting reads do not delay other lines.
 func TestReadLines_NoneDelaysAnother(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	many := make([]event.Event, 257)
@@ -225,7 +225,7 @@ func TestReadLines_Ends(t *testing.T) {
 				token := ts.Token(t, "reader", event.Rights{Read: []string{"a"}})
 				ts.Require()
 				c := openReads(ts, t, ts.HTTP2, token)
-				time.Sleep(time.Hour) // a connection may rest
+				time.Sleep(time.Hour) // an idle connection does not time out
 				if a := c.ask("/v1/streams/a/events"); a.Status != 200 {
 					t.Fatalf("%d %s", a.Status, a.Body)
 				}

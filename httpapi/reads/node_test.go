@@ -27,14 +27,13 @@ const testLog = "0192f0c1-0000-7000-8000-000000000001"
 
 var discard = slog.New(slog.DiscardHandler)
 
-// testNode is a node in memory that counts its reads. The tests of package httpapi go through a whole server. The ones here look
-// at the parts of this package.
+// testNode is an in-memory node that counts its reads. It supports the unit tests of this package, which do not use a whole server.
 type testNode struct {
 	*memnode.Node
 	readings atomic.Int64 // views that were opened for reads
 }
 
-// newNode returns a node whose log has nothing but its birth. The test fails if it leaves a view of the log open.
+// newNode returns a node with a newly created log. The test fails if it leaks a view.
 func newNode(t *testing.T) *testNode {
 	n, err := memnode.Open(vfs.NewMem())
 	if err == nil {
@@ -97,7 +96,7 @@ func (r testReads) View(at uint64) *fsm.View {
 	return r.Machine.View(at)
 }
 
-// testServer answers reads, and the deletions and schemas that change them.
+// testServer serves reads, and the deletions and schemas that affect them.
 type testServer struct {
 	*Service
 	t     *testing.T
@@ -125,7 +124,7 @@ func serve(t *testing.T, store *testNode) *testServer {
 	return &testServer{s, t, store, server.URL}
 }
 
-// send sends a request that has to be answered with a status. The caller closes the body of the response.
+// send sends a request and checks its status. The caller closes the response body.
 func (ts *testServer) send(method, path, body string, header http.Header, status int) io.ReadCloser {
 	ts.t.Helper()
 	r, err := http.NewRequestWithContext(ts.t.Context(), method, ts.url+path, strings.NewReader(body))
@@ -143,7 +142,7 @@ func (ts *testServer) send(method, path, body string, header http.Header, status
 	return response.Body
 }
 
-// do is send with JSON, for a response that doesn't matter.
+// do sends a JSON request and discards the response body.
 func (ts *testServer) do(method, path, body string, status int) {
 	ts.t.Helper()
 	ts.send(method, path, body, http.Header{"Content-Type": {"application/json"}}, status).Close()

@@ -11,7 +11,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// A page of large events does not end after four of them if only their beginnings are asked for.
+// With previews, the page size limit counts the truncated payloads, so more large events fit.
 func TestPreview(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	large := `{"text":"` + strings.Repeat("é", 500_000) + `"}`
@@ -41,7 +41,8 @@ func TestPreview(t *testing.T) {
 	ts.Get("/v1/events?preview=10", "Accept: application/cloudevents-batch+json").Check(t, 400, "preview: has no meaning for CloudEvents")
 	ts.Get("/v1/events/2?preview=10", "Accept: application/cloudevents+json").Check(t, 400, "preview: has no meaning for CloudEvents")
 
-	// A follower gets old and new events shortened, and one beside it that reads the same gets all of them.
+	// A subscriber with previews gets truncated events, both historical and live. A concurrent subscriber without previews
+	// gets full events.
 	whole, brief := followLines(t, ts, "after=1"), followLines(t, ts, "after=1&preview=12")
 	for range 20 {
 		if line := <-brief; !strings.Contains(line, short) {
@@ -62,7 +63,7 @@ func TestPreview(t *testing.T) {
 	}
 }
 
-// followLines returns the lines that a follower of the log gets.
+// followLines subscribes to the log and returns its lines.
 func followLines(t *testing.T, ts *apitest.Server, query string) <-chan string {
 	t.Helper()
 	return followed(t, ts, "GET", "/v1/events?follow=true&"+query, "").lines

@@ -10,7 +10,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// brokenWriter takes the first piece of an answer and no more.
+// brokenWriter fails every write after the first.
 type brokenWriter struct {
 	http.ResponseWriter
 	pieces int
@@ -23,7 +23,7 @@ func (w *brokenWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// What did not go out is told by one of the next pushes, and by close.
+// A write error is returned by a later push, and by close.
 func TestPump_SendFails(t *testing.T) {
 	ts := serve(t, newNode(t))
 	w := &brokenWriter{ResponseWriter: httptest.NewRecorder()}
@@ -52,8 +52,7 @@ func TestPump_SendFails(t *testing.T) {
 	}
 }
 
-// Two parts are on their way while a third is gathered; a large one goes out
-// before that, and its memory is not kept.
+// Two chunks can be in flight while a third is filled. A large chunk is sent first, and its buffer is not retained.
 func TestPump_Memory(t *testing.T) {
 	ts := serve(t, newNode(t))
 	w := httptest.NewRecorder()

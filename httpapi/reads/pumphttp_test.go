@@ -18,7 +18,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// longStore has events of all sizes, enough for many parts.
+// longStore returns a node with events of various sizes, enough for many chunks.
 func longStore() *apitest.Node {
 	store := apitest.NewNode()
 	for i := range 300 {
@@ -39,7 +39,7 @@ func longStore() *apitest.Node {
 	return store
 }
 
-// wantLines is what a reading of events as NDJSON must give.
+// wantLines returns the expected NDJSON encoding of the events.
 func wantLines(events []event.Event) string {
 	var b []byte
 	for i := range events {
@@ -48,7 +48,7 @@ func wantLines(events []event.Event) string {
 	return string(b)
 }
 
-// An answer that goes out in parts is the one that would go out in one piece.
+// Chunking does not change the bytes of a response.
 func TestPump_SameBytes(t *testing.T) {
 	store := longStore()
 	ts := apitest.Serve(t, store)
@@ -99,9 +99,8 @@ func TestPump_SameBytes(t *testing.T) {
 	}
 }
 
-// Damage that is met when part of the answer is out breaks the connection, so
-// that nobody takes the part for the whole.
-func TestPump_BrokenOff(t *testing.T) { synctest.Test(t, testPumpBrokenOff) }
+// Corruption in the middle of a response aborts the connection, so that the client cannot mistake it for a complete one.
+func TestPump_CorruptionAbortsResponse(t *testing.T) { synctest.Test(t, testPumpBrokenOff) }
 
 func testPumpBrokenOff(t *testing.T) {
 	store := apitest.NewNode()
@@ -129,9 +128,9 @@ func testPumpBrokenOff(t *testing.T) {
 	}
 }
 
-// An answer that has begun goes on, in smaller parts, when memory runs out.
+// If memory runs out, a response in progress continues with smaller chunks.
 func TestPump_NoMemory(t *testing.T) {
-	const most, free = 16 << 20, 150 << 10 // enough for the first part
+	const most, free = 16 << 20, 150 << 10 // enough for the first chunk
 	store := apitest.NewNode()
 	for range 600 {
 		store.AddEvents(event.Event{Stream: "a", Type: "T", ID: "x", Data: fmt.Appendf(nil, "%q", strings.Repeat("x", 1000))})
@@ -147,7 +146,7 @@ func TestPump_NoMemory(t *testing.T) {
 	}
 }
 
-// The time that a client has for a part does not run while the next is looked for.
+// Time spent loading the next chunk does not count against the client's write timeout.
 func TestPump_SlowParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := longStore()
@@ -172,8 +171,7 @@ func TestPump_SlowParts(t *testing.T) {
 	})
 }
 
-// A client that leaves in the middle ends the reading.
-func TestPump_ClientLeaves(t *testing.T) {
+func TestPump_DisconnectStopsRead(t *testing.T) {
 	store := longStore()
 	ts := apitest.Serve(t, store)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -11,9 +11,8 @@ import (
 	"cairn/httpapi/request"
 )
 
-// What has far too many parts is refused before they are read: in memory each is
-// many times as large as its text.
-func TestQuestion_TooManyParts(t *testing.T) {
+// Oversized lists are rejected before they are decoded, because each item takes many times its JSON size in memory.
+func TestQuery_TooManyParts(t *testing.T) {
 	items, texts := "["+strings.Repeat("{},", request.MaxBody/3-100)+"{}]", "["+strings.Repeat(`"",`, request.MaxBody/3-100)+`""]`
 	for _, body := range []string{
 		`{"query":{"items":` + items + `}}`,
@@ -30,7 +29,7 @@ func TestQuestion_TooManyParts(t *testing.T) {
 	}
 }
 
-// A question, whatever it holds, gives a query or a problem.
+// Any request body decodes to either a query or a problem.
 func FuzzDecodeQuestion(f *testing.F) {
 	f.Add([]byte(`{"query":{"items":[{"types":["T"],"tags":["x:1"]}]},"after":0,"limit":100}`))
 	f.Add([]byte(`{"query":{"items":[]}}`))

@@ -12,7 +12,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// One stream is read by type and tag, in pages, both ways and by followers, as the log is.
+// Like the log, a stream can be filtered by type and tag, in both page orders and in subscriptions.
 func TestReadStream_ByTypeAndTag(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(60))
 	for query, matches := range map[string]func(e *event.Event) bool{
@@ -58,7 +58,7 @@ func TestReadStream_ByTypeAndTag(t *testing.T) {
 	lines.expect(ts.Store.AddEvents(event.Event{Stream: "a-1", Type: "T1"}))
 }
 
-// A query takes its order in the body, too, and can be followed with any number of items.
+// A query accepts its order in the body, and supports subscriptions with several items.
 func TestQuery_OrderAndFollow(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(30))
 	const items = `{"query":{"items":[{"types":["T0"],"tags":["mod:3"]},{"tags":["mod:1"]}]}`
@@ -95,7 +95,7 @@ func TestQuery_OrderAndFollow(t *testing.T) {
 	ts.Post("/v1/query?follow=true", items+`,"limit":2}`).Check(t, 400, "limit: has no meaning for a subscription")
 }
 
-// followedLines are the lines of a follower.
+// followedLines holds the lines of a subscription.
 type followedLines struct {
 	t     *testing.T
 	lines <-chan string

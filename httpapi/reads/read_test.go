@@ -19,8 +19,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// Every way to page gives what one reading as of the first page would, though
-// events are added all the while, and head only at the end.
+// Despite concurrent appends, every kind of paging returns the events as of the first page. Only the last page has a head.
 func TestPages_AreStable(t *testing.T) {
 	for _, c := range []struct {
 		path, body string
@@ -86,7 +85,7 @@ func TestPages_AreStable(t *testing.T) {
 	}
 }
 
-func TestPages_NextKnowsTheLog(t *testing.T) {
+func TestPages_NextIncludesLogID(t *testing.T) {
 	store := apitest.Filled(20)
 	ts := apitest.Serve(t, store)
 	next := pageOf(t, ts.Get("/v1/events?limit=5")).Next
@@ -95,7 +94,7 @@ func TestPages_NextKnowsTheLog(t *testing.T) {
 	ts.Get(next).Check(t, 409, "urn:cairn:error:log-changed", `"log":"another"`)
 }
 
-// A node that is behind the one that gave the page waits.
+// A node that lags behind the one that served the previous page waits.
 func TestPages_NextWaitsForItsPosition(t *testing.T) {
 	store := apitest.Filled(20)
 	ts := apitest.Serve(t, store)
@@ -159,7 +158,7 @@ func TestRead_Filters(t *testing.T) {
 	}
 }
 
-// Who leaves out events by hand is given no head: it would not be one.
+// A read that skips events gets no head, because it has not seen everything up to that position.
 func TestPages_NoHeadBehindAGap(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(10))
 	if p := pageOf(t, ts.Get("/v1/events?order=desc&before=5")); p.Head != nil || len(p.Events) != 4 || p.Next != "" {
@@ -237,10 +236,10 @@ func TestRead_Consistency(t *testing.T) {
 	ts := apitest.Serve(t, store)
 	store.Set(func() { store.Indexed, store.NotYet = cluster.ErrNoLeader, errors.New("starting") })
 	ts.Get("/v1/events").Check(t, 503, "urn:cairn:error:no-leader")
-	// A local read is not answered from before the start either.
+	// Even a local read waits until the node has caught up after startup.
 	ts.Get("/v1/events?consistency=local&timeout=20ms").Check(t, 503, "urn:cairn:error:timeout")
 	ts.Get("/readyz").Check(t, 503, "starting")
-	store.Set(func() { store.IsAlone = true }) // nobody will ever tell what else there was
+	store.Set(func() { store.IsAlone = true }) // no peer can report further commits
 	ts.Get("/v1/events?consistency=local").Check(t, 200)
 	ts.Get("/readyz").Check(t, 503, "starting")
 	store.Set(func() { store.IsAlone = false })
@@ -249,7 +248,7 @@ func TestRead_Consistency(t *testing.T) {
 	ts.Get("/v1/events?consistency=local").Check(t, 200)
 	store.Set(func() { store.NotYet = errors.New("no leader any more") })
 	ts.Get("/v1/events?consistency=local").Check(t, 200)
-	// What was as of a position stays so.
+	// A read at a past position needs no leader.
 	ts.Get("/v1/events?at_position=3").Check(t, 200, `"head":3`)
 	ts.Get("/v1/events?at_position=3@"+apitest.LogID).Check(t, 200, `"head":3`)
 
@@ -279,8 +278,7 @@ func TestRead_DamageIsNotServed(t *testing.T) {
 	}
 }
 
-// An answer that there is no such thing says what there is.
-func TestRead_SaysWhatThereIs(t *testing.T) {
+func TestRead_NotFoundDescribesWhatExists(t *testing.T) {
 	store := apitest.Filled(20)
 	ts := apitest.Serve(t, store)
 	if e := ts.Get("/v1/streams/a-1/ids/6"); e.Status != 200 || !strings.Contains(e.Body, `"position":8,"stream":"a-1","version":2`) {
@@ -302,8 +300,7 @@ func TestRead_SaysWhatThereIs(t *testing.T) {
 	}
 }
 
-// Types and tags never select the store's own events. A request that would always find nothing is
-// refused.
+// Type and tag filters never match system events, so a request that combines them is rejected.
 func TestRead_TypeOfSystemStreams(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(3))
 	for _, query := range []string{"category=$log&type=log-created", "stream_prefix=$&tag=x"} {
@@ -312,7 +309,7 @@ func TestRead_TypeOfSystemStreams(t *testing.T) {
 	ts.Get("/v1/events?category=$log").Check(t, 200, "log-created")
 }
 
-// Whoever reads the whole log can leave out the store's own events.
+// A read of the whole log can exclude system events.
 func TestRead_WithoutSystem(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Store.AddEvents(event.Event{Stream: "a", Type: "T"})

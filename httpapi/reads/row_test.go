@@ -13,7 +13,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// TestRead_Row reads events by a value of their data, also those from before the definition.
+// Reads events by a value in their data, including events that predate the projection.
 func TestRead_Row(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(10))
 	want := map[string][]uint64{}
@@ -68,8 +68,8 @@ func TestRead_Row(t *testing.T) {
 	ts.Get("/v1/events?row=s1&projection=sku&follow=true").Check(t, http.StatusBadRequest, "has no meaning for a subscription")
 }
 
-// What was erased or deleted is not found by its value any more, and a token needs the projection as well as the streams.
-func TestRead_RowOfWhatIsLeft(t *testing.T) {
+// Erased and deleted events are no longer found by value. A token needs access to both the projection and the streams.
+func TestRead_RowOmitsRemovedEvents(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	for i := range 4 {
 		ts.Store.AddEvents(event.Event{Stream: fmt.Sprintf("order-%d", i), Type: "OrderPlaced", Data: []byte(`{"lines":[{"sku":"tea"}]}`)})

@@ -9,8 +9,7 @@ import (
 	"cairn/fsm"
 )
 
-// Wherever the windows of the steps and the ends of chunks fall, a span gives
-// each event that matches once.
+// A span returns each matching event once, regardless of window and chunk boundaries.
 func TestSpan_StepsGiveEachEventOnce(t *testing.T) {
 	store := filled(t, 40)
 	for _, filter := range []event.Filter{{}, {Category: "b"}, {Query: event.Query{Items: []event.QueryItem{{Types: []string{"T1"}}}}}} {
@@ -26,7 +25,7 @@ func TestSpan_StepsGiveEachEventOnce(t *testing.T) {
 				sp := span{filter: filter, after: 3, at: 38, window: window, backward: backward}
 				var got []uint64
 				for calls, done := 0, false; !done; {
-					sp.window = window // quick steps make it grow
+					sp.window = window // reset, because fast steps enlarge the window
 					var err error
 					done, err = sp.step(store.reads(), func(e *event.Event) stepAction {
 						if calls++; calls%5 == 0 {
@@ -53,8 +52,8 @@ func TestSpan_StepsGiveEachEventOnce(t *testing.T) {
 	}
 }
 
-// Quick steps make the next one look farther, but not those that the end cut short:
-// a follower near the head would look at all that comes in one step.
+// Fast steps enlarge the window, unless they stopped at the end of the span. Otherwise the window of a subscriber near the
+// head would grow without bound.
 func TestSpan_WindowGrows(t *testing.T) {
 	store := filled(t, 40)
 	all := func(*event.Event) stepAction { return goOn }
@@ -62,7 +61,7 @@ func TestSpan_WindowGrows(t *testing.T) {
 	if done, err := short.step(store.reads(), all); !done || err != nil || short.window != 20 {
 		t.Errorf("window %d after a step of 8, %v, %v", short.window, done, err)
 	}
-	for range 1000 { // one of them is not held up for 10 ms
+	for range 1000 { // at least one attempt takes less than 10 ms
 		whole := span{at: 38, window: 5}
 		if _, err := whole.step(store.reads(), all); err != nil {
 			t.Fatal(err)
@@ -74,8 +73,7 @@ func TestSpan_WindowGrows(t *testing.T) {
 	t.Error("the window never grows")
 }
 
-// A long read takes several steps. If events are deleted that it hasn't reached yet, it ends with an error: it would go on after a
-// gap. A follower goes on.
+// If events are deleted ahead of a multi-step read, it fails instead of skipping them. A subscription continues.
 func TestDelete_DuringRead(t *testing.T) {
 	said := []event.Event{{Stream: "thread-7", Type: "Said"}}
 	for _, types := range [][]string{nil, {"Said"}} {

@@ -13,7 +13,7 @@ import (
 	"cairn/feature/subscription"
 )
 
-// Followers of other events never share what was read for one of them.
+// Subscribers with different filters never share chunks.
 func TestSubscriber_SubjectIsUnique(t *testing.T) {
 	subject := func(types ...string) string {
 		f := &subscriber{span: span{filter: event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: types}}}}}}
@@ -24,7 +24,7 @@ func TestSubscriber_SubjectIsUnique(t *testing.T) {
 	}
 }
 
-// A new name that comes while a subscriber reads its history is not missed afterwards.
+// A subscriber picks up a rename that happens while it is reading history.
 func TestSchemas_NewNameBetweenChunks(t *testing.T) {
 	ts := serve(t, newNode(t))
 	ts.do("PUT", "/v1/types/Paid/schemas/1", `{"schema":{"type":"object"}}`, 201)
@@ -76,7 +76,7 @@ func (ts *testServer) history(path string) (positions []uint64, at uint64) {
 	return nil, 0
 }
 
-// Followers that read the same history have it read once.
+// Subscribers to the same history share one read of the log.
 func TestFollow_SharesHistory(t *testing.T) {
 	store := newNode(t)
 	for i := range 400 {
@@ -85,7 +85,7 @@ func TestFollow_SharesHistory(t *testing.T) {
 	ts := serve(t, store)
 	last := store.last()
 	others := &subscriber{frame: framer{sse: true, logID: testLog}}
-	defer ts.shared.join(others.subject())() // there is somebody behind
+	defer ts.shared.join(others.subject())() // simulates another subscriber that is catching up
 	for i, path := range []string{"/v1/events", "/v1/events", "/v1/events?after=0", "/v1/events?category=s"} {
 		store.readings.Store(0)
 		got, at := ts.history(path)

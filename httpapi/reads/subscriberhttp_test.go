@@ -58,12 +58,12 @@ func TestFollow_Resume(t *testing.T) {
 		if got, _ := ts.Follow(ts.HTTP1, "/v1/events?after=3", apitest.AsEventStream, id).History(); !slices.Equal(got, upTo(16, 21)) {
 			t.Errorf("%s: got %v", id, got)
 		}
-		// On a stream too the id is a position.
+		// The SSE ID is a position, even in a subscription to one stream.
 		if got, _ := ts.Follow(ts.HTTP1, "/v1/streams/a-2/events?from=2", apitest.AsEventStream, id).History(); !slices.Equal(got, []uint64{19}) {
 			t.Errorf("%s: got %v", id, got)
 		}
 	}
-	// A version that is yet to come is not forgotten over a resume.
+	// A future start version still applies after the subscription resumes.
 	f := ts.Follow(ts.HTTP1, "/v1/streams/a-2/events?from=6", apitest.AsEventStream, "Last-Event-ID: 15")
 	if got, _ := f.History(); len(got) != 0 {
 		t.Errorf("got %v", got)
@@ -82,7 +82,7 @@ func TestFollow_Stream(t *testing.T) {
 	if got, at := f.History(); !slices.Equal(got, []uint64{14, 19}) || at != 21 {
 		t.Errorf("got %v up to %d", got, at)
 	}
-	// One that does not exist yet is followed from its beginning.
+	// A subscription to a missing stream starts at its first event.
 	f = ts.Follow(ts.HTTP1, "/v1/streams/new/events", apitest.AsEventStream)
 	if got, _ := f.History(); len(got) != 0 {
 		t.Errorf("got %v", got)
@@ -129,8 +129,8 @@ func testFollowLines(t *testing.T) {
 	}
 }
 
-// A sparse filter moves on by signs of life, so that it need not start over.
-func TestFollow_SignsOfLifeMoveOn(t *testing.T) {
+// Heartbeats advance the position of a sparse subscription, so that it does not rescan after reconnecting.
+func TestFollow_HeartbeatsAdvancePosition(t *testing.T) {
 	store := apitest.Filled(3)
 	ts := apitest.Serve(t, store, func(o *httpapi.Options) { o.Heartbeat = 10 * time.Millisecond })
 	f := ts.Follow(ts.HTTP1, "/v1/events?type=Rare", apitest.AsEventStream)
@@ -145,7 +145,7 @@ func TestFollow_SignsOfLifeMoveOn(t *testing.T) {
 	t.Errorf("no sign of life at %s", want)
 }
 
-// caught_up is about what was committed, not about what this node knows.
+// caught_up refers to the cluster's commit position, not this node's.
 func TestFollow_CaughtUpWaitsForTheCluster(t *testing.T) {
 	synctest.Test(t, testFollowCaughtUpWaitsForTheCluster)
 }
@@ -171,15 +171,15 @@ func testFollowCaughtUpWaitsForTheCluster(t *testing.T) {
 	if got, at := f.History(); !slices.Equal(got, upTo(6, 10)) || at != 10 {
 		t.Errorf("got %v up to %d", got, at)
 	}
-	// And consistency=local is content with less.
+	// With consistency=local, the node's own position is enough.
 	store.Set(func() { store.Indexed = cluster.ErrNoLeader })
 	if _, at := ts.Follow(ts.HTTP1, "/v1/events?consistency=local", apitest.AsEventStream).History(); at != 10 {
 		t.Errorf("caught up at %d", at)
 	}
 }
 
-// Without a leader others may acknowledge what never comes here: who follows is told, and
-// sent away, also one that comes now. Only local followers stay.
+// A node without a leader may miss acknowledged events, so it closes existing subscriptions and rejects new ones with an
+// error. Local subscriptions stay open.
 func TestFollow_Leaderless(t *testing.T) {
 	store := apitest.Filled(9)
 	ts := apitest.Serve(t, store, func(o *httpapi.Options) { o.LeaderlessAfter = 10 * time.Millisecond })
@@ -219,7 +219,7 @@ func TestFollow_Leaderless(t *testing.T) {
 	follow()
 }
 
-// A client that has seen more than this node waits for it.
+// A subscriber that is ahead of this node waits for it to catch up.
 func TestFollow_PositionNotHereYet(t *testing.T) {
 	store := apitest.Filled(9)
 	store.SetLimit(5)
@@ -236,7 +236,7 @@ func TestFollow_PositionNotHereYet(t *testing.T) {
 	}
 }
 
-func TestFollow_LogNotBornYet(t *testing.T) {
+func TestFollow_LogNotCreatedYet(t *testing.T) {
 	store := apitest.NewNode()
 	store.Set(func() { store.Unborn = true })
 	ts := apitest.Serve(t, store)
@@ -248,8 +248,7 @@ func TestFollow_LogNotBornYet(t *testing.T) {
 	}
 }
 
-// Many followers with all kinds of filters, appends in bursts, some larger than
-// the ring: each gets each matching event once, in order.
+// Subscribers with various filters receive each matching event once and in order, even if bursts exceed the ring buffer.
 func TestFollow_EachEventOnce(t *testing.T) {
 	store := apitest.Filled(30)
 	ts := apitest.Serve(t, store)
@@ -290,10 +289,10 @@ func TestFollow_EachEventOnce(t *testing.T) {
 		}
 		store.AddEvents(events...)
 		if i > 2000 {
-			time.Sleep(time.Millisecond) // a chance for the hub to show some of them alone
+			time.Sleep(time.Millisecond) // lets the hub deliver some events individually
 		}
 	}
-	// Each filter matches one of these, and ends there.
+	// Each subscriber stops at the one of these events that it matches.
 	store.AddEvents(event.Event{ID: "end", Stream: "a-3", Type: "T1"},
 		event.Event{ID: "end", Stream: "b", Type: "T2", Tags: []string{"mod:3"}, CorrelationID: "c1", CausationID: "c2", Compensates: "c3"},
 		event.Event{ID: "end", Stream: "a-4", Type: "T0"})
@@ -317,7 +316,7 @@ func TestFollow_EachEventOnce(t *testing.T) {
 	}
 }
 
-// A burst of more than the ring holds comes whole.
+// A burst that exceeds the ring buffer is delivered completely.
 func TestFollow_LargeBurst(t *testing.T) {
 	store := apitest.Filled(3)
 	ts := apitest.Serve(t, store)
@@ -356,7 +355,7 @@ func TestFollow_EndsWithTheServer(t *testing.T) {
 	}
 }
 
-func TestFollow_DamageBreaksOff(t *testing.T) {
+func TestFollow_CorruptionAborts(t *testing.T) {
 	store := apitest.Filled(3)
 	ts := apitest.Serve(t, store)
 	f := ts.Follow(ts.HTTP1, "/v1/events", apitest.AsEventStream)
@@ -385,8 +384,7 @@ func TestFollow_LargestFilter(t *testing.T) {
 	}
 }
 
-// Clients that parse the data of every event get JSON from heartbeats, too. Released Go clients know
-// heartbeats by their missing data.
+// Heartbeats contain JSON, for clients that parse every SSE message. Released Go clients recognize heartbeats by their missing data.
 func TestFollow_HeartbeatData(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode(), func(o *httpapi.Options) { o.Heartbeat = 10 * time.Millisecond })
 	for agent, want := range map[string]string{"node": `{"position":1}`, "Go-http-client/1.1": ""} {

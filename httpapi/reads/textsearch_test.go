@@ -12,7 +12,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// Somebody who only remembers a word finds the events that have it in their data, as a person reads them.
+// A text search matches the decoded event data, ignoring case and JSON escapes.
 func TestTextSearch(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	for _, data := range []string{
@@ -52,7 +52,7 @@ func TestTextSearch(t *testing.T) {
 	ts.Get("/v1/events?text=oslo&category=order", orders).Check(t, 200, `"position":7,`)
 }
 
-// A long search ends with its token, also before it has found anything.
+// Revoking the token ends a long search, even before its first match.
 func TestTextSearch_Revoked(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	reader := ts.Token(t, "reader", event.Rights{Read: []string{"*"}})

@@ -40,7 +40,7 @@ func TestDelete_Stream(t *testing.T) {
 	ts.Get("/v1/events/3").Check(t, 404, "it was deleted")
 	ts.Get(path+"/state?at_version=2").Check(t, 404, "version 2 of stream", "was deleted")
 	ts.Get(path+"/state?at_position=3").Check(t, 404, "up to then were deleted: its first event is now version 3")
-	// Proofs stay whole, also those of the other events.
+	// Proofs remain valid, including those of other events.
 	ts.Get("/v1/events/3/record").Check(t, 200, `"payload":""`)
 	ts.Get("/v1/receipts/3").Check(t, 200)
 	ts.Get("/v1/tree/tile/entries/000.p/5").Check(t, 200)
@@ -55,11 +55,11 @@ func TestDelete_Stream(t *testing.T) {
 
 	ts.Post(events, `{"type":"Said","id":"9"}`, "If-None-Match: *").Check(t, 201, `"version":6`)
 	ts.Get(events).Check(t, 200, `"version":6,`)
-	ts.Get(events+"?from=6").Check(t, 410, `"first_version":6`) // which says that the program has those before
+	ts.Get(events+"?from=6").Check(t, 410, `"first_version":6`) // this request implies that the client has the earlier versions
 	ts.Get(events+"?from=7").Check(t, 200, `"events":[]`)
 }
 
-// A list as of an earlier position has all rows but those of streams that were deleted since, and names these. Nobody gets what they were.
+// A historical listing omits the rows of streams that were deleted since, and reports only their keys.
 func TestDelete_EarlierRows(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Store.AddEvents(said("note-1", 1)...)
@@ -77,8 +77,8 @@ func TestDelete_EarlierRows(t *testing.T) {
 	}
 }
 
-// A deletion whose response was lost is sent again. Meanwhile the stream may have begun anew: these events stay.
-func TestDelete_Again(t *testing.T) {
+// A retried deletion does not delete events that were appended after the first attempt.
+func TestDelete_Retry(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	const path, key = "/v1/streams/thread-7", "Idempotency-Key: k"
 	ts.Store.AddEvents(said("thread-7", 3)...)
@@ -112,7 +112,7 @@ func TestDelete_Refused(t *testing.T) {
 	old.Do("DELETE", "/v1/streams/thread-7", "").Check(t, 400, "deleting streams needs cluster version 5, and this cluster has version 4")
 }
 
-// A late retry brings no events back, in whichever way it comes.
+// A late retry of an append does not restore deleted events, on any route.
 func TestDelete_LateRetry(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	const append1, line = `{"events":[{"stream":"thread-7","type":"Said","id":"1"}]}`, `{"request":7,"events":[{"stream":"thread-7","type":"Said","id":"1"}]}`
@@ -125,7 +125,7 @@ func TestDelete_LateRetry(t *testing.T) {
 	ts.Get("/v1/streams/thread-7/events").Check(t, 404)
 }
 
-// A deletion takes its own right, which says nothing about other streams.
+// Deletion needs its own permission, which applies only to the matching streams.
 func TestAccess_Delete(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Store.AddEvents(append(said("thread-7", 1), said("order-1", 1)...)...)
@@ -149,7 +149,6 @@ func TestToken_DeleteNeedsVersion(t *testing.T) {
 	}
 }
 
-// A stream that others append to all the time is deleted all the same.
 func TestDelete_WhileOthersAppend(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Store.AddEvents(said("thread-7", 1)...)
@@ -165,8 +164,8 @@ func TestDelete_WhileOthersAppend(t *testing.T) {
 	ts.Get("/v1/streams/thread-7/events").Check(t, 404)
 }
 
-// A long stream is deleted in parts. If it gets an event between two of them, the rest of what was agreed on is deleted, too, and
-// the new event stays. It is the same if the client has to repeat the request for the rest.
+// A long stream is deleted in parts. An event that arrives between two parts survives, and the remaining planned events are
+// deleted, even if the client has to retry.
 func TestDelete_GrowsBetweenParts(t *testing.T) {
 	for _, fails := range []bool{false, true} {
 		ts := apitest.Serve(t, apitest.NewNode())
@@ -196,7 +195,7 @@ func TestDelete_GrowsBetweenParts(t *testing.T) {
 	}
 }
 
-// Followers that are up to date get the events after a deletion, and none that was deleted before it was sent.
+// Live subscribers continue after a deletion, and receive no event that was deleted before it was sent.
 func TestFollow_AmongDeletions(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Store.AddEvents(said("thread-7", 3)...)

@@ -10,8 +10,8 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// An erasure whose response was lost may be sent again, also if it named a row, which is gone by then.
-func TestErase_RowAgain(t *testing.T) {
+// An erasure by row can be retried, although the row no longer exists.
+func TestErase_RetryByRow(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Store.AddEvents(event.Event{Stream: "order-1", Type: "OrderPlaced", Data: []byte(`{"lines":[{"sku":"tea"}]}`)})
 	ts.Do("PUT", "/v1/projections/sku", apitest.BySKU, apitest.IsJSON).Check(t, http.StatusAccepted)
@@ -22,8 +22,8 @@ func TestErase_RowAgain(t *testing.T) {
 	ts.Post("/v1/append?ordered=true", `{"events":[{"stream":"a","type":"T"}]}`).Check(t, http.StatusBadRequest, "ordered")
 }
 
-// An event that comes while an erasure looks for others is erased, too. One that comes later stays.
-func TestErase_Meanwhile(t *testing.T) {
+// An event that arrives while an erasure is being planned is also erased. A later event is not.
+func TestErase_ConcurrentAppend(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	said := event.Event{Stream: "talk-1", Type: "Said", Tags: []string{"customer:1"}, Data: []byte(`{"text":"secret"}`)}
 	ts.Store.AddEvents(said)

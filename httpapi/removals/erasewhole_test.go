@@ -25,8 +25,8 @@ func people(t *testing.T) *apitest.Server {
 	return ts
 }
 
-// The plan, the result and the result of a repeated request say what stays.
-func TestErase_SaysWhatItLeaves(t *testing.T) {
+// The plan, the result and the result of a retry all report the related data that remains.
+func TestErase_ReportsRemainingData(t *testing.T) {
 	ts := people(t)
 	const ann = `{"projection":"email","row":"ann","reason":"r"}`
 	left := []string{`"events":2`, `"mixed":["letters","user-7"]`, `"tagged":["user:7"]`}
@@ -52,7 +52,7 @@ func TestErase_WholeStreams(t *testing.T) {
 	}
 }
 
-// A stream stays if it is somebody else's, also if only the selected event, a timer, or an event that comes meanwhile shows that.
+// A stream that belongs to another person is kept, even if only the selected event, a timer or a concurrent event reveals that.
 func TestErase_WholeStreamsOfOthers(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	add := func(stream, data string, tags ...string) {

@@ -31,7 +31,7 @@ func TestErase(t *testing.T) {
 	ts.Get("/v1/events/3").Check(t, 200, `"data":null,"erased":true`)
 }
 
-// A dry run names the groups that still have an event to do, because their workers will get it without data.
+// A dry run lists the groups that have not processed an event yet, because their workers will receive it without data.
 func TestErase_NamesGroups(t *testing.T) {
 	w := apitest.ServeWork(t, `{}`)
 	w.AddEvents("order-1")
@@ -67,8 +67,8 @@ func TestErase_Refused(t *testing.T) {
 	}
 }
 
-// An erased event is one in every form.
-func TestErased_InEveryForm(t *testing.T) {
+// Every encoding marks an erased event.
+func TestErased_InEveryFormat(t *testing.T) {
 	e := event.Event{Position: 3, Version: 1, Stream: "s", Type: "T", ID: "1", Data: []byte("null"), Erased: true}
 	if got := string(event.AppendJSON(nil, &e)); !strings.Contains(got, `"data":null,"erased":true`) {
 		t.Errorf("JSON: %s", got)

@@ -9,7 +9,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// agedNode is a node whose clock a test sets.
+// agedNode returns a node whose clock the test controls.
 func agedNode() (*apitest.Node, *atomic.Int64) {
 	now := new(atomic.Int64)
 	now.Store(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano())
@@ -18,7 +18,7 @@ func agedNode() (*apitest.Node, *atomic.Int64) {
 	return n, now
 }
 
-// A rule is shown before it is set, with how many streams would end at once, and then with what they wait for.
+// A dry run of a rule reports how many streams would expire immediately. Once the rule is set, its status reports what blocks them.
 func TestExpiry(t *testing.T) {
 	node, now := agedNode()
 	ts := apitest.Serve(t, node)
@@ -52,7 +52,7 @@ func TestExpiry_Refused(t *testing.T) {
 	}
 }
 
-// Only administrators see and set rules: a right to delete streams is not enough.
+// Only administrators can read and set rules. The delete permission is not enough.
 func TestAccess_Expiry(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	cleaner := ts.Token(t, "cleaner", event.Rights{Delete: []string{"*"}, Read: []string{"*"}})

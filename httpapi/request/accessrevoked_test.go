@@ -8,8 +8,8 @@ import (
 	"cairn/fsm/access"
 )
 
-// A pause ends a request that waits, also that of a user who has signed in.
-func TestEndWithToken_KeepsTheEndByAPause(t *testing.T) {
+// Pausing a token ends its waiting requests, including those of a signed-in user.
+func TestEndWithToken_PauseEndsWaitingRequest(t *testing.T) {
 	n := &Node{Ending: t.Context(), watched: watched{ends: map[*Exchange]func(error){}}}
 	x := &Exchange{Node: n, Request: httptest.NewRequest("GET", "/", nil), Caller: &access.Caller{Number: 7, User: 6}}
 	x.Access.x = x

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Close waits for a function that has begun.
+// Close waits for a running callback.
 func TestAlarm_Close(t *testing.T) {
 	begun := make(chan struct{})
 	var closing, ended atomic.Bool

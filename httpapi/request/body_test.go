@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 )
 
-// Who waits for more than is free keeps nobody from what is.
+// A caller that waits for a large allocation does not block smaller ones that fit.
 func TestBudget_Waiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBudget(1 << 20)

@@ -6,7 +6,7 @@ import (
 	"cairn/event"
 )
 
-func TestViolations_AreFew(t *testing.T) {
+func TestViolations_AreTruncated(t *testing.T) {
 	list := []event.ViolationError{{Message: "a"}, {Path: "/p", Message: "b"}, {Message: "c"}, {Message: "d"}, {Message: "e"}}
 	if got, want := violations(list), ": a; /p: b; c; and 2 more"; got != want {
 		t.Errorf("got %q, want %q", got, want)

@@ -18,13 +18,12 @@ import (
 	"cairn/proof"
 )
 
-// What promises that nothing was written must be exactly that: an error that
-// leaves it open may never be called no-leader, overloaded or timeout.
+// The codes no-leader, overloaded and timeout guarantee that nothing was written, so an unknown outcome must never map to them.
 func TestNodeProblem(t *testing.T) {
 	damaged := &eventlog.CorruptError{File: "x.seg", Offset: 7, Reason: "crc"}
 	for _, tt := range []struct {
 		err  error
-		code Code // "" = not known
+		code Code // "" if the error has no mapping
 	}{
 		{eventlog.ErrNotFound, api.CodeNotFound},
 		{fmt.Errorf("remove: %w", cluster.ErrUnknownMember), api.CodeNotFound},

@@ -9,9 +9,8 @@ import (
 	"time"
 )
 
-// Whoever reads much gets on as often as the others do, and one whose client is slow keeps
-// nobody waiting.
-func TestTurns_OneAfterTheOther(t *testing.T) {
+// Long reads are scheduled fairly, and a slow client does not block the others.
+func TestTurns_RoundRobin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := newTurns(1, func() uint64 { return 0 })
 		var order []string
@@ -45,8 +44,7 @@ func TestTurns_OneAfterTheOther(t *testing.T) {
 	})
 }
 
-// While there are appends, those who wait for their turns leave them the processors for a
-// part of the time.
+// While appends are running, queued long reads pause to leave them CPU time.
 func TestTurns_Pause(t *testing.T) {
 	applied := uint64(0)
 	all := newTurns(1, func() uint64 { return applied })
@@ -58,11 +56,11 @@ func TestTurns_Pause(t *testing.T) {
 		want    time.Duration
 	}{
 		{0, 1, 0, 0},
-		{1, 1, 0, 0}, // not much yet
+		{1, 1, 0, 0}, // too little work so far
 		{0, 1, 0, pauseFactor * 2 * 600 * time.Microsecond},
-		{1, 0, 0, 0}, // nobody else waits
+		{1, 0, 0, 0}, // no other read is waiting
 		{1, 1, 0, 0},
-		{0, 1, time.Second, 0}, // there are no appends any more
+		{0, 1, time.Second, 0}, // the appends have stopped
 		{0, 1, 0, 0},
 	} {
 		applied += step.appends
@@ -74,8 +72,7 @@ func TestTurns_Pause(t *testing.T) {
 	}
 }
 
-// A long read that panics gives its turn back.
-func TestPanic_OfATurn(t *testing.T) {
+func TestPanic_ReleasesReadTurn(t *testing.T) {
 	turns := newTurns(1, func() uint64 { return 0 })
 	fine := func() error { return nil }
 	fault := func() error { panic("a fault") }

@@ -35,7 +35,7 @@ type testServer struct {
 	t *testing.T
 }
 
-// limitedServer returns a server in a bubble that asks for tokens, and the header with the token "wild".
+// limitedServer returns a server in a synctest bubble that requires tokens, and the Authorization header of the token "wild".
 func limitedServer(t *testing.T, store *apitest.Node, rate uint32, change ...func(*httpapi.Options)) (ts *testServer, wild string) {
 	ts = &testServer{apitest.ServeInBubble(t, store, change...), t}
 	wild = ts.Token(t, "wild", everything)
@@ -63,7 +63,7 @@ func (ts *testServer) clientOf(token string) *client.Client {
 	return c
 }
 
-// totals returns what a caller sees of the tokens' totals.
+// totals returns the usage totals that are visible to a token.
 func (ts *testServer) totals(token string) map[string]api.TokenUsage {
 	ts.t.Helper()
 	var u api.Usage
@@ -114,7 +114,7 @@ func TestLimit_Requests(t *testing.T) {
 	})
 }
 
-// All appends wait while a guard works, so a token pays for that, also for an append that the guard refuses.
+// Guards block all appends while they run, so their cost is charged to the token, even if they reject its append.
 func TestLimit_Guards(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts, wild := limitedServer(t, apitest.NewNode(), 10)
@@ -134,8 +134,8 @@ func TestLimit_Guards(t *testing.T) {
 	})
 }
 
-// Who ignores Retry-After gets few answers.
-func TestLimit_RefusalsAreHeldBack(t *testing.T) {
+// Delayed responses slow down a client that ignores Retry-After.
+func TestLimit_RejectionsAreDelayed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts, wild := limitedServer(t, apitest.NewNode(), 0)
 		ts.pauseWild(true)
@@ -147,7 +147,7 @@ func TestLimit_RefusalsAreHeldBack(t *testing.T) {
 	})
 }
 
-// Callers that share a connection wait, for longer than they would try after failures. Each append is written once.
+// Throttled callers on a shared connection keep waiting beyond their normal retry period. Each append is written once.
 func TestLimit_SharedConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts, wild := limitedServer(t, apitest.NewNode(), 0, withMetrics)
@@ -182,7 +182,7 @@ func TestLimit_SharedConnection(t *testing.T) {
 	})
 }
 
-// Lines keep their order through a rate, a line that is larger than it, and a pause.
+// Lines stay in order under a rate limit, with a line that exceeds the rate, and across a pause.
 func TestLimit_LinesInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts, wild := limitedServer(t, apitest.NewNode(), 5)
@@ -242,11 +242,11 @@ func TestLimit_Subscription(t *testing.T) {
 			return got.Load()
 		}
 		n := expect(3*time.Second, 3, 8)
-		ts.pauseWild(true) // in the history
+		ts.pauseWild(true) // while catching up
 		expect(time.Minute, n, n)
 		ts.pauseWild(false)
 		expect(time.Minute, 20, 20)
-		ts.pauseWild(true) // when it is up to date
+		ts.pauseWild(true) // while live
 		add(3)
 		expect(time.Minute, 20, 20)
 		if open := ts.totals(ts.Operator())["wild"]; open.Subscriptions != 1 || !open.Paused || open.Total.Read != 20 {
@@ -272,7 +272,7 @@ func TestLimit_LongRead(t *testing.T) {
 	})
 }
 
-func TestUsage_WhoSeesWhat(t *testing.T) {
+func TestUsage_Visibility(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts, wild := limitedServer(t, apitest.NewNode(), 0, withMetrics)
 		team, watcher := ts.Token(t, "team", everything), ts.Token(t, "watcher", event.Rights{Metrics: true})
@@ -331,7 +331,7 @@ func (c slowCluster) ReadIndex(ctx context.Context) error {
 	return c.Node.ReadIndex(ctx)
 }
 
-func TestLog_SlowRequestsAndActs(t *testing.T) {
+func TestLog_SlowRequestsAndAudit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logged, level, store := new(loggedLines), new(slog.LevelVar), apitest.NewNode()
 		ts, wild := limitedServer(t, store, 0, func(o *httpapi.Options) {
@@ -372,7 +372,7 @@ func TestLog_SlowRequestsAndActs(t *testing.T) {
 			t.Errorf("%d lines for 51 slow requests, and %d left out:\n%s", lines, leftOut, text)
 		}
 
-		level.Set(slog.LevelError) // acts are logged at every level
+		level.Set(slog.LevelError) // audit records are logged at every level
 		ann := ts.Token(t, "ann", event.Rights{Admin: true})
 		for _, act := range [][3]string{
 			{http.MethodPost, "/v1/cluster/transfer", `{}`}, {http.MethodPost, "/v1/cluster/upgrade", `{"hold":true}`}, {http.MethodPut, "/v1/cluster/size", `{"size":5}`},

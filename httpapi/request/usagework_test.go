@@ -11,7 +11,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// A paused worker gets nothing new, also not by a request that waits. It may still settle what it has.
+// A paused worker receives no new events, even through a pending request. It can still settle its leases.
 func TestLimit_Worker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts, wild := limitedServer(t, apitest.NewNode(), 0)

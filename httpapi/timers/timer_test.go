@@ -12,8 +12,8 @@ import (
 	"cairn/httpapi/timers"
 )
 
-// A repeated request gets the timer that it has set, also after the type got a schema. Another append with the same
-// key is refused, as it is without a time: its program would take it for set.
+// A retry returns the original timer, even after the type has gained a schema. A different append with the same key is
+// rejected, so that its client does not assume that it was scheduled.
 func TestSetTimer_Repeated(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	set := func(in, data string, status int) (id string) {
@@ -36,7 +36,7 @@ func TestSetTimer_Repeated(t *testing.T) {
 	}
 }
 
-// A timer that has ended never fires again. So a request with its key is refused, unless it names the time that has come.
+// An ended timer never fires again, so a request with its key is rejected unless it specifies the time that has already passed.
 func TestSetTimer_Ended(t *testing.T) {
 	n := apitest.NewNode()
 	clock, later := n.Now, time.Duration(0)
@@ -70,7 +70,7 @@ func TestSetTimer_Ended(t *testing.T) {
 	set("in", `"in":"0s"`, 409, `it was fired`)
 }
 
-// Only with a key is it safe to set a timer again whose fate is unknown: else there may be two.
+// After an unknown outcome, a retry is safe only with an idempotency key. Otherwise it could create a second timer.
 func TestSetTimer_Unknown(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Store.Set(func() { ts.Store.Undefined = errors.New("connection lost") })

@@ -14,9 +14,8 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// Each operation is tried by who has no token, one that is good for nothing here, and one
-// that is good for everything.
-func TestRules_Hold(t *testing.T) {
+// Calls each route without a token, with an insufficient token, and with an administrator's token.
+func TestAccess_EveryRoute(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(20))
 	little := ts.Token(t, "little", event.Rights{Read: []string{"zzz"}})
 	keeper := ts.Token(t, "keeper", event.Rights{Backup: true})
@@ -29,7 +28,7 @@ func TestRules_Hold(t *testing.T) {
 		key := r.Method + " " + r.Path
 		try := func(token string) int {
 			body := ""
-			if r.Path == "/v1/query" { // which says what is to be read
+			if r.Path == "/v1/query" { // its body determines the required permission
 				body = `{"query":{}}`
 			}
 			req, err := http.NewRequest(r.Method, ts.URL+apitest.Concrete(r.Path), strings.NewReader(body))
@@ -62,7 +61,7 @@ func TestRules_Hold(t *testing.T) {
 	}
 }
 
-// While older nodes may be there, which don't know the right to back up, nobody gets a token with it.
+// The backup permission cannot be granted while the cluster may contain nodes that do not know it.
 func TestToken_BackupNeedsVersion(t *testing.T) {
 	for version, want := range map[uint32]int{event.ClusterVersionBackup - 1: 400, event.ClusterVersionBackup: 201} {
 		ts := apitest.Serve(t, apitest.NewNodeAt(version))
@@ -111,7 +110,7 @@ func TestAccess_Streams(t *testing.T) {
 		{billing, "GET", "/v1/tree/tile/0/000.p/4", "", 200, ""},
 		{billing, "GET", "/v1/tree/tile/entries/000.p/4", "", 403, "admin"},
 		{billing, "GET", "/v1/events/1", "", 200, ""},
-		{billing, "GET", "/v1/events/6", "", 403, "read"}, // of $access
+		{billing, "GET", "/v1/events/6", "", 403, "read"}, // an event in $access
 		{billing, "GET", "/v1/events", "", 403, "read *"},
 		{billing, "GET", "/v1/events?correlation_id=a", "", 403, "read *"},
 		{billing, "GET", "/v1/events?category=order", "", 200, ""},
@@ -139,7 +138,7 @@ func TestAccess_Streams(t *testing.T) {
 		{robot, "GET", "/v1/events", "", 403, "read *"},
 		{reader, "GET", "/v1/streams/secret-1/events", "", 200, ""},
 		{reader, "GET", "/v1/streams/$access/events", "", 403, "read $access"},
-		{billing, "GET", "/v1/streams/$log/events?consistency=local&limit=10000", "", 200, ""}, // Go clients of release 0.2 ask so after a restore
+		{billing, "GET", "/v1/streams/$log/events?consistency=local&limit=10000", "", 200, ""}, // Go clients of release 0.2 send this after a restore
 		{reader, "GET", "/v1/events/6", "", 403, "read"},
 		{reader, "GET", "/v1/projections/others/rows", "", 404, ""},
 		{reader, "POST", "/v1/streams/a/events", `{"type":"T"}`, 403, "append a"},
@@ -160,7 +159,7 @@ func TestAccess_Streams(t *testing.T) {
 	ts.Get("/v1/streams/invoice-1/events", ts.Operator()).Check(t, 200, `"by":"billing"`)
 }
 
-// A query as a condition is answered with yes or no to who may not read what it is about.
+// If the caller may not read the matching events, a query condition reveals only whether it failed.
 func TestAccess_BlindCondition(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(5))
 	blind := ts.Token(t, "blind", event.Rights{Append: []string{"a"}, Condition: true})
@@ -179,7 +178,8 @@ func TestAccess_BlindCondition(t *testing.T) {
 	}
 }
 
-// Whoever may append may ask that nothing was erased since it has read. The answer isn't listed: the program looks again, and goes on.
+// Any writer may require that nothing was erased since its read. Such failures are not listed as rejections, because clients
+// simply reread and retry.
 func TestAccess_ErasuresAsCondition(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(5))
 	agent := ts.Token(t, "agent", event.Rights{Append: []string{"a"}})
@@ -195,8 +195,7 @@ func TestAccess_ErasuresAsCondition(t *testing.T) {
 	ts.Get("/v1/refusals", agent).Check(t, 200, `"refusals":[]`)
 }
 
-// Each line of a shared connection is an append of its own, also where many are proposed
-// together.
+// Each line on a shared connection is authorized separately, even if lines are proposed together.
 func TestAccess_Lines(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	mine := ts.Token(t, "mine", event.Rights{Append: []string{"a"}})
@@ -231,15 +230,15 @@ func TestAccess_Lines(t *testing.T) {
 	}
 }
 
-// Nobody says himself who he is.
-func TestAccess_ByIsTheServers(t *testing.T) {
+// A client cannot set an event's author.
+func TestAccess_ServerSetsAuthor(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	mine := ts.Token(t, "mine", event.Rights{Admin: true})
 	post := func(body string, headers ...string) apitest.Answer {
 		return ts.Post("/v1/streams/a/events", body, headers...)
 	}
 	post(`{"type":"T","by":"operator"}`).Check(t, 400, "by")
-	post(`{"type":"T"}`, mine).Check(t, 201) // nobody is asked yet
+	post(`{"type":"T"}`, mine).Check(t, 201) // authentication is not required yet
 	ts.Do("POST", "/v1/streams/a/events", apitest.CloudEvent("1", `,"cairnby":"operator"`), apitest.IsCloudEvent).Check(t, 201)
 	if a := ts.Get("/v1/streams/a/events"); strings.Contains(a.Body, `"by"`) {
 		t.Errorf("there is somebody who appended: %s", a.Body)
@@ -252,7 +251,7 @@ func TestAccess_ByIsTheServers(t *testing.T) {
 func TestAccess_Tokens(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	form := `{"name":"b/1","read":["a-*"],"expires":"2199-01-01T00:00:00Z"}`
-	ts.Post("/v1/tokens", form).Check(t, 401, "unauthenticated") // before anybody else is asked, too
+	ts.Post("/v1/tokens", form).Check(t, 401, "unauthenticated") // even before authentication is required
 	made := ts.Post("/v1/tokens", form, ts.Operator())
 	made.Check(t, 201, `"token":"cairn_2_`, `"expires":"2199-01-01T00:00:00Z"`)
 	_, rest, _ := strings.Cut(made.Body, `"token":"`)
@@ -281,7 +280,7 @@ func TestAccess_Tokens(t *testing.T) {
 	}
 }
 
-// A token may be newer than what the node that is asked has applied.
+// A request may use a token that the receiving node has not applied yet.
 func TestAccess_NewToken(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(5))
 	ts.Require()
@@ -297,10 +296,10 @@ func TestAccess_NewToken(t *testing.T) {
 	(<-answered).Check(t, 200)
 
 	ts.Store.SetLimit(behind)
-	ts.Get("/v1/events", ts.Token(t, "newer", event.Rights{Read: []string{"*"}})).Check(t, 503) // and stays behind
+	ts.Get("/v1/events", ts.Token(t, "newer", event.Rights{Read: []string{"*"}})).Check(t, 503) // this time the node does not catch up
 }
 
-// With its token everything ends that goes on with it.
+// Revoking a token ends all of its open requests.
 func TestAccess_Revoked(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(5))
 	token := ts.Token(t, "short", event.Rights{Admin: true})
@@ -344,7 +343,7 @@ func TestAccess_Revoked(t *testing.T) {
 	}
 }
 
-// Who was let in before the cluster asked is asked now.
+// Enabling authentication ends open requests that have no token.
 func TestAccess_RequiredLater(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(5))
 	resp, err := ts.HTTP1.Get(ts.URL + "/v1/events?follow=true")
@@ -358,7 +357,7 @@ func TestAccess_RequiredLater(t *testing.T) {
 	}
 }
 
-// Nobody has looked at a token that came before the cluster asked for one. So what does not end by itself is ended.
+// A token sent before authentication was enabled has not been verified, so its long-running request is ended.
 func TestAccess_RequiredDuringDownload(t *testing.T) {
 	ts := apitest.ServeFiles(t, 8<<20, func(o *httpapi.Options) { o.FileRate = 64 << 10 })
 	req, err := http.NewRequest("GET", ts.URL+"/v1/segments/"+apitest.FirstSegment, nil)
@@ -372,7 +371,7 @@ func TestAccess_RequiredDuringDownload(t *testing.T) {
 	}
 	defer resp.Body.Close()
 	ts.Require()
-	for range 20 { // now, not within seconds
+	for range 20 { // run the periodic check now
 		ts.RequestNode().CheckCallers()
 	}
 	if b, err := io.ReadAll(resp.Body); err == nil {
@@ -380,8 +379,8 @@ func TestAccess_RequiredDuringDownload(t *testing.T) {
 	}
 }
 
-// A node that has had no leader for long can't tell what was revoked meanwhile.
-func TestAccess_Blind(t *testing.T) {
+// A node that has had no leader for a long time cannot know which tokens were revoked.
+func TestAccess_LongWithoutLeader(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(5))
 	token := ts.Token(t, "a", event.Rights{Admin: true})
 	ts.Require()

@@ -15,8 +15,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// While the cluster begins to ask for tokens, programs that send one already go on: those that append, subscribe,
-// work for a group, and wait for rows.
+// Clients that already send a token keep appending, subscribing, consuming and polling rows while authentication is enabled.
 func TestClient_TokensSwitchedOn(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Do("PUT", "/v1/groups/mailer", `{"match":{"category":"order"}}`, apitest.IsJSON).Check(t, 201)
@@ -36,7 +35,7 @@ func TestClient_TokensSwitchedOn(t *testing.T) {
 		close(numbers)
 		running.Wait()
 	}()
-	reached := map[string]chan int{} // the number of the newest event that a program has got
+	reached := map[string]chan int{} // the number of the latest event that each client has received
 	run := func(name string, program func(got func(e string)) error) {
 		at := make(chan int, 1)
 		reached[name] = at
@@ -133,12 +132,12 @@ func TestClient_TokensSwitchedOn(t *testing.T) {
 	place()
 	ts.Require()
 	place()
-	ts.RequestNode().CheckCallers() // now, not within a second
+	ts.RequestNode().CheckCallers() // run the periodic check now
 	place()
 	place()
 }
 
-// A program decides by the events of a tag, in streams that its token may read.
+// A client uses Decide with a tag query that is limited to the streams its token may read.
 func TestClient_DecidesWithNarrowToken(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	token := ts.Token(t, "shop", event.Rights{Read: []string{"order-*"}, Append: []string{"order-*:OrderPlaced"}})

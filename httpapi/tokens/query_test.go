@@ -10,10 +10,10 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// Whoever may read the streams that a query names may use it: to read, and as a condition of an append.
+// A caller that may read the streams named in a query can use that query in reads and in append conditions.
 func TestAccess_NamedStreams(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
-	// The query is then also for other names of its types. It stays limited to its streams.
+	// After a rename, the query matches both type names but stays limited to its streams.
 	ts.Do("PUT", "/v1/types/Placed/schemas/1", `{"schema":{},"upcast":"data","renamed":"Ordered","examples":[{"old":1,"new":1}]}`, apitest.IsJSON).Check(t, 201)
 	for _, stream := range []string{"order-1", "order-2", "order", "secret-1"} {
 		ts.Store.AddEvents(event.Event{Stream: stream, Type: "T", Tags: []string{"x"}})
@@ -24,8 +24,8 @@ func TestAccess_NamedStreams(t *testing.T) {
 	const tagged = `"items":[{"tags":["x"]}]`
 	for _, test := range []struct {
 		who, query string
-		found      int    // events; -1 = it is refused
-		says       string // of the refusal
+		found      int    // number of events; -1 if rejected
+		says       string // substring of the rejection
 	}{
 		{shop, `{"category":"order",` + tagged + `}`, 3, ""},
 		{shop, `{"category":"order"}`, 3, ""},
@@ -57,7 +57,7 @@ func TestAccess_NamedStreams(t *testing.T) {
 	}
 }
 
-// A worker may read the types that its groups hand out to it, also from before, and no others.
+// A worker may query the types that its groups deliver, including earlier events, but no other types.
 func TestAccess_QueryOfWorkers(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	for name, match := range map[string]string{"fulfil": `{"types":["A","B"]}`, "letters": `{"types":["C"],"category":"order"}`, "all": `{}`, "other": `{"types":["D"]}`} {
@@ -84,7 +84,7 @@ func TestAccess_QueryOfWorkers(t *testing.T) {
 	}
 }
 
-// A follower gets new events of the streams that its query names, and no others.
+// A subscription receives new events only from the streams named in its query.
 func TestQuery_FollowsNamedStreams(t *testing.T) {
 	for _, query := range []string{`{"category":"order"}`, `{"streams":["order-1","order-2"]}`, `{"category":"order","items":[{"types":["T"]}]}`} {
 		ts := apitest.Serve(t, apitest.NewNode())

@@ -14,7 +14,7 @@ import (
 
 const asJSON = "Content-Type: application/json"
 
-// A user loses one of two roles while a request is under way. The same JWT is still good, so the client is told to send it again.
+// A user loses one of two roles during a request. The JWT is still valid, so the client is told to retry.
 func TestRoles_OneEndsDuringARequest(t *testing.T) {
 	for _, r := range []struct{ method, path, body string }{
 		{"POST", "/v1/streams/invoice-1/events", `{"type":"Sent"}`},
@@ -51,7 +51,7 @@ func TestRoles_OneEndsDuringARequest(t *testing.T) {
 	}
 }
 
-// What one team has defined doesn't count against the other team of a user who is in both.
+// For a user in two teams, one team's definitions do not count against the other's quota.
 func TestRoles_EachHasItsShare(t *testing.T) {
 	c := newCompany(t)
 	c.role(`"name":"shop","define":["shop*"],"read":["shop*"],"claims":["groups=shop"]`)
@@ -65,7 +65,7 @@ func TestRoles_EachHasItsShare(t *testing.T) {
 	c.Do("PUT", "/v1/projections/parcel_0", definition, ann, asJSON).Check(t, 202)
 }
 
-// Users are known by issuer and subject. So another issuer would give the roles to those who were revoked.
+// Users are identified by issuer and subject, so changing the issuer would readmit revoked users.
 func TestRoles_KeepTheirIssuer(t *testing.T) {
 	c := newCompany(t)
 	moved := event.Provider{Name: "co", Issuer: "https://moved.example", Audiences: []string{"cairn"}, Keys: c.Keys()}

@@ -21,7 +21,7 @@ import (
 
 type claims = signintest.Claims
 
-// company is a node that asks for tokens, with a provider and two roles. Its clock stands still until the test moves it.
+// company is a node that requires authentication, with one provider and two roles. The test controls its clock.
 type company struct {
 	*apitest.Server
 	*signintest.Provider
@@ -55,7 +55,7 @@ func (c *company) role(fields string) {
 	}
 }
 
-// as returns the header of a subject in some groups.
+// as returns the Authorization header for a subject in the given groups.
 func (c *company) as(subject string, groups ...string) string {
 	return c.with(subject, claims{"groups": groups})
 }
@@ -80,7 +80,7 @@ func TestSignIn_Roles(t *testing.T) {
 	first.Wait()
 	c.whoAmI(both).Check(t, 200, `"name":"co:ann"`, `"read":["order-*"]`, `"append":["invoice-*"]`, `"roles":["staff","billing"]`)
 	c.Get("/v1/streams/invoice-1/events", c.Operator()).Check(t, 200, `"by":"co:ann"`)
-	c.invoice(c.as("ann", "staff")).Check(t, 403, "co:ann") // the group is taken away
+	c.invoice(c.as("ann", "staff")).Check(t, 403, "co:ann") // the user has left the billing group
 	c.whoAmI(c.as("bob", "choir")).Check(t, 401, "claims of no role", "groups is choir")
 	count := map[string]int{}
 	for _, e := range c.Store.All() {
@@ -155,10 +155,11 @@ func TestSignIn_Kubernetes(t *testing.T) {
 	}
 }
 
-// The provider changes its key, which comes into the log, and goes away. A second server on the same log stands for a restart.
+// The provider rotates its key, which is stored in the log, and then becomes unreachable. A second server on the same log
+// simulates a restart.
 func TestSignIn_Keys(t *testing.T) {
 	c := newCompany(t)
-	// Whoever waits for the provider may be told to try again.
+	// A request that waits for the provider may be told to retry.
 	settled := func(header string) (a apitest.Answer) {
 		for a = c.whoAmI(header); a.Status == 503 && !strings.Contains(a.Body, "can't be read"); {
 			a = c.whoAmI(header)
@@ -194,7 +195,7 @@ func TestSignIn_Keys(t *testing.T) {
 	c.whoAmI(third).Check(t, 200)
 }
 
-// A subscription ends without a problem when its JWT expires, so that the client comes back with the next one.
+// A subscription ends without an error when its JWT expires, so that the client reconnects with a new one.
 func TestSignIn_LongRequests(t *testing.T) {
 	c := newCompany(t)
 	follow := func(subject string) io.Reader {
@@ -223,8 +224,8 @@ func TestSignIn_LongRequests(t *testing.T) {
 	}
 }
 
-// The node passes on what the web UI has to ask the provider.
-func TestSignIn_ForPages(t *testing.T) {
+// The node relays the web UI's requests to the provider.
+func TestSignIn_ForWebUI(t *testing.T) {
 	c := newCompany(t)
 	var how api.SignIn
 	if err := json.Unmarshal([]byte(c.Get("/v1/sign-in").Body), &how); err != nil || strings.Join(how.Providers[0].Scopes, " ") != "openid email" {
@@ -254,7 +255,7 @@ func TestSignIn_ForPages(t *testing.T) {
 	c.Post("/v1/sign-in", renew).Check(t, 401, "used already")
 }
 
-func TestRevoke_ListsWhatItMade(t *testing.T) {
+func TestRevoke_ListsCreatedTokens(t *testing.T) {
 	c := newCompany(t)
 	c.role(`"name":"admins","admin":true,"claims":["groups=admins"]`)
 	create := func(name, by, more string) string {
@@ -284,7 +285,7 @@ func TestRevoke_ListsWhatItMade(t *testing.T) {
 	c.clock.Add(int64(time.Minute))
 	revoke("middle", "deep by middle")
 	create("middle", c.Operator(), "")
-	revoke("middle", "deep by middle") // of the earlier one with that name
+	revoke("middle", "deep by middle") // created by the earlier token with that name
 	revoke("co:ann", "deep by middle")
 	revoke("admins", "deep by middle, bobs by co:bob")
 	revoke("other", "")

@@ -13,7 +13,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// A long stream of appends loses none when its token is replaced and the old one is revoked.
+// A streaming append loses no events when its token is rotated and the old one is revoked.
 func TestClient_TokenSourceOfAStream(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Require()
@@ -50,7 +50,7 @@ func TestClient_TokenSourceOfAStream(t *testing.T) {
 	ts.Get("/v1/streams/a-1/events", ts.Operator()).Check(t, 200, `"by":"t0"`, `"by":"t1"`, `"by":"t2"`)
 }
 
-// A program whose token was replaced goes on when the old one is revoked.
+// A client with a rotated token continues after the old one is revoked.
 func TestClient_TokenSource(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Require()
@@ -58,7 +58,7 @@ func TestClient_TokenSource(t *testing.T) {
 	replace := func(name string) {
 		token.Store(strings.TrimPrefix(ts.Token(t, name, event.Rights{Read: []string{"*"}, Append: []string{"*"}}), "Authorization: Bearer "))
 	}
-	var stale atomic.Value // is given once
+	var stale atomic.Value // returned only once
 	missing := errors.New("there is no file")
 	c, err := client.New(client.Config{Nodes: []string{ts.URL}, Fixed: true, TokenSource: func() (string, error) {
 		if old, _ := stale.Swap("").(string); old != "" {
@@ -103,7 +103,7 @@ func TestClient_TokenSource(t *testing.T) {
 		}
 		replace("t" + strconv.Itoa(len(by)))
 		ts.Do("DELETE", "/v1/tokens/"+e.By, "", ts.Operator()).Check(t, 204)
-		ts.RequestNode().CheckCallers() // now, not within a second
+		ts.RequestNode().CheckCallers() // run the periodic check now
 	}
 	if got := strings.Join(by, " "); got != "t0 t1 t2" {
 		t.Errorf("got events by %s, want t0 t1 t2", got)

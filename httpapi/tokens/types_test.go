@@ -8,7 +8,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// A token for one type of events appends no others, whichever way they come.
+// A token that is limited to one event type cannot append other types through any route.
 func TestAccess_Types(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	shop := ts.Token(t, "shop", event.Rights{Append: []string{"order-*:OrderPlaced", "order-*:OrderChanged"}})
@@ -42,10 +42,10 @@ func TestAccess_Types(t *testing.T) {
 		}
 	}
 	ts.Get("/v1/whoami", shop).Check(t, 200, `"append":["order-*:OrderPlaced","order-*:OrderChanged"]`)
-	ts.Do("HEAD", "/v1/streams/order-1", "", shop).Check(t, 200) // with conditions on its version
+	ts.Do("HEAD", "/v1/streams/order-1", "", shop).Check(t, 200) // allowed, because version conditions need it
 }
 
-// Whoever may append a type may go on after a schema has given it another name.
+// A permission for a type still applies after the type is renamed.
 func TestAccess_TypeRenamed(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	shop := ts.Token(t, "shop", event.Rights{Append: []string{"order-*:Placed"}})
@@ -56,8 +56,7 @@ func TestAccess_TypeRenamed(t *testing.T) {
 	}
 }
 
-// Nobody gets a token for a type while older nodes may be there, which would take the type for a part of the
-// stream's name.
+// Type permissions cannot be granted while the cluster may contain older nodes, which would treat the type as part of the stream name.
 func TestToken_TypesNeedVersion(t *testing.T) {
 	for version, want := range map[uint32]int{event.ClusterVersionTypeRights - 1: 400, event.ClusterVersionTypeRights: 201} {
 		ts := apitest.Serve(t, apitest.NewNodeAt(version))

@@ -11,8 +11,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// The page is for everybody, also where the API asks for tokens, and so are the files that it names. No file is of
-// another origin.
+// The UI and its assets need no token, even if the API does. All assets come from the same origin.
 func TestUI(t *testing.T) {
 	s := apitest.Serve(t, apitest.NewNode(), func(o *httpapi.Options) { o.Auth = true })
 	get := func(path string) (*http.Response, string) {
