@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The fast decoder of the usual answer returns the same as the JSON decoder.
+// The fast decoder for successful responses matches the JSON decoder.
 func TestDecodeAnswer(t *testing.T) {
 	const usual = `{"request":17,"status":201,"first_position":5,"last_position":6,"version":3,"versions":{"a-ü 1":3},"time":"2026-01-02T03:04:05.000000006Z","duplicate":false}`
 	quick, ok := decodeUsual([]byte(usual))

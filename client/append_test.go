@@ -110,7 +110,7 @@ func TestAppend_DiskFull(t *testing.T) {
 	}
 }
 
-// The error has the last refusal of a node, not only that the time was over.
+// After a timeout, the error includes the node's last rejection.
 func TestAppend_LastRefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := 0

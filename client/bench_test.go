@@ -81,7 +81,7 @@ func BenchmarkAppendStream(b *testing.B) {
 	}
 }
 
-// answerAtOnce is the handler of a node that keeps no log.
+// answerAtOnce acknowledges every append immediately, without storing it.
 func answerAtOnce(w http.ResponseWriter, r *http.Request) {
 	const outcome = `"last_position":4711,"version":12,"versions":{"measured-7":12},"time":"2026-01-02T03:04:05.000000006Z","duplicate":false}` + "\n"
 	switch {

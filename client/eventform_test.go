@@ -13,7 +13,7 @@ import (
 )
 
 // The fast parser and the JSON decoder return the same for all events that a node can send.
-func TestEventParser_LikeDecodeEvent(t *testing.T) {
+func TestEventParser_MatchesDecodeEvent(t *testing.T) {
 	plain := []string{"", "a", "order-7", "größer", "a,b]}", "{[", ":", " "}
 	data := rapid.SampledFrom([]string{
 		`null`, `true`, `7`, `-1.5e3`, `""`, `"a\\"`, `"a\\\"b"`, `"]},"`, `{}`, `[]`, `{"a":[1,{"b":"}"}],"c":true}`, `[[],{},"x"]`,

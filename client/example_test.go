@@ -31,7 +31,7 @@ func Example() {
 		withdrawal := []event.Event{{Type: "FundsWithdrawn", Data: []byte(`{"amount":30}`)}}
 		result, err := c.Append(ctx, "account-42", withdrawal, client.ExpectVersion(page.Version))
 		if client.IsConflict(err) {
-			continue // another program was faster: read again
+			continue // another client appended first, so read again
 		}
 		fmt.Println(result.Version, err)
 		return

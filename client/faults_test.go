@@ -14,7 +14,7 @@ import (
 	"cairn/event"
 )
 
-// All nodes get other addresses, one after the other, while a client writes to the leader.
+// All nodes change their addresses, one at a time, while a client writes to the leader.
 func TestFaults_AllNodesMove(t *testing.T) {
 	var mu sync.Mutex
 	var urls [3]string
@@ -53,7 +53,7 @@ func TestFaults_AllNodesMove(t *testing.T) {
 	}
 }
 
-// A node may take any time for a response that keeps arriving, because connections can be slow.
+// A slow response does not time out while its bytes keep arriving.
 func TestFaults_SlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const pieces = 100

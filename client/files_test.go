@@ -53,7 +53,7 @@ func (b *slowBody) Read(p []byte) (int, error) {
 
 func (*slowBody) Close() error { return nil }
 
-// A request fails if the node sends nothing, before or during the response. The error says so.
+// A request fails with a clear error if the node goes silent before or during the response.
 func TestFiles_Silent(t *testing.T) { synctest.Test(t, testFilesSilent) }
 
 func testFilesSilent(t *testing.T) {
@@ -83,7 +83,7 @@ func testFilesSilent(t *testing.T) {
 	}
 }
 
-// A node that sends slowly, but steadily, is not silent.
+// A slow but steady download does not time out.
 func TestFiles_Slow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := silentNode(t, clienttest.FileContents, time.Second)

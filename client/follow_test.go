@@ -59,7 +59,7 @@ func messages(from, to uint64) string {
 	return b.String()
 }
 
-// Whatever breaks, each event is delivered once, and in order.
+// Each event is delivered once and in order, however the connection fails.
 func TestFollow_Resumes(t *testing.T) {
 	s := &script{log: "L", texts: []string{
 		messages(1, 3),
@@ -101,7 +101,7 @@ func TestFollow_Resumes(t *testing.T) {
 	}
 }
 
-// A position of another log is never taken for a position of this one.
+// A position from another log is never used in this one.
 func TestFollow_LogChanged(t *testing.T) {
 	tests := []struct {
 		name string
@@ -123,7 +123,7 @@ func TestFollow_LogChanged(t *testing.T) {
 	}
 }
 
-func TestFollow_Nonsense(t *testing.T) {
+func TestFollow_MalformedMessages(t *testing.T) {
 	for _, text := range []string{"data: {\n\n", "id: x\n\n", "event: caught_up\ndata: x\n\n"} {
 		s := &script{log: "L", texts: []string{text}}
 		_, err := clienttest.Collect(t, newClient(t, nil, clienttest.Serve(t, s.ServeHTTP)), FollowOptions{}, 1)

@@ -11,8 +11,8 @@ import (
 	"cairn/client/internal/clienttest"
 )
 
-// A request goes to a node that works, with its body and the escapes of its path. What may have been
-// written is not sent twice, and no answer is made up.
+// A request is forwarded to a working node with its body and escaped path. A write with an unknown outcome is not resent,
+// and no response is fabricated.
 func TestForward(t *testing.T) {
 	var seen []string
 	network := clienttest.RoundTripper(func(r *http.Request) (*http.Response, error) {

@@ -12,9 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A node's machine is gone: it sends nothing any more, not even that the connection is closed. A
-// subscriber notices long before heartbeats are missing. The test runs itself in a network of its own,
-// which it cuts.
+// If a node's machine disappears without closing its connections, a subscriber notices long before the heartbeat timeout.
+// The test reruns itself in its own network namespace and takes the loopback interface down.
 func TestFollow_MachineIsGone(t *testing.T) {
 	t.Parallel() // waits for a timeout on real sockets
 	const inside = "CLIENT_TEST_OWN_NETWORK"
@@ -51,7 +50,7 @@ func TestFollow_MachineIsGone(t *testing.T) {
 		Interrupted: func(error) {
 			noticed = time.Since(cut)
 			s.CloseClientConnections()
-			os.Exit(map[bool]int{true: 0, false: 1}[noticed < 10*time.Second]) // nothing here can be closed in order
+			os.Exit(map[bool]int{true: 0, false: 1}[noticed < 10*time.Second]) // a graceful shutdown is impossible without the network
 		},
 	}
 	for range c.Follow(t.Context(), o) {

@@ -7,8 +7,8 @@ import (
 	"cairn/event"
 )
 
-// An answer keeps its own tags, has none twice, and the program's slices stay as they are.
-func TestUnderWay_Tagged(t *testing.T) {
+// A worker's result keeps its own tags without duplicates, and the caller's slices are not modified.
+func TestInheritTags_Merges(t *testing.T) {
 	var u underWay
 	d := &Delivery{Group: "mailer", Event: event.Event{Position: 7, Tags: []string{"customer:1", "order:7"}}}
 	u.begin(t.Context(), d, true)

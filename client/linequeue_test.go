@@ -16,7 +16,7 @@ import (
 // With InOrder, a line waits for earlier lines to other streams, and for no others.
 func TestLineQueue_InOrder(t *testing.T) {
 	q := newLineQueue(10, 1<<10)
-	for i, stream := range []string{"a", "a", "", "", "b", "b"} { // "" = of several streams
+	for i, stream := range []string{"a", "a", "", "", "b", "b"} { // "" is an append to several streams
 		line := &queuedLine{b: fmt.Append(nil, "{", i), first: event.IDAt{Stream: stream}}
 		if i == 1 {
 			q.push(&queuedLine{err: errors.New("can't be sent"), first: event.IDAt{Stream: "c"}}, true)
@@ -38,7 +38,7 @@ func TestLineQueue_InOrder(t *testing.T) {
 	}
 }
 
-// A short request ends before a line that must wait for an answer.
+// A short request ends before a line that must wait for a response.
 func TestLineQueue_InOrderShort(t *testing.T) {
 	q := newLineQueue(10, 1<<10)
 	q.push(&queuedLine{b: []byte("{0"), first: event.IDAt{Stream: "a"}}, true)

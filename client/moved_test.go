@@ -63,7 +63,7 @@ func TestClient_MovedNodes(t *testing.T) {
 		appendOne() // one node fails,
 		appendOne() // and so the client asks another one for the members
 	}
-	// Both nodes move back to their first addresses. No node is left that could say so.
+	// Both nodes move back to their first addresses, and no reachable node can report that.
 	move(0, former[0])
 	move(1, former[1])
 	c.nodes.seeds = nil

@@ -124,8 +124,7 @@ func TestNodes_Pick(t *testing.T) {
 	})
 }
 
-// The leader's address swallows packets. Only the first call waits for it, and when the address works
-// again, appends go there.
+// The leader's address drops packets. Only the first call waits for it, and appends return to the leader once it recovers.
 func TestClient_SilentAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const silence = 2 * time.Second

@@ -12,8 +12,7 @@ import (
 
 var plainValues = []string{`{"a":[1,{"b":"}"}],"b":true,"ab":{"a":null,"b":-0.5}}`, `["größer 😀 0123456789\n\"",10.25,false,{},[]]`, `"01234567\\"`, `-10`}
 
-// checkAfterValue fails if afterValue accepts what a JSON decoder refuses, or would not leave as it is. It reports
-// whether the value was accepted.
+// checkAfterValue fails if afterValue accepts input that a JSON decoder would reject or compact. It reports whether the value was accepted.
 func checkAfterValue(t *testing.T, b []byte) bool {
 	rest := afterValue(b, 0)
 	if rest == nil {
@@ -27,7 +26,7 @@ func checkAfterValue(t *testing.T, b []byte) bool {
 	return true
 }
 
-func TestAfterValue_LikeTheDecoder(t *testing.T) {
+func TestAfterValue_MatchesDecoder(t *testing.T) {
 	for _, value := range plainValues {
 		if rest := afterValue([]byte(value+"}"), 0); string(rest) != "}" {
 			t.Errorf("%s: leaves %q", value, rest)

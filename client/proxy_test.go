@@ -12,8 +12,8 @@ import (
 	"cairn/client/internal/clienttest"
 )
 
-// Behind a proxy that speaks HTTP/2 to the client and HTTP/1.1 to the node, the response waits for the end of the request.
-// Lines that were sent on an endless request would be stored without an answer, and then be reported as duplicates.
+// A proxy that uses HTTP/2 to the client and HTTP/1.1 to the node withholds the response until the request ends. Lines on an
+// endless request would be stored without a response, and later reported as duplicates.
 func TestAppendStream_ResponseHeldBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stored := 0
@@ -41,12 +41,12 @@ func TestAppendStream_ResponseHeldBack(t *testing.T) {
 	})
 }
 
-// A proxy ends a cut page as if it were whole. The client reads it again, and takes it without a newline, as older nodes send it.
-func TestRead_CutPageLooksWhole(t *testing.T) {
+// A proxy ends a truncated page normally. The client reads it again, and accepts a page without a final newline, as older nodes send it.
+func TestRead_TruncatedPageIsRetried(t *testing.T) {
 	page, rest := `{"events":[`+readEvent(1), []string{"", `],"version":1}`}
 	c := newClient(t, nil, clienttest.Serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", typeJSON)
-		w.(http.Flusher).Flush() // so it has no length
+		w.(http.Flusher).Flush() // prevents a Content-Length header
 		fmt.Fprint(w, page, rest[0])
 		rest = rest[1:]
 	}))
@@ -58,7 +58,7 @@ func TestRead_CutPageLooksWhole(t *testing.T) {
 // Reads share a connection only if its lines get through, and without delay.
 func TestSharedReads_Probe(t *testing.T) {
 	for name, test := range map[string]struct {
-		delays []time.Duration // of the answers; further lines get none
+		delays []time.Duration // response delays; further lines get no response
 		shares bool
 	}{
 		"no proxy":        {[]time.Duration{time.Millisecond}, true},

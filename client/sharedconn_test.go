@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// The error of a line that was not sent before its connection ended says that it was not sent. The
-// number of lines that wait for a slow server is limited.
+// If a connection ends before a line is sent, the error reports the line as unsent. The queue for a slow server is bounded.
 func TestShared_UnsentLines(t *testing.T) {
 	c := newClient(t, nil, "node")
 	s := c.newSharedConn(&c.sharing, "node")

@@ -38,7 +38,7 @@ func readingNode(line func(w http.ResponseWriter) (goOn bool)) http.HandlerFunc 
 	}
 }
 
-// Whatever becomes of the connection, the read is answered.
+// A read succeeds however the shared connection fails.
 func TestSharedReads_Faults(t *testing.T) {
 	for name, test := range map[string]struct {
 		line  func(http.ResponseWriter) bool
@@ -56,7 +56,7 @@ func TestSharedReads_Faults(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c, _ := bubble(t, readingNode(test.line))
 				if !test.waits {
-					c.cfg.RetryFor = -1 // it is no failed attempt
+					c.cfg.RetryFor = -1 // the fallback must not count as a retry
 				}
 				clienttest.ShareReads(t, c)
 				begun := time.Now()
@@ -140,7 +140,7 @@ func FuzzDecodeReadAnswer(f *testing.F) {
 		if err != nil || !json.Valid(got.Body) { // the caller refuses such a body
 			return
 		}
-		var fields map[string]json.RawMessage // names in a struct would match in any case
+		var fields map[string]json.RawMessage // struct fields would match case-insensitively
 		var want readAnswer
 		err = json.Unmarshal(line, &fields)
 		for name, to := range map[string]any{"request": &want.Request, "status": &want.Status, "position": &want.Position, "log": &want.Log,

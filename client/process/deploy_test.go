@@ -16,7 +16,7 @@ import (
 
 const day = 24 * time.Hour
 
-// diary notes on which day each step was done. Each key counts once.
+// diary records the day on which each step ran, deduplicated by idempotency key.
 type diary struct {
 	test  *Test
 	begun time.Time
@@ -55,7 +55,7 @@ func (d *diary) want(t *testing.T, did string) {
 	}
 }
 
-// every returns a program that charges, sleeps, and does so again.
+// every returns a workflow that runs the given steps and sleeps, in a loop.
 func every(days time.Duration, round ...string) func(*diary, *Process) error {
 	return func(d *diary, p *Process) error {
 		for {
@@ -69,7 +69,7 @@ func every(days time.Duration, round ...string) func(*diary, *Process) error {
 	}
 }
 
-// after returns a program that does something before another one.
+// after returns a workflow that runs first and then continues with then.
 func after(first func(*diary, *Process), then func(*diary, *Process) error) func(*diary, *Process) error {
 	return func(d *diary, p *Process) error { first(d, p); return then(d, p) }
 }
@@ -109,7 +109,7 @@ func TestDeploy_Loop(t *testing.T) {
 	}
 }
 
-// Steps go, and the sleeps between them stay.
+// Removing a step does not affect the sleeps around it.
 func TestDeploy_RemovedStep(t *testing.T) {
 	d := newDiary(t, every(30, "C", "Old"))
 	clienttest.NoError(t, d.test.Advance(40*day))
@@ -118,8 +118,8 @@ func TestDeploy_RemovedStep(t *testing.T) {
 	d.want(t, "C@0 Old@0 C@30 Old@30 C@60 Bonus@60 C@90 Bonus@90")
 }
 
-// A person decides that a step is to be done that looked like a mistake.
-func TestDeploy_PersonAllows(t *testing.T) {
+// An operator approves a step that was parked as a probable mistake.
+func TestDeploy_OperatorApprovesStep(t *testing.T) {
 	d := newDiary(t, every(30, "C"))
 	d.deploy(after(func(d *diary, p *Process) { d.do(p, "C") }, every(30, "C")))
 	clienttest.ErrorContains(t, d.test.Advance(30*day), "give the new step a type of its own")
@@ -130,7 +130,7 @@ func TestDeploy_PersonAllows(t *testing.T) {
 	d.want(t, "C@0 C@30 C@30 C@60")
 }
 
-// The function has a time of its own, which follows the clock of the test. A duration that is computed from a clock stays what it was at first.
+// Workflow time follows the test's clock. A duration computed from a clock keeps its first value on replay.
 func TestNow(t *testing.T) {
 	for name, sleep := range map[string]func(*diary, *Process, time.Time){
 		"a date":     func(_ *diary, p *Process, until time.Time) { p.SleepUntil(until) },
@@ -145,7 +145,7 @@ func TestNow(t *testing.T) {
 			})
 			for range 10 {
 				clienttest.NoError(t, d.test.Advance(10*day))
-				clienttest.NoError(t, d.test.Append(clienttest.OrderEvent("PaymentReceived"))) // so that it runs in between
+				clienttest.NoError(t, d.test.Append(clienttest.OrderEvent("PaymentReceived"))) // forces a replay during the sleep
 			}
 			d.want(t, "C@0 C@30 C@60 C@90")
 			if n := len(d.test.Events("fulfil-7")); n != 12 {
@@ -155,7 +155,7 @@ func TestNow(t *testing.T) {
 	}
 }
 
-// A function that fails earlier than the process has come would leave a charge without its refund.
+// If a new version fails before the end of the recorded history, it would leave a charge without its refund.
 func TestDeploy_EarlierFailure(t *testing.T) {
 	shop := func(d *diary, p *Process) error {
 		d.do(p, "Charged")
@@ -166,7 +166,7 @@ func TestDeploy_EarlierFailure(t *testing.T) {
 	d := newDiary(t, shop)
 	d.deploy(func(*diary, *Process) error { return Failure("out of stock") })
 	clienttest.ErrorContains(t, d.test.Append(clienttest.OrderEvent("OrderCancelled")), "fails before Charged, which the process has done")
-	d.deploy(func(d *diary, p *Process) error { // so does one whose new wait is over
+	d.deploy(func(d *diary, p *Process) error { // the same applies if an inserted wait times out
 		if p.WaitFor(time.Hour, "OrderPlaced") == nil {
 			return Failure("not confirmed")
 		}
@@ -180,8 +180,8 @@ func TestDeploy_EarlierFailure(t *testing.T) {
 	want(t, d.test, "Begun Charged Waiting Waiting Waited Waiting Waited Ended")
 }
 
-// A process that has begun to undo its steps doesn't go on as if nothing had happened.
-func TestDeploy_WhileUndoing(t *testing.T) {
+// A workflow that has started compensating does not resume normal execution after a deploy.
+func TestDeploy_DuringCompensation(t *testing.T) {
 	test := newTest(t, func(p *Process) error {
 		OnFailure(p, "Released", (&bank{busy: 1}).ask("release"))
 		OnFailure(p, "Refunded", note(""))
@@ -192,7 +192,7 @@ func TestDeploy_WhileUndoing(t *testing.T) {
 	clienttest.ErrorContains(t, test.Retry(), "has done Refunded to undo a step")
 }
 
-// A wait doesn't take the time of a removed one for its own.
+// A wait does not inherit the timeout of a removed wait.
 func TestDeploy_RemovedWait(t *testing.T) {
 	for _, invoices := range []bool{false, true} {
 		shop := func(twice bool) func(*diary, *Process) error {
@@ -220,7 +220,7 @@ func TestDeploy_RemovedWait(t *testing.T) {
 	}
 }
 
-// A wait keeps its time and its id if another one is added before it.
+// A wait keeps its deadline and ID if another wait is inserted before it.
 func TestDeploy_AddedWait(t *testing.T) {
 	confirms := func(_ *diary, p *Process) { p.Wait("OrderCancelled") }
 	shop := func(d *diary, p *Process) error {
@@ -238,7 +238,7 @@ func TestDeploy_AddedWait(t *testing.T) {
 	d.want(t, "Charged@0 Closed@3")
 }
 
-// A cancellation counts before an event that came earlier, and after a deploy that adds a sleep.
+// A cancellation takes precedence over an earlier event, and still applies after a deploy inserts a sleep.
 func TestCancel(t *testing.T) {
 	cancel := clienttest.OrderEvent("fulfil.Woken")
 	cancel.Stream, cancel.Data = "fulfil", []byte(`{"cancel":"she has called"}`)
@@ -268,9 +268,9 @@ func TestCancel(t *testing.T) {
 	d.want(t, "Charged@0 Refunded@0")
 }
 
-// After a deploy has removed a step, nobody knows whether that has to be undone. A cancellation then goes to a person, and is not ignored.
+// If a deploy has removed a step, its compensation is unknown. A cancellation then parks the workflow instead of being ignored.
 func TestCancel_RemovedStep(t *testing.T) {
-	for _, typ := range []string{"PaymentReceived", "OrderCancelled"} { // the wait at which it sleeps, and a new one
+	for _, typ := range []string{"PaymentReceived", "OrderCancelled"} { // the current wait, and a new one
 		d := newDiary(t, func(d *diary, p *Process) error { d.do(p, "Old"); p.Wait("PaymentReceived"); return nil })
 		clienttest.NoError(t, d.test.Advance(day))
 		d.deploy(func(d *diary, p *Process) error { p.Wait(typ); d.do(p, "Shipped"); return nil })
@@ -289,7 +289,7 @@ func TestWaitRow(t *testing.T) {
 	})
 	clienttest.NoError(t, test.Append(clienttest.OrderEvent("OrderPlaced")))
 	clienttest.NoError(t, test.SetRow("stock", "tea", 3))
-	clienttest.NoError(t, test.SetRow("stock", "tea", nil)) // what the wait has returned stays
+	clienttest.NoError(t, test.SetRow("stock", "tea", nil)) // does not change the wait's recorded result
 	clienttest.NoError(t, test.Advance(time.Hour))
 	want(t, test, "Begun Waiting Waited Waiting Waited Seen Ended")
 	if got := string(test.Events("fulfil-7")[5].Data); got != `"3"` {
@@ -316,7 +316,7 @@ func TestProcess_Goroutines(t *testing.T) {
 	want(t, test, "Begun Flight")
 }
 
-// Events that a wait has returned cost no run of the function.
+// An event that a wait has already consumed does not cause another run.
 func TestProcess_ManyEvents(t *testing.T) {
 	runs := 0
 	test := newTest(t, func(p *Process) error {
@@ -325,13 +325,13 @@ func TestProcess_ManyEvents(t *testing.T) {
 		}
 	})
 	clienttest.NoError(t, test.Append(append([]event.Event{clienttest.OrderEvent("OrderPlaced")}, slices.Repeat([]event.Event{clienttest.OrderEvent("PaymentReceived")}, 300)...)...))
-	if all := test.Events("fulfil-7"); len(all) != 302 || runs != 100 { // the worker of a test crashes after each of the first ones
+	if all := test.Events("fulfil-7"); len(all) != 302 || runs != 100 { // the test worker crashes after each of the first outcomes
 		t.Errorf("%d events in %d runs", len(all), runs)
 	}
 }
 
-// Whatever a deploy changes in an order's steps and waits: no key is used for two steps, no step has two keys, an order that was paid in time is not
-// refunded, and none is refunded early. Or a person decides.
+// After any deploy, a workflow is either parked or meets these invariants: steps and idempotency keys map one to one, an
+// order that was paid in time is not refunded, and no order is refunded early.
 func TestDeploy_Random(t *testing.T) {
 	ended := 0
 	for seed := range uint64(300) {
@@ -373,7 +373,7 @@ func TestDeploy_Random(t *testing.T) {
 				_ = d.test.Append(clienttest.OrderEvent("PaymentReceived"))
 			}
 			if rng.IntN(20) == 0 {
-				_ = d.test.Append(clienttest.OrderEvent("OrderPlaced")) // so that it runs
+				_ = d.test.Append(clienttest.OrderEvent("OrderPlaced")) // triggers a run
 			}
 			err = d.test.Advance(time.Hour)
 		}

@@ -10,7 +10,7 @@ import (
 	"cairn/event"
 )
 
-// Workers of earlier releases store no meta: nothing says what a wait was for, or that a step was late.
+// Workers of earlier releases store no metadata, so the history records neither what a wait was for nor that a step was inserted.
 func TestEarlierRelease(t *testing.T) {
 	d := &diary{keys: map[string]bool{}}
 	d.test = newTest(t, func(p *Process) error {
@@ -39,7 +39,7 @@ func TestEarlierRelease(t *testing.T) {
 		own("fulfil.Waited", id("wait/OrderCancelled", 0), `{}`), own("fulfil.Waited", id("wait/PaymentReceived", 0), `{"heard":2}`),
 		sleeps(1, 5), own("Late", id("Late", 0), `1`), sleeps(1, 5)))
 	clienttest.NoError(t, d.test.Advance(5*day))
-	woken := clienttest.OrderEvent("fulfil.Woken") // by its timer
+	woken := clienttest.OrderEvent("fulfil.Woken") // as appended by its timer
 	woken.ID = id("wait/", 1)
 	clienttest.NoError(t, d.test.Append(woken))
 	d.want(t, "Shipped@5")

@@ -32,7 +32,7 @@ func ExampleTest() {
 		err = flights.Append(event.Event{Type: "FlightChosen", Tags: []string{"flight:7"}})
 	}
 	for _, e := range flights.Events("book-7") {
-		if !strings.HasPrefix(e.Type, "book.") { // what this package notes for itself
+		if !strings.HasPrefix(e.Type, "book.") { // skip the runtime's bookkeeping events
 			fmt.Println(e.Type, string(e.Data))
 		}
 	}

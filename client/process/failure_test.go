@@ -6,7 +6,7 @@ import (
 	"cairn/client/api"
 )
 
-// A worker in Go that shares processes with one in Python or TypeScript gets the message without the classes.
+// A Go worker strips the exception classes from a failure that a Python or TypeScript worker has stored.
 func TestFailure_OfAnotherLanguage(t *testing.T) {
 	for stored, want := range map[string]Failure{
 		"blocked [class shop.CardDeclined, shop.PaymentFailure]": "blocked",

@@ -8,7 +8,7 @@ import (
 	"cairn/client/internal/clienttest"
 )
 
-// A panic fails one attempt, wherever it happens. Nothing is undone for it.
+// A panic anywhere fails one attempt and triggers no compensation.
 func TestProcess_Panic(t *testing.T) {
 	for _, where := range []string{"function", "step", "undoing"} {
 		t.Run(where, func(t *testing.T) {
@@ -38,7 +38,7 @@ func TestProcess_Panic(t *testing.T) {
 	}
 }
 
-// Nobody knows how far the step has come, so a person decides, and reads about the panic.
+// The step's outcome is unknown, so the workflow is parked with the panic as its reason.
 func TestDoOnce_Panic(t *testing.T) {
 	calls := 0
 	test := newTest(t, func(p *Process) error {

@@ -18,12 +18,12 @@ import (
 	"cairn/feature/process/memory"
 )
 
-// bank takes each key once, as payment providers do.
+// bank deduplicates requests by idempotency key, as payment providers do.
 type bank struct {
 	done    map[string]string // by key
 	asked   int
-	refuses string // what it never does
-	busy    int    // how often it can't say anything
+	refuses string // the operation that it always rejects
+	busy    int    // number of transient failures left
 }
 
 func (b *bank) ask(what string) func(context.Context, *Step) (string, error) {
@@ -46,7 +46,7 @@ func (b *bank) ask(what string) func(context.Context, *Step) (string, error) {
 	}
 }
 
-// did returns what the bank did.
+// did returns the completed operations, sorted.
 func (b *bank) did() string {
 	var all []string
 	for _, what := range b.done {
@@ -141,7 +141,7 @@ func TestProcess(t *testing.T) {
 	}
 }
 
-// A step that fails is done again, later each time, and the next one has all attempts again.
+// A failing step is retried with increasing backoff. The attempt count resets for the next step.
 func TestProcess_Attempts(t *testing.T) {
 	bank := &bank{busy: 3}
 	var attempts []int
@@ -175,7 +175,7 @@ func TestProcess_Attempts(t *testing.T) {
 	}
 }
 
-// Each event since the beginning is returned by one wait, also if it came before.
+// Each event since the workflow's start is consumed by one wait, even if it arrived before that wait.
 func TestProcess_WaitsGetEachEventOnce(t *testing.T) {
 	var got []string
 	test := newTest(t, func(p *Process) error {
@@ -247,7 +247,7 @@ func TestProcess_Restart(t *testing.T) {
 	}
 }
 
-// A step that can't be repeated waits for a person if nobody knows whether it has happened.
+// An at-most-once step with an unknown outcome waits for an operator.
 func TestDoOnce(t *testing.T) {
 	var fails []error
 	booked := 0
@@ -275,7 +275,7 @@ func TestDoOnce(t *testing.T) {
 	clienttest.NoError(t, test.Advance(time.Minute))
 	want(t, test, "Begun Started NotDone Started Failed Ended")
 
-	// A worker crashes. A person finds out that there is a booking.
+	// A worker crashes, and the operator finds that the booking exists.
 	booked = 0
 	test = newTest(t, run)
 	test.Crash = func(step string) bool { return step == "Booked" }
@@ -290,7 +290,7 @@ func TestDoOnce(t *testing.T) {
 		t.Errorf("booked %d times, told %s", booked, all[3].Data)
 	}
 
-	// Here there is none.
+	// In this case the booking does not exist.
 	fails = []error{errors.New("no answer")}
 	test = newTest(t, run)
 	clienttest.ErrorContains(t, test.Append(clienttest.OrderEvent("OrderPlaced")), "nobody knows whether Booked has happened: no answer")
@@ -300,7 +300,7 @@ func TestDoOnce(t *testing.T) {
 	want(t, test, "Begun Started NotDone Started Booked Told Ended")
 }
 
-// What can't be undone waits for a person, who does it by hand.
+// A failed compensation waits for an operator to perform it manually.
 func TestOnFailure_Fails(t *testing.T) {
 	test := newTest(t, func(p *Process) error {
 		OnFailure(p, "Released", note(""))
@@ -316,7 +316,7 @@ func TestOnFailure_Fails(t *testing.T) {
 	want(t, test, "Begun Started Refunded Released Ended")
 }
 
-// An old version of the program and a new one share processes. Steps are found by their types.
+// Two application versions share workflows. Recorded steps are matched by type.
 func TestProcess_ChangedProgram(t *testing.T) {
 	test := newTest(t, func(p *Process) error {
 		_, _ = Do(p, "Reserved", note("old"))
@@ -342,7 +342,7 @@ func TestProcess_ChangedProgram(t *testing.T) {
 	test.replace(func(p *Process) error {
 		_, _ = Do(p, "Checked", note("new"))
 		reserved, _ := Do(p, "Reserved", note("new"))
-		// The first wait would have returned the cancellation, which came in time. But its time was up.
+		// The first wait would now match the cancellation, which arrived in time, but its timeout is already recorded.
 		heard = nil
 		for range 2 {
 			typ := reserved
@@ -360,7 +360,7 @@ func TestProcess_ChangedProgram(t *testing.T) {
 	}
 }
 
-// A new version gives a wait a limit, or takes it away.
+// A new version adds or removes a wait's timeout.
 func TestProcess_ChangedLimit(t *testing.T) {
 	limited := func(p *Process) error { p.WaitFor(time.Hour, "PaymentReceived"); return nil }
 	unlimited := func(p *Process) error { p.Wait("PaymentReceived"); return nil }
@@ -387,7 +387,7 @@ func TestProcess_ChangedLimit(t *testing.T) {
 	clienttest.ErrorContains(t, test.Append(clienttest.OrderEvent("OrderCancelled")), "was up, and now the program waits without a limit")
 }
 
-// During a deploy an old version of the program gets a process whose wait has returned an event that only the new one hears.
+// During a deploy, an old worker receives a workflow whose wait returned an event type that only the new version subscribes to.
 func TestProcess_OldVersion(t *testing.T) {
 	hears := func(types ...string) func(*Process) error {
 		return func(p *Process) error { p.Wait(types...); p.Wait("PaymentReceived"); return nil }
@@ -401,7 +401,7 @@ func TestProcess_OldVersion(t *testing.T) {
 	want(t, test, "Begun Waited Waiting Waited Ended")
 }
 
-// replace has another version of the program go on.
+// replace deploys another version of the workflow function.
 func (t *Test) replace(run func(*Process) error) {
 	if err := t.Deploy(definition(run)); err != nil {
 		panic(err)
@@ -465,8 +465,8 @@ func TestProcess_Mistakes(t *testing.T) {
 	}
 }
 
-// A function that takes another way than before is found wherever it was left.
-func TestProcess_AnotherWay(t *testing.T) {
+// A replay that diverges from the previous run is detected, wherever that run ended.
+func TestProcess_DetectsNondeterminism(t *testing.T) {
 	for _, test := range []struct {
 		name string
 		run  func(p *Process, before bool) error
@@ -497,16 +497,16 @@ func TestProcess_AnotherWay(t *testing.T) {
 			_ = orders.Append(clienttest.OrderEvent("OrderPlaced"))
 			before = false
 			_ = orders.Append(clienttest.OrderEvent("PaymentReceived"))
-			for range 2 { // also after a person has tried it again
+			for range 2 { // also after an operator's retry
 				clienttest.ErrorContains(t, orders.Retry(), test.want)
 			}
 			before = true
-			orders.replace(func(p *Process) error { return nil }) // this is another program
+			orders.replace(func(p *Process) error { return nil }) // a deploy may change the path
 			clienttest.NoError(t, orders.Retry())
 		})
 	}
 
-	// A worker that has forgotten the way still knows where the process waits.
+	// Without its cached path, a worker still detects a different wait.
 	typ := "PaymentReceived"
 	orders := newTest(t, func(p *Process) error { p.Wait(typ); return nil })
 	clienttest.NoError(t, orders.Append(clienttest.OrderEvent("OrderPlaced")))
@@ -537,8 +537,7 @@ func TestProcess_Restored(t *testing.T) {
 	want(t, orders, "Begun Failed Ended")
 }
 
-// A worker remembers the ways of some processes, however many there are.
-func TestWays(t *testing.T) {
+func TestPathCache_IsBounded(t *testing.T) {
 	w := &ways{of: map[wayID][]string{}}
 	for i := range 2 * mostWays {
 		w.keep(wayID{position: uint64(i)}, []string{"A"})
@@ -552,7 +551,7 @@ func TestWays(t *testing.T) {
 	}
 }
 
-// Without its data, a process waits for a person.
+// A workflow whose data was erased or deleted is parked.
 func TestProcess_ErasedAndDeleted(t *testing.T) {
 	run := func(p *Process) error {
 		_, _ = Do(p, "Asked", note("Ann"))

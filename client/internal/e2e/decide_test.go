@@ -266,7 +266,7 @@ func TestDecide_UnknownThenRefused(t *testing.T) {
 	}
 }
 
-func TestDecide_Ends(t *testing.T) {
+func TestDecide_TerminalOutcomes(t *testing.T) {
 	f := newNode(t)
 	f.Add(moved("a", "Deposited", 10), event.Event{Stream: "bad", Type: "Deposited", Data: []byte(`"x"`)})
 	c := newClient(t, nil, f.URL)

@@ -12,7 +12,7 @@ import (
 	"cairn/httpapi/memserver"
 )
 
-// issuing issues the next invoice of a stream, with its number as id. data is the same for all.
+// issuing returns a decider that issues the next invoice, with its number as the event ID. All invoices have the same data.
 func issuing() client.Decider[int] {
 	return client.Decider[int]{
 		Streams: []string{"invoices"}, Tries: 200,
@@ -23,8 +23,8 @@ func issuing() client.Decider[int] {
 	}
 }
 
-// Programs that number their events never get the same number, although they append the same events.
-func TestDecide_OwnIDs(t *testing.T) {
+// Clients that number their events never both succeed with the same number, although their events are identical.
+func TestDecide_ClientSuppliedIDs(t *testing.T) {
 	s := memserver.New(t, nil)
 	var mu sync.Mutex
 	var issued []string

@@ -46,8 +46,8 @@ func TestDelete(t *testing.T) {
 	}
 }
 
-// The response to a deletion is lost, and another program begins the stream anew. The client tries again, and its events stay.
-func TestDelete_Again(t *testing.T) {
+// The response to a deletion is lost, and another client recreates the stream. The retry must not delete the new events.
+func TestDelete_Retry(t *testing.T) {
 	f, ctx := newNode(t), clienttest.Context(t)
 	f.Add(event.Event{Stream: "thread-7", Type: "Said"})
 	f.Replace("DELETE /v1/streams/{stream}", func(w http.ResponseWriter, r *http.Request) {
@@ -64,7 +64,7 @@ func TestDelete_Again(t *testing.T) {
 	}
 }
 
-// A stream that is deleted between two pages ends the iteration with an error, not early.
+// If a stream is deleted between two pages, the iteration fails instead of ending early.
 func TestDelete_BetweenPages(t *testing.T) {
 	f, ctx := newNode(t), clienttest.Context(t)
 	c := newClient(t, nil, f.URL)
@@ -88,7 +88,7 @@ func TestDelete_BetweenPages(t *testing.T) {
 	}
 }
 
-// A repeated append brings no deleted event back, and says so. Both ways of appending do.
+// A retried append does not restore deleted events, and reports that they were deleted.
 func TestAppend_Deleted(t *testing.T) {
 	f, ctx := newNode(t), clienttest.Context(t)
 	c := newClient(t, nil, f.URL)
@@ -109,7 +109,7 @@ func TestAppend_Deleted(t *testing.T) {
 	}
 }
 
-// If a stream is deleted while Decide decides, it begins with a new state.
+// If a stream is deleted during a decision, Decide restarts from an empty state.
 func TestDecide_Deleted(t *testing.T) {
 	for _, continued := range []bool{false, true} {
 		f, ctx := newNode(t), clienttest.Context(t)

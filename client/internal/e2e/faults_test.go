@@ -50,8 +50,7 @@ func TestFaults_RepeatedResponse(t *testing.T) {
 	}
 }
 
-// A response of a load balancer is not taken for that of a node, whatever its status is, and whether
-// or not it has forwarded the request.
+// A load balancer's response is never mistaken for a node's, whatever its status and whether or not it forwarded the request.
 func TestFaults_ResponsesOfProxies(t *testing.T) {
 	for _, status := range []int{301, 400, 403, 404, 408, 409, 429, 500, 502, 503, 504} {
 		for _, passes := range []bool{false, true} {
@@ -113,8 +112,8 @@ func TestFaults_DecideEnds(t *testing.T) {
 	})
 }
 
-// Nodes of the first release ignore the log that a request names. If an address now belongs to another
-// cluster, such a node accepts an append that was meant for the old one. That is no success.
+// Nodes of the first release ignore the log ID in a request. If an address now belongs to another cluster, such a node
+// accepts an append meant for the old one. The client must not report success.
 func TestFaults_AnotherCluster(t *testing.T) {
 	ours, other := newNode(t), newNode(t)
 	ours.Restore(otherLog, 1)
@@ -145,9 +144,8 @@ func TestFaults_AnotherCluster(t *testing.T) {
 	}
 }
 
-// The answers to two lines of a stream are lost. The first was refused because of its version, and the
-// second was accepted. Now the condition of the first would hold, but it must not be appended after
-// the second.
+// The responses to two lines of a stream are lost. The first failed its version condition, and the second was accepted. The
+// first line's condition would now hold, but it must not be appended after the second.
 func TestFaults_OrderOfAStreamAfterAReconnect(t *testing.T) {
 	for _, test := range []struct{ inOrder, noResponse bool }{{}, {inOrder: true}, {noResponse: true}} {
 		f := newNode(t)
@@ -169,10 +167,10 @@ func TestFaults_OrderOfAStreamAfterAReconnect(t *testing.T) {
 			{Events: []event.Event{{Stream: "b", Type: "T", ID: "other"}}},
 		}
 		c := newClient(t, nil, f.URL)
-		if streaming := *testhook.Of(c).Streaming; test.noResponse { // even its header is lost
+		if streaming := *testhook.Of(c).Streaming; test.noResponse { // the response headers are also lost
 			*testhook.Of(c).Streaming = clienttest.RoundTripper(func(r *http.Request) (*http.Response, error) {
 				*testhook.Of(c).Streaming = streaming
-				testhook.ReleaseLines(r.Body) // the lines go before the response begins, as in a short request
+				testhook.ReleaseLines(r.Body) // send the lines before the response starts, as a short request does
 				resp, err := streaming.RoundTrip(r)
 				if err == nil {
 					_, err = io.Copy(io.Discard, resp.Body)
@@ -195,8 +193,8 @@ func TestFaults_OrderOfAStreamAfterAReconnect(t *testing.T) {
 	}
 }
 
-// If a proxy sends an answer twice, no line is acknowledged that never arrived.
-func TestFaults_RepeatedAnswer(t *testing.T) {
+// If a proxy duplicates a line's response, the client must not acknowledge a line that never arrived.
+func TestFaults_RepeatedLineResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := memserver.Open(t, nil)
 		var asked atomic.Bool

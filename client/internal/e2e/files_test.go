@@ -81,7 +81,7 @@ func TestFiles_Ranges(t *testing.T) {
 func TestFiles_Log(t *testing.T) {
 	node := newNode(t)
 	addMany(node, 4)
-	node.Restore(otherLog, 5) // which begins another file
+	node.Restore(otherLog, 5) // starts a new segment
 	addMany(node, 1)
 	files, err := newFiles(t, node.URL).Log(clienttest.Context(t))
 	if err != nil || files.Log != otherLog || files.Position != 7 || len(files.Segments) != 2 {

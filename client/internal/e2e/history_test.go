@@ -25,11 +25,10 @@ func clone(t *testing.T, f *memserver.Server) *memserver.Server {
 	return other
 }
 
-// ancestorsOf finds what GET /v1/cluster says about the logs that the node's log continues.
+// ancestorsOf matches the list of ancestor logs in GET /v1/cluster.
 var ancestorsOf = regexp.MustCompile(`"ancestors":\[[^]]*\],?`)
 
-// asOld serves a node that ignores which log a request names, and does not say which logs its log
-// continues, as the first release does.
+// asOld imitates the first release, which ignores a request's log ID and reports no ancestor logs.
 func asOld(f *memserver.Server) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if _, log, _ := strings.Cut(r.Header.Get("Last-Event-ID"), "@"); log != "" && log != f.Machine.LogID() {
@@ -118,7 +117,7 @@ func TestHistory_Restored(t *testing.T) {
 	}
 }
 
-// A program that may read its own streams alone continues in the new log, too.
+// A client that may read only its own streams also continues in the new log.
 func TestHistory_NarrowToken(t *testing.T) {
 	f := newNode(t)
 	f.Replace("GET /v1/streams/$log/", func(w http.ResponseWriter, _ *http.Request) { clienttest.Problem(w, 403, client.CodeForbidden, "") })
@@ -136,8 +135,9 @@ func TestHistory_NarrowToken(t *testing.T) {
 	}
 }
 
-// Two nodes are recovered, one after the other. Clients of the first log can't know which one counts, so a person decides.
-func TestHistory_Regretted(t *testing.T) {
+// Two nodes are recovered independently. Clients of the first recovered log cannot tell which one is authoritative, so an
+// operator must decide.
+func TestHistory_CompetingRecoveries(t *testing.T) {
 	first := newNode(t)
 	addMany(first, 9)
 	second := clone(t, first)
@@ -161,7 +161,7 @@ func TestHistory_Regretted(t *testing.T) {
 
 // A client that has seen a newer log does not use nodes that come back with the old one, and still
 // finds the right nodes.
-func TestHistory_NoWayBack(t *testing.T) {
+func TestHistory_NeverReturnsToOlderLog(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		t.Run(fmt.Sprintf("old server %v", old), func(t *testing.T) {
 			now := newNode(t)

@@ -11,9 +11,9 @@ import (
 	"cairn/event"
 )
 
-// In each way to answer, the answer has the tags of its event if the worker asks for that, and none otherwise.
+// However a worker appends its result, the result inherits the delivered event's tags only if InheritTags is set.
 func TestWork_InheritTags(t *testing.T) {
-	const ways = 5 // of answer
+	const ways = 5 // the number of methods that answer uses
 	tags := []string{"customer:1041", "shop:oslo"}
 	for inherit, want := range map[bool][]string{false: nil, true: tags} {
 		s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`)})

@@ -7,7 +7,7 @@ import (
 	"cairn/client/internal/clienttest"
 )
 
-// The client does not ask again for what Discover has found out.
+// The client reuses the members that Discover has found.
 func TestClient_LearnsOnce(t *testing.T) {
 	f := newNode(t)
 	c := newClient(t, func(c *client.Config) { c.Fixed = false }, f.URL)

@@ -17,8 +17,8 @@ import (
 	"cairn/httpapi/memserver"
 )
 
-// The connection breaks when three lines are sent. What becomes of them differs, but none is refused, so
-// AppendStream must not say so.
+// The connection breaks after three lines are sent. Their outcomes vary, but none was rejected, so AppendStream must not
+// report a rejection.
 func TestAppendStream_NotRefused(t *testing.T) {
 	line := func(stream string, id int) event.Event {
 		return event.Event{Stream: stream, Type: "T", ID: fmt.Sprint(id), IDChosen: true}
@@ -28,7 +28,7 @@ func TestAppendStream_NotRefused(t *testing.T) {
 		streams [3]string
 		prepare func(f *memserver.Server) (broken func())
 	}{
-		// Line 0 is looked up before the node decides the lines, and the others after that.
+		// The client looks up line 0 before the node applies the lines, and the others afterwards.
 		{"the node is slow", [3]string{"a", "a", "a"}, func(f *memserver.Server) func() {
 			decided := make(chan struct{})
 			f.Replace("GET /v1/streams/a/ids/{id}", func(w http.ResponseWriter, r *http.Request) {
@@ -48,7 +48,7 @@ func TestAppendStream_NotRefused(t *testing.T) {
 			})
 			return func() {}
 		}},
-		// An earlier run of the program appended line 1. The node has decided nothing since.
+		// An earlier run appended line 1, and the node has applied nothing since.
 		{"a later line was there before", [3]string{"a", "a", "a"}, func(f *memserver.Server) func() {
 			f.Add(line("a", 1))
 			return func() {}
@@ -89,9 +89,8 @@ func TestAppendStream_NotRefused(t *testing.T) {
 	}
 }
 
-// An earlier run of the program appended line 1. Now the connection breaks before the node answers a line.
-// Nobody has decided line 0, so AppendStream must send it again. That also holds if the node is behind: the
-// position in its response is from before line 1.
+// An earlier run appended line 1. The connection now breaks before any line gets a response. Line 0 was never applied, so
+// AppendStream must resend it, even if a lagging node reports a position before line 1.
 func TestAppendStream_NotRefusedWithoutResponse(t *testing.T) {
 	for i := range 4 {
 		knowsPosition, responds := i%2 == 0, i/2 == 0
@@ -104,7 +103,7 @@ func TestAppendStream_NotRefusedWithoutResponse(t *testing.T) {
 		streaming := *testhook.Of(c).Streaming
 		*testhook.Of(c).Streaming = clienttest.RoundTripper(func(r *http.Request) (*http.Response, error) {
 			*testhook.Of(c).Streaming = streaming
-			testhook.ReleaseLines(r.Body) // the lines go before the response begins, as in a short request
+			testhook.ReleaseLines(r.Body) // send the lines before the response starts, as a short request does
 			defer r.Body.Close()
 			for sent := bufio.NewReader(r.Body); ; {
 				if line, err := sent.ReadString('\n'); err == nil && !strings.Contains(line, `"id":"1"`) {

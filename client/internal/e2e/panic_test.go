@@ -12,7 +12,7 @@ import (
 	"cairn/event"
 )
 
-// A handler that panics, or ends its goroutine, has failed once. The worker goes on with the other events.
+// A panic or runtime.Goexit in a handler counts as one failed attempt. The worker continues with other events.
 func TestWork_Panic(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`), Attempts: 1})
 	addOrders(s, 4, 1)

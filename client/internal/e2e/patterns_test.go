@@ -194,7 +194,7 @@ func TestPatterns_ShareTheWork(t *testing.T) {
 				}
 			})
 		}
-		for len(s.Requests("/lease")) < 2*(round+1) { // the group begins with its definition
+		for len(s.Requests("/lease")) < 2*(round+1) { // the group receives only events that follow its definition
 			time.Sleep(time.Millisecond)
 		}
 		for i := range orders {
@@ -270,7 +270,7 @@ func TestPatterns(t *testing.T) {
 	if blocks < 6 {
 		t.Errorf("%d pieces of code were found in docs/patterns.md", blocks)
 	}
-	// The tests of the other clients run the code of the manual from the page itself, and have the rest.
+	// The Python and TypeScript tests run their examples directly from the page.
 	for language, file := range map[string]string{
 		"python": "../../../clients/python/tests/test_patterns.py",
 		"ts":     "../../../clients/typescript/test/patterns.test.ts",

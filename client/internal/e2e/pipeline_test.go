@@ -25,8 +25,8 @@ import (
 	"cairn/httpapi/memserver"
 )
 
-// checkAll sends n lines, and checks that each is answered and in the log, once and in order. It returns
-// how many were sent again after they were in the log.
+// checkAll sends n lines, and checks that each is acknowledged and stored once, in order. It returns the number of lines
+// that were resent after being stored.
 func checkAll(t *testing.T, c *client.Client, f *memserver.Server, n int, o client.PipelineOptions) (again int) {
 	t.Helper()
 	next := 0
@@ -74,8 +74,7 @@ func TestAppendStream(t *testing.T) {
 	}
 }
 
-// A node of the first release refuses the parameter for the order of lines. So the client sends a line
-// only when the earlier ones are answered.
+// The first release rejects the ordered parameter, so the client sends each line only after the previous responses.
 func TestAppendStream_InOrderWithAnOldNode(t *testing.T) {
 	f := newNode(t)
 	f.Replace("POST /v1/append", func(w http.ResponseWriter, r *http.Request) {
@@ -148,12 +147,12 @@ func TestAppendStream_HTTP1Only(t *testing.T) {
 	t.Run("with TLS that names no protocol", func(t *testing.T) { testOldHTTP(t, &tls.Config{NextProtos: []string{}}) })
 }
 
-// proxy passes on requests that have ended, by HTTP/1.1, if their bodies are not above limit bytes.
+// proxy buffers whole HTTP/1.1 requests and forwards those with at most limit bytes.
 func proxy(f *memserver.Server, limit int) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		switch {
-		case err != nil || r.Method == "PRI": // with which HTTP/2 begins
+		case err != nil || r.Method == "PRI": // PRI is the HTTP/2 connection preface
 			w.WriteHeader(http.StatusBadRequest)
 		case len(body) > limit:
 			http.Error(w, "<html>413 Request Entity Too Large</html>", http.StatusRequestEntityTooLarge)
@@ -243,7 +242,7 @@ func TestAppendStream_Faults(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		sent++
-		if !decided[id] { // else its answer was lost
+		if !decided[id] { // otherwise its response was lost
 			if failing != "" && failing != id {
 				return breaks
 			}
@@ -307,8 +306,7 @@ func TestAppendStream_RefusedLines(t *testing.T) {
 	}
 }
 
-// A line that can't be encoded is added while the client waits for an answer. That answer must not be
-// taken for the answer to this line.
+// A line that cannot be encoded is queued while the client waits for a response. That response must not be attributed to this line.
 func TestAppendStream_UnsendableMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		answered := make(chan struct{})
@@ -349,7 +347,7 @@ func TestAppendStream_Stalled(t *testing.T) {
 	checkAll(t, c, f, 100, client.PipelineOptions{})
 }
 
-// Slow input is not a silent node.
+// Slow input is not mistaken for an unresponsive node.
 func TestAppendStream_SlowInput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := memserver.Open(t, nil)

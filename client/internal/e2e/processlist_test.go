@@ -15,7 +15,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// processRow is a row of the list, as feature/process/DESIGN.md describes it.
+// processRow is a row of the workflow projection that feature/process/DESIGN.md describes.
 type processRow struct {
 	Begun, Since time.Time
 	Steps        int
@@ -29,7 +29,7 @@ type processRow struct {
 	Doing *struct{ ID, Step string }
 }
 
-// The list says what each process did, and what it waits for. Those that have ended are not in it.
+// The workflow projection lists each unfinished workflow with its completed steps and its current wait.
 func TestDefine_List(t *testing.T) {
 	_, c := newProcessNode(t)
 	crash := startProcessWorker(t, c, definition(func(p *process.Process) error {
@@ -65,7 +65,7 @@ func TestDefine_List(t *testing.T) {
 	counted := strings.Repeat("Counted ", 12)
 	appendOrderEvent(t, c, 7, "OrderPlaced")
 	awaitProcess(t, c, 7, "Begun "+counted+"Failed Waiting")
-	eventually.True(t, "the list is live", func() bool { // a definition waits only a second for that
+	eventually.True(t, "the list is live", func() bool { // Define waits only one second for activation
 		_, err := c.Row(t.Context(), "fulfil", "fulfil-7", client.StateOptions{})
 		return err == nil
 	})
@@ -77,7 +77,7 @@ func TestDefine_List(t *testing.T) {
 		t.Errorf("what it waits for: %+v", r)
 	}
 
-	// A person wakes it: the time is up, and the timer is cancelled.
+	// An operator's wake-up times out the wait and cancels its timer.
 	woken := clienttest.OrderEvent("fulfil.Woken")
 	woken.ID = r.Waiting.ID
 	if _, err := c.Append(t.Context(), "fulfil", []event.Event{woken}); err != nil {

@@ -24,7 +24,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// newProcessNode returns a node in memory whose leases follow the real time, and a client of it.
+// newProcessNode returns an in-memory node that uses the real clock, and a client for it.
 func newProcessNode(t *testing.T) (*memserver.Server, *client.Client) {
 	t.Helper()
 	s := memserver.New(t, nil)
@@ -42,7 +42,7 @@ func newProcessClient(t *testing.T, nodes ...string) *client.Client {
 	return c
 }
 
-// startProcessWorker starts a worker. The function that it returns ends it as a crash does: without waiting for its steps.
+// startProcessWorker starts a worker. The returned function simulates a crash: it stops the worker without waiting for its steps.
 func startProcessWorker(t *testing.T, c *client.Client, d process.Definition) (crash func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -75,7 +75,7 @@ func appendOrderEvent(t *testing.T, c *client.Client, order int, typ string) {
 	}
 }
 
-// readProcess returns the events of the process of an order.
+// readProcess returns the events of an order's workflow.
 func readProcess(t *testing.T, c *client.Client, order int) (all []event.Event) {
 	t.Helper()
 	for e, err := range c.AllOfStream(t.Context(), fmt.Sprint("fulfil-", order), client.ReadOptions{}) {
@@ -90,7 +90,7 @@ func readProcess(t *testing.T, c *client.Client, order int) (all []event.Event) 
 	return all
 }
 
-// awaitProcess waits until a process has this story.
+// awaitProcess waits until the workflow's event types equal to.
 func awaitProcess(t *testing.T, c *client.Client, order int, to string) {
 	t.Helper()
 	got := ""
@@ -103,7 +103,7 @@ func awaitProcess(t *testing.T, c *client.Client, order int, to string) {
 func TestWork(t *testing.T) {
 	s, c := newProcessNode(t)
 	ctx := t.Context()
-	// A short lease, so that other workers soon have what a crashed one had.
+	// The lease is short, so that a crashed worker's events are soon redelivered.
 	if _, err := c.DefineGroup(ctx, "fulfil", client.GroupDefinition{Key: "tag:order", Lease: "1s", Match: []byte(`{"types":["OrderPlaced","fulfil.Woken","PaymentReceived","OrderCancelled"]}`)}); err != nil {
 		t.Fatal(err)
 	}
@@ -159,7 +159,7 @@ func TestWork(t *testing.T) {
 	}
 }
 
-// A worker adds what the group lacks, and nothing else changes.
+// A worker adds missing types to the group and changes no other setting.
 func TestWork_Group(t *testing.T) {
 	_, c := newProcessNode(t)
 	ctx := t.Context()
@@ -174,7 +174,7 @@ func TestWork_Group(t *testing.T) {
 	if g, err := c.Group(ctx, "fulfil"); err != nil || g.Lease != "7s" || !strings.Contains(string(g.Match), "It's old") {
 		t.Errorf("%+v, %v", g, err)
 	}
-	// A group that chooses events by more than their types would not wake processes.
+	// A group that filters by more than event types would miss wake-ups.
 	g, err := c.DefineGroup(ctx, "all", client.GroupDefinition{Key: "tag:order", Lease: "7s", Match: []byte(`{"category":"order"}`)})
 	if err != nil {
 		t.Fatal(err)
@@ -194,7 +194,7 @@ func TestWork_Group(t *testing.T) {
 	}
 }
 
-// Without the right to change the group, a worker ends with the command for an admin.
+// A worker that may not change the group fails with an error that gives the command for an administrator.
 func TestWork_NarrowToken(t *testing.T) {
 	s := memserver.New(t, func(o *httpapi.Options) { o.Auth = true })
 	s.Now = func() int64 { return time.Now().UnixNano() }
@@ -224,10 +224,10 @@ func TestWork_NarrowToken(t *testing.T) {
 	})
 }
 
-// Two new versions of a program start at the same instant, and each hears another type. Neither takes away what the other has added.
+// Two application versions with different event types start concurrently. Neither removes the other's type from the group.
 func TestWork_TwoVersionsAtOnce(t *testing.T) {
 	_, c := newProcessNode(t)
-	for round := range 20 { // the group is new, and then it is not
+	for round := range 20 { // the first round creates the group, and later rounds change it
 		var versions sync.WaitGroup
 		for _, typ := range []string{"A", "B"} {
 			d := definition(nil)
@@ -245,7 +245,7 @@ func TestWork_TwoVersionsAtOnce(t *testing.T) {
 	}
 }
 
-// During a deploy an old worker gives events back that only the new version hears.
+// During a deploy, an old worker releases the events that only the new version subscribes to.
 func TestWork_Deploy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := memserver.Open(t, nil)
@@ -269,7 +269,7 @@ func TestWork_Deploy(t *testing.T) {
 	})
 }
 
-// The clock of the cluster decides when the time of a wait is up. That of the worker may be slow.
+// Waits time out by the cluster's clock, even if the worker's clock is behind.
 func TestWork_SlowClock(t *testing.T) {
 	s, c := newProcessNode(t)
 	ahead := func() time.Time { return time.Now().Add(20 * time.Minute) }
@@ -285,8 +285,8 @@ func TestWork_SlowClock(t *testing.T) {
 	}
 }
 
-// A person ends a process while its worker is at a step.
-func TestWork_EndedByHand(t *testing.T) {
+// An operator ends a workflow while its worker is running a step.
+func TestWork_EndedByOperator(t *testing.T) {
 	_, c := newProcessNode(t)
 	begun, ended := make(chan bool), make(chan bool)
 	var steps atomic.Int32
@@ -315,8 +315,8 @@ func TestWork_EndedByHand(t *testing.T) {
 	}
 }
 
-// A step may take away what its process began with. The run has that, and comes to its end.
-func TestWork_RemovesItsBeginning(t *testing.T) {
+// A step may delete or erase its workflow's start event. The current run already has the event, and completes.
+func TestWork_StepRemovesStartEvent(t *testing.T) {
 	for name, remove := range map[string]func(context.Context, *client.Client) error{
 		"deletes": func(ctx context.Context, c *client.Client) error {
 			_, err := c.Delete(ctx, "order-1", client.DeleteOptions{})
@@ -350,8 +350,8 @@ func TestWork_RemovesItsBeginning(t *testing.T) {
 	}
 }
 
-// A worker learns nothing about an event that the group has not handed out.
-func TestReport_NotHandedOut(t *testing.T) {
+// A report reveals nothing about an event that the group has not delivered.
+func TestReport_UndeliveredEvent(t *testing.T) {
 	_, c := newProcessNode(t)
 	appendOrderEvent(t, c, 1, "OrderPlaced")
 	clienttest.NoError(t, definition(nil).Define(t.Context(), c))
@@ -361,7 +361,7 @@ func TestReport_NotHandedOut(t *testing.T) {
 	}
 }
 
-// A step ends after its worker had to stop. A cancellation would take it for not done if its result were missing.
+// A step that finishes after its worker was stopped must still record its result. Otherwise a cancellation would skip its compensation.
 func TestWork_StepEndsAfterStop(t *testing.T) {
 	_, c := newProcessNode(t)
 	begun := make(chan bool)

@@ -66,8 +66,7 @@ func TestProjection_Define(t *testing.T) {
 	})
 }
 
-// The client repeats a definition that got no response, because that is safe. If there is never one,
-// the error says that the outcome is unknown.
+// Defining a projection is idempotent, so the client retries without a response. If none ever arrives, it reports an unknown outcome.
 func TestProjection_DefineBroken(t *testing.T) {
 	f := newNode(t)
 	tries := 0
@@ -113,7 +112,7 @@ func TestProjection_Status(t *testing.T) {
 	})
 }
 
-// WaitLive finds the generation beside the live one, and as the only one.
+// WaitLive finds the new generation, whether or not an older one is live.
 func TestProjection_WaitLive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, beside := range []bool{true, false} {
@@ -219,7 +218,7 @@ func TestRows(t *testing.T) {
 	want := []string{
 		rows + "s-00600&" + end, rows + fmt.Sprintf("s-01100&at_position=%d%%40%s&", asOf, memserver.LogID) + end,
 		rows + "s-00600&at_position=1150&" + end, rows + "s-01100&at_position=1150%40" + memserver.LogID + "&" + end,
-		rows + "s-00600&" + atTime + end, rows + "s-01100&at_position=1150%40" + memserver.LogID + "&" + end, // the time may not be over
+		rows + "s-00600&" + atTime + end, rows + "s-01100&at_position=1150%40" + memserver.LogID + "&" + end, // later pages use a position, because the time may be in the future
 	}
 	if got := f.Requests("")[before:]; !slices.Equal(got, want) {
 		t.Errorf("got  %q\nwant %q", got, want)
@@ -231,7 +230,7 @@ func TestRows(t *testing.T) {
 	}
 }
 
-// A member that is misspelled in a condition does not look like a projection without such rows.
+// A misspelled field in a filter is reported, instead of looking like an empty result.
 func TestRows_FailedCondition(t *testing.T) {
 	f := fill(t, 1200)
 	c := newClient(t, nil, f.URL)
@@ -328,7 +327,7 @@ func TestRows_NewDefinition(t *testing.T) {
 	}
 }
 
-// The client does not wait until a projection is built, as it would wait for a leader.
+// Unlike a missing leader, a projection that is still building is not retried.
 func TestRow_Building(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := memserver.Open(t, nil)

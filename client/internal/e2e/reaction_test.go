@@ -12,9 +12,9 @@ import (
 	"cairn/event"
 )
 
-// A program that follows orders crashes after an answer, before its checkpoint is saved. Each order that was not cancelled
-// gets one answer all the same, because a repeated answer has the same id.
-func TestReactionID_AnswersOnce(t *testing.T) {
+// A subscriber crashes after appending a reaction but before saving its checkpoint. Each order that was not cancelled still
+// gets one reaction, because the retry has the same ID.
+func TestReactionID_DeduplicatesReactions(t *testing.T) {
 	s := newNode(t)
 	c := newClient(t, nil, s.URL)
 	const orders = 12
@@ -57,7 +57,7 @@ func TestReactionID_AnswersOnce(t *testing.T) {
 		placed := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: []string{"OrderPlaced"}}}}}
 		return c.Subscribe(clienttest.Context(t), client.AtLeastOnce(checkpoint, handle), client.SubscribeOptions{Filter: placed})
 	}
-	for _, after := range []int{3, 1, 5, orders} { // the last run may have fewer left: some events may have come alone, and be done
+	for _, after := range []int{3, 1, 5, orders} { // the last run may have fewer left, because single-event batches may have been checkpointed
 		handled = 0
 		if err := run(after); !errors.Is(err, errCrash) {
 			t.Fatalf("got %v, want a crash", err)

@@ -170,7 +170,7 @@ func TestTimers_BehindProxy(t *testing.T) {
 		r.Header.Set("X-Forwarded-Prefix", "/v1")
 		http.StripPrefix("/v1", s).ServeHTTP(w, r)
 	})+"/v1")
-	const more = 101 // than a page has
+	const more = 101 // more than one page
 	for range more {
 		if _, err := c.AppendAt(clienttest.Context(t), time.Now().Add(time.Hour), event.Append{Events: []event.Event{{Stream: "a", Type: "T"}}}); err != nil {
 			t.Fatal(err)
@@ -214,7 +214,7 @@ func TestHead(t *testing.T) {
 	}
 }
 
-// A response to HEAD has no body. The error says all the same why the node refused.
+// A HEAD response has no body, but the error still gives the reason for the rejection.
 func TestHead_Refused(t *testing.T) {
 	for code, status := range map[string]int{client.CodeUnauthenticated: 401, client.CodeForbidden: 403, client.CodeLogChanged: 409} {
 		f := newNode(t)
@@ -274,7 +274,7 @@ func TestAllEvents_FetchesAhead(t *testing.T) {
 	}
 }
 
-// A query matches none of the store's own events, also if it asks for nothing else.
+// A query never matches system events, even if its item is empty.
 func TestEvents_WithoutSystem(t *testing.T) {
 	n := fill(t, 1)
 	c := newClient(t, nil, n.URL)

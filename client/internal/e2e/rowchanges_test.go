@@ -9,7 +9,7 @@ import (
 	"cairn/event"
 )
 
-// A program that follows rows begins with all of them, goes on with the changes, and compares after a restore.
+// A row subscriber starts with all rows, continues with changes, and compares all rows after a restore.
 func TestRowChanges(t *testing.T) {
 	f := newNode(t)
 	c := newClient(t, nil, f.URL)

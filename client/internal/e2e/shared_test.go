@@ -21,7 +21,7 @@ import (
 	"cairn/httpapi/memserver"
 )
 
-// alone returns how many appends were requests of their own.
+// alone returns the number of appends that were sent as separate requests.
 func alone(f *memserver.Server) int { return len(f.Requests("POST /v1/streams/")) }
 
 // connections returns how many shared connections there were.
@@ -29,8 +29,7 @@ func connections(f *memserver.Server) int { return len(f.Requests("POST /v1/appe
 
 func idOf(id string) []event.Event { return []event.Event{{Type: "T", ID: id}} }
 
-// Concurrent appends share one connection. Each gets its own answer, and no connection is left after
-// Close.
+// Concurrent appends share one connection, and each gets its own response. Close leaves no connection open.
 func TestShared_ManyCallers(t *testing.T) {
 	f := newNode(t)
 	ended := make(chan struct{})
@@ -76,8 +75,8 @@ func TestShared_ManyCallers(t *testing.T) {
 	}
 }
 
-// A slow append does not delay others. A caller that gives up one does not affect the others.
-func TestShared_GivenUp(t *testing.T) {
+// A slow or cancelled append does not affect the others.
+func TestShared_CallerCancels(t *testing.T) {
 	f := newNode(t)
 	arrived := make(chan struct{})
 	meddle(f, func(id string, decide func() string) string {
@@ -139,7 +138,7 @@ func TestShared_Breaks(t *testing.T) {
 	}
 }
 
-// Errors are the same as for an append that is a request of its own.
+// Errors are the same as for a separate request.
 func TestShared_Refused(t *testing.T) {
 	f := newNode(t)
 	for range 9 {
@@ -164,8 +163,7 @@ func TestShared_Refused(t *testing.T) {
 	}
 }
 
-// Old nodes get no line with a member that they would refuse. A proxy that responds only when a
-// request has ended gets no lines at all.
+// Old nodes receive no line with a field that they would reject. A buffering proxy receives no lines at all.
 func TestShared_Unsupported(t *testing.T) {
 	for _, old := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -224,7 +222,7 @@ func TestShared_StallsAndEnds(t *testing.T) {
 	})
 }
 
-// Data with line ends is never taken for another append.
+// Newlines in event data cannot start another append.
 func TestShared_DataOfSeveralLines(t *testing.T) {
 	f := newNode(t)
 	c := newClient(t, nil, f.URL)
@@ -244,7 +242,7 @@ func TestShared_DataOfSeveralLines(t *testing.T) {
 	}
 }
 
-// An append is a request of its own if the server could treat or refuse it in another way as a line.
+// An append uses a separate request if the server would handle it differently as a line.
 func TestShared_UnsuitableAppends(t *testing.T) {
 	f := newNode(t)
 	meddle(f, func(id string, decide func() string) string {
@@ -266,9 +264,8 @@ func TestShared_UnsuitableAppends(t *testing.T) {
 	}
 }
 
-// The key of an append goes with it on every way: two programs that append the same event under the same
-// condition don't both believe that they did.
-func TestAppend_KeysOnEveryWay(t *testing.T) {
+// Every append method sends the idempotency key, so two clients that append the same event with the same condition do not both succeed.
+func TestAppend_KeyOnEveryRoute(t *testing.T) {
 	f := newNode(t)
 	c := newClient(t, nil, f.URL)
 	ways := map[string]func(key string, a event.Append) error{
@@ -327,7 +324,7 @@ func TestShared_ContextDone(t *testing.T) {
 	}
 }
 
-// An append without an answer is repeated alone. The connection goes on, because others are answered.
+// An append without a response is retried as a separate request. The connection stays open, because other lines get responses.
 func TestShared_OneUnanswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := memserver.Open(t, nil)
@@ -356,7 +353,7 @@ func TestShared_OneUnanswered(t *testing.T) {
 	})
 }
 
-// Close lets an append that waits have its answer. It does not wait for one whose caller has given up.
+// Close waits for the response to a pending append, unless its caller has cancelled.
 func TestShared_CloseMeanwhile(t *testing.T) {
 	for _, givesUp := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

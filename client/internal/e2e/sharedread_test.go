@@ -18,10 +18,10 @@ import (
 	"cairn/httpapi/memserver"
 )
 
-// readsAlone returns how many reads were requests of their own.
+// readsAlone returns the number of reads that were sent as separate requests.
 func readsAlone(f *memserver.Server) int { return len(f.Requests("GET /v1/streams/")) }
 
-// Each caller gets its own page, which has what was appended before the call and stays as it is.
+// Each caller gets its own page, which includes all earlier appends and is not modified by later reads.
 func TestSharedReads_ManyCallers(t *testing.T) {
 	f := newNode(t)
 	c := newClient(t, nil, f.URL)
@@ -53,7 +53,7 @@ func TestSharedReads_ManyCallers(t *testing.T) {
 	}
 }
 
-func TestSharedReads_LikeAlone(t *testing.T) {
+func TestSharedReads_MatchSeparateRequests(t *testing.T) {
 	f := newNode(t)
 	f.Add(moved("a", "T", 1), moved("a", "T", 2), moved(`größe/"`, "T", 3), event.Event{Stream: "large", Type: "T", Data: []byte(`"` + strings.Repeat("x", 70<<10) + `"`)})
 	shared, alone := newClient(t, nil, f.URL), newClient(t, nil, f.URL)
@@ -88,7 +88,7 @@ func TestSharedReads_LikeAlone(t *testing.T) {
 	}
 }
 
-// A client that reads much asks for the connection. Without it all reads work, too.
+// A client that reads frequently opens a shared connection. Reads also work if that is unsupported.
 func TestSharedReads_Opens(t *testing.T) {
 	for name, route := range map[string]string{"new node": "", "old node": "GET /v1/limits", "proxy without the route": "POST /v1/reads"} {
 		t.Run(name, func(t *testing.T) {

@@ -10,14 +10,14 @@ import (
 	"strings"
 	"testing"
 
-	"modernc.org/sqlite" // also the driver "sqlite"
+	"modernc.org/sqlite" // also registers the driver "sqlite"
 
 	"cairn/client"
 	"cairn/client/internal/clienttest"
 	"cairn/event"
 )
 
-// Each event counts once in the database, whatever crashes, also if two copies of the program run.
+// Each event is applied to the database once, despite crashes and two concurrent subscribers.
 func TestExactlyOnce(t *testing.T) {
 	f := newNode(t)
 	c := newClient(t, nil, f.URL)
@@ -109,9 +109,9 @@ func (c changesConn) ExecContext(ctx context.Context, query string, args []drive
 // A driver can be registered only once, also if the tests run several times.
 func init() { sql.Register("counts changes", &countsChanges{}) }
 
-// A program may move its checkpoint to where it is, to keep others from moving it. Databases count the
-// rows of such an UPDATE in different ways.
-func TestSQLCheckpoint_MoveToTheSame(t *testing.T) {
+// An application may move its checkpoint to the current position in order to lock it. Databases count the affected rows of
+// such an UPDATE differently.
+func TestSQLCheckpoint_MoveToSamePosition(t *testing.T) {
 	for _, name := range []string{"sqlite", "counts changes"} {
 		db, err := sql.Open(name, filepath.Join(t.TempDir(), "db"))
 		if err != nil {

@@ -133,7 +133,7 @@ func TestSubscribe_AtLeastOnce(t *testing.T) {
 	}
 }
 
-// The checkpoint also advances past events that the filter does not choose.
+// The checkpoint also advances past events that the filter excludes.
 func TestSubscribe_SparseFilter(t *testing.T) {
 	f := newNode(t)
 	addMany(f, 5)
@@ -148,7 +148,7 @@ func TestSubscribe_SparseFilter(t *testing.T) {
 	}
 }
 
-// A query of several items can be followed, and one stream by types.
+// Subscriptions support queries with several items, and type filters on one stream.
 func TestFollow_Query(t *testing.T) {
 	f := newNode(t)
 	for _, e := range []event.Event{{Stream: "a", Type: "X"}, {Stream: "b", Type: "Y", Tags: []string{"t"}}, {Stream: "a", Type: "Z"}, {Stream: "a", Type: "X"}, {Stream: "b", Type: "X"}} {

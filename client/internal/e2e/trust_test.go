@@ -65,7 +65,7 @@ func (n *guardedNode) log() (asked, refused []string) {
 	return slices.Clone(n.asked), slices.Clone(n.refused)
 }
 
-// certificate returns a certificate for names, valid until then. It is also its own authority.
+// certificate returns a self-signed certificate for names that expires at until.
 func certificate(t *testing.T, until time.Time, names ...string) (tls.Certificate, []byte) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -213,7 +213,7 @@ func TestClient_Untrusted(t *testing.T) {
 		if !client.IsUntrusted(err) || !client.IsUnavailable(err) || !strings.Contains(err.Error(), "speaks HTTPS; write https://") {
 			t.Errorf("got %v", err)
 		}
-		// While nodes get their certificates one after the other, clients use the remaining ones.
+		// During a rolling certificate change, clients use the remaining nodes.
 		if _, err := newClient(t, nil, node, newNode(t).URL).Append(clienttest.Context(t), "a", []event.Event{{Type: "T"}}); err != nil {
 			t.Error(err)
 		}

@@ -18,7 +18,7 @@ import (
 	"cairn/httpapi/memserver"
 )
 
-// busy is a client in a synctest bubble. One of its decisions has lost a conflict, and keeps the turn until free is called.
+// busy is a client in a synctest bubble. One of its decisions has had a conflict, and blocks the decision queue until free is called.
 type busy struct {
 	t    *testing.T
 	node *memserver.Server
@@ -27,8 +27,7 @@ type busy struct {
 	work sync.WaitGroup
 }
 
-// deposit returns a decision that deposits an amount in stream a. It depends on that stream, or on a query. called
-// is called with each decision.
+// deposit returns a decider that deposits into stream a, and depends on that stream or on a query. It calls called in each attempt.
 func deposit(byQuery bool, amount int, called func()) client.Decider[funds] {
 	d := client.Decider[funds]{Streams: []string{"a"}, Fold: (*funds).add, Decide: func(*funds) ([]event.Event, error) {
 		if called != nil {
@@ -64,7 +63,7 @@ func inBusyBubble(t *testing.T, byQuery bool, test func(*testing.T, *busy)) {
 	})
 }
 
-// start starts a decision that is to end with that error, and returns when it has ended or waits.
+// start starts a decision that must end with want, and returns once it has finished or is queued.
 func (b *busy) start(ctx context.Context, d client.Decider[funds], want error) *client.Decision[funds] {
 	made := new(client.Decision[funds])
 	b.work.Go(func() {
@@ -88,8 +87,8 @@ func (b *busy) hasAmounts(want ...string) {
 	}
 }
 
-// Decisions append in the order in which they came, and none is refused. One that is cancelled leaves the queue.
-func TestTurns_InOrder(t *testing.T) {
+// Queued decisions append in arrival order without conflicts. A cancelled one leaves the queue.
+func TestContention_InOrder(t *testing.T) {
 	for _, byQuery := range []bool{false, true} {
 		inBusyBubble(t, byQuery, func(t *testing.T, b *busy) {
 			ctx, cancel := context.WithCancel(t.Context())
@@ -111,8 +110,8 @@ func TestTurns_InOrder(t *testing.T) {
 	}
 }
 
-// Only decisions wait that would make those in the queue lose, and that may be made again.
-func TestTurns_WhoWaits(t *testing.T) {
+// A decision is queued only if it would conflict with those in the queue, and may be retried.
+func TestContention_QueuesOnlyConflictingDecisions(t *testing.T) {
 	inBusyBubble(t, false, func(t *testing.T, b *busy) {
 		nothing, elsewhere, once := deposit(false, 0, nil), deposit(false, 0, nil), deposit(false, 2, nil)
 		nothing.Decide = func(*funds) ([]event.Event, error) { return nil, nil }
@@ -126,9 +125,9 @@ func TestTurns_WhoWaits(t *testing.T) {
 	})
 }
 
-// A function that blocks holds the others up for MaxBackoff, however many they are. A decision whose state is the same
-// after the wait is not made again.
-func TestTurns_SlowFunction(t *testing.T) {
+// A blocked Decide function delays the whole queue by at most MaxBackoff. A decision is not recomputed if its state is
+// unchanged after the wait.
+func TestContention_SlowFunction(t *testing.T) {
 	inBusyBubble(t, false, func(t *testing.T, b *busy) {
 		made := b.start(t.Context(), deposit(false, 2, nil), nil)
 		time.Sleep(time.Second) // MaxBackoff
@@ -139,8 +138,8 @@ func TestTurns_SlowFunction(t *testing.T) {
 	})
 }
 
-// A function may decide about the same stream while it has the turn.
-func TestTurns_Nested(t *testing.T) {
+// A Decide function at the head of the queue may start another decision on the same stream.
+func TestContention_Nested(t *testing.T) {
 	inBusyBubble(t, false, func(t *testing.T, b *busy) {
 		calls := 0
 		b.start(t.Context(), deposit(false, 3, func() {
@@ -156,8 +155,8 @@ func TestTurns_Nested(t *testing.T) {
 	})
 }
 
-// Transfers between two streams, in both directions, get their turn although each stream is always busy.
-func TestTurns_TwoBusyStreams(t *testing.T) {
+// Transfers in both directions between two streams are not starved, although both streams are always busy.
+func TestContention_TwoBusyStreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := memserver.Open(t, nil)
 		c := newClient(t, func(c *client.Config) {
@@ -200,8 +199,8 @@ func TestTurns_TwoBusyStreams(t *testing.T) {
 	})
 }
 
-// Against other programs a decision does not pause longer and longer, and by default it goes on until RetryFor is over.
-func TestDecide_AgainstOtherPrograms(t *testing.T) {
+// Conflicts with other clients do not increase the backoff without bound. By default, Decide retries until RetryFor expires.
+func TestDecide_ConflictsWithOtherClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const try, retryFor = 10 * time.Millisecond, 2 * time.Second
 		f := memserver.Open(t, nil)

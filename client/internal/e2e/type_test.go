@@ -41,8 +41,7 @@ func TestRegisterSchema(t *testing.T) {
 			t.Errorf("an unknown outcome: %v", err)
 		}
 
-		// A schema comes into force when the projections that use its type are built for it. RegisterSchema
-		// waits for that.
+		// RegisterSchema waits until the projections that use the type are rebuilt and the schema is active.
 		if _, err := c.DefineProjection(clienttest.Context(t), "p", []byte(`{"when":{"*":"{}"}}`)); err != nil {
 			t.Fatal(err)
 		}

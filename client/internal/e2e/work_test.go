@@ -39,7 +39,7 @@ func withGroup(t *testing.T, s *memserver.Server, d client.GroupDefinition) *mem
 	return s
 }
 
-// addOrders appends n events to each of so many streams, in turn.
+// addOrders appends n events to each stream, in round-robin order.
 func addOrders(s *memserver.Server, streams, n int) {
 	for i := range n {
 		for stream := range streams {
@@ -98,9 +98,9 @@ func waitGroup(t *testing.T, c *client.Client, what string, is func(*client.Grou
 
 func isIdle(g *client.Group) bool { return g.UnderWay+g.Waiting+g.Parked == 0 }
 
-// Several workers share the events. Each is answered once, in the order of its stream, by an append that
-// settles it, in one of the ways there are. Nothing else is sent to settle them.
-func TestWork_Answers(t *testing.T) {
+// Several workers share the events. Each event is acknowledged once, in stream order, by the append of its result. No
+// separate acknowledgement is sent.
+func TestWork_AcknowledgesWithAppend(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`)})
 	const streams, each = 7, 12
 	addOrders(s, streams, each)
@@ -132,7 +132,7 @@ func TestWork_Answers(t *testing.T) {
 	}
 }
 
-// answer answers a delivery, in another way for each stream.
+// answer appends the result of a delivery, using a different client method for each stream.
 func answer(ctx context.Context, c *client.Client, d *client.Delivery) error {
 	mail := event.Event{Stream: "mail-" + d.Event.Stream, Type: "MailSent", Data: d.Event.Data}
 	settles := []event.Settlement{d.Settlement()}
@@ -161,8 +161,8 @@ func answer(ctx context.Context, c *client.Client, d *client.Delivery) error {
 	return err
 }
 
-// What a handler returns decides about its event, and about the later ones of its key.
-func TestWork_Verdicts(t *testing.T) {
+// A handler's return value determines what happens to its event and to later events of the key.
+func TestWork_HandlerResults(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`), Attempts: 2})
 	c := newClient(t, nil, s.URL)
 	var mu sync.Mutex
@@ -200,7 +200,7 @@ func TestWork_Verdicts(t *testing.T) {
 	waitGroup(t, c, "all is done", isIdle)
 	w.end(t)
 	for stream, want := range map[string][]string{
-		"order-0": {`{"n":0} 1`, `{"n":0} 1`, `{"n":0} 1`, `{"n":0} 1`, `{"n":1} 1`}, // a pause of its own is no attempt
+		"order-0": {`{"n":0} 1`, `{"n":0} 1`, `{"n":0} 1`, `{"n":0} 1`, `{"n":1} 1`}, // RetryIn does not count as a failed attempt
 		"order-1": {`{"n":0} 1`, `{"n":1} 1`},
 		"order-2": {`{"n":0} 1`, `{"n":1} 1`},
 	} {
@@ -219,8 +219,7 @@ func TestWork_Verdicts(t *testing.T) {
 	}
 }
 
-// A worker that stops finishes what it has begun. All else, another worker gets at once, also what a node
-// was just handing out.
+// A stopping worker finishes its running handlers. It immediately releases all other events, including those of a lease in flight.
 func TestWork_Stops(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`), Lease: "24h"})
 	addOrders(s, 20, 1)
@@ -262,8 +261,7 @@ func TestWork_Stops(t *testing.T) {
 	}
 }
 
-// lose has the node serve the requests of a route, and breaks the connection instead of answering while
-// want returns true.
+// lose lets the node handle a route's requests, but breaks the connection instead of responding while want returns true.
 func lose(s *memserver.Server, route string, want func(body []byte) bool) {
 	s.Replace("POST /v1/groups/mailer/"+route, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -276,8 +274,8 @@ func lose(s *memserver.Server, route string, want func(body []byte) bool) {
 	})
 }
 
-// The answers to all kinds of requests are lost. Nothing is handled twice, and nothing reported as failed.
-func TestWork_LostAnswers(t *testing.T) {
+// Responses to each kind of request are lost. No event is handled twice or reported as failed.
+func TestWork_LostResponses(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`), Lease: "24h"})
 	var mu sync.Mutex
 	lost := map[string]int{}
@@ -313,9 +311,8 @@ func TestWork_LostAnswers(t *testing.T) {
 	}
 }
 
-// The worker ends while a node hands events out to it, so that it never sees the answer. Another worker
-// gets them all the same.
-func TestWork_StopsWhileAsking(t *testing.T) {
+// The worker stops before it receives the response to a lease. Another worker still gets the events.
+func TestWork_StopsDuringLease(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`), Lease: "24h"})
 	c := newClient(t, nil, s.URL)
 	var w *shift
@@ -375,9 +372,8 @@ func TestWork_Extends(t *testing.T) {
 	})
 }
 
-// A worker that could not lengthen its lease in time learns that another one has its event. Nothing that
-// it says counts.
-func TestWork_Overtaken(t *testing.T) {
+// A worker that fails to extend its lease learns that another worker has the event, and its results are rejected.
+func TestWork_LeaseLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := withGroup(t, memserver.Open(t, nil), client.GroupDefinition{Match: []byte(`{"category":"order"}`), Lease: "1s"})
 		addOrders(s, 1, 1)
@@ -416,8 +412,8 @@ func TestWork_Overtaken(t *testing.T) {
 	})
 }
 
-// After a restore the group rests. Then the worker goes on by itself, also with what was done after the
-// backup.
+// After a restore, deliveries are held. Once they resume, the worker continues, and again receives the events that it
+// acknowledged after the backup.
 func TestWork_Restored(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`)})
 	addOrders(s, 1, 2)
@@ -445,10 +441,10 @@ func TestWork_Restored(t *testing.T) {
 	}
 	want(backup-1, backup)
 	waitGroup(t, c, "all is done again", isIdle)
-	w.end(t) // before the new node, which it would wait for
+	w.end(t) // stop the worker first, because it would wait for the new node
 }
 
-// A worker learns when the nodes are gone, and when they are back.
+// The worker reports both the loss and the recovery of its connection.
 func TestWork_Reconnects(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{})
 	var gone atomic.Bool
@@ -492,7 +488,7 @@ func TestWork_Refused(t *testing.T) {
 	}
 }
 
-// After a restore, the fence of a delivery may be that of another one. An answer to the old one is refused.
+// After a restore, fencing tokens can repeat. A result for a delivery from the old log is rejected.
 func TestSettles_Restored(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`), Lease: "24h"})
 	addOrders(s, 1, 2)
@@ -514,8 +510,8 @@ func TestSettles_Restored(t *testing.T) {
 	}
 }
 
-// A group that was moved has handed out events since. To move it again would have them handled twice.
-func TestSeek_LostAnswer(t *testing.T) {
+// A seek is not retried, because events delivered since the first attempt would be processed twice.
+func TestSeek_LostResponse(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`)})
 	var asked atomic.Int32
 	lose(s, "seek", func([]byte) bool { return asked.Add(1) == 1 })
@@ -525,7 +521,7 @@ func TestSeek_LostAnswer(t *testing.T) {
 	}
 }
 
-// The calls that Work is made of.
+// Tests the low-level calls that Work uses.
 func TestLease(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`), Lease: "24h"})
 	addOrders(s, 2, 2)
@@ -570,9 +566,9 @@ func TestLease(t *testing.T) {
 	}
 }
 
-// A worker says of events that it gives back whether a handler has begun them. An older node does not know that
-// word, and takes them back all the same.
-func TestWork_GivesBackUnbegun(t *testing.T) {
+// When a worker releases events, it reports whether a handler has started them. With an older node that rejects this field,
+// the events are still released.
+func TestWork_ReleasesUnstartedEvents(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`)})
 	var refused, accepted atomic.Int32
 	s.Replace("POST /v1/groups/mailer/settle", func(w http.ResponseWriter, r *http.Request) {
@@ -598,7 +594,7 @@ func TestWork_GivesBackUnbegun(t *testing.T) {
 	waitGroup(t, c, "both wait", func(g *client.Group) bool { return g.Waiting == 2 && g.UnderWay == 0 })
 }
 
-// Events with an id of their own may be in the log already, without a cause.
+// Events with a client-supplied ID may already be stored without a causation ID.
 func TestSettles_KnownIDs(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`)})
 	addOrders(s, 2, 1)
@@ -622,8 +618,8 @@ func TestSettles_KnownIDs(t *testing.T) {
 	}
 }
 
-// A result that a node does not take keeps no other one from counting.
-func TestWork_ResultsCountEach(t *testing.T) {
+// A rejected result does not affect the other results in its request.
+func TestWork_ResultsAreIndependent(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`), Attempts: 1})
 	s.Replace("POST /v1/groups/mailer/settle", func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
