@@ -35,7 +35,7 @@ func archiveOfNode(t *testing.T, place string) string {
 	return log.ID
 }
 
-// If two logs could be meant, the commands show them with the flag that chooses.
+// If the archive contains two logs, the commands list them with the flag that selects one.
 func TestRestore_AsksWhichLog(t *testing.T) {
 	t.Parallel()
 	dir, data := t.TempDir(), filepath.Join(t.TempDir(), "data")
@@ -50,8 +50,8 @@ func TestRestore_AsksWhichLog(t *testing.T) {
 	}
 }
 
-// After a rollback of disks the archive alone has the lost events. So the check of a damaged one
-// never asks to delete files, and names the condition under which the nodes store them again.
+// After a disk rollback, only the archive has the lost events. The check of a corrupt archive therefore never suggests
+// deleting files, and explains when the nodes upload them again.
 func TestCheck_DamagedArchive(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

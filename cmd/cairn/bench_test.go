@@ -14,7 +14,7 @@ import (
 	"cairn/cmd/cairn/cluster"
 )
 
-// bench measures for a moment, and for longer where a busy machine does nothing in that.
+// bench runs a short benchmark, and retries with a longer one if a busy machine completes no append.
 func (f *testNode) bench(t *testing.T, args ...string) (out, seconds string) {
 	t.Helper()
 	for _, seconds = range []string{"0.3", "3", "30"} {
@@ -64,7 +64,7 @@ func TestBench(t *testing.T) {
 	}
 }
 
-// The Go client measures the same work.
+// The benchmark sends the same load through the Go client.
 func TestBench_GoClient(t *testing.T) {
 	f := newTestNode(t)
 	f.bench(t, "--clients", "4", "--batch", "2", "--warmup", "1ms", "--streams", "5", "--go-client")
@@ -90,7 +90,7 @@ func TestBench_NothingSucceeds(t *testing.T) {
 	}))
 	defer s.Close()
 	url = s.URL
-	for _, seconds := range []string{"0.05", "0.5", "5", "50"} { // as long as no answer has come
+	for _, seconds := range []string{"0.05", "0.5", "5", "50"} { // until a response arrives
 		code, _, errs := runAt(t, url, "", "bench", "--clients", "2", "--seconds", seconds, "--warmup", "0s")
 		if code == 1 && errs == "cairn: no append succeeded: status 503 too much to do\n" {
 			return

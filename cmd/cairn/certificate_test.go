@@ -16,7 +16,7 @@ import (
 	"cairn/cmd/cairn/cli"
 )
 
-// try runs a command and returns what it printed, and how it ended.
+// try runs a command and returns its exit code and output.
 func try(t *testing.T, args ...string) (code int, out, errs string) {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
@@ -42,7 +42,7 @@ func mode(t *testing.T, path string) os.FileMode {
 	return info.Mode().Perm()
 }
 
-// Two commands make what clients trust, for every name that was given, and take nothing away.
+// The ca and node commands create certificates that are valid for every given name, and overwrite nothing.
 func TestCert(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir())
@@ -102,8 +102,8 @@ func TestCert(t *testing.T) {
 	}
 }
 
-// A cluster with certificates of 'cairn cert' is asked by its authority, and with a token that
-// stands in no list of processes. Who lacks the authority is told at once.
+// The CLI connects with the CA from 'cairn cert', and with a token that does not appear in the process list. Without the CA,
+// it fails immediately.
 func TestRun_HTTPS(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

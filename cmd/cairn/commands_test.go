@@ -11,7 +11,7 @@ import (
 	"cairn/cmd/cairn/cli"
 )
 
-// The help lists about twenty commands. Each of the others is found below one of them.
+// The help lists about twenty top-level commands. All others are available as subcommands.
 func TestCommands_AboutTwenty(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer

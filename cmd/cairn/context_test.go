@@ -12,7 +12,7 @@ import (
 	"cairn/internal/beside"
 )
 
-// TestMain keeps the tests from the clusters of who runs them.
+// TestMain isolates the tests from the developer's own contexts and clusters.
 func TestMain(m *testing.M) { os.Exit(testMain(m)) }
 
 func testMain(m *testing.M) int {
@@ -42,7 +42,7 @@ func TestContext(t *testing.T) {
 	must(t, "context", "add", "prod", "--node", "https://a:1,https://b:1", "--ca", ca, "--token-file", "-")
 	must(t, "context", "add", "test", "--node", "c:1", "--token", "other-secret")
 	must(t, "context", "use", "prod")
-	must(t, "context", "add", "prod", "--node", "https://b:1") // the rest stays
+	must(t, "context", "add", "prod", "--node", "https://b:1") // other settings are preserved
 	if err := os.Remove(ca); err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestContext(t *testing.T) {
 		about string
 		flags cli.TargetFlags
 		env   map[string]string
-		want  string // nodes, token, whether there is an authority
+		want  string // nodes, token, and whether a CA is set
 	}{
 		{"the context in use", cli.TargetFlags{}, nil, "https://b:1 token-of-stdin ca"},
 		{"another one", cli.TargetFlags{Context: "test"}, nil, "c:1 other-secret"},
@@ -91,7 +91,7 @@ func TestContext(t *testing.T) {
 	}
 
 	a := &cli.App{Flags: cli.TargetFlags{Nodes: []string{"d:1"}, TokenFile: "-"}, Stdin: strings.NewReader("piped\n")}
-	for range 2 { // commands ask more than once
+	for range 2 { // commands resolve the target more than once
 		if got, err := a.Target(); err != nil || got.Token != "piped" {
 			t.Fatalf("got %+v, %v", got, err)
 		}

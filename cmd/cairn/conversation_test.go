@@ -7,7 +7,7 @@ import (
 	"cairn/event"
 )
 
-// A conversation of agents can be read in the table, whatever framework has written it.
+// The table shows agent conversations readably, whichever framework wrote them.
 func TestRead_Conversation(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -38,7 +38,7 @@ func TestRead_Conversation(t *testing.T) {
 	}
 }
 
-// A message is found once, where it was said, also if the data are packed or later checkpoints repeat it.
+// A message is found once, in its original event, even if the data is compressed or later checkpoints repeat it.
 func TestFind_Conversation(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)

@@ -14,8 +14,8 @@ import (
 	"cairn/event"
 )
 
-// A request that is cut off ends no command: each goes on for as long as --timeout says.
-func TestCommands_GoOnAfterACut(t *testing.T) {
+// Each command retries an interrupted request until --timeout expires.
+func TestCommands_RetryBrokenConnections(t *testing.T) {
 	t.Parallel()
 	_, segment := nodeData(t)
 	for _, args := range [][]string{
@@ -52,8 +52,8 @@ func TestCommands_GoOnAfterACut(t *testing.T) {
 	}
 }
 
-// Who waits is told why, once, and long before --timeout is over.
-func TestConnect_SaysWhatItWaitsFor(t *testing.T) {
+// The reason is printed once, long before --timeout expires.
+func TestConnect_ReportsWhyItWaits(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
 	node, err := url.Parse(f.url)

@@ -37,7 +37,7 @@ func TestDelete(t *testing.T) {
 	if code, _, errs := f.run(t, "", "delete", "session-7", "--yes"); code != 0 || !strings.Contains(errs, "nothing left to delete") {
 		t.Errorf("again: %d %s", code, errs)
 	}
-	// The total has counted the events. With other rules it never will.
+	// The projection has counted the deleted events, but a changed definition could not.
 	const changed = `{"name":"types","key":"event.type","when":{"Said":"{'n': 1}"}}`
 	for i, command := range []string{"try", "apply", "apply"} {
 		code, _, errs := f.run(t, changed, "projection", command, "-f", "-", "-o", "text")
@@ -63,7 +63,7 @@ func TestDelete(t *testing.T) {
 	}
 }
 
-// Deleted events don't come back, and the commands say so.
+// A retried append does not restore deleted events, and the commands report that.
 func TestDelete_AppendedAgain(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)

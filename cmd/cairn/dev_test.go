@@ -13,7 +13,7 @@ import (
 	"cairn/cmd/cairn/cli"
 )
 
-// Tests find their node in CAIRN_NODE. It ends with them, and their exit code stays.
+// The child program finds the node in CAIRN_NODE. The node stops when the program exits, and the exit code is passed on.
 func TestDev_Program(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	var out, errs bytes.Buffer
@@ -36,7 +36,7 @@ func TestDev_Program(t *testing.T) {
 	}
 }
 
-// Without a program, the address is all that stands on standard output. With --data the events stay, though the port changes.
+// Without a program, only the address is printed to standard output. With --data, events survive a restart on another port.
 func TestDev_Single(t *testing.T) {
 	dir := t.TempDir()
 	for _, want := range []int{http.StatusCreated, http.StatusOK} {

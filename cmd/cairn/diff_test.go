@@ -9,8 +9,7 @@ import (
 	"cairn/event"
 )
 
-// The version that diff asks for is appended just after the node has said that there is none. Its events
-// are not taken for erased ones.
+// The requested version is appended just after the node reported it as missing. diff must not conclude that it was erased.
 func TestDiff_VersionComesMeanwhile(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)

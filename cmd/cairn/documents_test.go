@@ -24,8 +24,8 @@ var (
 	source   = regexp.MustCompile(`^[a-z][a-z-]*/([a-z/-]*/|[a-z/_-]+\.[a-z]+)?$`)
 )
 
-// What the documents name within a text is there: commands and flags of cairn, flags of cairn-node, routes, and in
-// ARCHITECTURE.md files and directories. (What stands in blocks of its own is typed by a test of cmd/node.)
+// Everything that the documents mention inline exists: commands, flags, routes, and the paths in ARCHITECTURE.md. A test in
+// cmd/node executes the code blocks.
 func TestDocuments_NameWhatExists(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("../../docs/*.md")
@@ -93,7 +93,7 @@ func eachCommand(c *cobra.Command, do func(*cobra.Command)) {
 	}
 }
 
-// missing says which command or flag of a line there is not.
+// missing describes a command or flag in words that does not exist.
 func missing(root *cobra.Command, words []string) string {
 	c, rest, err := root.Find(words)
 	if err != nil {
@@ -114,8 +114,7 @@ func missing(root *cobra.Command, words []string) string {
 	return ""
 }
 
-// readRoutes returns what knows the routes of a node, and without a method also what
-// several of them begin with.
+// readRoutes returns a function that reports whether a route exists. Without a method, it also accepts a path prefix.
 func readRoutes(t *testing.T) func(method, path string) bool {
 	text, err := os.ReadFile("../../httpapi/openapi.json")
 	if err != nil {

@@ -23,7 +23,7 @@ var released = []string{
 	"recovery.md#a-disk-was-rolled-back", "recovery.md#damaged-data", "recovery.md#lost-a-disk", "recovery.md#two-clusters-met",
 }
 
-// The pages that programs name are there: those of releases, and those of today's messages, settings and comments.
+// Every page exists that a release, or a current message, setting or comment, refers to.
 func TestDocuments_NamedByPrograms(t *testing.T) {
 	t.Parallel()
 	for _, place := range released {
@@ -58,7 +58,7 @@ func TestDocuments_NamedByPrograms(t *testing.T) {
 	}
 }
 
-// checkPlace looks whether a file is there, with a heading unless that is "".
+// checkPlace checks that a file exists, and that it contains heading unless that is empty.
 func checkPlace(t *testing.T, from, file, heading string) {
 	t.Helper()
 	if _, err := os.Stat(file); err != nil {
@@ -78,12 +78,12 @@ func checkPlace(t *testing.T, from, file, heading string) {
 
 var notInAnchor = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 
-// anchorOf is what a link to a heading has after #.
+// anchorOf returns the URL fragment of a heading.
 func anchorOf(heading string) string {
 	return strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(heading), ""), " ", "-")
 }
 
-// Links between the documents lead to a file, and to a heading that is there.
+// Links between documents point to existing files and headings.
 func TestDocuments_Links(t *testing.T) {
 	t.Parallel()
 	link := regexp.MustCompile(`\]\(([^):#]*)(?:#([^)]*))?\)`)

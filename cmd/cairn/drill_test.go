@@ -66,8 +66,8 @@ func broke(r drill.Result, promise string) bool {
 	return slices.ContainsFunc(r.Promises, func(p drill.Promise) bool { return p.Verdict == drill.Broken && strings.Contains(p.Text, promise) })
 }
 
-// A drill holds twice in a row, beside another program and behind a proxy that loses responses. It leaves only that program's stream.
-func TestDrill_Holds(t *testing.T) {
+// A drill passes twice in a row, alongside another client and behind a proxy that drops responses. Only the other client's stream remains.
+func TestDrill_Passes(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)
 	var requests atomic.Int64
@@ -133,7 +133,7 @@ func TestDrill_FindsTwoClusters(t *testing.T) {
 	}
 }
 
-func TestDrill_TooLittle(t *testing.T) {
+func TestDrill_TooFewOperations(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)
 	code, out, errs := n.run(t, "", "cluster", "drill", "--time", "1s", "--rate", "1", "-o", "text", "--report", filepath.Join(t.TempDir(), "report.html"))

@@ -17,7 +17,7 @@ const fakeErasure = `{"id":"e-1","position":7,"time":"2026-01-02T03:04:05Z","eve
            "archive":{"place":"/b/log-2","gone":true,"earlier":[{"place":"/b/log-1","gone":false,"reason":"no right","common":1005,"last":1009}]}},
           {"node":"node-2","hidden":false,"projections":false,"released":false,"segments":false,"gone":false,"error":"it is away"}]}`
 
-// newErasures returns a node of a cluster in which another node is away, and the last erasure it was asked for.
+// newErasures returns a node that reports an unreachable peer, and a pointer to its last erasure request.
 func newErasures(t *testing.T) (f *testNode, asked *string) {
 	f, asked = newTestNode(t), new(string)
 	f.Replace("POST /v1/erasures", func(w http.ResponseWriter, r *http.Request) {
@@ -78,7 +78,7 @@ func TestErase(t *testing.T) {
 	}
 }
 
-// watched is a writer that notes when a text was written.
+// watched is a writer that closes seen when text is written.
 type watched struct {
 	text string
 	seen chan struct{}
@@ -92,8 +92,8 @@ func (s *watched) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// An erasure that takes longer than --timeout goes on, and the command tells its outcome.
-func TestErase_TakesLonger(t *testing.T) {
+// If an erasure takes longer than --timeout, the command keeps waiting and reports its outcome.
+func TestErase_OutlastsTimeout(t *testing.T) {
 	f := newTestNode(t)
 	says := &watched{text: "still waiting for the outcome", seen: make(chan struct{})}
 	asked := 0
@@ -117,7 +117,7 @@ func TestErase_TakesLonger(t *testing.T) {
 	}
 }
 
-// Without a leader nobody works on an erasure, so the command ends after --timeout and says why.
+// Without a leader, an erasure cannot progress, so the command fails after --timeout with the reason.
 func TestErase_NoLeader(t *testing.T) {
 	f := newTestNode(t)
 	f.Replace("POST /v1/erasures", func(_ http.ResponseWriter, r *http.Request) {
@@ -152,8 +152,8 @@ func TestErase_StatusAndCertificate(t *testing.T) {
 	}
 }
 
-// An erased event is moved as one: the stream keeps its versions, and what compensates the event is
-// accepted. What is erased at the destination is there already, whatever an older export says of it.
+// An erased event is imported as erased, so the stream keeps its versions and its compensation is accepted. An event that is
+// erased at the destination is a duplicate, even if an older export still has its data.
 func TestImport_Erased(t *testing.T) {
 	t.Parallel()
 	from, to := newTestNode(t), newTestNode(t)
@@ -166,7 +166,7 @@ func TestImport_Erased(t *testing.T) {
 	from.ok(t, old, "import")
 	from.erase(t, "--tag", "x")
 	exported := from.ok(t, "", "export")
-	// Release 0.2 took no notice of what else such a line had.
+	// Release 0.2 ignored the data and metadata of such a line.
 	exported = strings.Replace(exported, `"data":null,"erased":true`, `"data":{"amount":1},"meta":{"by":"someone"},"erased":true`, 1)
 	for _, want := range []string{`"appended":3,"duplicate":0`, `"appended":0,"duplicate":3`} {
 		if code, out, errs := to.run(t, exported, "import"); code != 0 || !strings.Contains(out, want) {
@@ -188,8 +188,7 @@ func TestImport_Erased(t *testing.T) {
 	}
 }
 
-// Commands go on over erased events.
-func TestErased_GoOn(t *testing.T) {
+func TestErased_CommandsContinue(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
 	f.ok(t, `{"name":"accounts","match":{"category":"account"},"when":{"Opened":"{'n': event.data.n}"}}`, "projection", "apply", "-f", "-")
@@ -245,7 +244,7 @@ func TestReceipt_OfAnAncestor(t *testing.T) {
 	}
 }
 
-// The result says what stays, and --whole-streams leaves nothing.
+// The result lists the remaining data, and --whole-streams leaves none.
 func TestErase_WholeStreams(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)

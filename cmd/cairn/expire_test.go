@@ -16,7 +16,7 @@ func TestExpire(t *testing.T) {
 	for _, stream := range []string{"session-1", "session-2", "order-1"} {
 		f.Add(event.Event{Stream: stream, Type: "Said"})
 	}
-	for range 90 { // the node's clock goes on by a second with each event
+	for range 90 { // each event advances the node's clock by one second
 		f.Add(event.Event{Stream: "session-3", Type: "Said"})
 	}
 	f.ok(t, "", "group", "put", "mailer", "--category", "session", "--start", "beginning")

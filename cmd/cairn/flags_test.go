@@ -10,14 +10,13 @@ import (
 	"cairn/cmd/cairn/cli"
 )
 
-// Whoever gives a flag twice gets both values, or an error: `erase --stream a --stream b` must not leave a
-// as it is. This holds for every flag that names something.
+// A repeated flag that selects something either keeps both values or fails: `erase --stream a --stream b` must not silently skip a.
 func TestFlags_Twice(t *testing.T) {
 	t.Parallel()
 	samples := map[string][2]string{"position": {"3", "4"}, "uint16": {"3", "4"}, "uint64": {"3", "4"}, "intSlice": {"3", "4"}, "TYPE:NUMBER": {"A:1", "B:2"}}
 	refused, added := 0, 0
 	eachCommand(newRoot(&cli.App{}), func(c *cobra.Command) {
-		if c.DisableFlagParsing { // a node has its own: see server
+		if c.DisableFlagParsing { // the node's flags are tested in package server
 			return
 		}
 		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
@@ -27,7 +26,7 @@ func TestFlags_Twice(t *testing.T) {
 			}
 			_, setting := f.Annotations[cli.SettingAnnotation]
 			switch f.Value.Type() {
-			case "bool", "int", "uint32", "float64", "duration": // how, how many, how long
+			case "bool", "int", "uint32", "float64", "duration": // modes, counts and durations may be overridden
 				setting = true
 			}
 			if setting {

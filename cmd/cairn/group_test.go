@@ -80,7 +80,7 @@ func TestTimer(t *testing.T) {
 	}
 }
 
-// An event that a worker gave back is shown with the time until which it waits. A person can end that.
+// A delayed event is shown with its retry time, and an operator can retry it early.
 func TestGroup_Delayed(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)
@@ -100,7 +100,7 @@ func TestGroup_Delayed(t *testing.T) {
 	}
 }
 
-// The command that takes a deletion back can be pasted. The group then goes on with the first event that was not done.
+// The printed undo command can be pasted into a shell. The group then resumes at its first unacknowledged event.
 func TestGroup_DeletedByMistake(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)

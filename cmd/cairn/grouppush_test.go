@@ -21,8 +21,7 @@ import (
 // received is an event as a receiver got it.
 type received struct{ ID, Source, Type string }
 
-// A receiver gets the events of a stream in order, each until it takes it. What it refuses for good is
-// parked.
+// A webhook receives a stream's events in order, with retries. Events that it rejects permanently are parked.
 func TestGroupPush(t *testing.T) {
 	n := newTestNode(t)
 	t.Setenv("CAIRN_WEBHOOK_SECRET", "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw")
@@ -94,7 +93,7 @@ func TestGroupPush(t *testing.T) {
 	}
 }
 
-// A receiver can ask for a long pause. It is said until when, and a person can end it.
+// A receiver can request a long pause. The command reports its end time, and an operator can end it early.
 func TestGroupPush_LongPause(t *testing.T) {
 	n := newTestNode(t)
 	n.Now = func() int64 { return time.Now().UnixNano() }

@@ -22,7 +22,7 @@ import (
 
 var seconds = regexp.MustCompile(`"seconds":[0-9.e-]+|in [0-9.]+ s \([0-9,]+/s\)`)
 
-// imported runs `cairn import` and takes the times out of what it prints.
+// imported runs `cairn import` and removes the timings from its output.
 func (f *testNode) imported(t *testing.T, stdin string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	code, out, errs := f.run(t, stdin, append([]string{"import"}, args...)...)
@@ -63,7 +63,7 @@ func TestImport(t *testing.T) {
 	}
 }
 
-// faulty is a file with lines that can't be sent, and one, 6, that is refused.
+// faulty is a file with malformed lines, and with line 6, which the node rejects.
 var faulty = importLines(1, 2) + "nonsense\n" + `{"type":"T"}` + "\n" + importLines(3, 3) + importLines(6, 6) + `{"stream":"$s","type":"T"}` + "\n" + importLines(7, 9)
 
 // takenSix is another event with the id of line 6.
@@ -144,7 +144,7 @@ func (w *cutWriter) Write(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// A broken connection costs nothing but time.
+// An import survives broken connections without losing or duplicating events.
 func TestImport_Reconnects(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -163,7 +163,7 @@ func TestImport_Reconnects(t *testing.T) {
 	}
 }
 
-// An import whose input stands still can be interrupted, and says where it is.
+// An import that is waiting for input can be interrupted, and reports its last line.
 func TestImport_Interrupted(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -180,7 +180,7 @@ func TestImport_Interrupted(t *testing.T) {
 	if err := f.Machine.WaitPosition(soon, 1+5); err != nil {
 		t.Fatal(err)
 	}
-	// Its answer may still be on the way: the line it ended after is not sure.
+	// A response may still be in flight, so the reported line can vary.
 	cancel()
 	code := cli.Report(<-done, &errs)
 	_ = feed.Close()
@@ -189,7 +189,7 @@ func TestImport_Interrupted(t *testing.T) {
 	}
 }
 
-// What export writes import takes, and gives the same streams.
+// Importing an export reproduces the streams.
 func TestExport(t *testing.T) {
 	t.Parallel()
 	from, to := account(t), newTestNode(t)
@@ -218,10 +218,9 @@ func TestExport(t *testing.T) {
 	}
 }
 
-// An export that is imported where it is from adds nothing, though the ids are those of a
-// server that does not know them any more. It counts what stands at a place, not the place:
-// events that were lost there are added.
-func TestImport_WhatIsThere(t *testing.T) {
+// Importing an export into its source adds nothing, even for server-generated IDs that are not indexed. Events are compared
+// by content, not only by position, so lost events are added.
+func TestImport_IntoSourceAddsNothing(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
 	for i := range 50 {
@@ -249,15 +248,15 @@ func TestImport_WhatIsThere(t *testing.T) {
 	for _, e := range f.events()[2:4] {
 		lost = strings.Replace(lost, e.ID, event.NewID(), 1)
 	}
-	for _, want := range []string{`{"appended":2,"duplicate":0,`, `{"appended":0,"duplicate":2,`} { // and once only
+	for _, want := range []string{`{"appended":2,"duplicate":0,`, `{"appended":0,"duplicate":2,`} { // the second import adds nothing
 		if code, out, errs := f.imported(t, lost); code != 0 || !strings.HasPrefix(out, want) {
 			t.Errorf("exit %d, %s%s", code, out, errs)
 		}
 	}
 }
 
-// A cluster knows the ids that it made, but for those from before a cluster version: only
-// where there may be such ones is an event looked for before it is sent.
+// The cluster deduplicates its own IDs from ClusterVersionPlaceIDs on. The importer looks an event up first only if the log
+// may contain older IDs.
 func TestImport_LooksOnlyForOldIDs(t *testing.T) {
 	t.Parallel()
 	for version, want := range map[uint32]int{event.ClusterVersionPlaceIDs - 1: 2, event.ClusterVersionPlaceIDs: 0} {
@@ -265,7 +264,7 @@ func TestImport_LooksOnlyForOldIDs(t *testing.T) {
 		f.bornAs(version)
 		var file strings.Builder
 		for range 2 {
-			e := event.Event{Stream: "a", Type: "T", Data: []byte("1")} // gets an id as from ClusterVersionPlaceIDs on
+			e := event.Event{Stream: "a", Type: "T", Data: []byte("1")} // gets an ID derived from its position
 			if version < event.ClusterVersionPlaceIDs {
 				e.ID = event.NewID()
 			}
@@ -280,8 +279,7 @@ func TestImport_LooksOnlyForOldIDs(t *testing.T) {
 	}
 }
 
-// Of an append of several events each is exported by itself, and by itself it is no
-// repeat of that append.
+// The events of one append are exported separately, and the node does not treat one of them as a retry of that append.
 func TestImport_PartOfAnAppend(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -293,7 +291,7 @@ func TestImport_PartOfAnAppend(t *testing.T) {
 	}
 }
 
-// unanswered watches that a request has at most one line without a response.
+// unanswered checks that a request has at most one line without a response.
 type unanswered struct {
 	http.ResponseWriter
 	io.ReadCloser
@@ -316,7 +314,7 @@ func (u *unanswered) Write(b []byte) (int, error) {
 	return u.ResponseWriter.Write(b)
 }
 
-// The order of the file is that of the log, also with nodes that don't know how to keep it.
+// Events are appended in file order, even on nodes that do not support ordered appends.
 func TestImport_Order(t *testing.T) {
 	t.Parallel()
 	for _, old := range []bool{false, true} {
@@ -351,10 +349,9 @@ func TestImport_Order(t *testing.T) {
 	}
 }
 
-// Nothing behind a refused line is appended, so that it can be mended and the import go on
-// in the order of the file. A line that is only refused because it is existed already, as part
-// of another append, is no end.
-func TestImport_NothingBehindARefusal(t *testing.T) {
+// Nothing after a rejected line is appended, so the user can fix it and resume in file order. A line that already exists as
+// part of another append does not stop the import.
+func TestImport_StopsAtRejection(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
 	f.ok(t, `{"type":"T","id":"id-30","data":30}`+"\n"+`{"type":"T","id":"id-33","data":33}`, "append", "s-0")
@@ -369,8 +366,8 @@ func TestImport_NothingBehindARefusal(t *testing.T) {
 	}
 }
 
-// An import needs rights to the streams that it appends to, and no others.
-func TestImport_Rights(t *testing.T) {
+// An import needs permissions only for the streams that it appends to.
+func TestImport_Permissions(t *testing.T) {
 	f := newTestNode(t)
 	secret := writeFile(t, "secret", "the secret of the cluster\n")
 	token := func(name string, rights ...string) string {
@@ -378,7 +375,7 @@ func TestImport_Rights(t *testing.T) {
 	}
 	all, orders := token("all", "--read", "*", "--append", "*"), token("orders", "--read", "order-*", "--append", "order-*")
 	writer := token("writer", "--append", "order-*")
-	for i := range 3 { // their ids look like those that servers make
+	for i := range 3 { // these IDs look server-generated
 		f.ok(t, "", "append", fmt.Sprint("order-", i), "--type", "Placed")
 	}
 	f.ok(t, `{"type":"Paid","id":"one"}`+"\n"+`{"type":"Paid","id":"two"}`, "append", "order-1")
@@ -407,7 +404,7 @@ func TestImport_Rights(t *testing.T) {
 		{all, own, `{"appended":0,"duplicate":5,"failed":0`},
 		{orders, own, `{"appended":0,"duplicate":5,"failed":0`},
 		{writer, foreign, `{"appended":1,"duplicate":0,"failed":0`},
-		{writer, line("order-1"), `{"appended":1,"duplicate":0,"failed":0`}, // a stream that has ids made by servers
+		{writer, line("order-1"), `{"appended":1,"duplicate":0,"failed":0`}, // a stream with server-generated IDs
 		{all, foreign, `{"appended":0,"duplicate":1,"failed":0`},
 	} {
 		t.Setenv("CAIRN_TOKEN", test.token)
@@ -417,8 +414,7 @@ func TestImport_Rights(t *testing.T) {
 	}
 }
 
-// Of an event from before the first schema of its type export says so, and import
-// passes it on: else it would be taken for one of the newest.
+// Export and import preserve that an event predates its type's first schema. Otherwise it would be treated as the newest version.
 func TestExport_BeforeSchemas(t *testing.T) {
 	t.Parallel()
 	from, to := newTestNode(t), newTestNode(t)
@@ -442,8 +438,7 @@ func TestExport_BeforeSchemas(t *testing.T) {
 	}
 }
 
-// An export that follows gives each event at once, and an import takes it at once. Both end when they are
-// interrupted.
+// Piped together, export --follow and import copy each event immediately. Both stop when interrupted.
 func TestExport_Follow(t *testing.T) {
 	t.Parallel()
 	from, to := newTestNode(t), newTestNode(t)

@@ -12,8 +12,7 @@ import (
 // ownIDs are flags for a table whose rows have ids of their own.
 var ownIDs = []string{"--type", "OrderPlaced", "--map", "stream=order-{No}", "--map", "id={No}", "--map", "tag=import:2024", "--number", "Total"}
 
-// A dry run says which rows a log has, and which ones it would refuse, whether it reads the events of the
-// streams or asks for each event.
+// A dry run counts duplicate and conflicting rows, whether it scans the streams or looks up each event.
 func TestImport_DryRunCounts(t *testing.T) {
 	t.Parallel()
 	const table = "No,Total\n1,10\n2,20\n3,30\n4,40\n4,41\n5,50\n5,50\n"
@@ -50,9 +49,8 @@ cairn: 7 events up to line 8: 2 new, 2 in the log already, 1 erased (--erased-an
 	}
 }
 
-// The whole way of a correction: the log refuses the corrected row, so the import is erased by its tag, and
-// appended anew when somebody asks for it.
-func TestImport_ErasedAnew(t *testing.T) {
+// The log rejects a corrected row, so the user erases the import by its tag, and explicitly imports it again.
+func TestImport_ReimportAfterErasure(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
 	first, second := writeFile(t, "a.csv", "No,Total\n1,10\n2,20\n"), writeFile(t, "b.csv", "No,Total\n1,10\n2,22\n3,30\n")
@@ -94,8 +92,8 @@ func TestImport_ErasedAnew(t *testing.T) {
 	}
 }
 
-// Where there is a way back, the command names it: before an import that has no tag, and after one that has.
-func TestImport_WayBack(t *testing.T) {
+// The command suggests a tag before an untagged import, and prints the undo command after a tagged one.
+func TestImport_PrintsUndoAdvice(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
 	file := writeFile(t, "a.csv", "No,Total\n1,10\n")
@@ -110,7 +108,7 @@ func TestImport_WayBack(t *testing.T) {
 	}
 }
 
-// The same row with another tag is refused by the log. That is no silent repetition of an erased event either.
+// The same row with another tag is rejected, and is not silently treated as a duplicate of an erased event.
 func TestImport_OtherTags(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// A new log begins with a file, whose events keep their times.
+// With --data, an import creates a new log in which the events keep their times.
 func TestImport_Data(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -32,7 +32,7 @@ func TestImport_Data(t *testing.T) {
 	}
 }
 
-// What 'cairn read' prints has the times that events had.
+// Importing the output of 'cairn read' preserves the event times.
 func TestImport_DataOfALog(t *testing.T) {
 	t.Parallel()
 	f := account(t)
@@ -43,7 +43,7 @@ func TestImport_DataOfALog(t *testing.T) {
 	}
 }
 
-// The schemas of another log come with its events. Data that they forbid are refused, as a cluster does.
+// Schemas are imported with a log's events, and invalid data is rejected as in a running cluster.
 func TestImport_DataWithSchemas(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -76,7 +76,7 @@ func withoutOrigin(export string) string {
 	return regexp.MustCompile(`,"origin":"[^"]*"`).ReplaceAllString(export, "")
 }
 
-// Wrong times are reported before anything is made.
+// Invalid times are reported before the data directory is created.
 func TestImport_DataTimes(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)

@@ -15,10 +15,10 @@ import (
 	"cairn/event"
 )
 
-// payment is a row of a bank's table. Few values make many equal rows.
+// payment is a row of a bank statement. The small value ranges produce many identical rows.
 type payment struct{ account, day, cents int }
 
-// exportOf writes payments in a random spelling. With more, it may have a column that is in no event.
+// exportOf writes payments in a random format. With more, it may add a column that is not imported.
 func exportOf(r *rand.Rand, payments []payment, more bool) string {
 	names := []string{"Account", "Day", "Amount"}
 	if more && r.IntN(2) == 0 {
@@ -43,7 +43,7 @@ func exportOf(r *rand.Rand, payments []payment, more bool) string {
 	return file
 }
 
-// However each export of a growing table is spelled, the log has each row once.
+// Each row of a growing table is imported once, even if the format changes between exports.
 func TestImport_NextExport(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -80,8 +80,8 @@ func TestImport_NextExport(t *testing.T) {
 	}
 }
 
-// Rows that may be others are never skipped without a word, nor appended without one.
-func TestImport_AlikeRows(t *testing.T) {
+// A row that may be a duplicate is always reported, whether it is skipped or appended.
+func TestImport_SimilarRows(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
 	const skipped, doubtful = "skipped, because an earlier import has the same events", "warning: 1 line is treated as new, but an earlier import has very similar events: 2."
@@ -133,7 +133,7 @@ func TestImport_AlikeRows(t *testing.T) {
 	}
 }
 
-// The events are those that release 0.4 made of these files. Their rows are not appended again.
+// These are the events that release 0.4 imported from the files. Their rows are not appended again.
 func TestImport_RowsOfRelease04(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -164,7 +164,7 @@ func TestImport_RowsOfRelease04(t *testing.T) {
 	}
 }
 
-// What Cairn writes as CSV, it reads back. Only spaces around a cell are lost.
+// Cairn's CSV output can be imported again, losing only the spaces around cells.
 func TestImport_OwnCSV(t *testing.T) {
 	t.Parallel()
 	r, letters := rand.New(rand.NewPCG(1, 0)), []rune("''==+-@＝;,\"\t\n a1ä#")
@@ -204,8 +204,8 @@ func TestImport_OwnCSV(t *testing.T) {
 	}
 }
 
-// A first line that is no JSON costs no other one.
-func TestImport_BelowOtherLine(t *testing.T) {
+// A first line that is not JSON does not affect the other lines.
+func TestImport_InvalidFirstLine(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
 	code, out, errs := f.imported(t, "Here they are\n"+importLines(1, 3), "--continue-on-error")
@@ -214,7 +214,7 @@ func TestImport_BelowOtherLine(t *testing.T) {
 	}
 }
 
-// --date-order also holds for the times of JSON objects.
+// --date-order also applies to times in JSON objects.
 func TestImport_DateOrderOfJSON(t *testing.T) {
 	t.Parallel()
 	file := writeFile(t, "a.json", `{"at":"03/04/2024"}`)
@@ -224,7 +224,7 @@ func TestImport_DateOrderOfJSON(t *testing.T) {
 	}
 }
 
-// An empty text and no value stay apart with --quoted-empty. Without it, a file that tells them apart gets a note.
+// --quoted-empty distinguishes an empty string from a missing value. Without the flag, a file that uses both gets a note.
 func TestImport_QuotedEmpty(t *testing.T) {
 	t.Parallel()
 	const both = "id,a,b,n,\r\n\"\",\"x\r\ny\",\"\",\"\",\"\"\r\n2,\"z\",,,\r\n"
@@ -244,7 +244,7 @@ func TestImport_QuotedEmpty(t *testing.T) {
 	}
 }
 
-// The flags that the warning names bring the data back as they were.
+// The flags that the warning suggests restore the original data.
 func TestImport_DataColumn(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -259,7 +259,7 @@ func TestImport_DataColumn(t *testing.T) {
 	}
 }
 
-// Release 0.4 took the apostrophe for a part of the name. A new row of that customer must not begin another stream silently.
+// Release 0.4 treated the apostrophe as part of the name. A new row for that customer must not silently start another stream.
 func TestImport_StreamOfRelease04(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)

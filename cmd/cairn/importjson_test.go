@@ -12,8 +12,8 @@ import (
 	"cairn/event"
 )
 
-// A fault in JSON is reported with its line and its cause. The other objects are read if their beginning can be found.
-func TestImport_JSONFaults(t *testing.T) {
+// A JSON error is reported with its line and cause. Later objects are read if their start can be found.
+func TestImport_JSONErrors(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
 	const wrapped = "line 1: the fields of --map are not in this object, but in the objects inside of it: unpack them first, as with jq -c "
@@ -63,7 +63,7 @@ func TestImport_CorrectedLine(t *testing.T) {
 		t.Errorf("exit %d, %d events, %s", code, len(f.events()), errs)
 	}
 
-	// Here no --from-line is right.
+	// In these cases, no --from-line value would be correct.
 	f.append(takenSix)
 	const good = `{"stream":"s","type":"T"}`
 	for _, test := range []struct{ file, flag, says string }{
@@ -118,7 +118,7 @@ func trickyEvent(r *rand.Rand, n int) event.Event {
 	return e
 }
 
-// Whichever way Cairn writes events as JSON, another log gets the same events from it, byte for byte, and only once.
+// Each of Cairn's JSON outputs imports into another log as identical events, without duplicates.
 func TestImport_OwnJSON(t *testing.T) {
 	t.Parallel()
 	content := func(f *testNode) []event.Event {
@@ -128,7 +128,7 @@ func TestImport_OwnJSON(t *testing.T) {
 		}
 		return all
 	}
-	system := regexp.MustCompile(`.*"stream":"\$.*\n`) // only a new log takes a file with the store's own events
+	system := regexp.MustCompile(`.*"stream":"\$.*\n`) // only a new log accepts a file with system events
 	for seed := range uint64(2) {
 		r, from := rand.New(rand.NewPCG(seed, 0)), newTestNode(t)
 		for n := range 40 {

@@ -63,8 +63,7 @@ func TestImport_Map(t *testing.T) {
 	}
 }
 
-// A file that has grown adds its new rows, wherever they stand. The same row with other flags is a
-// conflict, and no second event.
+// Reimporting a file adds only its new rows, wherever they are. The same row with other flags is a conflict, not a second event.
 func TestImport_MapAgain(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -87,7 +86,7 @@ func TestImport_MapAgain(t *testing.T) {
 	}
 }
 
-func TestImport_MapFaults(t *testing.T) {
+func TestImport_MapErrors(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
 	for _, test := range []struct {
@@ -141,7 +140,7 @@ func spreadsheet(t *testing.T, no, who string) string {
 	return file.String()
 }
 
-// The rows of a spreadsheet are imported like those of a table. From a pipe they can't be read.
+// A spreadsheet is imported like a CSV table, but cannot be read from a pipe.
 func TestImport_Spreadsheet(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -160,7 +159,7 @@ func TestImport_Spreadsheet(t *testing.T) {
 	}
 }
 
-// pandas writes 7.0 for 7 if another cell of the column is empty. The stream would be a new one.
+// pandas writes 7 as 7.0 if the column has an empty cell, which would start a different stream.
 func TestImport_WholeNumbers(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -171,8 +170,8 @@ func TestImport_WholeNumbers(t *testing.T) {
 	}
 }
 
-// An older version read _x000D_ as it stands. The same row is no second event after an upgrade.
-func TestImport_ReadInAnotherWayBefore(t *testing.T) {
+// An older release read _x000D_ literally. The same row must not be duplicated after an upgrade.
+func TestImport_RowParsedDifferentlyByOlderRelease(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
 	args := []string{"--type", "T", "--map", "stream=c-{No}"}

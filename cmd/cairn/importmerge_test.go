@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Each table becomes lines by its own flags, and together they are one history.
+// Each table is converted with its own flags, and the results are merged into one history.
 func TestImport_SeveralFiles(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -38,7 +38,7 @@ func TestImport_SeveralFiles(t *testing.T) {
 		typ, _, _ = strings.Cut(typ, `"`)
 		history = append(history, typ)
 	}
-	if got, want := strings.Join(history, " "), "Placed Placed Packed Packed Packed"; got != want { // the first file leads on 3 May
+	if got, want := strings.Join(history, " "), "Placed Placed Packed Packed Packed"; got != want { // on 3 May, the first file comes first
 		t.Errorf("got %s, want %s", got, want)
 	}
 

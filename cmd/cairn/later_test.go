@@ -11,8 +11,8 @@ import (
 	"cairn/httpapi/memserver"
 )
 
-// The clocks of the cluster are an hour ahead of this machine's. A duration begins now by the clocks of the cluster.
-func TestDurations_OfTheCluster(t *testing.T) {
+// The cluster's clock is an hour ahead of the local one. Durations are relative to the cluster's time.
+func TestDurations_UseClusterTime(t *testing.T) {
 	t.Parallel()
 	ahead := func() time.Time { return time.Now().Add(time.Hour) }
 	n := &testNode{Server: memserver.New(t, func(o *httpapi.Options) { o.Now = func() int64 { return ahead().UnixNano() } })}
@@ -36,7 +36,7 @@ func TestDurations_OfTheCluster(t *testing.T) {
 	}
 }
 
-// timeIn runs a command and returns the time that a member of its output has.
+// timeIn runs a command and returns the time in one field of its output.
 func (n *testNode) timeIn(t *testing.T, member string, args ...string) time.Time {
 	t.Helper()
 	var out map[string]any

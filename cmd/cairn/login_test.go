@@ -71,7 +71,7 @@ func TestLogin(t *testing.T) {
 	if code, _, errs := try(t, "login", "--consent", "--device"); code != cli.ExitUsage {
 		t.Errorf("--consent with --device: got exit code %d, want a usage error: %s", code, errs)
 	}
-	// whoAmI asks when it is time to renew, and reports whether that happened.
+	// whoAmI sends a request when renewal is due, and reports whether the session was renewed.
 	whoAmI := func(change func(*cli.SavedLogin)) (renewed bool, said string) {
 		t.Helper()
 		before := ""
@@ -93,7 +93,7 @@ func TestLogin(t *testing.T) {
 			t.Errorf("provider away %t: renewed %t, %s", away, renewed, said)
 		}
 	}
-	// A session that can't be saved is not renewed, so its refresh token stays good. No temporary file can have this long a name.
+	// A session that cannot be saved is not renewed, so its refresh token stays valid. The long name makes the temporary file fail.
 	file, long := filepath.Join(home, "cairn", "contexts.json"), filepath.Join(home, "cairn", strings.Repeat("n", 255))
 	due := cli.ChangeContexts(func(known *cli.Contexts) error { known.Contexts["prod"].Login.Renew = time.Time{}; return nil })
 	if err := errors.Join(due, os.Rename(file, long), os.Symlink(long, file)); err != nil {
@@ -108,7 +108,7 @@ func TestLogin(t *testing.T) {
 	if renewed, said := whoAmI(func(*cli.SavedLogin) {}); !renewed {
 		t.Errorf("afterwards: %s", said)
 	}
-	// A JWT that can't be renewed serves until it expires. Its refresh token may be spent, and is never sent again.
+	// A JWT that cannot be renewed is used until it expires. Its refresh token may have been consumed, and is never sent again.
 	for reason, end := range map[string]func(*cli.SavedLogin){
 		"used already": func(l *cli.SavedLogin) { l.Refresh = "ended" },
 		"no ID token":  func(*cli.SavedLogin) { p.IDToken.Store(new("")) },
@@ -142,7 +142,7 @@ func TestLogin(t *testing.T) {
 	}
 }
 
-// The provider has taken the refresh token that is in the file. So the command must not go on as if nothing was renewed.
+// The provider has consumed the saved refresh token, so the command must fail if it cannot save the new one.
 func TestLogin_RenewedButNotSaved(t *testing.T) {
 	home := t.TempDir()
 	t.Setenv("XDG_CONFIG_HOME", home)
@@ -167,13 +167,13 @@ func TestLogin_RenewedButNotSaved(t *testing.T) {
 		t.Fatal(err)
 	}
 	code, out, errs := try(t, "token", "whoami", "--context", "prod")
-	last := errs[strings.LastIndex(strings.TrimSpace(errs), "\n")+1:] // why it has ended; a warning would stand before that
+	last := errs[strings.LastIndex(strings.TrimSpace(errs), "\n")+1:] // the final error, which follows any warnings
 	if code == 0 || !strings.Contains(last, file) || !strings.Contains(last, "sign in again with 'cairn login --context prod'") {
 		t.Errorf("exit %d, %s%s", code, out, errs)
 	}
 }
 
-// A context follows the file of a JWT, and a paused user is told so instead of waiting.
+// A context rereads its JWT file, and a paused user gets an error instead of waiting.
 func TestContext_FileOfAJWT(t *testing.T) {
 	home := t.TempDir()
 	t.Setenv("XDG_CONFIG_HOME", home)
@@ -215,7 +215,7 @@ func TestContext_FileOfAJWT(t *testing.T) {
 	}
 }
 
-// A flag for a list takes a second value only if its help ends in the right words.
+// A list flag accepts a second value only if its help text ends with the expected phrase.
 func TestListFlags_TakeSeveralValues(t *testing.T) {
 	t.Parallel()
 	eachCommand(newRoot(new(cli.App)), func(cmd *cobra.Command) {

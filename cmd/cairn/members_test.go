@@ -15,8 +15,7 @@ import (
 	"cairn/server/node"
 )
 
-// startNode starts a cluster of one node. It advertises another address than its own, unless that is
-// empty.
+// startNode starts a single-node cluster that advertises the given address, or its own if that is empty.
 func startNode(t *testing.T, advertise string) (url string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -44,9 +43,8 @@ func startNode(t *testing.T, advertise string) (url string) {
 	return url
 }
 
-// The address that a node advertises belongs to another cluster here, or to nobody. No command
-// takes the other cluster for the one that was named.
-func TestMembers_AddressOfOthers(t *testing.T) {
+// A node advertises an address that is unreachable or belongs to another cluster. No command may act on the other cluster.
+func TestMembers_WrongAdvertisedAddress(t *testing.T) {
 	other := startNode(t, "")
 	state := func(url string) (s client.Cluster) {
 		t.Helper()

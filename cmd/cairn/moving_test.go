@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// movedLines are lines as other systems' tools write them, by the beginning of the command that writes them.
+// movedLines has sample output of other systems' tools, by command name.
 var movedLines = []struct{ tool, lines, want string }{
 	{"psql", `{"id":17,"total":12.50,"placed":"2023-11-03T10:00:00+00:00"}`,
 		`{"type":"OrderPlaced","stream":"order-17","id":"17","data":{"id":17,"total":12.50,"placed":"2023-11-03T10:00:00+00:00"}}`},
@@ -18,8 +18,8 @@ var movedLines = []struct{ tool, lines, want string }{
 		`{"type":"Paid","stream":"order-17","id":"e1","data":{"a":"1"}}`},
 }
 
-// The pages about moving have the right flags for the lines of each tool.
-func TestMoving(t *testing.T) {
+// The migration guides give the correct import flags for each tool's output.
+func TestMigrationGuides(t *testing.T) {
 	t.Parallel()
 	page := readText(t, "../../docs/import.md") + readText(t, "../../examples/kurrentdb/README.md")
 	command := regexp.MustCompile(`(?s)\n\x60\x60\x60sh\n(\w+)[^\x60]*?\| ?\n? *cairn import ([^\n]*)\n`)

@@ -124,7 +124,7 @@ func (n *testNode) append(events ...event.Event) {
 // events returns the events after log-created.
 func (n *testNode) events() []event.Event { return n.All()[1:] }
 
-// hang keeps all requests that change something without a response.
+// hang makes all mutating requests block without a response.
 func (n *testNode) hang() {
 	for _, method := range []string{"POST", "PUT", "DELETE"} {
 		n.Replace(method+" /", func(_ http.ResponseWriter, r *http.Request) {
@@ -146,14 +146,14 @@ func (n *testNode) bodies(pattern string) *[]string {
 	return list
 }
 
-// growOld has the node describe the cluster as the first program did.
+// growOld makes the node return the cluster status in the format of the first release.
 func (n *testNode) growOld() {
 	n.Replace("GET /v1/cluster", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, `{"log":%q,"leader":"node-1","term":3,"members":[{"id":"node-1","http":%q,"role":"leader","alive":true}]}`, memserver.LogID, n.url)
 	})
 }
 
-// bornAs has the node say that its log was created with this cluster version.
+// bornAs makes the node report that its log was created at this cluster version.
 func (n *testNode) bornAs(version uint32) {
 	n.Replace("GET /v1/streams/$log/events/1", func(w http.ResponseWriter, _ *http.Request) {
 		e := n.All()[0]

@@ -20,8 +20,7 @@ import (
 	"cairn/server/node"
 )
 
-// nodeData leaves the data of a node with several segments, stopped. It returns
-// the data directory and the first segment.
+// nodeData creates a stopped node with several segments. It returns the data directory and the first segment.
 func nodeData(t *testing.T) (dir, segment string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "data")
@@ -60,8 +59,8 @@ func offlineRun(ctx context.Context, args ...string) (code int, out, errs string
 	return code, stdout.String(), stderr.String()
 }
 
-// A whole node is checked, its state is lost and rebuilt, and it is whole again;
-// a damaged segment is found, shown and not rebuilt from.
+// Checks an intact node, deletes and rebuilds its state, and checks it again. A corrupt segment is then reported and dumped,
+// and prevents a rebuild.
 func TestOffline_CheckRebuildDump(t *testing.T) {
 	t.Parallel()
 	dir, segment := nodeData(t)
@@ -118,7 +117,7 @@ func TestOffline_CheckRebuildDump(t *testing.T) {
 	}
 }
 
-// head returns the beginning of a file; Raft's log is mostly empty behind that.
+// head returns the first 64 KiB of a file. The rest of a Raft log file is mostly empty.
 func head(t *testing.T, path string) []byte {
 	t.Helper()
 	f, err := os.Open(path)
@@ -133,7 +132,7 @@ func head(t *testing.T, path string) []byte {
 	return b
 }
 
-// setHead overwrites the beginning of a file. A small file ends there.
+// setHead overwrites the start of a file. A small file is truncated after b.
 func setHead(t *testing.T, path string, b []byte) {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
@@ -149,7 +148,7 @@ func setHead(t *testing.T, path string, b []byte) {
 	}
 }
 
-// Raft's own files are checked too, and left as they are.
+// The check also covers Raft's files, without modifying them.
 func TestOffline_CheckRaftLog(t *testing.T) {
 	t.Parallel()
 	dir, _ := nodeData(t)
@@ -195,7 +194,7 @@ func TestOffline_CheckRaftLog(t *testing.T) {
 	}
 }
 
-func TestOffline_CannotLook(t *testing.T) {
+func TestOffline_InvalidDataDirectory(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	code, _, errs := offlineRun(t.Context(), "check", "--data", filepath.Join(dir, "none"))

@@ -17,7 +17,7 @@ import (
 
 const somebody = 4711 // a user, and a group, that need not exist
 
-// own gives a directory and all in it away.
+// own changes the owner of a directory tree.
 func own(t *testing.T, dir string, id int) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
@@ -28,9 +28,9 @@ func own(t *testing.T, dir string, id int) {
 	}
 }
 
-// Root repairs what is a service's: whatever is new in the data directory is the service's too.
+// When root repairs a service's data directory, new files belong to the service's user.
 func TestOwner(t *testing.T) {
-	if args := os.Getenv("CAIRN_ARGS"); args != "" { // the process that gives its rights up
+	if args := os.Getenv("CAIRN_ARGS"); args != "" { // the child process, which drops its privileges
 		os.Exit(cli.Report(run(t.Context(), strings.Fields(args), strings.NewReader(""), os.Stdout, os.Stderr), os.Stderr))
 	}
 	if os.Geteuid() != 0 {
@@ -38,7 +38,7 @@ func TestOwner(t *testing.T) {
 	}
 	dir, _ := nodeData(t)
 	above := filepath.Dir(dir)
-	if err := os.Chmod(filepath.Dir(above), 0o755); err != nil { // others may pass
+	if err := os.Chmod(filepath.Dir(above), 0o755); err != nil { // lets other users traverse it
 		t.Fatal(err)
 	}
 	cairn := func(args string) (string, error) {
@@ -75,7 +75,7 @@ func TestOwner(t *testing.T) {
 		t.Fatal(err)
 	}
 	own(t, first+".log-id", somebody)
-	// In a directory of the service's, in the place of one, and before the service has ever started.
+	// Restore inside the service's directory, in place of it, and before the service's first start.
 	for _, at := range []string{filepath.Join(made, "node-1"), made, first} {
 		if out, err := cairn("restore " + saved + " --data " + at); err != nil {
 			t.Fatalf("restore: %v\n%s", err, out)
@@ -85,7 +85,7 @@ func TestOwner(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// What the service can't open these can't either: they don't go on as root.
+	// The commands drop root privileges, so they cannot open files that the service cannot.
 	if err := errors.Join(os.Chown(filepath.Join(dir, "node.json"), 0, 0), os.Chmod(filepath.Join(dir, "node.json"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +96,7 @@ func TestOwner(t *testing.T) {
 	}
 }
 
-// Root continues a user's nightly backup. That stays the user's, and other files in its directory stay root's.
+// When root updates a user's backup, the backup still belongs to the user. Other files in its directory still belong to root.
 func TestOwner_Backup(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can give files away")

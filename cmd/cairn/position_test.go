@@ -8,12 +8,12 @@ import (
 	"cairn/event"
 )
 
-// After a restore, a position of the old log is the same event up to the last common one, and another event
-// after it. Every command that takes a position takes its log, too.
-func TestPlaces(t *testing.T) {
+// After a restore, positions of the old log are valid only up to the last common one. Every command that accepts a position
+// also accepts its log ID.
+func TestPositions_AfterRestore(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)
-	n.ok(t, "", "group", "put", "mailer", "--type", "OrderPlaced", "--lease", "1s") // a worker that has left may get an event
+	n.ok(t, "", "group", "put", "mailer", "--type", "OrderPlaced", "--lease", "1s") // a stopped worker may still be leased an event
 	for _, id := range []string{"a", "b", "c"} {
 		n.append(event.Event{Stream: "order-" + id, Type: "OrderPlaced", ID: id})
 	}

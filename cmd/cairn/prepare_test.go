@@ -17,7 +17,7 @@ import (
 	"cairn/internal/parallel"
 )
 
-// preparing gives a test an empty working directory, in which the contexts are, too.
+// preparing gives a test an empty working directory that also holds its contexts.
 func preparing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	dir, err := filepath.Abs("config")
@@ -107,7 +107,7 @@ func TestPrepare_Again(t *testing.T) {
 	}
 }
 
-// What the command prints is what the manual has one type, which TestDeploy of cmd/node does.
+// The printed commands match the manual, whose commands TestDeploy in cmd/node executes.
 func TestPrepare_PrintsTheManual(t *testing.T) {
 	page := readText(t, "../../docs/deploy.md")
 	preparing(t)

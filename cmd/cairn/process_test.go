@@ -112,10 +112,10 @@ func TestProcess(t *testing.T) {
 	ok("as if the time of its wait were up", "wake", "fulfil", "order:8")
 	eventually.True(t, "the process fails", func() bool { return strings.Contains(n.ok(t, "", "read", "fulfil-8"), `{"failure":"not paid"}`) })
 
-	// A failure has many processes wait. Each is listed so, and can be tried again.
+	// An outage delays many workflows. Each is listed as waiting, and can be retried.
 	busy.Store(true)
 	var placed []event.Event
-	for i := range 102 { // the response about the group has 100
+	for i := range 102 { // more than the 100 that a group's status includes
 		placed = append(placed, event.Event{Type: "OrderPlaced", Tags: []string{fmt.Sprint("order:many", i)}})
 	}
 	if _, err := c.Append(ctx, "many", placed); err != nil {
@@ -130,7 +130,7 @@ func TestProcess(t *testing.T) {
 	}
 	eventually.True(t, "all end", func() bool { return !strings.Contains(n.ok(t, "", "process", "list", "fulfil"), "many") })
 
-	// What could not begin is listed, too.
+	// Workflows that could not start are also listed.
 	add("OrderPlaced", "order:9", "order:10")
 	add("OrderPlaced", "customer:1")
 	soon("needs intervention: the event has the tags order:9 and order:10")
@@ -144,7 +144,7 @@ func TestProcess(t *testing.T) {
 	}
 }
 
-// During a deploy, events wait for a newer worker. Those of no process, and of one that has ended, are no processes.
+// During a deploy, events wait for a newer worker. They are not listed as workflows if theirs has ended or never started.
 func TestProcessList_Deploy(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)

@@ -15,7 +15,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// processNode is a node with the processes fulfil, which reserve, and wait an hour to be paid.
+// processNode is a node with the workflow fulfil, which reserves stock and waits an hour for payment.
 type processNode struct {
 	*testNode
 	t      *testing.T
@@ -78,14 +78,14 @@ func (n *processNode) add(stream, typ string, tags ...string) {
 	}
 }
 
-// place begins the process of an order, and waits until it sleeps.
+// place starts an order's workflow, and waits until it sleeps.
 func (n *processNode) place(order int) {
 	n.t.Helper()
 	n.add(fmt.Sprint("order-", order), "OrderPlaced", fmt.Sprint("order:", order), fmt.Sprint("customer:", order))
 	n.soon("process list fulfil", fmt.Sprint("order:", order), "waits for Paid until")
 }
 
-// says runs a command line that must succeed, and returns all of its text.
+// says runs a command that must succeed, and returns its combined output.
 func (n *processNode) says(line string, more ...string) string {
 	n.t.Helper()
 	code, out, errs := n.run(n.t, "", append(append(strings.Fields(line), more...), "-o", "text")...)
@@ -193,11 +193,11 @@ func TestProcessList_Everywhere(t *testing.T) {
 	n.expectNo(n.says("process list"), "order:7")
 	n.expect(n.ok(t, "", "process", "list"), `"name":"refund"`, `"process":"ticket:1"`)
 
-	n.says("projection delete fulfil") // processes run without their list
+	n.says("projection delete fulfil") // workflows run without their projection
 	n.expect(n.says("process list"), "fulfil", "order:8", "no van")
 }
 
-// A step whose event was refused may be done again without a word about its result.
+// If a repeatable step's result could not be stored, an operator can retry it without specifying an outcome.
 func TestProcessRetry_Repeatable(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)
@@ -205,7 +205,7 @@ func TestProcessRetry_Repeatable(t *testing.T) {
 	n.work(process.Definition{Name: "fulfil", Key: "order", Begins: "OrderPlaced", Run: func(p *process.Process) error {
 		_, err := process.Do(p, "Charged", func(context.Context, *process.Step) (any, error) {
 			if charged.Add(1) == 1 {
-				return func() {}, nil // which has no JSON form
+				return func() {}, nil // cannot be encoded as JSON
 			}
 			return "paid", nil
 		})
@@ -261,7 +261,7 @@ func TestResume_Processes(t *testing.T) {
 	n.expectNo(n.says("cluster status"), "resume")
 }
 
-// What a process needs is named before it goes, and the process is shown afterwards.
+// A removal first lists the workflows that need the data, and they are reported afterwards.
 func TestRemovals_Processes(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)
@@ -279,7 +279,7 @@ func TestRemovals_Processes(t *testing.T) {
 	n.soon("process list", "order:1", "needs intervention", "was deleted")
 
 	n.expect(n.says("erase --tag order:2 --dry-run"), "fulfil order:2 loses events, and the timer of its wait")
-	n.says("erase --tag order:2 --reason asked --yes") // its row goes, too
+	n.says("erase --tag order:2 --reason asked --yes") // also removes its row
 	n.soon("process list fulfil", "order:2", "needs intervention", "were erased")
 
 	n.expect(n.says("erase --stream order-3 --reason asked --yes"), "fulfil order:3 loses events\n")

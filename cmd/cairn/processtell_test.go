@@ -36,7 +36,7 @@ func TestProcessTell_BeforeAnyWorker(t *testing.T) {
 	n.expect(n.says("read fulfil"), "late", "#customer:7")
 }
 
-// The process doesn't wait for its next attempt.
+// A command takes effect without waiting for the workflow's next attempt.
 func TestProcessTell_WhileRetrying(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)
@@ -75,7 +75,7 @@ func TestProcess_DroppedEvent(t *testing.T) {
 	n.soon("read fulfil-7", "Shipped")
 }
 
-// While no worker runs, one row is fulfilled for a moment and another one too late. The condition of a third one is misspelt.
+// While no worker runs, one row condition holds briefly, and another holds only after its timeout. A third condition is misspelled.
 func TestProcess_RowsFollowTheLog(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)
@@ -139,7 +139,7 @@ func TestProcessTell_EarlierNode(t *testing.T) {
 	eventually.True(t, "the routes were tried first", func() bool { return refused.Load() == 3 })
 }
 
-// One process is paid, one is parked and one sleeps when their group passes all events. Later the group loses a type, and is deleted.
+// One workflow is paid, one is parked and one is sleeping when their group seeks to the end. The group then loses a type, and is deleted.
 func TestProcess_GroupChanges(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)
@@ -195,7 +195,7 @@ func TestProcessList_Cancelled(t *testing.T) {
 	n.expect(n.ok(t, "", "process", "list", "fulfil"), `"cancelled":{"process":"order:7","state":"sleeping","reason":"late7"`)
 }
 
-// A worker from before release 0.4 has had another process wait. Nothing else shows that it runs.
+// The only sign of a worker from before release 0.4 is a wait that it stored for another workflow.
 func TestProcessTell_EarlierWorker(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)
@@ -208,7 +208,8 @@ func TestProcessTell_EarlierWorker(t *testing.T) {
 	n.expect(n.says("process cancel fulfil order:7 --reason late"), "take no notice")
 }
 
-// The workers of two processes end without a word, perhaps in a step. The group forgets that when a person decides about the parked events.
+// The workers of two workflows crash, possibly during a step. The group loses that information when an operator retries or
+// drops the parked events.
 func TestProcess_ExpiredLeasesAreNotForgotten(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)
@@ -223,7 +224,7 @@ func TestProcess_ExpiredLeasesAreNotForgotten(t *testing.T) {
 		t.Fatalf("got %d events: %v", len(lost), err)
 	}
 	begun := event.Event{Type: "fulfil.Begun", Tags: []string{"order:8"}, Data: fmt.Appendf(nil, `{"after":%d}`, lost[1].Event.Position)}
-	if _, err := n.client.Append(t.Context(), "fulfil-8", []event.Event{begun}); err != nil { // otherwise a drop would mean that it never begins
+	if _, err := n.client.Append(t.Context(), "fulfil-8", []event.Event{begun}); err != nil { // otherwise dropping the event would prevent the start
 		t.Fatal(err)
 	}
 	ahead.Store(int64(time.Minute))

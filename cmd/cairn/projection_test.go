@@ -74,8 +74,8 @@ func TestProjection_Apply(t *testing.T) {
 	}
 }
 
-// What is defined again without a change may calculate in another way from then on.
-func TestProjection_ApplySaysWhatChanges(t *testing.T) {
+// Reapplying an unchanged definition can switch it to a newer expression engine.
+func TestProjection_ApplyReportsEngineChange(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
 	d, err := projection.ParseDefinition("a", []byte(`{"name":"a"}`))
@@ -131,8 +131,7 @@ func TestProjection_Docs(t *testing.T) {
 	}
 }
 
-// Nothing is sent while a file holds a fault, and a fault that the server finds
-// is told with its place.
+// Nothing is sent if a file is invalid, and errors from the server are reported with their location.
 func TestProjection_ApplyErrors(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -162,7 +161,7 @@ func TestProjection_ApplyErrors(t *testing.T) {
 	}
 }
 
-// Who tries a definition in a script learns that it would be refused.
+// The exit code of a dry run shows whether the definition would be rejected.
 func TestProjection_TryRefused(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)
@@ -219,7 +218,7 @@ func TestProjection_Show(t *testing.T) {
 	}
 }
 
-// indented returns JSON as commands show it to people.
+// indented formats JSON as the text output does.
 func indented(t *testing.T, text string) string {
 	t.Helper()
 	var b bytes.Buffer
@@ -350,7 +349,7 @@ func TestDiff(t *testing.T) {
 	if code, _, errs := f.run(t, "", "diff", "none"); code != cli.ExitError || errs != "cairn: stream \"none\" does not exist; 'cairn streams' lists the streams\n" {
 		t.Errorf("exit %d, %s", code, errs)
 	}
-	// Two states by two definitions tell nothing of what happened between them.
+	// States from two different definitions cannot be compared.
 	redefined := 0
 	f.Replace("GET /v1/projections/{name}/rows/", func(w http.ResponseWriter, r *http.Request) {
 		f.API.ServeHTTP(w, r)
@@ -435,7 +434,7 @@ func TestWhy(t *testing.T) {
 	}
 }
 
-// Wrong usage is told before any node is asked.
+// Usage errors are reported before any node is contacted.
 func TestProjection_Usage(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]string{

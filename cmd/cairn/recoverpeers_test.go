@@ -7,7 +7,7 @@ import (
 	"cairn/cmd/cairn/cli"
 )
 
-// Nodes respond only to those who know the secret, so the command reads it where 'cairn token' does.
+// Contacting peers requires the cluster secret, so the command reads it from the same places as 'cairn token'.
 func TestRecover_SecretOfEnvironment(t *testing.T) {
 	n := newTestNode(t)
 	t.Setenv("CAIRN_SECRET_FILE", "no-such-secret")

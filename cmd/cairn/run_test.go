@@ -22,12 +22,12 @@ import (
 	"cairn/httpapi/memserver"
 )
 
-// Every command explains itself, with examples.
+// Every command has help text and examples.
 func TestRun_Help(t *testing.T) {
 	t.Parallel()
 	var walk func(cmd *cobra.Command)
 	walk = func(cmd *cobra.Command) {
-		if cmd.Name() == "help" || cmd.Name() == "completion" || cmd.Name() == "serve" { // which has cairn-node's
+		if cmd.Name() == "help" || cmd.Name() == "completion" || cmd.Name() == "serve" { // serve uses the help of cairn-node
 			return
 		}
 		args := append(strings.Fields(cmd.CommandPath())[1:], "--help")
@@ -47,8 +47,7 @@ func TestRun_Help(t *testing.T) {
 	walk(newRoot(&cli.App{}))
 }
 
-// Wrong usage is told in one line that says where to look, before any node is
-// asked.
+// A usage error is one line that points to the help, and is reported before any node is contacted.
 func TestRun_Usage(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -119,7 +118,7 @@ func TestRun_Usage(t *testing.T) {
 	}
 }
 
-// Arguments that a command doesn't take are wrong usage, and so is an empty text: it is probably a variable that was not set.
+// Extra arguments are usage errors. So is an empty argument, which probably comes from an unset variable.
 func TestRun_Arguments(t *testing.T) {
 	t.Parallel()
 	var check func(cmd *cobra.Command)
@@ -146,13 +145,12 @@ type noSpace struct{}
 
 func (noSpace) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
 
-// A change that has happened is no failure, even if the result can't be written: whoever repeats an
-// append doubles its event.
+// A committed change succeeds even if its result cannot be printed, because a retry would duplicate an append.
 func TestRun_ResultNotWritten(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)
 	n.Replace("DELETE /v1/", func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Query().Has("made") { // a revocation answers with the tokens that the revoked one has made
+		if r.URL.Query().Has("made") { // a revocation returns the tokens that the revoked token created
 			w.Header().Set("Content-Type", "application/json")
 			_, _ = w.Write([]byte(`{"made":[]}`))
 			return
@@ -174,8 +172,8 @@ func TestRun_ResultNotWritten(t *testing.T) {
 	}
 }
 
-// A variable that was not set must not mean another node, another directory or all events.
-func TestRun_EmptyPlace(t *testing.T) {
+// An unset shell variable must not select another node, another directory or all events.
+func TestRun_EmptyFlagValue(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, args := range []string{
 		"backup x --data=", "export --data=", "check --data=", "repair --from 127.0.0.1:1 --data=", "rebuild --data=", "recover --data=",
@@ -199,7 +197,7 @@ func TestRun_EmptyPlace(t *testing.T) {
 	}
 }
 
-func TestRun_NobodyAnswers(t *testing.T) {
+func TestRun_NoNodeResponds(t *testing.T) {
 	t.Parallel()
 	var errs bytes.Buffer
 	code := cli.Report(run(t.Context(), []string{"read", "a", "--node", "127.0.0.1:1"}, strings.NewReader(""), &errs, &errs), &errs)
@@ -336,8 +334,8 @@ func TestAppend(t *testing.T) {
 	}
 }
 
-// A command that does not heed a signal is given up.
-func TestAwait(t *testing.T) {
+// The CLI stops waiting for a command that ignores a signal.
+func TestWaitFor_UnresponsiveCommand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
@@ -359,7 +357,7 @@ func TestAwait(t *testing.T) {
 	})
 }
 
-// Whoever waits for stdin ends with the command.
+// A command that is waiting for stdin can be interrupted.
 func TestStdin_Interrupted(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -371,7 +369,7 @@ func TestStdin_Interrupted(t *testing.T) {
 			ended <- run(ctx, append(strings.Fields(args), "--node", f.url), in, io.Discard, io.Discard)
 			_ = in.Close()
 		}()
-		if _, err := io.WriteString(feed, "{"); err != nil { // it reads
+		if _, err := io.WriteString(feed, "{"); err != nil { // returns once the command is reading
 			t.Fatal(err)
 		}
 		cancel()
@@ -398,8 +396,7 @@ func TestTail(t *testing.T) {
 	}
 }
 
-// Events that are appended while it runs are printed at once; Ctrl-C is no
-// error.
+// New events are printed immediately, and Ctrl-C is not an error.
 func TestTail_Live(t *testing.T) {
 	t.Parallel()
 	f := account(t)
@@ -417,7 +414,7 @@ func TestTail_Live(t *testing.T) {
 		})
 		done <- run(ctx, []string{"tail", "--node", f.url}, strings.NewReader(""), out, &errs)
 	}()
-	// What is added before tail has asked where the log ends is not printed.
+	// Events appended before tail has looked up the end of the log are not printed.
 	for got := ""; got == ""; {
 		f.Add(event.Event{Stream: "a", Type: "first"})
 		select {
@@ -496,8 +493,7 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// A cluster without a leader keeps whoever asks for a change waiting. Whoever has had
-// enough is told why, and so is one whose append may be written yet.
+// Without a leader, a change waits until the timeout. The error then gives the reason, even if an append's outcome is unknown.
 func TestRun_NoLeader(t *testing.T) {
 	f := newTestNode(t)
 	f.cluster.leaderless.Store(true)
@@ -514,8 +510,8 @@ func TestRun_NoLeader(t *testing.T) {
 	}
 }
 
-// Nodes of a program that can't do something yet must be upgraded before, whoever else
-// is away. One that can is enough to hold an upgrade.
+// If nodes lack a route, the error asks for an upgrade, even if other nodes are down. One upgraded node is enough to hold a
+// cluster upgrade.
 func TestCluster_OldNodes(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -536,7 +532,7 @@ func TestCluster_OldNodes(t *testing.T) {
 			t.Errorf("%s: exit %d, %s", args, code, errs)
 		}
 	}
-	old = false // as where one of two is upgraded, and the other says how things are
+	old = false // one of the two nodes is upgraded, and the other reports the status
 	for form, want := range map[string]string{"text": "cluster version stays active until 'cairn cluster upgrade'\n", "json": `{"held":true}` + "\n"} {
 		if out := f.ok(t, "", "cluster", "upgrade", "--hold", "-o", form); out != want {
 			t.Errorf("got %s", out)

@@ -37,7 +37,7 @@ examples:
 `
 )
 
-// files writes files into a directory that is gone after the test.
+// files writes temporary files and returns their paths.
 func files(t *testing.T, contents ...string) (names []string) {
 	t.Helper()
 	for i, content := range contents {
@@ -50,8 +50,7 @@ func files(t *testing.T, contents ...string) (names []string) {
 	return names
 }
 
-// A schema that projections are still being built for is registered: who does not wait
-// is told so, and sees it in the list.
+// While projections are being rebuilt for a schema, put without waiting and list both report it as pending.
 func TestSchema_PutPending(t *testing.T) {
 	f := newTestNode(t)
 	file := files(t, itemFile1, itemFile2)
@@ -131,7 +130,7 @@ func TestSchema_Check(t *testing.T) {
 	if len(f.Requests("raw=true")) == 0 {
 		t.Error("it looks at events that were upcast")
 	}
-	// Before it is registered: one event is not what the second schema asks for.
+	// Before registration, the check finds one event that violates the second schema.
 	code, out, errs := f.run(t, "", "schema", "check", "ItemAdded", "-f", file[1])
 	want := `{"position":4,"stream":"cart-1","version":2,"type":"ItemAdded","schema":1,"why":"not valid under schema 2 of type ItemAdded: /price/amount: got string, want number"}` + "\n"
 	if code != 1 || out != want || !strings.Contains(errs, "1 of 3 events don't match") {
@@ -141,7 +140,7 @@ func TestSchema_Check(t *testing.T) {
 	if code, again, _ := f.run(t, "", "schema", "check", "ItemAdded", "-f", file[1]); code != 1 || again != out {
 		t.Errorf("once it is registered: exit %d, %s", code, again)
 	}
-	// The third renames; events of the old name count for the new one.
+	// The third schema renames the type, so a check of the new name includes the old events.
 	f.ok(t, "", "schema", "put", "ItemAdded", "3", "-f", file[2])
 	code, out, errs = f.run(t, "", "schema", "check", "ItemPut", "-f", files(t, `{"schema":{"required":["count"]}}`)[0], "-o", "text")
 	if code != 1 || !strings.Contains(out, "upcast of type ItemAdded to schema 3") || !strings.Contains(errs, "3 of 3 events") {
@@ -153,7 +152,7 @@ func TestSchema_Check(t *testing.T) {
 	}
 }
 
-// Programs that name no schema would read another form of the events. Both commands show it with a real one.
+// Clients that specify no schema version would read events in another format. Both commands show a stored event as an example.
 func TestSchema_ShowsUnnamedReads(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -187,7 +186,7 @@ func TestSchema_ShowsUnnamedReads(t *testing.T) {
 	}
 }
 
-// Every event matches the schema, but a projection with guards could not fold it. So put refuses it, and check says so.
+// Every event matches the schema, but a guarded projection could not fold it. put rejects the schema, and check predicts that.
 func TestSchema_CheckAgreesWithPut(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -225,7 +224,7 @@ func TestRaw(t *testing.T) {
 	}
 }
 
-// The registrations of the documentation can be registered, one after the other.
+// The schemas in the documentation can be registered in order.
 func TestSchema_Docs(t *testing.T) {
 	t.Parallel()
 	rest, err := os.ReadFile("../../docs/schemas.md")

@@ -8,7 +8,7 @@ import (
 	"cairn/fsm/access"
 )
 
-// A team checks the streams that it may read, each once, and learns whether it may register the schema. Some of them don't exist.
+// A team checks each readable stream once, and learns whether it may register the schema. Some of its streams do not exist.
 func TestSchema_CheckOfATeam(t *testing.T) {
 	n := newTestNode(t)
 	for _, stream := range []string{"billing", "billing-1", "billing-", "news", "billing_SECRET"} {

@@ -14,7 +14,7 @@ import (
 	"cairn/feature/archive/archivetest"
 )
 
-// without makes sure that this process lacks variables, also after the test.
+// without unsets environment variables for the duration of the test.
 func without(t *testing.T, names ...string) {
 	t.Helper()
 	for _, name := range names {
@@ -25,9 +25,8 @@ func without(t *testing.T, names ...string) {
 	}
 }
 
-// For the data of the service a restore needs no more than its directory: everything else is in the
-// settings of the service.
-func TestRestore_OfTheService(t *testing.T) {
+// A restore into the service's data directory takes all other options from the service's settings.
+func TestRestore_UsesServiceSettings(t *testing.T) {
 	without(t, "CAIRN_DATA", "CAIRN_ID", "CAIRN_ARCHIVE", "AWS_REGION", "AWS_SHARED_CREDENTIALS_FILE", "AWS_CONFIG_FILE")
 	t.Setenv("AWS_ACCESS_KEY_ID", "of the shell")
 	stopped, _ := nodeData(t)

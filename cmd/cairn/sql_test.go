@@ -7,7 +7,7 @@ import (
 	"cairn/event"
 )
 
-// An answer says on stderr what can mislead in it, each time that it is asked for.
+// Warnings about potentially misleading results are printed to stderr on every query.
 func TestSQL_Warnings(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	t.Setenv("HOME", t.TempDir())

@@ -14,8 +14,8 @@ import (
 	"cairn/fsm/access"
 )
 
-// A command shows its token with each request; with the cluster's secret it signs one, which
-// is all that leaves this machine. Piped, a new token is printed alone.
+// A command sends its token with each request. Given the cluster secret, it sends only a token signed with it. In a pipe, a
+// new token is printed without other text.
 func TestToken(t *testing.T) {
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(secret, []byte("a secret for tests alone\n"), 0o600); err != nil {

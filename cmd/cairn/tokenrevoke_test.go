@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// operatorToken returns a token of who has the secret of a node.
+// operatorToken returns a token signed with the node's cluster secret.
 func operatorToken(t *testing.T, n *testNode) string {
 	o, err := n.Operator()
 	if err != nil {
@@ -17,7 +17,7 @@ func operatorToken(t *testing.T, n *testNode) string {
 	return o.Token(time.Now())
 }
 
-func TestTokenRevoke_ListsWhatItMade(t *testing.T) {
+func TestTokenRevoke_ListsCreatedTokens(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)
 	admin := operatorToken(t, n)

@@ -62,9 +62,9 @@ func TestTrace_Compensates(t *testing.T) {
 	}
 }
 
-// Ids that name each other, or themselves, make no circle: a cause stands
-// before its effect. One id in several streams means the nearest before it.
-func TestTrace_Circles(t *testing.T) {
+// Mutual and self-references create no cycle, because a cause must precede its effect. An ID that occurs in several streams
+// refers to the nearest earlier event.
+func TestTrace_Cycles(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
 	f.Add(caused("a", "Self", "a", "a"), caused("b", "Later", "b", "c"), caused("c", "Earlier", "c", "b"),
@@ -99,7 +99,7 @@ func TestTrace_Errors(t *testing.T) {
 	}
 }
 
-// Who appended an event stands beside its type.
+// An event's author is shown next to its type.
 func TestTrace_By(t *testing.T) {
 	f := newTestNode(t)
 	required, err := event.SystemCommand(event.StreamAccess, event.TypeAuthRequired, event.AuthRequired{})
@@ -122,7 +122,7 @@ func TestTrace_By(t *testing.T) {
 	}
 }
 
-// CloudEvents name their cause as its sender does. In the log it has another id.
+// A CloudEvent refers to its cause by the sender's ID, which differs from the ID in the log.
 func TestTrace_CloudEvents(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)

@@ -13,8 +13,8 @@ import (
 	"cairn/httpapi/memserver"
 )
 
-// The browser gets the page and the API with the user's token, by the address alone. Nobody else gets
-// anything: neither without the path, nor under another name, nor from a page of another origin.
+// The printed URL gives the browser the UI and the API with the user's token. Requests without its secret path, with another
+// host name, or from another origin are rejected.
 func TestUI(t *testing.T) {
 	t.Parallel()
 	s := memserver.New(t, nil)

@@ -17,8 +17,8 @@ func bringBack(t *testing.T, f *testNode, printed string) {
 	f.ok(t, document, strings.Fields(command)...)
 }
 
-// What was deleted comes back by the command that is printed.
-func TestWayBack(t *testing.T) {
+// The command that a deletion prints recreates the definition.
+func TestUndo_RecreatesDefinitions(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
 	f.ok(t, "", "projection", "apply", "-f", writeFile(t, "account.yaml", definitionYAML))

@@ -20,7 +20,7 @@ import (
 	"cairn/proof"
 )
 
-// treeNode is a node that signs heads of a tree over texts, honest or not.
+// treeNode is a fake node that signs Merkle tree heads over a list of strings, which a test can tamper with.
 type treeNode struct {
 	t      *testing.T
 	url    string
@@ -145,10 +145,9 @@ func (n *treeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// What `cairn verify` says of clusters in which something was changed.
-func TestVerify_FindsWhatWasChanged(t *testing.T) {
+func TestVerify_DetectsTampering(t *testing.T) {
 	for name, test := range map[string]struct {
-		change func(all []*treeNode) // after a first verdict over 40 events
+		change func(all []*treeNode) // runs after a first verification of 40 events
 		code   int
 		say    []string
 	}{

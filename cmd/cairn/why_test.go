@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A row that has ended is in no list, but its history can be read.
+// An ended row is not listed, but its history is readable.
 func TestWhy_EndedRow(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -28,7 +28,7 @@ func TestWhy_EndedRow(t *testing.T) {
 	}
 }
 
-// A row keeps what it has counted of deleted events. No other event gets their share.
+// A row keeps the effects of deleted events, and they are not attributed to other events.
 func TestWhy_DeletedEvents(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)

@@ -17,7 +17,7 @@ import (
 	"cairn/event"
 )
 
-// lockedBuffer is an output that several programs write to.
+// lockedBuffer is a buffer that is safe for concurrent writers.
 type lockedBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -29,8 +29,7 @@ func (l *lockedBuffer) Write(b []byte) (int, error) {
 	return l.b.Write(b)
 }
 
-// work runs a command that works until it is interrupted. That happens when done returns true. The command
-// must then end without an error.
+// work runs a worker command and interrupts it once done returns true. The command must then exit successfully.
 func (n *testNode) work(t *testing.T, done func() bool, args ...string) (stdout, stderr string) {
 	t.Helper()
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
@@ -61,7 +60,7 @@ func (n *testNode) isDone(t *testing.T) func() bool {
 	}
 }
 
-// A program gets each event with what it needs to know, and decides by its exit code.
+// The handler program receives each event with its delivery details, and its exit code determines the result.
 func TestWork_Program(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)
@@ -83,7 +82,7 @@ func TestWork_Program(t *testing.T) {
 	}
 }
 
-// When the command is interrupted, the program that runs can finish.
+// After an interrupt, the running program is allowed to finish.
 func TestWork_Interrupted(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)
@@ -95,7 +94,7 @@ func TestWork_Interrupted(t *testing.T) {
 	if out != "finished\n" || errs != "" || !n.isDone(t)() {
 		t.Errorf("got %s%s", out, errs)
 	}
-	// A program that takes too long is ended, and its event goes back.
+	// A program that takes too long is terminated, and its event is released.
 	n.append(event.Event{Stream: "order-b", Type: "OrderPlaced", ID: "b"})
 	if err := os.Remove(filepath.Join(dir, "begun")); err != nil {
 		t.Fatal(err)
@@ -106,7 +105,7 @@ func TestWork_Interrupted(t *testing.T) {
 	}
 }
 
-// A program answers its event by an append that settles it.
+// A handler program can acknowledge its event with an append.
 func TestWork_Settles(t *testing.T) {
 	n := newTestNode(t)
 	n.append(event.Event{Stream: "order-a", Type: "OrderPlaced", ID: "a"})
@@ -156,8 +155,8 @@ func TestWork_Usage(t *testing.T) {
 	}
 }
 
-// An answer that can never be appended parks its event at once. The program would only fail again, and perhaps pay again.
-func TestWork_WrongAnswers(t *testing.T) {
+// A result that can never be appended parks its event immediately. A retry would fail again, and could repeat side effects.
+func TestWork_InvalidResults(t *testing.T) {
 	n := newTestNode(t)
 	n.ok(t, `{"schema":{"required":["to"]}}`, "schema", "put", "MailSent", "1", "-f", "-")
 	for _, id := range []string{"a", "b", "c"} {

@@ -15,7 +15,7 @@ import (
 	eventlog "cairn/log"
 )
 
-// What goes wrong is told in one line, with what to do.
+// Each error is reported on one line, with the next step.
 func TestReport(t *testing.T) {
 	problem := func(code string, status int) *client.Problem {
 		return &client.Problem{Code: code, Status: status, Detail: "details", Node: "node-1"}
@@ -74,8 +74,8 @@ func TestReport(t *testing.T) {
 	}
 }
 
-// Who lacks a right learns with which flag a token gets it.
-func TestExplain_MissingRight(t *testing.T) {
+// The error names the flag that grants the missing permission.
+func TestExplain_MissingPermission(t *testing.T) {
 	for right, want := range map[string]string{"projection orders": "--projection 'orders'", "read order-*": "--read 'order-*'", "backup": "--backup", "admin": "--admin"} {
 		p := &client.Problem{Status: http.StatusForbidden, Code: client.CodeForbidden, Detail: "it lacks a right", Right: right}
 		if got := explainProblem(p, p); !strings.HasSuffix(got, "with "+want) {

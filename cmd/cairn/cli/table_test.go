@@ -31,7 +31,7 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// A long table comes out while it is written, and widens when it must.
+// A long table is printed incrementally, and its columns widen as needed.
 func TestTable_Streams(t *testing.T) {
 	var b strings.Builder
 	table := NewTable(&b, "NAME", "N")

@@ -20,7 +20,7 @@ func TestBenchFlags_Loads(t *testing.T) {
 	}
 }
 
-// The bytes are a request that the server understands, and each id is a new one.
+// The prebuilt bytes are a valid request, and each ID is unique.
 func TestBenchRequest(t *testing.T) {
 	var bodies []string
 	s := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

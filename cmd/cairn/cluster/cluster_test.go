@@ -10,8 +10,7 @@ import (
 	"cairn/client/api"
 )
 
-// How old the archive is depends on the cluster's time, not on that of this machine.
-func TestArchiveText_TimeOfTheCluster(t *testing.T) {
+func TestArchiveText_UsesClusterTime(t *testing.T) {
 	now := time.Now().Add(time.Hour)
 	s := client.Cluster{Size: 3, Time: now, Archive: &api.Archive{Restorable: now.Add(-5 * time.Second)}}
 	if text := archiveText(&s); !strings.HasSuffix(text, " can be restored, 5s ago\n") {
@@ -30,10 +29,10 @@ func TestCertificateText(t *testing.T) {
 	}
 }
 
-// What a cluster survives, in one line, and who is dead.
+// The health line reports the cluster's fault tolerance and its dead members.
 func TestCluster_Health(t *testing.T) {
 	for _, c := range []struct {
-		roles string // of each member: V = voter, L = with little room, S = spare; small = dead
+		roles string // per member: V is a voter, L is low on space, S is a spare; lower case is dead
 		size  int
 		want  string
 	}{
@@ -77,8 +76,8 @@ func TestCluster_Clocks(t *testing.T) {
 	}
 }
 
-// Why there is no cluster, and why members don't respond.
-func TestCluster_Why(t *testing.T) {
+// The status explains why no cluster has formed, and why members do not respond.
+func TestCluster_Reasons(t *testing.T) {
 	s := client.Cluster{Reason: "1 of 3 nodes is here", Members: []client.Member{{ID: "n1", Role: "non-voter"}, {ID: "n2", Role: "non-voter", Error: "x509: certificate has expired"}}}
 	if got := healthText(&s); got != "no cluster yet: 1 of 3 nodes is here" {
 		t.Errorf("got %q", got)
@@ -100,7 +99,7 @@ func TestCluster_Disks(t *testing.T) {
 	}
 }
 
-// How far a change of the secret is, and who delays that all is encrypted.
+// The status shows the progress of a secret rotation, and the nodes that it waits for.
 func TestCluster_Secrets(t *testing.T) {
 	for want, u := range map[string]*client.SecretUse{
 		"": {InUse: "a"},
@@ -118,8 +117,7 @@ func TestCluster_Secrets(t *testing.T) {
 	}
 }
 
-// What an upgrade waits for.
-func TestCluster_Rising(t *testing.T) {
+func TestCluster_PendingUpgrade(t *testing.T) {
 	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.Local)
 	for want, u := range map[string]*client.Upgrade{
 		"": nil,

@@ -9,7 +9,7 @@ import (
 	"cairn/client"
 )
 
-// A frozen node accepts connections and says nothing.
+// A frozen node accepts connections but never responds.
 func TestClusterReport_Frozen(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"cairn/event"
 )
 
-// A time that a table shows can be given to --at: it is that of the event.
+// A time from a table is exact, so it can be passed to --at.
 func TestTimesOfTables(t *testing.T) {
 	e := event.Event{Stream: "a", Position: 7, Version: 1, Time: 1767323042123456789, Type: "T", Data: []byte("1")}
 	var out bytes.Buffer

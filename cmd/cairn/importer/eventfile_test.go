@@ -48,7 +48,7 @@ func inUTF16(s string, mark bool, little bool) string {
 	return string(b)
 }
 
-// Events are the same however people, Windows and spreadsheets save them.
+// The events are the same for each JSON layout and text encoding.
 func TestOpenEvents_JSON(t *testing.T) {
 	one, two := `{"type":"Paid","stream":"a","id":"1","data":{"who":"Zoë"}}`, `{"type":"Paid","stream":"b","data":2.50}`
 	lines := one + "\n" + two + "\n"
@@ -99,8 +99,7 @@ func TestOpenEvents_Table(t *testing.T) {
 	}
 }
 
-// All lines of a file say how it is written, not the header alone.
-func TestOpenEvents_Written(t *testing.T) {
+func TestOpenEvents_DetectsFormatFromAllLines(t *testing.T) {
 	amounts := TableOptions{Type: "T", Options: sheet.Options{Numbers: []string{"Net"}}}
 	for _, test := range []struct {
 		file, want string
@@ -113,7 +112,7 @@ func TestOpenEvents_Written(t *testing.T) {
 		{"\"sep=^\"\r\nNo^Net\r\n7^1\r\n", `3 {"No":"7","Net":"1"}`, TableOptions{Type: "T"}},
 		{"No;Net\n7;1\n", `2 {"No;Net":"7;1"}`, TableOptions{Type: "T", Options: sheet.Options{Separator: ','}}},
 		{"ID,id,Type,type\n7,a,b,T\n", `2 a {"ID":"7","Type":"b"}`, TableOptions{}},
-		{"ID,Type\n7,T\n", `2 7 {}`, TableOptions{}}, // as ever
+		{"ID,Type\n7,T\n", `2 7 {}`, TableOptions{}}, // unchanged from earlier releases
 		{"No,What,Net\n7,27\" monitor,5\n8,\"b\",6\n", `2 {"No":"7","What":"27\" monitor","Net":5} 3 {"No":"8","What":"b","Net":6}`, amounts},
 		{"No,What,Net\n7,\"27\" monitor,5\n8,\"b\nc\",6\n9,\"27,7\n10,d,8", `2: the quotation marks of a cell don't match 3 {"No":"8","What":"b\nc","Net":6} 5: the quotation marks of a cell don't match 6 {"No":"10","What":"d","Net":8}`, amounts},
 		{"No,What\n7, \"Ann\"\n8,b\n", `2: the quotation marks of a cell don't match 3 {"No":"8","What":"b"}`, TableOptions{Type: "T"}},
@@ -145,8 +144,8 @@ func TestOpenEvents_Written(t *testing.T) {
 	}
 }
 
-// What can't be read is refused with its line and the cause.
-func TestOpenEvents_Faults(t *testing.T) {
+// Unreadable input is rejected with its line number and the cause.
+func TestOpenEvents_Errors(t *testing.T) {
 	for _, test := range []struct {
 		file, want string
 		flags      TableOptions
@@ -172,7 +171,7 @@ func TestOpenEvents_Faults(t *testing.T) {
 	}
 }
 
-// The events of an array stay as they are while later ones are read.
+// Reading further events of an array does not modify earlier ones.
 func TestOpenEvents_ReadAhead(t *testing.T) {
 	const records = 2_000
 	file := "["
@@ -199,8 +198,8 @@ func TestOpenEvents_ReadAhead(t *testing.T) {
 	}
 }
 
-// Comments and code fences around JSON are left out. Other formats are named.
-func TestOpenEvents_Remarks(t *testing.T) {
+// Comments and code fences around JSON are skipped. Other formats are identified in the error.
+func TestOpenEvents_Comments(t *testing.T) {
 	m, err := parseMapping([]string{"stream=s-{a}"}, "T")
 	if err != nil {
 		t.Fatal(err)

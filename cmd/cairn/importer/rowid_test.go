@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Equal rows are counted in files of a temporary folder if there are many rows.
+// For large inputs, the counts of identical rows spill to temporary files.
 func TestRowIDs(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	var few, many rowIDs

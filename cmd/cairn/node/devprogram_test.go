@@ -10,7 +10,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// A signal that only this process gets reaches the program, which may clean up.
+// A signal to this process is forwarded to the child program, so that it can clean up.
 func TestRunSignalled(t *testing.T) {
 	cmd := exec.Command("sh", "-c", `trap 'exit 9' TERM; touch "$0"; while :; do sleep 0.01; done`, filepath.Join(t.TempDir(), "ready"))
 	signals, ended := make(chan os.Signal, 1), make(chan error, 1)

@@ -40,8 +40,8 @@ func anyMembers(t *rapid.T, depth int) map[string]any {
 	return members
 }
 
-// What an event changes is what differs between the whole states before and after it.
-func TestMergeData_SaysWhatDiffers(t *testing.T) {
+// An event's reported changes equal the diff of the full states before and after it.
+func TestMergeData_MatchesFullDiff(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		state := map[string]any{}
 		whole := func() []byte {
@@ -68,8 +68,8 @@ func TestMergeData_SaysWhatDiffers(t *testing.T) {
 	})
 }
 
-// An event costs what it touches, however much there is beside it.
-func TestTouched(t *testing.T) {
+// Only the fields that an event touches are examined, however large the state is.
+func TestAffected(t *testing.T) {
 	items := map[string]any{}
 	for i := range 1000 {
 		items[fmt.Sprint(i)] = i
@@ -80,7 +80,7 @@ func TestTouched(t *testing.T) {
 	}
 }
 
-// Who is interrupted stops at once, also in the middle of a page.
+// An interrupt stops the command immediately, even in the middle of a page.
 func TestWhy_Interrupted(t *testing.T) {
 	f := memserver.New(t, nil)
 	for _, id := range []string{"a", "b", "c"} {

@@ -16,8 +16,8 @@ import (
 	"cairn/snapshot/datadir"
 )
 
-// A copy of a machine has taken over the log's directory in the archive, so what a recovery needs is in another one.
-// Who must choose sees both, and can name one.
+// A cloned machine has taken over the log's archive directory, so the data for a recovery is in another one. The operator
+// sees both and can select one.
 func TestRecover_FindsAllArchives(t *testing.T) {
 	place, logger := t.TempDir(), slog.New(slog.DiscardHandler)
 	own, copied := archivetest.New(t), archivetest.New(t)
@@ -58,8 +58,8 @@ func TestRecover_FindsAllArchives(t *testing.T) {
 	}
 }
 
-// Who must choose between a node and its archive sees what both have, and what to type for each.
-func TestRecover_Parted(t *testing.T) {
+// If a node and its archive have diverged, the operator sees the contents of each and the command to choose it.
+func TestRecover_DivergedArchive(t *testing.T) {
 	t.Setenv("SUDO_USER", "")
 	var screen bytes.Buffer
 	a := &cli.App{Stderr: &screen}

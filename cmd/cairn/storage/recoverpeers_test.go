@@ -15,8 +15,7 @@ import (
 	"cairn/internal/freeport"
 )
 
-// peer is a node that says of itself what status says, or an error. It returns its
-// address.
+// peer starts a fake node that responds with status or err, and returns its address.
 func peer(t *testing.T, secret, status string, err error) string {
 	t.Helper()
 	keys, keysErr := wire.OpenKeys("", []byte(secret))
@@ -39,7 +38,7 @@ func peer(t *testing.T, secret, status string, err error) string {
 	return string(n.Transport().LocalAddr())
 }
 
-// program is something else that listens: it takes what comes and answers so.
+// program starts a listener that is not a Cairn node and always sends answer.
 func program(t *testing.T, answer string) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -61,9 +60,8 @@ func program(t *testing.T, answer string) string {
 	return l.Addr().String()
 }
 
-// Who answers for the cluster's log is alive; an empty node, one of another log and an
-// address without anybody are not. What can't be told counts as alive, unless somebody
-// says that the node is lost.
+// Only a node that responds with the cluster's log is alive, unlike an empty node, another log's node or a closed port. An
+// ambiguous peer counts as alive unless the operator declares it lost.
 func TestCensus(t *testing.T) {
 	const alive, dead = "alive", ""
 	for what, c := range map[string]struct{ at, secret, want string }{

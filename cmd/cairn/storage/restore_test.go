@@ -14,7 +14,7 @@ import (
 	"cairn/feature/backup"
 )
 
-func TestRestore_SaysHowLong(t *testing.T) {
+func TestRestore_EstimatesDuration(t *testing.T) {
 	for want, plan := range map[string]backup.Plan{
 		"": {Fetched: 1 << 20, Computed: 1000},
 		"this takes roughly 10 seconds, or longer on a slow network: compute the state of 2,000,000 events":                                                                             {Computed: 2e6},
@@ -27,7 +27,7 @@ func TestRestore_SaysHowLong(t *testing.T) {
 	}
 }
 
-// The new nodes need the place above the directory of a log.
+// New nodes need the archive's root, not the directory of one log.
 func TestRestore_NamesTheArchive(t *testing.T) {
 	dir, n := t.TempDir(), archivetest.New(t)
 	n.Add(1, 1, "a")

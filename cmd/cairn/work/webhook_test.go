@@ -15,7 +15,7 @@ import (
 	"cairn/event"
 )
 
-// The signature of the specification's own example.
+// Uses the example from the Standard Webhooks specification.
 func TestWebhook_Signature(t *testing.T) {
 	const secret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"
 	keys, err := webhookKeys(secret + "\nwhsec_" + base64.StdEncoding.EncodeToString(make([]byte, 32)) + "\n")
@@ -34,8 +34,8 @@ func TestWebhook_Signature(t *testing.T) {
 	}
 }
 
-// An event that the group has taken back is not posted, and the others don't wait for it.
-func TestWebhook_Lost(t *testing.T) {
+// An event whose lease was lost is not posted, and does not delay the others.
+func TestWebhook_LeaseLost(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("posted") }))
 	defer s.Close()
 	lost, lose := context.WithCancelCause(t.Context())
@@ -47,8 +47,8 @@ func TestWebhook_Lost(t *testing.T) {
 	}
 }
 
-// The status of an answer counts, however long its text goes on.
-func TestWebhook_AnswerGoesOn(t *testing.T) {
+// The status decides the result, even if the response body never ends.
+func TestWebhook_EndlessResponseBody(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		_ = http.NewResponseController(w).Flush()
@@ -61,7 +61,8 @@ func TestWebhook_AnswerGoesOn(t *testing.T) {
 	}
 }
 
-// While a receiver is down, its events wait and are not parked. A proxy in front of it says so, or several events fail.
+// While a receiver is down, events wait instead of being parked. An outage is detected from a proxy's status, or from
+// failures of several events.
 func TestWebhook_Down(t *testing.T) {
 	status := http.StatusOK
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
@@ -95,7 +96,7 @@ func TestWebhook_Down(t *testing.T) {
 	}
 }
 
-// Other events learn that a person has ended the pause, too.
+// When an operator ends a pause, the other waiting events also continue.
 func TestWebhook_PauseEnded(t *testing.T) {
 	h := newWebhook(t.Context(), "", nil, 1, func(_ context.Context, position uint64) bool { return position == 7 })
 	h.pollInterval, h.until, h.asked = time.Millisecond, time.Now().Add(time.Hour), 7

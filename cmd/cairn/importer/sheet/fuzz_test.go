@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// Rows are those of encoding/csv where that reads a text without an error. Whatever the text is, each line is read, in order, and
-// its separator is one of those that are recognized.
+// The rows match those of encoding/csv for any input that it accepts. For all inputs, each line is read in order, with a
+// supported separator.
 func FuzzCSVRows(f *testing.F) {
 	for _, text := range []string{
 		"a,b\n1,2\n", "\"a\",\"b\n\"\"c\"\"\"\r\n\r\n1, 2 \n", "a,27\" b\n1,\"27\" b\"\n2,\"3\n4,5\n", "\"\"\n,\n\"", "a;b, c\n1;2,5", "a\r\"b", "\"a\"\r",

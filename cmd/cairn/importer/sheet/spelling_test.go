@@ -32,7 +32,7 @@ func TestCodeFormat(t *testing.T) {
 	}
 }
 
-// No part of a guarded text begins a formula, and the text comes back.
+// No part of an escaped string starts a spreadsheet formula, and the escaping is reversible.
 func TestGuard(t *testing.T) {
 	formula := regexp.MustCompile("(?:^|[;\t\r\n])[-=+@\t\r＝]")
 	rapid.Check(t, func(t *rapid.T) {
@@ -43,7 +43,7 @@ func TestGuard(t *testing.T) {
 	})
 }
 
-// With --date-order, every spelling of a date in that order is that date.
+// With --date-order, every date layout in that order parses correctly.
 func TestDate_Order(t *testing.T) {
 	layouts := map[string][]string{"dmy": {"02/01/2006", "2/1/06", "02/01/06"}, "mdy": {"01/02/2006", "1/2/06", "01/02/06"}, "ymd": {"2006/01/02", "06/1/2", "06/01/02"}}
 	for order, all := range layouts {
@@ -102,7 +102,7 @@ func TestTable_Spellings(t *testing.T) {
 	}
 }
 
-// Measurements at even steps keep their moments through the night in which summer time ends, oldest or newest first.
+// Evenly spaced times are resolved correctly across the end of daylight saving time, in ascending and descending order.
 func TestTable_RepeatedHour(t *testing.T) {
 	for name, change := range map[string]string{"Europe/Berlin": "2024-10-27T01:00:00Z", "America/New_York": "2024-11-03T06:00:00Z", "Australia/Sydney": "2024-04-06T16:00:00Z"} {
 		zone, _ := time.LoadLocation(name)

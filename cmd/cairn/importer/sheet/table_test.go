@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// rows reads a table. Each row is a line: its number, and its cells, numbers without quotes. A row that
-// is left out is in brackets, an error is the last line.
+// rows renders a table as each row's line number and cells, with numbers unquoted. Skipped rows are in brackets, and an error comes last.
 func rows(file string, o Options) string {
 	var b strings.Builder
 	if o.Values == nil {
@@ -44,7 +43,7 @@ func rows(file string, o Options) string {
 	}
 }
 
-// A table has the same rows with a title above it and a total below it.
+// A title above a table and a total below it do not change its rows.
 func TestTable(t *testing.T) {
 	total, date := []string{"total"}, []string{"date"}
 	for _, test := range []struct {
@@ -97,14 +96,14 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// Rows below one with an error never get the value above it.
+// Fill-down never carries a value past an invalid row.
 func TestTable_FillDownBelowError(t *testing.T) {
 	for file, want := range map[string]string{
 		"No,Who,Total\n7,a,1\n8,b,x\n,c,1\n":               "7 - 8",                                         // the number is wrong
-		"No,Who,Total\n7,a,1\n8,b\n,c,1\n9,d,1\n,e,1\n":    "7 - correct line 3 first 9 9",                  // it may be any cell that is missing
-		"No,Who,Total\n7,a,1\n8,b,1\nTotal,,5\n,c,1\n":     "7 8 - correct line 4 first",                    // no total, but hardly a row
-		"No,Who,Total\n7,a,1\n,,5\n,c,1\n,Total,9\n,d,1\n": "7 7 7 - 7",                                     // these don't begin another one
-		"No,Who,Total\n7,a,1\n,b\n,c,1\n,d,1\n":            "7 - correct line 3 first correct line 3 first", // each row says it
+		"No,Who,Total\n7,a,1\n8,b\n,c,1\n9,d,1\n,e,1\n":    "7 - correct line 3 first 9 9",                  // the missing cell could be in any column
+		"No,Who,Total\n7,a,1\n8,b,1\nTotal,,5\n,c,1\n":     "7 8 - correct line 4 first",                    // the sum is wrong, but the line is probably not data
+		"No,Who,Total\n7,a,1\n,,5\n,c,1\n,Total,9\n,d,1\n": "7 7 7 - 7",                                     // these lines do not start a new group
+		"No,Who,Total\n7,a,1\n,b\n,c,1\n,d,1\n":            "7 - correct line 3 first correct line 3 first", // each affected row reports the error
 	} {
 		table, err := OpenCSV(bufio.NewReader(strings.NewReader(file)), 1, Options{FillDown: []string{"No"}, Numbers: []string{"Total"}, Values: new(Values)})
 		if err != nil {
@@ -139,7 +138,7 @@ func TestTable_NarrowColumn(t *testing.T) {
 	}
 }
 
-// What is guessed is said. Without a doubt only Tell says how the table is read.
+// Guesses are always reported. An unambiguous format is reported only with Tell.
 func TestTable_Guesses(t *testing.T) {
 	for _, test := range []struct {
 		file, want string
@@ -162,7 +161,7 @@ func TestTable_Guesses(t *testing.T) {
 	}
 }
 
-// A table without an end gives each row at once.
+// Rows from a pipe are returned without waiting for the end of the input.
 func TestTable_Pipe(t *testing.T) {
 	in, out := io.Pipe()
 	go func() { _, _ = io.WriteString(out, "No;Total\n7;2,50\n") }()
@@ -228,7 +227,7 @@ func TestDate(t *testing.T) {
 	}
 }
 
-// The first row of a file without a header is not lost in silence, if its values show that it is one.
+// If the first line looks like data, it is not silently consumed as a header.
 func TestTable_NoHeader(t *testing.T) {
 	const refused, warned = "1: it looks like a row", "warning: line 1 is treated as the header"
 	for _, test := range []struct {

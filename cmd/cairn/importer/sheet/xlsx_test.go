@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// spreadsheet writes an .xlsx file with these rows in its sheet Orders. The styles are: 1 a date, 2 a date
-// with its time in a format of its own, 3 a number of five digits, 4 an amount, 5 hours, 6 a phone number, 7 a percentage.
+// spreadsheet writes an .xlsx file with the given rows in its sheet Orders. The styles are: 1 date, 2 custom date and time,
+// 3 five-digit number, 4 amount, 5 hours, 6 phone number, 7 percentage.
 func spreadsheet(t *testing.T, rows, moreSheets, properties string) *bytes.Reader {
 	t.Helper()
 	const main = `xmlns="http://schemas.openxmlformats.org/spreadsheetml/2006/main"`
@@ -90,7 +90,7 @@ a&#13;b_x000D_</t></is></c><c r="C4" t="str"><v>_x005F_x000D_ _xD83D__xDE00_ _x0
 	}
 }
 
-// shown reads a spreadsheet, and writes its rows as rows does.
+// shown reads a spreadsheet and renders it in the format of rows.
 func shown(file *bytes.Reader, o Options) string {
 	var b strings.Builder
 	o.Values, o.LeftOut = new(Values), func(line int, _ string) { fmt.Fprintf(&b, "(%d)", line) }
@@ -121,7 +121,7 @@ func shown(file *bytes.Reader, o Options) string {
 	return strings.TrimSpace(b.String())
 }
 
-// What a sheet shows and its rows don't have is told.
+// Notes report content that a sheet displays but the imported rows lack.
 func TestOpenXLSX_Notes(t *testing.T) {
 	rows := ordersHeader + `<row r="4"><c r="C4" t="str"><v>a</v></c><c r="D4"><v>1</v></c></row><row r="5" hidden="1"><c r="D5"><v>2</v></c></row><row r="6" hidden="1"/>` +
 		`</sheetData><mergeCells><mergeCell ref="A1:D1"/><mergeCell ref="A2:A3"/><mergeCell ref="C4:C5"/></mergeCells><sheetData>`
@@ -132,7 +132,7 @@ func TestOpenXLSX_Notes(t *testing.T) {
 	}
 }
 
-// Results that a program has stored count if the user says so.
+// With StoredResults, cached formula results are used.
 func TestOpenXLSX_StoredResults(t *testing.T) {
 	file := spreadsheet(t, ordersHeader+`<row r="4"><c r="D4"><f>1+1</f><v>2</v></c></row>`, "", `<calcPr fullCalcOnLoad="true"/>`)
 	if got := shown(file, Options{StoredResults: true}); got != `4 "" "" "" "2"` {
@@ -140,7 +140,7 @@ func TestOpenXLSX_StoredResults(t *testing.T) {
 	}
 }
 
-// The relationships name the parts, whatever a program calls them. "Strict Open XML" has namespaces of its own.
+// Parts are located through their relationships, not their file names. Strict Open XML uses different namespaces.
 func TestOpenXLSX_Parts(t *testing.T) {
 	const strict = "http://purl.oclc.org/ooxml/"
 	link := func(typ, target string) string {
@@ -162,7 +162,7 @@ func TestOpenXLSX_Parts(t *testing.T) {
 	}
 }
 
-// A code is what the sheet shows, also below a merged cell. A column of numbers has the number.
+// A formatted code is read as displayed, including below a merged cell. A numeric column gets the underlying number.
 func TestOpenXLSX_Codes(t *testing.T) {
 	rows := ordersHeader + `<row r="4"><c r="A4" s="6"><v>301234</v></c><c r="C4" s="7"><v>0.19</v></c><c r="D4" s="6"><v>12</v></c></row><row r="5"><c r="D5"><v>2</v></c></row>`
 	var notes string
@@ -172,7 +172,7 @@ func TestOpenXLSX_Codes(t *testing.T) {
 	}
 }
 
-// A cell that shows only a time gets no date of 1900. Its row keeps the text that ids are made of.
+// A time-only cell does not get a date in 1900. The raw text, from which IDs are derived, is unchanged.
 func TestOpenXLSX_TimeAlone(t *testing.T) {
 	for _, test := range []struct {
 		format, typ, value, want, raw string
