@@ -20,7 +20,7 @@ import (
 func TestParse(t *testing.T) {
 	for _, tt := range []struct {
 		args string
-		want string // of the error; "" = none
+		want string // substring of the error, or "" for none
 	}{
 		{"", ""},
 		{"-nodes 3 -workload append,transfer -nemesis none -time 5s -rate 20 -seed 7", ""},
@@ -59,7 +59,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// The command that is printed for a repetition means the same.
+// The printed command reproduces the run's settings.
 func TestSettings_Command(t *testing.T) {
 	const line = "-nodes 4 -workload append,follow -nemesis kill,slow -time 1m30s -rate 150 -seed 9 -partial leader-mute -bug lost-tail"
 	s, err := parse(strings.Fields(line), &bytes.Buffer{})

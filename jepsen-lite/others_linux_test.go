@@ -10,7 +10,7 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// The harness and its nodes, also those that have ended, are not other programs.
+// The CPU time of the harness and its nodes, including exited ones, is not attributed to other processes.
 func TestWork_Others(t *testing.T) {
 	proc := t.TempDir()
 	if err := os.Symlink("7", filepath.Join(proc, "self")); err != nil {
@@ -54,7 +54,7 @@ func TestWork_Others(t *testing.T) {
 	}
 }
 
-// The machine of this test can be measured too.
+// The measurement also works with the real /proc.
 func TestWatchOthers(t *testing.T) {
 	if _, err := readWork("/proc"); err != nil {
 		t.Fatal(err)
@@ -62,8 +62,7 @@ func TestWatchOthers(t *testing.T) {
 	watchOthers().stop()
 }
 
-// Patience ends after the given time, plus the time that other programs use. A record of a run has
-// the measurements since its beginning.
+// A timeout is extended by the CPU time that other processes use. A run's record includes only the measurements since its start.
 func TestOthers_Patience(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := &others{begun: time.Now()}

@@ -15,7 +15,7 @@ import (
 
 var long = strings.Repeat("0123456789", 10_000)
 
-// serve answers as nodes do, and in ways that they may.
+// serve starts a server that covers the response framings that a node may use.
 func serve(t *testing.T) *Conn {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var body bytes.Buffer
@@ -25,7 +25,7 @@ func serve(t *testing.T) *Conn {
 			w.WriteHeader(http.StatusCreated)
 			fmt.Fprintf(w, "%s %d", r.Header.Get("Authorization"), body.Len())
 		case "/long":
-			_, _ = w.Write([]byte(long)) // in chunks, since it is too long for a Content-Length
+			_, _ = w.Write([]byte(long)) // chunked, because it exceeds the server's buffer
 		case "/deleted":
 			w.WriteHeader(http.StatusNoContent)
 		case "/last":

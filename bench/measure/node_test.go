@@ -17,7 +17,7 @@ func TestNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	End(syscall.SIGTERM, n) // nothing to do
+	End(syscall.SIGTERM, n) // a no-op, because the node has not started
 	if err := n.Start("/bin/sh", "-c", "echo started; exec sleep 100"); err != nil {
 		t.Fatal(err)
 	}

@@ -41,7 +41,7 @@ func TestRun(t *testing.T) {
 	t.Fatal("nothing was measured")
 }
 
-func TestRun_KeepsWhatItDidNotMake(t *testing.T) {
+func TestRun_KeepsExistingDirectory(t *testing.T) {
 	data := t.TempDir()
 	if err := run(t.Context(), []string{"-data", data, "-only", "cairn"}, io.Discard, io.Discard); !errors.Is(err, os.ErrExist) {
 		t.Errorf("got %v", err)
@@ -72,7 +72,7 @@ func TestEvents(t *testing.T) {
 	}
 }
 
-// TestReport has two stores with figures that are easy to see through.
+// Uses two stores whose figures are easy to verify.
 func TestReport(t *testing.T) {
 	r := newReport(&settings{stores: []*contender{{name: "Peer, fast"}, {name: "Ours"}}})
 	var took measure.Histogram

@@ -18,7 +18,7 @@ func benchmarks(t *testing.T) string {
 	return string(text)
 }
 
-func TestPicture_HasTheFiguresOfTheBenchmarks(t *testing.T) {
+func TestPicture_MatchesBenchmarkResults(t *testing.T) {
 	var drawn bytes.Buffer
 	if err := run(strings.NewReader(benchmarks(t)), &drawn); err != nil {
 		t.Fatal(err)

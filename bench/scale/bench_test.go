@@ -12,7 +12,7 @@ import (
 	"cairn/internal/built"
 )
 
-// TestRun takes all figures of a short log.
+// Measures every figure on a short log.
 func TestRun(t *testing.T) {
 	dir := t.TempDir()
 	binary, data := filepath.Join(dir, "cairn-node"), filepath.Join(dir, "data")
@@ -40,7 +40,7 @@ func TestRun(t *testing.T) {
 	}
 }
 
-func TestRun_KeepsWhatItDidNotMake(t *testing.T) {
+func TestRun_KeepsExistingDirectory(t *testing.T) {
 	data := t.TempDir()
 	if err := run(t.Context(), []string{"-rows", "20000", "-data", data}, io.Discard, io.Discard); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("got %v", err)

@@ -16,7 +16,7 @@ import (
 	"cairn/internal/built"
 )
 
-// TestMain runs the tests as the page says: `cairn dev --single -- go test`. By itself, `go test` does the same.
+// TestMain runs the tests under `cairn dev --single`, as the README describes, unless CAIRN_NODE is already set.
 func TestMain(m *testing.M) {
 	if os.Getenv("CAIRN_NODE") != "" {
 		os.Exit(m.Run())
@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// beside runs a program beside a node.
+// beside runs a program with a temporary node.
 func beside(program []string) error {
 	dir, err := os.MkdirTemp("", "cairn-account-")
 	if err != nil {
@@ -62,7 +62,7 @@ func TestSecondOpeningIsRefused(t *testing.T) {
 	}
 }
 
-// The page shows the test as it stands here.
+// The README's code matches this file.
 func TestPage(t *testing.T) {
 	page, err := os.ReadFile("README.md")
 	if err != nil {

@@ -20,7 +20,7 @@ const (
 	accounts = 8
 	opening  = 100
 	clients  = 64
-	moves    = 12 // of each client
+	moves    = 12 // per client
 )
 
 // However many clients withdraw and transfer at once, no balance is ever below zero, and no money
@@ -63,7 +63,7 @@ func TestBank(t *testing.T) {
 	t.Run("commands", func(t *testing.T) { testCommands(ctx, t, node) })
 }
 
-// rush runs all clients at once. It returns how much they withdrew, and how often a guard refused.
+// rush runs all clients concurrently. It returns the total withdrawn and the number of guard rejections.
 func rush(ctx context.Context, t *testing.T, node string) (paid, refused int64) {
 	t.Helper()
 	seed := uint64(time.Now().UnixNano())
@@ -121,8 +121,7 @@ func checkHistory(ctx context.Context, t *testing.T, b *bank, account string, la
 	}
 }
 
-// Guards test an append as a whole: two withdrawals that are possible alone, but not together, change
-// nothing.
+// Guards check an append atomically: two withdrawals that are valid separately, but not together, change nothing.
 func testOneAppend(ctx context.Context, t *testing.T, b *bank) {
 	const stream = "account-whole"
 	if err := b.deposit(ctx, stream, 100); err != nil {

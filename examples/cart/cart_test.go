@@ -29,7 +29,7 @@ the cart:
   {"items":{"mug":{"cents":{"GBP":1800},"quantity":2},"tea":{"cents":{"EUR":1750},"quantity":5}}}
 `
 
-// Events in three forms are read in the newest one, and stored as they were written.
+// Events in three schema versions are stored as written, and read in the newest version.
 func TestCart(t *testing.T) {
 	node := testnode.Start(t)
 	ctx := t.Context()
@@ -38,7 +38,7 @@ func TestCart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	// This guard tests every event. So a schema is not in force before the guard is ready for it.
+	// This guard checks every event, so each schema must wait until the guard has been rebuilt for it.
 	guard := []byte(`{"name":"watch","guards":{"*":[{"rule":"event.stream != 'forbidden'"}]}}`)
 	if err := define.Apply(ctx, c, guard); err != nil {
 		t.Fatal(err)
@@ -58,7 +58,7 @@ func TestCart(t *testing.T) {
 	if want := `{"items":{"tea":{"cents":{"EUR":400},"quantity":1}}}`; err != nil || string(row.State) != want {
 		t.Errorf("got %s, %v; want %s", row.State, err, want)
 	}
-	// Without a schema number it counts as the newest form that it has. An event that has none is refused.
+	// Without a schema version, an event gets the newest version that it matches. If it matches none, it is rejected.
 	old.Schema = 0
 	if _, err := c.Append(ctx, "cart-2", []event.Event{old}); err != nil {
 		t.Error(err)

@@ -18,7 +18,7 @@ import (
 	"cairn/internal/testnode"
 )
 
-// order returns an event with the attributes that all of these events have.
+// order returns an event with the common attributes, modified by more.
 func order(id string, more func(*event.Event)) event.Event {
 	e := event.New()
 	e.SetID(id)

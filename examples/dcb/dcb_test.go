@@ -36,7 +36,7 @@ func TestDCB(t *testing.T) {
 	}
 }
 
-// count calls do n times concurrently, and returns how often it returned each error; nil = success.
+// count calls do n times concurrently, and counts the results by error. Successes are counted under nil.
 func count(n int, do func(i int) error) map[error]int {
 	results := make([]error, n)
 	var wg sync.WaitGroup

@@ -77,8 +77,8 @@ func TestConvert_Repeatable(t *testing.T) {
 	}
 }
 
-// A line without an end is left for the next time. One that can't be parsed does not stop the others.
-func TestConvert_Rest(t *testing.T) {
+// An unterminated line is left for the next run. An invalid line does not stop the others.
+func TestConvert_PartialAndInvalidLines(t *testing.T) {
 	events, said := convertText(t, "nonsense\n2026-01-02 10:00:00 startup archives unpack\n2026-01-02 10:00:00 install x:all <none> 1")
 	if len(events) != 1 || said != "dpkg: \"nonsense\" is not a line that dpkg writes\n" {
 		t.Errorf("got %+v, %s", events, said)

@@ -115,7 +115,7 @@ func (m *machine) record(ctx context.Context, c *client.Client) time.Time {
 	return last.Time
 }
 
-// The rows as of each step are what dpkg said then.
+// The rows as of each step match what dpkg reported at that time.
 func TestRows_AgreeWithDpkg(t *testing.T) {
 	m := newMachine(t)
 	ctx := t.Context()

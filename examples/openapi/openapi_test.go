@@ -18,7 +18,6 @@ import (
 	"cairn/internal/testnode"
 )
 
-// run runs a command in a directory.
 func run(t *testing.T, dir, name string, args ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), name, args...)

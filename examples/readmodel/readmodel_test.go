@@ -44,7 +44,7 @@ func (c *crashing) Take(ctx context.Context, b client.Batch) error {
 	return err
 }
 
-// However often the program crashes, the table has the balances that the log gives.
+// However often the program crashes, the table's balances match the log.
 func TestReadModel(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
@@ -136,7 +136,7 @@ func TestModel_OtherWriter(t *testing.T) {
 	}
 	b := client.Batch{Events: []event.Event{
 		{Stream: "account-1", Type: "FundsDeposited", Data: []byte(`{"amount":5}`)},
-		{Stream: "account-2", Type: "FundsDeposited", Data: []byte("null"), Erased: true}, // it is left out
+		{Stream: "account-2", Type: "FundsDeposited", Data: []byte("null"), Erased: true}, // skipped
 	},
 		Checkpoint: client.Checkpoint{Log: "L", Position: 2}}
 	if err := models[0].Take(t.Context(), b); err != nil {

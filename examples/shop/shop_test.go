@@ -18,7 +18,7 @@ func TestFulfil(t *testing.T) {
 	for _, test := range []struct {
 		name  string
 		total string
-		then  []event.Event // before the time for the payment is up
+		then  []event.Event // appended before the payment deadline
 		want  string
 	}{
 		{"paid", "1000", []event.Event{paid}, "StockReserved DepositCharged OrderShipped"},
@@ -35,7 +35,7 @@ func TestFulfil(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			orders.Crash = func(string) bool { return true } // so each step is done twice
+			orders.Crash = func(string) bool { return true } // each step therefore runs twice
 			if err := orders.Append(append([]event.Event{about("OrderPlaced", `{"total":`+test.total+`}`)}, test.then...)...); err != nil {
 				t.Fatal(err)
 			}

@@ -33,7 +33,7 @@ const (
 	logID  = "0192f0c1-0000-7000-8000-000000000001"
 )
 
-// vectors makes the files with the code that writes logs.
+// vectors generates the test vectors with the production log code.
 func vectors(t *testing.T) map[string][]byte {
 	t.Helper()
 	log, err := eventlog.Open(eventlog.Options{FS: vfs.NewMem(), Dir: "log"})
@@ -147,13 +147,13 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// The files are what the code makes today, and must never change.
+// The test vectors match the current code, and must never change.
 func TestVectors(t *testing.T) {
 	for name, want := range vectors(t) {
 		path := filepath.Join("vectors", name)
 		if *write {
 			must(t, os.MkdirAll("vectors", 0o755))
-			must(t, os.WriteFile(path, want, 0o644)) //nolint:gosec // for everybody
+			must(t, os.WriteFile(path, want, 0o644)) // nolint:gosec // the files are public
 		}
 		if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("%s differs from what the code makes now: %v", path, err)

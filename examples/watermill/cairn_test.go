@@ -19,7 +19,7 @@ func suite(t *testing.T, f tests.Features, p *PubSub) {
 	}
 	t.Cleanup(c.Close)
 	f.Persistent, f.ConsumerGroups = true, p.Group != ""
-	f.ForceShort = !p.Unordered // a hundred messages in order show what thousands do; without an order there are thousands
+	f.ForceShort = !p.Unordered // a hundred messages suffice to test ordering; unordered runs use thousands
 	group := func(_ *testing.T, group string) (message.Publisher, message.Subscriber) {
 		s := &PubSub{Client: c, Group: group, Unordered: p.Unordered, Parallel: p.Parallel}
 		return s, s

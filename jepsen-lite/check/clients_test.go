@@ -169,8 +169,7 @@ func TestMeaning(t *testing.T) {
 	}
 }
 
-// Where the programs of a run can't erase, nobody asks for erasures. Where they can, or could
-// from some time on, somebody does.
+// A run must exercise erasure only if its cluster version supports it, from the start or after an upgrade.
 func TestMeaning_Erasures(t *testing.T) {
 	raised := history.Event{Stream: "$log", Type: "cluster-version", ID: "raised", Data: []byte(`{"version":3}`)}
 	for name, tt := range map[string]struct {

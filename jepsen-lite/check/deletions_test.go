@@ -90,7 +90,7 @@ func TestDeletions(t *testing.T) {
 				panic(err)
 			}
 			change(&b.Streams[0])
-			e.Data, _ = json.Marshal(b) // has no error
+			e.Data, _ = json.Marshal(b) // cannot fail
 		})
 	}
 	old := func(h *history.History) history.Event { return h.Ops[3].Read.Events[1] }
@@ -137,7 +137,7 @@ func TestDeletions(t *testing.T) {
 
 // An append must not be refused because of an event that was deleted before it began.
 func TestConditions_RefusedForDeletedEvent(t *testing.T) {
-	const deletion = 5 // the place of that operation, which lasts from 600 to 650 ms; the read after it ends at 750 ms
+	const deletion = 5 // index of the deletion, which runs from 600 to 650 ms; the next read ends at 750 ms
 	for _, tt := range []struct {
 		name   string
 		start  time.Duration

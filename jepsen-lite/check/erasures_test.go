@@ -84,7 +84,7 @@ func TestErasures(t *testing.T) {
 				panic(err)
 			}
 			change(&b)
-			e.Data, _ = json.Marshal(b) // has no error
+			e.Data, _ = json.Marshal(b) // cannot fail
 		})
 	}
 	whole := func(h *history.History, place int) history.Event { return h.Ops[3].Read.Events[place] }

@@ -21,8 +21,7 @@ const (
 	secondForm = `{"schema":{"required":["k"]},"upcast":"{'k': data.c + 273}","examples":[{"old":{"c":1},"new":{"k":274}}]}`
 )
 
-// story builds a history by hand: events, and operations that take 50 of every
-// 100 ms, one after the other.
+// story builds a history of events and sequential operations. An operation starts every 100 ms and takes 50 ms.
 type story struct {
 	h        history.History
 	log      []history.Event
@@ -57,15 +56,15 @@ func (s *story) op(op history.Op) {
 	s.h.Ops = append(s.h.Ops, op)
 }
 
-// sentEvent is one as it is sent.
+// sentEvent returns an event as a client sends it.
 func sentEvent(stream, typ, id string, schema uint32, data string) history.Event {
 	var form struct{ Amount json.Number }
-	_ = json.Unmarshal([]byte(data), &form) // a text has no amount
+	_ = json.Unmarshal([]byte(data), &form) // non-numeric data has no amount
 	n, _ := form.Amount.Int64()
 	return history.Event{Stream: stream, Type: typ, ID: id, Sum: history.Sum([]byte(data)), Data: json.RawMessage(data), Schema: schema, Amount: n}
 }
 
-// append is one that was accepted, with its events stamped with a schema.
+// append records an accepted append, and assigns the schema version to its events.
 func (s *story) append(schema uint32, events ...history.Event) {
 	a := &history.Append{Events: events, First: uint64(len(s.log)) + 1, Versions: map[string]uint64{}}
 	for _, e := range events {
@@ -181,7 +180,7 @@ func TestAll_FoldedHistory(t *testing.T) {
 	}
 }
 
-// testFolded spoils the folded history.
+// testFolded applies each corruption to the history from folded, and requires the checker to report it.
 func testFolded(t *testing.T, check func(*history.History) Verdict, tests []bad) {
 	t.Helper()
 	for _, tt := range tests {
@@ -194,7 +193,7 @@ func testFolded(t *testing.T, check func(*history.History) Verdict, tests []bad)
 	}
 }
 
-// holds changes what stands at a position on all nodes.
+// holds returns a function that modifies the event at a position on all nodes.
 func holds(position int, change func(e *history.Event)) func(*history.History) {
 	return func(h *history.History) {
 		logs(h, func(log []history.Event) []history.Event { change(&log[position-1]); return log })

@@ -24,9 +24,8 @@ func newRand(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 1))
 }
 
-// cluster is one that makes no mistakes: requests take effect one after the
-// other at a moment between their start and their end, or later if the outcome
-// is unknown, or never.
+// cluster simulates a correct cluster. Each request takes effect atomically between its start and end. One with an unknown
+// outcome may take effect later or never.
 type cluster struct {
 	r     *rand.Rand
 	h     *history.History
@@ -34,7 +33,7 @@ type cluster struct {
 	heads map[string]uint64
 	known map[string]*history.Append // by the id of the first event
 	taken map[string]bool            // tags
-	later []func()                   // appends of unknown outcome on their way
+	later []func()                   // pending appends with an unknown outcome
 }
 
 // generate makes the history of a correct cluster with that many operations.
@@ -59,7 +58,7 @@ func generate(r *rand.Rand, ops, streams, nodes int) *history.History {
 			op.Workload = transferWorkload
 			other := fmt.Sprintf("s-%d", r.IntN(streams))
 			a := &history.Append{Events: []history.Event{c.event(i, 0, "a"+stream), c.event(i, 1, "a"+other)}}
-			a.Events[0].Amount, a.Events[1].Amount = 5, int64(5*r.IntN(2)) // some pay in
+			a.Events[0].Amount, a.Events[1].Amount = 5, int64(5*r.IntN(2)) // some appends are deposits
 			c.append(&op, a)
 		case 2:
 			op.Workload = "unique"
@@ -228,8 +227,7 @@ func TestAll_LargeHistory(t *testing.T) {
 	}
 }
 
-// A cluster that makes one mistake must not pass. Each spoils a random history
-// and reports whether it could.
+// Each function injects one anomaly into a random history, and reports whether it could. The checkers must then fail.
 var mistakes = map[string]func(r *rand.Rand, h *history.History) bool{
 	"loses an acknowledged append": func(r *rand.Rand, h *history.History) bool {
 		op := pick(r, h, func(op *history.Op) bool { return op.Outcome == history.OK && op.Append != nil })
@@ -289,7 +287,7 @@ func pick(r *rand.Rand, h *history.History, fits func(*history.Op) bool) *histor
 	return nil
 }
 
-// renumber makes a changed log look untouched by itself.
+// renumber makes a modified log internally consistent again.
 func renumber(log []history.Event) []history.Event {
 	versions := map[string]uint64{}
 	for i := range log {

@@ -48,8 +48,7 @@ func TestAll_GoodHistory(t *testing.T) {
 	}
 }
 
-// bad is a way to spoil the good history, and what the checker must then say
-// among other things.
+// bad is a corruption of the good history, with a message that the checker must then report.
 type bad struct {
 	name  string
 	spoil func(h *history.History)

@@ -10,8 +10,8 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// No checker may panic, whatever the history says, and none may hang.
-func TestAll_OddHistories(t *testing.T) {
+// No history may make a checker panic or hang.
+func TestAll_MalformedHistories(t *testing.T) {
 	r := newRand(t)
 	for range 400 {
 		h := generate(r, r.IntN(30), 1+r.IntN(3), 1+r.IntN(3))
@@ -35,7 +35,7 @@ func TestAll_OddHistories(t *testing.T) {
 	}
 }
 
-// distort changes one thing somewhere in v, which it follows down at random.
+// distort changes one randomly chosen value inside v.
 func distort(r *rand.Rand, v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer:

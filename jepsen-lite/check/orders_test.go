@@ -15,9 +15,9 @@ func TestOrders(t *testing.T) {
 	paid := history.Event{Stream: "order-7", Type: "Paid"}
 	for _, test := range []struct {
 		name, want string
-		heard      []history.Event // from position 3 on, at that second
+		heard      []history.Event // start at position 3, one per second
 		story      string
-		data       string // of Waited
+		data       string // data of the Waited event
 	}{
 		{"paid", "", []history.Event{paid, up}, "Begun Charged Waiting Waited Sleeping Waited Shipped Begun Charged Ended", `{"heard":3}`},
 		{"three versions of the program", "", []history.Event{paid, up}, "Begun Charged Waiting Checked Waiting Waited Sleeping Waited Shipped Begun Charged Thanked Ended", `{"heard":3}`},
@@ -55,8 +55,8 @@ func TestOrders(t *testing.T) {
 	}
 }
 
-// orderLog returns a log with one order. Each event is at the second of its position. A word of the story may name what is wrong with
-// its event, after a colon.
+// orderLog returns a log with one order, in which each event's time in seconds equals its position. A word in story can
+// specify a defect of its event after a colon.
 func orderLog(t *testing.T, heard []history.Event, story, waited string) []history.Event {
 	l := &workLog{t: t}
 	l.add(event.StreamGroups, event.TypeGroupDefined, event.GroupDefined{Name: "fulfil", Definition: []byte(`{}`)})
@@ -102,7 +102,7 @@ func orderLog(t *testing.T, heard []history.Event, story, waited string) []histo
 			data = `{"for":[],"until":"1970-01-01T00:01:00Z"}`
 		}
 		add(e, data)
-		if wrong == "early" { // as soon as the last event that it heard, or the order
+		if wrong == "early" { // at the time of the last received event, or of the order
 			l.events[len(l.events)-1].Time = l.events[1+len(heard)].Time
 		}
 	}

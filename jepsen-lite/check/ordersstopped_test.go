@@ -8,7 +8,7 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// A command is answered at the time 10. The story has a * where its event is.
+// A command returns at time 10. In each story, * marks the command's event.
 func TestOrders_Stopped(t *testing.T) {
 	step := func(typ string, run int, worker time.Duration) history.Op {
 		return history.Op{Start: 20, Outcome: history.OK, Process: &history.Process{Tag: "order:7", Step: typ, Run: run, Worker: worker}}

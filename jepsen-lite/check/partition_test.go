@@ -9,8 +9,7 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// oneAfterTheOther returns a history of n appends to one stream, each followed
-// by a read, with never two at once.
+// oneAfterTheOther returns a sequential history of n appends to one stream, each followed by a read.
 func oneAfterTheOther(n int) *history.History {
 	h := &history.History{Nodes: []history.Node{{Name: "n1"}}}
 	add := func(op history.Op) {
@@ -53,8 +52,8 @@ func TestLinearizable_AcrossPartitions(t *testing.T) {
 	}
 }
 
-// A stream on which some operation is always under way cannot be cut. One that
-// begins in the moment when another ends may have come before it.
+// A stream's history cannot be partitioned if its operations always overlap. An operation that starts exactly when another
+// ends counts as concurrent with it.
 func TestLinearizable_NeverIdle(t *testing.T) {
 	h := oneAfterTheOther(2 * partitionSize)
 	for i := range h.Ops {

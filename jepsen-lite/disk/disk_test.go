@@ -42,7 +42,7 @@ func runApart() (code int, err error) {
 	if err := cmd.Start(); err != nil {
 		return 0, err
 	}
-	_ = cmd.Wait() // the exit code says how it ended
+	_ = cmd.Wait() // the exit code reports the result
 	return cmd.ProcessState.ExitCode(), nil
 }
 
@@ -298,7 +298,7 @@ func TestPowerLoss_Counts(t *testing.T) {
 	}
 }
 
-// Of many writes some survive, in no order, and some only in part.
+// An arbitrary subset of the unsynced writes survives, some only partially.
 func TestPowerLoss_TearsWrites(t *testing.T) {
 	d, dir := mount(t)
 	const pages = 400

@@ -18,9 +18,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// engine is one of the stores that nodes use. Entries are numbered from 1. It runs in a separate
-// process, because a process that maps a file of a file system that it serves itself can block
-// forever.
+// engine is one of the storage engines that nodes use, with entries numbered from 1. It runs in a separate process, because
+// a process can deadlock if it maps a file from a file system that it serves.
 type engine struct {
 	put func(i uint64) error // durable when it returns
 	get func(i uint64) []byte
@@ -31,8 +30,7 @@ const perRound = 50
 func entryKey(i uint64) []byte   { return fmt.Appendf(nil, "%08d", i) }
 func entryValue(i uint64) []byte { return bytes.Repeat(entryKey(i), 100) }
 
-// TestEngines kills each engine during an fsync and cuts the power. Afterwards everything that was
-// synced must be there, without damage. It does so several times.
+// Repeatedly kills each engine during an fsync and cuts the power. All synced entries must survive intact.
 func TestEngines(t *testing.T) {
 	for _, name := range []string{"bbolt", "pebble", "wal"} {
 		t.Run(name, func(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// wantErrno checks an error; 0 = no error.
+// wantErrno checks that got matches want, where 0 means no error.
 func wantErrno(t *testing.T, what string, got error, want unix.Errno) {
 	t.Helper()
 	if want == 0 && got != nil || want != 0 && !errors.Is(got, want) {

@@ -11,7 +11,8 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// sound returns the history of a client that appends 60 events and reads each back. Other programs append nine between two of them.
+// sound returns a valid history in which a client appends 60 events and reads each back. Other clients append nine events
+// between each pair.
 func sound() (h *history.History, last uint64) {
 	h = &history.History{Nodes: []history.Node{{Name: "a"}}, Followers: []history.Follower{{ID: 1, Prefix: "s", After: 995, Done: true, Through: 2000}}}
 	for n := range uint64(60) {
@@ -34,7 +35,7 @@ func TestJudge(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(*history.History)
-		broken string // a word of the promise; "" = all hold
+		broken string // a word of the violated guarantee, or "" if none is violated
 	}{
 		{"beside other programs", func(*history.History) {}, ""},
 		{"a proxy has sent an append again", func(h *history.History) { h.Ops[20].Append.Duplicate = true }, ""},
@@ -80,7 +81,7 @@ func TestJudge_Unclear(t *testing.T) {
 	}
 }
 
-// What nodes and proxies say stays text in the report.
+// Text from nodes and proxies is escaped in the report.
 func TestResult_WriteHTML(t *testing.T) {
 	r := Result{
 		Verdict: Broken, Seconds: 60, LongestDelay: 2, Leaders: []Leader{{Node: "<script>"}}, Standstills: []Span{{10, 2}}, delays: []Span{{1, 0.002}, {10, 2}},

@@ -79,7 +79,7 @@ func TestRecorder_VirtualTime(t *testing.T) {
 	})
 }
 
-func TestFinish_NodeThatNoFileCanBeNamedAfter(t *testing.T) {
+func TestFinish_RejectsInvalidNodeName(t *testing.T) {
 	for _, name := range []string{"", "history", "../x"} {
 		r, err := NewRecorder(t.TempDir())
 		if err != nil {

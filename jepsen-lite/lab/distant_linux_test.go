@@ -24,8 +24,8 @@ var (
 	distantRounds = flag.Int("distant-rounds", 5, "how often each thing is measured")
 )
 
-// Each node is in a data centre of its own, and clients are beside one of them. The leader stays, and an append
-// takes a round trip, or two if the leader is elsewhere.
+// Each node is in a separate data centre, and clients are next to one of them. Leadership is stable, and an append takes one
+// round trip, or two through a follower.
 func TestCluster_Distant(t *testing.T) {
 	sample.Scenario(t, 2)
 	l := newCluster(t)
@@ -34,11 +34,11 @@ func TestCluster_Distant(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		eventually.True(t, "the leader stays", func() bool { return stays(t, l, trip) }) // a busy machine may cost the cluster its leader once
+		eventually.True(t, "the leader stays", func() bool { return stays(t, l, trip) }) // a busy machine can cause an occasional election
 	}
 }
 
-// stays measures clients of each kind, and reports whether one node has led all the time.
+// stays measures each kind of client, and reports whether the leader stayed the same.
 func stays(t *testing.T, l *Lab, trip time.Duration) bool {
 	first, nodes := 0, []int{1, 2, 3}
 	eventually.Succeeds(t, func() (err error) { first, err = leader(l.Node(1)); return err })
@@ -99,7 +99,7 @@ func finish(answer *http.Response, err error) error {
 }
 
 func (d *distant) median(t *testing.T, do func() error) time.Duration {
-	eventually.Succeeds(t, do) // and opens the connection
+	eventually.Succeeds(t, do) // also opens the connection
 	var took []time.Duration
 	for range *distantRounds {
 		var begun time.Time
@@ -110,7 +110,7 @@ func (d *distant) median(t *testing.T, do func() error) time.Duration {
 	return took[len(took)/2].Round(100 * time.Microsecond)
 }
 
-// rate returns how many events a second 64 clients append, each one after the other.
+// rate returns the events per second that 64 sequential clients achieve together.
 func (d *distant) rate() float64 {
 	d.Transport = &http.Transport{MaxIdleConnsPerHost: 64}
 	var all sync.WaitGroup

@@ -26,8 +26,7 @@ func TestEnter_FirstProcessAlone(t *testing.T) {
 	onlyLoopback(t)
 }
 
-// outside is this binary as one of the fakes, as if from outside. Labs don't
-// have to be nested; this is to see an Enter from both sides.
+// outside starts this binary as a fake that has not entered a lab yet, so that a test can observe Enter from both sides.
 func outside(t *testing.T, name string) (*exec.Cmd, *bufio.Reader) {
 	t.Helper()
 	inside(t)
@@ -52,7 +51,7 @@ func outside(t *testing.T, name string) (*exec.Cmd, *bufio.Reader) {
 	return cmd, bufio.NewReader(out)
 }
 
-func TestEnter_PassesStatusOn(t *testing.T) {
+func TestEnter_ForwardsExitStatus(t *testing.T) {
 	cmd, out := outside(t, "status")
 	said, _ := io.ReadAll(out)
 	_ = cmd.Wait()
@@ -61,7 +60,7 @@ func TestEnter_PassesStatusOn(t *testing.T) {
 	}
 }
 
-func TestEnter_PassesSignalsOn(t *testing.T) {
+func TestEnter_ForwardsSignals(t *testing.T) {
 	cmd, out := outside(t, "wait")
 	if line, _ := out.ReadString('\n'); line != "inside\n" {
 		t.Fatalf("it said %q", line)
@@ -72,8 +71,8 @@ func TestEnter_PassesSignalsOn(t *testing.T) {
 	}
 }
 
-// What is inside holds the pipe open as long as it lives.
-func TestEnter_InsideDiesWithOutside(t *testing.T) {
+// The child process keeps the pipe open until it exits.
+func TestEnter_ChildDiesWithParent(t *testing.T) {
 	cmd, out := outside(t, "wait")
 	if line, _ := out.ReadString('\n'); line != "inside\n" {
 		t.Fatalf("it said %q", line)
@@ -88,7 +87,7 @@ func TestEnter_InsideDiesWithOutside(t *testing.T) {
 	}
 }
 
-// A node dies with its harness, however that ends.
+// A node exits with its harness, even after a panic.
 func TestEnter_PanicLeavesNoNode(t *testing.T) {
 	cmd, out := outside(t, "panic")
 	if line, _ := out.ReadString('\n'); line != "inside\n" {
@@ -110,7 +109,7 @@ func TestEnter_PanicLeavesNoNode(t *testing.T) {
 	}
 }
 
-// serving counts the fake nodes among all processes that can be seen.
+// serving counts the running fake nodes.
 func serving(t *testing.T) int {
 	t.Helper()
 	environments, err := filepath.Glob("/proc/[0-9]*/environ")
@@ -119,7 +118,7 @@ func serving(t *testing.T) int {
 	}
 	count := 0
 	for _, name := range environments {
-		env, _ := os.ReadFile(name) // gone meanwhile, or another user's
+		env, _ := os.ReadFile(name) // the process may have exited, or belong to another user
 		if strings.Contains(string(env), fakeVariable+"=serve\x00") {
 			count++
 		}

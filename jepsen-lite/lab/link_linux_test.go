@@ -22,7 +22,7 @@ func TestCut_OneWay(t *testing.T) {
 	if err := ask(one, two); err != nil {
 		t.Fatalf("before the cut: %v", err)
 	}
-	// A request needs both directions, so either one is enough.
+	// A request needs both directions, so cutting either one blocks it.
 	for _, link := range []Link{{1, 2}, {2, 1}} {
 		l.Cut(link)
 		eventually.Succeeds(t, func() error { // a busy machine may send nothing for a while
@@ -66,8 +66,8 @@ func TestCut_ClientAlone(t *testing.T) {
 	}
 }
 
-// A connection must live through a cut: what was sent arrives after it.
-func TestCut_ConnectionsStay(t *testing.T) {
+// A connection survives a partition, and its data arrives after the link heals.
+func TestCut_ConnectionsSurvive(t *testing.T) {
 	l := newLab(t, 1)
 	start(t, l.Node(1))
 	tr := &http.Transport{}
@@ -107,13 +107,13 @@ func TestDegrade_Slow(t *testing.T) {
 	if err := ask(one, two); err != nil {
 		t.Fatal(err)
 	}
-	// To connect and to ask is two round trips, each delayed once.
+	// Connecting and sending a request take two round trips, each delayed once.
 	if took := time.Since(before); took < 2*delay {
 		t.Errorf("two round trips took %v with a delay of %v", took, delay)
 	}
 	l.Degrade(Quality{}, Link{1, 2})
 	link := l.net.links[1][2]
-	eventually.Succeeds(t, func() error { // what is under way keeps its time
+	eventually.Succeeds(t, func() error { // packets in flight keep their delay
 		link.mu.Lock()
 		defer link.mu.Unlock()
 		if len(link.waiting) > 0 {
@@ -149,14 +149,14 @@ func TestDegrade_Lossy(t *testing.T) {
 	})
 	l.Degrade(Quality{Loss: 0.05}, Between([]int{Client}, []int{1})...)
 	speed := 0.0
-	eventually.Succeeds(t, func() error { // a hundred packets may all be lucky
+	eventually.Succeeds(t, func() error { // by chance, a hundred packets may all get through
 		speed = many(t, l.Node(1))
 		if l.Traffic(Between([]int{Client}, []int{1})...).Lost <= lost {
 			return errors.New("5% loss lost nothing")
 		}
 		return nil
 	})
-	l.HealAll() // before the count: the end of a connection is still under way
+	l.HealAll() // heal before counting, because a connection's final packets are still in flight
 	both := l.Traffic(Between([]int{Client}, []int{1})...)
 	t.Logf("%.1f MB/s with 5%% loss, %+v; before it %d", speed, both, lost)
 	speed = many(t, l.Node(1))
@@ -176,7 +176,7 @@ func TestDegrade_Rate(t *testing.T) {
 	}
 }
 
-// many fetches a large answer and returns the speed in MB/s.
+// many fetches a large response and returns the speed in MB/s.
 func many(t *testing.T, n *Node) float64 {
 	t.Helper()
 	begin := time.Now()
@@ -192,8 +192,8 @@ func many(t *testing.T, n *Node) float64 {
 	return manyBytes / 1e6 / time.Since(begin).Seconds()
 }
 
-// wire is a link whose receiver is a file. In a bubble of synctest it keeps its times
-// exactly. arrived returns the last byte of each frame that the file has got by now.
+// wire returns a link that writes to a file, with exact timing in a synctest bubble. arrived returns the last byte of each
+// frame delivered so far.
 func wire(t *testing.T, q Quality) (l *link, arrived func() []byte) {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "device")
@@ -240,7 +240,7 @@ func TestLink_Rate(t *testing.T) {
 			}
 			time.Sleep(50 * time.Millisecond)
 		}
-		l.send(0, 300) // more than may wait
+		l.send(0, 300) // exceeds the queue limit
 		time.Sleep(time.Second)
 		if got, want := len(arrived()), 100+int(maxQueue/time.Millisecond)+1; got != want {
 			t.Errorf("%d frames have arrived, want %d", got, want)
@@ -264,8 +264,7 @@ func TestLink_KeepsOrder(t *testing.T) {
 	})
 }
 
-// Nothing passes once a link is cut, also of what is under way.
-func TestLink_CutWithPacketsUnderWay(t *testing.T) {
+func TestLink_CutDropsPacketsInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, arrived := wire(t, Quality{Delay: time.Second})
 		l.send(0, 3)

@@ -14,10 +14,10 @@ import (
 	"cairn/internal/eventually"
 )
 
-// fakeVariable makes this test binary another program: see fakes.
+// fakeVariable makes this test binary run one of the fakes instead of the tests.
 const fakeVariable = "JEPSEN_LAB_FAKE"
 
-// refused is why Enter did not work, if it did not.
+// refused is the error from Enter, if any.
 var refused error
 
 func TestMain(m *testing.M) {
@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// fakes are what this binary is by the value of fakeVariable.
+// fakes maps the values of fakeVariable to main functions.
 var fakes = map[string]func() int{
 	"serve":  serve,
 	"crash":  crash,
@@ -42,8 +42,7 @@ var fakes = map[string]func() int{
 	"panic":  enterAndPanic,
 }
 
-// serve is a node for tests of links: it answers, and asks another node for
-// what it answers.
+// serve is a fake node for link tests. It responds to requests, and can relay one to another node.
 func serve() int {
 	address := ""
 	for i, arg := range os.Args {
@@ -78,7 +77,7 @@ func serve() int {
 	return 1
 }
 
-// manyBytes is the size of the answer to /many.
+// manyBytes is the size of the response to /many.
 const manyBytes = 4 << 20
 
 func crash() int {
@@ -94,8 +93,7 @@ func enterAndReturn() int {
 	return 7
 }
 
-// enterAndWait says so when it is inside, and ends well at SIGTERM only. Left alone it ends
-// some time after every test.
+// enterAndWait prints a line once it has entered the lab, and succeeds only on SIGTERM. Otherwise it exits after a timeout.
 func enterAndWait() int {
 	if err := Enter(); err != nil {
 		fmt.Println(err)
@@ -135,7 +133,7 @@ func enterAndPanic() int {
 	panic("as asked")
 }
 
-// inside skips a test where the kernel refuses what it needs.
+// inside skips the test if the kernel does not allow the lab's namespaces.
 func inside(t *testing.T) {
 	t.Helper()
 	if refused != nil {
@@ -187,23 +185,22 @@ func start(t *testing.T, nodes ...*Node) {
 }
 
 const (
-	// hang is how long nothing takes that ends at all, on the slowest machine.
+	// hang is the timeout for operations that must finish, even on the slowest machine.
 	hang = time.Minute
-	// patience is how long a request is given that is not to be answered.
+	// patience is the timeout for requests that should get no response.
 	patience = 500 * time.Millisecond
 )
 
-// newClient makes a connection for each request. The dial has its own bound
-// because it goes on when its request has been given up.
+// newClient opens a connection for each request. The dial has its own timeout, because it continues after its request is cancelled.
 func newClient(timeout time.Duration) *http.Client {
 	dial := (&net.Dialer{Timeout: timeout}).DialContext
 	return &http.Client{Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}
 }
 
-// get fails if there is no good answer.
+// get returns an error unless the request succeeds.
 func get(url string) error { return getWithin(hang, url) }
 
-// silent reports whether no answer comes.
+// silent reports whether a request fails to get a response.
 func silent(url string) bool { return getWithin(patience, url) != nil }
 
 func getWithin(timeout time.Duration, url string) error {
@@ -222,7 +219,7 @@ func getWithin(timeout time.Duration, url string) error {
 	return nil
 }
 
-// ask lets one node ask another.
+// ask makes one node send a request to another.
 func ask(from, to *Node) error { return get(asking(from, to, hang)) }
 
 func asking(from, to *Node, within time.Duration) string {

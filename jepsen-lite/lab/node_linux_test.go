@@ -74,7 +74,7 @@ func TestNode_EndsByItself(t *testing.T) {
 	}
 }
 
-func TestNode_ChangeOfBinaryThatIsNotThere(t *testing.T) {
+func TestNode_MissingBinary(t *testing.T) {
 	l := newLab(t, 1)
 	n := l.Node(1)
 	good := n.Command().Binary
@@ -145,7 +145,7 @@ func TestClose_LeavesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.Degrade(Quality{Delay: time.Hour}, Link{Client, 1})
-	silent(l.Node(1).URL() + "/hello") // leaves packets under way
+	silent(l.Node(1).URL() + "/hello") // leaves packets in flight
 	for range 2 {
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
@@ -160,7 +160,7 @@ func TestClose_LeavesNothing(t *testing.T) {
 		t.Errorf("start after Close: %v", err)
 	}
 	onlyLoopback(t)
-	eventually.Succeeds(t, func() error { // the HTTP client's own end a moment later
+	eventually.Succeeds(t, func() error { // the HTTP client's goroutines exit slightly later
 		if now := runtime.NumGoroutine(); now > goroutines {
 			return errors.New("goroutines are left")
 		}
@@ -168,8 +168,7 @@ func TestClose_LeavesNothing(t *testing.T) {
 	})
 }
 
-// onlyLoopback fails if the harness's namespace has another device, or that
-// one is down.
+// onlyLoopback fails unless loopback is the only device in the harness's namespace, and is up.
 func onlyLoopback(t *testing.T) {
 	t.Helper()
 	devices, err := net.Interfaces()

@@ -31,20 +31,19 @@ func TestCluster_SlowLink(t *testing.T) {
 	catchUp(t, *slowBytes, true, Quality{Rate: *slowRate}, time.Duration(*slowBytes / *slowRate)*time.Second)
 }
 
-// One that was away for a while gets the entries that it lacks, each of which is large.
+// After an outage, a node catches up with large entries over a slow link.
 func TestCluster_SlowEntries(t *testing.T) {
 	sample.Scenario(t, 1)
 	catchUp(t, 15e6, false, Quality{Rate: 1e6}, 15*time.Second)
 }
 
-// The way is long and loses packets.
+// A node catches up over a link with high latency and packet loss.
 func TestCluster_LossyLink(t *testing.T) {
 	sample.Scenario(t, 0)
 	catchUp(t, 10e6, true, Quality{Delay: 50 * time.Millisecond, Loss: 0.01}, time.Minute)
 }
 
-// catchUp has a node of three, whose disk is wiped or not, catch up with size bytes over
-// links of a quality. The others go on meanwhile.
+// catchUp makes one of three nodes, optionally with a wiped disk, fetch size bytes over links of quality q, while appends continue.
 func catchUp(t *testing.T, size int64, wiped bool, q Quality, needs time.Duration) {
 	l := newCluster(t, "-segment-size", "4MiB", "-savepoint-bytes", "4MiB", "-snapshot-bytes", "4MiB", "-trailing-bytes", "64KiB")
 	eventually.Succeeds(t, func() error { return get(l.Node(3).URL() + "/readyz") })
@@ -63,7 +62,7 @@ func catchUp(t *testing.T, size int64, wiped bool, q Quality, needs time.Duratio
 	var longest atomic.Int64
 	stop := make(chan struct{})
 	stopped := make(chan struct{})
-	go func() { // appends go on
+	go func() { // background appends
 		defer close(stopped)
 		for {
 			select {
@@ -96,11 +95,11 @@ func catchUp(t *testing.T, size int64, wiped bool, q Quality, needs time.Duratio
 	if last != nil || err != nil {
 		t.Fatalf("not ready: %v, %v", last, err)
 	}
-	// Raft's log goes back by some megabytes, whatever the flags say.
+	// The Raft log always retains several megabytes, regardless of the flags.
 	if text, err := os.ReadFile(l.Node(3).LogFile()); err != nil || size >= 100e6 != bytes.Contains(text, []byte("snapshot fetched")) {
 		t.Errorf("it did not catch up in the way that this is about: %v", err)
 	}
-	// A busy machine may cost the cluster its leader for a moment, a slow link may not.
+	// A busy machine may cause a brief election, but the slow link must not stall appends.
 	if stood := time.Duration(longest.Load()); stood > max(10*time.Second, took/2) {
 		t.Errorf("appends stood still for %s", stood)
 	}
@@ -123,7 +122,7 @@ func fill(t *testing.T, n *Node, size int64) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		eventually.Succeeds(t, func() error { // a busy disk may cost the cluster its leader
+		eventually.Succeeds(t, func() error { // a busy disk can cause an election
 			answer, err := client.Post(n.URL()+"/v1/streams/filled/events", "application/json", bytes.NewReader(body))
 			if err != nil {
 				return err
@@ -137,7 +136,7 @@ func fill(t *testing.T, n *Node, size int64) {
 	}
 }
 
-// cluster is what a node says of its cluster.
+// cluster is a node's view of its cluster.
 type cluster struct {
 	Leader string
 	Term   uint64

@@ -14,7 +14,7 @@ import (
 	"cairn/jepsen-lite/lab"
 )
 
-// Every kind in the help has a function, and no other.
+// The fault kinds in the help match those that are implemented.
 func TestStrikes(t *testing.T) {
 	all := strikes()
 	for _, name := range All() {
@@ -39,7 +39,7 @@ func TestShow(t *testing.T) {
 	}
 }
 
-// A node that has just started may be too busy for some requests. That ends no run, unless it answers none.
+// A node that has just started may miss some requests. The run fails only if it never responds.
 func TestAwaitInstall(t *testing.T) {
 	const late = -1
 	for name, tt := range map[string]struct {
@@ -72,7 +72,7 @@ func TestAwaitInstall(t *testing.T) {
 	}
 }
 
-// A fault waits while another one of its family is active. This world has no nodes, so it could not strike.
+// A fault is not injected while another of its family is active. This world has no nodes, so an injection would fail.
 func TestStrike_OneOfAFamily(t *testing.T) {
 	for _, pair := range [][2]string{{"install", "install"}, {"partition", "slow"}, {"slow", "usurp"}} {
 		w := &World{active: map[string]bool{family(pair[0]): true}}

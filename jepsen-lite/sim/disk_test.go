@@ -32,7 +32,7 @@ func TestDisk_StoresSurvive(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			taken := uint64(0) // both entries and terms
+			taken := uint64(0) // counts both entries and terms
 			for i := uint64(1); i <= 300 && crashed == nil; i++ {
 				if err := stores.Log.StoreLog(&raft.Log{Index: i, Data: fmt.Appendf(nil, "%300d", i)}); err != nil {
 					t.Fatal(err)
@@ -69,9 +69,8 @@ func TestDisk_StoresSurvive(t *testing.T) {
 	})
 }
 
-// After a loss of power at any time while entries are written and deleted, all entries are there
-// that were written and not deleted, and the log can be continued. Every second time all entries
-// are deleted, as after a snapshot was installed.
+// Cuts the power at each point while entries are written and compacted. All remaining entries survive, and the log accepts
+// new ones. Every second compaction deletes all entries, as a snapshot install does.
 func TestDisk_CompactionSurvives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		noDelay := func() { time.Sleep(time.Microsecond) }
@@ -93,7 +92,7 @@ func TestDisk_CompactionSurvives(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			taken, dropped, dropping := uint64(0), uint64(0), uint64(0) // up to these
+			taken, dropped, dropping := uint64(0), uint64(0), uint64(0) // the highest index in each state
 			for i := uint64(1); i <= 120 && crashed == nil; i++ {
 				if err := stores.Log.StoreLog(&raft.Log{Index: i, Data: []byte(data(i))}); err != nil {
 					t.Fatal(err)
@@ -118,7 +117,7 @@ func TestDisk_CompactionSurvives(t *testing.T) {
 				t.Fatal(err)
 			}
 			if crashed == nil {
-				break // there were fewer changes than the fuse allows
+				break // the run ended before the crash point
 			}
 			if dropping > dropped {
 				compactions++

@@ -47,8 +47,7 @@ func TestNetwork_CutHoldsUntilHealed(t *testing.T) {
 	})
 }
 
-// Nothing arrives that a run sends after its death.
-func TestNetwork_TheDeadAreSilent(t *testing.T) {
+func TestNetwork_KilledNodeSendsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, from, to := twoEnds()
 		defer from.kill()

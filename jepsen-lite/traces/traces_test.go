@@ -9,8 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// A text is found in a file, and also in a compressed table whose bytes do not have it. No read of
-// the store returns it any more.
+// The search finds text in plain files and in compressed sstables, even if the store no longer returns it.
 func TestFiles(t *testing.T) {
 	dir := t.TempDir()
 	db, err := pebble.Open(filepath.Join(dir, "state"), &pebble.Options{DisableAutomaticCompactions: true})

@@ -44,7 +44,7 @@ func TestDefinitions(t *testing.T) {
 	for _, tt := range []struct {
 		name, definition string
 		events           []event.Event
-		want             string // "" = a guard refuses the last one, "-" = it can't be folded
+		want             string // "" if a guard rejects the last event, "-" if it cannot be folded
 	}{
 		{"bank", bankDefinition, []event.Event{a.event("bank-1", "Deposited", 5, 9), a.event("bank-1", "Withdrawn", -5, 9)}, `{"balance":0,"moves":2}`},
 		{"bank", bankDefinition, []event.Event{a.event("bank-1", "Deposited", 5, 9), a.event("bank-1", "Withdrawn", -6, 9)}, ""},
@@ -73,8 +73,7 @@ func TestDefinitions(t *testing.T) {
 	}
 }
 
-// Each schema takes the form that is made for it, its upcast makes that form of
-// the one before, and the projection folds all of them.
+// Each schema accepts its sample data, its upcast converts the previous version's sample, and the projection folds all versions.
 func TestSchemaChanges(t *testing.T) {
 	types := schema.Empty()
 	for i, change := range schemaChanges() {
@@ -121,7 +120,7 @@ func TestSeen(t *testing.T) {
 	for stream, want := range map[string]bool{"$types": true, "bank-1": true, "row-g1": true, "schema-2": true, "append-1": false, "bankers": false} {
 		e := event.Event{Stream: stream, Schema: 3, Data: []byte(`{"a":1}`)}
 		seen := Seen(&e)
-		e.Data[2] = 'b' // whose it is again
+		e.Data[2] = 'b' // Seen must have copied the data
 		if got := string(seen.Data) == `{"a":1}`; got != want || seen.Schema != 3 {
 			t.Errorf("%s: %+v", stream, seen)
 		}

@@ -60,12 +60,11 @@ func testActor(t *testing.T, urls ...string) *actor {
 	return r.newActor(1, "test", &group{})
 }
 
-// fakeLog is a node that gives five events, one at a time, and breaks each
-// connection after two.
+// fakeLog is a fake node that streams five events, and breaks each connection after two.
 type fakeLog struct {
 	connections atomic.Int64
 	mu          sync.Mutex
-	asked       []string // under mu; after which position, by Last-Event-ID or query
+	asked       []string // under mu; the requested start positions, from Last-Event-ID or the query
 }
 
 func (f *fakeLog) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -97,8 +96,7 @@ func (f *fakeLog) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// A follower goes on where it got to, whatever the form, and knows when it has
-// everything.
+// In both formats, a subscriber resumes at its last position and stops once it has all events.
 func TestFollower_Reconnects(t *testing.T) {
 	for _, form := range []string{"sse", "ndjson"} {
 		log := &fakeLog{}
@@ -145,7 +143,7 @@ func TestFollower_Reconnects(t *testing.T) {
 	}
 }
 
-// Messages of several fields, and none of which it has to make anything.
+// Parses multi-field SSE messages, and ignores irrelevant ones.
 func TestFollower_Messages(t *testing.T) {
 	a := testActor(t, "http://unused")
 	f := &follower{of: a.of}
