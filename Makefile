@@ -28,7 +28,7 @@ STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 # These tests repeat a crash, a corruption or a commit many times on one goroutine. They would take minutes under the race
 # detector, which sees the same code in other tests.
 NO_RACE := ^Test(Crash_|Error_|Digest_FindsEveryChange|Check_EveryBit|.*DamageAnywhere|Restore_BeforeDamage
-NO_RACE := $(NO_RACE)|Fold_GoesOnAfterACrash|Merge_TailsStayShort|Index_EverySortOfAnswerComesUp)
+NO_RACE := $(NO_RACE)|Fold_ResumesAfterCrash|Merge_TailsStayShort|Index_CoversEveryPath)
 # 'make race' covers the append and read paths, and whole nodes through the simulation. The slowest packages start first.
 RACE := ./jepsen-lite/sim ./server/node ./fsm ./cluster/... ./client/... ./httpapi ./httpapi/appends ./httpapi/reads ./httpapi/tokens \
 	./feature/work/... ./feature/subscription ./feature/task ./fsm/streamcache ./fsm/index ./log ./snapshot

@@ -193,7 +193,7 @@ func closedScript(t *testing.T) (fs *vfs.MemFS, index, position uint64) {
 	return fs, index, position
 }
 
-func TestFold_Refuses(t *testing.T) {
+func TestFold_Rejects(t *testing.T) {
 	fs, index, position := closedScript(t)
 	if _, err := FoldInto(fs, "beyond", index, position); err != nil {
 		t.Fatal(err)
@@ -314,7 +314,7 @@ func appendTo(t *testing.T, l *eventlog.Log, index, position uint64, events ...e
 }
 
 // Crashes before each file operation of a rebuild, keeping part of the unsynced data. A second rebuild resumes and reaches the same state.
-func TestFold_GoesOnAfterACrash(t *testing.T) {
+func TestFold_ResumesAfterCrash(t *testing.T) {
 	sampled := sample.OneIn(t, 5)
 	logs, _ := script()
 	mem := crashfs.New()

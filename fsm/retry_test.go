@@ -82,7 +82,7 @@ func TestRetry_ConditionsFirst(t *testing.T) {
 
 // A new event is never mistaken for an erased one. A retry must match all remaining fields of the erased events, and its
 // outcome reports the erasure.
-func TestRetry_OfErased(t *testing.T) {
+func TestRetry_ErasedEvents(t *testing.T) {
 	first := event.Append{Events: []event.Event{
 		{Stream: "cust-1", Type: "Registered", ID: "reg-1", IDChosen: true, Tags: []string{"a", "b"}, Data: []byte(`{"name":"Ann"}`)},
 		{Stream: "cust-1", Type: "Greeted", Data: []byte(`{"name":"Ann"}`)},

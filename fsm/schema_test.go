@@ -366,7 +366,7 @@ func TestGuard_BoundsTheUpcastsOfAnAppend(t *testing.T) {
 
 // An old event that cannot be upcast stops its row, like one that cannot be folded. The guard then rejects appends, because
 // the row's state is unknown.
-func TestGuard_RefusesAfterAnEventThatCantBeUpcast(t *testing.T) {
+func TestGuard_RejectsAfterAnEventThatCantBeUpcast(t *testing.T) {
 	const deposits = `"Deposited":"{'cents': state.cents + event.data.cents}"`
 	const withdrawals = `"Withdrawn":"{'cents': state.cents - event.data.cents}"`
 	guards := `,"guards":{"Withdrawn":[{"rule":"state.cents >= event.data.cents"}]}`

@@ -101,7 +101,7 @@ func TestMachine_SnapshotAfterOpen(t *testing.T) {
 	}
 }
 
-func TestMachine_RefusesOlderSnapshot(t *testing.T) {
+func TestMachine_RejectsOlderSnapshot(t *testing.T) {
 	logs, _ := script()
 	fs1, fs2 := vfs.NewMem(), vfs.NewMem()
 	var fatal error
@@ -140,7 +140,7 @@ func TestMachine_RejectsSnapshotMissingAppliedEvents(t *testing.T) {
 }
 
 // If the state directory is missing after a savepoint, the node must not start with an empty state.
-func TestMachine_LostStateIsRefused(t *testing.T) {
+func TestMachine_LostStateIsRejected(t *testing.T) {
 	logs, _ := script()
 	fs := vfs.NewMem()
 	m := OpenMachine(t, fs, nil)

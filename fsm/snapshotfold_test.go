@@ -122,7 +122,7 @@ func TestFoldToSnapshot_MatchesApply(t *testing.T) {
 	t.Logf("%d folds, %d of them beside Apply, %d refusals", folds, beside, refusals)
 }
 
-func TestFoldToSnapshot_Refuses(t *testing.T) {
+func TestFoldToSnapshot_Rejects(t *testing.T) {
 	logs, _ := script()
 	full, man := applyAll(t, logs, nil)
 	behind := func(t *testing.T, logs []*raft.Log) *Node {

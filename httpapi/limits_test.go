@@ -255,7 +255,7 @@ func idleSubscribers(ts *apitest.Server, n int) {
 }
 
 // Thousands of idle subscribers use little memory, and are not woken by events that they do not match.
-func TestLimits_IdleFollowers(t *testing.T) {
+func TestLimits_IdleSubscribers(t *testing.T) {
 	const n, most = 2500, 48 << 10
 	store := apitest.Filled(5)
 	ts := apitest.Serve(t, store)

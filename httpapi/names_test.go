@@ -11,7 +11,7 @@ import (
 )
 
 // Every route that accepts names rejects those that can never match.
-func TestNames_Refused(t *testing.T) {
+func TestNames_Rejected(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	const never = "can never match"
 	for _, c := range []struct{ method, path, body, says string }{

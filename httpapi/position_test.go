@@ -256,7 +256,7 @@ func TestConditions_WithLogID(t *testing.T) {
 }
 
 // An EventSource stops reconnecting at any status other than 200, whereas Go clients rely on the status.
-func TestFollow_RefusedEventSource(t *testing.T) {
+func TestFollow_RejectedEventSource(t *testing.T) {
 	store := restored()
 	ts := apitest.Serve(t, store)
 	problem := func(a apitest.Answer, retry, part string) {

@@ -189,7 +189,7 @@ func TestTeams_PausedWorkflowFinishesItsStep(t *testing.T) {
 	ts.report(delivery, `"starts":{"type":"Mailed","n":1}`).Check(t, 429)
 }
 
-func TestTeams_WorkflowBesideExpiringStreams(t *testing.T) {
+func TestTeams_WorkflowWithExpiringStreams(t *testing.T) {
 	ts := serveTeams(t)
 	ts.must(ts.admin, "PUT /v1/expiry/public", `{"after":"30d"}`)
 	ts.must(ts.shop, "POST /v1/streams/public-1/events", `{"type":"Placed"}`)

@@ -2,7 +2,7 @@ package main
 
 import "testing"
 
-func TestCart_RefusesWrongEvents(t *testing.T) {
+func TestCart_RejectsWrongEvents(t *testing.T) {
 	c := cart{number: 7, items: 1}
 	for name, e := range map[string]struct {
 		version uint64

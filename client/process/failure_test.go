@@ -7,7 +7,7 @@ import (
 )
 
 // A Go worker strips the exception classes from a failure that a Python or TypeScript worker has stored.
-func TestFailure_OfAnotherLanguage(t *testing.T) {
+func TestFailure_FromAnotherLanguage(t *testing.T) {
 	for stored, want := range map[string]Failure{
 		"blocked [class shop.CardDeclined, shop.PaymentFailure]": "blocked",
 		"no seat [class of service] is free":                     "no seat [class of service] is free",

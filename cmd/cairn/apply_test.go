@@ -98,7 +98,7 @@ func TestApply_RenamedType(t *testing.T) {
 	n.apply(t, dir, "--yes", 0, "applying schema Paid/2 applying schema Charged/1")
 }
 
-func TestApply_RefusesBeforeWriting(t *testing.T) {
+func TestApply_RejectsBeforeWriting(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)
 	n.apply(t, shopFolder(t), "--yes", 0)

@@ -52,7 +52,7 @@ func TestRestore_AsksWhichLog(t *testing.T) {
 
 // After a disk rollback, only the archive has the lost events. The check of a corrupt archive therefore never suggests
 // deleting files, and explains when the nodes upload them again.
-func TestCheck_DamagedArchive(t *testing.T) {
+func TestCheck_CorruptArchive(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	log := archiveOfNode(t, dir)

@@ -230,7 +230,7 @@ func (n *testNode) position(id string) string {
 }
 
 // A position of the log before a restore is accepted if it is the same event in both.
-func TestReceipt_OfAnAncestor(t *testing.T) {
+func TestReceipt_PositionOfAncestorLog(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
 	f.ok(t, importLines(1, 3), "import")

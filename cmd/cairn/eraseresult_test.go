@@ -120,7 +120,7 @@ func TestErase_WaitCannotVerify(t *testing.T) {
 	}
 }
 
-func TestErase_WaitRefusesOlderNode(t *testing.T) {
+func TestErase_WaitRejectsOlderNode(t *testing.T) {
 	t.Parallel()
 	n, asked := newErasures(t)
 	n.eraseFails(t, "--tag x:1 --yes --wait", "upgrade all nodes")

@@ -64,7 +64,7 @@ func TestImport_Map(t *testing.T) {
 }
 
 // Reimporting a file adds only its new rows, wherever they are. The same row with other flags is a conflict, not a second event.
-func TestImport_MapAgain(t *testing.T) {
+func TestImport_MapReimport(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
 	file := writeFile(t, "file", orders)

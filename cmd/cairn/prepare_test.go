@@ -54,7 +54,7 @@ func rewritten(before, after map[string]string) string {
 	return strings.Join(slices.DeleteFunc(slices.Sorted(maps.Keys(before)), func(name string) bool { return before[name] == after[name] }), " ")
 }
 
-func TestPrepare_Again(t *testing.T) {
+func TestPrepare_Rerun(t *testing.T) {
 	preparing(t)
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "a key$")
 	first := []string{"cluster", "prepare", "db1", "DB2=10.0.0.2", "fd00::3", "--archive", "s3://b/p", "--env", "AWS_SECRET_ACCESS_KEY"}
@@ -152,7 +152,7 @@ func TestPrepare_Proxy(t *testing.T) {
 	}
 }
 
-func TestPrepare_Refuses(t *testing.T) {
+func TestPrepare_Rejects(t *testing.T) {
 	preparing(t)
 	must(t, "cluster", "prepare", "db1", "db2=10.0.0.2", "db3", "--archive", "/a")
 	must(t, "context", "add", "other", "--node", "c:1")

@@ -162,7 +162,7 @@ func TestProjection_ApplyErrors(t *testing.T) {
 }
 
 // The exit code of a dry run shows whether the definition would be rejected.
-func TestProjection_TryRefused(t *testing.T) {
+func TestProjection_TryRejected(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)
 	n.append(event.Event{Stream: "order-a", Type: "OrderPlaced", ID: "a"})

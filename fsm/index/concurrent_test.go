@@ -121,7 +121,7 @@ func (f fatal) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
-func TestClose_RefusesWhileViewsAreOpen(t *testing.T) {
+func TestClose_RejectsWhileViewsAreOpen(t *testing.T) {
 	x, _, err := Open(Options{FS: vfs.NewMem(), Dir: "state"})
 	if err != nil {
 		t.Fatal(err)

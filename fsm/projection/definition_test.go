@@ -49,7 +49,7 @@ func TestCanonical_EquivalentDefinitions(t *testing.T) {
 	}
 }
 
-func TestDefinition_Refused(t *testing.T) {
+func TestDefinition_Rejected(t *testing.T) {
 	long := strings.Repeat("x", MaxDefinition)
 	for _, c := range []struct{ text, want string }{
 		{`{`, "definition: ends before"},

@@ -137,7 +137,7 @@ func isProblem(a apitest.Answer, code request.Code) string {
 	return ""
 }
 
-func TestFiles_Refused(t *testing.T) {
+func TestFiles_Rejected(t *testing.T) {
 	ts := apitest.ServeFiles(t, 0)
 	state, _ := ts.StateFile(t)
 	files := strings.TrimSuffix(state, path.Base(state))

@@ -229,7 +229,7 @@ func TestCloudEvent_StoredAsBytes(t *testing.T) {
 	ts.Get("/v1/events/2", apitest.AsksOne).Check(t, 200, `"datacontenttype":"application/octet-stream"`, `"data_base64":"eyJuIjogMX0="`)
 }
 
-func TestCloudEvent_Refuses(t *testing.T) {
+func TestCloudEvent_Rejects(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	long := func(n int) string { return strings.Repeat("x", n) }
 	for _, c := range []struct {

@@ -76,7 +76,7 @@ func TestNDJSON_StopsAtAFailure(t *testing.T) {
 	}
 }
 
-func TestNDJSON_GoesOnAfterAFailure(t *testing.T) {
+func TestNDJSON_ContinuesAfterAFailure(t *testing.T) {
 	store := apitest.NewNode()
 	ts := apitest.Serve(t, store)
 	body := strings.Join([]string{

@@ -157,7 +157,7 @@ func TestUpcastOfReads(t *testing.T) {
 	ts.Get("/v1/streams/s/events?limit=1&raw=true").Check(t, 200, "raw=true") // the next URL keeps the parameter
 }
 
-func TestUpcastOfFollowers(t *testing.T) {
+func TestUpcastOfSubscriptions(t *testing.T) {
 	ts := old(t)
 	newest := ts.Follow(ts.HTTP1, "/v1/events?after=1&follow=true")
 	stored := ts.Follow(ts.HTTP1, "/v1/events?after=1&follow=true&raw=true")
@@ -190,7 +190,7 @@ func TestUpcastOfFollowers(t *testing.T) {
 }
 
 // A live subscription uses a schema that is registered after it started.
-func TestUpcastOfFollowers_Registered(t *testing.T) {
+func TestUpcastOfSubscriptions_Registered(t *testing.T) {
 	ts := old(t)
 	readBy(ts, nil)
 	f := ts.Follow(ts.HTTP1, "/v1/events?after=4&follow=true")
@@ -283,7 +283,7 @@ func (u stuckUpcasts) Upcast(e *event.Event, to uint32) error {
 }
 
 // A slow upcast for one subscriber does not block the others.
-func TestUpcastOfFollowers_SlowOneStopsNoOther(t *testing.T) {
+func TestUpcastOfSubscriptions_SlowOneStopsNoOther(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(1))
 	upcasts := stuckUpcasts{begun: make(chan struct{}), letGo: make(chan struct{})}
 	readBy(ts, upcasts)

@@ -107,7 +107,7 @@ func TestSchemas_UnconvertibleLiveEvent(t *testing.T) {
 }
 
 // Subscribers that share a history read each receive their own schema version.
-func TestSchemas_Followers(t *testing.T) {
+func TestSchemas_Subscribers(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Registers(t, "Paid", euros, strings.Replace(cents, `"unnamed":1,`, "", 1))
 	var history []event.Event

@@ -261,7 +261,7 @@ func TestRead_Consistency(t *testing.T) {
 	a.CheckHeader(t, "Retry-After", "1")
 }
 
-func TestRead_DamageIsNotServed(t *testing.T) {
+func TestRead_CorruptionIsNotServed(t *testing.T) {
 	store := apitest.Filled(10)
 	ts := apitest.Serve(t, store)
 	store.Fail(apitest.Damaged)

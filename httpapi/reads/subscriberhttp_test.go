@@ -336,7 +336,7 @@ func TestFollow_LargeBurst(t *testing.T) {
 	}
 }
 
-func TestFollow_EndsWithTheServer(t *testing.T) {
+func TestFollow_EndsAtShutdown(t *testing.T) {
 	store := apitest.Filled(3)
 	ts := apitest.Serve(t, store)
 	f := ts.Follow(ts.HTTP1, "/v1/events", apitest.AsEventStream)

@@ -90,7 +90,7 @@ func TestDelete_Retry(t *testing.T) {
 	ts.Do("DELETE", path, "", "Idempotency-Key: ").Check(t, 400, "Idempotency-Key: must not be empty")
 }
 
-func TestDelete_Refused(t *testing.T) {
+func TestDelete_Rejected(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Store.AddEvents(said("thread-7", 3)...)
 	for _, test := range []struct {

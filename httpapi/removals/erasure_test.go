@@ -49,7 +49,7 @@ func TestErase_NamesGroups(t *testing.T) {
 	}
 }
 
-func TestErase_Refused(t *testing.T) {
+func TestErase_Rejected(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(1))
 	for body, want := range map[string]string{
 		`{"tag":"x:1"}`:                     "reason: is missing",

@@ -38,7 +38,7 @@ func TestExpiry(t *testing.T) {
 	ts.Get("/v1/expiry").Check(t, 200, `"rules":[]`)
 }
 
-func TestExpiry_Refused(t *testing.T) {
+func TestExpiry_Rejected(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	for path, why := range map[string]string{"session-1": "has a '-'", "$log": "is a system category"} {
 		ts.Do("PUT", "/v1/expiry/"+path, `{"after":"30d"}`, apitest.IsJSON).Check(t, 400, why)

@@ -17,7 +17,7 @@ const (
 	visitRowsText  = `{"match":{"category":"visit"},"init":{"n":0},"when":{"*":"{'n': state.n + 1}"},"guards":{"*":[{"rule":"state.n < 2"}]}}`
 )
 
-// left returns a history in which a stream is deleted and begins anew.
+// left returns a history in which a stream is deleted and recreated.
 //
 //	position  1  2-3    4-5   6   7   8   9        10
 //	          -  total  rows  a1  a2  b1  deleted  a3
@@ -136,7 +136,7 @@ func TestDeletions(t *testing.T) {
 }
 
 // An append must not be refused because of an event that was deleted before it began.
-func TestConditions_RefusedForDeletedEvent(t *testing.T) {
+func TestConditions_RejectedForDeletedEvent(t *testing.T) {
 	const deletion = 5 // index of the deletion, which runs from 600 to 650 ms; the next read ends at 750 ms
 	for _, tt := range []struct {
 		name   string

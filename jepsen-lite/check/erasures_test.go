@@ -15,7 +15,7 @@ import (
 const sumText = `{"match":{"category":"person"},"key":"'all'","init":{"n":0},"when":{"*":"{'n': state.n + event.data.k}"}}`
 
 // forgotten returns a history in which two of three events are erased, and the projection
-// that has folded them is built anew.
+// that has folded them is rebuilt.
 //
 //	position  1  2        3     4   5   6   7       8        9
 //	          -  defined  live  p1  p2  p3  erased  defined  live

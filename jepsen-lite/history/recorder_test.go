@@ -91,7 +91,7 @@ func TestFinish_RejectsInvalidNodeName(t *testing.T) {
 	}
 }
 
-func TestLoad_Damaged(t *testing.T) {
+func TestLoad_Corrupt(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := Load(dir); err == nil {
 		t.Error("no history was loaded")

@@ -242,7 +242,7 @@ func TestDecide_UnknownOutcome(t *testing.T) {
 }
 
 // If the repeated append is refused, but the first attempt could still succeed, Decide tries again.
-func TestDecide_UnknownThenRefused(t *testing.T) {
+func TestDecide_UnknownThenRejected(t *testing.T) {
 	for code, status := range map[string]int{client.CodeNoLeader: 503, client.CodeGuardFailed: 409} {
 		f := newNode(t)
 		f.Add(moved("a", "Deposited", 10))

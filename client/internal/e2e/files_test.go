@@ -100,7 +100,7 @@ func TestFiles_Log(t *testing.T) {
 
 // A refusal is a *Problem, also if a proxy sends it. A response that does not match the request is an
 // error.
-func TestFiles_Refused(t *testing.T) {
+func TestFiles_Rejected(t *testing.T) {
 	node := newNode(t)
 	f := newFiles(t, node.URL)
 	_, err := f.Segment(clienttest.Context(t), "a/b c", 0, 3)

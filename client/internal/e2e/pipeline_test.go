@@ -273,7 +273,7 @@ func TestAppendStream_Faults(t *testing.T) {
 	}
 }
 
-func TestAppendStream_RefusedLines(t *testing.T) {
+func TestAppendStream_RejectedLines(t *testing.T) {
 	f := newNode(t)
 	f.Add(takenThree)
 	lines := func(yield func(event.Append) bool) {

@@ -215,7 +215,7 @@ func TestHead(t *testing.T) {
 }
 
 // A HEAD response has no body, but the error still gives the reason for the rejection.
-func TestHead_Refused(t *testing.T) {
+func TestHead_Rejected(t *testing.T) {
 	for code, status := range map[string]int{client.CodeUnauthenticated: 401, client.CodeForbidden: 403, client.CodeLogChanged: 409} {
 		f := newNode(t)
 		f.Replace("/v1/streams/", func(w http.ResponseWriter, _ *http.Request) { clienttest.Problem(w, status, code, `,"right":"read"`) })

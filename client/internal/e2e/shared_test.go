@@ -139,7 +139,7 @@ func TestShared_Breaks(t *testing.T) {
 }
 
 // Errors are the same as for a separate request.
-func TestShared_Refused(t *testing.T) {
+func TestShared_Rejected(t *testing.T) {
 	f := newNode(t)
 	for range 9 {
 		f.Add(event.Event{Stream: "a/b", Type: "T"})

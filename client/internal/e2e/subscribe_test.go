@@ -202,7 +202,7 @@ func TestSubscribe_LogChanged(t *testing.T) {
 	}
 }
 
-func TestSubscribe_Refuses(t *testing.T) {
+func TestSubscribe_Rejects(t *testing.T) {
 	c := newClient(t, nil, deadNode(t))
 	if err := c.Subscribe(t.Context(), &ledger{}, client.SubscribeOptions{MaxEvents: -1}); err == nil {
 		t.Error("negative MaxEvents: no error")

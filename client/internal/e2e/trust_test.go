@@ -231,7 +231,7 @@ func TestClient_Untrusted(t *testing.T) {
 
 // If all configured nodes use TLS, the client sends nothing, and above all no token, to a node without
 // TLS that the cluster names.
-func TestClient_StaysSecure(t *testing.T) {
+func TestClient_NeverDowngradesFromTLS(t *testing.T) {
 	shown, ca := certificate(t, time.Now().Add(time.Hour), "127.0.0.1")
 	open, secure := newNode(t), newGuardedNode(t)
 	secure.Replace("GET /v1/cluster", func(w http.ResponseWriter, _ *http.Request) {

@@ -474,7 +474,7 @@ func TestWork_Reconnects(t *testing.T) {
 }
 
 // Work ends if the cluster refuses it.
-func TestWork_Refused(t *testing.T) {
+func TestWork_Rejected(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{})
 	c := newClient(t, nil, s.URL)
 	w := startWork(t, c, func(context.Context, *client.Delivery) error { return nil }, client.WorkOptions{})

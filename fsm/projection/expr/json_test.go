@@ -148,7 +148,7 @@ func TestMerge_TooLarge(t *testing.T) {
 	}
 }
 
-func TestParse_Refuses(t *testing.T) {
+func TestParse_Rejects(t *testing.T) {
 	for _, text := range []string{
 		``, ` `, `{`, `[`, `{"a"`, `{"a":`, `{"a":1`, `{"a":1,`, `{"a":1,}`, `[1,]`, `[1 2]`, `{"a" 1}`, `{a:1}`, `{"a":1,"b":2,"a":3}`,
 		`01`, `-`, `1.`, `.5`, `1e`, `1e+`, `+1`, `NaN`, `nul`, `truex`, `1 2`, `"`, `"\`, `"\x"`, `"\u12"`, `"\u123g"`, `"\ud800"`, `"\udc00\ud800"`,

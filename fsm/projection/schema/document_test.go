@@ -20,7 +20,7 @@ func compiled(t testing.TB, source string) *document {
 	return d
 }
 
-func TestCompile_Refuses(t *testing.T) {
+func TestCompile_Rejects(t *testing.T) {
 	chain := func(last string) string { // each of the definitions applies the next one twice
 		defs := []string{`"d40":` + last}
 		for i := range 40 {

@@ -47,7 +47,7 @@ func TestAssertFormat(t *testing.T) {
 	}
 }
 
-func TestAssertFormat_Refuses(t *testing.T) {
+func TestAssertFormat_Rejects(t *testing.T) {
 	refused := func(body string, engine int, want string) {
 		t.Helper()
 		r, err := Parse("T", 1, []byte(body))

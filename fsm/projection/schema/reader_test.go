@@ -254,7 +254,7 @@ func TestChoose(t *testing.T) {
 	}
 }
 
-func TestWith_RefusesOlder(t *testing.T) {
+func TestWith_RejectsOlder(t *testing.T) {
 	for _, c := range []struct{ registration, path, want string }{
 		{`Paid 2 {"schema":{},"upcast":"data","unnamed":3,"examples":[{"old":{"amount":1},"new":{"amount":1}}]}`, "unnamed", "1 to 2"},
 		{`Paid 2 {"schema":{},"upcast":"data","renamed":"U","unnamed":2,"examples":[{"old":{"amount":1},"new":{"amount":1}}]}`, "unnamed", "an older schema"},

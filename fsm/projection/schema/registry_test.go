@@ -51,7 +51,7 @@ const (
 		"examples":[{"old":{"sku":"a","price":{"amount":1,"currency":"EUR"}},"new":{"sku":"a","price":{"amount":1,"currency":"EUR"},"count":1}}]}`
 )
 
-func TestWith_Refuses(t *testing.T) {
+func TestWith_Rejects(t *testing.T) {
 	base := []string{item1, item2}
 	ok := `"examples":[{"old":{"sku":"a","price":{"amount":1,"currency":"EUR"}},"new":1}]`
 	for _, c := range []struct {

@@ -19,7 +19,7 @@ import (
 
 // The connection breaks after three lines are sent. Their outcomes vary, but none was rejected, so AppendStream must not
 // report a rejection.
-func TestAppendStream_NotRefused(t *testing.T) {
+func TestAppendStream_NotRejected(t *testing.T) {
 	line := func(stream string, id int) event.Event {
 		return event.Event{Stream: stream, Type: "T", ID: fmt.Sprint(id), IDChosen: true}
 	}
@@ -91,7 +91,7 @@ func TestAppendStream_NotRefused(t *testing.T) {
 
 // An earlier run appended line 1. The connection now breaks before any line gets a response. Line 0 was never applied, so
 // AppendStream must resend it, even if a lagging node reports a position before line 1.
-func TestAppendStream_NotRefusedWithoutResponse(t *testing.T) {
+func TestAppendStream_NotRejectedWithoutResponse(t *testing.T) {
 	for i := range 4 {
 		knowsPosition, responds := i%2 == 0, i/2 == 0
 		f := newNode(t)

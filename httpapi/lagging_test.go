@@ -119,7 +119,7 @@ func TestBehind_TimerWithNewSchema(t *testing.T) {
 	b.Post("/v1/append", timer).Check(t, 202)
 }
 
-func TestBehind_RightToRenamedType(t *testing.T) {
+func TestBehind_PermissionForRenamedType(t *testing.T) {
 	b := serveBehind(t, apitest.NewNode())
 	shop := b.Token(t, "shop", event.Rights{Append: []string{"order-*:Placed"}})
 	b.Require()
