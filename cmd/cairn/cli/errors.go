@@ -21,7 +21,6 @@ import (
 	eventlog "cairn/log"
 )
 
-// The exit codes.
 const (
 	ExitError    = 1
 	ExitUsage    = 2

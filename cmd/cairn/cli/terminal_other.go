@@ -4,5 +4,5 @@ package cli
 
 import "os"
 
-// windowWidth returns the number of columns of a terminal, 0 = not known.
+// windowWidth returns 0, because the terminal's width is unknown on this platform.
 func windowWidth(*os.File) int { return 0 }

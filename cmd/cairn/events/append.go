@@ -224,7 +224,6 @@ func eventsFromStdin(a *cli.App, cmd *cobra.Command, stream string) ([]event.Eve
 	return events, nil
 }
 
-// printResult prints the positions of appended events.
 func printResult(a *cli.App, stream string, events int, r *client.Result) error {
 	where := fmt.Sprintf("position %d", r.First)
 	if r.Last != r.First {

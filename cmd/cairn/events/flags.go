@@ -8,7 +8,6 @@ import (
 	"cairn/internal/day"
 )
 
-// filterFlags are the flags that select events among all streams.
 type filterFlags struct {
 	types, tags  []string
 	filter       event.Filter // the filter, except for its query and time range
@@ -30,7 +29,6 @@ func (f *filterFlags) register(cmd *cobra.Command, withTimes bool) {
 	}
 }
 
-// chosen returns the filter that the flags describe.
 func (f *filterFlags) chosen(cmd *cobra.Command) (event.Filter, error) {
 	filter := f.filter
 	if len(f.types)+len(f.tags) > 0 {

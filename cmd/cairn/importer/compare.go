@@ -64,7 +64,7 @@ func nextID(id string, attempt int) string {
 	return id + "~" + strconv.Itoa(attempt)
 }
 
-// add adds an event. Two events of the file may have the same id.
+// add queues an event for comparison. Several events of the file may share an ID.
 func (s *comparison) add(p *parsed) {
 	if p.newID {
 		s.news++
@@ -172,12 +172,12 @@ func (r *comparedEvent) noteExisting(e *event.Event, attempt int) {
 	}
 }
 
-// ScanLimit returns how many events of the log an import reads to compare them with so many rows. If there are more,
-// it asks for single events or streams instead.
+// ScanLimit returns how many log events an import may scan to compare them with the given number of rows. Above that limit, it looks up
+// individual events or streams.
 func ScanLimit(rows int) int { return scanFactor * (rows + concurrentLookups) }
 
-// scan reads the log's events of streams with the common prefix. It reports false if these are too many, or if
-// the node refuses that, because the token may not read all of them.
+// scan reads the events of all streams with the common prefix. It returns false if there are too many, or if the token may not read all of
+// them.
 func (s *comparison) scan(ctx context.Context, c *client.Client) (all bool, err error) {
 	left := ScanLimit(len(s.rows))
 	page, err := c.Events(ctx, event.Filter{StreamPrefix: s.prefix}, client.ReadOptions{Raw: true})
@@ -204,7 +204,7 @@ func (s *comparison) scan(ctx context.Context, c *client.Client) (all bool, err 
 	return false, err
 }
 
-// lookUp asks for each event by its id.
+// lookUp fetches each event by its ID.
 func (s *comparison) lookUp(ctx context.Context, c *client.Client) error {
 	var group sync.WaitGroup
 	errs := make([]error, concurrentLookups)
@@ -234,7 +234,7 @@ func (r *comparedEvent) lookUp(ctx context.Context, c *client.Client) error {
 	}
 }
 
-// idsAnew returns new ids for the events of a file that the log has erased.
+// idsAnew returns new IDs for the file's events that have been erased from the log.
 func (im *importer) idsAnew(ctx context.Context, regular *os.File) (map[eventKey]string, error) {
 	s := comparison{anew: true, failed: func(int, error) {}}
 	err := im.preview(ctx, regular, func(p *parsed) error {

@@ -14,16 +14,16 @@ import (
 	"cairn/internal/jsonparts"
 )
 
-// rowContent is what an event says, whatever its spelling is.
+// rowContent is an event's data in a normalized form, for detecting duplicates that are formatted differently.
 type rowContent struct {
 	e       *event.Event
-	exact   map[string]string // by field
-	plain   map[string]string // the same, but numbers, dates and phrases in texts have one spelling, too
+	exact   map[string]string // canonical JSON by field name
+	plain   map[string]string // like exact, but also normalizes numbers, dates and phrases inside strings
 	figures []string          // the plain values that are numbers or dates
 	hasDate bool
 }
 
-// fieldsOf returns the fields of data. Data that are no object are one field.
+// fieldsOf returns the non-null fields of data. A value that is not an object counts as one field.
 func fieldsOf(data jsontext.Value) []jsonparts.Part {
 	if data.Kind() == '{' {
 		if all, err := jsonparts.Of(data); err == nil {
@@ -51,8 +51,7 @@ func contentOf(e *event.Event) rowContent {
 	return c
 }
 
-// plainPhrase writes several words in lower case, with one space between them. A single word stays as it is, because it may
-// be a code in which case counts.
+// plainPhrase lowercases a phrase and collapses its whitespace. A single word is unchanged, because it may be a case-sensitive code.
 func plainPhrase(text string) string {
 	if words := strings.Fields(text); len(words) > 1 {
 		return strings.ToLower(strings.Join(words, " "))
@@ -60,7 +59,7 @@ func plainPhrase(text string) string {
 	return text
 }
 
-// exactJSON returns one text for all spellings of a value. Numbers keep all digits that count.
+// exactJSON returns a canonical form of v that keeps all significant digits.
 func exactJSON(v jsontext.Value) string {
 	switch kind := v.Kind(); kind {
 	case '"':
@@ -76,7 +75,7 @@ func exactJSON(v jsontext.Value) string {
 		if err != nil {
 			break
 		}
-		texts := make([]string, len(all)) // the elements of an array have their index as name
+		texts := make([]string, len(all)) // array elements are named by their index
 		for i, p := range all {
 			texts[i] = string(cli.AppendQuoted(nil, p.Name)) + exactJSON(p.Value)
 		}
@@ -88,8 +87,8 @@ func exactJSON(v jsontext.Value) string {
 
 func (c *rowContent) names() []string { return slices.Sorted(maps.Keys(c.exact)) }
 
-// sameKey is equal for events that say the same. The texts "1.1" and "1.10" may be two versions, so they are the same only
-// on the same date.
+// sameKey is equal for events with the same content. The strings "1.1" and "1.10" may be different version numbers, so they count as equal
+// only if the events also share a date.
 func (c *rowContent) sameKey() countKey {
 	values := c.exact
 	if c.hasDate {
@@ -99,11 +98,11 @@ func (c *rowContent) sameKey() countKey {
 	return c.key(values, c.names(), "same", tags, c.e.CorrelationID, c.e.CausationID, exactJSON(withoutOriginalTime(*c.e).Meta))
 }
 
-// alikeKey is equal for events that agree in some fields.
+// alikeKey is equal for events that agree in the named fields.
 func (c *rowContent) alikeKey(names []string) countKey { return c.key(c.plain, names, "alike") }
 
-// figuresKey is equal for events with the same dates and numbers, whatever their texts and the names of their fields are. ok
-// is false unless the event has a date and one more such value.
+// figuresKey is equal for events with the same dates and numbers, regardless of other strings and of field names. ok is false unless the
+// event has a date and at least one other date or number.
 func (c *rowContent) figuresKey() (key countKey, ok bool) {
 	parts := append([]string{"figures", c.e.Stream, c.e.Type}, slices.Sorted(slices.Values(c.figures))...)
 	return keyOf(parts...), c.hasDate && len(c.figures) > 1

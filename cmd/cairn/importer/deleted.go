@@ -10,11 +10,11 @@ import (
 	"cairn/event"
 )
 
-// OtherIDPrefix begins the ids that 'cairn export --new-ids' makes.
+// OtherIDPrefix is the prefix of the IDs that 'cairn export --new-ids' generates.
 const OtherIDPrefix = "again-"
 
-// unseenEvents counts, by stream, the events of a file that have ids and that reads of the log don't find. They are new, or they
-// were deleted. A scan does not tell which, but '$deletions' tells in which streams that is in doubt.
+// unseenEvents counts, by stream, the file's events whose IDs were not found in the log. They are either new or deleted. A scan cannot
+// distinguish the two, but '$deletions' shows which streams have deleted events.
 type unseenEvents struct{ byStream map[string]int }
 
 func (u *unseenEvents) add(e *event.Event) {
@@ -27,7 +27,7 @@ func (u *unseenEvents) add(e *event.Event) {
 	}
 }
 
-// warn says how many of them an import may skip. It says nothing to a token that may not read '$deletions'.
+// warn reports how many unseen events the import may skip as deleted. It prints nothing if the token may not read '$deletions'.
 func (u *unseenEvents) warn(ctx context.Context, c *client.Client, o *Options) {
 	n, example, err := u.inDoubt(ctx, c)
 	switch {
@@ -39,7 +39,7 @@ func (u *unseenEvents) warn(ctx context.Context, c *client.Client, o *Options) {
 	}
 }
 
-// inDoubt returns how many of them are in streams with deleted events, and one of these streams.
+// inDoubt returns the number of unseen events in streams with deletions, and one such stream.
 func (u *unseenEvents) inDoubt(ctx context.Context, c *client.Client) (n int, example string, err error) {
 	if len(u.byStream) == 0 {
 		return 0, "", nil

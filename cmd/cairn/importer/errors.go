@@ -8,7 +8,7 @@ import (
 	"cairn/cmd/cairn/words"
 )
 
-// errStopped ends an import at a refused line, which was reported already.
+// errStopped aborts an import at a rejected line that has already been reported.
 var errStopped = errors.New("stopped")
 
 // usageError says that the options are wrong, or don't fit the files.

@@ -23,18 +23,18 @@ import (
 
 // parsed is one event of a file, or the error in it.
 type parsed struct {
-	line       int // on which it begins, from 1
+	line       int // first line of the event, counted from 1
 	event      event.Event
 	origin     cli.Position      // its position in the log that it was exported from
-	row        [sha256.Size]byte // of the row or object, if --map made the event of it
+	row        [sha256.Size]byte // digest of the source row or object, if --map produced the event
 	unmapped   []string          // fields of the row that are not in the event
-	former     *event.Event      // what release 0.4 made of the row, if that was another event
-	repeats    bool              // the log has the event, from another spelling of the row
-	time       int64             // at which it happened, nanoseconds; 0 = not known
+	former     *event.Event      // the event that release 0.4 produced from the row, if it differs
+	repeats    bool              // the event was already imported from a differently formatted row
+	time       int64             // original event time in Unix nanoseconds, or 0 if unknown
 	version    int               // sequence number in its stream at the source, for --from and full exports
 	isDangling bool              // it compensates an event that is not in the file
-	rowID      bool              // the id was made from row
-	newID      bool              // the id was made here
+	rowID      bool              // the ID is derived from row
+	newID      bool              // the importer generated the ID
 	err        error
 	fatal      bool // the rest of the file can't be read
 
@@ -65,7 +65,7 @@ func openEvents(text *bufio.Reader, table *TableOptions) eventFile {
 	first, err := lines.next()
 	if name := separatorLine.FindSubmatch(lines.raw); err == nil && name != nil {
 		if separator, err := sheet.ParseSeparator(string(name[1])); err == nil && table.Separator == 0 {
-			own := *table // other files have none, or another one
+			own := *table // the separator applies only to this file
 			own.Separator, table = separator, &own
 		}
 		first, err = lines.next()
@@ -86,17 +86,17 @@ func openEvents(text *bufio.Reader, table *TableOptions) eventFile {
 		first = top
 		isJSON = first.text[0] == '{' || first.text[0] == '[' && !bracketedName.Match(first.text)
 	}
-	var cause error // why the first line is no JSON
+	var cause error // why the first line is not JSON
 	if !isJSON {
 		there := len(head) + text.Buffered()
 		all := bufio.NewReaderSize(io.MultiReader(bytes.NewReader(head), text), 64<<10)
-		begin, _ := all.Peek(min(there, all.Size())) // OpenCSV looks at what is there
+		begin, _ := all.Peek(min(there, all.Size())) // OpenCSV inspects only buffered bytes
 		cause = otherFormat(begin, first.number)
 		if table.Type != "" || table.mapping != nil || table.isHeader(first.text) {
 			return openTable(all, first.number, table, cause)
 		}
 		text, lines = all, &lineReader{r: all, number: first.number - 1}
-		_, _ = lines.next() // it is first
+		_, _ = lines.next() // skip the line that is already in first
 	}
 	if err := table.checkJSON(isJSON, first.text); err != nil {
 		return func() parsed { return ended(first.number, cmp.Or(cause, err)) }
@@ -110,7 +110,7 @@ func openEvents(text *bufio.Reader, table *TableOptions) eventFile {
 	return openLines(lines, first, cause, table.mapping)
 }
 
-// openLines reads one JSON object per line, from first on. cause, if set, is the error of the first line.
+// openLines reads one JSON object per line, starting with first. cause, if set, is the first line's error.
 func openLines(lines *lineReader, first line, cause error, m *mapping) eventFile {
 	return func() parsed {
 		l := first
@@ -130,9 +130,9 @@ func openLines(lines *lineReader, first line, cause error, m *mapping) eventFile
 }
 
 var (
-	// separatorLine matches a line for Excel above a table: sep=;
+	// separatorLine matches Excel's separator hint above a table, such as "sep=;".
 	separatorLine = regexp.MustCompile(`(?i)^"?sep=(.?)"?\s*$`)
-	// webPage matches the beginning of what many programs save as .xls.
+	// webPage matches the start of HTML, XML or MHTML, which many applications save as .xls.
 	webPage = regexp.MustCompile(`(?i)^(?:<(?:!doctype|!--|\?xml|html|head|meta|style|table)[^,;|\t]|mime-version:)`)
 )
 
@@ -144,7 +144,7 @@ func isUnfinished(text []byte) bool {
 	return errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// parseLine reads an event, or with m makes it of any JSON object.
+// parseLine parses an event or, if m is set, maps an arbitrary JSON object to one.
 func parseLine(number int, text []byte, m *mapping) parsed {
 	p := parsed{line: number}
 	p.err = textfile.CheckEncoding(text)
@@ -191,8 +191,7 @@ func parseEvent(line []byte) (event.Event, cli.Position, error) {
 	return e, cli.Position{}, err
 }
 
-// openDocuments reads JSON objects that follow each other or are in arrays. first = read only the
-// first array.
+// openDocuments reads concatenated JSON objects or arrays of objects. If first is set, it reads only the first array.
 func openDocuments(r io.Reader, line int, first bool, m *mapping) eventFile {
 	text := &lineCounter{r: r}
 	dec := jsontext.NewDecoder(text, jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true)) // parseLine reports them
@@ -214,7 +213,7 @@ func openDocuments(r io.Reader, line int, first bool, m *mapping) eventFile {
 				return text.broken(line, err)
 			}
 			at := line + text.passed(dec.InputOffset()-int64(len(value)))
-			return parseLine(at, value.Clone(), m) // the next read uses its memory again
+			return parseLine(at, value.Clone(), m) // the decoder reuses its buffer
 		}
 	}
 }
@@ -242,7 +241,7 @@ func (c *lineCounter) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// broken ends a file at the value that the decoder can't read. first is the line on which the decoder began.
+// broken returns a fatal error at the value that the decoder cannot parse. first is the line on which the decoder started.
 func (c *lineCounter) broken(first int, err error) parsed {
 	begin, unread := c.dec.InputOffset(), c.dec.UnreadBuffer()
 	if value := bytes.TrimLeft(unread, ", \t\r\n"); len(value) > 0 {

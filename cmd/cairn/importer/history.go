@@ -19,7 +19,7 @@ import (
 // originalTime is the metadata field for a time that the log can't give to the event.
 const originalTime = "original_time"
 
-// errTimeLost refuses an event with a time that a running cluster can't give it.
+// errTimeLost rejects an event with its own timestamp, which a running cluster cannot preserve.
 var errTimeLost = errors.New(`the log gives each event the time of its append: leave "time" out, or put it into the data, or begin a new log with --data`)
 
 // cutHistory removes "time" and the other fields of 'cairn export --full' from an event, because an append can't have

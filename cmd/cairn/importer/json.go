@@ -13,7 +13,7 @@ import (
 	"cairn/internal/jsonparts"
 )
 
-// whyNoObject returns the reason why isObject refuses a text.
+// whyNoObject explains why isObject rejects text.
 func whyNoObject(text jsontext.Value) error {
 	if text.Kind() != '{' {
 		return errors.New("it is not a JSON object")
@@ -25,13 +25,12 @@ func whyNoObject(text jsontext.Value) error {
 	return errors.New("there is something after the JSON object; give each object a line of its own")
 }
 
-// checkWrapped returns an error if an object is no record itself, but contains the records: as {"items":[{…},{…}]} does, or
-// {"17":{…},"18":{…}}.
+// checkWrapped returns an error if an object wraps the records instead of being one, like {"items":[{…},{…}]} or {"17":{…},"18":{…}}.
 func (m *mapping) checkWrapped(r jsonRecord) error {
 	fields := m.fields()
 	isRecord := func(p jsonparts.Part) bool {
 		return p.Value.Kind() == '{' && slices.ContainsFunc(fields, func(name string) bool {
-			value, _ := member(p.Value, name) // it is valid
+			value, _ := member(p.Value, name) // the JSON has been validated
 			return value != nil
 		})
 	}
@@ -39,7 +38,7 @@ func (m *mapping) checkWrapped(r jsonRecord) error {
 		return nil
 	}
 	const wrapped = "the fields of --map are not in this object, but in the objects inside of it: unpack them first, as with jq -c '%s'"
-	parts, _ := jsonparts.Of(r.text) // it is valid
+	parts, _ := jsonparts.Of(r.text) // the JSON has been validated
 	for _, p := range parts {
 		if p.Value.Kind() != '[' {
 			continue

@@ -19,7 +19,7 @@ type lineReader struct {
 	raw    []byte // the last line, with the white space around it
 }
 
-// maxLine is more than any event needs. It limits the memory for a file that is not NDJSON.
+// maxLine exceeds the size of any event. It bounds memory use for a file that is not NDJSON.
 const maxLine = 16 << 20
 
 // next returns the next line, whose text the caller may keep, or io.EOF.

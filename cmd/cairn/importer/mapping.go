@@ -211,7 +211,7 @@ func (m *mapping) unmapped(r record) []string {
 	return slices.DeleteFunc(r.filled(), func(name string) bool { return sheet.Find(used, name) >= 0 })
 }
 
-// timeOf returns the time of a record, 0 without a mapping for it.
+// timeOf returns the time of a record, or 0 if no time is mapped.
 func (m *mapping) timeOf(r record, line int) (int64, error) {
 	text, err := m.time.name(r, "time")
 	if err != nil || text == "" {
@@ -278,7 +278,6 @@ func (t template) name(r record, what string) (string, error) {
 	return b.String(), nil
 }
 
-// payload returns the data of an event.
 func (m *mapping) payload(r record) (jsontext.Value, error) {
 	if m.data != nil {
 		text, value, err := r.field(m.data.single())

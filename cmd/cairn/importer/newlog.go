@@ -16,10 +16,10 @@ import (
 	"cairn/feature/backup"
 )
 
-// maxFaults is how many faults of a file are reported before a new log is begun.
+// maxFaults limits how many errors are reported while validating the files for a new log.
 const maxFaults = 10
 
-// beginning is a new log that begins with files.
+// beginning imports files as the initial contents of a new log.
 type beginning struct {
 	*importer
 	files  []pastFile
@@ -35,7 +35,7 @@ func (b *beginning) reporter(file, limit int) func(*parsed) bool {
 	}
 }
 
-// check reports the faults of the files that can be read twice.
+// check validates the regular files. It skips pipes, which cannot be read twice.
 func (b *beginning) check() error {
 	n := 0
 	for i, file := range b.files {
@@ -57,7 +57,7 @@ func (b *beginning) check() error {
 			return err
 		}
 	}
-	b.flags.quiet = b.files[0].regular != nil // the first reading has reported everything; several files are all regular
+	b.flags.quiet = b.files[0].regular != nil // check has printed all notes; multiple files are always regular
 	if b.faults > 0 {
 		b.bar.Printf("no log was created; correct or remove these lines, and repeat the import")
 	}
@@ -73,10 +73,10 @@ func (b *beginning) events(yield func(backup.Past, error) bool) {
 			yield(backup.Past{}, err)
 			return
 		}
-		defer func() { _ = file.close() }() // only temporary files
+		defer func() { _ = file.close() }() // a failure only leaves temporary files behind
 		all = append(all, func(yield func(backup.Past, error) bool) {
 			for p := range file.events(b.reporter(i, 1)) {
-				line := p.line*len(b.files) + i // so that refused can tell the file
+				line := p.line*len(b.files) + i // encodes the file index for refused
 				if !yield(backup.Past{Event: p.event, Time: p.time, Line: line}, nil) {
 					return
 				}
@@ -96,7 +96,7 @@ func (b *beginning) events(yield func(backup.Past, error) bool) {
 	}
 }
 
-// refused returns the error of a new log, with the file that has the line.
+// refused adds the file name and line to the error for a rejected event.
 func (b *beginning) refused(err error) error {
 	p, ok := errors.AsType[*backup.PastError](err)
 	if !ok || len(b.files) == 1 {
@@ -105,8 +105,7 @@ func (b *beginning) refused(err error) error {
 	return fmt.Errorf("%s%w", b.files[p.Line%len(b.files)].name, &backup.PastError{Line: p.Line / len(b.files), Reason: p.Reason})
 }
 
-// beginLog makes the data directory of a new node whose log begins with files. It reads a file twice: first for its
-// faults.
+// beginLog validates the files, and then creates a data directory whose log contains their events.
 func (im *importer) beginLog(ctx context.Context, files ...pastFile) error {
 	f, begun, b := im.flags, time.Now(), &beginning{importer: im, files: files}
 	if err := b.check(); err != nil {

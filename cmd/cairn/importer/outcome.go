@@ -14,7 +14,7 @@ func (im *importer) handleOutcome(ctx context.Context, out client.LineOutcome) e
 	im.mu.Unlock()
 	if client.IsIDReused(out.Err) { // the event may have been appended together with others
 		there, err := im.existing.byID(ctx, &line.event)
-		if err != nil && !cli.IsForbidden(err) { // without the right to read the stream, the refusal counts
+		if err != nil && !cli.IsForbidden(err) { // without permission to read the stream, report the original rejection
 			return err
 		}
 		switch {

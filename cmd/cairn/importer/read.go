@@ -51,7 +51,7 @@ func (i *importFile) close() error {
 	return err
 }
 
-// openImport reads a text, or a spreadsheet if file is one.
+// openImport reads file as a spreadsheet if it is one, and otherwise reads r as text.
 func openImport(r io.Reader, file *os.File, f *Options) (*importFile, error) {
 	f.Table.Values.Begin()
 	if file != nil {
@@ -128,7 +128,7 @@ func (im *importer) preview(ctx context.Context, regular *os.File, visit func(p 
 	return errors.Join(err, seekErr, file.close())
 }
 
-// countedReader adds what is read to n.
+// countedReader adds the number of bytes read to n.
 type countedReader struct {
 	io.Reader
 	n *atomic.Int64
@@ -140,7 +140,7 @@ func (r *countedReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// read returns the next event from --from-line on.
+// read returns the next event at or after --from-line.
 func (i *importFile) read() parsed {
 	for {
 		p := i.next()
@@ -255,7 +255,7 @@ func (i *importFile) complete(p *parsed) (err error) {
 	return cmp.Or(err, (&event.Append{Events: []event.Event{*e}}).Check())
 }
 
-// ReadEvents returns all events of a text, for a single append to a stream. It refuses events of other streams.
+// ReadEvents parses all events in text for a single append to stream. It rejects events that name another stream.
 func ReadEvents(text io.Reader, stream string) ([]event.Event, error) {
 	var events []event.Event
 	next := openEvents(textfile.ToUTF8(text), &TableOptions{})

@@ -15,7 +15,6 @@ import (
 	"cairn/internal/jsonparts"
 )
 
-// tableRow is a row as a record.
 type tableRow struct {
 	columns []string
 	cells   []sheet.Cell
@@ -65,8 +64,8 @@ func (r tableRow) filled() (names []string) {
 	return names
 }
 
-// digest tells rows from each other, whatever their columns are taken for. Logs have ids that were made of it, so it must
-// never change. earlierImports finds the rows that are only spelled in another way.
+// digest identifies a row by its raw cells, regardless of column types. Stored event IDs are derived from it, so it must never change.
+// earlierImports detects rows that differ only in formatting.
 func (r tableRow) digest() [sha256.Size]byte {
 	var o object
 	for i := range r.cells {
@@ -77,7 +76,6 @@ func (r tableRow) digest() [sha256.Size]byte {
 	return sha256.Sum256(o)
 }
 
-// jsonRecord is a JSON object as a record.
 type jsonRecord struct {
 	text  jsontext.Value
 	parts []jsonparts.Part
@@ -97,7 +95,7 @@ func (r jsonRecord) field(name string) (string, jsontext.Value, error) {
 	return string(value), value, nil
 }
 
-// wholeNumber matches 7.0, as some programs write 7. A stream would get another name.
+// wholeNumber matches an integer written as 7.0, which must yield the same stream name as 7.
 var wholeNumber = regexp.MustCompile(`^(-?\d+)\.0+$`)
 
 func (r jsonRecord) all() (jsontext.Value, error) { return r.text, nil }
@@ -113,8 +111,8 @@ func (r jsonRecord) filled() (names []string) {
 
 func (r jsonRecord) digest() [sha256.Size]byte { return sha256.Sum256(r.text) }
 
-// member returns a member of a JSON object, or of an object in it: customer.name. It returns nil if
-// there is none, or if it is null. An object may also be the text of a string.
+// member returns the value at a dotted path such as customer.name, or nil if it is missing or null. It also descends into objects that are
+// encoded as JSON strings.
 func member(object jsontext.Value, path string) (jsontext.Value, error) {
 	if object.Kind() == '"' {
 		text, err := jsontext.AppendUnquote(nil, object)

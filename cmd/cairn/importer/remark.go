@@ -10,9 +10,9 @@ import (
 )
 
 var (
-	// remark matches a line that people put between JSON: a comment, or a code fence. No line of JSON looks like that.
+	// remark matches a comment line or a Markdown code fence, neither of which can occur in valid JSON.
 	remark = regexp.MustCompile("^\\s*(?:#|//|```\\w*\\s*$|/\\*[^*]*\\*/\\s*$)")
-	// jsonStart matches the first line of JSON, and hardly a line of a table.
+	// jsonStart matches a first line that is much more likely to be JSON than a table.
 	jsonStart = regexp.MustCompile(`^(?:\{\s*(?:"|$)|\[\s*(?:\{|$))`)
 	// bracketedName matches the beginning of a header such as [Date],[Amount].
 	bracketedName = regexp.MustCompile(`^\[\pL[^\]",]*\][,;|\t]`)
@@ -22,10 +22,10 @@ var (
 	byteOrderMark = []byte("\ufeff")
 )
 
-// maxRemarks is how many bytes of remarks may stand above JSON.
+// maxRemarks limits the bytes of comments that may precede JSON.
 const maxRemarks = 32 << 10
 
-// skipRemarks returns the first line from l on that is no remark, or else the last line. It adds the lines that it reads to head.
+// skipRemarks returns the first non-comment line at or after l, or else the last line. It appends the lines that it reads to head.
 func skipRemarks(lines *lineReader, l line, head []byte) (line, []byte, error) {
 	for remark.Match(l.text) && len(head) < maxRemarks {
 		next, err := lines.next()
@@ -41,8 +41,7 @@ func skipRemarks(lines *lineReader, l line, head []byte) (line, []byte, error) {
 	return l, head, nil
 }
 
-// otherFormat returns an error if the beginning of a text shows YAML, or JSON below other lines. first is the number of its
-// first line.
+// otherFormat returns an error if begin looks like YAML, or like JSON preceded by other text. first is its first line number.
 func otherFormat(begin []byte, first int) error {
 	if yamlStart.Match(begin) {
 		return errors.New("it looks like YAML: convert it to JSON first, for example with yq")
@@ -57,12 +56,12 @@ func otherFormat(begin []byte, first int) error {
 	return nil
 }
 
-// withoutRemarks reads JSON of several lines. It empties the remarks, and leaves out the byte order marks of files that were joined.
+// withoutRemarks filters multi-line JSON. It blanks comment lines and drops the byte order marks of concatenated files.
 type withoutRemarks struct {
 	r        *bufio.Reader
-	rest     []byte // of what r returned last
-	err      error  // comes after rest
-	isWithin bool   // the next bytes of r don't begin a line
+	rest     []byte // unread part of the last chunk from r
+	err      error  // returned once rest is consumed
+	isWithin bool   // r is in the middle of a line
 }
 
 func (w *withoutRemarks) Read(b []byte) (int, error) {

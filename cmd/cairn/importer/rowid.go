@@ -13,14 +13,14 @@ import (
 	"github.com/google/uuid"
 )
 
-// rowIDs makes the ids of events whose rows have none. The same row gets the same id each time that a file
-// is imported, wherever it stands. Equal rows of one file are several events, so they are counted.
+// rowIDs derives event IDs for rows that have none. A row gets the same ID in every import, regardless of its position in the file.
+// Identical rows are separate events, so the ID also depends on the occurrence number.
 type rowIDs struct{ counts }
 
-// rowSpace is the name space of the ids.
+// rowSpace is the UUID namespace of derived IDs.
 var rowSpace = uuid.MustParse("5d0f4a6e-54a5-4b0e-9a1f-0f5d6b1f7a5c")
 
-// rowIDVersion is the version of the UUIDs that are made of rows.
+// rowIDVersion is the UUID version of derived IDs.
 const rowIDVersion = 8
 
 // id returns the id for the next row with that digest.
@@ -32,13 +32,13 @@ func (r *rowIDs) id(digest [sha256.Size]byte) (string, error) {
 // countKey is the first half of a digest.
 type countKey [16]byte
 
-// counts has a number for each key, at first 0. Its memory does not grow with the number of keys.
+// counts maps keys to counters that start at 0. It spills to disk to bound its memory use.
 type counts struct {
 	recent map[countKey]uint64
-	older  *pebble.DB // in dir; what did not fit into recent
+	older  *pebble.DB // counters spilled to dir
 	dir    string
-	most   int   // keys in recent; 0 = mostRecent
-	err    error // the first error of the temporary files; from then on the numbers are wrong
+	most   int   // capacity of recent; 0 means mostRecent
+	err    error // first I/O error, after which the counters are unreliable
 }
 
 // mostRecent limits the memory of recent to some 6 MB.
@@ -69,7 +69,7 @@ func (r *counts) set(key countKey, n int) {
 	}
 }
 
-// add changes a number, but not below 0. It returns the number before that.
+// add adds change to a counter unless it would become negative, and returns the previous value.
 func (r *counts) add(key countKey, change int) int {
 	n := r.get(key)
 	if n+change >= 0 {
@@ -91,7 +91,7 @@ func (r *counts) spill() (err error) {
 			return err
 		}
 		o := &pebble.Options{DisableWAL: true, Logger: quietLogger{}}
-		o.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // for all levels; most keys that are asked for are new
+		o.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // applies to all levels; most lookups are misses
 		if r.older, err = pebble.Open(r.dir, o); err != nil {
 			return err
 		}
@@ -118,7 +118,7 @@ func (r *counts) close() error {
 	return err
 }
 
-// quietLogger drops what Pebble reports about temporary files.
+// quietLogger discards Pebble's log output.
 type quietLogger struct{}
 
 func (quietLogger) Infof(string, ...any)  {}

@@ -55,9 +55,8 @@ func (im *importer) run(ctx context.Context, c *client.Client, file *importFile)
 	}
 }
 
-// send sends the pending lines and the new ones. With OneByOne the cluster attempts nothing after a
-// refused line. If the refused event is in the log already, more is true: the rest must be sent
-// without OneByOne, because where one such line is, there may be many.
+// send sends the pending lines and then new ones. With OneByOne, the cluster stops at the first rejected line. If that event is already in
+// the log, more is true, and the caller must send the rest without OneByOne, because many duplicates may follow.
 func (im *importer) send(ctx context.Context, c *client.Client, input <-chan parsed, o client.PipelineOptions) (more bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -98,7 +97,7 @@ func (im *importer) interrupted() func(error) {
 // parse reads events until they end or ctx is done.
 func (im *importer) parse(ctx context.Context, file *importFile, to chan<- parsed) {
 	defer close(to)
-	defer func() { _ = file.close() }() // only temporary files
+	defer func() { _ = file.close() }() // a failure only leaves temporary files behind
 	for {
 		p := file.read()
 		if p.err == io.EOF || ctx.Err() != nil {
@@ -127,7 +126,7 @@ func (im *importer) lookUp(ctx context.Context, p *parsed) (*event.Event, error)
 		return nil, err
 	}
 	if p.repeats {
-		p.rowID = false // alikeNotes has the words for it
+		p.rowID = false // alikeNotes reports this case
 		return &p.event, nil
 	}
 	there, err := im.existing.find(ctx, &p.event, p.origin)

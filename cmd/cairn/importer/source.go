@@ -37,7 +37,7 @@ func (im *importer) surveyed(ctx context.Context, in io.Reader, regular *os.File
 		}
 	}
 	s := &survey{now: im.begin, earliest: im.begin.UnixNano()}
-	defer func() { _ = s.close() }() // only temporary files
+	defer func() { _ = s.close() }() // a failure only leaves temporary files behind
 	if err := im.survey(ctx, s, regular); err != nil {
 		return err
 	}

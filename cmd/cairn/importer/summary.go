@@ -34,7 +34,6 @@ func (im *importer) end(err error) error {
 	return linesFailed(im.failed)
 }
 
-// summary prints the totals.
 func (im *importer) summary() error {
 	took := time.Since(im.begin)
 	im.mu.Lock()

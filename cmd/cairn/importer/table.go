@@ -20,20 +20,20 @@ import (
 	"cairn/event"
 )
 
-// TableOptions say how to read rows and other records that are not events yet.
+// TableOptions configure the conversion of rows and other records to events.
 type TableOptions struct {
 	sheet.Options
-	Type  string   // of all events; "" = there is a column for it
+	Type  string   // type of all events; empty if a column supplies it
 	Maps  []string // values of --map
 	Store string   // value of --from; "" = none
-	Sheet string   // of a spreadsheet; "" = the only one
+	Sheet string   // sheet name; empty selects it automatically
 
-	DecimalMark, ZoneName, SeparatorName string // as the user has typed them; "" = not given
+	DecimalMark, ZoneName, SeparatorName string // unparsed flag values; empty if unset
 
-	mapping *mapping // of Maps; nil = there are none
+	mapping *mapping // parsed Maps, or nil
 }
 
-// parse checks the options, and reads those that are texts.
+// parse validates the options and parses their string values.
 func (f *TableOptions) parse() (err error) {
 	from := stores[f.Store]
 	if from != nil { // Message DB stores times in UTC without an offset
@@ -84,7 +84,7 @@ func (f *TableOptions) parse() (err error) {
 	return nil
 }
 
-// checkJSON refuses what is neither a table nor JSON, and flags that JSON does not need.
+// checkJSON rejects input that is neither a table nor JSON, and flags that do not apply to JSON.
 func (f *TableOptions) checkJSON(isJSON bool, first []byte) error {
 	switch {
 	case isJSON && f.Type != "" && f.mapping == nil:
@@ -114,7 +114,7 @@ var ownColumns = map[string]func(e *event.Event, cell string){
 	"causation_id":   func(e *event.Event, cell string) { e.CausationID = cell },
 }
 
-// openTable reads a text as a table with a header. Each row is an event. If it is no such table, cause may say why.
+// openTable reads text as a table with a header and one event per row. If that fails, the error includes cause.
 func openTable(text *bufio.Reader, line int, f *TableOptions, cause error) eventFile {
 	t, err := sheet.OpenCSV(text, line, f.Options)
 	if err != nil && cause != nil {
@@ -139,7 +139,7 @@ func openSpreadsheet(file *os.File, size int64, f *TableOptions) eventFile {
 	}
 }
 
-// rows returns the events of a table, or the error that it could not be opened with.
+// rows returns the events of t, or yields err if opening t failed.
 func (f *TableOptions) rows(t *sheet.Table, line int, err error) eventFile {
 	if err == nil {
 		err = textfile.CheckEncoding([]byte(strings.Join(t.Columns, "")))
@@ -147,8 +147,8 @@ func (f *TableOptions) rows(t *sheet.Table, line int, err error) eventFile {
 	if err != nil {
 		return func() parsed { return ended(line, err) }
 	}
-	whole := false  // a note about 7.0 was given
-	nested := false // a note about JSON in the column data was given
+	whole := false  // an integer written as 7.0 has been reported
+	nested := false // JSON in the "data" column has been reported
 	data := sheet.Find(t.Columns, "data")
 	return func() parsed {
 		row, err := t.Next()
@@ -187,14 +187,14 @@ func (f *TableOptions) rows(t *sheet.Table, line int, err error) eventFile {
 	}
 }
 
-// keepsDataAsText reports whether a cell of the column "data" has a JSON object that no flag says anything about. It stays a
-// text, because logs have such events, and the import must be able to repeat them.
+// keepsDataAsText reports whether a cell in the "data" column holds a JSON object that no flag maps. It is imported as a string, so that
+// repeating an earlier import produces identical events.
 func (f *TableOptions) keepsDataAsText(cell string) bool {
 	isMapped := f.mapping != nil && (f.mapping.data != nil || f.mapping.members != nil)
 	return !isMapped && f.Note != nil && isObject(jsontext.Value(cell))
 }
 
-// mapsForData returns the flags that make the column "data" the data. With any --map, the other columns need one, too.
+// mapsForData returns the flags that use the "data" column as the event's data. Once any --map is given, the other columns need one too.
 func (f *TableOptions) mapsForData(columns []string) string {
 	names := []string{"data"}
 	if f.mapping == nil {
@@ -209,7 +209,7 @@ func (f *TableOptions) mapsForData(columns []string) string {
 	return strings.Join(flags, " ")
 }
 
-// formerEvent returns the event that release 0.4 made of a row, or nil if that read the row in the same way or refused it.
+// formerEvent returns the event that release 0.4 produced from a row, or nil if that release read the row identically or rejected it.
 func (f *TableOptions) formerEvent(r tableRow, now *event.Event) *event.Event {
 	if !slices.ContainsFunc(r.cells, func(c sheet.Cell) bool { return c.Former != "" }) {
 		return nil
@@ -226,7 +226,7 @@ func (f *TableOptions) formerEvent(r tableRow, now *event.Event) *event.Event {
 	if err != nil {
 		return nil
 	}
-	// Release 0.4 gave both rows of a repeated hour the same time. An id that is made of it may belong to the other row.
+	// Release 0.4 gave both rows of a repeated daylight saving hour the same time, so an ID derived from it may belong to the other row.
 	hasOtherTime := slices.ContainsFunc(r.cells, func(c sheet.Cell) bool { return c.Former != "" && c.Former != c.Raw })
 	if hasOtherTime && (e.ID != now.ID || e.Stream != now.Stream) {
 		return nil
@@ -234,7 +234,7 @@ func (f *TableOptions) formerEvent(r tableRow, now *event.Event) *event.Event {
 	return &e
 }
 
-// event makes an event of a row without a --map.
+// event converts a row when no --map is given.
 func (f *TableOptions) event(r tableRow) (event.Event, error) {
 	e := event.Event{Type: f.Type}
 	data := tableRow{r.columns, slices.Clone(r.cells)}
@@ -243,7 +243,7 @@ func (f *TableOptions) event(r tableRow) (event.Event, error) {
 		isSetByFlag := own == "type" && f.Type != ""
 		if set := ownColumns[own]; set != nil && !isSetByFlag && sheet.Find(r.columns, own) == i {
 			text := r.cells[i].Raw
-			if r.cells[i].Former == text { // it is no number or date, and shown in another way
+			if r.cells[i].Former == text { // a text cell that release 0.4 formatted differently
 				text = r.cells[i].Text
 			}
 			set(&e, text)

@@ -145,7 +145,7 @@ func MissingRows(gone client.DeletedRows) string {
 	return fmt.Sprintf("rows of %d streams are missing, such as that of %s, because these were deleted since", gone.Streams, gone.Stream)
 }
 
-// reasons explain why a table was compared.
+// reasons explain why a table needed a full comparison.
 var reasons = map[string]string{
 	"beginning": "it was new, or its columns changed", "definition": "the projection has another definition", "erasure": "data was erased",
 	"history": "the cluster has another log", "absence": "much has happened since",

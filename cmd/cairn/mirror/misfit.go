@@ -26,7 +26,7 @@ func (e *MisfitError) Error() string {
 	return fmt.Sprintf("row %q has %s in %q, %s", e.Row, e.Value, e.Column, e.Reason)
 }
 
-// misfitOf returns the error for a value that the type of a column would change or refuse.
+// misfitOf returns the error for a value that the column's type would alter or reject.
 func misfitOf(row string, c *column, v jsontext.Value) *MisfitError {
 	return &MisfitError{row, c.name, clip(v), fmt.Sprintf("and the column's type %s can't store that as it is: change the type, or drop the column so that it is made again", c.typ)}
 }

@@ -21,7 +21,7 @@ type TableError struct{ Table, Reason string }
 
 func (e *TableError) Error() string { return "table " + e.Table + " " + e.Reason }
 
-// TableName returns the name of a projection's table, which most queries need not quote.
+// TableName returns the table name for a projection, chosen so that it rarely needs quoting.
 func TableName(projection string) string {
 	name := strings.NewReplacer("-", "_", ".", "_").Replace(projection)
 	return name[:min(len(name), maxName)]
@@ -172,7 +172,7 @@ func (t *table) tryKey(ctx context.Context) error {
 	return err
 }
 
-// mirrored returns which columns a mirror writes, whether it has made them, and for which projection.
+// mirrored returns the columns that the mirror writes, whether it created each one, and the table's projection.
 func (t *table) mirrored(ctx context.Context, q querier) (made map[string]bool, projection string, err error) {
 	var name string
 	var n int

@@ -21,7 +21,6 @@ type Status struct {
 	Since      time.Time `json:"since"`
 }
 
-// These are the states of a table.
 const (
 	StateComplete   = "complete"   // the table contains all data of the projection
 	StateIncomplete = "incomplete" // updates continue, but rows have stopped or a column has lost values

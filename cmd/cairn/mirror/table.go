@@ -225,8 +225,7 @@ func cellOf(c *column, r *row) *string {
 	return &s
 }
 
-// check returns an error for a value that the type of a column would change, such as one that rounds. The
-// types that mirrors choose never do.
+// check returns an error if the column's type would alter a value, for example by rounding. The types that the mirror chooses never do.
 func (postgres) check(ctx context.Context, q querier, c *column, rows []row, cells []*string) error {
 	if postgresTypes[c.kind] == c.typ || c.typ == "json" || c.typ == "character varying" {
 		return nil

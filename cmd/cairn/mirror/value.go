@@ -88,7 +88,6 @@ type row struct {
 	keep     bool   // an existing table row keeps its values
 }
 
-// rowsOf decodes the states of rows.
 func rowsOf(from []client.Row) ([]row, error) {
 	rows := make([]row, len(from))
 	for i := range from {

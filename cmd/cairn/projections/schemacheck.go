@@ -280,7 +280,6 @@ func (k *schemaCheck) report(e *event.Event, why string) error {
 	return k.out.Err
 }
 
-// conclude prints the result.
 func (k *schemaCheck) conclude() error {
 	k.bar.Clear()
 	if k.out != nil {

@@ -57,7 +57,6 @@ type subject struct {
 	key        string
 }
 
-// subjectFlag registers the flag that chooses the projection.
 func subjectFlag(cmd *cobra.Command, s *subject) {
 	cmd.Flags().StringVarP(&s.projection, "projection", "p", "", "read a row of this projection instead of a stream")
 }
@@ -103,7 +102,6 @@ type stateAt struct {
 	generation uint64
 }
 
-// read reads the state of s.
 func (s *subject) read(ctx context.Context, c *client.Client, o client.StateOptions) (stateAt, error) {
 	if s.projection == "" {
 		st, err := c.StreamState(ctx, s.key, o)

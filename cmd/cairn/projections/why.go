@@ -55,7 +55,7 @@ func why(ctx context.Context, a *cli.App, c *client.Client, s *subject) error {
 	return nil
 }
 
-// step is an event and its changes to a state.
+// step is an event with the changes that it made to a state.
 type step struct {
 	client.RowChange
 	changes []jsondiff.Change

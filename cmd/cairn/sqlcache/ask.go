@@ -75,7 +75,7 @@ func (a *Answer) Values() ([]any, error) {
 		shown := strconv.FormatFloat(exact, 'g', digits, 64)
 		values[i] = Rounded(shown)
 		back, err := strconv.ParseFloat(shown, 64)
-		isHuge := math.Abs(exact) >= 1<<53 // it may have lost digits before
+		isHuge := math.Abs(exact) >= 1<<53 // precision may already be lost
 		if (err != nil || back != exact || isHuge) && !a.isRounded {
 			a.isRounded = true
 			a.warn("numbers are rounded to %d digits, such as %s in column %q", digits, shown, a.Columns[i])

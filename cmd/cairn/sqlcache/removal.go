@@ -148,7 +148,7 @@ func (t *tables) noteForgotten(ctx context.Context) error {
 	return err
 }
 
-// namesOf returns the tables of events for which a condition holds.
+// namesOf returns the cached event tables that satisfy an SQL condition.
 func namesOf(ctx context.Context, tx *sql.Tx, condition string, args ...any) ([]string, error) {
 	return mirror.QueryTexts(ctx, tx, "SELECT name FROM "+eventsKept+" WHERE "+condition, args...)
 }

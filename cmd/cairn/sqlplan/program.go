@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// instruction is a line of EXPLAIN. https://sqlite.org/opcode.html says what its operands mean.
+// instruction is one row of EXPLAIN output. See https://sqlite.org/opcode.html for the operands.
 type instruction struct {
 	at          int // address in the program
 	op          string
@@ -41,7 +41,6 @@ const (
 	byReturn
 )
 
-// words is a set of names.
 type words map[string]bool
 
 func wordsOf(list string) words {
@@ -70,7 +69,7 @@ var (
 	inserts = wordsOf("Insert IdxInsert SorterInsert")
 )
 
-// compile returns the program of a query with some parameters.
+// compile returns the bytecode of a query that has the given number of parameters.
 func compile(ctx context.Context, db *sql.DB, query string, parameters int, tables map[int]*table) (*program, error) {
 	rows, err := db.QueryContext(ctx, "EXPLAIN "+query, make([]any, parameters)...)
 	if err != nil {

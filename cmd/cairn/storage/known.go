@@ -69,7 +69,6 @@ func (k *knownLogs) keys(log string) []client.NodeKey {
 	return keys
 }
 
-// store stores what is known about a log.
 func (k *knownLogs) store(log string, now knownLog) error {
 	k.Logs[log] = now
 	return cli.WriteConfig(k.path, k)

@@ -27,10 +27,10 @@ type verdict struct {
 	Size     uint64        `json:"size"` // number of events in the log
 	Root     string        `json:"root"` // Merkle root hash over these events
 	Sound    bool          `json:"sound"`
-	Findings []string      `json:"findings"`            // evidence that the log was modified
-	Unproved []string      `json:"unproved,omitempty"`  // checks that could not be completed
-	Notes    []string      `json:"notes,omitempty"`     // further information
-	Nodes    []nodeVerdict `json:"nodes,omitempty"`     // results by node
+	Findings []string      `json:"findings"`           // evidence that the log was modified
+	Unproved []string      `json:"unproved,omitempty"` // checks that could not be completed
+	Notes    []string      `json:"notes,omitempty"`
+	Nodes    []nodeVerdict `json:"nodes,omitempty"`
 	Skipped  []string      `json:"skipped,omitempty"`   // members whose logs were not compared
 	Since    []uint64      `json:"goes_on_from"`        // sizes of the earlier tree heads that the log provably extends
 	Events   uint64        `json:"events"`              // number of events proved to be in the log as appended

@@ -14,8 +14,7 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Decode returns a text in the named encoding as UTF-8. A byte order mark counts for more than the name,
-// and without a name ToUTF8 decides.
+// Decode converts r from the named encoding to UTF-8. A byte order mark overrides name. If name is empty, ToUTF8 detects the encoding.
 func Decode(r io.Reader, name string) (*bufio.Reader, error) {
 	if name == "" {
 		return ToUTF8(r), nil
@@ -32,7 +31,7 @@ func Decode(r io.Reader, name string) (*bufio.Reader, error) {
 	return ToUTF8(transform.NewReader(text, encoding.NewDecoder())), nil
 }
 
-// codePages are the encodings without a mark that people use most. The same bytes are other letters in each.
+// codePages are common legacy encodings, which cannot be told apart by their bytes.
 var codePages = []struct {
 	name string
 	page *charmap.Charmap
@@ -41,8 +40,7 @@ var codePages = []struct {
 	{"IBM850", charmap.CodePage850}, {"macintosh", charmap.Macintosh},
 }
 
-// CheckEncoding returns an error for a text that is not UTF-8. It shows how the first foreign word reads in
-// the usual code pages.
+// CheckEncoding returns an error if text is not UTF-8. The error shows the first affected word as decoded with each common code page.
 func CheckEncoding(text []byte) error {
 	if utf8.Valid(text) {
 		return nil

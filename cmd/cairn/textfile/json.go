@@ -8,7 +8,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// SyntaxFault says what is wrong with JSON. It leaves out the offset, because people need the line.
+// SyntaxFault describes a JSON syntax error without its byte offset, because callers report the line instead.
 func SyntaxFault(err *jsontext.SyntacticError) error {
 	switch {
 	case errors.Is(err, jsontext.ErrDuplicateName):

@@ -6,8 +6,7 @@ import (
 	"golang.org/x/text/width"
 )
 
-// runeWidth returns how many columns of a terminal a character takes: Chinese letters take two, and
-// accents that are characters of their own none.
+// runeWidth returns the terminal columns that r occupies: two for wide East Asian characters, and none for combining marks.
 func runeWidth(r rune) int {
 	switch kind := width.LookupRune(r).Kind(); {
 	case unicode.In(r, unicode.Mn, unicode.Me, unicode.Cf):
@@ -31,7 +30,7 @@ func Truncate(s string, n int) string {
 	if Width(s) <= n {
 		return s
 	}
-	left := n - 1 // for the dots
+	left := n - 1 // reserve a column for the ellipsis
 	for i, r := range s {
 		if left -= runeWidth(r); left < 0 {
 			return s[:i] + "…"

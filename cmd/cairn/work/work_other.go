@@ -4,5 +4,5 @@ package work
 
 import "os/exec"
 
-// setProcessGroup does nothing: only Unix has groups of processes.
+// setProcessGroup does nothing, because only Unix has process groups.
 func setProcessGroup(*exec.Cmd) {}

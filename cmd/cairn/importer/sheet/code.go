@@ -18,7 +18,7 @@ type section struct {
 	limit  float64
 	places []place // nil if the section does not format an identifier
 	end    string  // the text after the last digit
-	point  int     // how many places are behind the decimal point
+	point  int     // number of decimal places
 }
 
 // place is a digit placeholder in a number format.
@@ -76,8 +76,7 @@ func parseSection(parts []string) (s section) {
 	return s
 }
 
-// isCode reports whether the places before the decimal point add something to a number: zeros, a prefix, or marks
-// between its digits.
+// isCode reports whether the integer places format a number as an identifier, with leading zeros, a prefix or separators.
 func isCode(places []place) bool {
 	if len(places) == 0 {
 		return false
@@ -95,8 +94,7 @@ func isCode(places []place) bool {
 	return false
 }
 
-// show returns a number as the format shows it. It returns "" if that is no code, or if it would hide digits. plain is
-// the number with a decimal point.
+// show formats n as an identifier. It returns "" if the format is not an identifier or would hide digits. plain is n in decimal notation.
 func (f codeFormat) show(n float64, plain string) string {
 	for _, s := range f {
 		if n >= 0 && s.takes(n) {

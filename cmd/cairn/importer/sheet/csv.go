@@ -51,7 +51,7 @@ type csvRows struct {
 	row         *bufio.Reader
 }
 
-// next returns the next row. An empty line is one without cells.
+// next returns the next row. An empty line yields a row without cells.
 func (c *csvRows) next() sourceRow {
 	row := sourceRow{line: c.line}
 	first, err := c.nextLine()

@@ -9,16 +9,16 @@ import (
 	"time"
 )
 
-// Date is a date of a file, with or without a time of day and its distance from UTC.
+// Date is a parsed date with an optional time of day and UTC offset.
 type Date struct {
 	Time  time.Time // in UTC if Zoned is false
 	Clock bool      // there is a time of day
-	Zoned bool      // the file says how far it is from UTC
+	Zoned bool      // the input specifies a UTC offset
 
-	former time.Time // what release 0.4 made of a time without a zone
+	former time.Time // how release 0.4 interpreted a time without a zone
 }
 
-// String returns the date as RFC 3339 writes it, with the parts that it has.
+// String formats the date as in RFC 3339, omitting absent parts.
 func (d Date) String() string {
 	switch {
 	case !d.Clock:
@@ -30,15 +30,14 @@ func (d Date) String() string {
 }
 
 var (
-	// notInDate matches what says nothing more: Tuesday, September 3rd
+	// notInDate matches weekdays and ordinal suffixes, as in "Tuesday, September 3rd".
 	notInDate = regexp.MustCompile(`(?i)^(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*\.?,? |\b(\d{1,2})(?:st|nd|rd|th)\b`)
 	dayForm   = regexp.MustCompile(`^(\d{1,4}|[A-Za-z]{3,9})\.?([-./ ]) ?(\d{1,2}|[A-Za-z]{3,9})(?:\.|,)?[-./ ] ?(\d{1,4})(?:,? (.+)|[Tt](.+))?$`)
 	clockForm = regexp.MustCompile(`^(\d{1,2}):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)? ?([AaPp]\.?[Mm]\.?)?(?: ?(Z|z|UTC|GMT|[+-]\d\d(?::?\d\d)?))?$`)
 )
 
-// parseDate reads a date in an order: "dmy", "mdy" or "ymd". A year of four digits at the beginning and the name of a month
-// count for more. Unless the order is given by the user, dots mean that the day is first. ok is false if it is no date, or
-// can't be one in that order.
+// parseDate parses s in the order "dmy", "mdy" or "ymd". A leading four-digit year or a month name overrides the order. Dots imply
+// day-first unless the user has given the order. ok is false if s is not a valid date in that order.
 func parseDate(s, order string, given bool) (d Date, ok bool) {
 	s, _ = textOfFormula(s)
 	if areDigits(s) {
@@ -78,7 +77,7 @@ func parseDate(s, order string, given bool) (d Date, ok bool) {
 	return d, clock == "" || d.addClock(clock)
 }
 
-// parseTimestamp reads a date without separators, or the seconds, milliseconds, … since 1970.
+// parseTimestamp parses a date without separators, or a Unix time in seconds or a finer unit.
 func parseTimestamp(s string) (Date, bool) {
 	n, err := strconv.ParseInt(s, 10, 64)
 	if err != nil {
@@ -95,8 +94,7 @@ func parseTimestamp(s string) (Date, bool) {
 	return Date{}, false
 }
 
-// yearOf reads a year. Of two digits it accepts only years that spreadsheets and other programs
-// understand alike: 00 to 29 and 69 to 99.
+// yearOf parses a year. It accepts two digits only for 00 to 29 and 69 to 99, where spreadsheets and other software agree on the century.
 func yearOf(s string) (int, bool) {
 	n, err := strconv.Atoi(s)
 	switch {
@@ -124,7 +122,6 @@ func monthOf(s string) (time.Month, bool) {
 	return 0, false
 }
 
-// addClock adds a time of day.
 func (d *Date) addClock(s string) bool {
 	part := clockForm.FindStringSubmatch(s)
 	if part == nil {
@@ -165,11 +162,11 @@ func (d *Date) addClock(s string) bool {
 	return true
 }
 
-// isoDate returns a date without a time of day if that is midnight, as dates that are numbers are written.
+// isoDate drops a time of midnight, to match the formatting of dates stored as numbers.
 func isoDate(value string) string {
 	t, err := time.Parse("2006-01-02T15:04:05.999999999", value)
 	if err != nil {
-		return value // it has other parts
+		return value // not a date and time without an offset
 	}
 	if day := t.Truncate(24 * time.Hour); day.Equal(t) {
 		return t.Format(time.DateOnly)
@@ -190,10 +187,10 @@ func duration(days float64) string {
 	return text
 }
 
-// leapDay is 1900-02-29, which spreadsheets count although it never was.
+// leapDay is the serial number of 1900-02-29, a nonexistent date that spreadsheets count.
 const leapDay = 60
 
-// date returns the date of a number of days as a spreadsheet shows it.
+// date formats a serial day number as a spreadsheet displays it.
 func (b *workbook) date(days float64) string {
 	switch {
 	case days < 1 || days >= leapDay+1 || b.epoch.Year() == 1904:
@@ -204,7 +201,7 @@ func (b *workbook) date(days float64) string {
 	return b.dateOf(days + 1)
 }
 
-// dateOf returns the date of a number of days. A part of a day alone is a time.
+// dateOf converts days since the epoch to a date, or to a time of day if days is below 1.
 func (b *workbook) dateOf(days float64) string {
 	whole := math.Floor(days)
 	clock := time.Duration(math.Round((days-whole)*86_400_000)) * time.Millisecond

@@ -8,9 +8,8 @@ import (
 // formulaStarts are the characters with which formulas begin in spreadsheets.
 const formulaStarts = "=+-@\t\r＝＋－＠"
 
-// Guard returns a text that a spreadsheet takes for text: others may have written it, and a formula can send the rest of
-// the sheet away. It puts an apostrophe before each formula, also before one that has apostrophes already. So a Table
-// can take exactly these away again.
+// Guard prevents formula injection, by which untrusted text could leak the rest of a spreadsheet. It adds an apostrophe before each
+// formula, even one that already has apostrophes, so that a Table can restore the exact text.
 func Guard(s string) string {
 	return eachFormula(s, func(apostrophes string) string { return apostrophes + "'" })
 }
@@ -23,8 +22,8 @@ func unguard(s string) string {
 	return eachFormula(s, func(apostrophes string) string { return strings.TrimPrefix(apostrophes, "'") })
 }
 
-// eachFormula replaces the apostrophes before each formula. A formula can also begin within the text, because some programs
-// cut lines at semicolons and tabs.
+// eachFormula replaces the apostrophes before each formula. A formula can also start inside s, because some applications split cells at
+// semicolons and tabs.
 func eachFormula(s string, replace func(apostrophes string) string) string {
 	if !strings.ContainsAny(s, formulaStarts) {
 		return s

@@ -184,7 +184,6 @@ func wordsOf(names []string) map[string]bool {
 	return words
 }
 
-// countFilled returns how many cells are not empty.
 func countFilled(cells []string) (n int) {
 	for _, cell := range cells {
 		if cell != "" {

@@ -7,20 +7,20 @@ import (
 	"strings"
 )
 
-// layout are what people see in a sheet, but its rows don't have.
+// layout records formatting that a spreadsheet displays but the cell values do not contain.
 type layout struct {
-	merged  []string // ranges of cells such as B2:B4. They come after all rows
-	hidden  int      // rows
+	merged  []string // merged ranges such as B2:B4, which the file lists after all rows
+	hidden  int      // number of hidden rows
 	percent string   // the first cell that shows its number as a percentage
 	days    int      // the first line with a time whose whole days are not shown
 }
 
-// maxRanges is how many ranges a note names.
+// maxRanges limits the merged ranges listed in a warning.
 const maxRanges = 10
 
 var rowsOfRange = regexp.MustCompile(`^[A-Z]+(\d+):[A-Z]+(\d+)$`)
 
-// note tells what of it changes the meaning of the rows below a header.
+// note warns about formatting that affects the meaning of the rows below the header.
 func (l *layout) note(header int, say func(text string)) {
 	var several []string
 	for _, cells := range l.merged {

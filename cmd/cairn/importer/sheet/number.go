@@ -9,7 +9,7 @@ import (
 	"golang.org/x/text/width"
 )
 
-// numeral is the text of a number without what stands around its digits.
+// numeral is a number split into sign, currency, digits and exponent.
 type numeral struct {
 	negative bool
 	unit     string // a currency, such as € or EUR
@@ -17,16 +17,16 @@ type numeral struct {
 	exponent string // such as e+5
 }
 
-// marks are the two decimal marks. The other one may separate groups of digits.
+// marks are the two possible decimal marks. Whichever is unused may separate groups of digits.
 var marks = [2]byte{'.', ','}
 
-// numericPoint is the decimal mark of cells that a spreadsheet stores as numbers. They have one meaning, however
-// the texts beside them are written.
+// numericPoint is the decimal mark for cells that a spreadsheet stores as numbers. It keeps them unambiguous, whichever mark the text cells
+// use.
 const numericPoint = "\u2396"
 
 var asciiMarks = strings.NewReplacer("\u00a0", " ", "\u202f", " ", "\u2009", " ", "’", "'", "−", "-", "–", "-")
 
-// inASCII writes digits, group separators and signs that look alike in one way.
+// inASCII normalizes Unicode variants of digits, group separators and signs.
 func inASCII(s string) string {
 	if strings.IndexFunc(s, func(r rune) bool { return r >= utf8.RuneSelf }) < 0 {
 		return s
@@ -34,7 +34,7 @@ func inASCII(s string) string {
 	return asciiMarks.Replace(width.Narrow.String(s))
 }
 
-// currencies are names that are neither one sign nor three capital letters.
+// currencies lists the currency names that are neither a single symbol nor a three-letter code.
 var currencies = strings.Fields("kr kr. Kč Ft zł lei лв лв. руб руб. грн Fr Fr. R$ US$ A$ C$ CA$ AU$ NZ$ HK$ S$ RM Rp Rs Rs.")
 
 // parseNumeral separates a number from its sign and currency.
@@ -95,7 +95,7 @@ func isCurrency(s string) bool {
 
 func areDigits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
-// in returns the number as JSON if mark is its decimal mark, and "" if it can't be.
+// in returns the number as JSON with mark as its decimal mark, or "" if that reading is invalid.
 func (n *numeral) in(mark byte) string {
 	whole, fraction, found := strings.Cut(n.digits, string(mark))
 	if found && !areDigits(fraction) {
@@ -117,8 +117,7 @@ func (n *numeral) in(mark byte) string {
 	return whole + n.exponent
 }
 
-// ungroup removes the separators between groups of digits. It returns "" if the groups are not such as
-// 1 234 567, or 12 34 567 as in India.
+// ungroup removes group separators. It returns "" unless the grouping is Western (1 234 567) or Indian (12 34 567).
 func ungroup(s string, mark byte) string {
 	at := strings.IndexFunc(s, func(r rune) bool { return r < '0' || r > '9' })
 	if at < 0 {

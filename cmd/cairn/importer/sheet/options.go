@@ -27,7 +27,7 @@ type Options struct {
 	// StoredResults uses cached formula results even if the workbook requests recalculation.
 	StoredResults bool
 	Values        *Values // parses numbers and dates; nil means the defaults
-	// LeftOut, if set, is called for each row that is left out, with the reason.
+	// LeftOut, if set, is called with the reason for each skipped row.
 	LeftOut func(line int, why string)
 	// Note, if set, receives warnings about input that may have been misinterpreted. If Tell is set, it also receives
 	// the formats that were detected unambiguously.

@@ -86,10 +86,10 @@ type Table struct {
 	typed     bool            // the source is a workbook, so numeric cells use numericPoint
 	atEnd     func()          // if not nil, called after the last row
 	begun     bool            // the first row was compared with the header
-	lost      bool            // a note about lost digits was given
+	lost      bool            // lost digits have been reported
 	asked     bool            // a note about an ambiguous decimal mark was given
-	unguarded bool            // a note about an apostrophe was given
-	mixed     bool            // a note about two kinds of empty cells was given
+	unguarded bool            // a removed apostrophe has been reported
+	mixed     bool            // mixed kinds of empty cells have been reported
 	empties   []empties       // styles of empty cell seen in each column
 	sums      sums
 	above     []above // last value of each column, for fillDown

@@ -36,7 +36,7 @@ func phrases(lists ...string) map[string]bool {
 	return all
 }
 
-// isTotal reports whether a cell names a total. It may name a year and a currency, too.
+// isTotal reports whether a cell is the label of a total, optionally with a year and a currency.
 func isTotal(cell string) bool {
 	text := strings.TrimRight(oneLine(cell), ":. ")
 	if totalWords[strings.ToLower(text)] {

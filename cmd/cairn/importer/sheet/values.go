@@ -26,7 +26,7 @@ type Values struct {
 	units          map[string]unit   // currency of each column
 	series         map[string]series // time order of each column, to resolve daylight saving changes
 	zoneNotes      int
-	yearNoted      bool // a note about a short year was given
+	yearNoted      bool // a two-digit year has been reported
 }
 
 func (v *Values) note(line int, text string) {
@@ -157,7 +157,7 @@ func Plain(cell string) (plain string, isDate bool) {
 	return cmp.Or(p[0], p[1], cell), p != readings{}
 }
 
-// readings returns a cell as read in each way, and the convention that decides between them.
+// readings returns the possible interpretations of a cell, and the convention that selects one.
 func (v *Values) readings(cell string, k kind) (readings, *convention) {
 	if k == date {
 		return readDate(cell, v.Order), &v.dates

@@ -16,8 +16,8 @@ import (
 	"unicode/utf16"
 )
 
-// workbook is an open .xlsx file (ECMA-376). Its parts are found by their relationships, whatever their names
-// are. Elements are known by their local names, because "Strict Open XML" has other namespaces.
+// workbook is an open .xlsx file (ECMA-376). Parts are located through relationships, not file names. Elements are matched by local name,
+// because Strict Open XML uses different namespaces.
 type workbook struct {
 	files         *zip.Reader
 	main          string    // the part that lists the sheets
@@ -28,7 +28,7 @@ type workbook struct {
 	stylesIgnored bool      // earlier releases did not find this workbook's styles part
 }
 
-// format is how a style shows a number.
+// format is the number format of a cell style.
 type format struct {
 	date    bool
 	hours   bool // an elapsed time that can exceed a day, such as 36:00
@@ -60,7 +60,7 @@ func openWorkbook(r io.ReaderAt, size int64) (*workbook, error) {
 	return b, nil
 }
 
-// open opens a part. Names differ in case, and some programs separate folders with backslashes.
+// open opens a part, ignoring case and accepting backslashes as path separators, because writers differ in both.
 func (b *workbook) open(part string) (io.ReadCloser, error) {
 	for _, f := range b.files.File {
 		if strings.EqualFold(strings.ReplaceAll(f.Name, `\`, "/"), part) {
@@ -86,7 +86,7 @@ func (b *workbook) decode(part string, v any) error {
 	return nil
 }
 
-// links are the relationships of a part: what belongs to it, and where that is.
+// links are the relationships from one part to others.
 type links []struct {
 	ID     string `xml:"Id,attr"`
 	Type   string `xml:"Type,attr"` // a URL whose last path element identifies the relationship
@@ -124,7 +124,7 @@ func (l links) first(typ string) string {
 // sheetPart is a sheet and the part of the file that has its rows.
 type sheetPart struct{ name, part string }
 
-// read reads what all sheets share. It returns the named sheet, or all that are not hidden.
+// read loads the data that all sheets share. It returns the named sheet, or all visible sheets.
 func (b *workbook) read(name string) (found []sheetPart, err error) {
 	var book struct {
 		Properties struct {
@@ -171,7 +171,7 @@ func (b *workbook) read(name string) (found []sheetPart, err error) {
 func isTrue(s string) bool { return s == "1" || s == "true" }
 
 var (
-	// notShown are the parts of a number format that are no date: texts, colours and escaped characters.
+	// notShown matches the literals, colours and escapes in a number format, which must not be mistaken for date codes.
 	notShown = regexp.MustCompile(`"[^"]*"|\[[^\]]*\]|\\.|_.|\*.`)
 	zeros    = regexp.MustCompile(`^0+$`)
 	elapsed  = regexp.MustCompile(`(?i)\[(h+|m+|s+)\]`)
@@ -219,7 +219,7 @@ func (b *workbook) readStyles(part string) error {
 	return nil
 }
 
-// richText is a text that may have several parts with a format of their own.
+// richText is a string that may consist of separately formatted runs.
 type richText struct {
 	Text  string   `xml:"t"`
 	Parts []string `xml:"r>t"`
@@ -253,8 +253,7 @@ func (b *workbook) readTexts(part string) error {
 }
 
 var (
-	// escapes are characters that XML or a program would change, such as _x000D_ (ST_Xstring). An underscore
-	// that begins no escape is _x005F_.
+	// escapes matches ST_Xstring escapes such as _x000D_. A literal underscore is escaped as _x005F_.
 	escapes  = regexp.MustCompile(`(?:_x[0-9A-Fa-f]{4}_)+`)
 	lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 )

@@ -18,10 +18,9 @@ func IsXLSX(r io.ReaderAt, size int64) bool {
 	return err == nil
 }
 
-// OpenXLSX reads a sheet of a spreadsheet as a table. Without a name it is the only sheet, or the only one
-// with the columns that the options name. Dates are written as 2024-12-31, and numbers with a decimal
-// point. The texts that cells share stay in memory; a sheet has at most 1,048,576 rows. The closer must be
-// closed after the last row.
+// OpenXLSX opens the named sheet as a table. If name is empty, it selects the only sheet, or the only one with the columns that o requires.
+// Dates are formatted as 2024-12-31, and numbers with a decimal point. Shared strings are held in memory; a sheet has at most 1,048,576
+// rows. The caller must close the returned Closer.
 func OpenXLSX(r io.ReaderAt, size int64, name string, o Options) (*Table, io.Closer, error) {
 	o.setDefaults()
 	b, err := openWorkbook(r, size)
@@ -52,7 +51,7 @@ func OpenXLSX(r io.ReaderAt, size int64, name string, o Options) (*Table, io.Clo
 				_ = part.Close()
 			}
 			table, part = nil, nil
-			o = Options{Values: o.Values} // several sheets fit: none is chosen
+			o = Options{Values: o.Values} // several sheets match, so the choice is ambiguous
 		}
 	}
 	if table == nil {
@@ -79,7 +78,7 @@ func (b *workbook) table(s sheetPart, o Options) (*Table, io.Closer, error) {
 	return t, f, nil
 }
 
-// xlsxCell is a cell as the file has it.
+// xlsxCell is the XML element of a cell.
 type xlsxCell struct {
 	Place   string    `xml:"r,attr"` // such as B7
 	Style   int       `xml:"s,attr"`
@@ -187,16 +186,14 @@ func columnOf(place string, next int) int {
 	return n - 1
 }
 
-// errNoResult means that no spreadsheet program has calculated a formula. LibreOffice calculates such formulas
-// only when it is told to.
+// errNoResult indicates a formula without a cached result. LibreOffice calculates such formulas only on request.
 var errNoResult = errors.New("has a formula without its result: open the file in Excel, and save it again (in LibreOffice press Ctrl+Shift+F9 first)")
 
-// errOldResult means that the file asks for its formulas to be calculated when it is opened. Programs that
-// write it store 0 as the result, or leave the results of other data.
+// errOldResult indicates that the file requests recalculation on load, so its cached results may be 0 or stale.
 var errOldResult = fmt.Errorf("%w. If the program that wrote the file did calculate it, add --stored-results", errNoResult)
 
-// text returns a cell as a CSV file would have it, with numericPoint in numbers and the year first. was is how
-// earlier versions read it, which tells rows that are imported again.
+// text returns a cell as CSV text, with numericPoint in numbers and year-first dates. was is the text that earlier releases read, which
+// identifies previously imported rows.
 func (b *workbook) text(c *xlsxCell) (text, was string, err error) {
 	if c.Type == "inlineStr" {
 		text = c.Text.String()
@@ -239,7 +236,7 @@ func (b *workbook) formatOf(style int) format {
 	return b.styles[style]
 }
 
-// code returns the code that a style makes of the text of a number, or "".
+// code formats a number as an identifier if its style defines one, and otherwise returns "".
 func (b *workbook) code(text string, style int) string {
 	plain := strings.Replace(text, numericPoint, ".", 1)
 	n, err := strconv.ParseFloat(plain, 64)
@@ -249,11 +246,10 @@ func (b *workbook) code(text string, style int) string {
 	return b.formatOf(style).code.show(n, plain)
 }
 
-// firstRealYear is where dates begin. Earlier ones are sums of hours, if their cell shows only the time.
+// In a cell that displays only the time, a date before firstRealYear is really a sum of hours.
 const firstRealYear = "1910"
 
-// clock returns the time that a cell shows instead of its text, or "". A cell with a real date keeps it, as an amount keeps
-// the digits that it does not show.
+// clock returns the time of day that a cell displays instead of its value, or "". A real date is kept, just as hidden decimals are.
 func (b *workbook) clock(c *xlsxCell, text string) (clock string, hidesDays bool) {
 	day, clock, _ := strings.Cut(text, "T")
 	isSumOfHours := len(day) == len(time.DateOnly) && day < firstRealYear
@@ -273,7 +269,6 @@ func (b *workbook) clock(c *xlsxCell, text string) (clock string, hidesDays bool
 	return "", false
 }
 
-// shownBool returns what a spreadsheet program shows.
 func shownBool(b bool) string { return strings.ToUpper(strconv.FormatBool(b)) }
 
 // maxDigits is how many digits of a number a spreadsheet keeps.
@@ -286,7 +281,7 @@ func (b *workbook) number(value string, style int) (text, was string, err error)
 		return "", "", fmt.Errorf("has %q, which is no number", value)
 	}
 	f := b.formatOf(style)
-	// A spreadsheet calculates with 15 digits. The others are errors of binary fractions.
+	// Spreadsheets keep 15 significant digits. Further digits are floating-point noise.
 	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(n, 'g', maxDigits, 64), 64)
 	plain := strconv.FormatFloat(rounded, 'f', -1, 64)
 	typed := strings.Replace(plain, ".", numericPoint, 1)
@@ -298,9 +293,9 @@ func (b *workbook) number(value string, style int) (text, was string, err error)
 		text = b.date(n)
 	case f.digits > len(plain) && n >= 0 && rounded == math.Trunc(rounded):
 		text = strings.Repeat("0", f.digits-len(plain)) + plain
-	case len(value) > maxDigits && areDigits(value) && strings.Trim(value[maxDigits:], "0") != "": // no spreadsheet wrote it
+	case len(value) > maxDigits && areDigits(value) && strings.Trim(value[maxDigits:], "0") != "": // too precise for a spreadsheet
 		return value, typed, nil
-	case rounded >= 1e15 && rounded == math.Trunc(rounded): // digits may be lost, so it is shown as a spreadsheet shows it
+	case rounded >= 1e15 && rounded == math.Trunc(rounded): // digits may be lost, so use scientific notation
 		return strings.Replace(strconv.FormatFloat(rounded, 'E', -1, 64), ".", numericPoint, 1), typed, nil
 	}
 	isUpToLeapDay := n > 0 && n < leapDay+1
