@@ -12,8 +12,7 @@ import (
 	"cairn/jepsen-lite/mistakes"
 )
 
-// There is no network in the namespaces to download modules, so all binaries are built before.
-// These variables tell the program inside where they are.
+// The namespaces have no network for downloading modules, so all binaries are built first. These variables pass their paths in.
 const (
 	builtBinary = "JEPSEN_LITE_BINARY"
 	builtOld    = "JEPSEN_LITE_OLD_BINARY"

@@ -12,7 +12,7 @@ import (
 	"cairn/jepsen-lite/lab"
 )
 
-// measured has the history's name for each metric.
+// measured maps metric names to their names in the history.
 func measured() map[string]string {
 	return map[string]string{
 		"cairn_log_rolls_total": "rolls", "cairn_savepoints_total": "savepoints", "cairn_raft_snapshots_total": "snapshots",
@@ -22,14 +22,13 @@ func measured() map[string]string {
 	}
 }
 
-// counters adds up the metrics of nodes over all their starts. What a process counted in its last
-// second is lost.
+// counters sums each node's metrics across restarts. It misses increments in the last second before a process exits.
 type counters struct {
 	stop func()
 
 	mu    sync.Mutex
 	total map[int]map[string]int64 // by node and name; under mu
-	seen  map[int]map[string]int64 // of the present process; owned by the goroutine
+	seen  map[int]map[string]int64 // last values of each running process; owned by the polling goroutine
 }
 
 func watchCounters(l *lab.Lab) *counters {

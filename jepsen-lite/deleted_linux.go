@@ -14,8 +14,8 @@ import (
 	"cairn/jepsen-lite/workload"
 )
 
-// looking is how long a new leader may take to release deletions. It looks at once, and later seldom, so that files are not written again
-// for each deletion.
+// looking is how long a new leader may take to release deletions. It checks immediately and then rarely, to avoid rewriting files for each
+// deletion.
 const looking = 5 * time.Second
 
 // awaitRemoved waits until a new leader finds no deletion to release, and all nodes have removed the data of those that are released. It
@@ -53,7 +53,7 @@ func (e *trial) removed(released uint64) error {
 		}
 		through := uint64(0)
 		for _, found := range removedLine.FindAllSubmatch(text, -1) {
-			through, _ = strconv.ParseUint(string(found[1]), 10, 64) // digits
+			through, _ = strconv.ParseUint(string(found[1]), 10, 64) // the pattern matches only digits
 		}
 		if through < released {
 			return fmt.Errorf("%s has removed data up to position %d of %d", n.Name(), through, released)

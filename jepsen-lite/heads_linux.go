@@ -49,7 +49,7 @@ func (h *heads) again(ctx context.Context, nodes []*lab.Node, last uint64) ([]hi
 	return all, nil
 }
 
-// signedHeads requests the signed heads of some sizes from a node; 0 = the newest. After an error it returns those that it has.
+// signedHeads fetches a node's signed tree heads for the given sizes, where 0 means the latest. On error, it returns those fetched so far.
 func signedHeads(ctx context.Context, n *lab.Node, patience time.Duration, sizes ...uint64) (all []history.Head, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

@@ -15,8 +15,7 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// others measures how much of the processors other programs use. Timeouts mean little if the
-// cluster gets only a tenth of a processor.
+// others measures the CPU use of unrelated processes, because timeouts mean little while the cluster is starved.
 type others struct {
 	begun time.Time
 	stop  func()
@@ -46,7 +45,6 @@ func (o *others) add(b history.Busy) {
 	o.seen = append(o.seen, b)
 }
 
-// last returns the last measurement.
 func (o *others) last() (b history.Busy) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -56,7 +54,7 @@ func (o *others) last() (b history.Busy) {
 	return b
 }
 
-// of returns the measurements since the beginning of a record, where the present time is now.
+// of returns the samples on the clock of a recording whose current time is now.
 func (o *others) of(now time.Duration) (all []history.Busy) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -69,8 +67,7 @@ func (o *others) of(now time.Duration) (all []history.Busy) {
 	return all
 }
 
-// patience returns a context that ends when the machine has worked for the run for so long. With
-// it, the cluster is not blamed for delays that other programs cause.
+// patience returns a context that is cancelled after d, not counting time lost to unrelated processes.
 func (o *others) patience(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
@@ -82,11 +79,10 @@ func (o *others) patience(ctx context.Context, d time.Duration) (context.Context
 	return ctx, cancel
 }
 
-// work is what the processors have done so far, in ticks.
+// work is cumulative CPU time in ticks.
 type work struct{ all, idle, ours int64 }
 
-// others returns the part of the processors that other programs used, without the harness and its
-// nodes.
+// others returns the fraction of CPU time used by processes other than the harness and its nodes.
 func (w *work) others(before *work) float64 {
 	all := w.all - before.all
 	if all <= 0 {
@@ -95,8 +91,7 @@ func (w *work) others(before *work) float64 {
 	return max(0, float64(all-(w.idle-before.idle)-(w.ours-before.ours))/float64(all))
 }
 
-// readWork reads proc, which may have the processes of the whole machine. The nodes are processes
-// that this one has started.
+// readWork reads CPU times from the procfs at proc, which may list the whole machine. It counts this process's children as nodes.
 func readWork(proc string) (w work, err error) {
 	text, err := os.ReadFile(filepath.Join(proc, "stat"))
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	eraseTime = 2 * time.Minute // until all nodes have removed erased data; an idle node tries again after a minute
+	eraseTime = 2 * time.Minute // timeout for removing erased data; an idle node retries after a minute
 	maxTraces = 10              // places that are listed for a node
 	oneByOne  = 20              // erased events that are read with every route
 )
@@ -28,14 +28,14 @@ const (
 // awaitErased waits until no node has erased payloads any more.
 func (e *trial) awaitErased(ctx context.Context, c *client.Client) error {
 	if !e.runs(workload.Erasure, workload.Decisions) {
-		return nil // an earlier program may not have erasures
+		return nil // an earlier release may not support erasure
 	}
 	ctx, cancel := e.others.patience(ctx, eraseTime)
 	defer cancel()
 	begun := time.Now()
 	err := workload.AwaitErased(ctx, c)
 	if client.IsNotFound(err) && os.Getenv(builtOld) != "" {
-		return nil // the nodes still run the earlier program, which has no erasures
+		return nil // the nodes still run a release without erasure
 	}
 	if err == nil {
 		e.logger.Info("no node has erased payloads any more", "waited", time.Since(begun).Round(time.Millisecond))
@@ -43,9 +43,9 @@ func (e *trial) awaitErased(ctx context.Context, c *client.Client) error {
 	return err
 }
 
-// look searches the responses and files of one node for the texts of events.
+// look searches one node's responses and files for event markers.
 type look struct {
-	erased  map[string]*history.Event // by text
+	erased  map[string]*history.Event // by marker
 	deleted map[string]string         // likewise, names of streams whose data must be gone
 	found   history.Traces
 }
@@ -66,7 +66,7 @@ func newLook(events []history.Event, released uint64) (l *look, err error) {
 // none reports whether there is nothing to search for.
 func (l *look) none() bool { return len(l.erased)+len(l.deleted) == 0 }
 
-// add notes a place once, and only the first places.
+// add appends a new location to places, up to maxTraces.
 func add(places []string, place string) []string {
 	if len(places) == maxTraces || slices.Contains(places, place) {
 		return places
@@ -74,7 +74,7 @@ func add(places []string, place string) []string {
 	return append(places, place)
 }
 
-// through searches some bytes, which are of a kind and from a place.
+// through searches b for markers. kind and where describe its origin.
 func (l *look) through(kind, where string, b []byte) {
 	for {
 		at := bytes.Index(b, []byte(workload.TextPrefix))
@@ -108,7 +108,7 @@ func (l *look) files(dir string) error {
 	})
 }
 
-// answers searches everything that a node returns to a client with all rights.
+// answers searches the node's responses to a client with all permissions.
 func (l *look) answers(ctx context.Context, n *lab.Node, projections []string) error {
 	if l.none() || !n.Alive() {
 		return nil // the history has that already

@@ -126,12 +126,10 @@ func (c checker) run(evidence *evidence, o Options) Verdict {
 	return v
 }
 
-// opName describes an operation.
 func opName(op *history.Op) string {
 	return fmt.Sprintf("op %d (%s, client %d, %s, %.3fs to %.3fs)", op.ID, op.Workload, op.Client, op.Node, op.Start.Seconds(), op.End.Seconds())
 }
 
-// eventName describes an event.
 func eventName(e *history.Event) string { return fmt.Sprintf("event %q of stream %q", e.ID, e.Stream) }
 
 // count formats a number and a noun, adding "s" for the plural.

@@ -14,7 +14,6 @@ var conditions = checker{
 	checkConditions,
 }
 
-// conditionFailed is the problem code of an append whose condition failed.
 const conditionFailed = "condition-failed"
 
 func checkConditions(v *evidence, _ Options, verdict *Verdict) {
@@ -110,8 +109,8 @@ func firstTagged(places []int, after uint64, left func(place int) bool) (int, bo
 func (v *evidence) surelyHeld(op *history.Op, tagged map[string][]int) bool {
 	for _, c := range op.Append.Conditions {
 		if c.Tag != "" {
-			// The condition failed if an event with the tag may have been in the log by the end.
-			// Events with a tag may have been sent in another order than they are in the log.
+			// The condition may have failed if a tagged event could have committed before the operation ended. Tagged events can commit in
+			// a different order than they were sent.
 			present := func(place int) bool { return !v.deletedBefore(place, op.Start) && v.sent[place] <= op.End }
 			if _, ok := firstTagged(tagged[c.Tag], c.After, present); ok {
 				return false

@@ -31,7 +31,6 @@ type end struct {
 	through uint64 // the stream's last version
 }
 
-// findDeleted fills deletions.
 func (v *evidence) findDeleted() {
 	v.deletions = deletions{make([]uint64, len(v.log)), map[uint64]*positions.Set{}, map[string][]end{}, map[string][]*history.Op{}}
 	for i := range v.h.Ops {
@@ -102,8 +101,8 @@ func (v *evidence) deletionTimes() {
 	}
 }
 
-// deletionSteps adds a step for each deletion of a whole stream. It came after its first request and after the last event of the
-// stream was sent, and before anyone saw it or was told that the stream is deleted.
+// deletionSteps adds a step for each deletion of a whole stream. The deletion took effect after both its first request and the stream's
+// last event were sent, and before any client observed it.
 func (v *evidence) deletionSteps(add func(stream string, s *step, call, end int64)) {
 	for stream, deletions := range v.ends {
 		asked, places := v.requests[stream], v.byStream[stream]

@@ -175,5 +175,5 @@ func (v *evidence) misshown(e *history.Event, asOf, most uint64) string {
 	return ""
 }
 
-// nothing is the checksum of the data of an erased event.
+// nothing is the checksum of an erased event's data.
 var nothing = history.Sum([]byte("null"))

@@ -33,8 +33,8 @@ type evidence struct {
 	byStream  map[string][]int       // places of a stream's events: version k is at [k-1]
 	groups    []*group               // appends with the same events, in the order of their first attempt
 	groupOf   map[eventKey]*group    // by the first event of a group
-	sent      []time.Duration        // by place: when the first attempt began that may have written it; 0 = it was never sent
-	seen      []time.Duration        // by place: from when on the log certainly had it; never = unknown
+	sent      []time.Duration        // by place: start of the first attempt that may have written the event; 0 if never sent
+	seen      []time.Duration        // by place: when the event had certainly committed; never if unknown
 	latest    []time.Duration        // by place: the latest of sent up to this place
 	known     highWater              // positions in the responses to appends, erasures and linearizable reads
 	made      *definitions           // set by defined, when first needed
@@ -96,7 +96,7 @@ func newEvidence(h *history.History) *evidence {
 
 func keyOf(e *history.Event) eventKey { return eventKey{e.Stream, e.ID} }
 
-// own reports whether a stream belongs to the store itself.
+// own reports whether stream is a system stream.
 func own(stream string) bool { return strings.HasPrefix(stream, "$") }
 
 // appendOf returns the append of an operation, or nil if it has no events.
@@ -107,7 +107,6 @@ func appendOf(op *history.Op) *history.Append {
 	return op.Append
 }
 
-// events returns the events of a group.
 func (v *evidence) events(g *group) []history.Event { return g.tries[0].Append.Events }
 
 // addAppend indexes an attempt to append.
@@ -235,8 +234,7 @@ func local(op *history.Op) bool {
 	return op.Append == nil && (op.Read != nil && op.Read.Local || op.State != nil && op.State.Local)
 }
 
-// least returns how many events the log certainly had when an operation began: all that were in
-// earlier responses or that the operation itself names.
+// least returns a lower bound on the log's length when op began, from earlier responses and the positions that op specifies.
 func (v *evidence) least(op *history.Op) uint64 {
 	n := uint64(0)
 	if m, ok := v.known.before(op.Start); ok && !local(op) {
@@ -251,7 +249,7 @@ func (v *evidence) least(op *history.Op) uint64 {
 	return min(n, uint64(len(v.log)))
 }
 
-// most returns how many events the log can have had at a time.
+// most returns an upper bound on the log's length at time t.
 func (v *evidence) most(t time.Duration) uint64 {
 	return uint64(sort.Search(len(v.latest), func(i int) bool { return v.latest[i] > t }))
 }
@@ -261,7 +259,7 @@ func (v *evidence) versionAt(stream string, n uint64) uint64 {
 	return uint64(sort.SearchInts(v.byStream[stream], int(min(n, uint64(len(v.log))))))
 }
 
-// mark says that the log had reached a position at a time.
+// mark records that the log had reached a position at a time.
 type mark struct {
 	at       time.Duration
 	position uint64

@@ -138,8 +138,7 @@ func (t *trial) numbers() []uint32 {
 	return numbers
 }
 
-// explainedBy reports whether the refusal is right for a state that the row had when the log ended
-// at position begin.
+// explainedBy reports whether the row's state s, as of position begin, justifies the rejection.
 func (t *trial) explainedBy(s rowState, begin uint64, number uint32) bool {
 	r := t.op.Refusal
 	for place := range r.Event + 1 {

@@ -26,7 +26,7 @@ type stepKind int
 const (
 	adds    stepKind = iota // acknowledged as new
 	joins                   // acknowledged as a duplicate, or of unknown outcome: adds the events unless they are there
-	stands                  // the stream is at this version
+	stands                  // observes the stream at this version
 	refused                 // the stream is not at this version, and the events are not there
 	ends                    // deletes the whole stream, which is at version last
 )
@@ -35,16 +35,16 @@ const (
 type step struct {
 	op    *history.Op
 	kind  stepKind
-	first uint64 // of adds, joins and refused: the versions of its events, 0 = not there
+	first uint64 // for adds, joins and refused: the versions of the events, or 0 if they are absent
 	last  uint64
-	at    uint64 // of stands and refused
+	at    uint64 // the version for stands and refused
 	lost  bool   // the response differs from the final log
 }
 
-// deletedBit is set in the version of a stream that was deleted whole, and has no event since.
+// deletedBit marks the version of a stream that was deleted entirely and has had no event since.
 const deletedBit = 1 << 63
 
-// apply says whether s can be the next step at a version, and returns the version after it.
+// apply reports whether s is legal in the given state, and returns the next state.
 func (s *step) apply(state uint64) (bool, uint64) {
 	version, shown := state&^deletedBit, state
 	if state != version {
@@ -107,7 +107,7 @@ func describe(state uint64) string {
 	return fmt.Sprintf("version %d", state)
 }
 
-// partition is the operations on a stream within a span of time. No operation crosses its ends.
+// partition holds a stream's operations within a time span. No operation crosses its boundaries.
 type partition struct {
 	stream string
 	from   uint64 // the version at its beginning
@@ -160,7 +160,7 @@ func (v *evidence) appendSteps(g *group, add func(stream string, s *step, call, 
 				add(stream, s, call, end)
 			}
 			if op.Append.Duplicate {
-				continue // its conditions were about another time
+				continue // its conditions were evaluated at another time
 			}
 			for _, c := range op.Append.Conditions {
 				if c.Tag != "" {
@@ -199,8 +199,8 @@ func (v *evidence) appendSteps(g *group, add func(stream string, s *step, call, 
 	}
 }
 
-// written returns a step for each stream that an append writes to, with the versions that its
-// events have in the final log. If they are not all there, side by side, the step is lost.
+// written returns a step for each stream of an append, with its events' versions in the final log. The step is marked lost unless all its
+// events are present and consecutive.
 func (v *evidence) written(a *history.Append) map[string]*step {
 	written := map[string]*step{}
 	for i := range a.Events {

@@ -18,7 +18,7 @@ var recovery = checker{
 
 const recoveryTime = 5 * time.Second
 
-// given returns how much of a span of time the machine had for the run, and not for other programs.
+// given returns the time between from and to, minus the share that other processes took from the run.
 func (v *evidence) given(from, to time.Duration) time.Duration {
 	if to == never {
 		return never
@@ -33,8 +33,8 @@ func (v *evidence) given(from, to time.Duration) time.Duration {
 	return given
 }
 
-// checkRecovery looks at the time after each fault. It ignores faults that were healed during
-// another one, and those with too little time before the next fault or the end of the run.
+// checkRecovery checks that appends resume after each fault. It skips faults that were healed during another fault, or too shortly before
+// the next fault or the end of the run.
 func checkRecovery(v *evidence, _ Options, verdict *Verdict) {
 	var succeeded []time.Duration // when appends succeeded
 	end := time.Duration(0)

@@ -16,8 +16,8 @@ const (
 	bankWorkload     = "bank-guarded"
 )
 
-// checkTotals follows the log. Each append must change the total once by what was sent: by nothing
-// for a transfer, by the amount for a payment from outside.
+// checkTotals replays the log. Each append must change the total exactly once: by zero for a transfer, and by its amount for an external
+// payment.
 func checkTotals(v *evidence, _ Options, verdict *Verdict) {
 	author := v.transfers()
 	done := map[*group]bool{}

@@ -36,10 +36,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unmountWait bounds how long Unmount waits for requests under way.
+// unmountWait bounds how long Unmount waits for requests in flight.
 const unmountWait = 10 * time.Second
 
-// Options says where a Disk is mounted and where it stores its files.
+// Options specifies where a Disk is mounted and where it stores its files.
 type Options struct {
 	// Dir is the mount point, a directory that exists.
 	Dir string
@@ -55,7 +55,7 @@ type Disk struct {
 	v      *volume
 	server *fuse.Server
 	served chan struct{} // closed when the last request has been answered
-	end    func() error  // Unmount, once
+	end    func() error  // unmounts at most once
 }
 
 // Mount mounts the file system at Options.Dir. It needs the right to mount: as root of the machine,
@@ -110,9 +110,8 @@ func (d *Disk) attach() error {
 	return nil
 }
 
-// refusePolling makes the kernel ask once whether files can be polled; the answer is no. Otherwise
-// Go's runtime in this process could be the first to ask, and block the last thread that could
-// answer. The FUSE library knows this file name and serves it by itself.
+// refusePolling triggers the kernel's one-time query for poll support, which the file system declines. Otherwise this process's Go runtime
+// could trigger it, and block the last thread that could respond. The FUSE library serves this special file name.
 func refusePolling(dir string) error {
 	fd, err := unix.Open(filepath.Join(dir, ".go-fuse-epoll-hack"), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -122,9 +121,8 @@ func refusePolling(dir string) error {
 	return errors.Join(err, unix.Close(fd))
 }
 
-// Unmount ends the file system, even if processes still use it: they get ENOTCONN. It ends all
-// stalled operations and puts the files back in Backing/tree, with their unsynced changes. It does
-// not hang. Later calls return the result of the first one.
+// Unmount detaches the file system without hanging; processes that still use it get ENOTCONN. It aborts stalled operations and moves the
+// files to Backing/tree, including unsynced changes. Later calls return the first result.
 func (d *Disk) Unmount() error { return d.end() }
 
 func (d *Disk) unmount() error {
@@ -139,8 +137,7 @@ func (d *Disk) unmount() error {
 
 func (d *Disk) detach() error {
 	d.v.faults.close()
-	// By force, because a copy of the mount in another mount namespace would keep the connection
-	// open otherwise. EINVAL means that it is no longer mounted, which is fine.
+	// Force the unmount, because a copy in another mount namespace would keep the connection open. EINVAL means already unmounted.
 	err := unix.Unmount(d.o.Dir, unix.MNT_FORCE|unix.MNT_DETACH)
 	if err != nil && !errors.Is(err, unix.EINVAL) {
 		return err

@@ -16,12 +16,12 @@ const (
 	sectors    = pageSize / sectorSize
 )
 
-// file has the bytes of one file. The object has the visible content, and pages the durable content
-// that it has replaced. mu guards all fields except object.
+// file holds one file's contents: object has the visible bytes, and pages has the durable bytes that they overwrote. mu guards all fields
+// except object.
 type file struct {
 	mu       sync.RWMutex
 	object   string
-	f        *os.File // nil while nobody has it open
+	f        *os.File // nil while the file is closed
 	size     int64
 	modified time.Time
 
@@ -30,7 +30,7 @@ type file struct {
 	pages  map[int64]*page
 }
 
-// page says what a power loss may take from pageSize bytes. Its masks have one bit for each sector.
+// page records which parts of a page a power loss may revert. Its masks have one bit per sector.
 type page struct {
 	dirty  uint8  // written since the last sync
 	doomed uint8  // written before an fsync that failed: lost unless written again
@@ -194,8 +194,7 @@ func (f *file) readPageLocked(i int64) ([]byte, error) {
 	return b, nil
 }
 
-// before returns the durable content of page i, with zeros from offset low of the file on, where it
-// was cut off.
+// before returns the durable content of page i, zeroed from file offset low, at which the file was truncated.
 func (p *page) before(i, low int64) []byte {
 	b := make([]byte, pageSize)
 	copy(b, p.old[:min(int64(len(p.old)), max(0, low-i*pageSize))])

@@ -26,7 +26,7 @@ func (v *volume) dirLocked(id uint64) (*node, fuse.Status) {
 	return n, fuse.OK
 }
 
-// entryLocked answers with a node. The kernel may refer to it from now on.
+// entryLocked fills in a lookup response and counts the kernel's new reference to n.
 func (v *volume) entryLocked(n *node, out *fuse.EntryOut) {
 	n.lookups.Add(1)
 	// A power loss may bring back a directory whose removal the kernel has seen. The kernel may
@@ -305,7 +305,6 @@ func (v *volume) FsyncDir(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	return fuse.OK
 }
 
-// setTimes sets a node's modification time.
 func (n *node) setTimes(t time.Time) {
 	if n.dir() {
 		n.changed = t

@@ -14,7 +14,7 @@ import (
 type Loss struct {
 	Bytes int64 // unsynced bytes that were lost, and all bytes of lost files
 	Files int64 // files that lost their last name
-	Names int64 // steps on names that were undone: creates, renames, links, removals
+	Names int64 // reverted directory operations: creates, renames, links and removals
 }
 
 // PowerLoss puts the disk in a state that a machine could find after a power failure at this time.
@@ -90,8 +90,7 @@ func (v *volume) losePowerLocked(rng *rand.Rand, keep float64) (loss Loss, chang
 	return loss, changed, nil
 }
 
-// loseNamesLocked chooses which unsynced steps on names are lost, undoes them, and makes the others
-// durable.
+// loseNamesLocked reverts a random selection of unsynced directory operations, and makes the others durable.
 func (v *volume) loseNamesLocked(rng *rand.Rand, keep float64) (undone int64) {
 	var all []*op
 	cut := map[*node]uint64{} // the first lost step of each directory

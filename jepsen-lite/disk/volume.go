@@ -23,18 +23,17 @@ type volume struct {
 	server             *fuse.Server
 	faults             *faults
 
-	// Operations on names and power losses hold mu.Lock. Operations on the bytes of one file hold
-	// mu.RLock and the file's own lock.
+	// Directory operations and power losses hold mu.Lock. Reads and writes hold mu.RLock and the file's own lock.
 	mu      sync.RWMutex
 	root    *node
-	nodes   map[uint64]*node   // all that the kernel, a name, a handle or an undo refers to
-	last    uint64             // node id
-	seq     uint64             // of the newest operation on names
+	nodes   map[uint64]*node   // nodes referenced by the kernel, a name, a handle or an undo record
+	last    uint64             // highest node ID
+	seq     uint64             // number of the latest directory operation
 	lists   map[uint64][]entry // open directories
 	listing uint64
 }
 
-// node is one file or directory. Unless said otherwise volume.mu guards it.
+// node is a file or directory. volume.mu guards its fields unless noted otherwise.
 type node struct {
 	id      uint64
 	mode    uint32
@@ -43,7 +42,7 @@ type node struct {
 	undo    int          // names that it gets back if unsynced steps are undone
 	handles int          // open files
 	gone    bool         // its content was freed; only handles and references of the kernel are left
-	torn    atomic.Bool  // since it was last opened; newer kernels keep all of a failed write in their cache
+	torn    atomic.Bool  // a write was torn since the last open; newer kernels cache all of a failed write
 	revived uint64       // removals of this directory that power losses undid
 
 	// One of its names.
@@ -122,14 +121,14 @@ func (v *volume) vanishLocked(n *node) {
 	}
 }
 
-// op is one step on names. It is kept or undone as a whole.
+// op is a directory operation, which is kept or reverted atomically.
 type op struct {
 	seq     uint64
 	changes []change
 	done    bool
 }
 
-// change says what a name refers to before and after a step; nil = the name does not exist.
+// change records a name's target before and after an operation. Nil means that the name does not exist.
 type change struct {
 	dir           *node
 	name          string

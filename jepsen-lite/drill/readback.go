@@ -12,11 +12,11 @@ import (
 	"cairn/jepsen-lite/workload"
 )
 
-// catchUpTime is how long an address may take to have all events, after another one had them.
+// catchUpTime is how long an address may lag behind the first one that returned all events.
 const catchUpTime = 10 * time.Second
 
-// readBack reads the drill's events at each address, and returns the position as of which they are. Other programs go on appending,
-// and an append of the drill that got no response may still arrive. So the first address that responds decides where the log ends.
+// readBack reads the drill's events from each address, and returns the position of those reads. Other applications keep appending, and an
+// unacknowledged append may still commit, so the first address to respond determines that position.
 func (d *Drill) readBack(ctx context.Context, patience time.Duration, h *history.History, r *Result) (last uint64, err error) {
 	first, last, err := d.readAnywhere(ctx, patience)
 	if err != nil {

@@ -8,18 +8,18 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// others is the stream of events that stand for those of other programs. The checkers expect no client to have sent it.
+// others is the stream of placeholders for other applications' events. The checkers treat it as a system stream.
 const others = "$other-programs"
 
-// renumber makes a history look as if the drill had had the log to itself, because the checkers expect positions without gaps.
-// The new position of an event is its rank among the drill's events, and that of a moment is how many of them there were then.
+// renumber rewrites a history as if the drill were the only writer, because the checkers expect gapless positions. Each position becomes
+// the number of drill events at or before it.
 //
 //	real positions   100  101  102  103  104  105
 //	events            a    .    .    b    c    .
 //	new positions     1    1    1    2    3    3
 //
-// A client may have been told of an event at a position where the log has none of the drill. That must not pass for the position
-// before it, so it gets a rank, too, and an event of the stream others stands there. last is the real position at which the logs end.
+// A response may report an event at a position where the log has no drill event. To keep that anomaly visible, the position gets its own
+// number and a placeholder in the stream others. last is the real end position of the logs.
 func renumber(h *history.History, last uint64) {
 	h.Deliveries = slices.DeleteFunc(h.Deliveries, func(d history.Delivery) bool { return d.Event.Position > last })
 	events := eventsOf(h)
@@ -90,7 +90,7 @@ func eventsOf(h *history.History) (all []*history.Event) {
 	return all
 }
 
-// fill returns a log with events of the stream others in its gaps, up to a position.
+// fill fills the gaps in events with placeholders, up to position last.
 func fill(events []history.Event, last uint64) (log []history.Event) {
 	version := uint64(0)
 	fillTo := func(position uint64) {

@@ -16,7 +16,7 @@ var reportPage string
 const (
 	chartLeft, chartWidth = 56.0, 890.0
 	chartTop, chartHeight = 40.0, 270.0
-	// columns is how many bars it has at most.
+	// columns is the maximum number of bars.
 	columns = 178
 	// shortest is the delay at the bottom, in seconds.
 	shortest = 0.0001
@@ -32,7 +32,7 @@ type chart struct {
 	seconds, decades float64
 }
 
-// bar reaches up to the longest delay of its time.
+// bar shows the longest delay in its interval.
 type bar struct {
 	X, Width, Y, Height float64
 	Title               string
@@ -46,7 +46,7 @@ type label struct {
 	Title  string
 }
 
-// WriteHTML writes a page that needs no other file.
+// WriteHTML writes a self-contained HTML report.
 func (r *Result) WriteHTML(w io.Writer) error {
 	page, err := template.New("report").Funcs(template.FuncMap{"clock": Clock, "duration": Duration}).Parse(reportPage)
 	if err != nil {
@@ -96,7 +96,7 @@ func (c *chart) addLeaders(leaders []Leader) {
 	}
 }
 
-// addBars adds a bar for the longest delay in each column, standstills aside.
+// addBars adds a bar for the longest delay in each column, excluding stalls.
 func (c *chart) addBars(delays []Span) {
 	width := max(c.seconds/columns, 2*steadyPause.Seconds())
 	longest := make([]float64, int(c.seconds/width)+1)

@@ -14,7 +14,6 @@ import (
 // Verdict is the outcome of checking one guarantee, or all of them.
 type Verdict string
 
-// The verdicts.
 const (
 	Held    Verdict = "held"
 	Broken  Verdict = "broken"

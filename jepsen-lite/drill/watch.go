@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	// leaderPause is the time between two questions to an address who leads.
+	// leaderPause is the interval at which each address is polled for the leader.
 	leaderPause = time.Second
-	// responseTime is how long a response to such a question, or to a subscriber, may take to begin.
+	// responseTime is the timeout for the response headers of a poll or a subscription.
 	responseTime = 3 * time.Second
 )
 
-// logWatch is a transport that notes from which logs responses come. Each request has a connection of its own, so that a proxy may
-// send it to another node than the last one.
+// logWatch is a transport that records the log IDs in responses. It opens a connection per request, so that a proxy can route each to a
+// different node.
 type logWatch struct {
 	next http.RoundTripper
 
@@ -74,7 +74,7 @@ func (w *logWatch) seen() []string {
 	return slices.Clone(w.logs)
 }
 
-// watchLeader asks an address who leads, until ctx is done.
+// watchLeader polls an address for the leader until ctx is done.
 func (d *Drill) watchLeader(ctx context.Context, n workload.Node) {
 	web := &http.Client{Transport: d.logs, Timeout: 2 * responseTime}
 	for {

@@ -14,15 +14,15 @@ import (
 	"cairn/event"
 )
 
-// Outcome is what a client knows of its operation.
+// Outcome is the result of an operation as the client observed it.
 type Outcome string
 
 const (
-	// OK means that it happened, and the response has the details.
+	// OK means that the operation took effect.
 	OK Outcome = "ok"
-	// Refused means that it did not happen and never will.
+	// Refused means that the operation did not take effect and never will.
 	Refused Outcome = "refused"
-	// Unknown means that it may have happened, or may still happen.
+	// Unknown means that the operation may have taken effect, or may still do so.
 	Unknown Outcome = "unknown"
 )
 
@@ -32,11 +32,11 @@ type Op struct {
 	ID       int           `json:"id"` // 1, 2, 3, … in the order of Start
 	Client   int           `json:"client"`
 	Workload string        `json:"workload"`
-	Node     string        `json:"node"` // that got the request
+	Node     string        `json:"node"` // the node that received the request
 	Start    time.Duration `json:"start"`
 	End      time.Duration `json:"end"`
 	Outcome  Outcome       `json:"outcome"`
-	Code     string        `json:"code,omitempty"`   // of a refusal: condition-failed, no-leader, …
+	Code     string        `json:"code,omitempty"`   // problem code of a rejection, such as condition-failed
 	Detail   string        `json:"detail,omitempty"` // of an error, or the scenario of a Decision
 
 	Append  *Append    `json:"append,omitempty"`
@@ -57,14 +57,14 @@ func (op Op) EarlierAttempt() Op {
 	return op
 }
 
-// Process is a command to a process and, if its outcome is OK, the answer. Or it is a step that a worker has begun at Start.
+// Process is either a workflow command, with its response if the outcome is OK, or a step that a worker began at Start.
 type Process struct {
 	Tag     string `json:"tag"`
 	Command string `json:"command,omitempty"` // cancel or end
 	Answer  string `json:"answer,omitempty"`
 
 	Step   string        `json:"step,omitempty"`
-	Run    int           `json:"run,omitempty"`    // the number of the call of the function
+	Run    int           `json:"run,omitempty"`    // identifies one call of the workflow function
 	Worker time.Duration `json:"worker,omitempty"` // when the worker began
 }
 
@@ -78,9 +78,9 @@ type Append struct {
 	Last      uint64            `json:"last,omitempty"`
 	Versions  map[string]uint64 `json:"versions,omitempty"` // of each stream, after the append
 	Duplicate bool              `json:"duplicate,omitempty"`
-	Deleted   bool              `json:"deleted,omitempty"` // it says that an event was deleted since
+	Deleted   bool              `json:"deleted,omitempty"` // the response reports that an event has since been deleted
 
-	Settles []event.Settlement `json:"settles,omitempty"` // what it asked to settle
+	Settles []event.Settlement `json:"settles,omitempty"` // the requested settlements
 }
 
 // Condition is a condition of an append: Stream is at Version or, with Tag, no event after position
@@ -102,7 +102,7 @@ type Read struct {
 	MinPosition uint64 `json:"min_position,omitempty"`
 	Raw         bool   `json:"raw,omitempty"` // events as they are stored, not in the form of their newest schema
 
-	Position uint64  `json:"position,omitempty"` // as of which the response is
+	Position uint64  `json:"position,omitempty"` // the position that the response reflects
 	Version  uint64  `json:"version,omitempty"`  // of the stream, as of Position
 	Events   []Event `json:"events,omitempty"`
 }
@@ -118,20 +118,18 @@ type Event struct {
 	ID       string   `json:"id"`
 	Tags     []string `json:"tags,omitempty"`
 	Sum      string   `json:"sum,omitempty"`
-	Amount   int64    `json:"amount,omitempty"` // what it adds to the balance of its stream, if that is an account
+	Amount   int64    `json:"amount,omitempty"` // change in balance, if the stream is an account
 	Schema   uint32   `json:"schema,omitempty"` // of its data; 0 = none
 	Erased   bool     `json:"erased,omitempty"` // it was read as an erased event, without data
-	// Deleted says of an event of a node's log that the node did not return it at the end. Such events are read from
-	// its files, without data.
+	// Deleted marks an event that the node no longer served at the end of the run. It was read from the node's files, without data.
 	Deleted bool `json:"deleted,omitempty"`
 	// Data is kept for events of streams that begin with '$' and of workloads with projections,
 	// because the checkers fold them.
 	Data    json.RawMessage    `json:"data,omitempty"`
-	Settles []event.Settlement `json:"settles,omitempty"` // what its append has settled, on the first event
+	Settles []event.Settlement `json:"settles,omitempty"` // the append's settlements; set on its first event
 }
 
-// Erase is an erasure of the payloads at some positions, of a stream or with a tag and, if its
-// outcome is OK, the response.
+// Erase is an erasure by position, stream or tag, with its response if the outcome is OK.
 type Erase struct {
 	Positions []uint64 `json:"positions,omitempty"`
 	Stream    string   `json:"stream,omitempty"`
@@ -141,33 +139,31 @@ type Erase struct {
 	Position uint64 `json:"position,omitempty"` // of the last event of the erasure
 }
 
-// Delete is a deletion of a stream, or of its versions before one and, if its outcome is OK, the response.
+// Delete is a stream deletion or truncation, with its response if the outcome is OK.
 type Delete struct {
 	Stream string `json:"stream"`
 	Before uint64 `json:"before,omitempty"` // 0 = the whole stream
 
-	Events uint64 `json:"events,omitempty"` // that it has deleted
-	First  uint64 `json:"first,omitempty"`  // version with which the stream began afterwards
+	Events uint64 `json:"events,omitempty"` // number of deleted events
+	First  uint64 `json:"first,omitempty"`  // the stream's first version after the deletion
 }
 
-// Follower is a follower that ran during the whole run and reconnected whenever its connection
-// ended. It gets events after position After whose stream begins with Prefix and whose type is
-// among Types, if Types is not empty.
+// Follower is a subscriber that runs throughout the test and reconnects as needed. It receives the events after position After whose stream
+// starts with Prefix and, unless Types is empty, whose type is in Types.
 type Follower struct {
 	ID     int      `json:"id"`
 	Form   string   `json:"form"` // "sse" or "ndjson"
 	Prefix string   `json:"prefix,omitempty"`
 	Types  []string `json:"types,omitempty"`
 	After  uint64   `json:"after,omitempty"`
-	// Done says that it got everything up to position Through, according to caught_up or a
-	// delivery.
+	// Done is true if a caught_up message or a delivery showed that the subscriber reached position Through.
 	Done    bool   `json:"done"`
 	Through uint64 `json:"through"`
 	// Faults are the first responses that are not part of an event stream.
 	Faults []string `json:"faults,omitempty"`
 }
 
-// Delivery is an event that a follower got.
+// Delivery is an event that a subscriber received.
 type Delivery struct {
 	Follower   int           `json:"follower"`
 	Connection int           `json:"connection"` // 1, 2, 3, …: the number of the connection
@@ -211,19 +207,19 @@ type Node struct {
 	Segments []Segment `json:"segments"`
 	Tables   []Table   `json:"tables,omitempty"` // of its projections
 	Panics   int       `json:"panics,omitempty"` // of request handlers, according to its log
-	// Traces is where the texts of events were found at the end, in responses and files.
+	// Traces records where event markers were found in responses and files at the end of the run.
 	Traces Traces `json:"traces,omitzero"`
 	// Worked counts the node's work during the run: rolls, savepoints, snapshots, installs, flushes
 	// and compactions of the index, write stalls.
 	Worked map[string]int64 `json:"worked,omitempty"`
 }
 
-// Traces is the result of a search for texts. Each event has one that no other event has.
+// Traces is the result of searching for the unique marker string of each event.
 type Traces struct {
-	Erased  []string       `json:"erased,omitempty"`  // the first places that have the text of an erased event
+	Erased  []string       `json:"erased,omitempty"`  // the first locations that contain an erased event's marker
 	Deleted []string       `json:"deleted,omitempty"` // likewise, of a deleted stream whose data must be gone
 	Gone    int            `json:"gone,omitempty"`    // number of such streams
-	Kept    map[string]int `json:"kept,omitempty"`    // number of texts of other events, by kind of place
+	Kept    map[string]int `json:"kept,omitempty"`    // markers of other events, counted by kind of location
 }
 
 // Segment is a file of a node's log. The size of the last one is that of its complete frames.
@@ -236,12 +232,12 @@ type Segment struct {
 // History is the whole record of a run.
 type History struct {
 	Seed    uint64        `json:"seed"`
-	Command string        `json:"command"` // runs it again
-	Length  time.Duration `json:"length"`  // of the part with faults
+	Command string        `json:"command"` // command line that repeats the run
+	Length  time.Duration `json:"length"`  // duration of the fault phase
 	Healed  time.Duration `json:"healed"`  // when the last fault was healed
-	// NoOverdraft says that no append may leave one of its streams with a negative sum of amounts.
+	// NoOverdraft requires that no append makes the sum of a stream's amounts negative.
 	NoOverdraft bool `json:"no_overdraft,omitempty"`
-	// WorkDone says that workers went on after the run until nothing was left.
+	// WorkDone is true if workers drained all consumer groups after the run.
 	WorkDone   bool       `json:"work_done,omitempty"`
 	Ops        []Op       `json:"-"`
 	Followers  []Follower `json:"followers"`
@@ -250,35 +246,32 @@ type History struct {
 	Nodes      []Node     `json:"nodes"`
 	Episodes   []Episode  `json:"episodes,omitempty"`
 	Heads      []Head     `json:"heads,omitempty"`
-	// Restored is the log of a node that was restored to an earlier moment of the run, after workers went on there until
-	// nothing was left; nil = there was no such restore.
+	// Restored is the log of a point-in-time restore after workers drained it, or nil if the run had no restore.
 	Restored []Event `json:"-"`
 	// The names of the requested workloads and nemeses.
 	Workloads []string `json:"workloads,omitempty"`
 	Nemeses   []string `json:"nemeses"`
-	// Busy is what other programs used of the machine, in order.
+	// Busy holds chronological samples of the CPU use of unrelated processes.
 	Busy []Busy `json:"busy,omitempty"`
-	// Finds are broken promises that the harness itself noticed, such as a node that did not come
-	// back or that continued when it had to end.
+	// Finds are violations that the harness observed directly, such as a node that failed to restart or failed to exit.
 	Finds []string `json:"finds,omitempty"`
 	Exits []Exit   `json:"exits,omitempty"`
 }
 
-// Busy is the part of the processors, from 0 to 1, that other programs used from At of the entry
-// before it, or the beginning of the run, to At.
+// Busy is the fraction of CPU time that unrelated processes used between the previous sample, or the start of the run, and At.
 type Busy struct {
 	At     time.Duration `json:"at"`
 	Others float64       `json:"others"`
 }
 
 const (
-	// quietPart is what other programs use of any machine.
+	// quietPart is the background load of an idle machine.
 	quietPart = 0.1
-	// mostPart is the most that counts, because the system gives every program a share.
+	// mostPart caps the counted load, because the scheduler gives every process some CPU time.
 	mostPart = 0.9
 )
 
-// Given returns how much of a time the machine had for the run.
+// Given returns the part of a duration that was available to the run.
 func (b Busy) Given(of time.Duration) time.Duration {
 	if b.Others <= quietPart {
 		return of
@@ -293,7 +286,7 @@ const (
 	Itself  = "by itself"
 )
 
-// Exit is the end of a node's process.
+// Exit records the exit of a node's process.
 type Exit struct {
 	Node     string        `json:"node"`
 	At       time.Duration `json:"at"`

@@ -53,8 +53,7 @@ func (r *Recorder) Op(op Op) {
 	r.writeLocked(line{Op: &op})
 }
 
-// Delivery adds an event that a follower got. The deliveries of one follower must be added in their
-// order.
+// Delivery records an event that a subscriber received. Each subscriber's deliveries must be added in order.
 func (r *Recorder) Delivery(d Delivery) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -21,8 +21,8 @@ type StateRead struct {
 	History bool   `json:"history,omitempty"`
 	After   uint64 `json:"after,omitempty"`
 
-	// AsOf is the position as of which the response is, or at least that position if there is no
-	// row; 0 = unknown. With AtPosition it only says how far the node was.
+	// AsOf is the position that the response reflects, a lower bound if there is no row, or 0 if unknown. With AtPosition, it only shows
+	// the node's applied position.
 	AsOf       uint64 `json:"as_of,omitempty"`
 	Generation uint64 `json:"generation,omitempty"` // 0 = unknown
 	Final      bool   `json:"final,omitempty"`      // no later event can change this row as of that time
@@ -30,7 +30,7 @@ type StateRead struct {
 	Rows       []Row  `json:"rows,omitempty"`       // of a history: only State and Position
 }
 
-// Past reports whether it is about an earlier point in time.
+// Past reports whether r reads a past state.
 func (r *StateRead) Past() bool { return r.AtPosition > 0 || r.AtVersion > 0 || r.AtTime > 0 }
 
 // Row is a row of a projection.
@@ -46,7 +46,7 @@ type Row struct {
 type Table struct {
 	Projection string `json:"projection"`
 	Generation uint64 `json:"generation"`
-	AtPosition uint64 `json:"at_position"`    // as of when
+	AtPosition uint64 `json:"at_position"`    // the position that the rows reflect
 	Past       bool   `json:"past,omitempty"` // read as of that position, not as of now
 	Rows       []Row  `json:"rows"`
 }
@@ -55,17 +55,16 @@ type Table struct {
 type Define struct {
 	Projection string          `json:"projection,omitempty"`
 	Deleted    bool            `json:"deleted,omitempty"` // without Body
-	Type       string          `json:"type,omitempty"`    // of which Body is schema Number
+	Type       string          `json:"type,omitempty"`    // the event type for which Body is schema version Number
 	Number     uint32          `json:"number,omitempty"`
 	Body       json.RawMessage `json:"body,omitempty"`
 
-	Generation uint64 `json:"generation,omitempty"` // of a projection: the answer
+	Generation uint64 `json:"generation,omitempty"` // the generation returned for a projection
 }
 
-// Refusal is what an answer says of why an append was refused by a guard, a
-// projection that can't fold it, or a schema.
+// Refusal holds the details of a rejection by a guard, a failed fold or a schema.
 type Refusal struct {
-	Event      int    `json:"event"` // its place in the append, from 0
+	Event      int    `json:"event"` // zero-based index in the append
 	Projection string `json:"projection,omitempty"`
 	Key        string `json:"key,omitempty"`
 	Guard      string `json:"guard,omitempty"`          // the rule

@@ -15,15 +15,12 @@ import (
 	"cairn/internal/launch"
 )
 
-// insideVariable is set inside, to the user that started the program.
+// insideVariable is set inside the namespaces to the original user ID.
 const insideVariable = "JEPSEN_LAB_UID"
 
-// Enter runs the program in new namespaces: for processes, mounts and network, and for users if the
-// user is not root, who is root inside. It must be the first thing in main, because it starts the
-// program again with the same arguments. Outside it passes on signals, waits, and ends the process
-// with the exit status of the one inside, or 128 + N after signal N. Inside it returns nil. An
-// error says what the kernel or the machine refuses; [MaySkip] says whether a test may be skipped
-// then.
+// Enter re-executes the program in new PID, mount and network namespaces, plus a user namespace unless it runs as root. It must be the
+// first call in main. The outer process forwards signals and exits with the inner one's status, or 128+N after signal N. In the inner
+// process, Enter returns nil. If it fails, [MaySkip] reports whether a test may be skipped.
 func Enter() error {
 	if os.Getenv(insideVariable) != "" {
 		if err := prepareNamespaces(); err != nil {
@@ -39,8 +36,7 @@ func Enter() error {
 	return nil
 }
 
-// MaySkip says whether a test may be skipped if Enter fails. As root with CI=true it may not,
-// because otherwise nobody would notice that it never runs.
+// MaySkip reports whether a test may be skipped if Enter fails. It is false for root with CI=true, so that CI cannot skip silently.
 func MaySkip() bool {
 	uid := cmp.Or(os.Getenv(insideVariable), strconv.Itoa(os.Getuid()))
 	return uid != "0" || os.Getenv("CI") != "true"
@@ -87,8 +83,7 @@ func runInside() (int, error) {
 	}
 }
 
-// prepareNamespaces makes the new namespaces usable and tries everything that New needs, so that a refusal is
-// known early.
+// prepareNamespaces sets up the new namespaces and probes everything that New needs, to detect missing permissions early.
 func prepareNamespaces() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("keep mounts to itself: %w", err)

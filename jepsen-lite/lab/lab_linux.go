@@ -11,20 +11,19 @@ import (
 	"time"
 )
 
-// Options are the options of a lab.
+// Options configure New.
 type Options struct {
-	Nodes  int    // of the new cluster, 1 to MaxNodes
+	Nodes  int    // initial cluster size, from 1 to MaxNodes
 	Binary string // cairn-node; Change can set another one for a node
 	Dir    string // for data, logs and the secret; created if missing
 
-	// Args returns further arguments of a node, besides addresses, data, secret, name, and the
-	// nodes to join; nil = none.
+	// Args, if set, returns extra arguments for a node. The lab supplies its addresses, data directory, secret, name and peers.
 	Args func(node int) []string
 
 	// Guarded makes the nodes require TLS and a token, see Admit.
 	Guarded bool
 
-	Seed uint64 // of the packets that lossy links lose, and of delays
+	Seed uint64 // seeds packet loss and delays
 }
 
 // Lab is a network with nodes.
@@ -35,16 +34,15 @@ type Lab struct {
 	waiter sync.WaitGroup // counts running processes
 
 	mu     sync.Mutex
-	nodes  []*Node // of number 1, 2, …
+	nodes  []*Node // node n is at index n-1
 	spaces []*namespace
 	exits  []Exit
 	token  string // of all clients; "" = none
 	closed bool
 }
 
-// New builds the network and prepares opts.Nodes nodes, but starts none. Their data directories are
-// empty, so that a file system can be mounted there. It works only inside, see [Enter], and for one
-// lab at a time.
+// New builds the network and prepares opts.Nodes stopped nodes. Their data directories are empty, so that a file system can be mounted
+// there. It requires [Enter], and only one lab may exist at a time.
 func New(opts Options) (*Lab, error) {
 	if os.Getenv(insideVariable) == "" {
 		return nil, errors.New("a lab needs namespaces of its own: call Enter first")
@@ -117,7 +115,7 @@ func (l *Lab) Add() (*Node, error) {
 	return n, nil
 }
 
-// Node returns the node with a number from 1 on. It panics if there is none.
+// Node returns the node with the given one-based number. It panics if there is none.
 func (l *Lab) Node(number int) *Node {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -136,7 +134,7 @@ func (l *Lab) Cut(links ...Link) {
 	l.change(links, func(cut *bool, _ *Quality) { *cut = true })
 }
 
-// Restore ends Cut.
+// Restore undoes Cut.
 func (l *Lab) Restore(links ...Link) {
 	l.change(links, func(cut *bool, _ *Quality) { *cut = false })
 }
@@ -179,8 +177,7 @@ func allLinks() []Link {
 	return OneWay(all, all)
 }
 
-// Kill ends the processes of nodes like kill -9, all at the same time, and waits until they have
-// ended. Nodes that don't run stay as they are.
+// Kill sends SIGKILL to the nodes simultaneously and waits until they exit. It ignores stopped nodes.
 func (l *Lab) Kill(nodes ...int) error {
 	killed := make([]*Node, len(nodes))
 	for i, number := range nodes {
@@ -211,8 +208,7 @@ func kill(nodes []*Node) error {
 // needs more than a few milliseconds.
 const killPatience = 10 * time.Second
 
-// Exits returns the ends of all processes so far, in order. A crash is an exit that is not Asked
-// for.
+// Exits returns all process exits so far, in order. Those without Asked are crashes.
 func (l *Lab) Exits() []Exit {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 // Quality is how a link treats packets. The zero value is a good link.
 type Quality struct {
 	Delay  time.Duration // added to each packet
-	Jitter time.Duration // at most so much more, at random; the order stays
+	Jitter time.Duration // maximum random extra delay; packets stay in order
 	Loss   float64       // probability from 0 to 1 that a packet is lost
 	Rate   int64         // bytes a second; packets that would wait longer than maxQueue are lost. 0 = unlimited
 }
@@ -21,8 +21,7 @@ const maxQueue = 200 * time.Millisecond
 // maxWaiting is the number of delayed packets that a link holds. More are lost.
 const maxWaiting = 1 << 14
 
-// Traffic counts packets. A large TCP segment counts as one, if the sender left it to its device to
-// divide it.
+// Traffic counts packets. A large TCP segment counts as one if the sender offloaded its segmentation.
 type Traffic struct {
 	Delivered uint64
 	Cut       uint64 // dropped because the link was cut
@@ -37,7 +36,7 @@ func (t *Traffic) add(o Traffic) {
 	t.Delayed += o.Delayed
 }
 
-// link is the direction from one machine to another.
+// link carries packets in one direction between two machines.
 type link struct {
 	net      *ethernet
 	from, to int

@@ -149,7 +149,7 @@ func (n *Node) startLocked() (*process, error) {
 	return &process{run: run, log: log, ended: make(chan struct{})}, nil
 }
 
-// nodeEnv returns the environment of a node, which must not take itself for the harness.
+// nodeEnv returns a node's environment, without the variable that marks the harness.
 func nodeEnv() []string {
 	return slices.DeleteFunc(launch.Environment(), func(v string) bool { return strings.HasPrefix(v, insideVariable+"=") })
 }
@@ -160,13 +160,13 @@ func (n *Node) await(p *process) {
 	n.mu.Lock()
 	exit.Asked, exit.Stopped, exit.At = p.asked, p.stopped, time.Now()
 	n.mu.Unlock()
-	// It is recorded first, so that Exits has it for everyone who waits for this end.
+	// Record the exit first, so that it is in Exits when waiters wake up.
 	n.lab.record(exit)
 	p.exit = exit
 	close(p.ended)
 }
 
-// current returns the running process, or nil. With ask, its end counts as asked for.
+// current returns the running process, or nil. If ask is set, it marks the coming exit as requested.
 func (n *Node) current(ask bool) *process {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -185,14 +185,13 @@ func (n *Node) kill() *process {
 	return p
 }
 
-// Kill ends the process like kill -9 and waits until it has ended.
+// Kill sends SIGKILL and waits until the process exits.
 func (n *Node) Kill() error { return kill([]*Node{n}) }
 
-// Stop ends the process with a signal and waits. After timeout it kills the process and returns an
-// error. It resumes a paused process first.
+// Stop resumes the process, sends SIGTERM and waits. After timeout, it kills the process and returns an error.
 func (n *Node) Stop(timeout time.Duration) error { return n.stop(syscall.SIGTERM, timeout) }
 
-// Dump ends the process so that its log has the stacks of all goroutines.
+// Dump sends SIGQUIT, so that the process logs all goroutine stacks and exits.
 func (n *Node) Dump(timeout time.Duration) error { return n.stop(syscall.SIGQUIT, timeout) }
 
 func (n *Node) stop(how syscall.Signal, timeout time.Duration) error {
@@ -228,15 +227,14 @@ func (n *Node) Pause() error {
 	return nil
 }
 
-// Resume ends Pause. Without a paused process it does nothing.
+// Resume undoes Pause. It does nothing if the process is not paused.
 func (n *Node) Resume() {
 	if p := n.current(false); p != nil {
 		p.run.Signal(syscall.SIGCONT)
 	}
 }
 
-// Wait waits for the end of the last process. It returns an error if ctx ends or if there was no
-// process.
+// Wait waits for the latest process to exit. It returns an error if ctx is done or no process was started.
 func (n *Node) Wait(ctx context.Context) (Exit, error) {
 	n.mu.Lock()
 	p := n.process
@@ -255,7 +253,7 @@ func (n *Node) Wait(ctx context.Context) (Exit, error) {
 // Alive reports whether the node has a process, paused or not.
 func (n *Node) Alive() bool { return n.current(false) != nil }
 
-// PID returns the number of the node's process, or 0.
+// PID returns the node's process ID, or 0 if it is not running.
 func (n *Node) PID() int {
 	if p := n.current(false); p != nil {
 		return p.run.PID()

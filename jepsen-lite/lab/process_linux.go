@@ -15,12 +15,12 @@ import (
 	"cairn/internal/launch"
 )
 
-// Exit is the end of a process.
+// Exit describes how a process exited.
 type Exit struct {
 	Node     int
 	Code     int            // exit status, -1 if a signal ended it
-	Signal   syscall.Signal // that ended it, or 0
-	Asked    bool           // by Kill, Stop or Close; otherwise the process ended by itself
+	Signal   syscall.Signal // the fatal signal, or 0
+	Asked    bool           // requested by Kill, Stop or Close
 	Stopped  bool           // by Stop; the exit status should be 0
 	At       time.Time
 	LastLine string // of its output
@@ -38,8 +38,8 @@ func (e Exit) String() string {
 type process struct {
 	run     *launch.Process
 	log     *os.File
-	asked   bool // Node.mu
-	stopped bool // Node.mu
+	asked   bool // guarded by Node.mu
+	stopped bool // guarded by Node.mu
 
 	ended chan struct{} // closed when exit is set
 	exit  Exit

@@ -1,10 +1,9 @@
 package lab
 
-// Client is the number of the harness's own machine, with the clients. Nodes have numbers from 1
-// on.
+// Client is the machine number of the harness and its clients. Nodes are numbered from 1.
 const Client = 0
 
-// Link is the direction from one machine to another.
+// Link is a one-way network path between two machines.
 type Link struct{ From, To int }
 
 // OneWay returns all links from a machine in from to one in to.
@@ -25,9 +24,8 @@ func OneWay(from, to []int) []Link {
 // which still reach each other and the other nodes.
 func Between(a, b []int) []Link { return append(OneWay(a, b), OneWay(b, a)...) }
 
-// Ring returns the links to cut so that each node reaches a majority, and each another one. The
-// nodes are arranged in a ring in the given order, and each keeps its nearest neighbours on both
-// sides. With three nodes, the one in the middle reaches all. With fewer there are no links to cut.
+// Ring returns the links to cut so that each node reaches a different majority. The nodes form a ring in the given order, and each keeps
+// its nearest neighbours. With three nodes, the middle one reaches both others. With fewer, no link is cut.
 func Ring(nodes []int) []Link {
 	n := len(nodes)
 	if n == 3 {

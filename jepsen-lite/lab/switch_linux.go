@@ -24,9 +24,8 @@ const (
 	homeDevice = "lab0" // of the client, in the same namespace as the far ends
 )
 
-// A packet socket with PACKET_VNET_HDR hands over, before each Ethernet frame,
-// what the sender left to its device to do: a checksum, cutting a large segment
-// into packets. Handed on as it is, that stays undone: no wire needs it.
+// With PACKET_VNET_HDR, each frame is preceded by a header that describes pending checksum and segmentation offloads. The switch forwards
+// it unchanged, because virtual devices need neither.
 //
 //	┌──────────┬───────────────┬──────────┬──────┬─────────────────────────────
 //	│ virtio 10│ destination 6 │ source 6 │ type │ IPv4: … source, destination …
@@ -178,7 +177,7 @@ func (e *ethernet) read(from int, p *port) {
 	}
 }
 
-// spy looks for readable names of streams in a frame, as an attacker in the network could.
+// spy detects unencrypted stream names in a frame.
 func (e *ethernet) spy(frame []byte) {
 	if !e.spied.Load() && bytes.Contains(frame, spyText) {
 		e.spied.Store(true)

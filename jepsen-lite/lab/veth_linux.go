@@ -9,15 +9,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A request about devices goes to the kernel as one netlink message (native
-// byte order, everything at multiples of 4):
+// A device request is one netlink message, in native byte order with 4-byte alignment:
 //
 //	┌────────┬──────┬───────┬─────┬──────┐┌───────────┐┌──────────────────────
 //	│ length │ type │ flags │ seq │ port ││ ifinfomsg ││ length type value …
 //	│   4    │  2   │   2   │  4  │  4   ││    16     ││   2     2
 //	└────────┴──────┴───────┴─────┴──────┘└───────────┘└──────────────────────
 //
-// and comes back as an error message, whose number is 0 for success.
+// The kernel responds with an error message, in which 0 means success.
 
 // vethInfoPeer is the attribute for the other end of a veth pair.
 const vethInfoPeer = 1

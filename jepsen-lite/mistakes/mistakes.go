@@ -21,10 +21,10 @@ import (
 	"strings"
 )
 
-// Variable is the environment variable that names the mistake which a patched program makes.
+// Variable is the environment variable that selects the active bug in a patched binary.
 const Variable = "CAIRN_FAULT_BUG"
 
-// Mistake is a way in which a node can be wrong.
+// Mistake is a deliberate bug that the checkers must detect.
 type Mistake struct {
 	Name    string
 	Does    string
@@ -38,7 +38,6 @@ type patch struct {
 	adds string // optional: imports and declarations that the new text needs; they become a file of the same package
 }
 
-// file is a file of Go source.
 type file struct{ pkg, text string }
 
 // switchText is added to each package that is patched.

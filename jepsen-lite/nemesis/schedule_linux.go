@@ -20,7 +20,7 @@ type fault struct {
 	lasts  time.Duration // 0 = a random time of a few seconds
 	last   bool          // healing it needs a majority, so other faults are healed before
 	leader bool          // it hit the leader
-	// heal ends the fault and returns what shows its effect. It is called once.
+	// heal ends the fault and returns counters of its effects. It is called once.
 	heal func(ctx context.Context) (bit map[string]int64, err error)
 }
 
@@ -34,7 +34,6 @@ type struck struct {
 // strike begins a fault of a kind. It returns nil if there is no suitable target.
 type strike func(w *World, ctx context.Context) (*fault, error)
 
-// strikes has the function of each kind.
 func strikes() map[string]strike {
 	return map[string]strike{
 		"kill": (*World).kill, "pause": (*World).pause, "partition": (*World).partition, "slow": (*World).slow,
@@ -44,9 +43,8 @@ func strikes() map[string]strike {
 	}
 }
 
-// Run causes and heals faults for so long, and longer until each kind has occurred, but at most
-// twice as long. One or two faults are active at a time. Every kind occurs once before one is
-// repeated. The error is a *Find, that of ctx, or an error of the harness.
+// Run injects and heals faults for length, and up to twice as long until each kind has occurred. One or two faults are active at a time,
+// and every kind occurs before any repeats. It returns a *Find, the context's error or a harness error.
 func (w *World) Run(ctx context.Context, kinds []string, length time.Duration, seed uint64) error {
 	w.rng = rand.New(rand.NewPCG(seed, 0))
 	w.busy, w.active, w.renamed, w.repaired = map[int]bool{}, map[string]bool{}, map[int]int{}, map[int]int{}
@@ -128,10 +126,10 @@ func (d *deck) draw() string {
 	return next
 }
 
-// putBack is for a kind that found no target. It comes again after the next one.
+// putBack requeues a kind that found no target, behind the next one.
 func (d *deck) putBack(kind string) {
 	if kind == "upgrade" {
-		return // it is possible once
+		return // a cluster can be upgraded only once
 	}
 	if len(d.left) == 0 {
 		d.turns--
@@ -168,7 +166,7 @@ func (w *World) strike(ctx context.Context, kind string) (*struck, error) {
 	return &struck{f, kind, start}, nil
 }
 
-// family names the kinds of which only one may be active; "" = any number may be.
+// family returns the name shared by mutually exclusive kinds, or "" if kind may overlap with any other.
 func family(kind string) string {
 	switch kind {
 	case "partition", "slow", "usurp":
@@ -211,7 +209,6 @@ func (w *World) between(least, most time.Duration) time.Duration {
 	return least + time.Duration(w.rng.Int64N(int64(most-least)))
 }
 
-// names lists the names of nodes.
 func names(nodes []*lab.Node) string {
 	text := ""
 	for _, n := range nodes {

@@ -25,7 +25,7 @@ type World struct {
 	Old      string                                                     // an earlier binary, for upgrade; "" = none
 	Archive  string                                                     // directory of the archive; "" = there is none
 	Count    func(context.Context, *lab.Node) (map[string]int64, error) // returns the counters of a node's present process
-	// Patience is context.WithTimeout without the time that other programs use of the machine.
+	// Patience is like context.WithTimeout, but does not count time lost to unrelated processes.
 	Patience func(context.Context, time.Duration) (context.Context, context.CancelFunc)
 	rng      *rand.Rand      // owned by the schedule's goroutine, like all fields below
 	busy     map[int]bool    // nodes with an active fault
@@ -34,8 +34,7 @@ type World struct {
 	repaired map[int]int     // how many startup repairs of a node a fault explains
 }
 
-// Find is a promise that Cairn has broken, as the nemesis itself noticed. All other errors are
-// those of the harness.
+// Find is a violated guarantee that the nemesis observed directly. All other errors are harness failures.
 type Find struct{ What string }
 
 func (f *Find) Error() string { return f.What }
@@ -95,7 +94,6 @@ func alive(nodes []*lab.Node) int64 {
 	return n
 }
 
-// includesLeader reports whether one of the nodes is the leader.
 func (w *World) includesLeader(ctx context.Context, nodes []*lab.Node) bool {
 	return slices.Contains(nodes, w.leader(ctx))
 }
@@ -190,7 +188,7 @@ func (w *World) replace(ctx context.Context, n *lab.Node) error {
 	return w.ready(ctx, time.Minute, n)
 }
 
-// remove removes a member. It is no error if it is no longer a member.
+// remove removes a member, and succeeds if it has already been removed.
 func (w *World) remove(ctx context.Context, id string) error {
 	return w.await(ctx, 30*time.Second, func() error {
 		c, err := w.client()

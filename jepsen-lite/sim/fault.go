@@ -15,12 +15,12 @@ import (
 	"cairn/jepsen-lite/partial"
 )
 
-// fault breaks a part of the cluster for a while and heals it. It returns a description, the hosts,
-// and counts of its effects. It ends when ctx does, or before.
+// fault breaks part of the cluster temporarily, and heals it no later than when ctx is done. It returns a description, the affected hosts,
+// and counters of its effects.
 type fault func(n *nemesis, ctx context.Context) (what string, hosts []*host, bit map[string]int64)
 
-// The faults. One nemesis causes those of a group one after the other, because they would disturb
-// each other. A fault of two groups happens only in the runs in which one nemesis has both.
+// Faults in one group would interfere, so a single nemesis injects them sequentially. A fault in two groups occurs only in runs where one
+// nemesis owns both.
 var faults = []struct {
 	name, group string
 	weight      int
@@ -58,7 +58,7 @@ type nemesis struct {
 // overstay is the one fault that happens only on request, because it needs a node with other settings.
 const overstay = "overstay"
 
-// causes reports whether a fault is one of this nemesis.
+// causes reports whether this nemesis injects the named fault.
 func (n *nemesis) causes(name, group string) bool {
 	return strings.Contains(n.groups, group) && (n.only == name || n.only == "" && name != overstay)
 }
@@ -113,7 +113,7 @@ func (n *nemesis) some() []*host {
 	return n.pick(count)
 }
 
-// pick returns so many hosts. In half of the cases the leader is among them.
+// pick returns count random hosts. Half of the time, it picks the leader first.
 func (n *nemesis) pick(count int) []*host {
 	var chosen []*host
 	leader := n.w.leader()
@@ -193,9 +193,8 @@ func (n *nemesis) power(ctx context.Context) (string, []*host, map[string]int64)
 	return "power loss of " + hostNames(hosts), hosts, map[string]int64{"ended": ended, "in a write": burnt}
 }
 
-// bareMajority cuts off as many nodes as the leader can do without, and makes its disk slow. Then the leader loses power, and
-// starts again with these nodes, while the others are cut off. So only its disk can tell the second majority what the first one
-// has committed.
+// bareMajority isolates the largest possible minority and slows the leader's disk. The leader then loses power and restarts with that
+// minority, while the other nodes are isolated. Only its disk carries the first quorum's commits to the second.
 func (n *nemesis) bareMajority(ctx context.Context) (string, []*host, map[string]int64) {
 	r := n.w.leader()
 	if r == nil {
@@ -273,7 +272,7 @@ func numbers(hosts []*host, except ...*host) (found []int) {
 	return found
 }
 
-// cutOff cuts all ways between some hosts and the others.
+// cutOff cuts all links between part and the other hosts.
 func (n *nemesis) cutOff(part []*host) map[way]quality {
 	return n.degraded(quality{cut: true}, lab.Between(numbers(part), numbers(n.w.hosts, part...)))
 }
@@ -385,8 +384,8 @@ func (n *nemesis) usurp(ctx context.Context) (string, []*host, map[string]int64)
 	return r.host.name + " is cut off while it transfers leadership", []*host{r.host}, bit
 }
 
-// overstay lets the node with the long lease lead, and cuts it off. It still takes itself for the leader when another one
-// has committed entries, as a node does whose clock runs slow.
+// overstay makes the node with the long lease the leader and isolates it. Like a node with a slow clock, it still considers itself the
+// leader after its successor has committed entries.
 func (n *nemesis) overstay(ctx context.Context) (string, []*host, map[string]int64) {
 	r, slow := n.w.leader(), n.w.slow
 	if r == nil || r.transfer(slow.name) != nil || !n.wait(ctx, 200*time.Millisecond, time.Second) {

@@ -16,10 +16,10 @@ import (
 	"cairn/jepsen-lite/workload"
 )
 
-// What operators do to disks. They change one disk at a time, and wait until its node is a voter
-// again, because a cluster survives only the loss of a minority.
+// These faults simulate an operator replacing disks. Each waits until the node is a voter again before it touches another disk, because a
+// cluster survives only the loss of a minority.
 
-// takeIn is how long a node with another disk may take to become a voter.
+// takeIn is how long a node with a replaced disk may take to become a voter.
 const takeIn = time.Minute
 
 // replaced gives a node an empty disk.
@@ -90,7 +90,7 @@ func (n *nemesis) rolledBack(ctx context.Context) (string, []*host, map[string]i
 	return "the disk of " + h.name + " is rolled back", []*host{h}, map[string]int64{"rolled back": 1}
 }
 
-// lay gives another disk to a host that is down.
+// lay replaces the disk of a stopped host.
 func (h *host) lay(fs *crashfs.MemFS) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -112,7 +112,7 @@ func (n *nemesis) met(server string) (all []nodeid.Meeting) {
 	return all
 }
 
-// whole waits until all nodes are voters, also if the leader is lost: its status has changes that are not committed yet.
+// whole waits until all nodes are voters in a committed configuration. The leader's status alone may include uncommitted changes.
 func (n *nemesis) whole(ctx context.Context) bool {
 	for end := time.Now().Add(takeIn); time.Now().Before(end); {
 		if n.voters(ctx) == len(n.w.hosts) && n.commits(ctx) && n.voters(ctx) == len(n.w.hosts) {
@@ -125,7 +125,7 @@ func (n *nemesis) whole(ctx context.Context) bool {
 	return false
 }
 
-// commits reports whether the leader commits an entry, and so all before it. The entry has no effect.
+// commits reports whether the leader can commit a no-op entry, and thus all earlier ones.
 func (n *nemesis) commits(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()

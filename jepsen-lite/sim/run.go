@@ -21,15 +21,15 @@ import (
 )
 
 const (
-	formTime     = 30 * time.Second // until a new cluster must have formed
-	quietTime    = 6 * time.Second  // clients continue so long after all faults are healed
-	recoveryTime = time.Minute      // until all nodes must be ready again after that
+	formTime     = 30 * time.Second // timeout for forming a new cluster
+	quietTime    = 6 * time.Second  // how long clients continue after all faults are healed
+	recoveryTime = time.Minute      // timeout for all nodes to become ready after that
 	rate         = 20               // operations a second, of all clients together
 	// releaseTime is the limit until all deletions are released. The leader pauses long after each removal of data.
 	releaseTime = 20 * time.Minute
 )
 
-// Options of Run.
+// Options configure Run.
 type Options struct {
 	Seed   uint64        // every third run has five nodes, the others have three
 	Length time.Duration // of the part with faults; 0 = 55 s, or 25 s for a partial fault
@@ -48,13 +48,13 @@ type Result struct {
 	Options  Options
 	History  *history.History
 	Verdicts []check.Verdict
-	Failures []string           // other problems than those of the verdicts: fatal errors, nodes that do not start
+	Failures []string           // problems outside the verdicts, such as fatal errors and failed starts
 	Virtual  time.Duration      // until the clients had ended
 	Totals   map[string]float64 // metrics of all nodes, added up
 	log      *journal
 }
 
-// Valid says that nothing is wrong.
+// Valid reports whether the run had no failures and passed all checkers.
 func (r *Result) Valid() bool { return len(r.Failures) == 0 && check.Valid(r.Verdicts) }
 
 // WriteLog writes the log lines of all nodes.

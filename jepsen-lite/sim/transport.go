@@ -24,7 +24,7 @@ const (
 
 var _ wire.Dialer = (*endpoint)(nil)
 
-// earlyAck is whether that mistake is chosen. Its patch changes the transport over TCP, which simulated nodes don't use.
+// earlyAck reports whether the early-ack bug is active. It is reimplemented here, because its patch changes only the TCP transport.
 var earlyAck = os.Getenv(mistakes.Variable) == "early-ack"
 
 // transport is a run's raft.Transport.
@@ -165,7 +165,7 @@ func (s *stream) close() {
 	s.from = nil
 }
 
-// Read reads the next part. While the way to the receiver is cut it waits.
+// Read blocks while the link to the receiver is cut.
 func (s *stream) Read(p []byte) (int, error) {
 	n := s.end.net
 	n.mu.Lock()

@@ -51,7 +51,7 @@ func (w *web) kill() {
 	w.conns = nil
 }
 
-// connect adds a connection: the end of the client, and that of the server.
+// connect registers a connection, given its client and server ends.
 func (w *web) connect(ours, theirs net.Conn) (net.Conn, error) {
 	w.mu.Lock()
 	w.conns = append(w.conns, ours)

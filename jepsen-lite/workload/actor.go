@@ -26,7 +26,7 @@ type actor struct {
 	group    *group
 	rng      *rand.Rand
 
-	made  int               // events, for their ids
+	made  int               // number of events created, used in their IDs
 	known map[string]uint64 // the last known versions of streams
 	open  *event.Append     // an append whose outcome it does not know yet
 	late  []event.Append    // appends that it may send again much later
@@ -36,7 +36,7 @@ type actor struct {
 	moment int64
 	// accounts is what it has added up, by account.
 	accounts [accounts]statement
-	order    int  // the last one that it has placed
+	order    int  // the last order that the client placed
 	shares   bool // the group of the workload is defined
 
 	held []heldName // the oldest first
@@ -62,7 +62,7 @@ func (a *actor) name(format string, args ...any) string {
 	return a.of.opts.Scope.Prefix() + fmt.Sprintf(format, args...)
 }
 
-// event makes an event with a new id and size bytes of filling.
+// event returns an event with a new ID and size bytes of padding.
 func (a *actor) event(stream, typ string, amount int64, size int) event.Event {
 	a.made++
 	e := event.Event{Stream: stream, Type: a.of.opts.Scope.typeName(typ), ID: a.name("%s-%d-%d", a.workload, a.number, a.made), IDChosen: true}

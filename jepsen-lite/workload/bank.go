@@ -60,7 +60,7 @@ func (a *actor) stepBank(ctx context.Context) {
 	}
 }
 
-// text makes an event with a text in place of a number.
+// text returns an event whose amount is a string instead of a number.
 func (a *actor) text(stream, typ string) event.Event {
 	e := a.event(stream, typ, 0, 0)
 	e.Data = fmt.Appendf(nil, `{"n":%d,"amount":"much"}`, a.made)

@@ -10,8 +10,8 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// passingCategory has streams that no projection of the workload counts. Each has a text that no other stream has, and most are
-// deleted soon. So at the end no file of any node may have their texts.
+// Streams in passingCategory feed none of the workload's projections. Each has a unique marker, and most are deleted soon, so their markers
+// must be absent from all files at the end.
 const passingCategory = "passing"
 
 // passBy writes to a new stream, and deletes it.
@@ -21,7 +21,7 @@ func (a *actor) passBy(ctx context.Context) {
 		e := a.event(stream, "Seen", 0, 0)
 		e.Data = fmt.Appendf(nil, `{"n":%d,"amount":0,"name":"%s"}`, a.made, Text(stream))
 		if _, outcome := a.append(ctx, a.anyNode(), event.Append{Events: []event.Event{e}}); outcome != history.OK {
-			return // it may come later, and begin the stream anew
+			return // the append may commit later and recreate the stream
 		}
 	}
 	if a.rng.IntN(4) > 0 {
@@ -39,15 +39,15 @@ func (a *actor) delete(ctx context.Context, node int, what history.Delete) (done
 	return err == nil
 }
 
-// Released is what a log says about the data of deleted events.
+// Released describes the deleted data that a log has released for physical removal.
 type Released struct {
 	Last uint64            // position of the last event that releases deletions
-	Gone map[string]string // streams of passBy whose data must be gone from all files then, by their texts
+	Gone map[string]string // by marker, the streams of passBy that must then be absent from all files
 	// Pending is the number of deleted streams of passBy and of the decisions workload that are not released yet.
 	Pending int
 }
 
-// ReadReleased reads that from a log, up to a position.
+// ReadReleased computes Released from log, up to position through.
 func ReadReleased(log []history.Event, through uint64) (r Released, err error) {
 	r.Gone = map[string]string{}
 	deleted := map[uint64][]string{} // streams, by the position of their deletion
@@ -83,7 +83,7 @@ func ReadReleased(log []history.Event, through uint64) (r Released, err error) {
 	return r, nil
 }
 
-// Releases reads that from a cluster. held reports whether projections need the data of other deletions.
+// Releases computes Released from a running cluster. held reports whether projections still need the data of other deletions.
 func Releases(ctx context.Context, c *client.Client) (r Released, held bool, err error) {
 	rules, err := c.Expiry(ctx)
 	if err != nil {

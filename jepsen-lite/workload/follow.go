@@ -24,7 +24,7 @@ import (
 // maxMessage is the longest line that a follower accepts: the largest event as JSON.
 const maxMessage = 4 << 20
 
-// follower follows the log over plain HTTP, as programs in other languages do.
+// follower subscribes to the log over plain HTTP, without the Go client.
 type follower struct {
 	of     *Run
 	who    history.Follower
@@ -33,16 +33,15 @@ type follower struct {
 	stop   context.CancelFunc
 	ended  chan struct{}
 	wanted atomic.Uint64 // the position that it must reach before it ends; 0 = not known yet
-	// hangUp ends the connection. A quiet one would tell only with its next heartbeat how far the log has come.
+	// hangUp closes the connection, because an idle one reports the log's position only with its next heartbeat.
 	hangUp atomic.Pointer[context.CancelFunc]
 
 	connection int
 	asOf       uint64 // minimum position that this connection asked for
-	lastID     string // of SSE, as the node sent it
+	lastID     string // the last SSE event ID, as received
 	through    uint64 // it has everything up to this position
 }
 
-// follow starts the followers.
 func (r *Run) follow(ctx context.Context) {
 	all := []history.Follower{
 		{Form: "sse"},
@@ -95,7 +94,7 @@ func (f *follower) run(ctx context.Context) {
 	}
 }
 
-// done reports whether it has all that it must get.
+// done reports whether the subscriber has reached its target position.
 func (f *follower) done() bool {
 	wanted := f.wanted.Load()
 	return wanted > 0 && f.through >= wanted
@@ -116,7 +115,7 @@ func (f *follower) connect(ctx context.Context) error {
 	if !sse {
 		query.Set("follow", "true")
 	}
-	if f.lastID == "" { // otherwise only Last-Event-ID says it
+	if f.lastID == "" { // otherwise resume with Last-Event-ID alone
 		query.Set("after", strconv.FormatUint(f.through, 10))
 	}
 	f.asOf = 0
@@ -140,7 +139,7 @@ func (f *follower) connect(ctx context.Context) error {
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
-		problem, _ := io.ReadAll(io.LimitReader(answer.Body, 4096)) // the status says enough
+		problem, _ := io.ReadAll(io.LimitReader(answer.Body, 4096)) // the body is only additional detail
 		byProxy := f.of.opts.Scope != nil && (answer.StatusCode > http.StatusInternalServerError || answer.StatusCode == http.StatusTooManyRequests)
 		if answer.StatusCode == http.StatusServiceUnavailable || byProxy || bytes.Contains(problem, []byte(`"corrupt"`)) {
 			return fmt.Errorf("status %d: %s", answer.StatusCode, problem)
@@ -215,7 +214,7 @@ func (f *follower) messages(node string, lines *bufio.Scanner) error {
 	return lines.Err()
 }
 
-// line reads a line of NDJSON: an event, or how far the node is.
+// line handles one NDJSON line, which is an event or a progress marker.
 func (f *follower) line(node string, text []byte) error {
 	var sign struct {
 		Position  uint64                     `json:"position"`

@@ -41,10 +41,10 @@ const (
 	}`
 )
 
-// TextPrefix begins the text of every event about a person.
+// TextPrefix starts the marker of every event about a person.
 const TextPrefix = "nomen-"
 
-// Text returns the text of the event with an id. No other event has the same text.
+// Text returns the unique marker of the event with the given ID.
 func Text(id string) string {
 	sum := sha256.Sum256([]byte(id))
 	return TextPrefix + hex.EncodeToString(sum[:16])

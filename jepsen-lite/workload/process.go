@@ -13,17 +13,17 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// The workload of processes. Each order is one, of this name. The checker has the name and the two durations, too.
+// Each order runs a workflow named orderGroup. The checker repeats this name and both durations.
 const (
 	orderGroup = "fulfil"
-	orderWait  = 2 * time.Second // until it must be paid
-	// orderPause is how long a paid order sleeps. Any version may go on with it then, and has to find what the wait has returned.
+	orderWait  = 2 * time.Second // payment deadline
+	// orderPause is how long a paid order sleeps. Any code version may resume it, and must replay the same result for the wait.
 	orderPause    = time.Second
 	orderVersions = 3
 )
 
-// orders returns the processes of orders, in one of the versions of the program. Each deploy adds a step. The first one also adds a
-// type to the wait, and the second one reorders its types. Each call of the function calls watch, and tells what that returns of its steps.
+// orders returns one code version of the order workflow. Each deployment adds a step; the first also adds a type to the wait, and the
+// second reorders the types. Each call of the workflow function calls watch, and reports its steps to the returned function.
 func orders(version int, watch func(tag string) (begins func(step string))) process.Definition {
 	hears := [orderVersions][]string{{"Paid"}, {"Paid", "Cancelled"}, {"Cancelled", "Paid"}}[version]
 	d := process.Definition{Name: orderGroup, Key: "order", Begins: "OrderPlaced", Hears: hears}
@@ -92,13 +92,13 @@ func (a *actor) stepProcess(ctx context.Context) {
 	default:
 		ctx, crash := context.WithTimeout(ctx, time.Duration(a.rng.IntN(4000))*time.Millisecond)
 		defer crash()
-		// It ends with an error: that of ctx, or because the node can't be reached.
+		// Work always returns an error, because ctx is done or the node is unreachable.
 		_ = orders(a.rng.IntN(orderVersions), a.watchSteps(node)).Work(ctx, a.of.clients[node], client.WorkOptions{Parallel: 1 + a.rng.IntN(5), Grace: -1})
 	}
 }
 
-// UnderWay returns a position of a log at which processes were under way, or 0. It is right before an order was shipped, so at least that
-// order does steps again after a restore. It is early in a long run, so that the restore is quick.
+// UnderWay returns a position at which workflows were running, or 0. It directly precedes a shipment, so at least that order repeats steps
+// after a restore. It is early in the log, to keep the restore short.
 func UnderWay(log []history.Event) uint64 {
 	const latest = 20 // of the shipments
 	var shipped []uint64

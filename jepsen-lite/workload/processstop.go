@@ -25,7 +25,7 @@ func (a *actor) stopOrder(ctx context.Context, node int) {
 	a.end(op, err)
 }
 
-// watchSteps returns what records the steps of a worker that begins now. The goroutines of the worker call it.
+// watchSteps returns a function that records the steps of a worker that starts now. The worker calls it concurrently.
 func (a *actor) watchSteps(node int) func(tag string) func(step string) {
 	recorder := a.of.opts.Recorder
 	worker := recorder.Now()
@@ -41,7 +41,7 @@ func (a *actor) watchSteps(node int) func(tag string) func(step string) {
 	}
 }
 
-// helpOrders is a person who looks after the parked events of processes that were cancelled or ended. It returns how many there were.
+// helpOrders acts as an operator who resolves the parked events of cancelled or ended workflows. It returns their number.
 func helpOrders(ctx context.Context, c *client.Client) (helped int, err error) {
 	cancelled, err := c.ProcessCancellations(ctx, orderGroup)
 	if err != nil && !client.IsNotFound(err) { // an older node
@@ -58,9 +58,9 @@ func helpOrders(ctx context.Context, c *client.Client) (helped int, err error) {
 			return 0, err
 		case !slices.ContainsFunc(cancelled, func(c api.ProcessCancellation) bool { return c.Process == parked.Key }) && !ended:
 			continue
-		case ended || unsure == "": // there is no question to answer
+		case ended || unsure == "": // no step has an unknown outcome
 			to = api.CommandEnd
-		default: // the person does the step by hand, with its key
+		default: // perform the step manually, with its idempotency key
 			command.Result = []byte(strconv.Quote(unsure))
 		}
 		if _, err := c.TellProcess(ctx, orderGroup, to, command); err != nil && !client.IsConflict(err) && !client.IsNotFound(err) {
@@ -71,7 +71,7 @@ func helpOrders(ctx context.Context, c *client.Client) (helped int, err error) {
 	return helped, nil
 }
 
-// readOrder returns whether a process has ended, and the key of the step that a reason asks about, if that has no outcome.
+// readOrder reports whether a workflow has ended, and returns the key of the step in reason if its outcome is still unknown.
 func readOrder(ctx context.Context, c *client.Client, tag, reason string) (ended bool, unsure string, err error) {
 	for e, err := range c.AllOfStream(ctx, orderGroup+"-"+strings.TrimPrefix(tag, "order:"), client.ReadOptions{}) {
 		if err != nil && !client.IsNotFound(err) {

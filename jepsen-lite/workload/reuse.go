@@ -22,8 +22,8 @@ type heldName struct {
 	since time.Duration
 }
 
-// stepReuse takes a new name. It also frees an old one by deleting its stream, and takes that again. No node may
-// refuse that, however far it is behind.
+// stepReuse claims a new name. It also frees an old one by deleting its stream, and claims it again, which even a lagging node must not
+// reject.
 func (a *actor) stepReuse(ctx context.Context) {
 	name, now := fmt.Sprintf("held-%d-%d", a.number, a.made), a.of.opts.Recorder.Now()
 	first, node := a.take(name, name), a.anyNode()
@@ -36,15 +36,15 @@ func (a *actor) stepReuse(ctx context.Context) {
 	again, deleteAt, takeAt := a.take(old+"-again", old), a.anyNode(), a.anyNode()
 	a.beside(func(b *actor) {
 		if b.delete(ctx, deleteAt, history.Delete{Stream: old}) {
-			// Virtual time stands still between two operations, and the checker takes those that touch for concurrent.
+			// Advance virtual time, because the checker treats operations that share an instant as concurrent.
 			time.Sleep(time.Millisecond)
 			b.append(ctx, takeAt, again)
 		}
 	})
 }
 
-// beside sends operations without waiting for them. Otherwise a node that is cut off would soon hold up every client, and
-// get nothing that follows from the work of the new leader. The actor that does them can't make random choices.
+// beside runs do asynchronously. Otherwise an isolated node would soon block every client, and receive no request that depends on the new
+// leader's writes. The actor passed to do has no random source.
 func (a *actor) beside(do func(*actor)) {
 	b := &actor{of: a.of, number: a.number, workload: a.workload, known: map[string]uint64{}}
 	a.of.loads.Go(func() { do(b) })

@@ -52,7 +52,6 @@ func changing(round int) string {
 }`, []string{"odd", "even"}[round%2], round, fmt.Sprintf("n%d", round%3))
 }
 
-// changingName is its name.
 const changingName = "row-changing"
 
 // passing is a projection that is repeatedly defined and deleted. While it exists, its guard limits
@@ -184,7 +183,7 @@ func (a *actor) chooseMoment(r *history.StateRead) {
 		r.AtTime = a.moment
 	case 3:
 		if version := a.known[r.Key]; version > 0 { // the key is the name of a stream
-			r.AtVersion = 1 + a.rng.Uint64N(version+2) // perhaps of the future
+			r.AtVersion = 1 + a.rng.Uint64N(version+2) // may not exist yet
 		}
 	}
 }

@@ -17,8 +17,7 @@ const (
 	schemaStreams  = 10
 )
 
-// schemaDefinition folds events in every form that the type ever has, and stores the form of the
-// last one.
+// schemaDefinition folds events of every schema version, and stores the version of the last one.
 const schemaDefinition = `{
 	"match": {"category": "schema"},
 	"init": {"sum": 0, "n": 0},

@@ -86,8 +86,7 @@ func (a *actor) remove(ctx context.Context, node int, name string) {
 	a.end(op, a.of.clients[node].DeleteProjection(ctx, name))
 }
 
-// register registers a schema and records the result. It waits until the schema is in force, or
-// until the time is over.
+// register registers a schema, waits until it is active or times out, and records the result.
 func (a *actor) register(ctx context.Context, node int, typ string, number uint32, registration string) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

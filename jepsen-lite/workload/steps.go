@@ -9,14 +9,13 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// appendsOfAStream is how many appends of its workload a stream gets, because the time to search
-// for a linearization grows fast with their number.
+// appendsOfAStream limits the appends per stream, because the cost of checking linearizability grows quickly with their number.
 const appendsOfAStream = 60
 
 // crowd is the number of streams to which the workload append writes at a time.
 const crowd = 5
 
-// ballast is the usual number of filling bytes in an event.
+// ballast is the default padding of an event, in bytes.
 const ballast = 120
 
 // stepAppend reads one of the current streams or appends to it, mostly on the condition that its
@@ -126,7 +125,7 @@ func (a *actor) stepUnique(ctx context.Context) {
 	})
 }
 
-// stepRetry sends a new append, or again one whose outcome is unknown.
+// stepRetry sends a new append, or retries one whose outcome is unknown.
 func (a *actor) stepRetry(ctx context.Context) {
 	if a.open == nil {
 		stream := a.name("retry-%d-%d", a.number, a.made/appendsOfAStream)
@@ -140,7 +139,7 @@ func (a *actor) stepRetry(ctx context.Context) {
 		a.open = &what
 	}
 	_, outcome := a.append(ctx, a.anyNode(), *a.open)
-	// Some acknowledged appends are sent once more, like by a client that lost the response.
+	// Repeat some acknowledged appends, as a client that lost the response would.
 	if outcome == history.OK && a.rng.IntN(4) != 0 {
 		a.open = nil
 	}

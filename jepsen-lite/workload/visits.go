@@ -20,8 +20,8 @@ const (
 	lateRetries = 30
 )
 
-// The row of a stream ends with it, and the guard counts from the beginning again. The total keeps what it has counted.
-// The third projection is replaced again and again, and never sees what was deleted before.
+// The first projection drops a stream's row on deletion, which resets its guard. The total keeps counting deleted events. The third
+// projection is redefined repeatedly, and never sees events that were deleted before.
 const (
 	visitRows = `{
 		"match": {"category": "visit"},
@@ -62,11 +62,11 @@ func (a *actor) stepDeletion(ctx context.Context) {
 		a.leave(ctx, stream)
 	case n < 6:
 		a.passBy(ctx)
-	case n < 9 && len(a.late) > 0: // perhaps after its stream was deleted, and begun anew
+	case n < 9 && len(a.late) > 0: // its stream may have been deleted and recreated
 		a.append(ctx, a.anyNode(), a.late[a.rng.IntN(len(a.late))])
 	case n < 14:
 		a.read(ctx, a.anyNode(), history.Read{Stream: stream, Limit: 1000, Local: a.rng.IntN(4) == 0})
-	case n < 18: // like a program that has a state of the stream
+	case n < 18: // like an application that caches the stream's state
 		a.read(ctx, a.anyNode(), history.Read{Stream: stream, After: a.known[stream], Limit: 1000})
 	case n < 22:
 		r := history.StateRead{Projection: "visit-rows", Key: stream}
@@ -79,8 +79,8 @@ func (a *actor) stepDeletion(ctx context.Context) {
 	}
 }
 
-// visit appends to a stream: on no condition, if it is at the last known version, or if no event has its tag. The last two let
-// a stream begin anew after its deletion.
+// visit appends unconditionally, with the last known version, or on the condition that no event has the stream's tag. Both conditions allow
+// recreating a deleted stream.
 func (a *actor) visit(ctx context.Context, stream string) {
 	what := event.Append{}
 	for range 1 + a.rng.IntN(2) {

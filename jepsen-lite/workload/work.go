@@ -12,11 +12,11 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// The workload of workers. Its events are of this category, and the group hands them out.
+// The consumer group jobGroup delivers the events of jobCategory.
 const (
 	jobCategory = "job"
 	jobGroup    = "jobs"
-	// jobLease is shorter than most faults, so that workers lose their events.
+	// jobLease is shorter than most faults, so that leases expire.
 	jobLease = "2s"
 )
 
@@ -41,7 +41,7 @@ func (a *actor) stepWork(ctx context.Context) {
 	}
 }
 
-// setTimer has an append wait for a while. Its outcome stays open: the log shows it.
+// setTimer schedules an append. Its outcome is recorded as unknown, and the final log decides it.
 func (a *actor) setTimer(ctx context.Context, node int, what event.Append) {
 	op := a.begin(node)
 	op.Append = &history.Append{Events: []history.Event{Seen(&what.Events[0])}}
@@ -53,7 +53,7 @@ func (a *actor) setTimer(ctx context.Context, node int, what event.Append) {
 	a.of.opts.Recorder.Op(op)
 }
 
-// work takes some events and settles them: by an answer, by a result, much too late, or not at all.
+// work leases events and settles them with an append, with a result, after the lease has expired, or not at all.
 func (a *actor) work(ctx context.Context, node int) {
 	got, err := a.of.clients[node].Lease(ctx, jobGroup, client.LeaseOptions{Worker: fmt.Sprint(a.number), Max: 1 + a.rng.IntN(4), Run: 1 + a.rng.IntN(2)})
 	if err != nil {
@@ -62,7 +62,7 @@ func (a *actor) work(ctx context.Context, node int) {
 	for i, d := range got {
 		switch n := a.rng.IntN(20); {
 		case n == 0:
-			return // it dies
+			return // simulate a crash
 		case n == 1:
 			time.Sleep(2500 * time.Millisecond) // longer than its lease
 		case n == 2 && i == len(got)-1:
@@ -76,7 +76,7 @@ func (a *actor) work(ctx context.Context, node int) {
 			}
 			continue
 		}
-		// All attempts to answer an event have the same id, whoever makes them.
+		// All workers use the same ID for their response to an event.
 		answer := a.event(fmt.Sprintf("answer-%d", d.Event.Position), "Answered", 0, 0)
 		answer.ID, answer.Data = fmt.Sprintf("answer-%d", d.Event.Position), []byte(`{"n":1,"amount":0,"ballast":""}`)
 		what := event.Append{Events: []event.Event{answer}, Settles: []event.Settlement{d.Settlement()}}
@@ -106,8 +106,8 @@ func awaitTimers(ctx context.Context, c *client.Client) error {
 	}
 }
 
-// FinishWork works until no event and no timer waits. It returns false if the run had no such workload, or if
-// the log's time is ahead of the clocks: then leases end only when the clocks have reached it.
+// FinishWork drains all pending events and timers. It returns false if the run had no such workload, or if the log's time is ahead of the
+// clocks, because leases then cannot expire.
 func FinishWork(ctx context.Context, c *client.Client) (bool, error) {
 	newest, err := c.Events(ctx, event.Filter{}, client.ReadOptions{Descending: true, Limit: 1})
 	if err != nil {
@@ -145,7 +145,7 @@ func FinishWork(ctx context.Context, c *client.Client) (bool, error) {
 				}
 				waits += helped
 			}
-			if g.Delayed > 0 { // an old version of a program has given them back
+			if g.Delayed > 0 { // a worker with older code has returned them
 				if _, err := c.RetryParked(ctx, g.Name); err != nil {
 					return false, err
 				}
@@ -175,7 +175,7 @@ func finishJobs(ctx context.Context, c *client.Client) {
 	for sleep.For(ctx, 100*time.Millisecond) == nil {
 		got, _ := c.Lease(ctx, jobGroup, client.LeaseOptions{Worker: "last", Max: 100, Run: 100, Wait: time.Second})
 		for _, d := range got {
-			_ = c.Settle(ctx, d, nil) // otherwise it comes again
+			_ = c.Settle(ctx, d, nil) // on failure, the event is redelivered
 		}
 	}
 }
