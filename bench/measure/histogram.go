@@ -21,8 +21,7 @@ const (
 	bucketOctaves    = 36 // up to 2^41 ns, 36 minutes
 )
 
-// bucketOf returns the bucket of a duration in nanoseconds: values below 64
-// have one each, from then on every octave has 64.
+// bucketOf returns the bucket for a duration. Values below 64 ns have one bucket each, and each further power of two has 64.
 func bucketOf(ns uint64) int {
 	if ns < bucketsPerOctave {
 		return int(ns)
@@ -48,7 +47,7 @@ func (h *Histogram) Add(d time.Duration) {
 	h.Max = max(h.Max, d)
 }
 
-// Merge adds what another one has counted.
+// Merge adds the samples of other.
 func (h *Histogram) Merge(other *Histogram) {
 	for i, n := range other.buckets {
 		h.buckets[i] += n
@@ -57,7 +56,7 @@ func (h *Histogram) Merge(other *Histogram) {
 	h.Max = max(h.Max, other.Max)
 }
 
-// Quantile returns the duration that a part q of all do not exceed.
+// Quantile returns the duration that a fraction q of the samples do not exceed.
 func (h *Histogram) Quantile(q float64) time.Duration {
 	rank := uint64(q * float64(h.Count))
 	seen := uint64(0)

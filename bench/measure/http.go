@@ -15,29 +15,27 @@ import (
 	"time"
 )
 
-// Media types of requests and responses.
 const (
 	mediaJSON  = "application/json"
 	mediaLines = "application/x-ndjson"
 )
 
-// responseTimeout is for one response. The slowest are those to a snapshot and to a condition
-// that looks through the whole log.
+// responseTimeout must allow for the slowest requests: snapshots, and conditions that scan the whole log.
 const responseTimeout = time.Minute
 
-// Server is where connections lead.
+// Server describes how to connect to a server.
 type Server struct {
 	Network, Address string      // as for net.Dial
-	Host             string      // for the header
-	Token            string      // "" = none
-	Log              string      // a server with another log refuses requests; "" = any
+	Host             string      // value of the Host header
+	Token            string      // optional
+	Log              string      // if set, a server with another log ID rejects requests
 	TLS              *tls.Config // nil = without TLS
 }
 
 // At returns the server at a TCP address, without TLS.
 func At(address string) *Server { return &Server{Network: "tcp", Address: address, Host: address} }
 
-// Request puts the bytes of a request into dst, replacing what is there.
+// Request encodes a request into dst, overwriting its contents.
 func (s *Server) Request(dst []byte, method, path string, body []byte) []byte {
 	return s.request(dst, method, path, mediaJSON, body)
 }
@@ -59,8 +57,8 @@ func (s *Server) request(dst []byte, method, path, media string, body []byte) []
 	return append(append(dst, "\r\n"...), body...)
 }
 
-// Conn is an HTTP/1.1 connection for one goroutine. It does only what benchmarks need: clients
-// share the processors with the servers they measure, and net/http costs several times as much.
+// Conn is a minimal HTTP/1.1 connection for one goroutine. Benchmark clients share CPUs with the servers, and net/http needs several times
+// as much CPU.
 type Conn struct {
 	server  *Server
 	ctx     context.Context
@@ -133,7 +131,7 @@ func (c *Conn) Stream(path string) (io.Reader, error) {
 	return httputil.NewChunkedReader(c.r), nil
 }
 
-// cause explains an error by the end of ctx, if that has closed the connection.
+// cause returns the context's error instead of err if cancellation closed the connection.
 func (c *Conn) cause(err error) error {
 	if c.ctx.Err() != nil {
 		return context.Cause(c.ctx)
@@ -141,14 +139,14 @@ func (c *Conn) cause(err error) error {
 	return err
 }
 
-// head is what matters of the head of a response.
+// head holds the status and the relevant headers of a response.
 type head struct {
 	status  int
 	length  int // -1 = unknown
 	chunked bool
 }
 
-// begin sends a request and reads the head of its response. The deadline is for the body too.
+// begin sends a request and reads the response headers. The deadline also covers the body.
 func (c *Conn) begin(request []byte, deadline time.Time) (head, error) {
 	if c.last {
 		return head{}, errors.New("the server closed the connection")

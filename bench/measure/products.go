@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Products returns the products of a shop, the same in every run. Each is the end of a JSON object, and has size bytes. Events with
-// them compress about as well as real ones.
+// Products returns deterministic product descriptions, each the last size bytes of a JSON object. They compress about as well as real event
+// data.
 func Products(count, size int) []string {
 	random, words := rand.New(rand.NewPCG(1, 2)), strings.Fields(vocabulary)
 	word := func() string { return words[random.IntN(len(words))] }
@@ -27,7 +27,7 @@ const vocabulary = "a and for from in of on or the to with without your all any 
 	"made washed woven turned painted glued folded packed delivered safe easy quick strong durable recycled handmade adjustable stackable " +
 	"height width depth weight colour size set pair piece lid handle cable bulb battery screw cover warranty year month day"
 
-// describe returns so many bytes of text.
+// describe returns size bytes of text.
 func describe(word func() string, size int) string {
 	text := ""
 	for len(text) < size {

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// lateLimit is how long requests in flight at the end may still take.
+	// lateLimit is the grace period for requests in flight at the end of a run.
 	lateLimit = 10 * time.Second
 	// failedPause is a client's pause after a request that failed, so that it doesn't spin.
 	failedPause = 20 * time.Millisecond
@@ -15,16 +15,15 @@ const (
 
 // Result is what the clients of a measurement saw.
 type Result struct {
-	Took   Histogram // of each request that succeeded within the time of the measurement
-	Failed uint64    // requests, also those that failed before it
-	Err    error     // of the last one that failed
+	Took   Histogram // latencies of the requests that succeeded during the measurement
+	Failed uint64    // failed requests, including those of the warm-up
+	Err    error     // the last failure
 }
 
-// Run has clients send requests, each client one after another. It measures from begin to end;
-// what happens before begin is to warm up.
+// Run generates closed-loop load. It warms up until begin, and measures from begin to end.
 //
-// connect is called once for each client and returns what sends one request. Each client has a
-// goroutine of its own. The context of requests ends when Run returns.
+// connect is called once per client and returns a function that sends one request. Each client runs in its own goroutine. The requests'
+// context is cancelled when Run returns.
 func Run(ctx context.Context, clients int, begin, end time.Time, connect func(client int) func(context.Context) error) Result {
 	requests, cancel := context.WithDeadline(ctx, end.Add(lateLimit))
 	defer cancel()
@@ -66,7 +65,7 @@ func (r *Result) run(ctx context.Context, begin, end time.Time, send func() erro
 	}
 }
 
-// Sleep waits, and returns an error if ctx ends before.
+// Sleep waits for the duration, or returns an error if ctx is done first.
 func Sleep(ctx context.Context, long time.Duration) error {
 	select {
 	case <-time.After(long):

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Short writes a duration with three digits, in milliseconds or, from one second on, in seconds.
+// Short formats a duration with three significant digits, in milliseconds or seconds.
 func Short(d time.Duration) string {
 	v, unit := float64(d)/float64(time.Millisecond), "ms"
 	if d >= time.Second {
@@ -20,7 +20,7 @@ func Short(d time.Duration) string {
 	return fmt.Sprintf("%.*f %s", digits, v, unit)
 }
 
-// Count writes a number that isn't negative, with commas.
+// Count formats a non-negative number with thousands separators.
 func Count[N int | int64 | uint64 | float64](n N) string {
 	digits := fmt.Sprintf("%.0f", float64(n))
 	for i := len(digits) - 3; i > 0; i -= 3 {
@@ -32,8 +32,7 @@ func Count[N int | int64 | uint64 | float64](n N) string {
 // Table is a table in Markdown.
 type Table struct{ strings.Builder }
 
-// NewTable returns a table with these headings. align is that of the other columns than the first:
-// "---" for left, "---:" for right.
+// NewTable returns a table with the given headings. align applies to all columns but the first: "---" for left, "---:" for right.
 func NewTable(align, first string, others ...string) *Table {
 	t := &Table{}
 	t.Row(first, others...)

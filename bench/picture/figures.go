@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// panel is one half of the picture. The bars of a job have one scale.
+// panel is one half of the chart. The bars of a job share a scale.
 type panel struct {
 	title string
 	jobs  []job
@@ -25,10 +25,10 @@ type bar struct {
 	rate  int
 }
 
-// table has the cells of a table in Markdown, with its head as the first row.
+// table holds the cells of a Markdown table, including the header row.
 type table [][]string
 
-// findTable returns the first table whose first cell begins with a text.
+// findTable returns the first table whose top-left cell starts with first.
 func findTable(text, first string) (t table) {
 	_, rest, found := strings.Cut("\n"+text, "\n| "+first)
 	if !found {
@@ -47,7 +47,7 @@ func findTable(text, first string) (t table) {
 	return t
 }
 
-// rate returns the number with which a cell begins. row and column are patterns for the names of the cell.
+// rate returns the leading number of the cell whose headings match the patterns row and column.
 func (t table) rate(row, column string) (int, error) {
 	r := slices.IndexFunc(t, func(cells []string) bool { return regexp.MustCompile(row).MatchString(cells[0]) })
 	if r < 0 {

@@ -21,16 +21,16 @@ type bench struct {
 	step    int // index into s.steps
 }
 
-// figure is something that is measured at each step and gives lines of the table.
+// figure is a measurement that is taken at each step and produces table rows.
 type figure struct {
 	name string
 	take func(*bench, context.Context) ([]line, error)
 }
 
-// line is a line of the table at one step.
+// line is the value of one table row at one step.
 type line struct{ name, text string }
 
-// figures are in the order in which they are taken: memory and restarts right after the load.
+// figures are listed in execution order. Memory and restarts must directly follow the load.
 var figures = []figure{
 	{"appends", (*bench).measureAppends},
 	{"memory", (*bench).measureMemory},
@@ -50,7 +50,6 @@ func figureNames() []string {
 	return names
 }
 
-// report has the lines of each step.
 type report struct {
 	s     *settings
 	steps [][]line

@@ -26,7 +26,7 @@ type bucket struct {
 	lastPut  atomic.Int64 // when the last upload began or ended, in nanoseconds
 }
 
-// startBucket starts the server, and has the programs that this one starts use it.
+// startBucket starts the server and configures child processes to use it.
 func startBucket(ctx context.Context, s *restoreSettings) (b *bucket, err error) {
 	b = &bucket{}
 	if b.server, err = measure.NewNode("s3", s.dir, s.dir); err != nil {
@@ -38,7 +38,7 @@ func startBucket(ctx context.Context, s *restoreSettings) (b *bucket, err error)
 	}
 	on := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(&url.URL{Scheme: "http", Host: b.server.Client})
-		r.Out.Host = r.In.Host // it is signed
+		r.Out.Host = r.In.Host // the signature covers the host
 	}}
 	b.proxy = &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		b.requests.Add(1)

@@ -11,14 +11,14 @@ import (
 	"cairn/bench/measure"
 )
 
-// readyLimit is for a start.
+// readyLimit is the timeout for node startup.
 const readyLimit = 5 * time.Minute
 
 // cluster is the nodes under measurement.
 type cluster struct {
 	binary string
 	nodes  []*measure.Node
-	leader *measure.Node // as of the last start; nothing here makes it change later
+	leader *measure.Node // as of the last start; the benchmark causes no other elections
 }
 
 func newCluster(s *settings) (*cluster, error) {
@@ -33,7 +33,7 @@ func newCluster(s *settings) (*cluster, error) {
 	return c, nil
 }
 
-// start starts the nodes that don't run, and waits until all are ready and know their leader.
+// start starts the stopped nodes, and waits until all nodes are ready and know the leader.
 func (c *cluster) start(ctx context.Context) error {
 	for _, n := range c.nodes {
 		if n.PID() != 0 {

@@ -13,7 +13,7 @@ import (
 	"cairn/bench/measure"
 )
 
-// provedEvents is for how many events, spread over the log, proofs are compared.
+// provedEvents is the number of events, spread over the log, whose proofs are compared.
 const provedEvents = 100
 
 // digests are hashes of what a node serves up to a position: all events, all rows, and some proofs.

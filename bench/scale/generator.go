@@ -9,26 +9,25 @@ import (
 )
 
 const (
-	batchEvents  = 100 // events of an append of the load
+	batchEvents  = 100 // events per append
 	streamEvents = 10  // events per stream, on average
 	newStreams   = batchEvents / streamEvents
 	streamGap    = 20 // appends from one event of an open stream to the next
 	expiring     = 3  // one stream in this many is a session, which expires
 	regions      = 20
-	perCustomer  = 4 // streams of a customer
+	perCustomer  = 4 // streams per customer
 
 	hundreds    = 20  // streams of 100 events for each step
-	hundredSize = 100 // events of one of them
+	hundredSize = 100 // events in each of those streams
 
-	products  = 4096 // that can be in a cart
+	products  = 4096 // distinct products
 	eventSize = 256  // bytes of an item
 )
 
-// generator makes the appends of the load: items are put into carts. Append n is the same in every run, and any goroutine may make
-// any of them.
+// generator produces appends that add items to carts. Append n is the same in every run. It is safe for concurrent use.
 type generator struct {
 	steps []int    // events at each step
-	items []string // the data from the product on, one for each
+	items []string // JSON suffix for each product
 }
 
 func newGenerator(steps []int) *generator {
@@ -43,7 +42,7 @@ func (g *generator) shrink() {
 	}
 }
 
-// appendLine appends the beginning of an item: its id, and how many there are.
+// appendLine appends the first fields of an item: its ID and quantity.
 func appendLine(dst []byte, h uint64) []byte {
 	dst = appendHex(append(dst, `{"line":"`...), h, 16)
 	return append(dst, `","quantity":`+string('1'+byte(h%5))+`,`...)
@@ -64,7 +63,7 @@ func appendUUID(dst []byte, a, b uint64) []byte {
 	return appendHex(append(dst, '-'), b, 12)
 }
 
-// batch puts the body of append n into dst, over what is there.
+// batch encodes the body of append n into dst, overwriting its contents.
 func (g *generator) batch(dst []byte, n int) []byte {
 	dst = append(dst[:0], `{"events":[`...)
 	slot := 0
@@ -112,7 +111,7 @@ func streamOf(n, slot int, h uint64) (stream int, typ string) {
 // single returns the body of an append of one new event.
 func (g *generator) single() []byte {
 	body := g.end([]byte(`{"events":[{"stream":"single","type":"ItemAdded","tags":["customer:measured`), rand.Uint64())
-	body[len(body)-1] = ']' // over the comma
+	body[len(body)-1] = ']' // replaces the trailing comma
 	return append(body, '}')
 }
 
@@ -124,8 +123,7 @@ func (g *generator) end(dst []byte, h uint64) []byte {
 	return append(append(dst, g.items[h>>8%products]...), "},"...)
 }
 
-// appendHundred appends the name of a stream of 100 events, which is that of
-// its customer too.
+// appendHundred appends the name of a 100-event stream, which also names its customer.
 func appendHundred(dst []byte, step, i int) []byte {
 	dst = strconv.AppendInt(append(dst, "hundred-"...), int64(step), 10)
 	return strconv.AppendInt(append(dst, '-'), int64(i), 10)

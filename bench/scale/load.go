@@ -28,7 +28,7 @@ func (b *bench) measureAppends(ctx context.Context) ([]line, error) {
 	return []line{{"appends, 8 clients × 100 events", fmt.Sprintf("%s events/s; %s", measure.Count(rate), took)}}, err
 }
 
-// load sends the appends that are missing up to a number of events, and returns how long each took.
+// load appends until the log has the given number of events, and returns the latencies.
 func (b *bench) load(ctx context.Context, events int) (*measure.Histogram, error) {
 	var next atomic.Int64
 	next.Store(int64(b.batches))
@@ -57,13 +57,13 @@ func (b *bench) load(ctx context.Context, events int) (*measure.Histogram, error
 	return &took[0], err
 }
 
-// Single appends go on at a steady rate while a projection is built.
+// Single-event appends continue at a steady rate while a projection is built.
 const (
-	singleRate    = 500 // a second
+	singleRate    = 500 // per second
 	singleClients = 32
 )
 
-// besideAppends does something while clients append single events.
+// besideAppends calls do while clients append single events.
 func (b *bench) besideAppends(ctx context.Context, do func() error) error {
 	stop, failed := make(chan struct{}), make(chan error, 1)
 	go func() { // ends soon after stop is closed
@@ -90,8 +90,7 @@ func (b *bench) besideAppends(ctx context.Context, do func() error) error {
 	return err
 }
 
-// post sends an append until it is in the log, for a minute at most. A node that is overloaded refuses it, and then nothing was
-// written.
+// post sends an append, retrying for up to a minute while the node is overloaded. Such a rejection writes nothing.
 func post(c *measure.Conn, body []byte) error {
 	for begun := time.Now(); ; time.Sleep(5 * time.Millisecond) {
 		r, err := c.Send("POST", "/v1/append", body)

@@ -15,7 +15,7 @@ import (
 	"cairn/bench/measure"
 )
 
-// measureMemory shows what the node that needs most holds in memory after the load, and has held at most.
+// measureMemory reports the highest current and peak memory use of any node after the load.
 func (b *bench) measureMemory(context.Context) ([]line, error) {
 	now, most := 0, 0
 	for _, n := range b.c.nodes {
@@ -33,7 +33,7 @@ func kibibytes(status []byte, name string) int {
 	if found == nil {
 		return 0
 	}
-	n, _ := strconv.Atoi(string(found[1])) // digits
+	n, _ := strconv.Atoi(string(found[1])) // the pattern matches only digits
 	return n
 }
 
@@ -69,8 +69,8 @@ func (b *bench) awaitPacked(ctx context.Context) error {
 	})
 }
 
-// measureDisk takes a snapshot first, so that all that was applied is counted, and waits until segments are packed. Two seconds
-// later the index has dropped what that has replaced.
+// measureDisk takes a snapshot so that all applied data is on disk, and waits until the segments are compressed. It allows two more seconds
+// for the index to delete obsolete files.
 func (b *bench) measureDisk(ctx context.Context) ([]line, error) {
 	if _, err := request(ctx, b.c.leader, "POST", "/v1/snapshots", nil, 201); err != nil {
 		return nil, err
@@ -92,7 +92,7 @@ func (b *bench) measureDisk(ctx context.Context) ([]line, error) {
 
 // blocks returns how many bytes files take on disk. Files that are deleted meanwhile don't count.
 func blocks(dir, pattern string) int {
-	paths, _ := filepath.Glob(filepath.Join(dir, pattern)) // the patterns are right
+	paths, _ := filepath.Glob(filepath.Join(dir, pattern)) // the patterns are valid
 	sum := 0
 	for _, path := range paths {
 		var st syscall.Stat_t
@@ -103,7 +103,7 @@ func blocks(dir, pattern string) int {
 	return sum
 }
 
-// metric returns a metric of a node that has no labels. One that is missing is 0.
+// metric returns a node's unlabelled metric, or 0 if it is missing.
 func metric(ctx context.Context, n *measure.Node, name string) (int, error) {
 	r, err := request(ctx, n, "GET", "/metrics", nil, 200)
 	if err != nil {
@@ -118,7 +118,6 @@ func metric(ctx context.Context, n *measure.Node, name string) (int, error) {
 	return int(v), err
 }
 
-// position is that of the leader's last event.
 func (b *bench) position(ctx context.Context) (int, error) {
 	return metric(ctx, b.c.leader, "cairn_applied_position")
 }

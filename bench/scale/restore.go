@@ -18,18 +18,17 @@ import (
 
 const (
 	restoredProjection = "/v1/projections/counts"
-	// archiveQuiet is how long nothing is uploaded until the archive counts as finished: nodes store packed segments and the state later.
+	// archiveQuiet is the time without uploads after which the archive counts as complete. Nodes upload compressed segments and state with
+	// a delay.
 	archiveQuiet = 20 * time.Second
 )
 
-// restoreSettings are those of the commands archive and restore.
 type restoreSettings struct {
 	dir, bin, s3 string
 	events       int
 	delay, limit time.Duration
 }
 
-// runRestore runs the command archive or restore.
 func runRestore(ctx context.Context, command string, args []string, stdout, stderr io.Writer) (err error) {
 	s := &restoreSettings{}
 	flags := flag.NewFlagSet("bench-scale "+command, flag.ContinueOnError)
@@ -93,7 +92,7 @@ func makeArchive(ctx context.Context, s *restoreSettings, c *cluster, store *buc
 		return err
 	}
 	last, step := 0, min(s.events/10, loadStep)
-	for loaded := 0; loaded < s.events; { // the rows keep up, as they do when a log grows over years
+	for loaded := 0; loaded < s.events; { // let the projection keep up, as it would in production
 		loaded = min(loaded+step, s.events)
 		_, err := b.load(ctx, loaded)
 		if err == nil {
@@ -132,7 +131,7 @@ func makeArchive(ctx context.Context, s *restoreSettings, c *cluster, store *buc
 	return errors.Join(err, os.WriteFile(s.digestFile(), text, 0o644))
 }
 
-// awaitRows waits until the projection is live on some nodes, and has the events up to a position.
+// awaitRows waits until the projection is live on the nodes and has reached position.
 func awaitRows(ctx context.Context, nodes []*measure.Node, projection string, position int) error {
 	return measure.Await(ctx, settleLimit, nodes, func(ctx context.Context) error {
 		for _, n := range nodes {
@@ -194,7 +193,7 @@ func measureRestore(ctx context.Context, s *restoreSettings, c *cluster, store *
 	return nil
 }
 
-// startJoining starts those of some nodes that don't run, and waits until all are ready. The first one has the data.
+// startJoining starts the stopped nodes and waits until all are ready. The first node has the data.
 func startJoining(ctx context.Context, s *restoreSettings, c *cluster, nodes []*measure.Node) error {
 	for _, n := range nodes {
 		if n.PID() != 0 {

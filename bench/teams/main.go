@@ -38,7 +38,7 @@ import (
 const (
 	rest      = 20 * time.Millisecond
 	wildBatch = 100
-	// warmUp is how long a turn runs before it is measured. A token that has rested can use a second of its rate at once.
+	// warmUp precedes each measurement, because an idle token can burst one second's worth of its rate limit.
 	warmUp = 1500 * time.Millisecond
 )
 
@@ -66,13 +66,13 @@ func main() {
 	}
 }
 
-// turn is one of the situations that are compared, with what was measured in it.
+// turn is one of the compared scenarios, with its results.
 type turn struct {
 	name   string
 	isWild bool
 	rate   uint32
 
-	took             measure.Histogram // the appends of orders
+	took             measure.Histogram // append latencies of the orders team
 	events, refusals int64             // of the wild team
 }
 
@@ -172,7 +172,7 @@ func (c *cluster) addTeams(ctx context.Context) error {
 	return nil
 }
 
-// take lets the teams work for one turn.
+// take runs one scenario.
 func (c *cluster) take(ctx context.Context, t *turn, long time.Duration) error {
 	if _, err := c.operator.LimitToken(ctx, "wild", t.rate); err != nil {
 		return err
@@ -198,17 +198,17 @@ func (c *cluster) take(ctx context.Context, t *turn, long time.Duration) error {
 	return errors.Join(w.clients.Wait(), ctx.Err())
 }
 
-// work is what the clients do in one turn.
+// work is the state that the clients of one scenario share.
 type work struct {
 	ctx        context.Context
 	begin, end time.Time // of the measurement
 	clients    errgroup.Group
 
-	mu sync.Mutex // held while a response is noted
+	mu sync.Mutex // serializes the recording of responses
 }
 
-// repeat starts a client that sends one request again and again until the end. It calls note for those sent after the beginning. Only a
-// client that doesn't rest may be limited.
+// repeat starts a client that repeats one request until w.end, and calls note for requests sent after w.begin. Rate limiting is expected
+// only if rest is 0.
 func (w *work) repeat(s *measure.Server, method, path, body string, rest time.Duration, note func(status int, took time.Duration)) {
 	w.clients.Go(func() error {
 		conn, err := measure.Dial(w.ctx, s)

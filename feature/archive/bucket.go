@@ -18,7 +18,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
-	_ "golang.org/x/crypto/x509roots/fallback" // certificates of authorities for the container image, which has none
+	_ "golang.org/x/crypto/x509roots/fallback" // root certificates for the container image, which has none
 
 	"cairn/internal/sleep"
 )

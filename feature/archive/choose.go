@@ -122,7 +122,6 @@ type SeveralError struct {
 	Logs   []*Summary // the candidates
 }
 
-// Error lists the logs.
 func (e *SeveralError) Error() string {
 	var all []string
 	for _, log := range e.Logs {

@@ -42,7 +42,7 @@ func (a *Archiver) Last(ctx context.Context) (uint64, error) {
 	return has.last, err
 }
 
-// firstMissing returns the name of a file that the store lacks, "" if it has all.
+// firstMissing returns the name of a file that is missing from the store, or "".
 func (a *Archiver) firstMissing(ctx context.Context) (string, error) {
 	if _, err := a.readMark(ctx); errors.Is(err, fs.ErrNotExist) {
 		return marker, nil

@@ -20,7 +20,7 @@ const (
 
 type retrying struct{ Store }
 
-// Retrying returns a store that tries again if reading fails, for example because a download was cut off.
+// Retrying wraps store to retry failed reads, such as interrupted downloads.
 func Retrying(store Store) Store { return retrying{store} }
 
 // retry retries request with exponential backoff, unless the error is a definitive response from the store.

@@ -54,7 +54,6 @@ type single struct {
 	file vfs.File
 }
 
-// Open returns the file.
 func (f single) Open(string, ...vfs.OpenOption) (vfs.File, error) { return f.file, nil }
 
 // refresh opens the current version of the file.

@@ -145,7 +145,7 @@ func stateSizes(ctx context.Context, store Store, dir string) (map[string]int64,
 	return sizes, err
 }
 
-// State returns the state that the archive has, nil if it has none.
+// State returns the archived state, or nil if there is none.
 func (d *Dir) State() (*State, error) { return readState(d.ctx, d.store, d.dir) }
 
 // ReadState returns the contents of a file of a state. The caller compares them with the file's hash.
@@ -153,7 +153,7 @@ func (d *Dir) ReadState(s *State, f StateFile) *io.SectionReader {
 	return io.NewSectionReader(newReader(d.ctx, d.store, File{Name: d.dir + "/" + s.object(f), Size: f.Size}), 0, f.Size)
 }
 
-// StoredState returns the state that the store has, nil if it has none that can be used.
+// StoredState returns the archived state, or nil if there is no usable one.
 func (a *Archiver) StoredState(ctx context.Context) (*State, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

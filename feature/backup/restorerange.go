@@ -120,7 +120,6 @@ func (e *DamagedError) Error() string {
 	return text
 }
 
-// Unwrap returns the cause.
 func (e *DamagedError) Unwrap() error { return e.Cause }
 
 // damageBefore returns the error for damage before the requested end.

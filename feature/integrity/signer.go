@@ -67,7 +67,6 @@ func newSigner(machine *fsm.Machine, memory SignerMemory, server string) (*signe
 	return s, s.writeLocked(next)
 }
 
-// writeLocked writes the signer's file.
 func (s *signer) writeLocked(w signerFile) error {
 	b, err := json.Marshal(w)
 	if err == nil {

@@ -43,10 +43,9 @@ type Part struct {
 	Damage string `json:"damage,omitempty"` // also set for a record with a damaged payload
 }
 
-// PartKind is the kind of a part.
+// PartKind identifies the type of a Part.
 type PartKind string
 
-// The kinds of parts.
 const (
 	PartSegment PartKind = "segment"
 	PartFrame   PartKind = "frame"

@@ -29,7 +29,6 @@ type PartedError struct {
 	Several bool   // several archives extend the node's log in different ways
 }
 
-// Error returns the message.
 func (e *PartedError) Error() string {
 	return fmt.Sprintf("this node and the archive have different events after position %d", e.Common)
 }

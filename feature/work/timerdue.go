@@ -23,8 +23,8 @@ const timersAhead = int64(time.Second)
 // DueTimers returns up to limit timers that are due, the earliest first. Their appends have at most size bytes together, unless
 // there is only one. It leaves out the timers for which skip returns true; skip may be nil.
 //
-// now is the time by the leader's clock. The log's time would not do, because timers are set for calendar dates. next is when the
-// first of the remaining timers is due, or 0 if none is due within the next second.
+// now is the leader's wall-clock time, not the log's time, because timers are set for calendar dates. next is when the first remaining
+// timer is due, or 0 if that is more than a second away.
 func DueTimers(m *fsm.Machine, now int64, limit, size int, skip func(position uint64) bool) (due []DueTimer, next int64, err error) {
 	v := m.View(0)
 	defer v.Close()
@@ -68,8 +68,8 @@ func DueTimers(m *fsm.Machine, now int64, limit, size int, skip func(position ui
 	return due, next, nil
 }
 
-// EndTimerCommand returns the command that ends a timer without appending its events. result is as in event.TimerEnded. reason says
-// why the append was refused, and may be "".
+// EndTimerCommand returns the command that ends a timer without appending its events. result is as in event.TimerEnded. reason optionally
+// explains why the append was rejected.
 func EndTimerCommand(position uint64, result, reason string) (event.Command, error) {
 	c, err := event.SystemCommand(event.StreamTimers, event.TypeTimerEnded, event.TimerEnded{Position: position, Result: result})
 	if err != nil || reason == "" {

@@ -19,7 +19,7 @@ const (
 	archiveLastTries = 3
 )
 
-// errStopped means that the archive has later events than this node, which can't catch up any more.
+// errStopped means that the archive is ahead of this node, which can no longer catch up.
 var errStopped = errors.New("the node has left the cluster")
 
 // UnarchivedError means that a node shut down with events that the archive may lack.
