@@ -13,7 +13,7 @@ import (
 )
 
 // Followers forward system events on behalf of clients and workers, but not those that only the leader may propose. Only
-// events that free space may use the disk reserve.
+// removals may use the disk reserve.
 func TestSystemTypes_ForwardingAndReserve(t *testing.T) {
 	for _, test := range []struct {
 		stream, typ        string

@@ -222,7 +222,7 @@ func TestPrecheck_CompensatesReadsAStreamOnce(t *testing.T) {
 	}
 }
 
-// An append that is chained to the previous one fails with it, to the extent that its command kind specifies.
+// A KindFollowing append is retried whenever its predecessor is. A KindDependent append is also skipped if its predecessor is rejected.
 func TestApply_Chains(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()

@@ -194,7 +194,7 @@ func TestPositions_BeyondTheEnd(t *testing.T) {
 	time.AfterFunc(20*time.Millisecond, func() { store.SetLimit(0) })
 	ts.Get("/v1/events?after=60").Check(t, 200, `"head":61`)
 	store.SetLimit(50)
-	ts.Post("/v1/append", fmt.Sprintf(after, 60)).Check(t, 201) // an append does not wait for the node to catch up
+	ts.Post("/v1/append", fmt.Sprintf(after, 60)).Check(t, 201) // the append succeeds although the node still lags
 	store.Set(func() { store.Indexed = cluster.ErrNoLeader })
 	ts.Get("/v1/events?after=60").Check(t, 503, "no-leader")
 }

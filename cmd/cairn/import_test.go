@@ -279,7 +279,8 @@ func TestImport_LooksOnlyForOldIDs(t *testing.T) {
 	}
 }
 
-// The events of one append are exported separately, and the node does not treat one of them as a retry of that append.
+// The events of one append are exported separately. The importer recognizes each as a duplicate, although it is not a retry
+// of the whole append.
 func TestImport_PartOfAnAppend(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)

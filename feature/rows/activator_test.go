@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// An unreachable voter does not block activation while a majority responds, but every voter that responds must have finished the build.
+// An unreachable voter does not block activation while a majority responds. The slowest responding voter determines the build position.
 func TestLeastOf(t *testing.T) {
 	answers := func(built uint64) *voter { return &voter{id: "b", alive: true, built: built} }
 	mute := func() *voter { return &voter{id: "m", alive: true, err: errors.New("refused")} }

@@ -330,7 +330,7 @@ func TestGroup_TypePermissions(t *testing.T) {
 	}
 }
 
-// The oldest unacknowledged event is found among any number of others. A group that is deleted and defined again resumes there.
+// The oldest unacknowledged event is found among any number of others, so that a deleted group can be recreated at that position.
 func TestGroup_OldestUnacknowledgedEvent(t *testing.T) {
 	w := apitest.ServeWork(t, `{"match":{"category":"order"}}`)
 	first := w.AddEvents("order-z")

@@ -57,7 +57,7 @@ func TestGroup_Parked(t *testing.T) {
 	}
 }
 
-// An event is also parked if its last lease expires. Its reason then reports the expiry, alongside any reason from a worker.
+// An event is also parked if its last lease expires. Its reason reports the expiry, even if workers gave reasons for other events.
 func TestGroup_ParkedAfterLeaseExpiry(t *testing.T) {
 	w := apitest.ServeWork(t, `{"attempts":2}`)
 	w.AddEvents("a", "b", "c")

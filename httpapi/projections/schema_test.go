@@ -221,7 +221,7 @@ func TestUpcastOfCloudEvents(t *testing.T) {
 	}
 	ts.Get("/v1/events/2?raw=true", apitest.AsksOne).Check(t, 200, `"type":"OldName"`, `"dataschema":"urn:v1"`)
 	ts.Get("/v1/events?after=1", apitest.AsksBatch).Check(t, 200, `"type":"NewName"`, `"cairnupcasterror":"it is \"bad\""`, `"data":"bad"`)
-	// An event that was read with an upcast error can be appended elsewhere.
+	// The upcast error attribute is accepted in an append, but not stored.
 	ts.Do("POST", "/v1/streams/s/events", apitest.CloudEvent("3", `,"cairnupcasterror":"gone"`), apitest.IsCloudEvent).Check(t, 201)
 	if got := ts.Get("/v1/events/4", apitest.AsksOne).Body; strings.Contains(got, "gone") {
 		t.Errorf("an error of another log is kept: %s", got)

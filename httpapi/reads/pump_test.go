@@ -52,7 +52,7 @@ func TestPump_SendFails(t *testing.T) {
 	}
 }
 
-// Two chunks can be in flight while a third is filled. A large chunk is sent first, and its buffer is not retained.
+// Two chunks can be in flight while a third is filled. An oversized chunk is flushed before the next is filled, and its buffer is released.
 func TestPump_Memory(t *testing.T) {
 	ts := serve(t, newNode(t))
 	w := httptest.NewRecorder()

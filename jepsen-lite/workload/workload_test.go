@@ -143,7 +143,7 @@ func TestFollower_Reconnects(t *testing.T) {
 	}
 }
 
-// Parses multi-field SSE messages, and ignores irrelevant ones.
+// A heartbeat advances the subscriber's position, and malformed messages are errors.
 func TestFollower_Messages(t *testing.T) {
 	a := testActor(t, "http://unused")
 	f := &follower{of: a.of}

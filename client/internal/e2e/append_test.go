@@ -138,7 +138,8 @@ func TestAppend_GivesUp(t *testing.T) {
 	}
 }
 
-// A client can copy erased events as it read them, even if it adds metadata or the node does not support erased copies.
+// Erased events that a client has read can be appended again, with or without new metadata. They are stored as ordinary
+// events, so that this also works with older nodes.
 func TestAppend_ReadErased(t *testing.T) {
 	f := newNode(t)
 	c := newClient(t, nil, f.URL)

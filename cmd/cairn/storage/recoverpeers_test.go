@@ -60,8 +60,8 @@ func program(t *testing.T, answer string) string {
 	return l.Addr().String()
 }
 
-// Only a node that responds with the cluster's log is alive, unlike an empty node, another log's node or a closed port. An
-// ambiguous peer counts as alive unless the operator declares it lost.
+// A node that responds with the cluster's log is alive, unlike an empty node, a node of an unrelated log or a closed port.
+// An ambiguous peer counts as alive unless the operator declares it lost.
 func TestCensus(t *testing.T) {
 	const alive, dead = "alive", ""
 	for what, c := range map[string]struct{ at, secret, want string }{
