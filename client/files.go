@@ -96,7 +96,7 @@ func (f *Files) Segment(ctx context.Context, name string, offset, end int64) (io
 // release can read; nodes decompress files with newer codecs before sending them.
 const (
 	packedForm  = "x-cairn-packed"
-	newestCodec = "2"
+	newestCodec = "3"
 )
 
 // StoredSegment reads a whole segment file, whose uncompressed size is size, as the node stores it. If packed is true,

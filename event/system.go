@@ -177,6 +177,9 @@ const (
 	// schema change that affects the events that a client has read.
 	ClusterVersionBasis = 9
 
+	// ClusterVersionLZ4 lets nodes compress small blocks of segments with LZ4, which older releases cannot read.
+	ClusterVersionLZ4 = 9
+
 	// ClusterVersionIndexes adds secondary indexes to projection definitions.
 	ClusterVersionIndexes = 9
 

@@ -85,6 +85,7 @@ func (m *Machine) openImage() (*image, state, index.Savepoint, error) {
 		FS: fs, Dir: m.opts.Images.LogDir(), Through: saved.Position, Logger: m.logger,
 		OnError:     func(err error) { _ = m.fail(fmt.Errorf("log: %w", err)) },
 		SmallBlocks: func() bool { return m.ClusterVersion() >= event.ClusterVersionSmallBlocks },
+		LZ4:         func() bool { return m.ClusterVersion() >= event.ClusterVersionLZ4 },
 		OpenFiles:   m.opts.OpenSegments,
 	})
 	if err != nil {

@@ -29,8 +29,7 @@ type Cursor struct {
 	at     uint64            // the next position of scan
 	dense  int               // number of consecutive positions that were each near the previous one
 	points eventlog.Points   // reads single events
-	one    event.Event       // last event read through points
-	now    *event.Event      // current event; points into scan or to c.one
+	now    *event.Event      // current event; owned by scan or points
 	names  *access.Registry  // has the names of the callers that appended the events
 	err    error
 
@@ -161,8 +160,7 @@ func (c *Cursor) near(position uint64) bool {
 }
 
 func (c *Cursor) readOne(position uint64) bool {
-	c.one, c.err = c.points.Read(position)
-	c.now = &c.one
+	c.now, c.err = c.points.Read(position)
 	c.expect(position)
 	return c.err == nil
 }
@@ -176,7 +174,10 @@ func (c *Cursor) expect(position uint64) {
 	}
 }
 
-// Event returns the current event. It is valid until Next.
+// Reuse lets point reads share one buffer. The caller must then keep no payload or tags after Next or Close.
+func (c *Cursor) Reuse() { c.points.Reuse() }
+
+// Event returns the current event. It is valid until Next or Close.
 func (c *Cursor) Event() *event.Event { return c.now }
 
 // Err returns the error that stopped the iteration, or nil.

@@ -126,7 +126,7 @@ func (p *packedFile) readBlocks(b []byte, at int64) (int, error) {
 		}
 	}
 	step := p.runBlocks()
-	if end-first <= step {
+	if end-first <= step || p.codec == codecLZ4 && len(b) <= chunkSize { // LZ4 is too fast to gain from more goroutines
 		return len(b), p.decodeRun(b, at, first, end)
 	}
 	return len(b), inParallel((end-first+step-1)/step, func(n int64) error {
@@ -169,7 +169,7 @@ func (p *packedFile) decodeRun(b []byte, at, first, end int64) error {
 			return err
 		}
 		from, to := p.span(i)
-		if r.plain, err = d.decompress(r.plain, packed, to-from); err != nil {
+		if r.plain, err = d.decompress(p.codec, r.plain, packed, to-from); err != nil {
 			return p.lost(p.entry(i), "can't be decompressed")
 		}
 		copy(b[max(from-at, 0):], r.plain[max(at-from, 0):])

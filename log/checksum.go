@@ -40,8 +40,8 @@ func checkHead(b []byte) (head []byte, record int, err error) {
 // payload was wiped (zeroed by an erasure). The check takes a quarter of a scan's time, but ensures that reads do not
 // return corrupt data.
 //
-// Only forward scans of packed files skip the digest. Pack verified it, and since then two CRCs protect the payload:
-// one over the compressed bytes and one over the decompressed bytes. Corruption that escapes the first alters
+// Forward scans and point reads of packed files skip the digest. Pack verified it, and since then two CRCs protect the
+// payload: one over the compressed bytes and one over the decompressed bytes. Corruption that escapes the first alters
 // additional bytes for the second to detect.
 func (d *decoder) checkDigest(r rawRecord) (wiped bool, err error) {
 	if r.torn {

@@ -6,9 +6,10 @@ import (
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
+	"github.com/pierrec/lz4/v4"
 )
 
-// A small block has too few events to compress well by itself, so the blocks of a file share a Zstandard dictionary,
+// A small block has too few events to compress well by itself, so the blocks of a file share a dictionary,
 // made of samples from across the segment.
 //
 // Samples can include payload bytes. Each time a file is written, the samples are therefore taken after erasures are
@@ -31,10 +32,25 @@ var noDictionary dictionary
 
 // decodeRoom is the spare capacity that the decompressor may write to past the end of a block. It cuts decompression
 // time by a third.
-const decodeRoom = 16
+const decodeRoom = 64
 
 // decompress decompresses packed into buf's memory and checks that the result has the given size.
-func (d *dictionary) decompress(buf, packed []byte, size int64) (block []byte, err error) {
+func (d *dictionary) decompress(c codec, buf, packed []byte, size int64) (block []byte, err error) {
+	block = slices.Grow(buf[:0], int(size)+decodeRoom)
+	if c == codecLZ4 {
+		var n int
+		n, err = lz4.UncompressBlockWithDict(packed, block[:size+decodeRoom], d.content)
+		block = block[:max(n, 0)]
+	} else {
+		block, err = d.decompressZstd(block, packed)
+	}
+	if err == nil && int64(len(block)) != size {
+		err = errors.New("a block has the wrong size")
+	}
+	return block, err
+}
+
+func (d *dictionary) decompressZstd(buf, packed []byte) (block []byte, err error) {
 	decoder, _ := d.decoders.Get().(*zstd.Decoder)
 	if decoder == nil { // a non-streaming decoder starts no goroutine and needs no Close
 		options := []zstd.DOption{zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true)}
@@ -45,17 +61,13 @@ func (d *dictionary) decompress(buf, packed []byte, size int64) (block []byte, e
 			return nil, err
 		}
 	}
-	block, err = decoder.DecodeAll(packed, slices.Grow(buf[:0], int(size)+decodeRoom))
-	d.decoders.Put(decoder)
-	if err == nil && int64(len(block)) != size {
-		err = errors.New("a block has the wrong size")
-	}
-	return block, err
+	defer d.decoders.Put(decoder)
+	return decoder.DecodeAll(packed, buf)
 }
 
 // loadDictionary returns the file's compression dictionary, reading it on first use.
 func (p *packedFile) loadDictionary() (*dictionary, error) {
-	if p.codec != codecSmall {
+	if p.codec < codecSmall {
 		return &noDictionary, nil
 	}
 	if d := p.dictionary.Load(); d != nil {

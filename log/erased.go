@@ -306,7 +306,7 @@ func (l *Log) unwiped(ctx context.Context, positions []uint64, pace Pace) (whole
 		x, err := l.locate(p)
 		var r rawRecord
 		if err == nil {
-			r, err = l.recordAt(x, p)
+			r, err = l.recordAt(make([]byte, x.end-x.off), x, p)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("wipe position %d: %w", p, err)

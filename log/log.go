@@ -32,6 +32,8 @@ type Options struct {
 	// event.ClusterVersionSmallBlocks cannot read. It must be safe for concurrent use. If it is nil, only large blocks
 	// are used.
 	SmallBlocks func() bool
+	// LZ4 is like SmallBlocks for the codec that requires event.ClusterVersionLZ4.
+	LZ4 func() bool
 	// OpenFiles is the maximum number of idle segment files kept open. Zero means 256.
 	OpenFiles int
 }

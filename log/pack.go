@@ -53,7 +53,7 @@ func (l *Log) pack(ctx context.Context, name string, gone []uint64, pace Pace) (
 	switch {
 	case len(gone) > 0 && s.codec != codecNone:
 		most = math.MaxInt64
-	case s.codec == codecLarge && l.codec() == codecSmall:
+	case s.codec == codecLarge && l.codec() >= codecSmall:
 		most = min(s.stored+s.stored/3, s.size)
 	}
 	size, err := l.repack(ctx, s, gone, pace, most)
@@ -78,7 +78,7 @@ func (l *Log) Unpacked(through uint64) []string { return l.storedAs(codecNone, t
 // Outdated returns the names of sealed segments that end before position through and are compressed in large blocks
 // although Options.SmallBlocks allows small ones.
 func (l *Log) Outdated(through uint64) []string {
-	if l.codec() != codecSmall {
+	if l.codec() < codecSmall {
 		return nil
 	}
 	return l.storedAs(codecLarge, through)
@@ -97,8 +97,11 @@ func (l *Log) storedAs(c codec, through uint64) []string {
 	return names
 }
 
-// codec returns the codec to use for newly packed segments.
+// codec returns the newest codec that packed segments may use.
 func (l *Log) codec() codec {
+	if lz4 := l.options.LZ4; lz4 != nil && lz4() {
+		return codecLZ4
+	}
 	if small := l.options.SmallBlocks; small != nil && small() {
 		return codecSmall
 	}
@@ -153,7 +156,7 @@ func (l *Log) repack(ctx context.Context, s segment, gone []uint64, pace Pace, m
 	return p.off, nil
 }
 
-// verifyPaced verifies a whole segment, with rate limiting, before it is compressed. Scans of packed files rely on
+// verifyPaced verifies a whole segment, with rate limiting, before it is compressed. Reads of packed files rely on
 // this, because they do not verify digests.
 func (l *Log) verifyPaced(p *packer, s *segment) error {
 	f := &file{File: pacedFile{p.from, p}, path: l.path(s.base)}

@@ -20,11 +20,14 @@ import (
 // allowSmall enables or disables compression with small blocks and a dictionary.
 func allowSmall(l *Log, small bool) { l.options.SmallBlocks = func() bool { return small } }
 
-// packAll compresses the sealed segments with a small block size, using a dictionary for every second one.
+func allowLZ4(l *Log, lz4 bool) { l.options.LZ4 = func() bool { return lz4 } }
+
+// packAll compresses the sealed segments with a small block size, using the codecs in turn.
 func packAll(l *Log) error {
 	l.block = 300
 	for i, s := range l.Sealed(l.Last()) {
-		allowSmall(l, i%2 == 1)
+		allowSmall(l, i%3 > 0)
+		allowLZ4(l, i%3 == 1)
 		if _, err := l.Pack(context.Background(), s.Name, nil); err != nil {
 			return err
 		}
@@ -525,6 +528,7 @@ func packedSegment(t testing.TB, c codec) (name string, packed, unpacked []byte)
 func TestPack_EveryBit(t *testing.T) {
 	t.Run("large blocks", func(t *testing.T) { everyBitOfPacked(t, codecLarge) })
 	t.Run("small blocks", func(t *testing.T) { everyBitOfPacked(t, codecSmall) })
+	t.Run("LZ4", func(t *testing.T) { everyBitOfPacked(t, codecLZ4) })
 }
 
 func everyBitOfPacked(t *testing.T, c codec) {
@@ -676,6 +680,8 @@ func TestPack_Memory(t *testing.T) {
 func FuzzPacked(f *testing.F) {
 	name, packed, segment := packedSegment(f, codecSmall)
 	_, large, _ := packedSegment(f, codecLarge)
+	_, lz4, _ := packedSegment(f, codecLZ4)
+	f.Add(lz4)
 	f.Add(large)
 	f.Add(packed)
 	f.Add(segment)

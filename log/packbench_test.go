@@ -64,12 +64,13 @@ func (w *writer) kinds() map[string]func() string {
 // should have at least 0.8 of the speed of large ones, and a single read should take about as long as without packing.
 func BenchmarkPacked(b *testing.B) {
 	for _, kind := range slices.Sorted(maps.Keys(newWriter().kinds())) {
-		for _, form := range []string{"plain", "large", "small"} {
+		for _, form := range []string{"plain", "large", "small", "lz4"} {
 			b.Run(kind+"/"+form, func(b *testing.B) {
 				b.Chdir(b.TempDir())
 				l := writtenLog(b, vfs.Default, newWriter().kinds()[kind], 32<<20, 2)
 				defer closeTest(b, l)
 				allowSmall(l, form == "small")
+				allowLZ4(l, form == "lz4")
 				sealed := l.Sealed(l.Last())
 				for i := 0; i < len(sealed) && form != "plain"; i++ {
 					if _, err := l.Pack(b.Context(), sealed[i].Name, nil); err != nil {

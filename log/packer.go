@@ -178,7 +178,7 @@ func (p *packer) writeParts() error {
 
 // writeBlocks writes the dictionary and all blocks.
 func (p *packer) writeBlocks() error {
-	if p.codec == codecSmall {
+	if p.codec >= codecSmall {
 		p.packed = append(p.packed[:0], p.packing.dictionary.content...)
 		p.parts = append(p.parts[:0], packedPart{len(p.packed), crc(0, p.packed)})
 		if err := p.writeParts(); err != nil {

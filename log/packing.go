@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"math/bits"
+	"slices"
 
 	"github.com/klauspost/compress/zstd"
+	"github.com/pierrec/lz4/v4"
 )
 
 // Large blocks compress best, but a point read has to decompress a whole block. A segment therefore uses the smallest
@@ -15,6 +17,8 @@ const (
 	// Blocks of up to quickBlock bytes are compressed with back-references only. Larger blocks also use entropy coding,
 	// which helps with text but takes three times as long to decode.
 	quickBlock = 1 << 10
+	// lz4Depth is the number of candidates that LZ4 compares for each match. Longer matches also decode faster.
+	lz4Depth = 16
 
 	minLarge      = 32 << 10 // minimum size of a large block in bytes
 	maxLarge      = 1 << 13  // maximum number of large blocks per file; binaries that predate small blocks reject more
@@ -27,13 +31,18 @@ const (
 
 // packing is a block compressor configured for one block size and dictionary.
 type packing struct {
+	codec      codec
 	dictionary *dictionary
-	encoder    *zstd.Encoder // non-streaming, so it starts no goroutine and needs no Close
+	lz4        *lz4.CompressorHC // replaces encoder for codecLZ4
+	encoder    *zstd.Encoder     // non-streaming, so it starts no goroutine and needs no Close
 
 	again []byte // buffer for the round-trip check in compress
 }
 
-func newPacking(block int64, d *dictionary) (*packing, error) {
+func newPacking(c codec, block int64, d *dictionary) (*packing, error) {
+	if c == codecLZ4 {
+		return &packing{codec: c, dictionary: d, lz4: &lz4.CompressorHC{Level: lz4Depth}}, nil
+	}
 	options := []zstd.EOption{
 		zstd.WithEncoderConcurrency(1), zstd.WithSingleSegment(true), zstd.WithEncoderCRC(false),
 		zstd.WithWindowSize(int(blockFor(block + maxDictionary))), zstd.WithLowerEncoderMem(true),
@@ -45,13 +54,22 @@ func newPacking(block int64, d *dictionary) (*packing, error) {
 		options = append(options, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithNoEntropyCompression(true))
 	}
 	e, err := zstd.NewWriter(nil, options...)
-	return &packing{dictionary: d, encoder: e}, err
+	return &packing{codec: c, dictionary: d, encoder: e}, err
 }
 
 // compress appends the compressed form of plain to dst and verifies that it decompresses to the same bytes.
 func (k *packing) compress(dst, plain []byte) (with []byte, err error) {
-	with = k.encoder.EncodeAll(plain, dst)
-	k.again, err = k.dictionary.decompress(k.again, with[len(dst):], int64(len(plain)))
+	if k.codec == codecLZ4 {
+		with = slices.Grow(dst, lz4.CompressBlockBound(len(plain)))
+		n, err := k.lz4.CompressBlockWithDict(plain, with[len(dst):cap(with)], k.dictionary.content)
+		if err != nil {
+			return nil, err
+		}
+		with = with[:len(dst)+n]
+	} else {
+		with = k.encoder.EncodeAll(plain, dst)
+	}
+	k.again, err = k.dictionary.decompress(k.codec, k.again, with[len(dst):], int64(len(plain)))
 	if err != nil || !bytes.Equal(k.again, plain) {
 		return nil, errors.Join(errors.New("compressed block does not decompress to the original bytes"), err)
 	}
@@ -84,9 +102,14 @@ func (p *packer) choose(c codec, block, most int64) error {
 	if err != nil {
 		return err
 	}
-	for _, block := range append(sizes, large) {
-		size, err := p.try(c, block, d, large)
-		if err != nil || size <= min(least+least*percentGrowing/100, most-most/100) {
+	allowed := min(least+least*percentGrowing/100, most-most/100)
+	if sizes = append(sizes, large); c == codecLZ4 && sizes[0] <= quickBlock {
+		if size, err := p.try(c, sizes[0], d, large); err != nil || size <= allowed || block != 0 {
+			return err
+		}
+	}
+	for _, block := range sizes {
+		if size, err := p.try(codecSmall, block, d, large); err != nil || size <= allowed {
 			return err
 		}
 	}
@@ -119,7 +142,7 @@ func (p *packer) try(c codec, block int64, d *dictionary, part int64) (size int6
 func (p *packer) keep(old *packedFile) error {
 	earlier, err := old.loadDictionary()
 	d := earlier
-	if err == nil && old.codec == codecSmall {
+	if err == nil && old.codec >= codecSmall {
 		d, err = p.sampleDictionary(earlier.content)
 	}
 	if err != nil {
@@ -133,6 +156,6 @@ func (p *packer) keep(old *packedFile) error {
 
 func (p *packer) use(c codec, block int64, d *dictionary) (err error) {
 	p.codec, p.block = c, block
-	p.packing, err = newPacking(block, d)
+	p.packing, err = newPacking(c, block, d)
 	return err
 }

@@ -361,3 +361,35 @@ func TestPacking_Damage(t *testing.T) {
 		closeTest(t, l)
 	}
 }
+
+// Small records get LZ4 once it is allowed. A segment that already has small blocks is neither outdated nor converted.
+func TestPacking_LZ4(t *testing.T) {
+	l := writtenLog(t, vfs.NewMem(), newWriter().kinds()["item"], 1<<20, 2)
+	defer closeTest(t, l)
+	packFirst(t, l, true)
+	allowLZ4(l, true)
+	second := l.segments[1].base
+	if _, err := l.Pack(t.Context(), SegmentName(second), nil); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.Wipe([]uint64{5, second + 5}); err != nil {
+		t.Fatal(err)
+	}
+	if a, b, outdated := l.segments[0].codec, l.segments[1].codec, l.Outdated(l.Last()); a != codecSmall || b != codecLZ4 || outdated != nil {
+		t.Errorf("got codecs %d and %d, and outdated segments %v", a, b, outdated)
+	}
+	points := Points{Log: l}
+	defer points.Close()
+	points.Reuse()
+	scan := l.Scan(1)
+	defer scan.Close()
+	for scan.Next() {
+		want := scan.Event()
+		if got, err := points.Read(want.Position); err != nil || !bytes.Equal(event.AppendJSON(nil, got), event.AppendJSON(nil, want)) {
+			t.Fatalf("point read: got %+v, %v; want %+v", got, err, want)
+		}
+	}
+	if err := scan.Err(); err != nil {
+		t.Fatal(err)
+	}
+}

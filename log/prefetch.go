@@ -27,7 +27,9 @@ type Points struct {
 	slow    int           // number of consecutive slow reads
 	ahead   []*prefetched // pending prefetch batches, in request order
 	readers sync.WaitGroup
-	ended   atomic.Bool // set by Close to cancel pending prefetches
+	ended   atomic.Bool  // set by Close to cancel pending prefetches
+	memory  *pointMemory // nil unless Reuse was called
+	event   event.Event
 }
 
 // prefetched is a batch of events that one goroutine prefetches.
@@ -36,24 +38,39 @@ type prefetched struct {
 	events    chan event.Event // events in the order of positions; closed early if Read must fetch the rest itself
 }
 
-// Read is like Log.Read, but returns the prefetched event if there is one.
-func (p *Points) Read(position uint64) (event.Event, error) {
-	if e, ok := p.take(position); ok {
-		return e, nil
-	}
-	read := p.Log.Read
-	if p.Stored {
-		read = p.Log.ReadStored
-	}
-	if p.Slow() {
-		return read(position)
+// pointMemory is the memory that successive point reads reuse.
+type pointMemory struct {
+	record  []byte
+	decoder decoder
+}
+
+var pointMemories = sync.Pool{New: func() any { return &pointMemory{decoder: decoder{block: textBlock}} }}
+
+// Reuse makes the payload and tags of an event valid only until the next Read or Close, as those of a Scanner are.
+func (p *Points) Reuse() { p.memory = pointMemories.Get().(*pointMemory) }
+
+// Read is like Log.Read, but returns the prefetched event if there is one. The next call overwrites the result.
+func (p *Points) Read(position uint64) (*event.Event, error) {
+	if len(p.ahead) > 0 {
+		var ok bool
+		if p.event, ok = p.take(position); ok {
+			return &p.event, nil
+		}
 	}
 	begun := time.Now()
-	e, err := read(position)
-	if p.slow++; time.Since(begun) <= slowRead {
+	x, err := p.Log.locate(position)
+	if m := p.memory; err == nil && m != nil {
+		m.record, p.event = resize(m.record, x.end-x.off), event.Event{Tags: p.event.Tags}
+		err = p.Log.eventInto(&p.event, &m.decoder, m.record, x, position, p.Stored)
+	} else if err == nil {
+		p.event, err = p.Log.eventAt(x, position, p.Stored)
+	}
+	if p.Slow() || time.Since(begun) > slowRead {
+		p.slow++
+	} else {
 		p.slow = 0
 	}
-	return e, err
+	return &p.event, err
 }
 
 // take returns the event at position if it was prefetched, and discards the prefetched events before it.
@@ -97,6 +114,10 @@ func (p *Points) Prefetch(positions []uint64) {
 func (p *Points) Close() {
 	p.ended.Store(true)
 	p.readers.Wait()
+	if p.memory != nil && cap(p.memory.record) <= prefetchMost {
+		pointMemories.Put(p.memory)
+	}
+	p.memory = nil
 }
 
 // prefetch sends the events at positions to events. To overlap disk I/O, it issues all hints of a stage before it waits

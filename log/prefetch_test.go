@@ -111,7 +111,7 @@ func TestPoints_ReadAhead(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if got, err := points.Read(positions[i]); err != nil || !reflect.DeepEqual(got, want) {
+				if got, err := points.Read(positions[i]); err != nil || !reflect.DeepEqual(*got, want) {
 					t.Fatalf("position %d: %+v, %v; want %+v", positions[i], got, err, want)
 				}
 			}

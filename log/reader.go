@@ -44,31 +44,40 @@ func (l *Log) ReadStored(position uint64) (event.Event, error) {
 
 // eventAt reads the event at position from extent x. It omits an erased payload unless stored is true.
 func (l *Log) eventAt(x extent, position uint64, stored bool) (e event.Event, err error) {
-	r, err := l.recordAt(x, position)
-	if err != nil {
-		return e, err
-	}
 	d := decoders.Get().(*decoder)
 	defer decoders.Put(d)
-	if err := d.record(r, &e); err != nil {
-		return event.Event{}, l.corrupt(x.base, x.off, err)
-	}
-	if !stored && l.isErased(position) {
-		hide(&e)
+	if err := l.eventInto(&e, d, make([]byte, x.end-x.off), x, position, stored); err != nil {
+		return event.Event{}, err
 	}
 	return e, nil
 }
 
-// ReadRecord returns the record at a position, checked as in Read.
+// eventInto is like eventAt, but reads the record into b, which has the size of x. The payload of e refers to b.
+func (l *Log) eventInto(e *event.Event, d *decoder, b []byte, x extent, position uint64, stored bool) error {
+	r, err := l.recordAt(b, x, position)
+	if err != nil {
+		return err
+	}
+	if err := d.record(r, e); err != nil {
+		return l.corrupt(x.base, x.off, err)
+	}
+	if !stored && l.isErased(position) {
+		hide(e)
+	}
+	return nil
+}
+
+// ReadRecord returns the record at a position. Proofs depend on its digest, so that is verified even in a packed file.
 func (l *Log) ReadRecord(position uint64) (Record, error) {
 	x, err := l.locate(position)
 	if err != nil {
 		return Record{}, err
 	}
-	r, err := l.recordAt(x, position)
+	r, err := l.recordAt(make([]byte, x.end-x.off), x, position)
 	if err != nil {
 		return Record{}, err
 	}
+	r.packed = false
 	d := decoders.Get().(*decoder)
 	defer decoders.Put(d)
 	wiped := false
@@ -84,13 +93,18 @@ func (l *Log) ReadRecord(position uint64) (Record, error) {
 	return Record{Header: r.header(), Salt: [16]byte(r.salted), Payload: r.payload()}, nil
 }
 
-// recordAt reads the record at extent x and verifies its CRCs and its position.
-func (l *Log) recordAt(x extent, position uint64) (rawRecord, error) {
-	b := make([]byte, x.end-x.off)
-	if err := readFull(segmentReader{l.handles, x.base}, b, x.off); err != nil {
+// recordAt reads the record at extent x into b, and verifies its CRCs and its position.
+func (l *Log) recordAt(b []byte, x extent, position uint64) (rawRecord, error) {
+	h, err := l.handles.acquire(x.base)
+	if err == nil {
+		err = readFull(h.file, b, x.off)
+		l.handles.release(h)
+	}
+	if err != nil {
 		return rawRecord{}, l.corrupt(x.base, x.off, err)
 	}
 	r, err := decodeRecord(b, l.isErased)
+	_, r.packed = h.file.(*packedFile)
 	if err == nil {
 		err = checkPosition(r.header(), position)
 	}

@@ -74,6 +74,7 @@ func (sp *span) step(reads fsm.Reader, take func(*event.Event) stepAction) (done
 		return false, err
 	}
 	defer cur.Close()
+	cur.Reuse()
 	for cur.Next() {
 		e := cur.Event()
 		action := take(e)
@@ -203,6 +204,7 @@ func (sp *span) readStream(v *fsm.View, take func(*event.Event) stepAction) (don
 		return false, err
 	}
 	defer cur.Close()
+	cur.Reuse()
 	for cur.Next() {
 		action := take(cur.Event())
 		if action == stopBefore {

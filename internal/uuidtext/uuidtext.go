@@ -44,11 +44,10 @@ func Parse[T string | []byte](s T) (u [16]byte, ok bool) {
 
 // Append appends the text of the 16 bytes u.
 func Append(dst, u []byte) []byte {
-	for i, c := range u {
-		if i == 4 || i == 6 || i == 8 || i == 10 {
-			dst = append(dst, '-')
-		}
-		dst = append(dst, digits[c>>4], digits[c&15])
+	dst = append(dst, "00000000-0000-0000-0000-000000000000"...)
+	text := dst[len(dst)-Size:]
+	for i, c := range [16]byte(u) {
+		text[offsets[i]], text[offsets[i]+1] = digits[c>>4], digits[c&15]
 	}
 	return dst
 }
