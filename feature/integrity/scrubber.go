@@ -10,7 +10,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -174,7 +173,14 @@ func (s *Scrubber) newest(sealed []snapshot.Segment) snapshot.Segment {
 // scrub verifies a segment, which queues a repair if it is corrupt.
 func (s *Scrubber) scrub(name string) {
 	delete(s.errs, name)
-	err := s.machine.Storage().VerifySegment(slowFS{s.fs, s}, name)
+	verify := func(bypass func(vfs.File) vfs.File) error {
+		disk := uncachedFS{eventlog.Unpacked(s.fs).Unwrap(), bypass}
+		return s.machine.Storage().VerifySegment(slowFS{eventlog.Unpacked(disk), s}, name)
+	}
+	err := verify(readDirectly)
+	if err != nil && !errors.Is(err, eventlog.ErrNotFound) { // a repair reads through the page cache, and must see the damage too
+		err = verify(evict)
+	}
 	if err != nil && !eventlog.Lost(err) && !errors.Is(err, eventlog.ErrNotFound) { // a snapshot may have replaced the log
 		s.errs[name] = fmt.Errorf("read segment %s: %w", name, err)
 	}
@@ -220,8 +226,22 @@ func (s *Scrubber) Collectors() []prometheus.Collector {
 	}
 }
 
-// slowFS rate-limits reads. It drops each segment from the page cache on open, so that reads reach the disk, and on
-// close, so that scrubbing does not evict useful pages. State files stay cached, because appends read them.
+// uncachedFS reads from the disk, because cached pages would mask corruption.
+type uncachedFS struct {
+	vfs.FS
+	bypass func(vfs.File) vfs.File
+}
+
+// Open opens a file whose reads bypass the page cache.
+func (f uncachedFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+	file, err := f.FS.Open(name, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return f.bypass(file), nil
+}
+
+// slowFS rate-limits reads.
 type slowFS struct {
 	vfs.FS
 	scrubber *Scrubber
@@ -233,25 +253,12 @@ func (f slowFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	drop := strings.HasSuffix(name, ".seg")
-	if drop {
-		dropCache(file)
-	}
-	return slowFile{file, f.scrubber, drop}, nil
+	return slowFile{file, f.scrubber}, nil
 }
 
 type slowFile struct {
 	vfs.File
 	scrubber *Scrubber
-	drop     bool
-}
-
-// Close drops a segment from the page cache and closes it.
-func (f slowFile) Close() error {
-	if f.drop {
-		dropCache(f.File)
-	}
-	return f.File.Close()
 }
 
 // Read waits for the rate limiter, and reads at most scrubPiece bytes.

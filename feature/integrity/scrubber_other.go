@@ -4,5 +4,7 @@ package integrity
 
 import "github.com/cockroachdb/pebble/v2/vfs"
 
-// dropCache does nothing on this system.
-func dropCache(vfs.File) {}
+// This system has no way to bypass the page cache.
+
+func readDirectly(f vfs.File) vfs.File { return f }
+func evict(f vfs.File) vfs.File        { return f }
