@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -29,10 +30,12 @@ const (
 // termCalls tracks, across read index rounds, which voters respond fastest and how many term RPCs are outstanding.
 type termCalls struct {
 	mu       sync.Mutex
-	quickest []raft.ServerID // voters that responded first when all were last queried; mu guards all fields
+	quickest []raft.ServerID // voters that responded first when all were last queried; mu guards this group
 	until    time.Time       // when quickest expires and all voters are queried again
 	patience time.Duration
 	open     map[raft.ServerID]int // number of outstanding RPCs per voter
+
+	overlapping atomic.Bool // a round of BeginRead is under way
 }
 
 // split divides the other voters into those to query immediately and the rest, which are queried only after a failure

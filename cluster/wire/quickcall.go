@@ -94,18 +94,18 @@ func (c *callServer) serveQuick(ctx context.Context, control *http.ResponseContr
 	}
 }
 
-// quickClient sends RPCs with the compact binary protocol. One idle connection per node is enough, because read index
-// rounds are sequential.
+// quickClient sends RPCs with the compact binary protocol. Two idle connections per node are enough: one for the
+// sequential read index rounds, and one for Client.Begin.
 type quickClient struct {
 	dial func(ctx context.Context, addr string) (net.Conn, error)
 
 	mu    sync.Mutex
-	idle  map[string]*quickConn // idle connection per address; nil after close; guarded by mu
-	older map[string]time.Time  // until when to use HTTP for each address that rejected the upgrade; guarded by mu
+	idle  map[string][]*quickConn // idle connections per address; nil after close; guarded by mu
+	older map[string]time.Time    // until when to use HTTP for each address that rejected the upgrade; guarded by mu
 }
 
 func newQuickClient(dial func(ctx context.Context, addr string) (net.Conn, error)) *quickClient {
-	return &quickClient{dial: dial, idle: map[string]*quickConn{}, older: map[string]time.Time{}}
+	return &quickClient{dial: dial, idle: map[string][]*quickConn{}, older: map[string]time.Time{}}
 }
 
 // call is like callClient.call. If it returns errNotQuick, the caller must fall back to HTTP.
@@ -163,6 +163,36 @@ func (q *quickClient) exchange(ctx context.Context, addr string, c *quickConn, f
 	return answer, nil
 }
 
+// Begin sends a quick call on an idle connection, and returns nil if there is none. Otherwise the caller must call wait
+// once. It returns the response, or nil if the call fails or takes longer than limit from then on.
+func (p *Client) Begin(addr, name string, body []byte, limit time.Duration) (wait func() []byte) {
+	network, ok := p.net.(*tcpNetwork)
+	if !ok { // a simulated network has no connections, and a later call proves as much
+		return func() []byte {
+			ctx, cancel := context.WithTimeout(context.Background(), limit)
+			defer cancel()
+			response, _ := p.net.Call(ctx, addr, name, body) // nil after an error
+			return response
+		}
+	}
+	q := network.client.quick.Load()
+	c, _ := q.take(addr)
+	if c == nil {
+		return nil
+	}
+	sendErr := c.send(name, body) // an idle connection has room for a request, so this does not block
+	return func() []byte {
+		if sendErr == nil && c.SetReadDeadline(time.Now().Add(limit)) == nil {
+			if code, response, err := c.receive(); err == nil && code == "" && c.SetReadDeadline(time.Time{}) == nil {
+				q.keep(addr, c)
+				return response
+			}
+		}
+		_ = c.Close()
+		return nil
+	}
+}
+
 // leaveHTTP upgrades the connection from HTTP to the compact protocol.
 func (c *quickConn) leaveHTTP() error {
 	if _, err := io.WriteString(c, "POST "+pathQuick+" HTTP/1.1\r\nHost: node\r\nContent-Length: 0\r\n\r\n"); err != nil {
@@ -178,22 +208,23 @@ func (c *quickConn) leaveHTTP() error {
 	return nil
 }
 
-// take removes and returns the idle connection to addr, if any. older reports whether that node is known to support
+// take removes and returns an idle connection to addr, if any. older reports whether that node is known to support
 // only HTTP.
 func (q *quickClient) take(addr string) (c *quickConn, older bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	c = q.idle[addr]
-	delete(q.idle, addr)
+	if idle := q.idle[addr]; len(idle) > 0 {
+		c, q.idle[addr] = idle[len(idle)-1], idle[:len(idle)-1]
+	}
 	until, known := q.older[addr]
 	return c, known && time.Now().Before(until)
 }
 
-// keep pools c as the idle connection to addr, or closes it if there already is one or the client is closed.
+// keep pools c as an idle connection to addr, or closes it if there are enough or the client is closed.
 func (q *quickClient) keep(addr string, c *quickConn) {
 	q.mu.Lock()
-	if q.idle != nil && q.idle[addr] == nil {
-		q.idle[addr], c = c, nil
+	if q.idle != nil && len(q.idle[addr]) < 2 {
+		q.idle[addr], c = append(q.idle[addr], c), nil
 	}
 	q.mu.Unlock()
 	if c != nil {
@@ -207,7 +238,9 @@ func (q *quickClient) close() {
 	idle := q.idle
 	q.idle = nil
 	q.mu.Unlock()
-	for _, c := range idle {
-		_ = c.Close()
+	for _, conns := range idle {
+		for _, c := range conns {
+			_ = c.Close()
+		}
 	}
 }

@@ -26,6 +26,10 @@ var all = []Mistake{
 		old: `return n.readIndex(ctx) })`,
 		new: `if WRONG { return nil }; OLD`,
 	}}},
+	{"early-reads", "the leader returns what it read during a quorum round without waiting for the round", []patch{{
+		old: `agreed := 0`,
+		new: `if WRONG { for _, wait := range calls { n.running.Go(func() { wait() }) }; return true }; OLD`,
+	}}},
 	{"stale-cache", "the stream cache does not notice appends", []patch{{
 		old: `c.appended[slot].Store(position)`,
 		new: `if !WRONG { OLD }`,

@@ -1,0 +1,34 @@
+package cluster
+
+import (
+	"testing"
+	"testing/synctest"
+)
+
+func TestBeginRead_NeedsQuorum(t *testing.T) {
+	for _, size := range []int{3, 5} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newMemCluster(t, size, func(_ int, cfg *Config) { cfg.LeaseTimeout = cfg.HeartbeatTimeout })
+			defer c.closeAll()
+			leader := c.leader()
+			c.propose(leader, "before")
+			n := c.nodes[leader]
+			if err := n.ReadIndex(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if c.nodes[(leader+1)%size].BeginRead() != nil {
+				t.Error("a follower began a round")
+			}
+			for _, isolated := range []bool{false, true} {
+				c.hub.setCut(nodeID(leader), isolated)
+				confirmed := n.BeginRead()
+				if confirmed == nil || n.BeginRead() != nil {
+					t.Fatal("want exactly one round at a time")
+				}
+				if got := confirmed(); got == isolated {
+					t.Errorf("isolated %t: confirmed %t", isolated, got)
+				}
+			}
+		})
+	}
+}
