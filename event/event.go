@@ -27,7 +27,8 @@ import (
 //  4. fsm/schemacheck.go: make Check reject it at older cluster versions.
 //  5. log/recordheader.go: assign its field numbers in the record header.
 //  6. httpapi/form: add it to the request and response events; httpapi/request/routeparams.go: add its parameter.
-//  7. Run make generate.
+//  7. event/frames: make needsJSON report it, because the layout of binary frames is fixed.
+//  8. Run make generate.
 //
 // The following code lists fields individually, so decide whether each should support the new one:
 // fsm/projection/expr/event.go and compile.go (expressions), event/cloudevent (CloudEvents),

@@ -17,18 +17,27 @@ type Read struct {
 type Form struct {
 	Schemas any    // the schemas in use; must be comparable
 	Named   string // the schema versions that the client asked for
+	Binary  bool   // the events are binary frames instead of JSON
+}
+
+// Separator returns the text between two encoded events.
+func (f *Form) Separator() string {
+	if f.Binary {
+		return ""
+	}
+	return ","
 }
 
 // Event describes an event in an encoded page.
 type Event struct {
 	Position, Version uint64
-	Begin, End        int // offsets of its JSON in the page
+	Begin, End        int // offsets of its encoding in the page
 	Payload           int // size of its stored data
 }
 
 // Prefix is the cached part of a read.
 type Prefix struct {
-	JSON      []byte // events separated by commas; must not be modified
+	Encoded   []byte // events with separators between them; must not be modified
 	Count     int
 	Payload   int    // total size of the events' stored data
 	Next      uint64 // version at which the read continues
@@ -38,11 +47,11 @@ type Prefix struct {
 
 // entry holds the first events of a stream in one form.
 type entry struct {
-	stream string
-	form   Form
-	first  uint64 // version of the first event
-	json   []byte // each event followed by a comma; append-only, so readers use it without the lock
-	marks  []mark
+	stream  string
+	form    Form
+	first   uint64 // version of the first event
+	encoded []byte // each event followed by a separator; append-only, so readers use it without the lock
+	marks   []mark
 
 	since    uint64 // reads as of an earlier position can't use the entry
 	complete uint64 // the stream has no further event up to this position; 0 if that was never known
@@ -52,8 +61,8 @@ type entry struct {
 
 // mark describes one event of an entry. Both sizes include all earlier events.
 type mark struct {
-	position      uint64
-	json, payload int32
+	position         uint64
+	encoded, payload int32
 }
 
 const (
@@ -62,7 +71,7 @@ const (
 )
 
 func (e *entry) size() int {
-	return entryOverhead + len(e.stream) + len(e.form.Named) + cap(e.json) + markBytes*cap(e.marks)
+	return entryOverhead + len(e.stream) + len(e.form.Named) + cap(e.encoded) + markBytes*cap(e.marks)
 }
 
 // next returns the version that follows the entry's last event.
@@ -87,27 +96,28 @@ func (e *entry) prefix(from uint64, limit int) Prefix {
 	count := min(limit, len(e.marks)-skip)
 	begin, end := e.before(skip), e.before(skip+count)
 	return Prefix{
-		JSON: e.json[begin.json:max(begin.json, end.json-1)], Count: count, Payload: int(end.payload - begin.payload),
+		Encoded: e.encoded[begin.encoded:max(begin.encoded, end.encoded-int32(len(e.form.Separator())))], Count: count, Payload: int(end.payload - begin.payload),
 		Next: e.first + uint64(skip+count), Truncated: e.first > 1,
 	}
 }
 
-// extend adds the events that directly follow the entry's last one, while its JSON and its payloads fit in limit bytes.
+// extend adds the events that directly follow the entry's last one, while their encodings and payloads fit in limit bytes.
 func (e *entry) extend(page []byte, events []Event, limit int) {
+	separator := e.form.Separator()
 	for i, added := range events {
 		if added.Version != e.next() {
 			continue
 		}
-		size := len(e.json) + added.End - added.Begin + 1
+		size := len(e.encoded) + added.End - added.Begin + len(separator)
 		payload := int(e.before(len(e.marks)).payload) + added.Payload
 		if max(size, payload) > limit {
 			return
 		}
-		if size > cap(e.json) { // allocate once for all remaining events
-			e.json = slices.Grow(e.json, min(events[len(events)-1].End-added.Begin+1, limit-len(e.json)))
+		if size > cap(e.encoded) { // allocate once for all remaining events
+			e.encoded = slices.Grow(e.encoded, min(events[len(events)-1].End-added.Begin+1, limit-len(e.encoded)))
 			e.marks = slices.Grow(e.marks, len(events)-i)
 		}
-		e.json = append(append(e.json, page[added.Begin:added.End]...), ',')
+		e.encoded = append(append(e.encoded, page[added.Begin:added.End]...), separator...)
 		e.marks = append(e.marks, mark{added.Position, int32(size), int32(payload)})
 		e.since = max(e.since, added.Position)
 	}

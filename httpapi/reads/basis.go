@@ -11,7 +11,7 @@ import (
 )
 
 // basisOf returns the selection whose validity a response reports, with the "basis" parameter as its After. It returns
-// nil unless the response is a JSON page of events that an append condition can select.
+// nil unless the response is a page of events that an append condition can select.
 func basisOf(p *request.Params, from *selection, as request.Format) *event.Condition {
 	q := from.filter.Query
 	q.Category = cmp.Or(q.Category, from.filter.Category)

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"cairn/client/api"
+	"cairn/event/frames"
 	"cairn/httpapi/request"
 )
 
@@ -21,12 +23,12 @@ const maxLineEvents = 256
 var errNoLine = errors.New("the page is too long for a line")
 
 // lineRead is one read within POST /v1/reads. It acts as the read's http.ResponseWriter and encodes the response as an
-// NDJSON line.
+// NDJSON line, which follows the frames of its events if the client accepts those.
 type lineRead struct {
 	asked   ReadLine
 	header  http.Header
 	line    *request.Buffer
-	hasBody bool
+	status  int
 	hasRoom bool // the read holds a slot in the semaphore lineReads.room
 }
 
@@ -65,7 +67,7 @@ func (l *lineReads) serve(r *lineRead) {
 	get := http.Request{
 		Method: http.MethodGet, URL: target, RequestURI: asked.Target, Body: http.NoBody, Host: all.Host, RemoteAddr: all.RemoteAddr, TLS: all.TLS,
 		Proto: all.Proto, ProtoMajor: all.ProtoMajor, ProtoMinor: all.ProtoMinor,
-		Header: http.Header{"Authorization": all.Header["Authorization"], "X-Forwarded-Prefix": all.Header["X-Forwarded-Prefix"], "Cairn-Log": all.Header["Cairn-Log"]},
+		Header: http.Header{"Authorization": all.Header["Authorization"], "X-Forwarded-Prefix": all.Header["X-Forwarded-Prefix"], "Cairn-Log": all.Header["Cairn-Log"], "Accept": l.accept},
 	}
 	if asked.Log != "" {
 		get.Header["Cairn-Log"] = []string{asked.Log}
@@ -90,10 +92,26 @@ func (r *lineRead) Header() http.Header { return r.header }
 // SetWriteDeadline is a no-op for http.ResponseController, because Write never blocks.
 func (r *lineRead) SetWriteDeadline(time.Time) error { return nil }
 
-// WriteHeader starts the response line, discarding anything written before.
-func (r *lineRead) WriteHeader(status int) {
-	b := strconv.AppendUint(append(r.line.B[:0], `{"request":`...), *r.asked.Request, 10)
-	b = strconv.AppendInt(append(b, `,"status":`...), int64(status), 10)
+// WriteHeader starts the response, discarding anything written before.
+func (r *lineRead) WriteHeader(status int) { r.status, r.line.B = status, r.line.B[:0] }
+
+// maxEnvelope is an upper bound on the size of a response line without its body.
+const maxEnvelope = 320
+
+// Write appends part of the body. Its JSON contains no newline except a trailing one.
+func (r *lineRead) Write(b []byte) (int, error) {
+	if err := r.line.Grow(len(b) + maxEnvelope); err != nil {
+		r.WriteHeader(http.StatusSeeOther)
+		return 0, err
+	}
+	r.line.B = append(r.line.B, b...)
+	return len(b), nil
+}
+
+// end wraps the JSON of the body in a response line.
+func (r *lineRead) end() {
+	b := strconv.AppendUint(append(make([]byte, 0, maxEnvelope), `{"request":`...), *r.asked.Request, 10)
+	b = strconv.AppendInt(append(b, `,"status":`...), int64(r.status), 10)
 	if position := r.header["Cairn-Position"]; len(position) > 0 {
 		b = append(append(b, `,"position":`...), position[0]...)
 	}
@@ -106,25 +124,9 @@ func (r *lineRead) WriteHeader(status int) {
 	if versions := r.header["Cairn-System-Versions"]; len(versions) > 0 {
 		b = request.AppendText(append(b, `,"system_versions":`...), versions[0])
 	}
-	r.line.B, r.hasBody = b, false
-}
-
-// Write appends part of the JSON body to the response line. Handlers emit no newlines except a trailing one, which end
-// removes.
-func (r *lineRead) Write(b []byte) (int, error) {
-	const member = `,"body":`
-	if err := r.line.Grow(len(member) + len(b) + len("}\n")); err != nil {
-		r.WriteHeader(http.StatusSeeOther)
-		return 0, err
+	if len(r.line.B) > 0 {
+		b = append(b, `,"body":`...)
 	}
-	if !r.hasBody {
-		r.line.B, r.hasBody = append(r.line.B, member...), true
-	}
-	r.line.B = append(r.line.B, b...)
-	return len(b), nil
-}
-
-// end closes the response line's JSON object and appends a newline.
-func (r *lineRead) end() {
-	r.line.B = append(bytes.TrimSuffix(r.line.B, []byte("\n")), "}\n"...)
+	_, size := frames.Measure(r.line.B)
+	r.line.B = append(slices.Insert(bytes.TrimSuffix(r.line.B, []byte("\n")), size, b...), "}\n"...)
 }

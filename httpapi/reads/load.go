@@ -59,7 +59,7 @@ func (l *listing) setRewritten(position uint64) {
 	l.x.Header()["Cairn-Rewritten"] = []string{strconv.FormatUint(position, 10)}
 }
 
-// isLoad reports whether a read can use the stream cache: it is an ascending JSON page with all events of a stream.
+// isLoad reports whether a read can use the stream cache: it is an ascending page with all events of a stream.
 func (l *listing) isLoad(q request.ReadOptions, as request.Format) bool {
 	sp := &l.span
 	ofStream := sp.stream != "" && !event.IsSystem(sp.stream) && sp.at > 0
@@ -87,22 +87,22 @@ func (l *listing) load(cache *streamcache.Cache, form streamcache.Form, take fun
 		return false, err
 	}
 	l.version, sp.version = head.Version, max(sp.version, 1)
-	if l.exceedsLine(len(prefix.JSON)) {
+	if l.exceedsLine(len(prefix.Encoded)) {
 		return false, errNoLine
 	}
 	// Buffers are pooled by powers of two. Without memory for the prefix, the log is read in chunks.
-	size := 1 << bits.Len(uint(len(l.out.B)+len(prefix.JSON)))
+	size := 1 << bits.Len(uint(len(l.out.B)+len(prefix.Encoded)))
 	if hit && l.out.Grow(size-len(l.out.B)) == nil {
-		l.out.B = append(l.out.B, prefix.JSON...)
+		l.out.B = append(l.out.B, prefix.Encoded...)
 		l.count, l.dataRead, sp.version = prefix.Count, prefix.Payload, prefix.Next
 		read.From = prefix.Next
 		if l.part < math.MaxInt && !inLine(l.x) {
-			l.part += len(prefix.JSON)
+			l.part += len(prefix.Encoded)
 		}
 	}
 	events := make([]streamcache.Event, 0, min(sp.left(head.Version), maxLineEvents))
 	done, err = l.loadRest(v, head, func(e *event.Event) stepAction {
-		begin := len(l.out.B) + min(l.count, 1) // after the comma
+		begin := len(l.out.B) + min(l.count, len(form.Separator()))
 		action := take(e)
 		if action != stopBefore {
 			events = append(events, streamcache.Event{Position: e.Position, Version: e.Version, Begin: begin, End: len(l.out.B), Payload: len(e.Data)})

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/event"
+	"cairn/event/frames"
 	"cairn/fsm/fsmtest"
 	"cairn/fsm/streamcache"
 	"cairn/httpapi"
@@ -38,10 +39,10 @@ func serveTwins(t testing.TB, store *apitest.Node) twins {
 	return w
 }
 
-// compare sends a read to both servers, as a GET or as a line.
+// compare sends a read to both servers in both formats, as a GET or as a line.
 func (w twins) compare(target, token string, asLine bool) {
 	w.T.Helper()
-	ask := func(s *httpapi.Server) apitest.Answer {
+	ask := func(s *httpapi.Server, accept string) apitest.Answer {
 		r := httptest.NewRequest("GET", w.URL+target, nil)
 		if asLine {
 			r = httptest.NewRequest("POST", w.URL+"/v1/reads", strings.NewReader(fmt.Sprintf(`{"request":1,"target":%q}`, target)))
@@ -50,12 +51,20 @@ func (w twins) compare(target, token string, asLine bool) {
 		if name, value, has := strings.Cut(token, ": "); has {
 			r.Header.Set(name, value)
 		}
+		r.Header.Set("Accept", accept)
 		response := httptest.NewRecorder()
 		s.ServeHTTP(response, r)
 		response.Header().Del("Content-Length") // a large page is chunked only if it is read from the log
 		return apitest.Answer{Status: response.Code, Header: response.Header(), Body: response.Body.String()}
 	}
-	if got, want := ask(w.Server.Server), ask(w.uncached); !reflect.DeepEqual(got, want) {
+	want := ask(w.uncached, "*/*")
+	for _, s := range []*httpapi.Server{w.Server.Server, w.uncached} {
+		got := ask(s, frames.MediaType)
+		if isRedirect := strings.Contains(want.Body, `"status":303`); !isRedirect && framesAsJSON(w.T, got.Body) != want.Body {
+			w.T.Fatalf("%s\nbinary: %.1500q\nJSON:   %.1500s", target, got.Body, want.Body)
+		}
+	}
+	if got := ask(w.Server.Server, "*/*"); !reflect.DeepEqual(got, want) {
 		w.T.Fatalf("%s\ncached:   %d %v %.1500s\nuncached: %d %v %.1500s", target, got.Status, got.Header, got.Body, want.Status, want.Header, want.Body)
 	}
 }

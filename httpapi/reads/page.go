@@ -2,7 +2,6 @@ package reads
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"net/http"
@@ -13,6 +12,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/event/frames"
 	"cairn/fsm/streamcache"
 	"cairn/httpapi/request"
 )
@@ -29,14 +29,16 @@ import (
 //     selection after the last step, and reports either a basis or that it is stale (fsm/basis.go).
 //   - An error sets the status until the first chunk is sent, and aborts the connection afterwards. A partial response
 //     never looks complete.
+//   - Nothing leaves the node before the read barrier has completed, although the first step may overlap it (overlap.go).
 //
 // Four variants change only the first step or the destination of the chunks. A load takes its first events from the
 // stream cache (load.go). A multiplexed read is redirected instead of sending a chunk (line.go). A text search ends its
 // page after a time limit (textsearch.go). NDJSON for a client that needs a Content-Length is measured in a first pass.
 
 const (
-	pageReads  = 128 << 20 // a page also ends after this many payload bytes were read, even if previews send far fewer
-	chunkBytes = 64 << 10  // a larger response is streamed in chunks, the first of which has this size
+	pageReads  = 128 << 20   // a page also ends after this many payload bytes were read, even if previews send far fewer
+	chunkBytes = 64 << 10    // a larger response is streamed in chunks, the first of which has this size
+	pagesTime  = time.Second // a response starts no further page after this time
 )
 
 // listing holds the state of a multi-event response: the range to read and how much has been sent.
@@ -49,6 +51,11 @@ type listing struct {
 	basis   *event.Condition // the selection whose validity the page reports; nil if it reports none
 	limit   int              // maximum number of events; 0 means unlimited
 	maxSize int              // approximate page size limit in bytes, which the first event may exceed; 0 means unlimited
+
+	binary    bool        // events are encoded as frames
+	morePages uint64      // number of pages that may follow the current one in this response
+	isLater   bool        // the current page is not the first of this response
+	round     func() bool // waits for the read barrier if that is still under way; see overlap.go
 
 	version uint64 // version of the stream, if one is read; known after the first step at the latest
 	// first replaces the first step of span in a read that uses the stream cache.
@@ -65,131 +72,6 @@ type listing struct {
 
 	measures bool // measuring pass: chunks are counted in size but not sent
 	length   int  // Content-Length announced after the measuring pass; 0 if none
-}
-
-// readEvents handles GET /v1/events.
-func (s *Service) readEvents(x *request.Exchange) error {
-	p := x.Params()
-	if p.Has("row") != p.Has("projection") {
-		p.Fault("row", "and projection must be given together")
-	} else if name := p.Text("projection"); p.Has("row") {
-		if err := x.Access.Needs("projection "+name, s.MayReadProjection(x.Caller, name)); err != nil {
-			return err
-		}
-		if p.Bounded("row", request.MaxRowKey) == "" {
-			p.Fault("row", "must not be empty")
-		}
-	}
-	f := selection{filter: chosen(x, filterOf(p), p.Choice("system", "true", "false") == "true"), after: p.Position("after", 0), search: searched(p)}
-	return s.events(x, p, f)
-}
-
-// readStream handles GET /v1/streams/{stream}/events.
-func (s *Service) readStream(x *request.Exchange, name string) error {
-	p := x.Params()
-	f := selection{stream: name, from: p.Number("from", 0, 1, request.MaxNumber), filter: filterOf(p)}
-	if event.IsSystem(name) && len(f.filter.Query.Items) > 0 {
-		p.Fault("type", "and tag never match events of system streams: read the stream without them")
-	}
-	if p.Text("order") == "desc" {
-		p.KnowsStream(name, f.from)
-	} else {
-		p.KnowsStream(name, max(f.from, 1)-1) // the client has the versions before "from" and requests the rest
-	}
-	err := s.events(x, p, f)
-	if errors.Is(err, errNoLine) {
-		x.WriteHeader(http.StatusSeeOther)
-		return nil
-	}
-	return err
-}
-
-// selection specifies which events to read and where to start.
-type selection struct {
-	stream string // empty to read the whole log
-	from   uint64 // starting stream version; 0 means the first, or the last in descending order
-	filter event.Filter
-	after  request.Position
-	limit  uint64 // limit from the body of POST /v1/query; 0 if absent
-	search *textSearch
-}
-
-// events responds with a page, an NDJSON stream or a subscription, as the request specifies.
-func (s *Service) events(x *request.Exchange, p *request.Params, from selection) error {
-	as := p.Format(x, request.AsPage, request.AsLines, request.AsSSE, request.AsBatch)
-	q := p.ReadOptions()
-	p.Previews(as)
-	if follows(p, as) {
-		if from.limit > 0 {
-			p.Fault("limit", "has no meaning for a subscription")
-		}
-		if p.Err != nil {
-			return p.Err
-		}
-		return s.follow(x, q, from, as)
-	}
-	q.After = from.after
-	l := &listing{x: x, params: p, search: from.search, basis: basisOf(p, &from, as)}
-	l.span = span{stream: from.stream, version: from.from, filter: from.filter, after: from.after.N, window: defaultWindow}
-	l.bounds(p, as, from.limit)
-	if l.basis != nil {
-		q.Min.N = max(q.Min.N, l.basis.After)
-	}
-	at, err := x.AwaitOptions(p, q)
-	if err != nil {
-		return err
-	}
-	if l.basis != nil {
-		if l.basis.After = cmp.Or(l.basis.After, at); !l.isNextPage() { // only validate vouches for a later basis
-			l.basis.After = min(l.basis.After, at)
-		}
-		return x.WithValidity(s.list(l, q, at, as), l.basis, at)
-	}
-	if p.Has("row") {
-		name, key := p.Text("projection"), p.Text("row")
-		row, err := s.Rows.EventsOf(x.Within(q.Timeout), name, key, at)
-		if err != nil {
-			return s.RowError(err, name, key)
-		}
-		defer row.Close()
-		l.span.row = row
-	}
-	return s.list(l, q, at, as)
-}
-
-// follows reports whether the request is a subscription. If so, it records an error in p for parameters that
-// subscriptions do not support.
-func follows(p *request.Params, as request.Format) bool {
-	if p.Choice("follow", "false", "true") != "true" && as != request.AsSSE {
-		return false
-	}
-	if as == request.AsBatch {
-		p.Fault("follow", "has no meaning for a batch of CloudEvents")
-	}
-	for _, name := range [...]string{"limit", "order", "at_position", "before", "text", "row", "basis"} {
-		if p.Has(name) {
-			p.Fault(name, "has no meaning for a subscription")
-		}
-	}
-	return true
-}
-
-// bounds parses the limit, order and before parameters. limit is the fallback from a query's body, or 0 if there is
-// none.
-func (l *listing) bounds(p *request.Params, as request.Format, limit uint64) {
-	l.span.backward = p.Choice("order", "asc", "desc") == "desc"
-	l.span.before = p.Position("before", 1).N
-	if p.Has("before") && !l.span.backward {
-		p.Fault("before", "is for order=desc; to read as of a position, use at_position")
-	}
-	if as == request.AsLines {
-		l.limit = int(min(p.Number("limit", limit, 1, request.MaxNumber), 1<<62))
-		return
-	}
-	l.limit, l.maxSize = int(p.Number("limit", cmp.Or(limit, request.DefaultLimit), 1, request.MaxLimit)), request.PageBytes
-	if limit > request.MaxLimit && !p.Has("limit") {
-		p.Err = cmp.Or(p.Err, request.OutOfRange("limit", limit, 1, request.MaxLimit))
-	}
 }
 
 // list reads the events of l as of position at and writes them in the given format.
@@ -210,7 +92,7 @@ func (s *Service) list(l *listing, q request.ReadOptions, at uint64, as request.
 	l.x.SetPosition(at)
 	l.x.LiftDeadline() // a large read may outlast the server's write timeout
 	if cache := s.Reads.StreamCache(); cache.Enabled() && l.isLoad(q, as) {
-		form := streamcache.Form{Schemas: l.form.Source, Named: q.Schemas.String()}
+		form := streamcache.Form{Schemas: l.form.Source, Named: q.Schemas.String(), Binary: l.binary}
 		l.first = func(take func(*event.Event) stepAction) (bool, error) { return l.load(cache, form, take) }
 	} else if err := l.locate(s.Reads); err != nil {
 		return err
@@ -220,39 +102,76 @@ func (s *Service) list(l *listing, q request.ReadOptions, at uint64, as request.
 	defer func() { l.x.Meter.CountRead(l.count) }()
 	switch as {
 	case request.AsPage:
-		return l.page()
+		return l.pages()
 	case request.AsBatch:
 		return l.batch()
 	}
 	return l.lines()
 }
 
-// page writes the events as one JSON document.
-func (l *listing) page() error {
-	l.x.Header()["Content-Type"] = request.MediaJSON
+// pages writes one page, or as many as the client accepts in this response.
+func (l *listing) pages() error {
+	media := request.MediaJSON
+	if l.binary {
+		media = request.MediaFrames
+	}
+	l.x.Header()["Content-Type"] = media
 	if !inLine(l.x) && (l.form.Stops || l.x.NeedsLength()) {
 		l.part = math.MaxInt // buffer the whole page, so that a schema error can set the status and the length is known
 	}
-	l.out.B = append(l.out.B, `{"events":[`...)
-	done, err := l.run(func(a request.SentEvent) {
-		if l.count > 0 {
-			l.out.B = append(l.out.B, ',')
+	for begun := time.Now(); ; l.morePages-- {
+		done, err := l.page()
+		if err != nil {
+			return err
 		}
-		l.out.B = event.AppendJSON(l.out.B, a.Event)
-	})
-	if err != nil {
-		return err
+		// The client continues with a new request, which is subject to rate limits and does not delay a shutdown.
+		isLast := done || l.morePages == 0 || time.Since(begun) > pagesTime || l.x.Meter.Delay() > 0 || l.x.Ending.Err() != nil
+		if isLast && l.x.Status == 0 {
+			return l.x.AnswerAs(media, http.StatusOK, l.out.B)
+		}
+		if err := l.x.Send(l.out.B); err != nil || isLast {
+			return err
+		}
+		if err := l.x.Flush(); err != nil {
+			return err
+		}
+		l.x.LiftDeadline()
+		l.x.Timer.TakesLong()
+		l.x.Access.EndWithToken()
+		l.x.Meter.CountRead(l.count)
+		l.out.B, l.pump, l.count, l.size, l.dataRead, l.full, l.isLater = l.out.B[:0], nil, 0, 0, 0, false, true
+	}
+}
+
+// page produces one page, whose last chunk stays in l.out. It returns true if no page follows.
+func (l *listing) page() (done bool, err error) {
+	const begin = `{"events":[`
+	put := func(a request.SentEvent) { l.out.B = frames.Append(l.out.B, a.Event) }
+	if !l.binary {
+		l.out.B = append(l.out.B, begin...)
+		put = func(a request.SentEvent) {
+			if l.count > 0 {
+				l.out.B = append(l.out.B, ',')
+			}
+			l.out.B = event.AppendJSON(l.out.B, a.Event)
+		}
+	}
+	if done, err = l.run(put); err != nil {
+		return false, err
 	}
 	validity, err := l.validate()
 	if err != nil {
-		return err
+		return false, err
 	}
 	next := ""
 	if !done {
 		next = l.next()
 	}
 	if err := l.out.Grow(len(next) + 256); err != nil {
-		return err
+		return false, err
+	}
+	if l.binary {
+		l.out.B = append(l.out.B, begin...)
 	}
 	l.out.B = append(l.out.B, ']')
 	switch {
@@ -265,11 +184,8 @@ func (l *listing) page() error {
 	if next != "" { // clients find this field without parsing the page, so it must be the last
 		l.out.B = request.AppendText(append(l.out.B, `,"next":`...), next)
 	}
-	l.out.B = append(l.out.B, '}')
-	if l.x.Status == 0 {
-		return l.x.Answer(http.StatusOK, l.out.B)
-	}
-	return l.x.Send(request.Newline(l.out.B))
+	l.out.B = append(l.out.B, "}\n"...)
+	return done, nil
 }
 
 // skipped reports whether to_time or a client-supplied before may have excluded newer matching events, in which case
@@ -346,14 +262,12 @@ func (l *listing) run(put func(request.SentEvent)) (done bool, err error) {
 		if l.search != nil {
 			l.search.begun = time.Now()
 		}
-		if l.size == 0 && l.search == nil {
+		if l.size == 0 && l.search == nil && !l.isLater {
 			err = read()
 		} else { // large responses and text searches share CPU time with other large reads
 			err = l.x.Node.Turns.Run(l.x.Request.Context(), read, func() error { return nil })
 		}
-		if err == nil {
-			err = l.fault
-		}
+		err = cmp.Or(l.confirm(), err, l.fault)
 		if l.search != nil && l.maxSize > 0 && l.search.isOver() {
 			l.full = true
 		}

@@ -42,7 +42,11 @@ func (s *Service) readLines(x *request.Exchange) error {
 		x.Header()["Connection"] = []string{"close"} // part of the body may stay unread
 	}
 	x.SetPosition(s.Applied())
-	x.Stream(request.MediaLines)
+	media, accept := request.MediaLines, []string(nil)
+	if x.Accepted(nil, request.AsLines, request.AsFrames) == request.AsFrames {
+		media, accept = request.MediaFrames, request.MediaFrames
+	}
+	x.Stream(media)
 	x.WriteHeader(http.StatusOK)
 	if err := x.Flush(); err != nil {
 		return err
@@ -51,7 +55,7 @@ func (s *Service) readLines(x *request.Exchange) error {
 
 	ctx, cancel := context.WithCancel(x.Request.Context())
 	defer cancel()
-	l := &lineReads{s: s, x: x, ctx: ctx, cancel: cancel, room: make(chan struct{}, maxLineReads), idle: make(chan *lineRead), answers: make(chan *lineRead, maxLineReads)}
+	l := &lineReads{s: s, x: x, accept: accept, ctx: ctx, cancel: cancel, room: make(chan struct{}, maxLineReads), idle: make(chan *lineRead), answers: make(chan *lineRead, maxLineReads)}
 	l.sending, l.stalled = make(chan struct{}, 1), x.StallAlarm()
 	defer l.stalled.Close()
 	stopReading := func() { _ = x.Controller.SetReadDeadline(time.Unix(1, 0)) } // fails only for test writers, which do not support deadlines
@@ -88,6 +92,7 @@ func (s *Service) readLines(x *request.Exchange) error {
 type lineReads struct {
 	s       *Service
 	x       *request.Exchange
+	accept  []string        // Accept header of each read
 	ctx     context.Context // parent context of all reads
 	cancel  context.CancelFunc
 	room    chan struct{}  // semaphore with one element per read whose response is not yet sent

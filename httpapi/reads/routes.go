@@ -27,8 +27,9 @@ func (s *Service) Routes() []request.Route {
 				{Name: "type", Form: "[]string", Text: "Match events of this type. If repeated, any of the types matches."},
 				{Name: "tag", Form: "[]string", Text: "Match events with this tag. If repeated, all tags are required."},
 				request.ParamBasis,
+				request.ParamPages,
 			},
-			Answers: []request.Given{{Status: 200, Form: "StreamEventPage application/x-ndjson=FollowLine application/cloudevents-batch+json=CloudEvents " +
+			Answers: []request.Given{{Status: 200, Form: "StreamEventPage application/x-ndjson=FollowLine application/vnd.cairn.frames=string application/cloudevents-batch+json=CloudEvents " +
 				"text/event-stream=ReadStreamEventStream", Text: "The events. If the stream does not exist, a subscription waits for its first event and a plain read returns 404.", Headers: "Cairn-Rewritten Cairn-System-Versions Link ETag"}},
 		},
 		{
@@ -66,8 +67,9 @@ func (s *Service) Routes() []request.Route {
 					"an index on event data. It also requires permission to read the projection. Not supported for subscriptions."},
 				{Name: "row", Form: "string", Text: "Key of the row."},
 				request.ParamBasis,
+				request.ParamPages,
 			},
-			Answers: []request.Given{{Status: 200, Form: "EventPage application/x-ndjson=FollowLine application/cloudevents-batch+json=CloudEvents " +
+			Answers: []request.Given{{Status: 200, Form: "EventPage application/x-ndjson=FollowLine application/vnd.cairn.frames=string application/cloudevents-batch+json=CloudEvents " +
 				"text/event-stream=ReadEventsEventStream", Text: "Events.", Headers: "Cairn-Rewritten Cairn-System-Versions Link"}},
 		},
 		{
@@ -100,10 +102,10 @@ func (s *Service) Routes() []request.Route {
 		{
 			Method: "POST", Path: "/v1/query", Handle: s.query, May: mayQuerySomething, Traits: request.TakesParams,
 			ID: "query", Summary: "Query events by types and tags",
-			Params:   []request.Param{request.ParamAfter, request.ParamBefore, request.ParamLimit, request.ParamOrder, request.ParamAtPosition, request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamRaw, request.ParamSchemas, request.ParamAccept, request.ParamPreview, request.ParamFollow, request.ParamLastEventId, request.ParamBasis},
+			Params:   []request.Param{request.ParamAfter, request.ParamBefore, request.ParamLimit, request.ParamOrder, request.ParamAtPosition, request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamRaw, request.ParamSchemas, request.ParamAccept, request.ParamPreview, request.ParamFollow, request.ParamLastEventId, request.ParamBasis, request.ParamPages},
 			Body:     "QueryJson",
 			BodyText: "The query. `after` and `limit` in the URL override those in the body.",
-			Answers:  []request.Given{{Status: 200, Form: "EventPage application/x-ndjson=FollowLine application/cloudevents-batch+json=CloudEvents text/event-stream=QueryEventStream", Text: "Events.", Headers: "Cairn-Rewritten Cairn-System-Versions Link"}},
+			Answers:  []request.Given{{Status: 200, Form: "EventPage application/x-ndjson=FollowLine application/vnd.cairn.frames=string application/cloudevents-batch+json=CloudEvents text/event-stream=QueryEventStream", Text: "Events.", Headers: "Cairn-Rewritten Cairn-System-Versions Link"}},
 		},
 		{
 			Method: "POST", Path: "/v1/reads", Handle: s.readLines, // permissions are checked separately for each line
@@ -113,7 +115,7 @@ func (s *Service) Routes() []request.Route {
 				"must then resend the outstanding reads.",
 			Body:     "application/x-ndjson=ReadLine",
 			BodyText: "One line per read, with no limit on their number. Read the response while sending. Over HTTP/1.1 the connection closes after the request.",
-			Answers:  []request.Given{{Status: 200, Form: "application/x-ndjson=ReadAnswer", Text: "One line per read, in any order."}},
+			Answers:  []request.Given{{Status: 200, Form: "application/x-ndjson=ReadAnswer application/vnd.cairn.frames=string", Text: "One line per read, in any order."}},
 		},
 		{
 			Method: "GET", Path: "/v1/counts", Handle: s.readCounts, May: mayReadChosen, Traits: request.TakesParams,

@@ -16,6 +16,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/event/frames"
 	"cairn/feature/usage"
 	"cairn/fsm/access"
 	"cairn/fsm/projection"
@@ -25,6 +26,7 @@ import (
 var (
 	MediaJSON       = []string{"application/json"}
 	MediaLines      = []string{"application/x-ndjson"}
+	MediaFrames     = []string{frames.MediaType}
 	MediaSSE        = []string{"text/event-stream"}
 	MediaProblem    = []string{"application/problem+json"}
 	MediaCloudEvent = []string{"application/cloudevents+json"}

@@ -186,6 +186,7 @@ const (
 	AsSSE                      // server-sent events
 	AsBatch                    // CloudEvents, batched
 	AsCloudEvent               // a CloudEvent, structured
+	AsFrames                   // like AsPage, with the events as binary frames
 )
 
 // Previews records an error if the preview parameter is combined with a CloudEvents format.
@@ -197,6 +198,7 @@ func (p *Params) Previews(as Format) {
 
 var formats = map[string]Format{
 	MediaJSON[0]: AsPage, MediaLines[0]: AsLines, MediaSSE[0]: AsSSE, MediaBatch[0]: AsBatch, MediaCloudEvent[0]: AsCloudEvent,
+	MediaFrames[0]: AsFrames,
 }
 
 // Format negotiates the response format like Exchange.Accepted, and records an error if the accept parameter names a
@@ -219,6 +221,9 @@ func (x *Exchange) Accepted(query url.Values, offered ...Format) Format {
 	headers := x.Request.Header["Accept"]
 	if text := acceptText(query); text != "" {
 		headers = []string{text}
+	}
+	if len(headers) == 1 && headers[0] == MediaFrames[0] && slices.Contains(offered, AsFrames) { // skip the parser for loads
+		return AsFrames
 	}
 	best, weight, others := AsPage, 0.0, 0.0
 	for _, header := range headers {

@@ -25,6 +25,8 @@ type ReadOptions struct {
 	Schemas SchemaNumbers // the schema versions that the client expects
 	Preview int           // truncate event data to this many bytes; 0 disables truncation
 	Timeout time.Duration
+	// RoundBegun means that the caller has started the read barrier, and waits for it before it responds.
+	RoundBegun bool
 
 	times *times // the request's phase timings; nil if they are not recorded
 }
@@ -101,7 +103,7 @@ func (x *Exchange) AwaitRead(p *Params, more ...Position) (uint64, error) {
 func (n *Node) confirm(ctx context.Context, q ReadOptions) error {
 	begun := time.Now()
 	err := n.awaitRecent(ctx, q)
-	if took := q.times.note(confirming, begun); !q.Local && q.At.N == 0 {
+	if took := q.times.note(confirming, begun); !q.Local && q.At.N == 0 && !q.RoundBegun {
 		n.Metrics.readWait.Observe(took.Seconds())
 	}
 	if least := max(q.At.N, q.Min.N); err == nil && least > n.Applied() {
@@ -127,7 +129,15 @@ func (n *Node) awaitRecent(ctx context.Context, q ReadOptions) error {
 	if err := n.Cluster.Superseded(); err != nil { // the latest appends are in another log
 		return err
 	}
+	if q.RoundBegun {
+		return nil
+	}
 	return n.Cluster.ReadIndex(ctx)
+}
+
+// ObserveReadWait records the time that the request has waited for a read barrier which it started itself.
+func (x *Exchange) ObserveReadWait(since time.Time) {
+	x.Node.Metrics.readWait.Observe(x.Timer.times.note(confirming, since).Seconds())
 }
 
 // AwaitStart waits until the node has applied everything that was committed when it started, so that local reads do not

@@ -47,6 +47,7 @@ var (
 	ParamBefore = Param{"before", "Place", "With `order=desc`, return only events before this position. The `next` URL sets it."}
 	ParamFollow = Param{"follow", "bool default=false", "Subscribe: keep the response open and send new events as NDJSON, or as server-sent events if the client accepts them. Cannot " +
 		"be combined with `limit`, `order`, `before` or `at_position`."}
+	ParamPages       = Param{"Cairn-Pages", "uint min=1 default=1", "With `Accept: application/vnd.cairn.frames`, the number of pages that the response may contain."}
 	ParamLastEventId = Param{"Last-Event-ID", "string", "Resume a subscription after this position, given as `<position>@<log id>` or `<position>`. Overrides `after` and `from`."}
 	ParamAccept      = Param{"accept", "string enum=application/json|application/x-ndjson|application/cloudevents-batch+json|text/event-stream", "The response format: a JSON page, one event per line, a CloudEvents batch, or a subscription with server-sent events. " +
 		"Overrides the Accept header."}
@@ -94,6 +95,7 @@ var SharedParams = map[Param]string{
 	ParamAfter:          "after",
 	ParamBefore:         "before",
 	ParamFollow:         "follow",
+	ParamPages:          "pages",
 	ParamLastEventId:    "last_event_id",
 	ParamAccept:         "accept",
 	ParamIdempotencyKey: "idempotency_key",
