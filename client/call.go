@@ -14,6 +14,8 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
+
+	"cairn/event/frames"
 )
 
 const (
@@ -56,6 +58,7 @@ type call struct {
 	redirects bool // follow HTTP redirects
 	shares    bool // the request reads the first page of a stream, so it may use a shared connection
 	resumes   bool // the request continues an earlier read, so its page is probably small
+	pages     int  // if positive, the response may consist of up to this many binary pages
 	pooled    bool // read the response into a pooled buffer (pageMemory)
 }
 
@@ -78,6 +81,7 @@ type response struct {
 	body   []byte
 	memory *pageMemory // pooled buffer that backs body; nil if body is not pooled
 	node   string      // address of the responding node
+	more   *pageStream // the pages that follow body in the same response; nil if there are none
 }
 
 func (a *response) position() uint64 {
@@ -207,7 +211,12 @@ func (c *Client) exchange(ctx context.Context, node string, r *call) (_ *respons
 	defer func() { err = c.nameProxy(node, err) }()
 	limit := cmp.Or(r.limit, c.cfg.AttemptTimeout)
 	w := newWire(ctx, node, limit+time.Duration(len(r.body))*time.Second/uploadRate)
-	defer w.end()
+	var more *pageStream
+	defer func() {
+		if more == nil {
+			w.end()
+		}
+	}()
 	var body io.Reader
 	if r.body != nil {
 		body = bytes.NewReader(r.body)
@@ -218,6 +227,12 @@ func (c *Client) exchange(ctx context.Context, node string, r *call) (_ *respons
 	}
 	if r.body != nil {
 		req.Header.Set("Content-Type", typeJSON)
+	}
+	if r.pages > 0 {
+		req.Header.Set("Accept", frames.MediaType) // nodes up to release 0.6 respond with JSON
+	}
+	if r.pages > 1 {
+		req.Header.Set(frames.HeaderPages, strconv.Itoa(r.pages))
 	}
 	for name, value := range r.header {
 		req.Header.Set(name, value)
@@ -232,6 +247,10 @@ func (c *Client) exchange(ctx context.Context, node string, r *call) (_ *respons
 	resp, err := w.send(transport, req)
 	if err != nil {
 		return nil, err
+	}
+	if r.pages > 1 && resp.StatusCode == http.StatusOK && resp.Header.Get("Content-Type") == frames.MediaType {
+		more = newPageStream(w, resp, limit)
+		return more.next(r.buffer)
 	}
 	defer resp.Body.Close()
 	a, buffer := &response{status: resp.StatusCode, header: resp.Header, node: node}, r.buffer
@@ -255,10 +274,14 @@ func (c *Client) exchange(ctx context.Context, node string, r *call) (_ *respons
 	return a, nil
 }
 
-// isCut reports whether a JSON body is truncated even though the response ended normally, which some proxies cause.
+// isCut reports whether a body is truncated even though the response ended normally, which some proxies cause.
 // Nodes end each document with its only newline, so a trailing newline avoids validating the body. Nodes before release
 // 0.5 do not send that newline.
 func isCut(resp *http.Response, body []byte) bool {
+	if resp.Header.Get("Content-Type") == frames.MediaType {
+		_, size := frames.Measure(body)
+		return !bytes.HasPrefix(body[size:], []byte("{")) || !bytes.HasSuffix(body, []byte("\n"))
+	}
 	if resp.ContentLength >= 0 || resp.Request.Method == http.MethodHead || resp.Header.Get("Content-Type") != typeJSON {
 		return false
 	}

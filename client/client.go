@@ -172,6 +172,7 @@ type Client struct {
 	streaming http.RoundTripper
 	http1Only sync.Map      // addresses of nodes that don't support HTTP/2
 	silence   time.Duration // idle timeout of subscriptions: streamSilence, or shorter in tests
+	fastPage  time.Duration // fastPage, except in tests
 	delay     time.Duration // probeDelay, or longer in tests
 	nodes     nodes
 	history   history
@@ -199,7 +200,7 @@ func New(cfg Config) (*Client, error) {
 	cfg.MinBackoff = cmp.Or(cfg.MinBackoff, 20*time.Millisecond)
 	cfg.MaxBackoff = cmp.Or(cfg.MaxBackoff, time.Second)
 	cfg.Schemas = maps.Clone(cfg.Schemas)
-	c := &Client{cfg: cfg, plain: cfg.Transport, streaming: cfg.Streaming, silence: streamSilence, delay: probeDelay}
+	c := &Client{cfg: cfg, plain: cfg.Transport, streaming: cfg.Streaming, silence: streamSilence, delay: probeDelay, fastPage: fastPage}
 	c.open, c.close = context.WithCancel(context.Background())
 	c.history.seen, c.history.ancestors = make(map[string]uint64), make(map[string][]event.Ancestor)
 	c.sharing.unshared = make(map[string]time.Time)

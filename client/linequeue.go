@@ -27,6 +27,7 @@ type lineQueue struct {
 	first   uint64        // sequence number of lines[0]
 	bytes   int           // total size of the queued lines
 	touched int           // length of the prefix of lines that may have been sent on any connection
+	alone   int           // number of consecutive lines that were added to an empty queue
 	ended   bool          // no more lines are added
 	stopped bool          // no more lines are added or sent
 	heard   time.Time     // when a line last completed
@@ -36,6 +37,9 @@ type lineQueue struct {
 	next    int          // index of the next line to send on the current connection
 	out     bytes.Buffer // encoded lines that the transport has not read yet
 }
+
+// aloneLines is the value of lineQueue.alone from which a connection assumes that it has a single caller.
+const aloneLines = 4
 
 // queuedLine is one pending append or read, encoded as an NDJSON line.
 type queuedLine struct {
@@ -87,6 +91,9 @@ func (q *lineQueue) push(l *queuedLine, wait bool) bool {
 	}
 	if q.ended || q.stopped {
 		return false
+	}
+	if q.alone++; len(q.lines) > 0 {
+		q.alone = 0
 	}
 	l.since = time.Now()
 	q.lines = append(q.lines, l)
@@ -253,7 +260,8 @@ type lineBody struct {
 }
 
 // Read fills to with queued lines. After blocking it yields the processor once, so that callers that were woken by the
-// same batch of responses can queue their next lines and have them sent as one batch.
+// same batch of responses can queue their next lines and have them sent as one batch. A single caller would only pay
+// for waking another thread.
 func (b *lineBody) Read(to []byte) (int, error) {
 	q := b.q
 	q.mu.Lock()
@@ -268,6 +276,9 @@ func (b *lineBody) Read(to []byte) (int, error) {
 			return 0, io.EOF
 		}
 		q.more.Wait()
+		if b.named && q.alone >= aloneLines {
+			continue
+		}
 		q.mu.Unlock()
 		runtime.Gosched()
 		q.mu.Lock()

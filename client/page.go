@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event"
+	"cairn/event/frames"
 )
 
 const (
@@ -69,8 +71,9 @@ func eachLinked[P, T any](ctx context.Context, c *Client, r *call, limit int, yi
 	})
 }
 
-// iterate yields the events of all pages. A caller that needs a second page is likely to keep reading, so from then on
-// iterate requests larger pages and prefetches the next page while the caller consumes the current one.
+// iterate yields the events of all pages. A caller that needs a second page is likely to keep reading. From then on,
+// iterate streams the pages if it can. Otherwise it requests larger pages, and prefetches one while the caller
+// consumes another.
 func (c *Client) iterate(ctx context.Context, o ReadOptions, first func(*ReadOptions) (*call, error)) iter.Seq2[event.Event, error] {
 	return func(yield func(event.Event, error) bool) {
 		o, left := o, o.Limit // left <= 0 means no limit
@@ -78,22 +81,35 @@ func (c *Client) iterate(ctx context.Context, o ReadOptions, first func(*ReadOpt
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		r, err := first(&o)
-		ask := func() (*response, error) { return c.do(ctx, r) }
+		var open *pageStream
+		ask := func() (*response, error) {
+			if open != nil {
+				if a, err := open.next(r.buffer); err == nil && ctx.Err() == nil {
+					return a, nil
+				}
+			}
+			return c.do(ctx, r)
+		}
 		get := ask
-		var events []event.Event // events of the current page; the next page reuses the slice
-		var spare []byte         // buffer for the next response
+		memory := eventMemories.Get().(*[]event.Event)
+		events := *memory // events of the current page; the next page reuses the slice
+		defer func() { releaseEvents(memory, events) }()
+		var spare []byte // buffer for the next response
 		for second := false; err == nil; second = true {
 			var a *response
 			if a, err = get(); err != nil {
 				break
 			}
-			asked, p := r, a.outline(r)
-			fetchAhead := second && p.Next != "" && (left <= 0 || left > largePage)
+			open = a.more
+			asked, p, received := r, a.outline(r), time.Now()
+			canStream := a.header.Get("Content-Type") == frames.MediaType && c.allowsLongRequests()
+			fetchAhead := second && !canStream && p.Next != "" && (left <= 0 || left > largePage)
 			if fetchAhead {
 				r, spare = p.nextLarge(left-largePage, spare), nil
 				get = sync.OnceValues(ask)
 				go get() // the next iteration waits for the result, or cancel aborts it
 			}
+			clear(events)
 			if p, err = a.page(asked, events); err != nil {
 				break
 			}
@@ -102,8 +118,9 @@ func (c *Client) iterate(ctx context.Context, o ReadOptions, first func(*ReadOpt
 				break
 			}
 			events, spare = p.Events, a.body // decoded events do not reference the body, so it can be reused
-			if p.Next == "" {
+			if p.Next == "" || left > 0 && left <= len(events) {
 				a.release()
+				open.finish()
 			}
 			for i := range events {
 				if !yield(events[i], nil) {
@@ -113,22 +130,35 @@ func (c *Client) iterate(ctx context.Context, o ReadOptions, first func(*ReadOpt
 					return
 				}
 			}
-			if p.Next == "" {
+			switch {
+			case p.Next == "":
 				return
-			}
-			if !fetchAhead {
-				r, spare = p.nextLarge(left, spare), nil
-				get = ask
+			case canStream && time.Since(received) < c.fastPage:
+				r, spare, get = p.nextPages(left, spare), nil, ask
+			case !fetchAhead:
+				if open != nil {
+					open.w.end()
+				}
+				r, spare, get, open = p.nextLarge(left, spare), nil, ask, nil
 			}
 		}
 		yield(event.Event{}, err)
 	}
 }
 
+// eventMemories pools the slices into which iterators decode their pages.
+var eventMemories = sync.Pool{New: func() any { return new([]event.Event) }}
+
+func releaseEvents(memory *[]event.Event, events []event.Event) {
+	clear(events)
+	*memory = events[:0]
+	eventMemories.Put(memory)
+}
+
 // next returns the request for the next page.
 func (p *Page) next() *call {
 	r := *p.request
-	r.target, r.log, r.position, r.shares = p.Next, p.Log, p.Position, false
+	r.target, r.log, r.position, r.shares, r.pages = p.Next, p.Log, p.Position, false, 1
 	return &r
 }
 
@@ -185,12 +215,18 @@ func (a *response) outline(r *call) Page {
 
 // page decodes the response to r as a page. It reuses buffer for the events if it is large enough.
 func (a *response) page(r *call, buffer []event.Event) (Page, error) {
-	form, events, ok := decodeUsualPage(a.body, buffer)
+	framed, document, err := frames.Decode(buffer[:0], a.body)
+	if err != nil {
+		return Page{}, fmt.Errorf("response of %s, %w", a.node, err)
+	}
+	form, events, ok := decodeUsualPage(document, buffer)
 	if !ok {
-		var err error
-		if form, events, err = decodePage(a.node, a.body); err != nil {
+		if form, events, err = decodePage(a.node, document); err != nil {
 			return Page{}, err
 		}
+	}
+	if len(framed) > 0 {
+		events = framed
 	}
 	p := a.outline(r)
 	p.Events, p.Version, p.Next, p.Head = events, form.Version, localTarget(a.node, form.Next), form.Head

@@ -34,6 +34,7 @@ const (
 type sharing struct {
 	forReads  bool                       // this instance belongs to readSharing and carries reads
 	appending atomic.Int32               // appends in progress
+	http2     atomic.Bool                // the next connection uses HTTP/2, because one with HTTP/1.1 could not be opened
 	alone     atomic.Uint64              // number of calls sent as standalone requests
 	conn      atomic.Pointer[sharedConn] // latest connection, which may be opening or closed; nil if there has been none
 	lines     sync.Pool                  // pool of *queuedLine; not global, because a synctest bubble needs its own channels
@@ -65,7 +66,7 @@ func (h *sharing) open(c *Client, node string) {
 	if h.closed || time.Now().Before(h.unshared[node]) || old != nil && old.node == node && !old.isOver() {
 		return
 	}
-	if c.cfg.Transport != nil && c.cfg.Streaming == nil || c.needsShortRequests(node) {
+	if !c.allowsLongRequests() || c.needsShortRequests(node) {
 		h.unshared[node] = time.Now().Add(sharedAgain)
 		return
 	}
@@ -76,6 +77,10 @@ func (h *sharing) open(c *Client, node string) {
 	h.conn.Store(s)
 	go s.run() // exits when the connection is idle, breaks or is closed
 }
+
+// allowsLongRequests reports whether the client may keep a request open between calls. A custom transport may buffer
+// responses or limit its connections.
+func (c *Client) allowsLongRequests() bool { return c.cfg.Transport == nil || c.cfg.Streaming != nil }
 
 // newLine returns a line from the pool. Once the line has completed, the caller may return it with reuse.
 func (h *sharing) newLine() *queuedLine {

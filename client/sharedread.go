@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event/appendjson"
+	"cairn/event/frames"
 )
 
 const (
@@ -34,7 +36,6 @@ const (
 type readSharing struct {
 	sharing
 	redirected atomic.Int32 // number of upcoming reads that bypass the shared connection
-	http2      atomic.Bool  // the next connection uses HTTP/2, because one with HTTP/1.1 could not be opened
 }
 
 // sharedReads returns the open connection for reads to a node. If there is none it returns nil, and opens one in
@@ -119,19 +120,19 @@ func isSlow(waited time.Duration, bytes int64) bool {
 // receiveReads dispatches read responses to their callers until the connection closes.
 func (s *sharedConn) receiveReads() error {
 	for {
-		line, err := s.answers.readLine()
+		memory := newPageMemory()
+		b, err := frames.ReadPage((*memory)[:0], s.answers.r)
 		if err != nil {
 			return err
 		}
-		s.received.Add(int64(len(line)))
-		a, err := decodeReadAnswer(line)
+		s.received.Add(int64(len(b)))
+		_, size := frames.Measure(b)
+		a, err := decodeReadAnswer(bytes.TrimSpace(b[size:]))
 		if err != nil {
 			return fmt.Errorf("%s: decode read response: %w", s.node, err)
 		}
 		if l := s.queue.answer(a.Request); l != nil {
-			a.memory = newPageMemory()
-			*a.memory = append((*a.memory)[:0], a.Body...)
-			a.Body = jsontext.Value(*a.memory)
+			a.memory, a.Body = memory, append(b[:size], a.Body...) // the frames and the body form a page
 			l.read = a
 			l.finish(Result{}, nil)
 		}

@@ -30,6 +30,7 @@ func (c *Client) hooks() testhook.Client {
 		Plain:          &c.plain,
 		Streaming:      &c.streaming,
 		SetDialer:      c.setDialer,
+		FastPage:       &c.fastPage,
 		ProbeDelay:     &c.delay,
 		Appending:      &c.sharing.appending,
 		ShareAppends:   func() bool { return c.shared() != nil },

@@ -35,6 +35,7 @@ func TestProxies_ClientsWork(t *testing.T) {
 			var all sync.WaitGroup
 			for name, test := range map[string]func(*testing.T){
 				"commands":   func(t *testing.T) { l.testCommands(t, url) },
+				"formats":    func(t *testing.T) { l.testFormats(t, url) },
 				"python":     func(t *testing.T) { output(t, l.command(t, url, "python3", "testdata/client.py")) },
 				"typescript": func(t *testing.T) { output(t, l.command(t, url, "node", "testdata/client.mjs")) },
 			} {
@@ -70,6 +71,34 @@ func (l *lab) testGo(t *testing.T, url string, shares bool) {
 			})
 		}
 		all.Wait()
+	}
+}
+
+// testFormats compares a streamed binary scan with the same read in NDJSON.
+func (l *lab) testFormats(t *testing.T, url string) {
+	c, err := client.New(client.Config{Nodes: []string{url}, CA: l.ca, AttemptTimeout: patience})
+	check(t, err)
+	defer c.Close()
+	events := make([]event.Event, 700)
+	for i := range events {
+		events[i] = event.Event{Type: "Scanned", ContentType: "image/png", Data: bytes.Repeat([]byte{byte(i)}, i)}
+	}
+	for range 5 {
+		_, err := c.Append(t.Context(), "formats", events)
+		check(t, err)
+	}
+	var got []byte
+	for e, err := range c.AllOfStream(t.Context(), "formats", client.ReadOptions{}) {
+		check(t, err)
+		got = append(event.AppendJSON(got, &e), '\n')
+	}
+	resp, err := l.http.Get(url + "/v1/streams/formats/events?accept=application/x-ndjson")
+	check(t, err)
+	defer resp.Body.Close()
+	want, err := io.ReadAll(resp.Body)
+	check(t, err)
+	if count := bytes.Count(got, []byte("\n")); count != 5*len(events) || !bytes.Equal(got, want) {
+		t.Errorf("the binary scan has %d events in %d bytes of JSON; NDJSON has %d bytes", count, len(got), len(want))
 	}
 }
 

@@ -49,6 +49,7 @@ func newClient(t *testing.T, change func(*client.Config), nodes ...string) *clie
 		t.Fatal(err)
 	}
 	*testhook.Of(c).ProbeDelay = time.Minute
+	*testhook.Of(c).FastPage = 0
 	t.Cleanup(c.Close)
 	return c
 }
@@ -106,6 +107,7 @@ func meddle(s *memserver.Server, answer func(id string, decide func() string) st
 			return
 		}
 		control := http.NewResponseController(w)
+		_ = control.EnableFullDuplex()
 		_, at := s.Machine.Applied()
 		w.Header().Set(headerLog, s.Machine.LogID())
 		w.Header().Set(headerPosition, fmt.Sprint(at))
@@ -119,6 +121,11 @@ func meddle(s *memserver.Server, answer func(id string, decide func() string) st
 			}
 			if err := json.Unmarshal(lines.Bytes(), &line); err != nil {
 				panic(err)
+			}
+			if len(line.Events) == 0 { // the probe of a new connection
+				fmt.Fprintln(w, decideLine(s, r, lines.Bytes()))
+				_ = control.Flush()
+				continue
 			}
 			text := answer(line.Events[0].ID, func() string { return decideLine(s, r, lines.Bytes()) })
 			if line.Request != nil && strings.HasPrefix(text, `{"type"`) { // the test's own answer

@@ -34,6 +34,7 @@ type Client struct {
 	SetDialer        func(dial func() (net.Conn, error)) // replaces the dialer of both default transports
 
 	// Shared connections.
+	FastPage             *time.Duration // an iterator streams pages while its caller consumes each within this time
 	ProbeDelay           *time.Duration // longest acceptable round trip of a new connection's probe
 	Appending            *atomic.Int32  // number of appends in progress
 	ShareAppends         func() bool    // starts opening the append connection if needed, and reports whether it is usable
