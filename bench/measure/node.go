@@ -31,6 +31,7 @@ type Node struct {
 	User *syscall.Credential // as whom it runs, in Dir; nil = as this program, and where that does
 	Env  []string            // its environment; nil = that of this program
 
+	command []string
 	process atomic.Pointer[launch.Process] // the last one that was started; nil before
 }
 
@@ -84,8 +85,12 @@ func (n *Node) Start(binary string, arguments ...string) error {
 		return fmt.Errorf("start %s: %w", n.Name, err)
 	}
 	n.process.Store(p)
+	n.command = cmd.Args
 	return nil
 }
+
+// StartAgain starts a stopped node with its previous command.
+func (n *Node) StartAgain() error { return n.Start(n.command[0], n.command[1:]...) }
 
 // PID returns 0 while the node does not run. Any goroutine may call it.
 func (n *Node) PID() int {

@@ -4,8 +4,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"io/fs"
+	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -45,6 +48,8 @@ type agedServer interface {
 	direct(ctx context.Context, j *job, o *order) ([]*measure.Node, error)
 	// can reports whether the store has something that does the job.
 	can(j *job) bool
+	// ready returns when restarted servers accept requests.
+	ready(ctx context.Context) error
 	// stop returns when the servers have ended.
 	stop()
 }
@@ -104,6 +109,29 @@ func (s *settings) startAll(ctx context.Context, clusters []*agedCluster) error 
 		})
 	}
 	return starting.Wait()
+}
+
+// restartCold shuts the servers down, evicts their files from the page cache and starts them again.
+func (c *agedCluster) restartCold(ctx context.Context) error {
+	measure.End(syscall.SIGINT, c.nodes...)
+	clear(c.primed)
+	for _, n := range c.nodes {
+		err := filepath.WalkDir(n.Dir, func(path string, d fs.DirEntry, err error) error {
+			if err != nil || !d.Type().IsRegular() {
+				return err
+			}
+			return measure.Evict(path)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	for _, n := range c.nodes {
+		if err := n.StartAgain(); err != nil {
+			return err
+		}
+	}
+	return c.server.ready(ctx)
 }
 
 // stop ends whatever start has started.

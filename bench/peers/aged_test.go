@@ -92,13 +92,15 @@ func TestAgedReport(t *testing.T) {
 	}
 	postgres, cairn, busy, follow, l := r.clusters[0], r.clusters[1], &s.jobs[0], &s.jobs[1], &s.languages[0]
 	calls := func(n int) []int64 { return slices.Repeat([]int64{1000}, n) }
-	r.of(busy, l, postgres).add(&outcome{Took: calls(800), Longest: 200_000}, 2, cpu{}, 0)
+	for _, n := range []int{200, 600} {
+		r.of(busy, l, postgres).add(&outcome{Took: calls(n), Longest: 200_000}, 1, cpu{}, 0)
+	}
 	for _, longest := range []int64{2_600_000, 1000} {
 		r.of(busy, l, cairn).add(&outcome{Took: calls(100), Longest: longest, GaveUp: 1}, 1, cpu{0.1, 0.02, 0.05}, 90<<20, 50<<20, 40<<20)
 	}
 	r.of(follow, l, cairn).add(&outcome{Took: calls(1), Others: []int64{6000}}, 1, cpu{}, 0)
 	for _, line := range []string{
-		"| 8 callers on one stream, one client | 400 (1.00 ms, 1.00 ms) | 100 (1.00 ms, 1.00 ms) **0.25**, gave up: 2 |",
+		"| 8 callers on one stream, one client | 400 (1.00 ms, 1.00 ms) | 100 (1.00 ms, 1.00 ms) **0.33** (0.17–0.50), gave up: 2 |",
 		"| their longest wait | 200 ms | 2.60 s |",
 		"delay on the leader |  | (1.00 ms, 1.00 ms) |\n| the same on the other nodes |  | (6.00 ms, 6.00 ms) |",
 		"| 1000 + 200 + 500; [90 50 40] MiB |",

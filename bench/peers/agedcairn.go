@@ -41,8 +41,7 @@ func startCairn(ctx context.Context, s *settings, c *agedCluster) (err error) {
 	roots.AppendCertsFromPEM(c.tls.pem)
 	a := &agedCairn{agedCluster: c, scheme: "http://", http: &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}}
 	c.server = a
-	// Nodes that wait for their turn must not look for damage meanwhile.
-	options := append([]string{"-segment-size", strconv.Itoa(s.segmentSize()), "-scrub-rate", "0"}, c.flags...)
+	options := append([]string{"-segment-size", strconv.Itoa(s.segmentSize())}, c.flags...)
 	withFile := func(flag string, content []byte) {
 		file := filepath.Join(s.data, c.folder(), flag)
 		options, err = append(options, "-"+flag, file), errors.Join(err, os.WriteFile(file, content, 0o600))
@@ -232,6 +231,17 @@ func (a *agedCairn) direct(ctx context.Context, j *job, o *order) ([]*measure.No
 		o.Nodes, o.Fixed = o.Nodes[1:2], true
 	}
 	return nodes, nil
+}
+
+func (a *agedCairn) ready(ctx context.Context) error {
+	return measure.Await(ctx, startLimit, a.nodes, func(ctx context.Context) error {
+		for _, n := range a.nodes {
+			if _, err := a.request(ctx, "GET", n, "/readyz"); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 func (a *agedCairn) can(*job) bool { return true }

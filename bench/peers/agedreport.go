@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 type agedFigure struct {
 	took, others measure.Histogram // as in outcome
 	seconds      float64
+	turns        []float64 // calls per second in each turn
 	longest      time.Duration
 	gaveUp       int
 	cpu          cpu
@@ -27,6 +29,7 @@ func (f *agedFigure) add(got *outcome, seconds float64, used cpu, memory ...int6
 		f.others.Add(time.Duration(took) * time.Microsecond)
 	}
 	f.seconds += seconds
+	f.turns = append(f.turns, float64(len(got.Took))/seconds)
 	f.longest = max(f.longest, time.Duration(got.Longest)*time.Microsecond)
 	f.gaveUp += got.GaveUp
 	f.cpu = cpu{f.cpu.leader + used.leader, f.cpu.followers + used.followers, f.cpu.clients + used.clients}
@@ -92,7 +95,7 @@ func (r *agedReport) row(t *measure.Table, title string, j *job, l *language, te
 // operations returns how many a figure has: calls, or events for scans and followers.
 func (r *agedReport) operations(j *job, f *agedFigure) float64 {
 	if j.work == "scan" {
-		return float64(f.took.Count) * float64(r.settings.scanned())
+		return float64(f.took.Count) * float64(r.settings.scanned(j))
 	}
 	return float64(f.took.Count + f.others.Count)
 }
@@ -101,9 +104,20 @@ func quantiles(h *measure.Histogram) string {
 	return fmt.Sprintf("(%s, %s)", measure.Short(h.Quantile(0.5)), measure.Short(h.Quantile(0.99)))
 }
 
+// ratios returns the median and the range of the ratios between the turns of the same round.
+func ratios(turns, base []float64) string {
+	all := make([]float64, len(turns))
+	for i := range all {
+		all[i] = turns[i] / base[i]
+	}
+	slices.Sort(all)
+	last := len(all) - 1
+	return fmt.Sprintf("**%.2f** (%.2f–%.2f)", (all[last/2]+all[len(all)/2])/2, all[0], all[last])
+}
+
 // rates shows how quick the stores are.
 func (r *agedReport) rates(l *language) string {
-	t := r.newTable(l.title + ": per second (median, 99th percentile), and the ratio to Postgres")
+	t := r.newTable(l.title + ": per second (median, 99th percentile), and the median ratio to Postgres (range)")
 	for _, j := range r.settings.jobs {
 		if j.work == "follow" {
 			r.row(t, j.title+": delay on the leader", &j, l, func(f *agedFigure) string { return quantiles(&f.took) })
@@ -114,7 +128,7 @@ func (r *agedReport) rates(l *language) string {
 		r.row(t, j.title, &j, l, func(f *agedFigure) string {
 			text := measure.Count(rate(f)) + " " + quantiles(&f.took)
 			if base := r.figures[cell{j.name, l.name, postgresName}]; base != nil && base != f && base.took.Count > 0 {
-				text += fmt.Sprintf(" **%.2f**", rate(f)/rate(base))
+				text += " " + ratios(f.turns, base.turns)
 			}
 			if f.gaveUp > 0 {
 				text += fmt.Sprintf(", gave up: %d", f.gaveUp)

@@ -13,7 +13,7 @@
 // log. Each call picks a random stream and verifies every event.
 //
 //   - Cairn has three nodes. Its segments are so small that about eight are full, and the benchmark waits until every node has compressed
-//     all aged events. Background corruption checks are disabled. All other node and client settings are the defaults.
+//     all aged events. All other node and client settings are the defaults, so the nodes scrub their files during every turn.
 //   - Postgres must be installed: apt-get install postgresql. It has a primary and two standbys, and a commit waits for one of them. The
 //     table has a unique index on stream and version, and fits into the server's buffers. A client has up to 32 connections, and prepared
 //     statements. After a conflict it reads the new events immediately. It always uses the primary. Under root it runs as the user postgres,
@@ -24,7 +24,8 @@
 // fast store adds one event per second to each of those streams. The single-stream job starts each turn with an empty
 // stream, so its rate falls as -seconds grows.
 //
-// Before its first turn, each store serves every aged stream once, so that its cache is warm. The DCB jobs select a
+// The cold job restarts the servers and evicts their files from the page cache before each turn, and has no warm-up.
+// Before the other jobs, each store serves every aged stream once, so that its cache is warm. The DCB jobs select a
 // cart's events by tag and start with empty carts. Postgres runs them in SERIALIZABLE transactions.
 //
 // Subscribers are spread evenly over Cairn's nodes. Events are appended one at a time, and delivery latency is measured

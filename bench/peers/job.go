@@ -14,6 +14,8 @@ type job struct {
 	elsewhere   bool // Cairn's callers use only a node that doesn't lead
 	apart       bool // each caller has its own client
 	zipf        bool // a few streams get most calls
+	cold        bool // each turn starts with restarted servers whose files are not in the page cache
+	whole       bool // a scan reads all aged events
 
 	// The job uses the aged streams from one tenth of them up to another, or so many new streams in each turn.
 	from, to   int
@@ -23,11 +25,13 @@ type job struct {
 // allJobs are in the order in which they run, so that none changes what a later one finds. Loads come first. Decisions make their
 // streams longer, so each job has its own: most for the one that appends most.
 var allJobs = []job{
+	{name: "load-cold", title: "load after a cold start, 64 callers", work: "load", callers: 64, cold: true, to: 10},
 	{name: "load64", title: "load a stream, 64 callers", work: "load", callers: 64, to: 10},
 	{name: "load-zipf", title: "load, 64 callers, Zipf distribution", work: "load", callers: 64, zipf: true, to: 10},
 	{name: "load1", title: "load, 1 caller", work: "load", callers: 1, to: 10},
 	{name: "load-other", title: "load, 1 caller, through a follower", work: "load", callers: 1, elsewhere: true, to: 10},
-	{name: "scan", title: "events of a scan", work: "scan", callers: 1, to: 10},
+	{name: "scan", title: "events of a scan of 10,000", work: "scan", callers: 1, to: 10},
+	{name: "scan-all", title: "events of a scan of the whole log", work: "scan", callers: 1, whole: true, to: 10},
 	{name: "decide64", title: "decide, 64 callers", work: "decide", callers: 64, to: 7},
 	{name: "decide1", title: "decide, 1 caller", work: "decide", callers: 1, from: 7, to: 9},
 	{name: "decide-other", title: "decide, 1 caller, through a follower", work: "decide", callers: 1, elsewhere: true, from: 9, to: 10},

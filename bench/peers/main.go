@@ -93,9 +93,9 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	s := &settings{}
 	flags := flag.NewFlagSet("bench-peers", flag.ContinueOnError)
 	flags.SetOutput(stderr)
-	flags.Float64Var(&s.seconds, "seconds", 5, "how long each figure is measured")
-	flags.Float64Var(&s.warmup, "warmup", 1, "seconds that each runs before it is measured")
-	flags.IntVar(&s.repeat, "repeat", 1, "rounds over all stores")
+	flags.Float64Var(&s.seconds, "seconds", 3, "how long each figure is measured")
+	flags.Float64Var(&s.warmup, "warmup", 0.5, "seconds that each runs before it is measured")
+	flags.IntVar(&s.repeat, "repeat", 5, "rounds over all stores")
 	flags.IntVar(&s.events, "events", 200_000, "events that the scan reads, in thousands")
 	only := flags.String("only", "", "measure only stores whose name contains one of these texts, in any case: always,cairn")
 	jobs := flags.String("jobs", "", "measure only these jobs: "+strings.Join(jobNames(), ","))

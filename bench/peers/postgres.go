@@ -174,7 +174,7 @@ func (p *postgres) startServer(n *measure.Node) error {
 	buffers := cmp.Or(p.settings.cache, 128+p.settings.streams*cartEvents*500>>20)
 	return n.Start(filepath.Join(p.programs, "postgres"), "-D", n.Dir, "-h", host, "-p", port, "-k", "",
 		fmt.Sprintf("--shared_buffers=%dMB", buffers), "--max_wal_size=16GB", "--checkpoint_timeout=1d", "--random_page_cost=1.1",
-		"--ssl=on", "--ssl_cert_file=server.pem", "--ssl_key_file=server.pem")
+		"--wal_retrieve_retry_interval=100ms", "--ssl=on", "--ssl_cert_file=server.pem", "--ssl_key_file=server.pem")
 }
 
 // fill makes the table, with the aged streams.
@@ -217,9 +217,18 @@ func (p *postgres) startStandbys(ctx context.Context, conn *pgx.Conn) error {
 			return err
 		}
 	}
+	return p.ready(ctx)
+}
+
+func (p *postgres) ready(ctx context.Context) error {
 	return measure.Await(ctx, startLimit, p.nodes, func(ctx context.Context) error {
+		conn, err := pgx.Connect(ctx, p.url(p.settings.https))
+		if err != nil {
+			return err
+		}
+		defer conn.Close(ctx)
 		var standbys int
-		err := conn.QueryRow(ctx, `SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND sync_state = 'quorum'`).Scan(&standbys)
+		err = conn.QueryRow(ctx, `SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND sync_state = 'quorum'`).Scan(&standbys)
 		if err == nil && standbys != len(p.nodes)-1 {
 			err = fmt.Errorf("%d standbys are synchronous", standbys)
 		}

@@ -47,11 +47,16 @@ type outcome struct {
 }
 
 // scanned returns how many events one scan of an aged store reads.
-func (s *settings) scanned() int { return min(10_000, s.streams) }
+func (s *settings) scanned(j *job) int {
+	if j.whole {
+		return s.streams * cartEvents
+	}
+	return min(10_000, s.streams)
+}
 
 // newOrder returns the order for a turn, without the place of the store.
 func (s *settings) newOrder(c *agedCluster, j *job) *order {
-	o := &order{Work: j.work, Callers: j.callers, Apart: j.apart, Zipf: j.zipf, Scanned: s.scanned(), Warmup: s.warmup, Seconds: s.seconds}
+	o := &order{Work: j.work, Callers: j.callers, Apart: j.apart, Zipf: j.zipf, Scanned: s.scanned(j), Warmup: s.warmup, Seconds: s.seconds}
 	if j.newStreams > 0 {
 		o.First, o.Streams = c.nextCart, j.newStreams
 		c.nextCart += j.newStreams
@@ -72,7 +77,13 @@ func (s *settings) turn(ctx context.Context, c *agedCluster, j *job, l *language
 	ctx, cancel := context.WithTimeout(ctx, s.duration()+time.Duration(s.warmup*float64(time.Second))+startLimit)
 	defer cancel()
 	o := s.newOrder(c, j)
-	o.Prime = l.name == "go" && j.newStreams == 0 && !c.primed[j.elsewhere]
+	if j.cold {
+		if err := c.restartCold(ctx); err != nil {
+			return err
+		}
+		o.Warmup = 0
+	}
+	o.Prime = l.name == "go" && !j.cold && j.newStreams == 0 && !c.primed[j.elsewhere]
 	c.primed[j.elsewhere] = c.primed[j.elsewhere] || o.Prime && o.Streams == s.streams
 	nodes, err := c.server.direct(ctx, j, o)
 	if err != nil {
@@ -105,7 +116,16 @@ func (s *settings) turn(ctx context.Context, c *agedCluster, j *job, l *language
 			return err
 		}
 	}
-	f.add(&got, s.seconds, used, memory...)
+	seconds := s.seconds
+	if j.work == "scan" && len(got.Took) > 0 { // few scans fit in a turn, so counting them would round the rate
+		seconds = 0
+		for _, took := range got.Took {
+			seconds += float64(took) / 1e6
+		}
+		share := seconds / s.seconds
+		used = cpu{used.leader * share, used.followers * share, used.clients * share}
+	}
+	f.add(&got, seconds, used, memory...)
 	return nil
 }
 

@@ -65,7 +65,8 @@ func usedBy(nodes []*measure.Node, caller int) (cpu, error) {
 
 // awaitRest waits until the servers have done what the last turn left them, such as packing. Otherwise the next store would pay for it.
 func awaitRest(ctx context.Context, nodes []*measure.Node) error {
-	const look, resting = 100 * time.Millisecond, 0.025 // seconds of processor time, of all servers in one look
+	const look = 100 * time.Millisecond
+	resting := max(0.025, 0.004*float64(len(nodes))) // CPU seconds of all servers in one look, which allows for scrubbing
 	sum := func() (seconds float64) {
 		all := processes()
 		for _, n := range nodes {

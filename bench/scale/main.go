@@ -79,7 +79,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	flags.BoolVar(&s.small, "small", false, "use 61 bytes of data per event instead of 256")
 	flags.BoolVar(&s.bulk, "bulk", false, "give each node 6 GiB of memory until the last 10 million events, which loads faster")
 	flags.BoolVar(&s.keep, "keep", false, "keep the data after a successful run, to measure it again")
-	flags.DurationVar(&s.buildTime, "build-time", time.Minute, "time after which a projection build is abandoned and its rate reported")
+	flags.DurationVar(&s.buildTime, "build-time", 0, "time after which a projection build is abandoned and its rate reported; 0 times the whole build")
 	flags.StringVar(&s.out, "out", ".cairn-bench-scale-report", "directory for the output of the nodes")
 	flags.StringVar(&s.binary, "bin", "bin/cairn-node", "the server to measure")
 	if err := flags.Parse(args); err != nil {

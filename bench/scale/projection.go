@@ -46,7 +46,7 @@ func (b *bench) build(ctx context.Context) (rate float64, err error) {
 		if err := getJSON(ctx, b.c.leader, path+"?failures=false", &projection); err != nil {
 			return 0, err
 		}
-		if took := time.Since(begun); projection.Position >= end || took > b.s.buildTime {
+		if took := time.Since(begun); projection.Position >= end || b.s.buildTime > 0 && took > b.s.buildTime {
 			return float64(projection.Position) / took.Seconds(), nil
 		}
 		if err := measure.Sleep(ctx, buildPoll); err != nil {

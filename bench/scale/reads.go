@@ -81,7 +81,7 @@ func (b *bench) coldReads(ctx context.Context, path func(i int) string) (*measur
 func evictAll(dir string) error {
 	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
-			err = evict(path)
+			err = measure.Evict(path)
 		}
 		if errors.Is(err, fs.ErrNotExist) { // a running node deletes files
 			return nil

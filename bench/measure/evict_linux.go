@@ -1,4 +1,4 @@
-package main
+package measure
 
 import (
 	"errors"
@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// evict removes the pages of a file from the page cache. Pages that are not on disk yet would
+// Evict removes the pages of a file from the page cache. Pages that are not on disk yet would
 // stay, so they are written first. Pages that a process has mapped stay too.
-func evict(path string) error {
+func Evict(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
