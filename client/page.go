@@ -102,8 +102,7 @@ func (c *Client) iterate(ctx context.Context, o ReadOptions, first func(*ReadOpt
 			}
 			open = a.more
 			asked, p, received := r, a.outline(r), time.Now()
-			canStream := a.header.Get("Content-Type") == frames.MediaType && c.allowsLongRequests()
-			fetchAhead := second && !canStream && p.Next != "" && (left <= 0 || left > largePage)
+			fetchAhead := second && open == nil && p.Next != "" && (left <= 0 || left > largePage)
 			if fetchAhead {
 				r, spare = p.nextLarge(left-largePage, spare), nil
 				get = sync.OnceValues(ask)
@@ -133,9 +132,10 @@ func (c *Client) iterate(ctx context.Context, o ReadOptions, first func(*ReadOpt
 			switch {
 			case p.Next == "":
 				return
-			case canStream && time.Since(received) < c.fastPage:
+			case fetchAhead: // the next page is on its way
+			case a.header.Get("Content-Type") == frames.MediaType && c.allowsLongRequests() && time.Since(received) < c.fastPage:
 				r, spare, get = p.nextPages(left, spare), nil, ask
-			case !fetchAhead:
+			default:
 				if open != nil {
 					open.w.end()
 				}

@@ -113,9 +113,8 @@ func (s *sharedConn) run() {
 	if err != nil {
 		again := s.c.cfg.MaxBackoff
 		if errors.Is(err, errUnsupported) {
-			if s.sharing.http2.Store(http1); !http1 { // both protocols have failed
-				again = sharedAgain
-			}
+			again = sharedAgain
+			s.sharing.http2.Store(http1)
 		}
 		s.sharing.avoid(s.node, again)
 		return

@@ -93,7 +93,7 @@ const (
 
 // decideLine returns the node's answer to one line of an NDJSON append.
 func decideLine(s *memserver.Server, r *http.Request, line []byte) string {
-	one := httptest.NewRequest(r.Method, r.URL.RequestURI(), bytes.NewReader(line))
+	one := httptest.NewRequest(r.Method, strings.TrimSuffix(r.URL.RequestURI(), "&duplex=true"), bytes.NewReader(line))
 	one.Header, one.Host = r.Header, r.Host
 	return strings.TrimSpace(ask(s, one).Body.String())
 }
