@@ -126,7 +126,7 @@ func (p *packedFile) readBlocks(b []byte, at int64) (int, error) {
 		}
 	}
 	step := p.runBlocks()
-	if end-first <= step || p.codec == codecLZ4 && len(b) <= chunkSize { // LZ4 is too fast to gain from more goroutines
+	if end-first <= step {
 		return len(b), p.decodeRun(b, at, first, end)
 	}
 	return len(b), inParallel((end-first+step-1)/step, func(n int64) error {
@@ -169,10 +169,15 @@ func (p *packedFile) decodeRun(b []byte, at, first, end int64) error {
 			return err
 		}
 		from, to := p.span(i)
-		if r.plain, err = d.decompress(p.codec, r.plain, packed, to-from); err != nil {
+		// Decompress in place if the bytes that may be overwritten after the block belong to the next block of this run.
+		if limit := to - at + decodeRoom; p.codec == codecLZ4 && from >= at && i+1 < end && limit <= int64(len(b)) {
+			_, err = d.decompress(p.codec, b[from-at:from-at:limit], packed, to-from)
+		} else if r.plain, err = d.decompress(p.codec, r.plain, packed, to-from); err == nil {
+			copy(b[max(from-at, 0):], r.plain[max(at-from, 0):])
+		}
+		if err != nil {
 			return p.lost(p.entry(i), "can't be decompressed")
 		}
-		copy(b[max(from-at, 0):], r.plain[max(at-from, 0):])
 	}
 	return nil
 }

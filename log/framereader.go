@@ -66,6 +66,9 @@ func (w *window) before(floor, off int64, n int) ([]byte, error) {
 
 // chunk returns the size of the next read, which is at least n.
 func (w *window) chunk(n int) int {
+	if w.walked < 2*chunkSize { // one step of a response ends before larger reads would pay off
+		return max(n, firstChunk)
+	}
 	return max(n, firstChunk, int(min(w.walked/chunkShare, chunkSize)))
 }
 

@@ -20,7 +20,7 @@ type handles struct {
 
 	mu     sync.Mutex
 	open   map[uint64]*handle // keyed by the segment's first position
-	idle   list.List          // LRU list of *handle with refs == 0, most recently used last
+	idle   list.List          // LRU list of *handle that were released, most recently used last
 	drops  uint64             // number of drop calls; lets adopt detect a concurrent file replacement
 	closed bool
 }
@@ -30,7 +30,7 @@ type handle struct {
 	file vfs.File
 	// refs, idle and dropped are guarded by handles.mu.
 	refs    int
-	idle    *list.Element // element of handles.idle; nil while refs > 0
+	idle    *list.Element // element of handles.idle; kept during later reads, so that they allocate nothing
 	dropped bool          // no longer in handles.open; closed when refs reaches 0
 }
 
@@ -69,7 +69,7 @@ func (c *handles) lookup(base uint64) (*handle, uint64, error) {
 	}
 	h := c.open[base]
 	if h != nil {
-		c.useLocked(h)
+		h.refs++
 	}
 	return h, c.drops, nil
 }
@@ -91,20 +91,12 @@ func (c *handles) adopt(drops, base uint64, f vfs.File) (*handle, error) {
 		if c.closed {
 			return nil, ErrClosed
 		}
-		c.useLocked(h)
+		h.refs++
 		return h, nil
 	}
 	h = &handle{base: base, file: f, refs: 1}
 	c.open[base] = h
 	return h, nil
-}
-
-func (c *handles) useLocked(h *handle) {
-	if h.idle != nil {
-		c.idle.Remove(h.idle)
-		h.idle = nil
-	}
-	h.refs++
 }
 
 // release drops one reference to h. Close errors are ignored, because nothing was written through the handle.
@@ -118,7 +110,10 @@ func (c *handles) release(h *handle) {
 		_ = h.file.Close()
 		return
 	}
-	h.idle = c.idle.PushBack(h)
+	if h.idle == nil {
+		h.idle = c.idle.PushBack(h)
+	}
+	c.idle.MoveToBack(h.idle)
 	for c.idle.Len() > c.limit {
 		c.dropLocked(c.idle.Front().Value.(*handle))
 	}
@@ -139,7 +134,8 @@ func (c *handles) dropLocked(h *handle) {
 	h.dropped = true
 	if h.idle != nil {
 		c.idle.Remove(h.idle)
-		h.idle = nil
+	}
+	if h.refs == 0 {
 		_ = h.file.Close()
 	}
 }

@@ -176,6 +176,10 @@ type reader struct {
 }
 
 func (r *reader) number() uint64 {
+	if r.at < len(r.b) && r.b[r.at] < 0x80 {
+		r.at++
+		return uint64(r.b[r.at-1])
+	}
 	v, n := binary.Uvarint(r.b[r.at:])
 	r.at, r.failed = r.at+max(n, 0), r.failed || n <= 0
 	return v
