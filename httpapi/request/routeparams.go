@@ -49,7 +49,7 @@ var (
 		"be combined with `limit`, `order`, `before` or `at_position`."}
 	ParamPages       = Param{"Cairn-Pages", "uint min=1 default=1", "With `Accept: application/vnd.cairn.frames`, the number of pages that the response may contain."}
 	ParamLastEventId = Param{"Last-Event-ID", "string", "Resume a subscription after this position, given as `<position>@<log id>` or `<position>`. Overrides `after` and `from`."}
-	ParamAccept      = Param{"accept", "string enum=application/json|application/x-ndjson|application/cloudevents-batch+json|text/event-stream", "The response format: a JSON page, one event per line, a CloudEvents batch, or a subscription with server-sent events. " +
+	ParamAccept      = Param{"accept", "string enum=application/json|application/x-ndjson|application/cloudevents-batch+json|text/event-stream|application/vnd.cairn.frames", "The response format: a JSON or binary page, one event per line, a CloudEvents batch, or a subscription with server-sent events. " +
 		"Overrides the Accept header."}
 	ParamIdempotencyKey = Param{"Idempotency-Key", "string min=1 max=240", "Makes retries safe. Quotes are optional: `\"k\"` or `k`. Events without an ID get `<key>/0`, `<key>/1`, … according to their " +
 		"index in the append. If all events have IDs, the key distinguishes a retry from another client's append of the same events, " +
