@@ -2,6 +2,10 @@ package cluster
 
 import (
 	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // BeginRead starts a read index round without waiting for it, so that the caller can read the state meanwhile. The
@@ -21,8 +25,8 @@ func (n *Node) BeginRead() (confirmed func() bool) {
 		return nil
 	}
 	others, needed := n.otherVoters()
-	voters, _, patience := n.termCalls.split(others, needed)
-	if needed == 0 || len(voters) != needed || patience >= roundTimeout { // the fastest voters must be known
+	voters, patience, expired := n.termCalls.fastest(others)
+	if needed == 0 || len(voters) != needed {
 		return nil
 	}
 	if !n.leads(v.term) || n.termCalls.overlapping.Swap(true) {
@@ -47,11 +51,19 @@ func (n *Node) BeginRead() (confirmed func() bool) {
 				agreed++
 			}
 		}
-		if agreed < needed {
+		if agreed < needed || expired {
 			n.termCalls.remember(nil, 0) // the next round queries all voters at once
 		}
 		return agreed == needed
 	}
+}
+
+// fastest returns those of voters that responded first when all were last queried, and whether it is time to repeat that.
+func (c *termCalls) fastest(voters []raft.Server) (_ []raft.Server, patience time.Duration, expired bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	voters = slices.DeleteFunc(voters, func(s raft.Server) bool { return !slices.Contains(c.quickest, s.ID) })
+	return voters, c.patience, time.Now().After(c.until)
 }
 
 func (r *readRounds) isRunning() bool {

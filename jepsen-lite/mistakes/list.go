@@ -27,8 +27,8 @@ var all = []Mistake{
 		new: `if WRONG { return nil }; OLD`,
 	}}},
 	{"early-reads", "the leader returns what it read during a quorum round without waiting for the round", []patch{{
-		old: `agreed := 0`,
-		new: `if WRONG { for _, wait := range calls { n.running.Go(func() { wait() }) }; return true }; OLD`,
+		old: `defer n.termCalls.overlapping.Store(false)`,
+		new: `OLD; if WRONG { for _, wait := range calls { n.running.Go(func() { wait() }) }; return true }`,
 	}}},
 	{"stale-cache", "the stream cache does not notice appends", []patch{{
 		old: `c.appended[slot].Store(position)`,
