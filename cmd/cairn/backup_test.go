@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/google/uuid"
@@ -141,6 +142,21 @@ func TestBackup_AndRestore(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &r); code != 0 || err != nil || r.Position != endPosition || r.Left != 0 || r.From != again.Log || r.Log == r.From ||
 		!r.EndsEarly || r.CompleteUntil != r.LastTime || !strings.HasPrefix(errs, "cairn: warning: the backup is not known to reach what you asked for") {
 		t.Errorf("exit %d: %+v, %v %s", code, r, err, errs)
+	}
+	for _, target := range []struct {
+		flag, value string
+		code        int
+	}{
+		{"--at", r.LastTime, 0},
+		{"--at", time.Now().Format(time.RFC3339Nano), 4},
+		{"--at-position", fmt.Sprint(endPosition), 0},
+		{"--at-position", fmt.Sprint(endPosition + 1), 4},
+	} {
+		var got backup.Restored
+		code, out, errs := offlineRun(t.Context(), "restore", saved, "--data", t.TempDir(), target.flag, target.value)
+		if err := json.Unmarshal([]byte(out), &got); err != nil || code != target.code || got.Position != endPosition || got.EndsEarly != (code != 0) {
+			t.Errorf("%s %s: got exit code %d, want %d\n%s%s", target.flag, target.value, code, target.code, out, errs)
+		}
 	}
 	for _, flags := range [][]string{nil, {"--keep-tokens"}} {
 		to := filepath.Join(dir, fmt.Sprint("tokens", len(flags)))

@@ -22,6 +22,9 @@ import (
 	eventlog "cairn/log"
 )
 
+// ExitEndsEarly is the exit code of a restore that created a node, but is not known to have reached its target.
+const ExitEndsEarly = 4
+
 type restoreFlags struct {
 	backup.RestoreOptions
 	at, erasures string
@@ -40,7 +43,8 @@ corruption in the backup. Corruption before the target stops the restore, and th
 how far you can restore.
 
 If the backup is not known to reach the target, the command restores what is available, warns
-on stderr, and exits with 0. The JSON output then has "ends_early" set to true, and
+on stderr, and exits with 4. A time in the future, such as the end of today, asks for all
+events, so it exits with 0. In both cases the JSON output has "ends_early" set to true, and
 "complete_until" is the time up to which the backup is known to be complete.
 
 BACKUP can also be an archive that nodes maintain with -archive: a directory or
@@ -145,6 +149,8 @@ func restore(ctx context.Context, a *cli.App, o backup.RestoreOptions, log strin
 		}
 	}
 	place := o.From
+	// No backup reaches a future time, so scripts use one to ask for all events.
+	wantsAll := o.Position == 0 && o.Time.After(o.Now())
 	var err error
 	if o.Data, err = filepath.Abs(o.Data); err != nil {
 		return err
@@ -169,7 +175,7 @@ func restore(ctx context.Context, a *cli.App, o backup.RestoreOptions, log strin
 	if err != nil {
 		return err
 	}
-	if r.EndsEarly { // only warn, because scripts often request the end of today or a far-future time
+	if r.EndsEarly {
 		defer fmt.Fprintf(a.Stderr, "cairn: warning: the backup is not known to reach what you asked for. It is complete up to position %s and %s. "+
 			"If the old nodes have later events, 'cairn export --data DIRECTORY --after %d' reads them\n", words.Thousands(r.Position), r.CompleteUntil, r.Position)
 	}
@@ -177,10 +183,14 @@ func restore(ctx context.Context, a *cli.App, o backup.RestoreOptions, log strin
 	if service { // its settings already include -join
 		start, join = "sudo systemctl start cairn-node", ""
 	}
-	return a.PrintDone(r, "%s is node %s of the new log %s, with all events up to position %s (%s)\n%s"+
+	err = a.PrintDone(r, "%s is node %s of the new log %s, with all events up to position %s (%s)\n%s"+
 		"start it with '%s', then others, with empty directories%s\n%s"+
 		"consumer groups and timers are paused until 'cairn resume'\n",
 		words.Printable(o.Data), words.Printable(r.NodeID), words.Printable(r.Log), words.Thousands(r.Position), r.LastTime, restoreNotes(r, &o), start, join, archiveNote(service, place, &o))
+	if err == nil && r.EndsEarly && !wantsAll {
+		return &cli.ReportedError{Err: cli.ExitCodeError(ExitEndsEarly)}
+	}
+	return err
 }
 
 // progressLines is the interval between progress lines of a restore when stderr is not a terminal.
