@@ -57,7 +57,7 @@ func (c *Config) settings() []setting {
 		{"auth", "", "require tokens from clients; applies permanently to the whole cluster", parsed(&c.API.Auth, strconv.ParseBool, "neither true nor false")},
 		{"leaderless-tokens", "TIME", "accept tokens for this long without a leader, although they may have been revoked (default 1m, 0 = not at all)",
 			duration(&c.API.LeaderlessTokens, time.Nanosecond)},
-		{"archive", "PLACE", "continuously back up the log to a mounted directory or to s3://BUCKET/PREFIX", text(&c.Archive)},
+		{"archive", "LOCATION", "continuously back up the log to a mounted directory or to s3://BUCKET/PREFIX", text(&c.Archive)},
 		{"keep-deleted", "TIME", "with -archive, keep deleted data for this long, so that a restore can undo a deletion (default 1d, 0 = off)",
 			duration(&c.KeepDeleted, 0)},
 		{"witness-file", "FILE", "C2SP policy file with witnesses that also sign tree heads", text(&c.WitnessFile)},

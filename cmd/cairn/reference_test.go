@@ -3,7 +3,6 @@ package main
 import (
 	"flag"
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -35,7 +34,7 @@ func checkGenerated(t *testing.T, file, want string) {
 
 func reference(t *testing.T) string {
 	var b strings.Builder
-	b.WriteString("# Commands, flags and limits\n\nThis page is generated from the source. Run a command with `--help` for examples.\n\n" +
+	b.WriteString("# Commands, flags and limits\n\nThis page is generated from the source.\n\n" +
 		"## A node\n\n`cairn-node` and `cairn serve` are the same command. " +
 		"In the config file, use underscores in setting names, as in `advertise_http: …`.\n\n" +
 		"| Flag | Environment variable | Description |\n|---|---|---|\n")
@@ -46,47 +45,66 @@ func reference(t *testing.T) string {
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", strings.TrimSpace("-"+name+" "+value), variable, inCell.Replace(help))
 	})
 	root := newRoot(&cli.App{})
-	b.WriteString("\n## Global flags\n\nEvery `cairn` command accepts these. `…` after a value marks a repeatable flag.\n\n")
+	b.WriteString("\n## Global flags\n\nEvery `cairn` command accepts these. `…` marks a repeatable flag.\n\n")
 	for _, f := range flagsOf(root.PersistentFlags()) {
 		fmt.Fprintf(&b, "- %s\n", f)
 	}
-	shared := sharedFlags(root)
-	b.WriteString("\n## Shared flags\n\n")
-	for _, name := range slices.Sorted(maps.Keys(shared)) {
-		fmt.Fprintf(&b, "- %s\n", shared[name])
-	}
-	b.WriteString("\n## Commands\n\nFlags listed without a description are [shared flags](#shared-flags).\n")
+	b.WriteString("\n## Shared flags\n\nEvery command also accepts `--help`, which describes each flag listed below and shows examples.\n\n## Commands\n")
 	for _, c := range root.Commands() {
-		switch {
-		case c.Name() == "help":
-		case c.HasSubCommands():
-			fmt.Fprintf(&b, "\n### `%s`\n\n", c.CommandPath())
-			for _, sub := range c.Commands() {
-				if short := sub.Annotations[shortName]; short != "" {
-					fmt.Fprintf(&b, "- `%s` %s: see `cairn %s`\n", sub.Name(), sub.Short, short)
-					continue
-				}
-				fmt.Fprintf(&b, "- `%s` %s\n", strings.TrimPrefix(useOf(sub), c.CommandPath()+" "), sub.Short)
-				writeFlags(&b, sub, shared, "  ")
-				for _, nested := range sub.Commands() {
-					fmt.Fprintf(&b, "- `%s` %s\n", strings.TrimPrefix(useOf(nested), c.CommandPath()+" "), nested.Short)
-					writeFlags(&b, nested, shared, "  ")
-				}
-			}
-			for _, f := range flagsOf(c.PersistentFlags()) {
-				fmt.Fprintf(&b, "- all subcommands: %s\n", f)
-			}
-		default:
-			fmt.Fprintf(&b, "\n### `%s`\n\n%s.\n", useOf(c), c.Short)
-			if c.Name() != "serve" && len(flagsOf(c.LocalFlags())) > 0 {
-				b.WriteString("\n")
-				writeFlags(&b, c, shared, "")
-			}
+		if c.Name() == "help" {
+			continue
 		}
+		if !c.HasSubCommands() {
+			fmt.Fprintf(&b, "\n### `%s`\n\n%s%s.\n", useOf(c), c.Short, flagNames(c))
+			continue
+		}
+		fmt.Fprintf(&b, "\n### `%s`\n", c.CommandPath())
+		writeSubcommands(&b, c)
 	}
 	b.WriteString("\n### `cairn completion`\n\nPrint the completion script for bash, fish, powershell or zsh.\n")
 	writeLimits(t, &b)
 	return b.String()
+}
+
+// writeSubcommands lists the commands below parent. Aliases of top-level commands are only named.
+func writeSubcommands(b *strings.Builder, parent *cobra.Command) {
+	var items, aliases []string
+	for _, sub := range parent.Commands() {
+		if short := sub.Annotations[shortName]; short != "" {
+			alias := "`" + sub.Name() + "`"
+			if short != sub.Name() {
+				alias += " (`cairn " + short + "`)"
+			}
+			aliases = append(aliases, alias)
+			continue
+		}
+		eachCommand(sub, func(c *cobra.Command) {
+			if !c.HasSubCommands() {
+				items = append(items, fmt.Sprintf("- `%s` %s%s", strings.TrimPrefix(useOf(c), parent.CommandPath()+" "), c.Short, flagNames(c)))
+			}
+		})
+	}
+	for _, f := range flagsOf(parent.PersistentFlags()) {
+		items = append(items, "- All accept `--"+f.name+"`")
+	}
+	if len(items) > 0 {
+		fmt.Fprintf(b, "\n%s\n", strings.Join(items, "\n"))
+	}
+	if len(aliases) > 0 {
+		fmt.Fprintf(b, "\nAliases of top-level commands: %s.\n", strings.Join(aliases, ", "))
+	}
+}
+
+// flagNames lists a command's own flags after a colon. The flags of serve have their own section.
+func flagNames(c *cobra.Command) string {
+	var names []string
+	for _, f := range flagsOf(c.LocalFlags()) {
+		names = append(names, "`--"+f.name+"`")
+	}
+	if len(names) == 0 || c.Name() == "serve" {
+		return ""
+	}
+	return ": " + strings.Join(names, ", ")
 }
 
 // inCell makes a text of the programs one of a table or list.
@@ -129,36 +147,4 @@ func flagsOf(set *pflag.FlagSet) (all []described) {
 var values = map[string]string{
 	"string": "TEXT", "strings": "TEXT", "stringArray": "TEXT", "ints": "N", "int": "N", "uint": "N", "uint32": "N", "float": "N",
 	"duration": "TIME", "position": "POSITION",
-}
-
-// sharedFlags returns the flags that are the same in several commands. Where a name has several
-// meanings, it is the most frequent one.
-func sharedFlags(root *cobra.Command) map[string]described {
-	count, shared := map[described]int{}, map[string]described{}
-	eachCommand(root, func(c *cobra.Command) {
-		if c == root || c.HasSubCommands() || c.Name() == "serve" || c.Annotations[shortName] != "" || c.Parent().Annotations[shortName] != "" {
-			return
-		}
-		for _, f := range flagsOf(c.LocalFlags()) {
-			if count[f]++; count[f] > max(1, count[shared[f.name]]) {
-				shared[f.name] = f
-			}
-		}
-	})
-	return shared
-}
-
-// writeFlags lists the flags of a command, and last the names of those that are explained elsewhere.
-func writeFlags(b *strings.Builder, c *cobra.Command, shared map[string]described, indent string) {
-	var names []string
-	for _, f := range flagsOf(c.LocalFlags()) {
-		if f == shared[f.name] {
-			names = append(names, "`--"+f.name+"`")
-			continue
-		}
-		fmt.Fprintf(b, "%s- %s\n", indent, f)
-	}
-	if len(names) > 0 {
-		fmt.Fprintf(b, "%s- %s\n", indent, strings.Join(names, ", "))
-	}
 }

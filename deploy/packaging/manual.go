@@ -11,7 +11,7 @@ import (
 
 // packed are the files beside docs/ to which the manual may refer.
 var packed = []string{"deploy/README.md", "deploy/monitoring/alerts.yaml", "deploy/monitoring/dashboard.json", "deploy/kubernetes.yaml", "deploy/push.yaml",
-	"deploy/haproxy.cfg", "deploy/nginx.conf", "CHANGELOG.md", "clients/python/README.md", "clients/typescript/README.md"}
+	"deploy/haproxy.cfg", "deploy/nginx.conf", "CHANGELOG.md", "SECURITY.md", "clients/python/README.md", "clients/typescript/README.md"}
 
 var relativeLink = regexp.MustCompile(`\[([^\]]+)\]\(([\w./-]+)(?:#[^)]*)?\)`)
 
