@@ -19,4 +19,5 @@ trap 'exit 130' INT TERM
 nodes=http://127.0.0.1:7010,http://127.0.0.1:7020,http://127.0.0.1:7030
 echo
 echo "$(uname -sm), $(getconf _NPROCESSORS_ONLN) cores; data on $(df -P "$CAIRN_DATA" | awk 'NR == 2 {print $1}')"
+[ ! -f "${CAIRN_BIN:-}" ] || CAIRN_BIN=$(dirname "$CAIRN_BIN") # it may name the binary or its directory
 "${CAIRN_BIN:-$repo/bin}/cairn" bench --node "$nodes" "$@"

@@ -12,7 +12,7 @@ cd examples/booking
 rm -rf build
 npm ci --prefer-offline --no-audit --no-fund
 npm run lint
-env -u CAIRN_BIN npm test # startCairn would interpret the folder as an executable
+npm test
 cairn projection test definitions
 
 await_leader

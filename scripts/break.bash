@@ -3,6 +3,7 @@
 # first it starts a drill, and the drill runs it again to break things.
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 cluster=$repo/scripts/cluster.sh
+[ ! -f "${CAIRN_BIN:-}" ] || CAIRN_BIN=$(dirname "$CAIRN_BIN") # it may name the binary or its directory
 cairn=${CAIRN_BIN:-$repo/bin}/cairn
 [ -x "$cairn" ] || [ -n "${CAIRN_BIN:-}" ] || "$repo/scripts/build.sh" cairn # make run may not have built it yet
 started=

@@ -55,6 +55,7 @@ repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 export CAIRN_DRAIN=${CAIRN_DRAIN:-0} # no load balancer has to notice that a node stops
 data=${CAIRN_DATA:-$repo/.cairn}
 case $data in /*) ;; *) data=$PWD/$data ;; esac
+[ ! -f "${CAIRN_BIN:-}" ] || CAIRN_BIN=$(dirname "$CAIRN_BIN") # it may name the binary or its directory
 bin=${CAIRN_BIN:-$repo/bin}
 case $bin in /*) ;; *) bin=$PWD/$bin ;; esac
 # What was made here: expect=N, node=I for each node.

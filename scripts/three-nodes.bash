@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # A temporary cluster for scripts that kill its leader. Source this file from the repository's root. On exit, it stops the
 # nodes and removes $folder. CAIRN_BIN may name a folder with cairn-node and cairn; otherwise they are built.
+[ ! -f "${CAIRN_BIN:-}" ] || CAIRN_BIN=$(dirname "$CAIRN_BIN") # it may name the binary or its directory
 if [ -z "${CAIRN_BIN:-}" ]; then
   make --no-print-directory test-programs
   CAIRN_BIN=$PWD/bin/test

@@ -34,7 +34,11 @@ func Start(t testing.TB, definitions ...string) *client.Client {
 // cannot reach another cluster.
 func StartNode(t testing.TB, definitions ...string) string {
 	t.Helper()
-	node := exec.Command(cmp.Or(os.Getenv("CAIRN_BIN"), "cairn"), "dev", "--single", "--", "sh", "-c", script)
+	binary := os.Getenv("CAIRN_BIN")
+	if info, err := os.Stat(binary); err == nil && info.IsDir() {
+		binary += "/cairn" // filepath.Join would turn "." into a search of the PATH
+	}
+	node := exec.Command(cmp.Or(binary, "cairn"), "dev", "--single", "--", "sh", "-c", script)
 	node.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "CAIRN_") })
 	node.Stderr = t.Output()
 	stdin, inErr := node.StdinPipe()

@@ -25,6 +25,7 @@ func TestCairntest_Start(t *testing.T) {
 	if r, err := cairntest.Start(t).Append(t.Context(), "a-1", []event.Event{{Type: "A"}}); err != nil || r.Version != 1 {
 		t.Errorf("got version %d, %v, want 1", r.Version, err)
 	}
+	t.Setenv("CAIRN_BIN", filepath.Dir(binary))
 	t.Run("definitions", testReleasedProcess)
 }
 

@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import contextvars
 import inspect
-import os
 import subprocess
 import weakref
 from collections import Counter
@@ -23,6 +22,7 @@ from ._json import decoder, encode
 from ._process import AsyncProcess, Process
 from ._process_run import Document, Run, Worker
 from ._reads import read_event, texts
+from ._test_binary import cairn_binary
 from ._times import parse_time
 from ._verdicts import reason_of
 
@@ -212,7 +212,7 @@ class _Rules:
     def __init__(self) -> None:
         self.now = ""
         self.streams: dict[str, list[Event]] = {}
-        self._program = os.environ.get("CAIRN_BIN") or "cairn"
+        self._program = cairn_binary()
         try:
             self._child = subprocess.Popen([self._program, "process", "test"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         except OSError as error:

@@ -8,6 +8,7 @@ from collections.abc import Generator
 from contextlib import contextmanager
 
 from ._client import Cairn
+from ._test_binary import cairn_binary
 
 # The node runs as long as this script, which exits when its input closes. So a killed test leaves no node behind.
 _SCRIPT = 'echo "$CAIRN_NODE"; exec cat'
@@ -19,7 +20,7 @@ def start_node(definitions: str | os.PathLike[str] | None = None) -> Generator[s
     definitions is a folder that is first applied to the node with `cairn apply`.
 
     This runs CAIRN_BIN, or cairn from the PATH. Other CAIRN_ variables are ignored, so a test cannot reach another cluster."""
-    binary = os.environ.get("CAIRN_BIN") or "cairn"
+    binary = cairn_binary()
     environment = {name: value for name, value in os.environ.items() if not name.startswith("CAIRN_")}
     command = [binary, "dev", "--single", "--", "sh", "-c", _SCRIPT]
     try:

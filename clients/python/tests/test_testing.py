@@ -95,6 +95,11 @@ class Testing(unittest.TestCase):
         with Cairn(url, retry_for=0) as cairn:
             self.assertRaises(Unavailable, cairn.position)
 
+    def test_binary_in_directory(self) -> None:
+        need_cairn()
+        with mock.patch.dict(os.environ, CAIRN_BIN=os.path.dirname(os.environ["CAIRN_BIN"])), start_node() as url, Cairn(url) as cairn:
+            self.assertEqual(1, cairn.append("a-1", Event("A"))["version"])
+
     def test_missing_binary(self) -> None:
         with mock.patch.dict(os.environ, CAIRN_BIN="./missing"), self.assertRaisesRegex(RuntimeError, "CAIRN_BIN"), start_node():
             pass

@@ -1,5 +1,6 @@
 import type { ChildProcessWithoutNullStreams } from "node:child_process";
 import { parse, stringify } from "./json.js";
+import { cairnBinary } from "./testbinary.js";
 
 type Handle = { ref?(): unknown; unref?(): unknown };
 
@@ -46,7 +47,7 @@ export class Program {
     const { spawn }: typeof import("node:child_process") = await import(
       /* webpackIgnore: true */ /* @vite-ignore */ module
     );
-    const program = process.env["CAIRN_BIN"] || "cairn";
+    const program = await cairnBinary();
     const child = spawn(program, ["process", "test"]);
     const end = (what: string) => {
       const advice = "It needs cairn 0.4 or later: put that on the PATH, or set CAIRN_BIN to its path";

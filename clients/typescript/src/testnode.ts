@@ -3,6 +3,7 @@ import { execFile, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import { Cairn, type Options } from "./index.js";
+import { cairnBinary } from "./testbinary.js";
 
 /** A client with a node of its own. */
 export interface TestCairn extends Cairn, AsyncDisposable {
@@ -26,7 +27,7 @@ export async function startCairn({
 }: Pick<Options, "schemas" | "attemptTimeout" | "retryFor"> & {
   definitions?: string | undefined;
 } = {}): Promise<TestCairn> {
-  const binary = process.env["CAIRN_BIN"] || "cairn";
+  const binary = await cairnBinary();
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("CAIRN_")));
   const node = spawn(binary, ["dev", "--single", "--", "sh", "-c", script], {
     env,
