@@ -1,4 +1,5 @@
 import { parse, stringify } from "./json.js";
+import { cairnBinary } from "./testbinary.js";
 /**
  * A `cairn process test` child process, which responds to each JSON line with one line. It starts on the first request.
  */
@@ -43,7 +44,7 @@ export class Program {
         const module = ["node", "child_process"].join(":"); // hides the import from browser bundlers
         const { spawn } = await import(
         /* webpackIgnore: true */ /* @vite-ignore */ module);
-        const program = process.env["CAIRN_BIN"] || "cairn";
+        const program = await cairnBinary();
         const child = spawn(program, ["process", "test"]);
         const end = (what) => {
             const advice = "It needs cairn 0.4 or later: put that on the PATH, or set CAIRN_BIN to its path";

@@ -3,6 +3,7 @@ import { execFile, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import { Cairn } from "./index.js";
+import { cairnBinary } from "./testbinary.js";
 /** The node runs as long as this script, which exits when its input closes. So a killed test leaves no node behind. */
 const script = 'echo "$CAIRN_NODE"; exec cat';
 /**
@@ -11,7 +12,7 @@ const script = 'echo "$CAIRN_NODE"; exec cat';
  * the node with `cairn apply`.
  */
 export async function startCairn({ definitions, ...options } = {}) {
-    const binary = process.env["CAIRN_BIN"] || "cairn";
+    const binary = await cairnBinary();
     const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("CAIRN_")));
     const node = spawn(binary, ["dev", "--single", "--", "sh", "-c", script], {
         env,
