@@ -38,12 +38,12 @@ func runRestore(ctx context.Context, command string, args []string, stdout, stde
 	flags.StringVar(&s.s3, "s3", "bin/s3server", "the program feature/archive/s3server/serve")
 	flags.IntVar(&s.events, "events", 20_000_000, "events in the log, for 'archive'")
 	flags.DurationVar(&s.delay, "delay", 40*time.Millisecond, "added to each request to the S3 server")
-	flags.DurationVar(&s.limit, "limit", time.Hour, "after this time everything is stopped")
+	flags.DurationVar(&s.limit, "limit", time.Hour, "timeout for the whole run")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	if flags.NArg() > 0 || s.events < leastEvents || s.events%1000 != 0 {
-		return fmt.Errorf("there are only flags, and -events is a number of thousands from %d on", leastEvents)
+		return fmt.Errorf("arguments are not accepted, and -events must be a multiple of 1000 and at least %d", leastEvents)
 	}
 	for _, path := range []*string{&s.dir, &s.bin, &s.s3} {
 		if *path, err = filepath.Abs(*path); err != nil {

@@ -51,11 +51,11 @@ type settings struct {
 
 func main() {
 	var s settings
-	flag.StringVar(&s.binary, "binary", "bin/cairn-node", "the program of the nodes")
-	flag.StringVar(&s.data, "data", ".", "the directory in which the nodes' data is kept meanwhile")
+	flag.StringVar(&s.binary, "binary", "bin/cairn-node", "path of the cairn-node binary")
+	flag.StringVar(&s.data, "data", ".", "directory for the nodes' temporary data")
 	flag.UintVar(&s.rate, "rate", 1000, "the limit of the wild team")
-	flag.IntVar(&s.rounds, "rounds", 3, "how often each turn comes")
-	flag.DurationVar(&s.turn, "turn", 5*time.Second, "how long a turn is measured")
+	flag.IntVar(&s.rounds, "rounds", 3, "number of times to run each scenario")
+	flag.DurationVar(&s.turn, "turn", 5*time.Second, "duration of each measurement")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, &s)

@@ -84,7 +84,7 @@ func TestClusterReport(t *testing.T) {
 	}
 	files := unzipped(t, file)
 	for name, want := range map[string]string{
-		"README.txt": "\n  down: ", "status.json": `"id": "down"`, "node-1/status.json": "left out", "node-1/metrics.txt": "cairn_leader 1",
+		"README.txt": "\n  down: ", "status.json": `"id": "down"`, "node-1/status.json": "omitted", "node-1/metrics.txt": "cairn_leader 1",
 		"node-1/settings.json": `{"archive":"s3://REMOVED@backups/orders?REMOVED","expect":"3"}`,
 		"node-1/stacks.txt":    "TestClusterReport", "node-1/heap.pprof": "inuse_space",
 	} {

@@ -89,7 +89,7 @@ func TestImport_DataTimes(t *testing.T) {
 		if code != 1 || !strings.Contains(errs, "line 3: its time 1969-05-01T00:00:00.000000000Z is before 1970") {
 			t.Errorf("exit %d, %s%s", code, out, errs)
 		}
-		if more == nil && (!strings.Contains(errs, "line 4: its time "+next+"T00:00:00.000000000Z lies in the future") || strings.Contains(errs, "line 5")) {
+		if more == nil && (!strings.Contains(errs, "line 4: its time "+next+"T00:00:00.000000000Z is in the future") || strings.Contains(errs, "line 5")) {
 			t.Errorf("got %s", errs)
 		}
 		if _, err := os.Stat(data); err == nil {

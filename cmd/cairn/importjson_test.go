@@ -27,7 +27,7 @@ func TestImport_JSONErrors(t *testing.T) {
 		{"[{\"type\":\"T\"},\n{\"type\":\"T\",\"type\":\"U\"},\n{\"type\":\"T\",\"data\":{\"a\":1,\"a\":2}},\n{\"type\":\"T\"}]", "", 2, `line 2: `},
 		{"{\"n\":1}\n{\"n\":NaN}", "tag=a", 1, `line 2: it is not valid JSON: invalid character 'N' at start of value`},
 		{"{\"n\":1}\n{\"n\":\n{\"n\":2}", "tag=a", 2, `line 2: it is not valid JSON: it ends before`},
-		{"{\"n\":1}\n{\"n\":2}{\"n\":3}", "tag=a", 1, `line 2: there is something after the JSON object`},
+		{"{\"n\":1}\n{\"n\":2}{\"n\":3}", "tag=a", 1, `line 2: unexpected text after the JSON object`},
 		{"[{\"n\":1},\n\n{\"n\":2,\n# why\n\"m\":NaN}]", "tag=a", 1, `line 3: it is not valid JSON: invalid character 'N' at start of value, in line 5`},
 		{"[{\"n\":1},\n{\"n\":2,\n", "tag=a", 1, `line 2: it is not valid JSON: it ends before`},
 		{`{"17":{"n":1},"18":{"n":2}}`, "id={n}", 0, wrapped + `'.[]'`},

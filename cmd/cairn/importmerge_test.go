@@ -52,7 +52,7 @@ func TestImport_SeveralFiles(t *testing.T) {
 		{[]string{first, reused}, "reused.ndjson line 2: an earlier, different event in its stream has the same id"},
 		{[]string{first, "/does/not/exist"}, "no such file"},
 		{[]string{first, second, "--type", "T"}, "each file needs flags of its own"},
-		{[]string{first, second, "--dry-run"}, "only --data takes several files"},
+		{[]string{first, second, "--dry-run"}, "importing several files requires --data"},
 	} {
 		code, out, errs := f.run(t, "", append([]string{"import", "--data", filepath.Join(t.TempDir(), "data")}, test.args...)...)
 		if code == 0 || !strings.Contains(errs, test.want) {

@@ -90,7 +90,7 @@ func TestRun_Usage(t *testing.T) {
 		{"append a --type T --exists --missing", `specify only one of --expect-version, --exists and --missing; see 'cairn append --help'`},
 		{"find", `find takes one search string, in quotes if it contains spaces; see 'cairn find --help'`},
 		{"streams a", `streams takes no arguments, not "a"; see 'cairn streams --help'`},
-		{"import a b", `only --data takes several files, without --dry-run and --print; see 'cairn import --help'`},
+		{"import a b", `importing several files requires --data, without --dry-run or --print; see 'cairn import --help'`},
 		{"import --window 0", `--window must be 1 or more; see 'cairn import --help'`},
 		{"cluster size five", `size takes the number of voters; see 'cairn cluster size --help'`},
 		{"cluster remove", `remove takes the id of one member; 'cairn cluster status' lists them; see 'cairn cluster remove --help'`},

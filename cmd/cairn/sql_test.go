@@ -34,7 +34,7 @@ func TestSQL_Warnings(t *testing.T) {
 		{"select count(*) n from events where stream = 'order-1'", "--category bank", "0", `it is not of the category "bank"`},
 		{"select count(*) n from events where category = 'order'", "--category bank", "0", "--category leaves it out"},
 		{"select count(*) n from events where category = 'bank' and stream = 'bank-account-1' and type = 'Paid'", "--category bank", "1", ""},
-		{"select count(*) n from paid", "--since 2030-01-01T00:00:00Z", "2", "change nothing here"},
+		{"select count(*) n from paid", "--since 2030-01-01T00:00:00Z", "2", "have no effect"},
 	} {
 		code, out, errs := n.run(t, test.query, append([]string{"sql", "-", "-o", "json"}, strings.Fields(test.flags)...)...)
 		if code != 0 || out != `{"n":`+test.want+"}\n" || !strings.Contains(errs, test.warning) || strings.Count(errs, "\n") != min(len(test.warning), 1) {

@@ -157,7 +157,7 @@ func TestVerify_DetectsTampering(t *testing.T) {
 			}
 		}, 0, []string{"50 events", "continues the signed head of 40 events", "verdict: nothing was changed"}},
 		"an event on one node": {func(all []*treeNode) { all[1].events[16] = "forged" }, 1,
-			[]string{"node node-2 has another log than most from position 17 on", "node-2: signed another root", "verdict: CHANGED"}},
+			[]string{"node node-2 diverges from most at position 17", "node-2: signed another root", "verdict: CHANGED"}},
 		"an event on all nodes": {func(all []*treeNode) {
 			for _, n := range all {
 				n.events[16] = "forged"
@@ -180,7 +180,7 @@ func TestVerify_DetectsTampering(t *testing.T) {
 			[]string{"node-3: signed this root", "verdict: nothing was changed"}},
 		"a node that can't sign": {func(all []*treeNode) { all[2].mute = true }, 2, []string{"node-3: returns no signed head: not today", "verdict: NOT PROVED"}},
 		"nobody is in the majority": {func(all []*treeNode) { all[1].events[16], all[2].mute = "forged", true }, 1,
-			[]string{"node node-2 has another log than node node-1 from position 17 on"}},
+			[]string{"node node-2 diverges from node node-1 at position 17"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			all := newTreeCluster(t, 40)

@@ -125,7 +125,7 @@ func (c *Checker) grant(ctx context.Context, v *verified, roles []uint64, curren
 	case user != 0 && !known.IsValid(user):
 		return nil, refuse("the user %q was revoked", known.Name(user))
 	case len(roles) == 0:
-		return nil, refuse("%q has signed in, but has the claims of no role: %s", name, v.claims.explainNoRole(known.Roles(v.provider.Name, c.Now())))
+		return nil, refuse("%q has signed in, but the claims match no role: %s", name, v.claims.explainNoRole(known.Roles(v.provider.Name, c.Now())))
 	case user == 0:
 		added := event.UserAdded{Name: FreeName(name, v.subject, known), Subject: v.subject, Checked: current}
 		if err := c.Log.Append(ctx, event.TypeUserAdded, added); err != nil {
@@ -156,7 +156,7 @@ func (c *Checker) verify(ctx context.Context, text string, isCurrent bool) (*ver
 	}
 	p := c.kept(ctx, c.providerOf(t))
 	if p == nil {
-		err = refuse("the JWT has the issuer %.200q, which is no provider of this cluster", t.claim("iss"))
+		err = refuse("the JWT has the issuer %.200q, which is not a provider of this cluster", t.claim("iss"))
 	} else {
 		err = t.verify(ctx, p)
 	}

@@ -185,7 +185,7 @@ func TestChecker_Refusals(t *testing.T) {
 			`has the audience ["other"]`:             with("aud", "other"),
 			"has the audience []":                    with("aud", nil),
 			"expired at 1999-12-31T23:58:00Z":        with("exp", at(-2*time.Minute)),
-			"when it expires":                        with("exp", nil),
+			"no expiration time":                     with("exp", nil),
 			"not valid before 2000-01-01T00:02:00Z":  with("nbf", at(2*time.Minute)),
 			"not valid before 2000-01-01T00:03:00Z":  with("iat", at(3*time.Minute)),
 			"names no subject":                       with("sub", ""),
@@ -210,7 +210,7 @@ func TestChecker_CachedJWTBecomesInvalid(t *testing.T) {
 		`the user "co:ann" was revoked`: func(c *company) { c.revoke("co:ann") },
 		"its provider has none yet":     func(c *company) { c.revoke("staff") },
 		"has the audience":              func(c *company) { c.set(event.Provider{ClientID: "other"}) },
-		"no provider of this cluster": func(c *company) {
+		"not a provider of this cluster": func(c *company) {
 			c.revoke("staff")
 			c.add(event.TypeProviderRemoved, event.ProviderRemoved{Name: "co"})
 		},

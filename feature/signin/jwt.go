@@ -50,7 +50,7 @@ func parse(text string) (*jwt, error) {
 	t := &jwt{text: text}
 	parts := strings.Split(text, ".")
 	if len(parts) != 3 || decodePart(parts[0], &t.header) != nil || decodePart(parts[1], &t.claims) != nil {
-		return nil, refuse("it is neither one of Cairn's nor a JWT")
+		return nil, refuse("it is neither a Cairn token nor a JWT")
 	}
 	return t, nil
 }
@@ -119,7 +119,7 @@ func (t *jwt) checkTimes(now time.Time) (end time.Time, err error) {
 	}
 	switch end = expires.Add(skew); {
 	case expires.IsZero():
-		err = refuse("the JWT does not say when it expires")
+		err = refuse("the JWT has no expiration time (exp)")
 	case !now.Before(end):
 		err = refuse("the JWT expired at %s; here it is %s", expires.Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	case now.Add(skew).Before(begins):

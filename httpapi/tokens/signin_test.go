@@ -81,7 +81,7 @@ func TestSignIn_Roles(t *testing.T) {
 	c.whoAmI(both).Check(t, 200, `"name":"co:ann"`, `"read":["order-*"]`, `"append":["invoice-*"]`, `"roles":["staff","billing"]`)
 	c.Get("/v1/streams/invoice-1/events", c.Operator()).Check(t, 200, `"by":"co:ann"`)
 	c.invoice(c.as("ann", "staff")).Check(t, 403, "co:ann") // the user has left the billing group
-	c.whoAmI(c.as("bob", "choir")).Check(t, 401, "claims of no role", "groups is choir")
+	c.whoAmI(c.as("bob", "choir")).Check(t, 401, "claims match no role", "groups is choir")
 	count := map[string]int{}
 	for _, e := range c.Store.All() {
 		count[e.Type]++

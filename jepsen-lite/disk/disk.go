@@ -146,7 +146,7 @@ func (d *Disk) detach() error {
 	case <-d.served:
 		return nil
 	case <-time.After(unmountWait):
-		return fmt.Errorf("requests still under way after %v", unmountWait)
+		return fmt.Errorf("requests still in flight after %v", unmountWait)
 	}
 }
 

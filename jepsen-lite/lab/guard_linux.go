@@ -82,7 +82,7 @@ func (l *Lab) Admit(ctx context.Context) error {
 			break
 		}
 		if sleep.For(ctx, 100*time.Millisecond) != nil {
-			return fmt.Errorf("the cluster does not ask who calls: %w", ctx.Err())
+			return fmt.Errorf("the cluster does not require authentication: %w", ctx.Err())
 		}
 	}
 	made, err := c.CreateToken(ctx, client.Token{Name: "jepsen-lite", Rights: event.Rights{Admin: true}})

@@ -198,7 +198,7 @@ func kill(nodes []*Node) error {
 		select {
 		case <-p.ended:
 		case <-patience:
-			return fmt.Errorf("process %d is still there %v after it was killed: does its disk answer?", p.run.PID(), killPatience)
+			return fmt.Errorf("process %d has not exited %v after SIGKILL; its disk may be stalled", p.run.PID(), killPatience)
 		}
 	}
 	return nil

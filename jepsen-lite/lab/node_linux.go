@@ -111,7 +111,7 @@ func (n *Node) Start() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.process != nil && n.process.alive() {
-		return fmt.Errorf("node %d runs already, as process %d", n.number, n.process.run.PID())
+		return fmt.Errorf("node %d is already running as process %d", n.number, n.process.run.PID())
 	}
 	if err := n.lab.starting(); err != nil {
 		return err

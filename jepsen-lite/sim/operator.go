@@ -151,7 +151,7 @@ func (n *nemesis) counts(h *host, before string) {
 		}
 	}
 	if !n.whole(ctx) {
-		n.w.fail("%s has another disk and is no voter after %s", h.name, takeIn)
+		n.w.fail("%s is not a voter %s after its disk was replaced", h.name, takeIn)
 	}
 }
 

@@ -210,7 +210,7 @@ func reportStatus(s client.Cluster) ([]byte, error) {
 	s.Members = slices.Clone(s.Members)
 	for i := range s.Members {
 		if s.Members[i].ArchiveError != "" {
-			s.Members[i].ArchiveError = "left out, because it may have credentials: 'cairn cluster status' shows it"
+			s.Members[i].ArchiveError = "omitted, because it may contain credentials: 'cairn cluster status' shows it"
 		}
 	}
 	return json.MarshalIndent(s, "", "  ")

@@ -32,10 +32,10 @@ func (u *unseenEvents) warn(ctx context.Context, c *client.Client, o *Options) {
 	n, example, err := u.inDoubt(ctx, c)
 	switch {
 	case n > 0:
-		o.printf("%s in streams with deleted events, such as %s. The import skips those that are deleted events, unless they get other ids, as by 'cairn export --new-ids'",
+		o.printf("%s in streams with deleted events, such as %s. The import skips deleted events unless they have new ids, for example from 'cairn export --new-ids'",
 			words.Plural(n, "of the new events is", "of the new events are"), words.Printable(example))
 	case err != nil && !client.IsNotFound(err) && !cli.IsForbidden(err):
-		o.printf("whether some of the new events were deleted is not known: %s", explain(err))
+		o.printf("cannot determine whether some of the new events were deleted: %s", explain(err))
 	}
 }
 

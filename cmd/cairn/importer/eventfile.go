@@ -74,7 +74,7 @@ func openEvents(text *bufio.Reader, table *TableOptions) eventFile {
 		return func() parsed { return ended(lines.number+1, err) }
 	}
 	if webPage.Match(first.text) {
-		err = errors.New("it is a web page or XML, whatever its name says: open it in Excel or LibreOffice, and save the sheet with File > Save as, as .xlsx or CSV UTF-8")
+		err = errors.New("it is a web page or XML, despite its extension: open it in Excel or LibreOffice, and save the sheet with File > Save as, as .xlsx or CSV UTF-8")
 		return func() parsed { return ended(first.number, err) }
 	}
 	head, top := bytes.Clone(lines.raw), first // a table needs them again, because its header may begin with #

@@ -117,7 +117,7 @@ func TestOpenEvents_DetectsFormatFromAllLines(t *testing.T) {
 		{"No,What,Net\n7,\"27\" monitor,5\n8,\"b\nc\",6\n9,\"27,7\n10,d,8", `2: the quotation marks of a cell don't match 3 {"No":"8","What":"b\nc","Net":6} 5: the quotation marks of a cell don't match 6 {"No":"10","What":"d","Net":8}`, amounts},
 		{"No,What\n7, \"Ann\"\n8,b\n", `2: the quotation marks of a cell don't match 3 {"No":"8","What":"b"}`, TableOptions{Type: "T"}},
 		{"No\tWhat\n7\t\"27\" monitor\n", `2 {"No":"7","What":"\"27\" monitor"}`, TableOptions{Type: "T", Options: sheet.Options{PlainQuotes: true}}},
-		{"No;Net\n7;-\n", `2: Net: "-" is not a number such as 1234.50: if it stands for no value, add --empty '-'`, amounts},
+		{"No;Net\n7;-\n", `2: Net: "-" is not a number such as 1234.50: if it marks a missing value, add --empty '-'`, amounts},
 		{"No;Net\n7;-\n8;1,5\n", `2 {"No":"7"} 3 {"No":"8","Net":1.5}`, TableOptions{Type: "T", Options: sheet.Options{Numbers: []string{"Net"}, Empty: []string{"-"}}}},
 		{"No;Net\n7;1,5;\n8;2,5;\n", `2 {"No":"7","Net":1.5} 3 {"No":"8","Net":2.5}`, amounts},
 		{"No;Net;\n7;1,5\n8;2,5;\n", `2 {"No":"7","Net":1.5} 3 {"No":"8","Net":2.5}`, amounts},

@@ -104,7 +104,7 @@ func (i *importFile) fitNewLog(p *parsed) error {
 	case p.time < 0:
 		return fmt.Errorf("its time %s is before 1970", event.FormatTime(p.time))
 	case p.time > time.Now().UnixNano():
-		return fmt.Errorf("its time %s lies in the future", event.FormatTime(p.time))
+		return fmt.Errorf("its time %s is in the future", event.FormatTime(p.time))
 	case p.time < i.lastTime:
 		i.steppedBack.add(p.line)
 		i.largestStep = max(i.largestStep, time.Duration(i.lastTime-p.time))

@@ -123,7 +123,7 @@ func (im *importer) several(ctx context.Context, names []string) error {
 	hasFlagsForOneFile := f.Table.Type != "" || f.Table.mapping != nil || f.Stream != "" || f.Table.Last > 0
 	switch {
 	case f.Data == "" || f.DryRun || f.Print:
-		return usagef("only --data takes several files, without --dry-run and --print")
+		return usagef("importing several files requires --data, without --dry-run or --print")
 	case f.store() != nil: // separate conversions would miss the deletions in later files
 		return usagef("--from reads one file. Join the parts of a dump with cat, oldest first. To merge different stores, convert each with --print, and import the results with --data")
 	case hasFlagsForOneFile:

@@ -22,7 +22,7 @@ func whyNoObject(text jsontext.Value) error {
 	if _, err := jsontext.NewDecoder(bytes.NewReader(text)).ReadValue(); errors.As(err, &syntax) {
 		return textfile.SyntaxFault(syntax)
 	}
-	return errors.New("there is something after the JSON object; give each object a line of its own")
+	return errors.New("unexpected text after the JSON object; put each object on its own line")
 }
 
 // checkWrapped returns an error if an object wraps the records instead of being one, like {"items":[{…},{…}]} or {"17":{…},"18":{…}}.

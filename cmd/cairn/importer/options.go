@@ -55,17 +55,17 @@ func (f *Options) check(stdin bool) error {
 	}
 	switch {
 	case f.Print && (f.Data != "" || f.DryRun || f.ErasedAnew):
-		return usagef("--print only writes events, without --data, --dry-run and --erased-anew")
+		return usagef("--print cannot be combined with --data, --dry-run or --erased-anew")
 	case m != nil && m.time != nil && m.store == nil && f.goesToCluster():
-		return usagef("--map: the log gives each event the time of its append; keep the file's in the data, such as data.at={Date}, or begin a new log with --data")
+		return usagef("--map: a running cluster sets each event's time; store the original in the data, such as data.at={Date}, or create a new log with --data")
 	case f.Alike != "" && (!f.hasRowIDs() || !f.goesToCluster()):
 		return usagef("--alike compares rows without an id with a log, so it requires --map and cannot be used with id=…, --data or --print")
 	case f.ErasedAnew && (stdin || f.Data != ""):
 		return usagef("--erased-anew compares a file with a log first, so it requires a file and cannot be used with --data")
 	case f.Data != "" && (f.ContinueOnError || f.From > 1 || f.Window > 0):
-		return usagef("--data makes a new log of the whole file, without --continue-on-error, --from-line and --window")
+		return usagef("--data imports the whole file into a new log, so it cannot be combined with --continue-on-error, --from-line or --window")
 	case f.Data == "" && f.NodeID != "":
-		return usagef("--id names the node that --data makes")
+		return usagef("--id requires --data, because it names the new node")
 	}
 	return nil
 }

@@ -169,7 +169,7 @@ func (f *TableOptions) rows(t *sheet.Table, line int, err error) eventFile {
 			p.err = f.mapping.fill(&p, r)
 			if !whole && strings.HasSuffix(p.event.Stream, ".0") && f.Note != nil {
 				whole = true
-				f.Note(fmt.Sprintf("line %d: the stream is called %s: programs write 7.0 for 7 where a column also has empty cells. Then save whole numbers", row.Line, p.event.Stream))
+				f.Note(fmt.Sprintf("line %d: the stream is called %s: some tools export 7 as 7.0 if the column has empty cells. If so, export the column as integers", row.Line, p.event.Stream))
 			}
 		default:
 			p.event, p.err = f.event(r)
@@ -177,7 +177,7 @@ func (f *TableOptions) rows(t *sheet.Table, line int, err error) eventFile {
 		mayWarnOfJSON := p.err == nil && !nested && data >= 0
 		if mayWarnOfJSON && f.keepsDataAsText(row.Cells[data].Text) {
 			nested = true
-			f.Note(fmt.Sprintf("warning: line %d: the column %s has JSON, which becomes a text in one field. If it is the data of the events, as 'cairn sql' writes them, add %s",
+			f.Note(fmt.Sprintf("warning: line %d: the column %s has JSON, which is imported as one string field. If it is the data of the events, as 'cairn sql' writes them, add %s",
 				row.Line, t.Columns[data], f.mapsForData(t.Columns)))
 		}
 		if p.err == nil {

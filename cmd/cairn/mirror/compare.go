@@ -147,7 +147,7 @@ func MissingRows(gone client.DeletedRows) string {
 
 // reasons explain why a table needed a full comparison.
 var reasons = map[string]string{
-	"beginning": "it was new, or its columns changed", "definition": "the projection has another definition", "erasure": "data was erased",
+	"beginning": "it was new, or its columns changed", "definition": "the projection's definition changed", "erasure": "data was erased",
 	"history": "the cluster has another log", "absence": "much has happened since",
 }
 

@@ -134,7 +134,7 @@ func (d *Database) isSameFile(file os.FileInfo) error {
 	}
 	now, err := os.Stat(d.path)
 	if err == nil && !os.SameFile(file, now) {
-		err = fmt.Errorf("%s is another file than before", d.path)
+		err = fmt.Errorf("%s has been replaced", d.path)
 	}
 	return err
 }

@@ -176,7 +176,7 @@ func (t *table) warnMixedKinds(c *column, u *use) {
 			continue
 		}
 		what := map[kind]string{number: "numbers", text: "texts"}
-		t.logf("table %s: column %q has %s, and gets %s, too, such as %s in row %q: SQLite orders them apart, and a sum takes texts for 0",
+		t.logf("table %s: column %q has %s, and gets %s, too, such as %s in row %q: SQLite sorts them separately, and sums non-numeric text as 0",
 			t.name, c.name, what[c.valueKind], what[e.class], clip(e.value), e.row)
 		t.mixed[c.name] = true
 	}

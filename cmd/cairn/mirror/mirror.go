@@ -170,7 +170,7 @@ func (m *Mirror) follow(ctx context.Context, once bool, tries *tries) error {
 		failed := t.restart(ctx, to, again.statements...)
 		if by, ok := errors.AsType[*statementError](failed); ok && isRefusal(failed) && again.misfits[by.statement] != nil {
 			misfit := again.misfits[by.statement]
-			misfit.Reason += fmt.Sprintf(", but: %v; drop what depends on the column, start the mirror, and make it again", failed)
+			misfit.Reason += fmt.Sprintf(", but: %v; drop what depends on the column, start the mirror, and then recreate it", failed)
 			return misfit
 		}
 		if failed != nil {

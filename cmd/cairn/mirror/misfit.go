@@ -28,7 +28,7 @@ func (e *MisfitError) Error() string {
 
 // misfitOf returns the error for a value that the column's type would alter or reject.
 func misfitOf(row string, c *column, v jsontext.Value) *MisfitError {
-	return &MisfitError{row, c.name, clip(v), fmt.Sprintf("and the column's type %s can't store that as it is: change the type, or drop the column so that it is made again", c.typ)}
+	return &MisfitError{row, c.name, clip(v), fmt.Sprintf("and the column's type %s can't store that as it is: change the type, or drop the column so that the mirror recreates it", c.typ)}
 }
 
 // refusedError reports that the database rejected a value in one of rows. If rows is empty, any row may be the cause.
@@ -98,7 +98,7 @@ func (t *table) misfit(row, member string, v jsontext.Value, cause error) error 
 	i := slices.IndexFunc(t.columns, func(c column) bool { return c.name == member })
 	switch {
 	case lacksCharacter(cause):
-		return &MisfitError{row, member, clip(v), fmt.Sprintf("and the database lacks a character of it: %v; %s", cause, withoutCharacter)}
+		return &MisfitError{row, member, clip(v), fmt.Sprintf("and the database cannot store one of its characters: %v; %s", cause, withoutCharacter)}
 	case i > 0 && !t.columns[i].made && isOfType(cause):
 		return misfitOf(row, &t.columns[i], v)
 	}

@@ -107,7 +107,7 @@ func stoppedRows(p *client.Projection) (texts []string) {
 	}
 	text := counted(p.Rows.Failed-p.Rows.Unkeyed, "row has", "rows have") + " stopped, without later changes"
 	if p.Rows.Failed == p.Rows.Unkeyed {
-		text = counted(p.Rows.Unkeyed, "event belongs", "events belong") + " to no row that can be told"
+		text = counted(p.Rows.Unkeyed, "event belongs", "events belong") + " to an unknown row"
 	}
 	if len(p.Failures) > 0 {
 		var keys []string

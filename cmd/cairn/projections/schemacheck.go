@@ -177,7 +177,7 @@ func (k *schemaCheck) preview(ctx context.Context, c *client.Client) error {
 		return nil
 	}
 	t.Unreadable = unreadable
-	line := foundEvent{Type: k.typ, Schema: k.number, Why: "the schema would disturb programs or projections: see trial", Trial: &t}
+	line := foundEvent{Type: k.typ, Schema: k.number, Why: "the schema would affect clients or projections: see trial", Trial: &t}
 	if u := t.Unnamed; u != nil {
 		line.Position, line.Stream = u.Position, u.Stream
 	}

@@ -185,7 +185,7 @@ func (t *tables) run(ctx context.Context, conn *sql.Conn) (rows *sql.Rows, colum
 	if t.events != "" {
 		all = append(all, sqlplan.Table{Name: eventsTable, IsField: func(column string) bool { return column == "data" || column == "meta" }, CheckText: t.checkName, TimeColumn: "time"})
 	} else if t.Events.Category != "" || t.Events.FromTime > 0 {
-		t.Warn("--category and --since change nothing here: they only choose the rows of the table events, and the query doesn't name it")
+		t.Warn("--category and --since have no effect: they filter only the events table, which the query does not use")
 	}
 	plan, err := sqlplan.Make(ctx, conn, t.Query, all)
 	if err != nil {
@@ -205,7 +205,7 @@ func (t *tables) run(ctx context.Context, conn *sql.Conn) (rows *sql.Rows, colum
 func onlyReads(conn any) error {
 	c, ok := conn.(driver.AuthorizerRegisterer)
 	if !ok {
-		return errors.New("this SQLite can't keep a query from writing")
+		return errors.New("this SQLite build cannot enforce read-only queries")
 	}
 	return c.RegisterAuthorizer(func(action driver.AuthorizerActionCode, _, what, _, _ string) driver.AuthorizerReturnCode {
 		switch action {

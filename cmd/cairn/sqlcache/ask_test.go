@@ -180,12 +180,12 @@ func TestAsk(t *testing.T) {
 		"select tota from orders":                 "no such column: tota; orders has key, customer, total, coupon",
 		`select sum("tota") from orders`:          `no such column: "tota"`,
 		"select json(type) from events":           "malformed JSON",
-		"select * from ordres":                    "there is no table ordres, but events, open_orders, orders",
+		"select * from ordres":                    "there is no table ordres, only events, open_orders, orders",
 		`select * from "open-orders"`:             "table open-orders is called open_orders",
 		"select * from cairn_columns":             "there is no table cairn_columns",
 		"select * from orders where":              "ends too early",
 		"select * from order":                     `write its name in double quotes: "order"`,
-		"select key from orders, open_orders":     "write the name of one before it",
+		"select key from orders, open_orders":     "qualify it with a table name",
 	} {
 		s.refused(Question{Query: query}, why)
 	}
@@ -430,7 +430,7 @@ func TestAsk_NarrowToken(t *testing.T) {
 	s.expectOf(Question{Query: "select customer from orders", Token: admin}, "Ann;")
 	ask := func(query string) Question { return Question{Query: query, Token: made.Secret} }
 	s.expectOf(ask("select customer from open_orders"), "Ann;")
-	s.refused(ask("select customer from orders"), "there is no table orders, but events, open_orders")
+	s.refused(ask("select customer from orders"), "there is no table orders, only events, open_orders")
 	then := ask("select count(*) from open_orders")
 	for second, want := range map[int]string{int(order): "1;", int(order) - 1: "0;"} { // there is an event before the first row
 		then.At = time.Date(2026, 1, 2, 3, 4, second, 0, time.UTC)

@@ -110,7 +110,7 @@ func (t *tables) explain(ctx context.Context, db *sql.DB, err error) error {
 	case strings.Contains(reason, "syntax error") && !slices.Contains([]string{"select", "with", "values"}, word):
 		reason = "a query begins with SELECT, and changes nothing"
 	case strings.Contains(reason, "ambiguous column name: "):
-		reason += "; several tables have it: write the name of one before it, such as orders.key"
+		reason += "; several tables have it: qualify it with a table name, such as orders.key"
 	case syntaxError.MatchString(reason):
 		word := syntaxError.FindStringSubmatch(reason)[1]
 		if _, err := db.ExecContext(ctx, "SELECT 1 AS "+word); err != nil { // the word is a reserved keyword
@@ -185,13 +185,13 @@ func (t *tables) projectionOf(ctx context.Context, table string) (string, error)
 	case 0:
 		all = append(all, eventsTable)
 		slices.Sort(all)
-		reason := fmt.Sprintf("there is no table %s, but %s", table, strings.Join(slices.Compact(all), ", "))
+		reason := fmt.Sprintf("there is no table %s, only %s", table, strings.Join(slices.Compact(all), ", "))
 		if like := mirror.TableName(table); like != table && slices.Contains(all, like) {
 			reason = fmt.Sprintf("table %s is called %s in SQL", table, like)
 		}
 		return "", &QueryError{reason}
 	}
-	return "", &QueryError{fmt.Sprintf("%s would be in one table, %s: give all but one another name", strings.Join(of, " and "), table)}
+	return "", &QueryError{fmt.Sprintf("%s would be in one table, %s: rename all but one", strings.Join(of, " and "), table)}
 }
 
 // list loads the projection names. If the token may not list them, it uses those in the token's permissions.

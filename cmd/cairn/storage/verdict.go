@@ -126,7 +126,7 @@ func (v *verdict) earlier() []earlier {
 		if h.Log != v.Log {
 			i := slices.IndexFunc(v.ancestors, func(a event.Ancestor) bool { return a.Log == h.Log })
 			if i < 0 {
-				v.found("the earlier head is of log %s, this is log %s", h.Log, v.Log)
+				v.found("the earlier head belongs to log %s, but this is log %s", h.Log, v.Log)
 				return
 			}
 			e.common = v.ancestors[i].Position

@@ -219,7 +219,7 @@ func (v *verdict) compareNodes(ctx context.Context, members []client.Member, all
 			}
 			n.Problem = "signed another root, " + n.Root
 			v.Changed = first
-			v.found("node %s has another log than %s from position %s on", m.ID, others, words.Thousands(first))
+			v.found("node %s diverges from %s at position %s", m.ID, others, words.Thousands(first))
 		}
 		v.Nodes = append(v.Nodes, n)
 	}

@@ -83,7 +83,7 @@ func TestTable_Spellings(t *testing.T) {
 		{"At\n2024-10-27 02:30\n", `2 "2024-10-27T02:30:00+02:00"`, "show 2024-10-27T02:30:00 twice", dates(Values{Zone: berlin})},
 		{"At\n2018-11-04\n", `2 "2018-11-04"`, "", dates(Values{Zone: saoPaulo})},
 		{"\"No\",Who\n7,a\n\ufeff\"No\",who\n\ufeff8,b\n```\n", `2 "7" "a" (3) 4 "8" "b" (5)`, "", Options{}},
-		{"No,Who\n7,a\n\ufeffWho,No\nb,8\n", `2 "7" "a" 3: it is a header, but with other columns or another order than line 1`, "", Options{}},
+		{"No,Who\n7,a\n\ufeffWho,No\nb,8\n", `2 "7" "a" 3: it is a header whose columns or their order differ from line 1`, "", Options{}},
 		{"No,Who\n7,a\nNo,Who,Why\n", `2 "7" "a" 3: it is a header`, "", Options{}},
 		{"0,1\n1,0\n", `2 "1" "0"`, "", Options{}},
 		{"A,B\nB,A\n", `2 "B" "A"`, "", Options{Last: 2}},

@@ -168,7 +168,7 @@ func (t *Table) repeatsHeader(cells []string) (bool, error) {
 		}
 	}
 	if t.o.Last == 0 && len(found) > 1 && 2*len(found) > countFilled(t.RawColumns) {
-		return false, fmt.Errorf("it is a header, but with other columns or another order than line %d: import each table as a file of its own. If it is a row, add --to-line with the last line of the table", t.Line)
+		return false, fmt.Errorf("it is a header whose columns or their order differ from line %d: import each table from a separate file. If it is a row, add --to-line with the last line of the table", t.Line)
 	}
 	return false, nil
 }

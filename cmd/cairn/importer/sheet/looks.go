@@ -37,15 +37,15 @@ func (l *layout) note(header int, say func(text string)) {
 		if len(several) > maxRanges {
 			text += ", …"
 		}
-		say(fmt.Sprintf("merged cells have their value in the first row alone: %s. --fill-down gives it to the other rows", text))
+		say(fmt.Sprintf("merged cells have a value only in their first row: %s. --fill-down copies it to the other rows", text))
 	}
 	if l.percent != "" {
-		say(fmt.Sprintf("percentages are read as the numbers that they stand for, such as 0.19 for 19%%: the first one is in cell %s", l.percent))
+		say(fmt.Sprintf("percentages are read as fractions, such as 0.19 for 19%%: the first one is in cell %s", l.percent))
 	}
 	if l.days > 0 {
 		say(fmt.Sprintf("line %d: a time of 24 hours or more is read as the sheet shows it, without its whole days. To keep them, give the cell the format [h]:mm", l.days))
 	}
 	if l.hidden > 0 {
-		say(fmt.Sprintf("rows that the spreadsheet hides were read, too: %d", l.hidden))
+		say(fmt.Sprintf("hidden rows were also read: %d", l.hidden))
 	}
 }

@@ -148,7 +148,7 @@ func newTable(columns []string, line int, read source, o Options) (*Table, error
 }
 
 func (t *Table) missing(name string) error {
-	return fmt.Errorf("there is no column %q in this line, but %s", name, strings.Join(t.Columns, ", "))
+	return fmt.Errorf("there is no column %q in this line, only %s", name, strings.Join(t.Columns, ", "))
 }
 
 // Find returns the index of the named column, or -1. Without an exact match, it accepts a unique case-insensitive one.
@@ -405,7 +405,7 @@ func (t *Table) shown(r *sourceRow, column int, raw string) string {
 	shown := unguard(raw)
 	if shown != raw && !t.unguarded {
 		t.unguarded = true
-		t.o.Note(fmt.Sprintf("line %d: %s has an apostrophe that keeps spreadsheets from taking it for a formula. Such apostrophes are left out, unless you add --keep-apostrophes",
+		t.o.Note(fmt.Sprintf("line %d: %s has an apostrophe that escapes a formula. Such apostrophes are removed unless you add --keep-apostrophes",
 			r.line, t.Columns[column]))
 	}
 	return shown

@@ -71,7 +71,7 @@ func (c *convention) choose(p readings, cell, what, flag string) (string, error)
 	case p[0] == p[1] && p[0] != "":
 		return p[0], nil
 	case p[0] == p[1] && !strings.ContainsFunc(cell, unicode.IsDigit) && len(cell) < 20:
-		return "", fmt.Errorf("%q is not a %s: if it stands for no value, add --empty '%s'", cell, what, cell)
+		return "", fmt.Errorf("%q is not a %s: if it marks a missing value, add --empty '%s'", cell, what, cell)
 	case p[0] == p[1]:
 		return "", fmt.Errorf("%q is not a %s", cell, what)
 	case !c.known:

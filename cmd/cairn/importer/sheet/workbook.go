@@ -55,7 +55,7 @@ func openWorkbook(r io.ReaderAt, size int64) (*workbook, error) {
 	b.main = cmp.Or(links.first("officeDocument"), "xl/workbook.xml")
 	var root struct{ XMLName xml.Name }
 	if err := b.decode(b.main, &root); err != nil || root.XMLName.Local != "workbook" {
-		return nil, errors.Join(errors.New("it is no .xlsx spreadsheet"), err)
+		return nil, errors.Join(errors.New("it is not an .xlsx spreadsheet"), err)
 	}
 	return b, nil
 }

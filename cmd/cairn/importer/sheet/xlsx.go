@@ -278,7 +278,7 @@ const maxDigits = 15
 func (b *workbook) number(value string, style int) (text, was string, err error) {
 	n, err := strconv.ParseFloat(value, 64)
 	if err != nil {
-		return "", "", fmt.Errorf("has %q, which is no number", value)
+		return "", "", fmt.Errorf("has %q, which is not a number", value)
 	}
 	f := b.formatOf(style)
 	// Spreadsheets keep 15 significant digits. Further digits are floating-point noise.

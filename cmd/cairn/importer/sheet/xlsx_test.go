@@ -127,7 +127,7 @@ func TestOpenXLSX_Notes(t *testing.T) {
 		`</sheetData><mergeCells><mergeCell ref="A1:D1"/><mergeCell ref="A2:A3"/><mergeCell ref="C4:C5"/></mergeCells><sheetData>`
 	var notes []string
 	got := shown(spreadsheet(t, rows, "", ""), Options{Note: func(text string) { notes = append(notes, text) }})
-	if got != `4 "" "" "a" "1" 5 "" "" "" "2"` || strings.Join(notes, "; ") != "line 3 is treated as the header, and the lines above it as a title: --header selects another line; merged cells have their value in the first row alone: C4:C5. --fill-down gives it to the other rows; rows that the spreadsheet hides were read, too: 1" {
+	if got != `4 "" "" "a" "1" 5 "" "" "" "2"` || strings.Join(notes, "; ") != "line 3 is treated as the header, and the lines above it as a title: --header selects another line; merged cells have a value only in their first row: C4:C5. --fill-down copies it to the other rows; hidden rows were also read: 1" {
 		t.Errorf("got %s, %s", got, notes)
 	}
 }
