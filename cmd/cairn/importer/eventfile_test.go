@@ -129,7 +129,7 @@ func TestOpenEvents_DetectsFormatFromAllLines(t *testing.T) {
 		for p := next(); p.err != io.EOF; p = next() {
 			if p.err != nil {
 				what, _, _ := strings.Cut(p.err.Error(), ": write each")
-				what, _, _ = strings.Cut(what, ", whatever")
+				what, _, _ = strings.Cut(what, ", despite")
 				got = append(got, fmt.Sprintf("%d: %s", p.line, what))
 			} else {
 				got = append(got, strings.Join(strings.Fields(fmt.Sprintf("%d %s %s", p.line, p.event.ID, p.event.Data)), " "))
