@@ -9,6 +9,8 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
+
+	"cairn/cmd/cairn/words"
 )
 
 // rewriteError reports that the table must be altered and all rows rewritten. If it has no statements, the mirror only requests
@@ -94,7 +96,7 @@ func (t *table) fit(rows []row) ([]row, needs, error) {
 		}
 		wider := c.kind.with(u.kind)
 		widen := t.db.dialect.widen(t.name, c, wider)
-		n.misfits[widen] = &MisfitError{u.row, c.name, clip(u.value), "which needs another type than " + c.typ}
+		n.misfits[widen] = &MisfitError{u.row, c.name, words.Clip(u.value, maxShownValue), "which needs another type than " + c.typ}
 		n.rewrite = append(n.rewrite, widen)
 		c.kind, c.typ = wider, t.db.dialect.typeOf(wider)
 	}
@@ -177,7 +179,7 @@ func (t *table) warnMixedKinds(c *column, u *use) {
 		}
 		what := map[kind]string{number: "numbers", text: "texts"}
 		t.logf("table %s: column %q has %s, and gets %s, too, such as %s in row %q: SQLite sorts them separately, and sums non-numeric text as 0",
-			t.name, c.name, what[c.valueKind], what[e.class], clip(e.value), e.row)
+			t.name, c.name, what[c.valueKind], what[e.class], words.Clip(e.value, maxShownValue), e.row)
 		t.mixed[c.name] = true
 	}
 }

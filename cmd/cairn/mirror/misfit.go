@@ -10,6 +10,8 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"cairn/cmd/cairn/words"
 )
 
 // MisfitError reports a value or row that a table cannot store unchanged.
@@ -28,7 +30,7 @@ func (e *MisfitError) Error() string {
 
 // misfitOf returns the error for a value that the column's type would alter or reject.
 func misfitOf(row string, c *column, v jsontext.Value) *MisfitError {
-	return &MisfitError{row, c.name, clip(v), fmt.Sprintf("and the column's type %s can't store that as it is: change the type, or drop the column so that the mirror recreates it", c.typ)}
+	return &MisfitError{row, c.name, words.Clip(v, maxShownValue), fmt.Sprintf("and the column's type %s can't store that as it is: change the type, or drop the column so that the mirror recreates it", c.typ)}
 }
 
 // refusedError reports that the database rejected a value in one of rows. If rows is empty, any row may be the cause.
@@ -98,11 +100,11 @@ func (t *table) misfit(row, member string, v jsontext.Value, cause error) error 
 	i := slices.IndexFunc(t.columns, func(c column) bool { return c.name == member })
 	switch {
 	case lacksCharacter(cause):
-		return &MisfitError{row, member, clip(v), fmt.Sprintf("and the database cannot store one of its characters: %v; %s", cause, withoutCharacter)}
+		return &MisfitError{row, member, words.Clip(v, maxShownValue), fmt.Sprintf("and the database cannot store one of its characters: %v; %s", cause, withoutCharacter)}
 	case i > 0 && !t.columns[i].made && isOfType(cause):
 		return misfitOf(row, &t.columns[i], v)
 	}
-	return &MisfitError{row, member, clip(v), fmt.Sprintf("which the database refuses: %v; change the table, or the projection", cause)}
+	return &MisfitError{row, member, words.Clip(v, maxShownValue), fmt.Sprintf("which the database refuses: %v; change the table, or the projection", cause)}
 }
 
 // refused returns the error for a rejection that cannot be attributed to one row.

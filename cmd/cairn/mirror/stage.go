@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"cairn/client"
+	"cairn/cmd/cairn/words"
 )
 
 // stage is the temporary staging table of a full comparison. In Postgres, one transaction creates, fills and merges it, because
@@ -130,9 +131,9 @@ func (t *table) losses(ctx context.Context) (texts []string, err error) {
 	for i, c := range columns {
 		switch lost, left := counts[2*i], counts[2*i+1]; {
 		case lost > 0 && left == 0:
-			texts = append(texts, fmt.Sprintf("column %q is empty since the projection or a schema has changed; %s a value", c.name, counted(uint64(lost), "row had", "rows had")))
+			texts = append(texts, fmt.Sprintf("column %q is empty since the projection or a schema has changed; %s a value", c.name, words.Plural(uint64(lost), "row had", "rows had")))
 		case lost > 0:
-			texts = append(texts, fmt.Sprintf("column %q has lost its value in %s since the projection or a schema has changed", c.name, counted(uint64(lost), "row", "rows")))
+			texts = append(texts, fmt.Sprintf("column %q has lost its value in %s since the projection or a schema has changed", c.name, words.Plural(uint64(lost), "row", "rows")))
 		}
 	}
 	return texts, nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cairn/client"
+	"cairn/cmd/cairn/words"
 )
 
 // Status is the replication status of a mirrored table.
@@ -105,9 +106,9 @@ func stoppedRows(p *client.Projection) (texts []string) {
 	if p.Rows.Failed == 0 {
 		return nil
 	}
-	text := counted(p.Rows.Failed-p.Rows.Unkeyed, "row has", "rows have") + " stopped, without later changes"
+	text := words.Plural(p.Rows.Failed-p.Rows.Unkeyed, "row has", "rows have") + " stopped, without later changes"
 	if p.Rows.Failed == p.Rows.Unkeyed {
-		text = counted(p.Rows.Unkeyed, "event belongs", "events belong") + " to an unknown row"
+		text = words.Plural(p.Rows.Unkeyed, "event belongs", "events belong") + " to an unknown row"
 	}
 	if len(p.Failures) > 0 {
 		var keys []string
@@ -118,11 +119,4 @@ func stoppedRows(p *client.Projection) (texts []string) {
 		text += fmt.Sprintf(", such as %s: the event at position %d can't be folded (%s)", strings.Join(keys, ", "), first.Position, first.Reason)
 	}
 	return []string{text + fmt.Sprintf("; see 'cairn projection status %s'", p.Name)}
-}
-
-func counted(n uint64, one, more string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprint(n, " ", more)
 }

@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"bytes"
 	"regexp"
 	"strings"
 	"time"
@@ -112,11 +111,5 @@ func plain(v jsontext.Value) string {
 	return string(b)
 }
 
-// clip shortens a value for a message.
-func clip(v jsontext.Value) string {
-	const most = 80
-	if len(v) <= most {
-		return string(v)
-	}
-	return string(bytes.ToValidUTF8(v[:most], nil)) + "…"
-}
+// maxShownValue limits the bytes of a value that a message quotes.
+const maxShownValue = 80

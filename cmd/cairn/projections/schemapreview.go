@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -104,7 +103,7 @@ func differing(before, after jsontext.Value) (string, string) {
 	var old, now map[string]jsontext.Value
 	if json.Unmarshal(before, &old) == nil && json.Unmarshal(after, &now) == nil {
 		if maps.EqualFunc(old, now, slices.Equal) { // only the event type differs, so show all fields
-			return clipText(string(before)), clipText(string(after))
+			return words.Clip(before, maxShownData), words.Clip(after, maxShownData)
 		}
 		for name, v := range old {
 			if other, ok := now[name]; ok && slices.Equal(other, v) {
@@ -118,13 +117,8 @@ func differing(before, after jsontext.Value) (string, string) {
 			before, after = a, b
 		}
 	}
-	return clipText(string(before)), clipText(string(after))
+	return words.Clip(before, maxShownData), words.Clip(after, maxShownData)
 }
 
-func clipText(s string) string {
-	const most = 300
-	if len(s) <= most {
-		return s
-	}
-	return strings.ToValidUTF8(s[:most], "") + "…"
-}
+// maxShownData limits the bytes of a value that a message quotes.
+const maxShownData = 300

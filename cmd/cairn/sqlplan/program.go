@@ -41,10 +41,10 @@ const (
 	byReturn
 )
 
-type words map[string]bool
+type nameSet map[string]bool
 
-func wordsOf(list string) words {
-	w := make(words)
+func wordsOf(list string) nameSet {
+	w := make(nameSet)
 	for name := range strings.FieldsSeq(list) {
 		w[name] = true
 	}

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"cairn/cmd/cairn/words"
 )
 
 // times describes the times among some values.
@@ -29,7 +31,7 @@ func (t *times) add(name, s string) {
 	case timePrefix.MatchString(s):
 		t.isUnknown = true
 	case t.unreadable == "" && timeLike.MatchString(s):
-		t.unreadable = clip(literal(s))
+		t.unreadable = words.Clip(literal(s), maxShownValue)
 	}
 }
 

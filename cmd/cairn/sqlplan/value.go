@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"cairn/cmd/cairn/words"
 )
 
 // kind is a class of values, expressed as a SQL condition on the column v.
@@ -64,7 +66,7 @@ func (p *program) value(in *instruction) value {
 		if _, err := strconv.ParseFloat(strings.TrimSpace(in.p4), 64); err != nil {
 			texts = append(texts, word)
 		}
-		return value{name: clip(literal(in.p4)), kinds: texts}
+		return value{name: words.Clip(literal(in.p4), maxShownValue), kinds: texts}
 	case in.op == "Integer":
 		return value{name: strconv.Itoa(in.p1), kinds: numbers}
 	case in.op == "Int64" || in.op == "Real":
@@ -131,7 +133,7 @@ func (c *checker) example(ctx context.Context, vs values, k kind) (string, error
 			return "", err
 		}
 		if found.Valid {
-			return v.name + " has " + clip(found.String), nil
+			return v.name + " has " + words.Clip(found.String, maxShownValue), nil
 		}
 	}
 	return "", nil
@@ -165,11 +167,5 @@ func (c *checker) find(ctx context.Context, v value, k kind) (sql.NullString, er
 	return found, nil
 }
 
-// clip shortens a value for a message.
-func clip(s string) string {
-	const most = 40
-	if len(s) <= most {
-		return s
-	}
-	return strings.ToValidUTF8(s[:most], "") + "…"
-}
+// maxShownValue limits the bytes of a value that a message quotes.
+const maxShownValue = 40

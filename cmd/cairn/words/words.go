@@ -110,3 +110,11 @@ func Time(at time.Time) string {
 	}
 	return at.UTC().Format(time.RFC3339)
 }
+
+// Clip shortens s to n bytes and an ellipsis if it is longer, without splitting a character.
+func Clip[S ~string | ~[]byte](s S, n int) string {
+	if len(s) <= n {
+		return string(s)
+	}
+	return strings.ToValidUTF8(string(s[:n]), "") + "…"
+}
