@@ -70,7 +70,7 @@ skip-at-live -nodes 3 -workload append,follow -nemesis none -time 10s
 apply-clock -nodes 3 -workload append -nemesis none -time 10s
 lost-tail -nodes 3 -nemesis kill -time 30s
 no-read-round -seeds 8 -fault overstay
-early-reads -seeds 8 -fault overstay
+early-reads -nodes 3 -workload append -nemesis pause -time 120s
 stale-refusals -seeds 8 -fault overstay
 early-commit -seeds 8 -fault bare-majority
 skip-guards -nodes 3 -workload bank-guarded,projection,schema-change-under-load -nemesis none -time 10s

@@ -22,6 +22,10 @@ func TestReads(t *testing.T) {
 			h.Ops[9].Read.Position = 6
 			h.Ops[8].Start, h.Ops[8].End = 0, 50*ms
 		}, "op 10"},
+		{"without a quorum", func(h *history.History) {
+			h.Faults = []history.Fault{{Nodes: []string{"n2", "n3"}}}
+			h.Faults[0].Paused[0], h.Faults[0].Paused[1] = 899*ms, 951*ms
+		}, "op 9 (append, client 0, n1, 0.900s to 0.950s) succeeded without a quorum"},
 		{"behind min_position", read(10, func(r *history.Read) { r.MinPosition = 5 }), "read as of position 4, not of at least 5"},
 		{"ahead of the final log", read(10, func(r *history.Read) { r.Position = 9 }), "read as of position 9, but the final log ends at 8"},
 		{"ahead of what was sent", read(10, func(r *history.Read) { r.Position = 8 }), `op 10 (append, client 1, n1, 1.000s to 1.050s) read as of position 8, but event "e3" of stream "s" at position 8 was sent later`},

@@ -9,12 +9,13 @@ import (
 
 var reads = checker{
 	"reads",
-	"Every response has the content of the final log as of its position. Linearizable reads have everything acknowledged before, local reads are as new as requested, and none has events that were sent later.",
+	"Every response has the content of the final log as of its position. Linearizable reads need a quorum and have everything acknowledged before, local reads are as new as requested, and none has events that were sent later.",
 	checkReads,
 }
 
 func checkReads(v *evidence, _ Options, verdict *Verdict) {
 	local, linear, events := 0, 0, 0
+	pauses := majorityPauses(v.h)
 	for _, op := range v.reads {
 		r := op.Read
 		events += len(r.Events)
@@ -22,6 +23,11 @@ func checkReads(v *evidence, _ Options, verdict *Verdict) {
 			local++
 		} else {
 			linear++
+			for _, f := range pauses {
+				if f.Paused[0] < op.Start && op.End < f.Paused[1] {
+					verdict.problem("%s succeeded without a quorum, during the %s", opName(op), f.What)
+				}
+			}
 			if m, ok := v.known.before(op.Start); ok && r.Position < m.position {
 				verdict.problem("%s read as of position %d, though position %d was in an earlier response, to %s", opName(op), r.Position, m.position, opName(m.op))
 			}
@@ -41,6 +47,16 @@ func checkReads(v *evidence, _ Options, verdict *Verdict) {
 		}
 	}
 	verdict.Detail = fmt.Sprintf("%s and %s with %s", count(linear, "linearizable read"), count(local, "local read"), count(events, "event"))
+}
+
+// majorityPauses returns the pauses of a majority that overlapped no other fault. No quorum round can complete during one.
+// With real clocks, a leader steps down before it is replaced, so a skipped round rarely causes a stale read.
+func majorityPauses(h *history.History) []history.Fault {
+	return slices.DeleteFunc(slices.Clone(h.Faults), func(f history.Fault) bool {
+		return 2*len(f.Nodes) <= len(h.Nodes) || f.Paused[1] == 0 || slices.ContainsFunc(h.Faults, func(other history.Fault) bool {
+			return other.Nemesis != f.Nemesis && other.Start < f.End && f.Start < other.End
+		})
+	})
 }
 
 // misread returns how a read's response differs from the final log as of r.Position, or "". The final log must contain

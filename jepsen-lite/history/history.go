@@ -181,6 +181,8 @@ type Fault struct {
 	Leader  bool          `json:"leader,omitempty"` // it hit the leader
 	Start   time.Duration `json:"start"`
 	End     time.Duration `json:"end"`
+	// Paused is the interval during which all of Nodes were certainly paused, or zero.
+	Paused [2]time.Duration `json:"paused,omitzero"`
 	// Bit counts the effects: processes ended, packets dropped, bytes lost, leaders changed. If all
 	// are 0, the fault had no effect.
 	Bit map[string]int64 `json:"bit,omitempty"`

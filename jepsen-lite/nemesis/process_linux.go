@@ -36,20 +36,24 @@ func (w *World) pause(ctx context.Context) (*fault, error) {
 		return nil, nil
 	}
 	alive, leads := alive(nodes), w.includesLeader(ctx, nodes)
+	certain := true
 	for _, n := range nodes {
 		if err := n.Pause(); err != nil {
+			certain = false
 			w.Logger.Info("node is not fully paused yet", "node", n.Name(), "reason", err) // one of its threads waits for the disk
 		}
 	}
-	return &fault{
-		what: fmt.Sprintf("pause of %s (%s)", names(nodes), who), nodes: nodes, leader: leads,
-		heal: func(context.Context) (map[string]int64, error) {
-			for _, n := range nodes {
-				n.Resume()
-			}
-			return map[string]int64{"processes paused": alive}, nil
-		},
-	}, nil
+	f, since := &fault{what: fmt.Sprintf("pause of %s (%s)", names(nodes), who), nodes: nodes, leader: leads}, w.Recorder.Now()
+	f.heal = func(context.Context) (map[string]int64, error) {
+		if certain {
+			f.paused[0], f.paused[1] = since, w.Recorder.Now()
+		}
+		for _, n := range nodes {
+			n.Resume()
+		}
+		return map[string]int64{"processes paused": alive}, nil
+	}
+	return f, nil
 }
 
 // restart performs a rolling restart of the nodes that have no active fault.

@@ -20,6 +20,8 @@ type fault struct {
 	lasts  time.Duration // 0 = a random time of a few seconds
 	last   bool          // healing it needs a majority, so other faults are healed before
 	leader bool          // it hit the leader
+	// paused is history.Fault.Paused.
+	paused [2]time.Duration
 	// heal ends the fault and returns counters of its effects. It is called once.
 	heal func(ctx context.Context) (bit map[string]int64, err error)
 }
@@ -185,7 +187,7 @@ func (w *World) heal(ctx context.Context, s *struck) error {
 	if err != nil {
 		return err
 	}
-	record := history.Fault{Nemesis: s.kind, What: s.what, Start: s.start, End: w.Recorder.Now(), Bit: bit, Leader: s.leader}
+	record := history.Fault{Nemesis: s.kind, What: s.what, Start: s.start, End: w.Recorder.Now(), Bit: bit, Leader: s.leader, Paused: s.paused}
 	for _, n := range s.nodes {
 		record.Nodes = append(record.Nodes, n.Name())
 		delete(w.busy, n.Number())
