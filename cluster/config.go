@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -139,6 +140,8 @@ func (c *Config) Validate() error {
 type Stores struct {
 	Log     raft.LogStore
 	Stable  raft.StableStore
+	FS      vfs.FS // holds the watermark of Log and Stable; nil if they are in memory
+	Dir     string // the directory of the watermark in FS
 	Promise membership.PromiseStore
 	Probe   func() // takes as long as a sync of the disk that holds the stores; may be nil
 }

@@ -7,10 +7,11 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"cairn/internal/jsonsum"
 	"cairn/snapshot"
 )
 
-// PromiseFile is a file-backed membership.PromiseStore.
+// PromiseFile is a file-backed membership.PromiseStore. It adds a checksum to a JSON object.
 type PromiseFile struct {
 	FS   vfs.FS
 	Path string
@@ -26,6 +27,9 @@ func (f PromiseFile) Load() ([]byte, error) {
 		return nil, err
 	}
 	b, err := io.ReadAll(r)
+	if b = jsonsum.Check(b); b == nil && err == nil {
+		err = errors.New(f.Path + " does not match its checksum")
+	}
 	return b, errors.Join(err, r.Close())
 }
 
@@ -33,7 +37,7 @@ func (f PromiseFile) Load() ([]byte, error) {
 // a promise can neither vanish nor come back after a crash.
 func (f PromiseFile) Save(b []byte) error {
 	if b != nil {
-		return snapshot.ReplaceFile(f.FS, f.Path, b)
+		return snapshot.ReplaceFile(f.FS, f.Path, jsonsum.Add(b))
 	}
 	if err := f.FS.Remove(f.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

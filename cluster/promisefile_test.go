@@ -1,6 +1,10 @@
 package cluster
 
 import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -38,6 +42,21 @@ func TestPromiseFile(t *testing.T) {
 		crashed := PromiseFile{mem.CrashClone(vfs.CrashCloneCfg{}), f.Path}
 		if got, err := crashed.Load(); string(got) != want || err != nil {
 			t.Errorf("after a crash: %q, %v, want %q", got, err, want)
+		}
+	}
+}
+
+func TestPromiseFile_Checksum(t *testing.T) {
+	f := PromiseFile{vfs.Default, filepath.Join(t.TempDir(), "pledge.json")}
+	const promise = `{"coordinator":"node-1"}`
+	for damaged, want := range map[string]string{"node-3": promise, "node-2": ""} { // one flipped bit, and two
+		saveErr := f.Save([]byte(promise))
+		b, err := os.ReadFile(f.Path)
+		if err = errors.Join(saveErr, err, os.WriteFile(f.Path, bytes.Replace(b, []byte("node-1"), []byte(damaged), 1), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := f.Load(); string(bytes.TrimSpace(got)) != want || (err != nil) != (want == "") {
+			t.Errorf("%s: got %q, %v, want %q", damaged, got, err, want)
 		}
 	}
 }

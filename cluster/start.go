@@ -56,9 +56,10 @@ func (n *Node) startStores(_ context.Context, snaps storage.Snapshots) error {
 		ReleaseSpace: n.cfg.ReleaseSpace, AwaitSpace: n.cfg.AwaitSpace, Tight: n.tight,
 		Ending:  n.ending.Done(),
 		Chained: func() bool { return n.sm.ClusterVersion() >= event.ClusterVersionChained },
+		Summed:  func() bool { return n.sm.ClusterVersion() >= event.ClusterVersionSummedVotes },
 	}
 	if given := n.cfg.Stores; given != nil {
-		o.Log, o.Stable = given.Log, given.Stable
+		o.Log, o.Stable, o.FS, o.Dir = given.Log, given.Stable, given.FS, given.Dir
 	}
 	s, err := storage.Open(o)
 	if err != nil {

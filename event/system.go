@@ -180,6 +180,9 @@ const (
 	// ClusterVersionLZ4 lets nodes compress small blocks of segments with LZ4, which older releases cannot read.
 	ClusterVersionLZ4 = 9
 
+	// ClusterVersionSummedVotes adds checksums to the Raft term and vote that each node stores.
+	ClusterVersionSummedVotes = 9
+
 	// ClusterVersionIndexes adds secondary indexes to projection definitions.
 	ClusterVersionIndexes = 9
 

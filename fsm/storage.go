@@ -1,8 +1,11 @@
 package fsm
 
 import (
+	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -55,6 +58,20 @@ func (s *Storage) DurableSegments() []snapshot.Segment {
 	defer img.release()
 	_, position := s.m.Durable()
 	return manifestSegments(img.log.Sealed(position))
+}
+
+// VerifyTables reads all tables of the state through fs, and returns ErrStateCorrupt if one is invalid.
+func (s *Storage) VerifyTables(ctx context.Context, fs vfs.FS) error {
+	img, err := s.m.acquireImage()
+	if err != nil {
+		return err
+	}
+	verify := img.index.TableVerifier()
+	img.release()
+	if err = verify(ctx, fs); err != nil && ctx.Err() == nil && !errors.As(err, new(syscall.Errno)) {
+		return fmt.Errorf("%w: %w", ErrStateCorrupt, err)
+	}
+	return err
 }
 
 // OpenSegment opens a file of the log. It also returns how many bytes of it are written and will

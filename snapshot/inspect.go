@@ -87,7 +87,12 @@ func (s *Store) VerifyState(fs vfs.FS) (live bool, err error) {
 		if !slices.Contains(now.StateFiles, f) {
 			continue
 		}
-		if err := f.Verify(fs, fs.PathJoin(s.o.Dir, meta.ID, stateName, f.Name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		err := f.Verify(fs, fs.PathJoin(s.o.Dir, meta.ID, stateName, f.Name))
+		if errors.Is(err, os.ErrNotExist) {
+			if newest, _, _ := s.Newest(); newest.ID == meta.ID {
+				return false, &CorruptError{f.Name, "it is missing"}
+			}
+		} else if err != nil {
 			st, missing := s.fs.Stat(fs.PathJoin(s.images.StateDir(), f.Name))
 			return missing == nil && s.knownState(now.Image).hash(s.fs, st) == f.Hash, err
 		}

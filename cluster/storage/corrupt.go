@@ -15,21 +15,20 @@ import (
 	raftwal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
-	bolterrors "go.etcd.io/bbolt/errors"
 
 	"cairn/internal/boltmeta"
 )
 
 // isCorrupt reports whether err means that one of Raft's files has invalid contents.
 func isCorrupt(err error) bool {
-	kinds := []error{ErrCheck, types.ErrCorrupt, io.ErrShortBuffer, bolterrors.ErrInvalid, bolterrors.ErrChecksum, bolterrors.ErrVersionMismatch}
+	kinds := []error{ErrCheck, types.ErrCorrupt, io.ErrShortBuffer, io.EOF, io.ErrUnexpectedEOF}
 	return err != nil && slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 }
 
 // correctDatabases corrects flipped bits in bbolt's meta pages, and returns the number of files that it changed.
 //
 // The contents of a meta page fit in one sector, so greater damage is not an ordinary torn write. It is tolerated in raft-wal's
-// database, because checkList detects an outdated list of files. Nothing could detect an outdated vote.
+// database, because checkList detects an outdated list of files. The watermark can miss an outdated vote after a power failure.
 func (o *Options) correctDatabases() (corrected int, err error) {
 	for _, file := range o.databases() {
 		switch damage, err := boltmeta.Correct(file); {

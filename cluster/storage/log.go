@@ -33,6 +33,7 @@ type Log struct {
 	// chained reports whether the cluster version supports checksums that are chained to the previous entry.
 	chained   func() bool
 	diskSpace *diskSpace
+	mark      *acknowledged
 
 	Stores atomic.Uint64 // number of successful writes
 	pace   pace
@@ -134,6 +135,9 @@ func (s *Log) write(logs []*raft.Log, refusable bool) error {
 	s.diskSpace.refuse.Store(refusable)
 	err := s.under.StoreLogs(logs)
 	s.diskSpace.refuse.Store(false)
+	if last := logs[len(logs)-1]; err == nil {
+		err = s.mark.raise(func(p *Progress) { p.Last = EntryID{last.Term, last.Index} })
+	}
 	s.timer.Stop()
 	if refusable && errors.Is(err, ErrNoSpace) {
 		s.end.Store(nil) // link has already advanced the checksum chain past the unwritten entries
@@ -188,6 +192,13 @@ func (s *Log) DeleteRange(first, last uint64) error {
 	}
 	if end, err := s.LastIndex(); err != nil || end <= last {
 		s.cut.Store(true)
+		var kept raft.Log
+		if s.GetLog(first-1, &kept) != nil { // the log becomes empty
+			kept = raft.Log{}
+		}
+		if err := s.diskSpace.wait(func() error { return s.mark.lower(EntryID{kept.Term, kept.Index}) }); err != nil {
+			return s.fatal.Fail(fmt.Errorf("lower the watermark of Raft's log: %w", err))
+		}
 	}
 	if err := s.under.DeleteRange(first, last); err != nil {
 		return s.fatal.Fail(fmt.Errorf("remove entries %d to %d of Raft's log: %w", first, last, err))

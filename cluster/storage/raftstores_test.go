@@ -97,7 +97,7 @@ func TestRaftStores_TermComesFirst(t *testing.T) {
 	logs := raftLogs{NewCache(store, 1<<20), snaps, stable, func() uint64 { return 0 }}
 	known := func(want uint64) {
 		t.Helper()
-		if got, err := store.GetUint64(keyTerm); err != nil || got != want {
+		if got, err := (&Stable{Under: store}).term(); err != nil || got != want {
 			t.Errorf("the store knows term %d (%v), want %d", got, err, want)
 		}
 	}

@@ -3,8 +3,8 @@ package storage
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"fmt"
+	"hash/crc32"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,6 +25,17 @@ var (
 // address of the candidate.
 var keyVote = []byte("Vote")
 
+// From cluster version 9, the term (u64 big-endian) and the vote end with a zero byte, which no address contains, and the
+// CRC-32C (u32 little-endian) of the bytes before it. bbolt does not checksum its data.
+const sumSize = 1 + 4
+
+func appendSum(value []byte) []byte {
+	return binary.LittleEndian.AppendUint32(append(bytes.Clone(value), 0), crc32.Checksum(value, castagnoli))
+}
+
+// isMiss reports whether err is how a raft.StableStore reports a missing key.
+func isMiss(err error) bool { return err != nil && err.Error() == "not found" }
+
 // Stable wraps the raft.StableStore that holds the term and vote. A failed write is fatal.
 //
 // Raft writes a vote in two steps: first the term, then the candidate. After a crash in between, it would find the new
@@ -34,8 +45,11 @@ type Stable struct {
 	Under      raft.StableStore
 	Fatal      failer
 	AwaitSpace func() bool // waits for free disk space; see Options.AwaitSpace
+	summed     func() bool // reports whether values get a checksum; may be nil
+	mark       *acknowledged
 
 	reached atomic.Uint64                       // cached lower bound of the stored Raft term
+	cast    atomic.Pointer[[]byte]              // cached vote, so that damage to the open file cannot make the node vote twice
 	written atomic.Pointer[func(time.Duration)] // called with the latency of each write; may be nil
 
 	mu      sync.Mutex
@@ -50,7 +64,9 @@ func (s *Stable) Set(key, value []byte) error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		vote := binary.LittleEndian.AppendUint64(nil, s.pending)
-		return s.write(keyVote, func() error { return s.Under.Set(keyVote, append(vote, value...)) })
+		vote = append(vote, value...)
+		s.cast.Store(&vote) // a failed write is fatal
+		return s.store(keyVote, vote, func(p *Progress) { p.VoteTerm = s.pending })
 	}
 	return s.write(key, func() error { return s.Under.Set(key, value) })
 }
@@ -73,6 +89,10 @@ func (s *Stable) SetUint64(key []byte, value uint64) error {
 		s.pending = value
 		return s.Fatal.Check()
 	}
+	if bytes.Equal(key, keyTerm) {
+		value = max(value, s.reached.Load()) // Raft does not know that reach has raised the term
+		return s.store(key, binary.BigEndian.AppendUint64(nil, value), func(p *Progress) { p.Term = max(p.Term, value) })
+	}
 	return s.write(key, func() error { return s.Under.SetUint64(key, value) })
 }
 
@@ -80,6 +100,10 @@ func (s *Stable) SetUint64(key []byte, value uint64) error {
 func (s *Stable) GetUint64(key []byte) (uint64, error) {
 	if bytes.Equal(key, keyVoteTerm) {
 		term, _, err := s.vote()
+		return term, err
+	}
+	if bytes.Equal(key, keyTerm) {
+		term, _, err := s.readTerm()
 		return term, err
 	}
 	return s.Under.GetUint64(key)
@@ -108,21 +132,66 @@ func (s *Stable) reach(term uint64) error {
 // term returns Raft's term, 0 if there is none.
 func (s *Stable) term() (uint64, error) {
 	term, err := s.GetUint64(keyTerm)
-	if err != nil && err.Error() != "not found" {
+	if err != nil && !isMiss(err) {
 		return 0, fmt.Errorf("read Raft's term: %w", err)
 	}
 	return term, nil
 }
 
+func (s *Stable) readTerm() (term uint64, summed bool, err error) {
+	value, summed, err := s.load(keyTerm)
+	if isMiss(err) { // some stores keep numbers apart from other values
+		term, err = s.Under.GetUint64(keyTerm)
+	} else if err == nil {
+		term = binary.BigEndian.Uint64(value)
+	}
+	return term, summed, err
+}
+
 func (s *Stable) vote() (term uint64, candidate []byte, err error) {
-	vote, err := s.Under.Get(keyVote)
-	if err != nil {
-		return 0, nil, err
+	if s.cast.Load() == nil {
+		stored, _, err := s.load(keyVote)
+		if err != nil {
+			return 0, nil, err
+		}
+		s.cast.Store(&stored)
 	}
-	if len(vote) < 8 {
-		return 0, nil, errors.New("the vote in Raft's stable store is damaged")
-	}
+	vote := *s.cast.Load()
 	return binary.LittleEndian.Uint64(vote), vote[8:], nil
+}
+
+// load returns the term or the vote without its checksum, and whether it had one.
+func (s *Stable) load(key []byte) (value []byte, summed bool, err error) {
+	stored, err := s.Under.Get(key)
+	if err != nil {
+		return nil, false, err
+	}
+	value = stored
+	if end := len(stored) - sumSize; end >= 8 {
+		// A matching CRC reveals the checksum even if its zero byte is damaged.
+		summed = stored[end] == 0 || bytes.HasSuffix(appendSum(stored[:end]), stored[end+1:])
+		if summed {
+			value = stored[:end]
+		}
+	}
+	wellFormed := len(value) == 8 || len(value) > 8 && bytes.Equal(key, keyVote)
+	if !wellFormed || summed && !bytes.Equal(appendSum(value), stored) {
+		return nil, false, lostData("the value %q in Raft's stable store is corrupt", key)
+	}
+	return value, summed, nil
+}
+
+// store writes the term or the vote durably, and then raises the watermark.
+func (s *Stable) store(key, value []byte, raise func(*Progress)) error {
+	if s.summed != nil && s.summed() {
+		value = appendSum(value)
+	}
+	return s.write(key, func() error {
+		if err := s.Under.Set(key, value); err != nil {
+			return err
+		}
+		return s.mark.raise(raise)
+	})
 }
 
 func (s *Stable) write(key []byte, write func() error) error {

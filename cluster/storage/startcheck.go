@@ -10,14 +10,19 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"slices"
+	"syscall"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/metadb"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
+
+	"cairn/internal/space"
+	"cairn/internal/watermark"
 )
 
 // StartError means that a node must not start with the data on its disk.
@@ -55,6 +60,8 @@ type Options struct {
 	WAL      string           // directory of the Raft log
 	Log      raft.LogStore    // if set, Log and Stable are used instead of the files
 	Stable   raft.StableStore // must be set together with Log
+	FS       vfs.FS           // with Log: the file system of the watermark; nil if the stores are in memory
+	Dir      string           // with FS: the directory of the watermark
 
 	StallTimeout time.Duration // a write that takes longer than this is a fatal error
 	CacheBytes   int64         // bytes of the newest entries kept in memory
@@ -63,6 +70,7 @@ type Options struct {
 	Accepted     func()                                             // called when new entries are ready for replication; may be nil
 	Ending       <-chan struct{}                                    // closed when the node shuts down; may be nil
 	Chained      func() bool                                        // reports whether all nodes support chained checksums
+	Summed       func() bool                                        // reports whether the term and vote may have checksums; may be nil
 	Tight        func() bool                                        // reports whether the disk is nearly full; may be nil
 	ReleaseSpace func() bool                                        // frees reserved space on a full disk and reports success; may be nil
 	AwaitSpace   func() bool                                        // blocks until disk space is free; returns false on shutdown
@@ -96,6 +104,7 @@ func Open(o Options) (*Stores, error) {
 	tail := &tailFS{VFS: walfs.New()}
 	corrected := 0
 	if o.Log == nil {
+		o.FS, o.Dir = vfs.Default, filepath.Dir(o.StableDB)
 		err := o.checkParts()
 		if err != nil {
 			return nil, err
@@ -120,7 +129,7 @@ func Open(o Options) (*Stores, error) {
 		stable: &Stable{Under: o.Stable, Fatal: o.Fatal, AwaitSpace: o.AwaitSpace},
 		Close: func() error {
 			log.Lead(false)
-			return closeAll()
+			return errors.Join(log.mark.close(), closeAll())
 		},
 	}, nil
 }
@@ -132,7 +141,7 @@ func (o *Options) openFiles(tail *tailFS, r *diskSpace) (closeAll func() error, 
 	defer func() {
 		if cause := recover(); cause != nil {
 			err = &StartError{fmt.Sprintf("%s or %s is corrupt: %v", o.StableDB, o.WAL, cause), remedyRejoin}
-		} else if isCorrupt(err) {
+		} else if invalidContents(err) {
 			err = &StartError{err.Error(), remedyRejoin}
 		}
 	}()
@@ -140,10 +149,13 @@ func (o *Options) openFiles(tail *tailFS, r *diskSpace) (closeAll func() error, 
 		Path: o.StableDB, BoltOptions: &bbolt.Options{Timeout: lockTimeout},
 	})
 	if errors.Is(err, bolterrors.ErrTimeout) {
-		return nil, fmt.Errorf("%s is locked: another process uses this data directory: stop it first", o.StableDB)
+		return nil, fmt.Errorf("%s %w", o.StableDB, errLocked)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open Raft's stable store %s: %w", o.StableDB, err)
+	}
+	for _, key := range [][]byte{keyTerm, keyVote} {
+		_, _ = stable.Get(key) // provokes any panic here; Prepare checks the values
 	}
 	wal, err := OpenWAL(o.WAL, patientFS{tail, r}, patientMeta{&metadb.BoltMetaDB{}, r}, FileBytes, o.Logger)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -159,6 +171,14 @@ func (o *Options) openFiles(tail *tailFS, r *diskSpace) (closeAll func() error, 
 	}
 	o.Log, o.Stable = wal, stable
 	return func() error { return errors.Join(wal.Close(), stable.Close()) }, nil
+}
+
+var errLocked = errors.New("is locked: another process uses this data directory: stop it first")
+
+// invalidContents reports whether an error from opening Raft's files is due to their contents. The libraries do not mark
+// all such errors, so it excludes the other causes.
+func invalidContents(err error) bool {
+	return err != nil && !errors.As(err, new(syscall.Errno)) && !errors.As(err, new(*StartError)) && !errors.Is(err, errLocked)
 }
 
 // databases returns the paths of the bbolt files.
@@ -198,6 +218,8 @@ type found struct {
 	// applied is the entry before the last command that the state machine had applied, and the
 	// configuration at that entry.
 	applied raft.SnapshotMeta
+	end     EntryID // the more up to date of the last entry and the snapshot
+	servers int     // number of members in the latest configuration
 }
 
 // StateMachine is the subset of the state machine that startup recovery uses.
@@ -232,6 +254,9 @@ func (s *Stores) Prepare(sm StateMachine, snaps Snapshots) (*raft.SnapshotMeta, 
 	if err := f.scan(s); err != nil {
 		return nil, err
 	}
+	if err := s.openMark(f); err != nil {
+		return nil, err
+	}
 	// Install before truncating. If the state is behind a snapshot that this node took, it has lost data, and the event
 	// log must be left intact.
 	if err := f.install(sm, snaps); err != nil {
@@ -247,6 +272,25 @@ func (s *Stores) Prepare(sm StateMachine, snaps Snapshots) (*raft.SnapshotMeta, 
 		return nil, nil
 	}
 	return &f.applied, nil
+}
+
+// openMark checks the stores against their watermark, and keeps it current from then on.
+func (s *Stores) openMark(f *found) error {
+	o := &s.options
+	if o.FS == nil {
+		return nil
+	}
+	path := o.FS.PathJoin(o.Dir, AcknowledgedFile)
+	now, err := CheckProgress(o.FS, path, s.stable, f.end, f.servers == 1)
+	if err != nil {
+		return err
+	}
+	mark := &acknowledged{fatal: o.Fatal, now: now}
+	err = space.Try(o.AwaitSpace, func() (err error) { mark.file, err = watermark.Create(o.FS, path, now); return err })
+	if err == nil {
+		s.Log.mark, s.stable.mark, s.stable.summed = mark, mark, o.Summed
+	}
+	return err
 }
 
 // ForRaft returns the stores to pass to the Raft library. replayed is the result of Prepare.
@@ -289,6 +333,7 @@ func inspect(s *Stores, sm StateMachine, snaps raft.SnapshotStore) (*found, erro
 	if len(list) > 0 {
 		f.snapshot = *list[0]
 		f.applied = *list[0]
+		f.end, f.servers = EntryID{f.snapshot.Term, f.snapshot.Index}, len(f.snapshot.Configuration.Servers)
 	}
 	return f, nil
 }
@@ -344,8 +389,15 @@ func (f *found) scan(s *Stores) error {
 	return nil
 }
 
-// note advances f.applied to l if the state machine had applied a later entry, which implies that l is committed.
+// note records an intact entry. It advances f.applied to l if the state machine had applied a later entry, which implies
+// that l is committed.
 func (f *found) note(l *raft.Log) {
+	if id := (EntryID{l.Term, l.Index}); f.end.Before(id) {
+		f.end = id
+	}
+	if l.Type == raft.LogConfiguration && l.Index > f.snapshot.Index {
+		f.servers = len(raft.DecodeConfiguration(l.Data).Servers)
+	}
 	if l.Index <= f.snapshot.Index || l.Index >= max(f.durable, f.tail) {
 		return
 	}

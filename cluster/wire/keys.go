@@ -16,6 +16,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"cairn/internal/jsonsum"
 	"cairn/snapshot"
 )
 
@@ -97,7 +98,7 @@ func (k *Keys) load() error {
 		return err
 	}
 	var stored storedKeys
-	if err := json.Unmarshal(b, &stored); err != nil {
+	if err := json.Unmarshal(jsonsum.Check(b), &stored); err != nil {
 		return fmt.Errorf("%s: %w", k.file, err)
 	}
 	for _, one := range stored.Keys {
@@ -120,7 +121,7 @@ func (k *Keys) changeLocked(ring []*key, used *key) error {
 	if k.file != "" {
 		b, err := json.Marshal(storedKeys{used.Name, ring})
 		if err == nil {
-			err = snapshot.ReplaceFile(vfs.Default, k.file, b)
+			err = snapshot.ReplaceFile(vfs.Default, k.file, jsonsum.Add(b))
 		}
 		if err != nil {
 			return fmt.Errorf("store the keys of the cluster's secret: %w", err)

@@ -108,12 +108,13 @@ func Check(ctx context.Context, o CheckOptions) (c Checked, err error) {
 // check holds the state of one call of Check.
 type check struct {
 	*Checked
-	ctx   context.Context
-	o     *CheckOptions
-	dir   *datadir.Dir
-	found snapshot.Found
-	whole map[string]eventlog.SegmentInfo // intact sealed segments, by name
-	tail  uint64                          // Raft index of the last events beyond the savepoint; 0 = none, or unknown
+	members raft.Configuration // the latest one that raftLog has found
+	ctx     context.Context
+	o       *CheckOptions
+	dir     *datadir.Dir
+	found   snapshot.Found
+	whole   map[string]eventlog.SegmentInfo // intact sealed segments, by name
+	tail    uint64                          // Raft index of the last events beyond the savepoint; 0 = none, or unknown
 }
 
 func (k *check) add(file string, offset int64, what, do string) {

@@ -2,7 +2,6 @@ package offline
 
 import (
 	"cmp"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	raftwal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
@@ -27,8 +27,7 @@ import (
 )
 
 // raftLog checks Raft's files: both databases must be intact, every entry must be readable and
-// unchanged, and the log must continue where savepoint and snapshot end. Damage of several bits at the very end of
-// the log looks like an incomplete write, which is normal after a crash.
+// unchanged, and the log must continue where savepoint and snapshot end.
 func (k *check) raftLog() error {
 	if k.o.VerifyEntry == nil || vfs.Root(k.o.FS) != vfs.Default {
 		return nil // bolt and raft-wal work only on the operating system's files
@@ -60,13 +59,16 @@ func (k *check) raftLog() error {
 	}
 	first, err := log.FirstIndex()
 	last, err2 := log.LastIndex()
-	newest := uint64(0)
+	newest, before := uint64(0), len(k.Findings)
+	k.members = k.found.Meta.Configuration
 	if err = errors.Join(err, err2); err == nil && last > 0 {
 		newest, err = k.raftEntries(log, first, last)
 	}
 	if err == nil {
 		k.raftBounds(first, last)
-		err = k.raftTerm(max(newest, k.found.Meta.Term))
+	}
+	if err == nil && len(k.Findings) == before {
+		err = k.raftProgress(storage.EntryID{Term: max(newest, k.found.Meta.Term), Index: max(last, k.found.Meta.Index)})
 	}
 	return errors.Join(err, log.Close())
 }
@@ -105,7 +107,9 @@ func (k *check) raftEntries(log *raftwal.WAL, first, last uint64) (term uint64, 
 			k.add(k.dir.WAL(), 0, fmt.Sprintf("entry %d: %v", i, err), doRejoin)
 			return term, nil // more findings would not change the remedy
 		}
-		term = l.Term
+		if term = l.Term; l.Type == raft.LogConfiguration && i > k.found.Meta.Index {
+			k.members = raft.DecodeConfiguration(l.Data)
+		}
 	}
 	return term, nil
 }
@@ -125,25 +129,24 @@ func (k *check) raftBounds(first, last uint64) {
 	}
 }
 
-// raftTerm checks that the stable store has the newest term of log and snapshot. A node that has
-// forgotten a term may vote in it again.
-func (k *check) raftTerm(newest uint64) error {
-	path, term := k.dir.StableDB(), uint64(0)
-	err := readBolt(path, func(tx *bbolt.Tx) error {
-		if b := tx.Bucket([]byte("conf")); b != nil { // bucket, key and encoding are defined by raft and raft-boltdb
-			if v := b.Get([]byte("CurrentTerm")); len(v) == 8 {
-				term = binary.BigEndian.Uint64(v)
-			}
-		}
-		return nil
-	})
+// raftProgress checks that Raft's files have all that the node acknowledged, and the newest term of log and snapshot. A node
+// that has forgotten a term may vote in it again.
+func (k *check) raftProgress(last storage.EntryID) error {
+	path, mark := k.dir.StableDB(), k.dir.Path("raft", storage.AcknowledgedFile)
+	db, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{ReadOnly: true, Timeout: 1}})
 	if err != nil {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
-	if term < newest {
-		k.add(path, 0, fmt.Sprintf("it has term %d, but Raft's log or snapshot has term %d", term, newest), doRejoin)
+	defer db.Close()
+	now, err := storage.CheckProgress(k.o.FS, mark, &storage.Stable{Under: db}, last, len(k.members.Servers) == 1)
+	if lost, ok := errors.AsType[*storage.StartError](err); ok {
+		k.add(k.dir.Path("raft"), 0, lost.Reason, doVote)
+		return nil
 	}
-	return nil
+	if err == nil && now.Term < last.Term {
+		k.add(path, 0, fmt.Sprintf("it has term %d, but Raft's log or snapshot has term %d", now.Term, last.Term), doVote)
+	}
+	return err
 }
 
 // readBolt reads a database without changing it.
@@ -166,6 +169,9 @@ func checkBolt(path string) (err error) {
 		}
 	}()
 	return readBolt(path, func(tx *bbolt.Tx) error {
+		if filepath.Base(path) != metadb.FileName && tx.Bucket([]byte("conf")) == nil { // raft-boltdb would panic
+			return errors.New("it has no bucket for the term and vote")
+		}
 		return tx.ForEach(func(_ []byte, b *bbolt.Bucket) error { return b.ForEach(func(_, _ []byte) error { return nil }) })
 	})
 }

@@ -140,7 +140,7 @@ func (r *Recovery) Finish(ctx context.Context) (Recovered, error) {
 	}
 	// The next startup would finish this cleanup, but doing it now frees the disk space of the old log and state.
 	_, err = snapshot.OpenImages(r.o.FS, r.dir.Log(), r.dir.Snapshots())
-	return done, errors.Join(err, r.dir.SetLogID(done.LogID))
+	return done, errors.Join(err, r.acceptLoss(), r.dir.SetLogID(done.LogID))
 }
 
 // Close releases the directory. Unless Finish was called, the node is unchanged except for repairs of bbolt meta pages.

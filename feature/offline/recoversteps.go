@@ -13,6 +13,7 @@ import (
 	raftwal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/metadb"
 
+	"cairn/cluster/storage"
 	"cairn/event"
 	"cairn/fsm"
 	"cairn/internal/boltmeta"
@@ -229,12 +230,17 @@ func (r *Recovery) replay(ctx context.Context) error {
 	r.NodeTime = r.LastTime
 	if len(r.Others) == 0 {
 		// A lost vote cannot harm the only member. This write replaces a corrupt meta page, so that the node can start.
-		if err := r.raft.SetTerm(r.term); err != nil {
+		if err := errors.Join(r.raft.SetTerm(r.term), r.acceptLoss()); err != nil {
 			return err
 		}
 		return &AloneError{r.NodeID, r.LogID}
 	}
 	return r.checkSpace()
+}
+
+// acceptLoss deletes the record of what the node had acknowledged, once it is the only member and no other can have more.
+func (r *Recovery) acceptLoss() error {
+	return errors.Join(r.o.FS.RemoveAll(r.dir.Path("raft", storage.AcknowledgedFile)), snapshot.SyncDir(r.o.FS, r.dir.Path("raft")))
 }
 
 // openMachine opens a state machine on the staged copy.

@@ -357,16 +357,22 @@ func TestRepair_CannotHelp(t *testing.T) {
 	if _, err := Repair(ctx, RepairOptions{FS: mem, Dir: testDir, From: []Peer{peer}}); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want that it was cancelled", err)
 	}
-	// Raise the format version without updating the checksum. If the repair succeeds, the node must be intact.
+	// A segment of a newer release is not corrupt, so a repair must leave it alone.
 	names, _ := stored(t, mem)
-	b := readFile(t, mem, testSegments+names[0])
-	newer := append([]byte(nil), b...)
+	path := testSegments + names[0]
+	intact := readFile(t, mem, path)
+	newer := bytes.Clone(intact)
 	newer[8]++
-	must(t, writeFile(mem, testSegments+names[0], string(newer)))
-	if r, err := repairNode(mem, peer); err == nil {
-		if c := checkNode(t, mem); len(c.Findings) > 0 {
-			t.Errorf("repaired %+v, but found %+v", r, c.Findings)
-		}
+	binary.LittleEndian.PutUint32(newer[60:], crc32.Checksum(newer[:60], crc32.MakeTable(crc32.Castagnoli)))
+	must(t, writeFile(mem, path, string(newer)))
+	if _, err := repairNode(mem, peer); !errors.Is(err, eventlog.ErrFormat) || !bytes.Equal(readFile(t, mem, path), newer) {
+		t.Errorf("of a newer format: %v, want ErrFormat and an unchanged file", err)
+	}
+	// With the old checksum, the same version number is corruption.
+	copy(newer[60:64], intact[60:])
+	must(t, writeFile(mem, path, string(newer)))
+	if _, err := repairNode(mem, peer); err != nil || !bytes.Equal(readFile(t, mem, path), intact) {
+		t.Errorf("of a corrupt version number: %v, want the original file", err)
 	}
 }
 

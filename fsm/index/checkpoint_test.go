@@ -38,7 +38,7 @@ func TestCheckpoint_BeforePebbleWritesItsManifest(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range names {
-		if strings.HasSuffix(name, ".log") {
+		if strings.HasSuffix(name, ".log") || name == syncedFile { // the watermark would report the WAL as lost
 			if err := fs.Remove("state/" + name); err != nil {
 				t.Fatal(err)
 			}

@@ -67,7 +67,7 @@ func (fs guardedFS) guard(name string, f vfs.File, err error) (vfs.File, error) 
 	if err != nil || !fs.inside(name) {
 		return f, err
 	}
-	return guardedFile{f, fs.store, name}, nil
+	return guardedFile{f, fs.store, name, new(emptyPrefix(fs.PathBase(name)))}, nil
 }
 
 func (fs guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
@@ -127,7 +127,10 @@ func (fs guardedFS) Link(oldName, newName string) error {
 // Remove does not treat errors as fatal, because Pebble retries the removal at the next Open.
 func (fs guardedFS) Remove(name string) error {
 	fs.syncBefore(name)
-	_ = fs.wrote("remove", name, nil)
+	if fs.inside(name) {
+		fs.store.wrote("remove", name, nil)
+		fs.store.wrote("remove", name, fs.store.synced.forget(fs.PathBase(name)))
+	}
 	err := fs.FS.Remove(name)
 	if isWritten(fs.PathBase(name)) && errors.Is(err, os.ErrNotExist) {
 		return nil // Link already renamed this file
@@ -160,11 +163,15 @@ func (fs guardedFS) syncBefore(name string) {
 // guardedFile is a file or directory whose write errors halt Pebble. See guardedFS.
 type guardedFile struct {
 	vfs.File
-	store *store
-	name  string
+	store   *store
+	name    string
+	written *logPrefix // tracked only for a MANIFEST or a WAL, which one goroutine at a time writes and syncs
 }
 
 func (f guardedFile) Write(p []byte) (int, error) {
+	if f.written.Number != 0 {
+		_, _ = f.written.Write(p) // it cannot fail
+	}
 	n, err := f.File.Write(p)
 	f.store.wrote("write", f.name, err)
 	return n, err
@@ -176,14 +183,14 @@ func (f guardedFile) WriteAt(p []byte, offset int64) (int, error) {
 	return n, err
 }
 
-func (f guardedFile) Sync() error {
-	err := f.File.Sync()
-	f.store.wrote("sync", f.name, err)
-	return err
-}
+func (f guardedFile) Sync() error     { return f.synced(f.File.Sync()) }
+func (f guardedFile) SyncData() error { return f.synced(f.File.SyncData()) }
 
-func (f guardedFile) SyncData() error {
-	err := f.File.SyncData()
+// synced handles the result of a sync.
+func (f guardedFile) synced(err error) error {
+	if err == nil && f.written.Size > 0 {
+		err = f.store.synced.raise(*f.written)
+	}
 	f.store.wrote("sync", f.name, err)
 	return err
 }

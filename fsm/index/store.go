@@ -63,6 +63,7 @@ type store struct {
 	rowWritesBegun, rowWritesEnded atomic.Uint64
 	cacheBytes                     int64
 
+	synced      syncedLogs
 	compactions compactions
 	manifests   atomic.Uint64 // number of MANIFEST files created since Open
 
@@ -116,7 +117,7 @@ func (s *store) opened(onError func(error)) error {
 
 // open opens or creates the database.
 func (s *store) open(opts *Options, memTable uint64) error {
-	if err := checkManifest(opts.FS, opts.Dir); err != nil {
+	if err := s.synced.check(opts.FS, opts.Dir); err != nil {
 		return err
 	}
 	s.cacheBytes = cmp.Or(opts.CacheBytes, defaultCacheBytes)
@@ -246,5 +247,9 @@ func (s *store) close() error {
 	if s.failed() != nil {
 		return nil
 	}
-	return s.guard(dbOf(s).Close)
+	return s.guard(func() error {
+		err := dbOf(s).Close()
+		s.wrote("close", syncedFile, s.synced.close())
+		return err
+	})
 }

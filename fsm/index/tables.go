@@ -5,9 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // Stream versions are preloaded directly from the sstables. Every record for a stream's head holds the stream's version
@@ -15,8 +18,8 @@ import (
 // the sorting and merging that a Pebble iterator would do.
 
 // openTable opens an sstable directly. Corruption found this way bypasses Pebble's corruption handler.
-func openTable(s *store, info *pebble.SSTableInfo) (*sstable.Reader, error) {
-	f, err := s.fs.Open(s.fs.PathJoin(s.dir, info.BackingSSTNum.String()+".sst"))
+func openTable(s *store, fs vfs.FS, info *pebble.SSTableInfo) (*sstable.Reader, error) {
+	f, err := fs.Open(s.fs.PathJoin(s.dir, info.BackingSSTNum.String()+".sst"))
 	if err != nil {
 		return nil, err
 	}
@@ -32,28 +35,28 @@ func openTable(s *store, info *pebble.SSTableInfo) (*sstable.Reader, error) {
 }
 
 // VerifyTables verifies the checksums of all sstables and returns the first error. Normal lookups detect corruption
-// only in the blocks they read. The index must be opened with Options.ReadOnly. Ingested sstables that are still queued
-// behind a memtable flush are not checked.
-func (x *Index) VerifyTables(ctx context.Context) error {
-	levels, err := dbOf(&x.store).SSTables()
-	if err != nil {
-		return err
-	}
-	for _, level := range levels {
-		for i := range level {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			r, err := openTable(&x.store, &level[i])
+// only in the blocks they read. Ingested sstables that are still queued behind a memtable flush are not checked.
+func (x *Index) VerifyTables(ctx context.Context) error { return x.TableVerifier()(ctx, x.store.fs) }
+
+// TableVerifier returns a function that verifies the current sstables through fs, even after Close. It skips tables that
+// were deleted meanwhile, because pinning them would delay erasures. Open detects missing tables.
+func (x *Index) TableVerifier() func(ctx context.Context, fs vfs.FS) error {
+	levels, unlisted := dbOf(&x.store).SSTables()
+	return func(ctx context.Context, fs vfs.FS) error {
+		for _, info := range slices.Concat(levels...) {
+			r, err := openTable(&x.store, fs, &info)
 			if err == nil {
 				err = errors.Join(r.ValidateBlockChecksums(), r.Close())
 			}
-			if err != nil {
-				return fmt.Errorf("table %s: %w", level[i].BackingSSTNum, err)
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			if err != nil && !errors.Is(err, os.ErrNotExist) {
+				return fmt.Errorf("table %s: %w", info.BackingSSTNum, err)
 			}
 		}
+		return unlisted
 	}
-	return nil
 }
 
 // tables is the set of sstables that contain stream head records. No compaction may run while they are read.
@@ -108,7 +111,7 @@ func (t *tables) between(first, end []byte, visit func(key, value []byte) error)
 }
 
 func (t *tables) read(info *pebble.SSTableInfo, first, end []byte, visit func(key, value []byte) error) (err error) {
-	r, err := openTable(t.store, info)
+	r, err := openTable(t.store, t.store.fs, info)
 	if err != nil {
 		return err
 	}

@@ -332,6 +332,9 @@ func (n *Node) answerPeer(w http.ResponseWriter, r *http.Request) {
 // the data directory.
 func (n *Node) tidy(context.Context) error {
 	if err := n.present(); err != nil {
+		if gone, ok := errors.AsType[*datadir.VanishedError](err); ok && gone.Part != "" && len(n.addresses) > 0 {
+			err = &RestartError{err} // the next start gets the part from the peers, or rejoins
+		}
 		n.options.OnFatal(err)
 		return task.ErrDone
 	}

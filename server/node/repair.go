@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -25,6 +26,7 @@ import (
 	"cairn/feature/task"
 	"cairn/fsm"
 	"cairn/internal/sleep"
+	"cairn/internal/space"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"
@@ -95,7 +97,7 @@ func damagedPart(err error) string {
 		return partState
 	case errors.As(err, &file) && strings.HasSuffix(file.File, ".seg"):
 		return filepath.Base(file.File)
-	case file != nil, errors.As(err, new(*datadir.DamageError)), errors.As(err, &raft) && raft.Rejoin():
+	case file != nil, errors.As(err, new(*datadir.DamageError)), errors.As(err, new(*datadir.MissingPartError)), errors.As(err, &raft) && raft.Rejoin():
 		return partOther
 	}
 	return ""
@@ -127,10 +129,12 @@ func (n *Node) repairNoted(ctx context.Context) error {
 		return n.note(damagedFile).Save(nil)
 	}
 	switch err := n.repair(ctx, part); {
-	case ctx.Err() != nil, errors.Is(err, datadir.ErrInUse):
+	case ctx.Err() != nil, errors.Is(err, datadir.ErrInUse), errors.As(err, new(*RestartError)):
 		return errors.Join(ctx.Err(), err)
 	case errors.As(err, new(*RejoinError)):
 		return errors.Join(err, errors.New(cause), n.note(damagedFile).Save(nil))
+	case space.IsFull(err):
+		n.unrepaired = fmt.Errorf("the automatic repair of %s failed: %w", part, syscall.ENOSPC)
 	case err != nil:
 		n.unrepaired = fmt.Errorf("the automatic repair of %s failed: %v", part, err)
 	default:
@@ -157,22 +161,22 @@ func (n *Node) repair(ctx context.Context, part string) error {
 		if damagedPart(err) == "" && !errors.Is(err, fsm.ErrOverwritten) {
 			return err
 		}
-		return errors.Join(err, n.rejoin(ctx))
+		return errors.Join(err, n.rejoin(ctx, peerPatience))
 	}
 	if done, err := n.correct(part); done || errors.Is(err, datadir.ErrInUse) {
 		return err
 	}
-	return n.askPeers(ctx, func(_ *addressBook, peer *client.Files) (bool, error) {
+	return n.askPeers(ctx, peerPatience, func(_ *addressBook, peer *client.Files) (bool, error) {
 		_, err := offline.Repair(ctx, offline.RepairOptions{FS: o.FS, Dir: o.Dir, From: []offline.Peer{peer}})
 		return err == nil, err
 	})
 }
 
-// rejoin returns a *RejoinError if the other nodes have a quorum, and otherwise the reason why the node cannot rejoin.
-func (n *Node) rejoin(ctx context.Context) error {
-	return n.askPeers(ctx, func(book *addressBook, peer *client.Files) (bool, error) {
+// rejoin returns a *RejoinError if the other nodes have a quorum, and a *RestartError if they may have one later.
+func (n *Node) rejoin(ctx context.Context, patience time.Duration) error {
+	return n.askPeers(ctx, patience, func(book *addressBook, peer *client.Files) (bool, error) {
 		if _, err := peer.Log(ctx); err != nil { // a linearizable read proves the quorum
-			return false, fmt.Errorf("the other nodes have not confirmed a quorum: %v", err)
+			return false, &RestartError{fmt.Errorf("the other nodes have not confirmed a quorum: %v", err)}
 		}
 		return true, &RejoinError{book.Node}
 	})
@@ -181,10 +185,12 @@ func (n *Node) rejoin(ctx context.Context) error {
 // failedStart adds to err what the caller should do about any corruption that it reports.
 func (n *Node) failedStart(ctx context.Context, err error) error {
 	switch {
-	case errors.As(err, new(*RejoinError)):
+	case errors.As(err, new(*RejoinError)), errors.As(err, new(*RestartError)):
 		return err
 	case damagedPart(err) == partOther:
-		return errors.Join(err, n.rejoin(ctx))
+		return errors.Join(err, n.rejoin(ctx, peerPatience))
+	case n.unrepaired != nil && damagedPart(err) != "" && !space.IsFull(n.unrepaired): // the repair has already waited for peers
+		return errors.Join(err, n.unrepaired, n.rejoin(ctx, 0))
 	}
 	return n.noteDamage(err)
 }
@@ -209,7 +215,7 @@ func (n *Node) correct(name string) (done bool, err error) {
 }
 
 // askPeers calls ask for the nodes in the address book in turn, until it reports that it is done or time runs out.
-func (n *Node) askPeers(ctx context.Context, ask func(*addressBook, *client.Files) (done bool, err error)) error {
+func (n *Node) askPeers(ctx context.Context, patience time.Duration, ask func(*addressBook, *client.Files) (done bool, err error)) error {
 	var book addressBook
 	b, err := n.note(addressFile).Load()
 	if err != nil || json.Unmarshal(b, &book) != nil || len(book.Peers) == 0 {
@@ -240,23 +246,29 @@ func (n *Node) askPeers(ctx context.Context, ask func(*addressBook, *client.File
 				return err
 			}
 		}
-		if time.Since(begun) > peerPatience || sleep.For(ctx, time.Second) != nil {
+		if time.Since(begun) >= patience || sleep.For(ctx, time.Second) != nil {
 			return err
 		}
 	}
 }
 
-// scrubState verifies the state files of the newest snapshot. A corrupt file that the index still uses stops the node
-// for a rebuild. Any other is removed by taking a new snapshot.
+// scrubState verifies the newest snapshot's state files and the current tables. A corrupt file that the index uses stops the
+// node for a rebuild. Any other is removed by taking a new snapshot.
 func (n *Node) scrubState(ctx context.Context, slow vfs.FS) error {
 	live, err := n.store.VerifyState(slow)
+	if err == nil {
+		err = n.machine.Storage().VerifyTables(ctx, slow)
+		live = errors.Is(err, fsm.ErrStateCorrupt)
+	} else if live && damagedPart(err) != "" {
+		err = fmt.Errorf("%w: %w", fsm.ErrStateCorrupt, err)
+	}
 	switch {
-	case !errors.As(err, new(*snapshot.CorruptError)):
+	case damagedPart(err) == "":
 		return err
 	case live && n.unrepaired != nil: // another restart would not help
 		return errors.Join(err, n.unrepaired)
 	case live:
-		n.options.OnFatal(fmt.Errorf("%w: %w", fsm.ErrStateCorrupt, err))
+		n.options.OnFatal(err)
 		return task.ErrDone
 	}
 	n.options.Logger.Warn("replacing a corrupt snapshot", "error", err)

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -23,12 +21,9 @@ import (
 	"cairn/event"
 	"cairn/feature/task"
 	"cairn/internal/eventually"
-	"cairn/internal/sample"
 	eventlog "cairn/log"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
-	"cairn/snapshot"
-	"cairn/snapshot/datadir"
 )
 
 func noError(t *testing.T, err error) {
@@ -182,7 +177,7 @@ func (v *victim) awaitIntact() {
 			err = errors.Join(err, corrupt)
 		}
 		_, corrupt := v.Parts().Snapshots.VerifyState(eventlog.Disk)
-		return errors.Join(err, corrupt)
+		return errors.Join(err, corrupt, v.Machine().Storage().VerifyTables(v.T.Context(), eventlog.Disk))
 	})
 }
 
@@ -209,94 +204,6 @@ func (v *victim) inSnapshot(name string) bool {
 		saved, err := os.Stat(link)
 		return err == nil && os.SameFile(live, saved)
 	})
-}
-
-type outcome int
-
-const (
-	survives   outcome = iota + 1 // even a single node starts with all its data
-	needsPeers                    // a single node may refuse to start, and one with peers may rejoin
-	deleted                       // any node may refuse to start until the file is deleted
-)
-
-// outcomes must agree with the table in docs/recovery.md.
-var outcomes = map[string]outcome{
-	"logs/main/gen-N/log/N.seg": survives, "logs/main/gen-N/log/ERASED": survives,
-	"logs/main/gen-N/state/N.sst": survives, "logs/main/gen-N/state/N.log": survives,
-	"logs/main/gen-N/state/MANIFEST-N": survives, "logs/main/gen-N/state/OPTIONS-N": survives,
-	"raft/snapshots/N/state/N.sst": survives, "raft/snapshots/N/state/N.log": survives,
-	"raft/snapshots/N/state/MANIFEST-N": survives, "raft/snapshots/N/state/OPTIONS-N": survives,
-	"ballast/N": survives, "runs.json": survives, "met.json": survives, "signer.json": survives, "upgrade.json": survives,
-	"raft/addresses.json": survives, "raft/probe": survives, "archive.json": survives, "raft/keys.json": deleted,
-	"raft/wal/wal-meta.db": survives, "raft/stable.db": survives, // in a meta page
-
-	"node.json": needsPeers, "logs/main/CURRENT": needsPeers, "logs/main/gen-N/SAVEPOINT": needsPeers,
-	"raft/snapshots/N/MANIFEST": needsPeers, "raft/snapshots/N/META": needsPeers,
-	"raft/wal/N.wal": needsPeers,
-}
-
-var nextStep = regexp.MustCompile(`docs/recovery.md|cairn check|put back a good copy|delete it`)
-
-func TestRepair_EveryKindOfFile(t *testing.T) {
-	t.Parallel()
-	for _, nodes := range []int{1, 3} {
-		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
-			t.Parallel()
-			sampled, rng := sample.OneIn(t, 2+2*nodes), rand.New(rand.NewPCG(sample.Seed(t), uint64(nodes)))
-			v := newVictim(t, nodes, nodetest.OnFiles)
-			noError(t, v.Parts().Dir.SetArchive(datadir.Archive{Place: t.TempDir()}))
-			v.Stop()
-			for _, kind := range slices.Sorted(maps.Keys(v.kinds())) {
-				if outcomes[kind] == 0 {
-					t.Errorf("no outcome is defined for a flipped bit in %s", kind)
-				}
-				names := v.kinds()[kind]
-				if kind == "logs/main/gen-N/state/N.sst" { // damage that the scrubber cannot see could surface in a later case; see TestRepair_NewStateTable
-					names = slices.DeleteFunc(names, func(name string) bool { return !v.inSnapshot(name) })
-				}
-				if !sampled() || len(names) == 0 {
-					continue
-				}
-				name := names[rng.IntN(len(names))]
-				intact := usedBytes(t, filepath.Join(v.Options.Dir, name))
-				offset, mask := rng.IntN(len(intact)), byte(1)<<rng.IntN(8)
-				if strings.HasSuffix(kind, ".db") { // bbolt has checksums only in its meta pages, and may panic elsewhere
-					offset = rng.IntN(2)*os.Getpagesize() + 16 + rng.IntN(64)
-				}
-				t.Logf("flipping %#x at offset %d of %s", mask, offset, name)
-				invert(t, filepath.Join(v.Options.Dir, name), offset, mask)
-				rejoined, err := v.revive()
-				// Package server adds the next step to a *snapshot.CorruptError.
-				if err != nil && !nextStep.MatchString(err.Error()) && !errors.As(err, new(*snapshot.CorruptError)) {
-					t.Errorf("%s: the error names no next step: %v", name, err)
-				}
-				if err != nil && outcomes[kind] == deleted {
-					noError(t, os.Remove(filepath.Join(v.Options.Dir, name)))
-					rejoined, err = v.revive()
-				}
-				if err != nil && nodes > 1 || (err != nil || rejoined) && outcomes[kind] != needsPeers {
-					t.Fatalf("%s: rejoined: %t, error: %v", name, rejoined, err)
-				}
-				if err != nil && strings.HasPrefix(kind, "raft/") && !strings.Contains(kind, "snapshots") { // opening these files modifies them
-					v = newVictim(t, nodes, nodetest.OnFiles)
-				} else if err != nil {
-					invert(t, filepath.Join(v.Options.Dir, name), offset, mask)
-					v.mustRevive()
-				}
-				v.awaitIntact()
-				if rejoined || strings.HasPrefix(kind, "logs/main/gen-N/state/") { // the state may be new
-					v.Compact()
-				}
-				if kind == "raft/addresses.json" { // the next repair may need it
-					intact[offset] ^= mask
-					eventually.True(t, "new addresses", func() bool { return !bytes.Equal(intact, usedBytes(t, filepath.Join(v.Options.Dir, name))) })
-				}
-				v.awaitAddresses()
-				v.awaitWiped()
-				v.Stop()
-			}
-		})
-	}
 }
 
 func (v *victim) awaitAddresses() {
@@ -331,7 +238,7 @@ func TestRepair_CorrectionsAreReported(t *testing.T) {
 	}
 }
 
-// The scrubber does not read tables that are newer than the snapshot. A reader must find the damage, and trigger a rebuild.
+// Without the scrubber, a reader must find a damaged table and trigger a rebuild.
 func TestRepair_NewStateTable(t *testing.T) {
 	t.Parallel()
 	v := newVictim(t, 1, func(o *node.Options) { o.ScrubRate = -1 })

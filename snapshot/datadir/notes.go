@@ -8,6 +8,8 @@ import (
 	"os"
 	"reflect"
 	"time"
+
+	"cairn/internal/jsonsum"
 )
 
 // Other packages store small JSON files, called notes, in the data directory. This package treats them as opaque,
@@ -86,7 +88,7 @@ func (d *Dir) readOptional(name string, limit int64) ([]byte, error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, &UnreadableError{File: path, Err: err}
 	}
-	return checkSum(b), nil
+	return jsonsum.Check(b), nil
 }
 
 func (d *Dir) note(name string) []byte {

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"cairn/internal/jsonsum"
 	"cairn/internal/nodeid"
 	"cairn/snapshot"
 )
@@ -111,7 +112,7 @@ func (d *Dir) writeLocked(name string, v any) error {
 	}
 	b, err := json.Marshal(v)
 	if err == nil {
-		err = snapshot.ReplaceFile(d.fs, d.fs.PathJoin(d.path, name), addSum(b))
+		err = snapshot.ReplaceFile(d.fs, d.fs.PathJoin(d.path, name), jsonsum.Add(b))
 	}
 	if err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
@@ -133,7 +134,7 @@ func (d *Dir) readRuns() error {
 			reflect.ValueOf(into).Elem().SetZero()
 		}
 	}
-	delete(met, sumKey)
+	delete(met, jsonsum.Key)
 	if met == nil {
 		met = map[string]nodeid.Meeting{}
 	}

@@ -1,0 +1,128 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"sync"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/internal/space"
+	"cairn/internal/watermark"
+)
+
+// AcknowledgedFile is the name of the watermark of Raft's stores, next to the stable store. See DESIGN.md.
+const AcknowledgedFile = "ACKNOWLEDGED"
+
+// markSyncDelay bounds how far a power failure can set the watermark back. Appends do not wait for that sync.
+const markSyncDelay = time.Second
+
+// EntryID identifies an entry of Raft's log.
+type EntryID struct{ Term, Index uint64 }
+
+// Before reports whether a log that ends with e is less up to date than one that ends with other, as in an election.
+func (e EntryID) Before(other EntryID) bool {
+	return e.Term < other.Term || e.Term == other.Term && e.Index < other.Index
+}
+
+// Progress is what Raft's stores hold durably, and so what the node may have acknowledged. It is the watermark's value.
+type Progress struct {
+	Last           EntryID
+	Term, VoteTerm uint64
+}
+
+// CheckProgress returns a *StartError if the stable store, or a log that ends with last, lacks anything that the watermark
+// at path records. If the node is the only member, its votes do not matter and it needs no watermark.
+func CheckProgress(disk vfs.FS, path string, stable *Stable, last EntryID, alone bool) (Progress, error) {
+	term, summed, err := stable.readTerm()
+	if err != nil && !isMiss(err) {
+		return Progress{}, err
+	}
+	voteTerm, _, err := stable.vote()
+	if err != nil && !isMiss(err) && !alone {
+		return Progress{}, err
+	}
+	var had Progress
+	err = watermark.Read(disk, path, &had)
+	switch unknown := errors.Is(err, fs.ErrNotExist) || errors.Is(err, watermark.ErrCorrupt); {
+	case unknown && (alone || !summed): // only a node that has a watermark writes a term with a checksum
+		err = nil
+	case unknown:
+		err = &StartError{fmt.Sprintf("this node cannot tell whether it has lost data that it had acknowledged: %v", err), remedyRejoin}
+	case last.Before(had.Last):
+		err = lostData("Raft's log ends with entry %d of term %d, but %s records entry %d of term %d", last.Index, last.Term, path, had.Last.Index, had.Last.Term)
+	case !alone && (term < had.Term || voteTerm < had.VoteTerm):
+		err = lostData("Raft's stable store has term %d and a vote of term %d, but %s records %d and %d", term, voteTerm, path, had.Term, had.VoteTerm)
+	}
+	return Progress{last, term, voteTerm}, err
+}
+
+// acknowledged keeps the watermark current. It is nil until Stores.Prepare has checked the stores, and for stores in memory.
+type acknowledged struct {
+	file  *watermark.File
+	fatal failer
+	syncs sync.WaitGroup // counts scheduled and running syncs
+
+	mu    sync.Mutex
+	now   Progress    // guarded by mu
+	timer *time.Timer // guarded by mu; nil unless a sync is scheduled
+}
+
+// raise records a durable write, before the node acknowledges it. A full disk only leaves the watermark outdated.
+func (a *acknowledged) raise(change func(*Progress)) error {
+	if a == nil {
+		return nil
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.timer == nil {
+		a.syncs.Add(1)
+		a.timer = time.AfterFunc(markSyncDelay, a.sync)
+	}
+	change(&a.now)
+	if err := a.file.Set(&a.now); !space.IsFull(err) {
+		return err
+	}
+	return nil
+}
+
+func (a *acknowledged) sync() {
+	defer a.syncs.Done()
+	a.mu.Lock()
+	a.timer = nil
+	a.mu.Unlock()
+	if err := a.file.SyncData(); err != nil && !space.IsFull(err) {
+		_ = a.fatal.Fail(fmt.Errorf("sync the watermark of Raft's log: %w", err))
+	}
+}
+
+// lower durably gives up the entries after last, before they are deleted.
+func (a *acknowledged) lower(last EntryID) error {
+	if a == nil {
+		return nil
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.now.Last = last
+	if err := a.file.Set(&a.now); err != nil {
+		return err
+	}
+	return a.file.SyncData()
+}
+
+// close syncs and closes the watermark, after the last write.
+func (a *acknowledged) close() error {
+	if a == nil {
+		return nil
+	}
+	a.mu.Lock()
+	due := a.timer != nil && a.timer.Stop()
+	a.mu.Unlock()
+	if due {
+		a.sync()
+	}
+	a.syncs.Wait()
+	return a.file.Close()
+}

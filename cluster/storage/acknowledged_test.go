@@ -1,0 +1,184 @@
+package storage
+
+import (
+	"bytes"
+	"encoding/hex"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"cairn/internal/sample"
+	"cairn/jepsen-lite/damage"
+)
+
+// startIn opens and checks the files in dir, with a state machine that has applied nothing.
+func startIn(dir string) (*Stores, error) {
+	o := Options{
+		StableDB: filepath.Join(dir, "stable.db"), WAL: filepath.Join(dir, "wal"), StallTimeout: time.Minute,
+		Fatal: &endings{}, Stored: uncounted, Logger: slog.New(slog.DiscardHandler), Summed: func() bool { return true },
+	}
+	if err := os.MkdirAll(o.WAL, 0o700); err != nil {
+		return nil, err
+	}
+	s, err := Open(o)
+	if err != nil {
+		return nil, err
+	}
+	if _, err = s.Prepare(&diskMachine{}, indexedSnapshots{SnapshotStore: raft.NewInmemSnapshotStore()}); err != nil {
+		_ = s.Close()
+	}
+	return s, err
+}
+
+func castVote(t *testing.T, s *Stable, term uint64) {
+	t.Helper()
+	succeed(t, s.SetUint64(keyTerm, term), s.SetUint64(keyVoteTerm, term), s.Set(keyVoteGiven, fmt.Append(nil, "node-", term)))
+}
+
+// After any damage to one file, the stores have every entry, the term and the vote, or the node must rejoin.
+func TestAcknowledged_Damage(t *testing.T) {
+	sampled := sample.OneIn(t, 8)
+	for seed := range uint64(240) {
+		if !sampled() {
+			continue
+		}
+		pattern := []string{"wal/*.wal", "wal/wal-meta.db", "stable.db", AcknowledgedFile}[seed%4]
+		how, rng := damage.Kinds()[seed/4%6], rand.New(rand.NewPCG(sample.Seed(t), seed))
+		t.Run(fmt.Sprint(seed, " ", how, " ", pattern), func(t *testing.T) {
+			dir := t.TempDir()
+			s, err := startIn(dir)
+			succeed(t, err)
+			castVote(t, s.stable, 1)
+			succeed(t, s.Log.StoreLog(sealedEntry(1, 700)))
+			paths, _ := filepath.Glob(filepath.Join(dir, pattern))
+			earlier, err := os.ReadFile(paths[0])
+			succeed(t, err, s.Log.StoreLog(sealedEntry(2, 700)), s.Log.StoreLog(sealedEntry(3, 700)))
+			castVote(t, s.stable, 2)
+			succeed(t, s.Close(), how.File(paths[0], earlier, rng))
+
+			if s, err = startIn(dir); asksToRejoin(err) {
+				return
+			}
+			succeed(t, err)
+			last, _ := s.Log.LastIndex()
+			term, _ := s.stable.term()
+			voteTerm, candidate, _ := s.stable.vote()
+			if last != 3 || term != 2 || voteTerm != 2 || string(candidate) != "node-2" {
+				t.Errorf("the node starts with entry %d, term %d and a vote for %q in term %d", last, term, candidate, voteTerm)
+			}
+			castVote(t, s.stable, 3)
+			succeed(t, s.Log.StoreLog(sealedEntry(4, 1)), s.Log.DeleteRange(1, 1), s.Close())
+		})
+	}
+}
+
+// A truncation by the leader is no loss, but the entries before it stay protected, also at a second start.
+func TestAcknowledged_Truncation(t *testing.T) {
+	for _, lost := range []bool{false, true} {
+		dir := t.TempDir()
+		s, err := startIn(dir)
+		succeed(t, err)
+		castVote(t, s.stable, 1)
+		succeed(t, s.Log.StoreLogs([]*raft.Log{sealedEntry(1, 5), sealedEntry(2, 5), sealedEntry(3, 5)}), s.Log.DeleteRange(3, 3))
+		if lost {
+			succeed(t, s.Log.under.DeleteRange(2, 2))
+		}
+		succeed(t, s.Close())
+		for range 2 {
+			if s, err = startIn(dir); asksToRejoin(err) != lost {
+				t.Fatalf("an entry was lost: %t, but the start returned %v", lost, err)
+			}
+			if !lost {
+				succeed(t, err, s.Close())
+			}
+		}
+	}
+}
+
+// Without a watermark, only the files of an earlier release are accepted. Such a release may also leave it outdated.
+func TestAcknowledged_EarlierRelease(t *testing.T) {
+	dir := t.TempDir()
+	s, err := startIn(dir)
+	succeed(t, err)
+	castVote(t, s.stable, 1)
+	succeed(t, s.Log.StoreLogs([]*raft.Log{sealedEntry(1, 5), sealedEntry(2, 5), sealedEntry(3, 5)}))
+	replacement := &raft.Log{Index: 2, Term: 2}
+	SealEntry(replacement)
+	succeed(t, s.stable.Under.SetUint64(keyTerm, 2), s.Log.under.DeleteRange(2, 3), s.Log.under.StoreLog(replacement), s.Close())
+	for _, vote := range []bool{false, true} {
+		s, err = startIn(dir)
+		if succeed(t, err); vote {
+			castVote(t, s.stable, 3)
+		}
+		succeed(t, s.Close(), os.Remove(filepath.Join(dir, AcknowledgedFile)))
+	}
+	if _, err = startIn(dir); !asksToRejoin(err) {
+		t.Errorf("without its watermark the node starts with %v", err)
+	}
+}
+
+func TestStableStore_Checksums(t *testing.T) {
+	mem := raft.NewInmemStore()
+	running := &Stable{Under: mem, Fatal: &endings{}, summed: func() bool { return true }}
+	castVote(t, running, 7)
+	for key, golden := range map[string]string{"CurrentTerm": "00000000000000070061d6e258", "Vote": "07000000000000006e6f64652d37004e30755d"} {
+		intact, _ := mem.Get([]byte(key))
+		if got := hex.EncodeToString(intact); got != golden {
+			t.Errorf("%s is stored as %s", key, got)
+		}
+		for bit := range 8 * len(intact) {
+			b := bytes.Clone(intact)
+			b[bit/8] ^= 1 << (bit % 8)
+			succeed(t, mem.Set([]byte(key), b))
+			if _, _, err := (&Stable{Under: mem}).load([]byte(key)); !asksToRejoin(err) {
+				t.Errorf("bit %d of %s: %v", bit, key, err)
+			}
+		}
+	}
+	if term, _, err := running.vote(); term != 7 || err != nil {
+		t.Errorf("the running node has a vote of term %d, %v", term, err)
+	}
+}
+
+// Before cluster version 9 the values have the format of 0.6. The stored term never falls below that of an entry.
+func TestStableStore_WithoutChecksums(t *testing.T) {
+	db, err := raftboltdb.NewBoltStore(filepath.Join(t.TempDir(), "stable.db"))
+	succeed(t, err)
+	defer db.Close()
+	s := &Stable{Under: db, Fatal: &endings{}, summed: func() bool { return false }}
+	succeed(t, s.reach(8))
+	castVote(t, s, 7)
+	term, _ := db.Get(keyTerm)
+	vote, _ := db.Get(keyVote)
+	if got := fmt.Sprintf("%x %x", term, vote); got != "0000000000000008 07000000000000006e6f64652d37" {
+		t.Errorf("stored %s", got)
+	}
+}
+
+func BenchmarkAcknowledged(b *testing.B) {
+	for _, marked := range []bool{false, true} {
+		b.Run(fmt.Sprint("watermark=", marked), func(b *testing.B) {
+			s, err := startIn(b.TempDir())
+			if err != nil {
+				b.Fatal(err)
+			}
+			defer s.Close()
+			if !marked {
+				defer s.Log.mark.close()
+				s.Log.mark = nil
+			}
+			for i := uint64(1); b.Loop(); i++ {
+				if err := s.Log.StoreLog(sealedEntry(i, 300)); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,143 @@
+package index
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/internal/watermark"
+)
+
+// Pebble takes a damaged, shortened or missing end of its MANIFEST or of a WAL for a torn write. It could then open with
+// the newest savepoint but without older keys. The watermark syncedFile therefore lists the synced prefix of each such log.
+const syncedFile = "SYNCED"
+
+// logPrefix describes the beginning of a MANIFEST or a WAL.
+type logPrefix struct {
+	Number   uint64 // Pebble's file number; 0 for an unused slot or another kind of file
+	Manifest bool
+	Size     int64
+	Sum      uint32 // CRC-32 (IEEE)
+}
+
+// emptyPrefix parses a file name.
+func emptyPrefix(name string) logPrefix {
+	digits, manifest := strings.CutPrefix(strings.TrimSuffix(name, ".log"), "MANIFEST-")
+	number, _ := strconv.ParseUint(digits, 10, 64) // 0 for other names
+	return logPrefix{Number: number, Manifest: manifest}
+}
+
+func (p logPrefix) sameFile(other logPrefix) bool { return p.Number == other.Number }
+
+// Write extends the prefix.
+func (p *logPrefix) Write(b []byte) (int, error) {
+	p.Size, p.Sum = p.Size+int64(len(b)), crc32.Update(p.Sum, crc32.IEEETable, b)
+	return len(b), nil
+}
+
+// verify fails unless the file at path begins with p.
+func (p logPrefix) verify(fs vfs.FS, path string) error {
+	f, err := fs.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	found := emptyPrefix(fs.PathBase(path))
+	if _, err = io.Copy(&found, io.LimitReader(f, p.Size)); err == nil && found != p {
+		err = fmt.Errorf("%w: %s no longer has the %d bytes that were synced", pebble.ErrCorruption, path, p.Size)
+	}
+	return err
+}
+
+// syncedLogs keeps the watermark current.
+type syncedLogs struct {
+	fs   vfs.FS
+	path string
+
+	mu   sync.Mutex
+	file *watermark.File // guarded by mu; nil until the first change, by when Pebble has locked the directory
+	logs [24]logPrefix   // guarded by mu; Pebble keeps about half as many, including obsolete ones
+}
+
+// check loads the watermark and compares it with the logs in dir.
+func (s *syncedLogs) check(fs vfs.FS, dir string) error {
+	s.fs, s.path = fs, fs.PathJoin(dir, syncedFile)
+	db, err := pebble.Peek(dir, fs)
+	if err == nil && db.Exists {
+		err = watermark.Read(fs, s.path, &s.logs)
+	}
+	if errors.Is(err, os.ErrNotExist) { // a new database, a checkpoint, or one of an earlier release
+		return nil
+	} else if err != nil || !db.Exists {
+		return err
+	}
+	current := emptyPrefix(fs.PathBase(db.ManifestFilename))
+	if !slices.ContainsFunc(s.logs[:], current.sameFile) {
+		clear(s.logs[:]) // the watermark is outdated: an earlier release may have deleted the files that it lists
+	}
+	for _, p := range s.logs {
+		if p.sameFile(current) {
+			err = errors.Join(err, p.verify(fs, db.ManifestFilename))
+		} else if p.Number != 0 && !p.Manifest {
+			err = errors.Join(err, p.verify(fs, fs.PathJoin(dir, fmt.Sprintf("%06d.log", p.Number))))
+		}
+	}
+	return err
+}
+
+// raise records a prefix that was synced.
+func (s *syncedLogs) raise(p logPrefix) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := slices.IndexFunc(s.logs[:], p.sameFile)
+	if i < 0 {
+		i = slices.Index(s.logs[:], logPrefix{})
+	}
+	if i < 0 {
+		return nil // the watermark is still a lower bound
+	}
+	s.logs[i] = p
+	return s.storeLocked()
+}
+
+// forget durably drops a file before it is deleted. From then on the watermark also covers the MANIFEST record that made
+// the file obsolete, even after a power failure.
+func (s *syncedLogs) forget(name string) error {
+	p := emptyPrefix(name)
+	if p.Number == 0 {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_ = slices.DeleteFunc(s.logs[:], p.sameFile) // it zeroes the freed slot
+	if err := s.storeLocked(); err != nil {
+		return err
+	}
+	return s.file.SyncData()
+}
+
+func (s *syncedLogs) storeLocked() (err error) {
+	if s.file != nil {
+		return s.file.Set(&s.logs)
+	}
+	s.file, err = watermark.Create(s.fs, s.path, &s.logs)
+	return err
+}
+
+func (s *syncedLogs) close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.file == nil {
+		return nil
+	}
+	return errors.Join(s.file.SyncData(), s.file.Close())
+}

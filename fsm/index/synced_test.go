@@ -1,0 +1,81 @@
+package index
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/internal/sample"
+	faults "cairn/jepsen-lite/damage"
+)
+
+func allSucceed(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+const syncedRows = 12
+
+// syncedIndex creates an index in which most rows are flushed, and the last are only in a WAL.
+func syncedIndex(t *testing.T) string {
+	dir := t.TempDir()
+	x, _, err := Open(Options{FS: vfs.Default, Dir: dir})
+	allSucceed(t, err)
+	for i := range syncedRows {
+		allSucceed(t, x.WriteRows([]Pair{{Key: fmt.Append(nil, "00000001row-", i), Value: []byte("value")}}))
+		if i < syncedRows-2 {
+			allSucceed(t, dbOf(&x.store).Flush())
+		}
+	}
+	allSucceed(t, x.Close())
+	return dir
+}
+
+func expectSyncedRows(t *testing.T, x *Index) {
+	t.Helper()
+	for i := range syncedRows {
+		if value, _, err := x.Row(fmt.Append(nil, "00000001row-", i)); string(value) != "value" {
+			t.Errorf("row %d is %q, %v", i, value, err)
+		}
+	}
+	allSucceed(t, x.Close())
+}
+
+// An index with a damaged MANIFEST or WAL must not open without some of its rows.
+func TestSynced_Damage(t *testing.T) {
+	intact, rng := syncedIndex(t), rand.New(rand.NewPCG(sample.Seed(t), 0))
+	for i := range sample.Size(36, 360) {
+		pattern, how := []string{"MANIFEST-*", "*.log", syncedFile}[i%3], faults.Kinds()[i/3%6]
+		t.Run(fmt.Sprint(how, " ", pattern), func(t *testing.T) {
+			dir := t.TempDir()
+			allSucceed(t, os.CopyFS(dir, os.DirFS(intact)))
+			paths, _ := filepath.Glob(filepath.Join(dir, pattern))
+			allSucceed(t, how.File(slices.Max(paths), nil, rng))
+			if x, _, err := Open(Options{FS: vfs.Default, Dir: dir}); err == nil {
+				expectSyncedRows(t, x)
+			}
+		})
+	}
+}
+
+// An earlier release deletes logs without updating the watermark.
+func TestSynced_EarlierRelease(t *testing.T) {
+	dir := syncedIndex(t)
+	for range 2 { // with and without rows in the WAL
+		db, err := pebble.Open(dir, &pebble.Options{Merger: headMerger})
+		allSucceed(t, err)
+		allSucceed(t, db.Close())
+		x, _, err := Open(Options{FS: vfs.Default, Dir: dir})
+		allSucceed(t, err)
+		expectSyncedRows(t, x)
+	}
+}
