@@ -22,6 +22,10 @@ JEPSENFLAGS ?=
 SCALEFLAGS ?=
 PEERSFLAGS ?=
 BEFORE    ?=
+MINUTES   ?= 60
+ROUNDS    ?=
+# The previous release, from which 'make torture' upgrades: a commit, or the path of its cairn-node.
+RELEASE   ?= 3bebbd0a
 
 # staticcheck must support the Go version in go.mod.
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
@@ -38,7 +42,7 @@ RACE_ALL := $(RACE) ./server/... ./feature/rows/... ./feature/removal ./httpapi/
 	./jepsen-lite/disk ./jepsen-lite/workload
 
 .DEFAULT_GOAL := help
-.PHONY: help build install dist image run test soak modules race generate lint fuzz bench bench-peers bench-scale jepsen sim check clean
+.PHONY: help build install dist image run test soak modules race generate lint fuzz bench bench-peers bench-scale jepsen sim torture check clean
 
 help: ## show this list
 	@echo 'make TARGET'
@@ -156,10 +160,13 @@ sim: ## simulate failures of SEEDS clusters in virtual time, starting at seed SE
 	go test -vet=off -c -o bin/sim.test ./jepsen-lite/sim
 	cd jepsen-lite/sim && GOGC=400 GOMEMLIMIT=2GiB ../../bin/sim.test -test.run '^Test(Sim|Liveness)$$' -test.timeout $$((10 + $(SEEDS) / 4))m -seed $(SEED) -seeds $(SEEDS) $(SIMFLAGS)
 
+torture: ## run all fault tests with fresh seeds for MINUTES (default 60), and print how to repeat each failure
+	@scripts/torture.sh '$(MINUTES)' '$(RELEASE)' $(ROUNDS)
+
 check: export TEST_PART := all
 check: lint test race ## run the linters, the tests and the race detector
 
 clean: ## delete bin/, dist/, and the output of tests and benchmarks
-	rm -rf bin dist .cairn-bench .cairn-bench-peers .cairn-bench-peers-report .cairn-bench-restore .cairn-bench-scale .cairn-bench-scale-report .cairn-smoke jepsen-report cairn-drill-*.html
+	rm -rf bin dist .cairn-bench .cairn-bench-peers .cairn-bench-peers-report .cairn-bench-restore .cairn-bench-scale .cairn-bench-scale-report .cairn-smoke jepsen-report torture-report cairn-drill-*.html
 	$(if $(LINK_CACHE),rm -f '$(LINK_CACHE)'/*.linked*)
 	go clean -testcache

@@ -103,6 +103,9 @@ func (e *trial) conclude(ctx context.Context, healed time.Duration) (*history.Hi
 		h.Restored, err = e.repeatProcesses(ctx, e.lab.Node(1), h.Nodes[0].Events)
 		e.found("resume processes after a restore", err)
 	}
+	if e.survivor.Served > 0 {
+		e.found("recover a crashed node", e.recoverSurvivor(ctx, e.lab.Node(1), h.Nodes[0].Events))
+	}
 	if err := e.ends(&h); err != nil {
 		return nil, err
 	}

@@ -133,31 +133,36 @@ func (e *trial) repeatProcesses(ctx context.Context, n *lab.Node, log []history.
 	n.Change(func(c *lab.Command) {
 		c.ID, c.Data, c.Expect, c.Join, c.Args = restoredID, e.restoredDir(), 1, nil, nil
 	})
+	restored, err := e.resumeAlone(ctx, n)
+	e.logger.Info("processes resumed after a restore", "position", position, "took", time.Since(begun).Round(time.Millisecond))
+	return restored.Events, err
+}
+
+// resumeAlone starts a restored or recovered node, lets its workflows finish, reads its log and stops it.
+func (e *trial) resumeAlone(ctx context.Context, n *lab.Node) (read history.Node, err error) {
 	if err := n.Start(); err != nil {
-		return nil, err
+		return read, err
 	}
 	defer func() { err = errors.Join(err, n.Stop(stopTime)) }()
 	ctx, cancel := e.others.patience(ctx, startTime+buildTime)
 	defer cancel()
 	if err := n.AwaitReady(ctx); err != nil {
-		return nil, err
+		return read, err
 	}
 	c, err := lab.Connect(client.Config{RetryFor: 30 * time.Second}, n)
 	if err != nil {
-		return nil, err
+		return read, err
 	}
 	defer c.Close()
 	if err := c.ResumeWork(ctx); err != nil {
-		return nil, fmt.Errorf("resume: %w", err)
+		return read, fmt.Errorf("resume: %w", err)
 	}
 	if _, err := workload.FinishWork(ctx, c); err != nil {
-		return nil, err
+		return read, err
 	}
 	last, _, err := c.Position(ctx)
 	if err != nil {
-		return nil, err
+		return read, err
 	}
-	restored, err := workload.ReadBack(ctx, c, nil, last)
-	e.logger.Info("processes resumed after a restore", "position", position, "took", time.Since(begun).Round(time.Millisecond))
-	return restored.Events, err
+	return workload.ReadBack(ctx, c, nil, last)
 }

@@ -118,6 +118,7 @@ type trial struct {
 	counters *counters
 	heads    *heads
 	others   *others
+	survivor nemesis.Survivor
 	finds    []string
 }
 
@@ -147,9 +148,10 @@ func (e *trial) run(ctx context.Context) (h *history.History, err error) {
 		return nil, err
 	}
 	defer e.load.Stop()
+	e.survivor.Dir = filepath.Join(e.out, "lab", "survivor")
 	w := &nemesis.World{
 		Lab: e.lab, Disks: e.disks, Recorder: e.recorder, Logger: e.logger, Present: os.Getenv(builtBinary), Old: os.Getenv(builtOld),
-		Archive: e.archiveDir(), Count: measure, Patience: e.others.patience,
+		Archive: e.archiveDir(), Count: measure, Patience: e.others.patience, Survivor: &e.survivor,
 	}
 	if err := e.triage(ctx, w.Run(ctx, e.nemeses, e.length, e.seed)); err != nil {
 		return nil, err

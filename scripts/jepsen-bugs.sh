@@ -69,6 +69,7 @@ skip-at-segment -nodes 3 -workload append,streams,follow -nemesis none -time 15s
 skip-at-live -nodes 3 -workload append,follow -nemesis none -time 10s
 apply-clock -nodes 3 -workload append -nemesis none -time 10s
 lost-tail -nodes 3 -nemesis kill -time 30s
+no-watermark -seeds 8 -fault amnesia
 no-read-round -seeds 8 -fault overstay
 early-reads -nodes 3 -workload append -nemesis pause -time 120s
 stale-refusals -seeds 8 -fault overstay

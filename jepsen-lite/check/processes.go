@@ -22,8 +22,8 @@ const excuse = 5 * time.Second
 // intervention, for example because it was removed.
 var ended = []int{1, 10}
 
-// mayEnd returns the fault types that can make a node exit: disk failure and removal from the cluster.
-func mayEnd() []string { return []string{"disk", "partial", "membership"} }
+// mayEnd returns the fault types that can make a node exit: disk failure, damage to open files, and removal from the cluster.
+func mayEnd() []string { return []string{"disk", "partial", "membership", "damage"} }
 
 func checkProcesses(v *evidence, _ Options, verdict *Verdict) {
 	for _, find := range v.h.Finds {

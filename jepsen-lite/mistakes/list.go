@@ -64,6 +64,10 @@ var all = []Mistake{
 		new:  `if WRONG { return &WAL{wal, known}, forgetTail(wal) }; OLD`,
 		adds: forgetTail,
 	}}},
+	{"no-watermark", "a node takes damage at the end of Raft's log for a torn write", []patch{{
+		old: `last.Before(had.Last)`,
+		new: `OLD && !WRONG`,
+	}}},
 	{"skip-guards", "guards are not evaluated", []patch{{
 		old: `(g, in, e, true)`,
 		new: `(g, in, e, !WRONG)`,

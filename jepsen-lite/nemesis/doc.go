@@ -2,8 +2,8 @@
 // removes members. A seed determines the schedule. The effects also depend on timing, so runs with the same seed are
 // similar but not identical.
 //
-// Clock jumps, leadership transfers and disk rollbacks need no real process, so package sim injects them. Missing
-// files and operator errors are covered by the tests of cmd/node and of the packages that own the files.
+// Clock jumps, leadership transfers and disk rollbacks need no real process, so package sim injects them.
+// Operator errors are covered by the tests of cmd/node and of the packages that own the files.
 //
 // Each fault is recorded with evidence that it took effect.
 //
@@ -28,12 +28,14 @@ func kinds() []kind {
 		{"power", "nodes are killed and lose data that was not fsynced, as in a power failure (needs FUSE)"},
 		{"disk", "a disk fails (EIO), tears a write or stalls (needs FUSE)"},
 		{"corrupt", "bits flip in the headers, dictionaries, blocks and trailers of a node's segments, and in its state"},
+		{"damage", "any files of a minority get flipped bits or zeroed sectors, or are truncated, deleted or rolled back, before an election"},
+		{"recover", "a node is killed and its data is copied; the run ends with 'cairn recover' on the copy"},
 		{"usurp", "the leader's disk hangs while it is cut off from the other nodes, not from clients (needs FUSE)"},
 		{"membership", "nodes are removed, replaced by empty ones, and added"},
 		{"install", "a node is down until the others have deleted the entries that it lacks, so that it needs a snapshot"},
 		{"archive", "enables archiving and makes the archive unavailable; the run ends with a point-in-time restore that resumes processes"},
 		{"restart", "a rolling restart"},
-		{"upgrade", "nodes are upgraded one by one from the binary of an earlier commit (needs -upgrade-from)"},
+		{"upgrade", "nodes are upgraded one by one from the binary of an earlier commit, rolled back, and upgraded again (needs -upgrade-from)"},
 	}
 }
 

@@ -61,7 +61,8 @@ func (w *World) restart(ctx context.Context) (*fault, error) {
 	return w.roll("a rolling restart", func(*lab.Node) {})
 }
 
-// upgrade performs a rolling upgrade from the binary of an earlier commit. It can happen only once per run.
+// upgrade performs a rolling upgrade from the binary of an earlier commit, rolls it back, and repeats it. It can happen
+// only once per run.
 func (w *World) upgrade(ctx context.Context) (*fault, error) {
 	if w.Old == "" {
 		return nil, errors.New("there is no earlier binary: set -upgrade-from")
@@ -69,18 +70,21 @@ func (w *World) upgrade(ctx context.Context) (*fault, error) {
 	if len(w.free()) < len(w.Lab.Nodes()) || w.free()[0].Command().Binary == w.Present {
 		return nil, nil
 	}
-	f, err := w.roll("a rolling upgrade", func(n *lab.Node) {
-		n.Change(func(c *lab.Command) { c.Binary = w.Present })
+	var binary string
+	f, err := w.roll("a rolling upgrade, rollback and upgrade", func(n *lab.Node) {
+		n.Change(func(c *lab.Command) { c.Binary = binary })
 	})
 	if err != nil {
 		return nil, err
 	}
 	f.lasts = 15 * time.Second // clients must use the old nodes for a while, even if this is the first fault
 	roll := f.heal
-	f.heal = func(ctx context.Context) (map[string]int64, error) {
-		bit, err := roll(ctx)
-		if err != nil {
-			return nil, err
+	f.heal = func(ctx context.Context) (bit map[string]int64, err error) {
+		for _, binary = range []string{w.Present, w.Old, w.Present} {
+			if bit, err = roll(ctx); err != nil {
+				return nil, err
+			}
+			_ = sleep.For(ctx, 3*time.Second) // each binary must write files that the next one reads
 		}
 		return bit, w.raiseVersion(ctx)
 	}

@@ -41,7 +41,7 @@ func strikes() map[string]strike {
 		"kill": (*World).kill, "pause": (*World).pause, "partition": (*World).partition, "slow": (*World).slow,
 		"power": (*World).power, "disk": (*World).failDisk, "usurp": (*World).usurp, "membership": (*World).membership,
 		"install": (*World).absence, "restart": (*World).restart, "upgrade": (*World).upgrade,
-		"archive": (*World).unmount, "corrupt": (*World).corrupt,
+		"archive": (*World).unmount, "corrupt": (*World).corrupt, "damage": (*World).damageFiles, "recover": (*World).survivor,
 	}
 }
 
@@ -80,7 +80,9 @@ func (w *World) round(ctx context.Context, deck *deck) error {
 			return err
 		}
 		if s == nil {
-			deck.putBack(kind)
+			if kind != "upgrade" || w.Lab.Node(1).Command().Binary != w.Present { // an upgrade is possible once
+				deck.putBack(kind)
+			}
 			continue
 		}
 		at = append(at, s)
@@ -130,9 +132,6 @@ func (d *deck) draw() string {
 
 // putBack requeues a kind that found no target, behind the next one.
 func (d *deck) putBack(kind string) {
-	if kind == "upgrade" {
-		return // a cluster can be upgraded only once
-	}
 	if len(d.left) == 0 {
 		d.turns--
 	}

@@ -25,6 +25,7 @@ type World struct {
 	Old      string                                                     // an earlier binary, for upgrade; "" = none
 	Archive  string                                                     // directory of the archive; "" = there is none
 	Count    func(context.Context, *lab.Node) (map[string]int64, error) // returns the counters of a node's present process
+	Survivor *Survivor                                                  // where the recover fault leaves its copy
 	// Patience is like context.WithTimeout, but does not count time lost to unrelated processes.
 	Patience func(context.Context, time.Duration) (context.Context, context.CancelFunc)
 	rng      *rand.Rand      // owned by the schedule's goroutine, like all fields below

@@ -94,6 +94,7 @@ func (s raftStores) Open(dir string) (*cluster.Stores, func() error, error) {
 		Log: &slowLog{wal, d}, Stable: stable, Probe: d.delay,
 		Promise: cluster.PromiseFile{FS: d.FS, Path: d.PathJoin(dir, "raft", "pledge.json")},
 	}
+	stores.FS, stores.Dir = d.FS, d.PathJoin(dir, "raft")
 	return stores, wal.Close, nil
 }
 

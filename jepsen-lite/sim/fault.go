@@ -35,6 +35,7 @@ var faults = []struct {
 	{"replaced", "process", 2, (*nemesis).replaced},
 	{"replaced-two", "process", 1, (*nemesis).replacedTwo},
 	{"rolled-back", "process", 2, (*nemesis).rolledBack},
+	{amnesia, "process", 1, (*nemesis).amnesia},
 	{"partition", "network", 6, (*nemesis).partition},
 	{"one-way", "network", 3, (*nemesis).oneWay},
 	{"ring", "network", 2, (*nemesis).ring},
@@ -55,12 +56,12 @@ type nemesis struct {
 	only   string // the name of the only fault; "" = all
 }
 
-// overstay is the one fault that happens only on request, because it needs a node with other settings.
+// overstay happens only on request, because it needs a node with other settings.
 const overstay = "overstay"
 
 // causes reports whether this nemesis injects the named fault.
 func (n *nemesis) causes(name, group string) bool {
-	return strings.Contains(n.groups, group) && (n.only == name || n.only == "" && name != overstay)
+	return strings.Contains(n.groups, group) && (n.only == name || n.only == "" && name != overstay && name != amnesia)
 }
 
 // Faults returns the names of all faults.

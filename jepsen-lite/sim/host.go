@@ -32,6 +32,8 @@ type host struct {
 	latency atomic.Int64 // minimum duration of each sync, nanoseconds
 	stalled atomic.Int64 // number of syncs that took longer because of stall
 
+	damaged atomic.Bool // a fault has damaged its files, so its node may refuse to start
+
 	mu   sync.Mutex
 	fs   *crashfs.MemFS // the disk for the next run; under mu
 	run  *run           // nil while the host is down; under mu
@@ -98,7 +100,7 @@ func (r *run) live() {
 	defer close(r.over)
 	n, err := node.Start(context.Background(), r.options())
 	if err != nil {
-		if !r.end.killed() {
+		if !r.end.killed() && !r.host.excuses(err) {
 			r.host.world.fail("%s does not start: %v", r.host.name, err)
 		}
 		return

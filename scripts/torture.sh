@@ -1,0 +1,72 @@
+#!/usr/bin/env bash
+# Runs the fault tests with fresh seeds: `make torture`. Usage: scripts/torture.sh MINUTES RELEASE [ROUND…]
+# RELEASE is the commit, or the cairn-node binary, to upgrade from. The rounds repeat until the time is up, and the last
+# one finishes. Exit status: 0 = valid, 1 = a round failed, 2 = bad arguments, 4 = no round was conclusive.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+known=(damage sim upgrade recover amnesia all decisions overstay partial bug)
+rounds=("${@:3}")
+[ ${#rounds[@]} != 0 ] || rounds=("${known[@]}")
+for round in "${rounds[@]}"; do
+  if [[ ! ${1:-} =~ ^[1-9][0-9]*$ || -z ${2:-} || " ${known[*]} " != *" $round "* ]]; then
+    echo "usage: make torture [MINUTES=60] [RELEASE=COMMIT] [ROUNDS='${known[*]}']" >&2
+    exit 2
+  fi
+done
+minutes=$1 release=$2
+
+# plan ROUND SEED REPORT sets command.
+plan() {
+  local real=(go run ./jepsen-lite -seed "$2" -out "$3" -nodes $(($2 % 3 ? 3 : 5))) sim=(make sim "SEED=$2") bugs
+  case $1 in
+    damage) command=("${real[@]}" -nemesis damage -time 2m) ;;
+    upgrade) command=("${real[@]}" -nemesis 'upgrade,kill,partition' -upgrade-from "$release" -time 1m) ;;
+    recover) command=("${real[@]}" -nemesis 'recover,power,partition' -standby -time 45s) ;;
+    all) command=("${real[@]}" -nemesis all -time 3m) ;;
+    decisions) command=("${real[@]}" -workload 'decisions,reuse,append' -nemesis 'kill,pause,partition,usurp' -time 45s) ;;
+    partial) command=("${real[@]}" -workload append -nemesis none -time 10s -partial 'random-partial,random-partial') ;;
+    sim) command=("${sim[@]}" SEEDS=16) ;;
+    amnesia | overstay) command=("${sim[@]}" SEEDS=4 "SIMFLAGS=-fault=$1") ;;
+    bug)
+      mapfile -t bugs < <(bin/jepsen-lite -bug list | cut -d ' ' -f 1)
+      command=(scripts/jepsen-bugs.sh "${bugs[$2 % ${#bugs[@]}]}")
+      ;;
+  esac
+}
+
+go build -o bin/jepsen-lite ./jepsen-lite
+out=torture-report/$(date +%F-%H%M%S)
+mkdir -p "$out"
+valid=0 unclear=0 failures=() SECONDS=0
+trap 'minutes=0' INT
+for ((i = 0; SECONDS < 60 * minutes; i++)); do
+  round=${rounds[i % ${#rounds[@]}]} seed=$((RANDOM * 32768 + RANDOM + 1)) begun=$SECONDS status=0
+  report=$out/$round-$seed
+  plan "$round" "$seed" "$report"
+  run=("${command[@]}")
+  [ "${run[0]}" != go ] || run=(bin/jepsen-lite "${run[@]:3}") # go run would hide the exit status
+  printf '%-10s seed %-11s' "$round" "$seed"
+  "${run[@]}" >"$report.txt" 2>&1 </dev/null || status=$?
+  if [ "$minutes" = 0 ]; then
+    verdict=interrupted
+  elif [ "$status" = 0 ]; then
+    verdict=valid valid=$((valid + 1))
+    rm -rf "$report"
+  elif [ "$status" = 4 ]; then
+    verdict="unclear: see $report.txt" unclear=$((unclear + 1))
+    rm -rf "$report"
+  else
+    verdict="FAILED: see $report.txt"
+    plan "$round" "$seed" jepsen-report # a repetition must not replace the evidence
+    failures+=("${command[*]}")
+  fi
+  printf '%4d s  %s\n' $((SECONDS - begun)) "$verdict"
+done
+
+echo "$valid valid, $unclear unclear, ${#failures[@]} failed"
+if [ ${#failures[@]} != 0 ]; then
+  printf 'repeat with: %s\n' "${failures[@]}"
+  exit 1
+fi
+[ "$valid" != 0 ] || exit 4
