@@ -98,7 +98,7 @@ var hints = map[string]string{
 	"events were changed on the disk, and their checksums with them": "run 'cairn verify', and find out who modified the files",
 	"segment is damaged":                                         "the node corrects the segment or fetches a copy; if this happens again, replace the disk",
 	"repaired corrupt data at startup":                           "if this happens again, replace the disk",
-	"restarting to repair corrupt data":                          "if this repeats, start the other nodes, or see docs/recovery.md#damaged-data",
+	"corrupt data: waiting for a quorum to rejoin":               "start the other nodes, or see docs/recovery.md#lost-the-majority",
 	"replacing a corrupt snapshot":                               "if this happens again, replace the disk",
 	"moving corrupt data aside at startup":                       "the node downloads all data again; delete the old data afterwards: docs/recovery.md#damaged-data",
 	"background task keeps failing":                              "fix the cause that the error names; the node keeps retrying",

@@ -51,7 +51,9 @@ func start(ctx context.Context, c *Config, logger *slog.Logger, fatal func(error
 		return nil, &cluster.StartError{Reason: err.Error(), Remedy: refetch(c.Dir, rejoin.Node, c.Cluster.Expect).Error()}
 	}
 	if errors.As(err, new(*node.RestartError)) && ctx.Err() == nil {
-		logger.Warn("restarting to repair corrupt data", "cause", err)
+		if errors.Is(err, node.ErrNoQuorum) {
+			logger.Warn("corrupt data: waiting for a quorum to rejoin", "cause", err)
+		}
 		c.output.flush()
 		return nil, errors.Join(err, restart(nil))
 	}

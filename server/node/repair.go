@@ -48,6 +48,9 @@ type RestartError struct{ error }
 
 func (e *RestartError) Unwrap() error { return e.error }
 
+// ErrNoQuorum is the cause of a *RestartError if the node must rejoin, but cannot yet.
+var ErrNoQuorum = errors.New("the other nodes have not confirmed a quorum")
+
 // RejoinError is returned by Start if the data cannot be repaired, but the other nodes have a quorum without this one.
 // The caller should move the data aside and start the node again.
 type RejoinError struct{ Node string }
@@ -176,7 +179,7 @@ func (n *Node) repair(ctx context.Context, part string) error {
 func (n *Node) rejoin(ctx context.Context, patience time.Duration) error {
 	return n.askPeers(ctx, patience, func(book *addressBook, peer *client.Files) (bool, error) {
 		if _, err := peer.Log(ctx); err != nil { // a linearizable read proves the quorum
-			return false, &RestartError{fmt.Errorf("the other nodes have not confirmed a quorum: %v", err)}
+			return false, &RestartError{fmt.Errorf("%w: %v", ErrNoQuorum, err)}
 		}
 		return true, &RejoinError{book.Node}
 	})
