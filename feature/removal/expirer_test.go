@@ -87,7 +87,7 @@ func TestExpirer_WrongClock(t *testing.T) {
 		})
 		n.Propose("session-2", "Said", 1)
 	}
-	if n.Machine().Deletions() != nil {
+	if n.AwaitIdle(); n.Machine().Deletions() != nil {
 		t.Error("a wrong clock has ended streams")
 	}
 }

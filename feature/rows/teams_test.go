@@ -7,7 +7,6 @@ import (
 	"cairn/event"
 	"cairn/feature/rows"
 	"cairn/fsm/access"
-	"cairn/internal/eventually"
 	"cairn/server/node/nodetest"
 )
 
@@ -42,7 +41,9 @@ func TestSchema_ActivatesDespiteBlockedTeamChange(t *testing.T) {
 
 	propose(event.SystemCommand(event.StreamAccess, event.TypeAuthRequired, event.AuthRequired{}))
 	token("team", event.Rights{Define: own, Read: own, Append: own})
-	eventually.True(t, "the schema to be in force", func() bool { return w.Machine().Catalog().Types().Newest("Named") == 1 })
+	if w.AwaitIdle(); w.Machine().Catalog().Types().Newest("Named") != 1 {
+		t.Fatal("the schema is not active")
+	}
 	if live, next := w.Machine().Catalog().Find("persons"); live == nil || live.Withdrawn == nil || next != nil {
 		t.Errorf("in force %+v, next %+v", live, next)
 	}

@@ -101,7 +101,9 @@ func TestSchema_ActivatesDespiteBlockedFirstDefinition(t *testing.T) {
 	if code := w.Ask(t, "PUT", "/v1/types/Named/schemas/1?stop_rows=true", schema, nil); code >= 300 {
 		t.Fatalf("schema: status %d", code)
 	}
-	eventually.True(t, "the schema to be in force", func() bool { return w.Machine().Catalog().Types().Newest("Named") == 1 })
+	if w.AwaitIdle(); w.Machine().Catalog().Types().Newest("Named") != 1 {
+		t.Fatal("the schema is not active")
+	}
 	eventually.True(t, "the definition to be blocked still", blocked)
 	w.Name("Publica", "customer:8", 2)
 }

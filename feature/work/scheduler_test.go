@@ -68,11 +68,11 @@ func TestTimers_Fire(t *testing.T) {
 // awaitTimer waits until a timer (scheduled append) is no longer pending, and returns it.
 func awaitTimer(w *nodetest.Node, id string) (timer api.Timer) {
 	w.T.Helper()
-	for timer.State == "" || timer.State == api.TimerWaiting {
+	eventually.True(w.T, "timer "+id+" to end", func() bool {
 		if status := w.Ask(w.T, "GET", "/v1/timers/"+url.PathEscape(id), "", &timer); status != 200 {
 			w.T.Fatalf("timer %s: status %d", id, status)
 		}
-		time.Sleep(5 * time.Millisecond)
-	}
+		return timer.State != api.TimerWaiting
+	})
 	return timer
 }

@@ -50,9 +50,7 @@ func TestAccess_TypesThroughAFollower(t *testing.T) {
 	t.Parallel()
 	secret := func(o *node.Options) { o.API.Auth, o.Cluster.Secret = true, []byte("a secret for tests alone") }
 	leader := nodetest.Start(t, "n1", secret)
-	eventually.True(t, "it to lead, and to ask for tokens", func() bool {
-		return leader.RequireAuth() == nil && leader.Cluster().Ready() == nil && leader.Machine().Access().Required()
-	})
+	leader.AwaitIdle() // housekeeping enables authentication
 	w := nodetest.Start(t, "n2", secret, leader.Gossip)
 	eventually.True(t, "the second node", func() bool { return w.Cluster().Ready() == nil && w.Machine().Access().Required() })
 	operator, err := leader.Operator()

@@ -14,7 +14,6 @@ import (
 const MaxFailed = maxFailed
 
 func (n *Node) Listener() net.Listener              { return n.options.Listener }
-func (n *Node) RequireAuth() error                  { return n.requireAuth() }
 func (n *Node) Operator() (*access.Operator, error) { return n.operator() }
 func (n *Node) Present() error                      { return n.present() }
 func (n *Node) MayPack() bool                       { return n.packer.may() }

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
@@ -16,7 +15,8 @@ func TestWarnings_Logged(t *testing.T) {
 	w.Define("p", `{"match":{"streams":["a-*"]}}`)
 	w.Stop()
 	const message = "a stored name does not match what it was meant for"
-	before := w.Log.Count(message)
+	w.Log.Clear()
 	w.Start()
-	eventually.True(t, "the warning", func() bool { return w.Log.Count(message) > before })
+	w.AwaitIdle()
+	w.Expect(message, 1)
 }

@@ -29,6 +29,7 @@ type Node struct {
 	Log     *Messages
 	Gossip  string // gossip address that other nodes use to join
 	url     string
+	tasks   *taskWatcher
 }
 
 // Start starts a node that stops when the test ends. The node has small segments and keeps almost no Raft entries after
@@ -83,6 +84,8 @@ func (w *Node) TryStart() error {
 	if o.Cluster.HTTP == "" {
 		o.Cluster.HTTP = w.url
 	}
+	w.tasks = new(taskWatcher)
+	o.InterceptTask = w.tasks.intercept(o.InterceptTask)
 	w.Node, err = node.Start(w.T.Context(), o)
 	return err
 }
