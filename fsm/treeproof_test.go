@@ -12,6 +12,7 @@ import (
 	"cairn/event"
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
+	"cairn/internal/sample"
 	eventlog "cairn/log"
 )
 
@@ -87,15 +88,16 @@ func TestView_Proofs(t *testing.T) {
 		theirs.add(t, n, scan.Header())
 	}
 	sizes := []uint64{1, 2, 255, 256, 257, 511, 512, 1 << fsm.UpperLevel, 1<<fsm.UpperLevel + 1, 2<<fsm.UpperLevel - 1, 2 << fsm.UpperLevel, events - 1, events}
+	rng := rand.New(rand.NewPCG(sample.Seed(t), 0))
 	for range 60 {
-		sizes = append(sizes, 1+rand.Uint64N(events))
+		sizes = append(sizes, 1+rng.Uint64N(events))
 	}
 	for _, size := range sizes {
 		want := theirs.root(t, size)
 		if root, err := v.Root(size); err != nil || !bytes.Equal(root, want[:]) {
 			t.Fatalf("root of %d events is %x, %v; want %x", size, root, err, want)
 		}
-		position := 1 + rand.Uint64N(size)
+		position := 1 + rng.Uint64N(size)
 		leaf, hashes, err := v.Inclusion(position, size)
 		if err != nil {
 			t.Fatalf("inclusion of %d in %d: %v", position, size, err)
@@ -103,7 +105,7 @@ func TestView_Proofs(t *testing.T) {
 		if err := tlog.CheckRecord(asHashes(hashes), int64(size), want, int64(position-1), tlog.Hash(leaf)); err != nil {
 			t.Errorf("inclusion of %d in %d: %v", position, size, err)
 		}
-		from := 1 + rand.Uint64N(size)
+		from := 1 + rng.Uint64N(size)
 		if hashes, err = v.Consistency(from, size); err != nil {
 			t.Fatalf("consistency of %d with %d: %v", from, size, err)
 		}

@@ -1,11 +1,16 @@
 #!/usr/bin/env bash
 # Runs `go test` with the given arguments for `make test` and `make race`, then lists the ten slowest packages.
-# TEST_SEED selects the sample of exhaustive tests and the cases of property tests. By default it is random.
+# TEST_SEED selects the sample of exhaustive tests and the cases of property tests.
+# It defaults to 1, or to a random number with TEST_FULL=1, which `make soak` sets.
 # TEST_PART selects a quarter of the long scenarios (0 to 3), or all of them (all). By default the seed determines it.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-export TEST_SEED=${TEST_SEED:-$((RANDOM * 32768 + RANDOM + 1))}
+default_seed=1
+if [ "${TEST_FULL:-}" = 1 ]; then
+  default_seed=$((RANDOM * 32768 + RANDOM + 1))
+fi
+export TEST_SEED=${TEST_SEED:-$default_seed}
 export RAPID_SEED=${RAPID_SEED:-$TEST_SEED}
 export TEST_PART=${TEST_PART:-$((TEST_SEED & 3))}
 output=$(mktemp)

@@ -5,13 +5,13 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"cairn/internal/sample"
 )
 
 // Quantiles are within a bucket's width of those of the sorted durations.
 func TestHistogram(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := rand.New(rand.NewPCG(sample.Seed(t), 0))
 	var halves [2]Histogram
 	var all []time.Duration
 	for i := range 20_000 {

@@ -15,9 +15,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -31,6 +29,7 @@ import (
 	"cairn/event"
 	"cairn/internal/eventually"
 	"cairn/internal/freeport"
+	testsample "cairn/internal/sample"
 	"cairn/internal/space"
 )
 
@@ -41,17 +40,9 @@ import (
 // memberDeadline is how long a test waits for an expected change.
 const memberDeadline = time.Minute
 
-// memberSeed returns the random numbers of a test. CAIRN_SEED can set the seed.
+// memberSeed returns a random number generator that TEST_SEED determines.
 func memberSeed(t *testing.T) *rand.Rand {
-	seed := rand.Uint64()
-	if text := os.Getenv("CAIRN_SEED"); text != "" {
-		var err error
-		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
-			t.Fatalf("CAIRN_SEED: %v", err)
-		}
-	}
-	t.Logf("CAIRN_SEED=%d", seed)
-	return rand.New(rand.NewPCG(seed, 1))
+	return rand.New(rand.NewPCG(testsample.Seed(t), 1))
 }
 
 // switchboard passes on calls between nodes and connects Raft's transports.

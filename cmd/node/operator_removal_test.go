@@ -14,7 +14,7 @@ import (
 	"cairn/internal/sample"
 )
 
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 takes a new one")
+var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 means TEST_SEED")
 
 // remove asks a node to remove a member permanently.
 func (p *process) remove(id string) (answer, error) {
@@ -34,7 +34,7 @@ type departure struct {
 // When one of two nodes is removed, the other continues, whichever leads or receives the request. Several clusters run
 // concurrently to vary the timing.
 func TestOperator_RemoveOneOfTwo(t *testing.T) {
-	seed := cmp.Or(*seedFlag, rand.Uint64())
+	seed := cmp.Or(*seedFlag, sample.Seed(t))
 	rng := rand.New(rand.NewPCG(seed, 0))
 	t.Logf("-seed %d", seed)
 	clusters := make([]*departure, sample.Size(5, 20))

@@ -13,6 +13,7 @@ import (
 
 	"cairn/client"
 	"cairn/event"
+	"cairn/internal/sample"
 	"cairn/internal/testnode"
 )
 
@@ -66,8 +67,7 @@ func TestBank(t *testing.T) {
 // rush runs all clients concurrently. It returns the total withdrawn and the number of guard rejections.
 func rush(ctx context.Context, t *testing.T, node string) (paid, refused int64) {
 	t.Helper()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := sample.Seed(t)
 	var wg sync.WaitGroup
 	var withdrawn, guarded atomic.Int64
 	for i := range clients {

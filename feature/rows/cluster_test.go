@@ -14,6 +14,7 @@ import (
 	"cairn/feature/rows"
 	"cairn/internal/eventually"
 	"cairn/internal/freeport"
+	"cairn/internal/sample"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
@@ -36,10 +37,12 @@ func TestGuard_HoldsForManyClientsAndLeaders(t *testing.T) {
 	var mu sync.Mutex
 	withdrawn := make(map[string]int)
 	refused := 0
+	seed := sample.Seed(t)
 	for c := range 64 {
+		rng := rand.New(rand.NewPCG(seed, uint64(c)))
 		clients.Go(func() {
 			for range 6 {
-				account, amount := fmt.Sprintf("account-%d", rand.IntN(accountCount)), 1+rand.IntN(5)
+				account, amount := fmt.Sprintf("account-%d", rng.IntN(accountCount)), 1+rng.IntN(5)
 				out := nodes[c%len(nodes)].Propose(account, "Withdrawn", amount)
 				mu.Lock()
 				switch {

@@ -11,15 +11,17 @@ import (
 
 	"cairn/event"
 	"cairn/httpapi/apitest"
+	"cairn/internal/sample"
 )
 
 // Reads events by a value in their data, including events that predate the projection.
 func TestRead_Row(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(10))
 	want := map[string][]uint64{}
+	rng := rand.New(rand.NewPCG(sample.Seed(t), 0))
 	add := func(n int) {
 		for i := range n {
-			a, b := fmt.Sprint("s", rand.IntN(3)), fmt.Sprint("s", rand.IntN(300))
+			a, b := fmt.Sprint("s", rng.IntN(3)), fmt.Sprint("s", rng.IntN(300))
 			at := ts.Store.AddEvents(event.Event{Stream: fmt.Sprintf("order-%d", i%50), Type: "OrderPlaced", Data: fmt.Appendf(nil, `{"lines":[{"sku":%q},{"sku":%q}]}`, a, b)})
 			want[a] = append(want[a], at)
 			if a != b {

@@ -10,15 +10,16 @@ import (
 	"testing"
 	"time"
 
+	"cairn/internal/sample"
 	"cairn/jepsen-lite/history"
 )
 
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 takes a new one")
+var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 means TEST_SEED")
 
 func newRand(t *testing.T) *rand.Rand {
 	seed := *seedFlag
 	if seed == 0 {
-		seed = rand.Uint64()
+		seed = sample.Seed(t)
 	}
 	t.Logf("seed %d: go test -run '%s' -seed %d", seed, t.Name(), seed)
 	return rand.New(rand.NewPCG(seed, 1))

@@ -23,6 +23,7 @@ import (
 	"cairn/client/internal/testhook"
 	"cairn/event"
 	"cairn/httpapi/memserver"
+	"cairn/internal/sample"
 )
 
 // checkAll sends n lines, and checks that each is acknowledged and stored once, in order. It returns the number of lines
@@ -226,9 +227,7 @@ func TestAppendStream_NoLines(t *testing.T) {
 // Connections break before or after a line is in the log, leaders change, and nodes are overloaded.
 // Still each line is in the log once, and in order.
 func TestAppendStream_Faults(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := rand.New(rand.NewPCG(sample.Seed(t), 0))
 	faults := []string{"break", "break-after",
 		`{"type":"urn:cairn:error:overloaded","status":503}`, `{"type":"urn:cairn:error:outcome-unknown","status":504}`,
 		`{"type":"urn:cairn:error:not-attempted","status":409}`, "nonsense"}

@@ -21,6 +21,7 @@ import (
 	"cairn/event"
 	"cairn/httpapi/memserver"
 	"cairn/internal/eventually"
+	"cairn/internal/sample"
 )
 
 // mirrorProcess is the environment variable that makes the test binary run a mirror. It holds the node, database and projection.
@@ -285,8 +286,7 @@ func tableRows(t testing.TB, db *store, q querier) map[string]string {
 // The table always matches its checkpoint, with two concurrent mirrors and with crashes of the mirrors and the database.
 func TestMirror_Killed(t *testing.T) {
 	eachStore(t, func(t *testing.T, db *store) {
-		seed := rand.Uint64()
-		t.Logf("seed %d", seed)
+		seed := sample.Seed(t)
 		random := rand.New(rand.NewPCG(seed, 0))
 		s := openShop(t)
 		logs, checked := 0, 0
