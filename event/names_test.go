@@ -1,6 +1,7 @@
 package event
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -66,8 +67,8 @@ func TestQuery_NeverMatches(t *testing.T) {
 		many.Tags = append(many.Tags, fmt.Sprint("t", i))
 	}
 	for _, q := range []Query{{Category: "a-b"}, {Category: "a", Streams: []string{"b-1", "c"}}, {Items: []QueryItem{{}, many}}} {
-		if err := q.Check(); err == nil || !strings.Contains(err.Error(), "can never match") {
-			t.Errorf("%+v: got %v, want that it can never match", q, err)
+		if err := q.Check(); !errors.As(err, new(*InvalidError)) {
+			t.Errorf("%+v: got %v, want an InvalidError", q, err)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"cairn/client/api"
 	"cairn/cluster"
 	"cairn/event"
 	"cairn/httpapi"
@@ -208,7 +209,7 @@ func TestFollow_FromAncestorLog(t *testing.T) {
 		}
 	}
 	ts.Get("/v1/events", apitest.AsEventStream, "Last-Event-ID: 31@father").Check(t, 409, "log-changed", `"common_position":30`)
-	ts.Get("/v1/streams/a-1/events?from=8", apitest.AsEventStream, inFather).Check(t, 409, "version 7 of stream", `"common_position":30`)
+	ts.Get("/v1/streams/a-1/events?from=8", apitest.AsEventStream, inFather).CheckProblem(t, 409, api.CodeLogChanged, "version 7", `"common_position":30`)
 }
 
 // A subscriber that is ahead of the log gets an error, whether or not it specifies a log ID.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/httpapi/apitest"
 )
@@ -59,7 +60,7 @@ func TestProfiles_OneAtATime(t *testing.T) {
 	for range cap(answers) {
 		go func() { answers <- ts.Get("/debug/pprof/profile?seconds=3600") }()
 	}
-	(<-answers).Check(t, 503, "already recording a CPU profile")
+	(<-answers).CheckProblem(t, 503, api.CodeOverloaded)
 	ts.RequestNode().End()
-	(<-answers).Check(t, 503, "ended the profile early")
+	(<-answers).CheckProblem(t, 503, api.CodeTimeout)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/rows"
 	"cairn/fsm/projection/schema"
@@ -299,7 +300,7 @@ func TestTeams_ForeignSchemaPending(t *testing.T) {
 	ts.Store.Paused.Store(true)
 	ts.decideSchema(t, "shop.Placed", `{"schema":{},"upcast":"data","examples":[{"old":1,"new":1}]}`)
 	const wide = `{"match":{"category":"public"}}`
-	ts.as(ts.billing, "PUT /v1/projections/billing-a", wide).Check(t, 503, "schema 1 of type shop.Placed", "match.types")
+	ts.as(ts.billing, "PUT /v1/projections/billing-a", wide).CheckProblem(t, 503, api.CodeOverloaded, "shop.Placed", "match.types")
 	ts.Store.Paused.Store(false)
 	ts.Store.Enforce()
 	ts.must(ts.billing, "PUT /v1/projections/billing-a", wide)

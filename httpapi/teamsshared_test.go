@@ -29,7 +29,7 @@ func TestTeams_ShareOfSlots(t *testing.T) {
 	for range 16 {
 		ts.Follow(ts.HTTP1, "/v1/events?category=billing", "Accept: text/event-stream", ts.billing).History()
 	}
-	ts.as(ts.billing, "POST /v1/groups/billing-g/lease", wait).Check(t, 503, "its share")
+	ts.as(ts.billing, "POST /v1/groups/billing-g/lease", wait).CheckProblem(t, 503, api.CodeOverloaded, "billing")
 	req, err := http.NewRequestWithContext(t.Context(), "GET", ts.URL+"/v1/events?category=billing", nil)
 	if err != nil {
 		t.Fatal(err)

@@ -198,7 +198,7 @@ func TestRestore_RejectsNonEmptyDirectory(t *testing.T) {
 	backedUpNode(t, fs)
 	must(t, snapshot.MakeDir(fs, testData, 0o755))
 	must(t, writeFile(fs, testData+"/thesis.txt", []byte("years")))
-	if _, err := restoreTo(fs, testData, RestoreOptions{}); err == nil || !strings.Contains(err.Error(), "is not empty") {
+	if _, err := restoreTo(fs, testData, RestoreOptions{}); !errors.Is(err, datadir.ErrTaken) {
 		t.Errorf("got %v", err)
 	}
 	if _, err := restoreTo(fs, testData+"/thesis.txt", RestoreOptions{}); err == nil {
@@ -210,7 +210,7 @@ func TestRestore_RejectsNonEmptyDirectory(t *testing.T) {
 	must(t, fs.Remove(testData+"/thesis.txt")) // an empty directory is accepted
 	_, err := restoreTo(fs, testData, RestoreOptions{})
 	must(t, err)
-	if _, err := restoreTo(fs, testData, RestoreOptions{}); err == nil || !strings.Contains(err.Error(), "is not empty") {
+	if _, err := restoreTo(fs, testData, RestoreOptions{}); !errors.Is(err, datadir.ErrTaken) {
 		t.Errorf("over what was restored: %v", err)
 	}
 	must(t, checkDir(fs, testData))

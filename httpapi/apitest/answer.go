@@ -26,6 +26,13 @@ func (a Answer) Check(t *testing.T, status int, parts ...string) {
 	}
 }
 
+// CheckProblem is like Check, and also requires a problem document with the given error code. Use parts for values, or
+// to distinguish causes that share a code, but not to repeat the wording of the message.
+func (a Answer) CheckProblem(t *testing.T, status int, code string, parts ...string) {
+	t.Helper()
+	a.Check(t, status, append([]string{`"type":"urn:cairn:error:` + code + `"`}, parts...)...)
+}
+
 // CheckHeader asserts response headers, given as alternating names and values.
 func (a Answer) CheckHeader(t *testing.T, pairs ...string) {
 	t.Helper()

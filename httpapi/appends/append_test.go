@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/client/api"
 	"cairn/cluster"
 	"cairn/event"
 	"cairn/fsm/index"
@@ -182,7 +183,7 @@ func TestAccepted_Weights(t *testing.T) {
 func TestAppend_NamesReusedID(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Post("/v1/streams/a/events", `{"type":"T","id":"taken"}`).Check(t, 201)
-	ts.Post("/v1/streams/a/events", `[{"type":"T","id":"new"},{"type":"U","id":"taken"}]`).Check(t, 409, `id \"taken\" of stream \"a\" was appended before`)
+	ts.Post("/v1/streams/a/events", `[{"type":"T","id":"new"},{"type":"U","id":"taken"}]`).CheckProblem(t, 409, api.CodeIDReused, `\"taken\"`, `\"a\"`)
 }
 
 // Like JSON Schema, the API accepts 1.0 as an integer.

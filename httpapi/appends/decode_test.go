@@ -107,7 +107,7 @@ func TestDecode_TooManyParts(t *testing.T) {
 		`{"events":[{"tags":` + texts + `}]}`,
 	} {
 		allocs := testing.AllocsPerRun(1, func() {
-			if _, err := decodeTimed([]byte(body)); err == nil || !strings.Contains(err.Error(), "over the limit") {
+			if _, err := decodeTimed([]byte(body)); !errors.As(err, new(*event.TooLargeError)) {
 				t.Errorf("%.40s: %v", body, err)
 			}
 		})

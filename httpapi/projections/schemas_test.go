@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/httpapi/apitest"
 )
@@ -171,8 +172,8 @@ func TestSchemas_Pending(t *testing.T) {
 	ts.Post("/v1/streams/order-1/events", `{"type":"Paid","data":{"amount":5}}`).Check(t, 201)
 	ts.Store.Paused.Store(true)
 	ts.Do("PUT", "/v1/types/Paid/schemas/2", cents, apitest.IsJSON).Check(t, 202)
-	ts.Get("/v1/events?schema=Paid:2").Check(t, 503, "not active yet")
-	ts.Post("/v1/streams/order-1/events?schema=Paid:2", `{"type":"Paid","data":{"amount":5}}`).Check(t, 503, "not active yet")
+	ts.Get("/v1/events?schema=Paid:2").CheckProblem(t, 503, api.CodeOverloaded, "Paid")
+	ts.Post("/v1/streams/order-1/events?schema=Paid:2", `{"type":"Paid","data":{"amount":5}}`).CheckProblem(t, 503, api.CodeOverloaded, "Paid")
 	ts.Get("/v1/events?schema=Paid:3").Check(t, 409, "schema-unknown")
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/httpapi/request"
 )
@@ -19,7 +20,8 @@ func TestQuery_TooManyParts(t *testing.T) {
 		`{"query":{"items":[{"types":` + texts + `}]}}`,
 	} {
 		allocs := testing.AllocsPerRun(1, func() {
-			if _, err := decodeQuestion([]byte(body)); err == nil || !strings.Contains(err.Error(), "over the limit") {
+			_, err := decodeQuestion([]byte(body))
+			if p, ok := errors.AsType[*request.Problem](err); !ok || p.Code != api.CodeTooLarge {
 				t.Errorf("%.40s: %v", body, err)
 			}
 		})

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/httpapi/apitest"
 )
@@ -43,7 +44,7 @@ func TestAttach_Retry(t *testing.T) {
 	retry()
 	postUnwritten(t, ts, placed(withKey), key).Check(t, 409, "id-reused")
 	postUnwritten(t, ts, placed(withKey, strings.Replace(inHour, `"n":1`, `"n":2`, 1)), key).Check(t, 409, "id-reused")
-	postUnwritten(t, ts, placed(inHour, withKey)).Check(t, 409, "timer k/0 already exists")
+	postUnwritten(t, ts, placed(inHour, withKey)).CheckProblem(t, 409, api.CodeIDReused, "k/0")
 	ts.Do("DELETE", "/v1/timers/k%2F0", "").Check(t, 200)
 	retry()
 	ts.Do("PUT", "/v1/types/Expired/schemas/1", `{"schema":{"required":["why"]}}`, apitest.IsJSON)
@@ -90,7 +91,7 @@ func TestAtomic_BadInput(t *testing.T) {
 		postUnwritten(t, ts, c.body).Check(t, 400, c.want)
 	}
 	postUnwritten(t, ts, placed(strings.Repeat(inHour+",", event.MaxAppendTimers)+inHour)).Check(t, 413, "timers")
-	postUnwritten(t, ts, moveK).Check(t, 404, "no timer k/0")
+	postUnwritten(t, ts, moveK).CheckProblem(t, 404, api.CodeNotFound, "k/0")
 	postUnwritten(t, ts, moveK, "Idempotency-Key: other").Check(t, 400, "omit it")
 }
 
@@ -125,8 +126,8 @@ func TestReplace(t *testing.T) {
 		t.Errorf("the log ends with %+v, want one append that sets and cancels", last)
 	}
 	postUnwritten(t, ts, moveK).Check(t, 202, moved.Body)
-	postUnwritten(t, ts, strings.Replace(moveK, "2h", "3h", 1)).Check(t, 409, "already replaced by")
-	postUnwritten(t, ts, strings.Replace(moveK, `"n":1`, `"n":2`, 1)).Check(t, 409, "already replaced by")
+	postUnwritten(t, ts, strings.Replace(moveK, "2h", "3h", 1)).CheckProblem(t, 409, api.CodeAlreadySettled, "replaced")
+	postUnwritten(t, ts, strings.Replace(moveK, `"n":1`, `"n":2`, 1)).CheckProblem(t, 409, api.CodeAlreadySettled, "replaced")
 	ts.Post("/v1/erasures", `{"tag":"person:1","reason":"requested"}`)
 	postUnwritten(t, ts, moveK).Check(t, 409, "already-settled")
 }

@@ -60,7 +60,7 @@ func TestReserve(t *testing.T) {
 		s, err := Reserve(fs, "/srv/data")
 		must(t, err)
 		must(t, fs.MkdirAll(s.Staged(), 0o755))
-		if _, err := Open(fs, "/srv/data", fake(fs)); err == nil || !strings.Contains(err.Error(), "in use") {
+		if _, err := Open(fs, "/srv/data", fake(fs)); !errors.Is(err, ErrInUse) {
 			t.Errorf("a node on a place that is reserved: %v", err)
 		}
 		must(t, s.Abandon())

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -106,7 +105,7 @@ func TestFaults_DecideEnds(t *testing.T) {
 		ctx := clienttest.Context(t)
 		_, err := client.Decide(ctx, c, withdraw("a"))
 		var unknown *client.UnknownError
-		if !errors.As(err, &unknown) || len(unknown.IDs) != 1 || ctx.Err() != nil || !strings.Contains(err.Error(), client.CodeGuardFailed) {
+		if !errors.As(err, &unknown) || len(unknown.IDs) != 1 || ctx.Err() != nil || codeOf(unknown.Err) != client.CodeGuardFailed {
 			t.Errorf("got %v, context %v", err, ctx.Err())
 		}
 	})

@@ -1,6 +1,7 @@
 package archiver_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -36,7 +37,7 @@ func TestArchive_ARestoredCopy(t *testing.T) {
 	copied.Erase("customer:9")
 	eventually.True(t, "the copy to give up", func() bool {
 		left := copied.Parts().Archiver.LeftInEarlierLogs()
-		return left != nil && strings.Contains(left.Error(), "another cluster still uses that log")
+		return errors.Is(left, archive.ErrInUse)
 	})
 	if _, r := nodetest.Restore(t, "r2", filepath.Join(dir, log)); r.Lost > 0 {
 		t.Errorf("restored %+v", r)
