@@ -1,6 +1,9 @@
 // Package memnode provides an in-memory node for tests of the HTTP API and its clients. It runs the real state machine
 // on an in-memory file system. Proposals are applied immediately without Raft, as if on the leader of a single-node
 // cluster. Package httpapi serves it, and tests embed a Node to inject delays and failures.
+//
+// TestContract in server/node runs the same checks on this node and a real one. Unlike a real node, it fires timers only
+// in FireTimers, and neither rebuilds projections nor wipes files after an erasure.
 package memnode
 
 import (
@@ -222,7 +225,8 @@ func (n *Node) Propose(ctx context.Context, a *event.Append) (event.Outcome, err
 	return outcomes[0], nil
 }
 
-// ProposeAll validates several appends and applies them in one entry.
+// ProposeAll validates several appends and applies them in one entry. Like a real node, it retries those whose schemas
+// changed after their validation.
 func (n *Node) ProposeAll(ctx context.Context, appends []*event.Append, link event.CommandKind) ([]event.Outcome, error) {
 	outcomes := make([]event.Outcome, len(appends))
 	var commands []event.Command
@@ -253,8 +257,18 @@ func (n *Node) ProposeAll(ctx context.Context, appends []*event.Append, link eve
 		return outcomes, nil
 	}
 	decided, err := n.Apply(n.Now(), commands...)
+	var stale []*event.Append
 	for k, o := range decided {
-		outcomes[places[k]] = o
+		if outcomes[places[k]] = o; o.Code == event.SchemaChanged {
+			stale = append(stale, appends[places[k]])
+		}
+	}
+	if len(stale) == 0 {
+		return outcomes, err
+	}
+	retried, err := n.ProposeAll(ctx, stale, link)
+	for k, o := range retried {
+		outcomes[slices.Index(appends, stale[k])] = o
 	}
 	return outcomes, err
 }
@@ -307,9 +321,27 @@ func (n *Node) dispatch(ctx context.Context, name string, want dispatch.Request)
 func (n *Node) FireTimers() error {
 	due, _, err := work.DueTimers(n.Machine, n.Now(), 1000, 1<<20, nil)
 	for i := 0; i < len(due) && err == nil; i++ {
-		if due[i].Append != nil {
-			_, err = n.Propose(context.Background(), due[i].Append)
+		err = n.fire(&due[i])
+	}
+	return err
+}
+
+// fire proposes a timer's append, and ends the timer if the append was erased or is permanently rejected.
+func (n *Node) fire(due *work.DueTimer) error {
+	result, reason := event.TimerErased, ""
+	if due.Append != nil {
+		o, err := n.Propose(context.Background(), due.Append)
+		if err != nil {
+			return err
 		}
+		if reason, _ = work.FinalRefusal(&o); reason == "" {
+			return nil
+		}
+		result = event.TimerRefused
+	}
+	c, err := work.EndTimerCommand(due.Position, result, reason)
+	if err == nil {
+		_, err = n.Apply(n.Now(), c)
 	}
 	return err
 }
