@@ -88,7 +88,7 @@ test race modules test-programs lint fuzz generate: export GOGC := 400
 
 # Reuses the test binaries whose code has not changed. 'make test LINK_CACHE=' links all of them, and stores none.
 LINK_CACHE ?= $(shell go env GOCACHE)/cairn-tests
-test: test-programs ## run the tests, with a random sample of the long ones (TEST_SEED=N repeats a run; TEST_PART=all as in CI)
+test: test-programs ## run the tests, with a fixed sample of the long ones (TEST_SEED=N selects another; TEST_PART=all as in CI)
 	@scripts/test.sh $(if $(LINK_CACHE),-toolexec "'$(CURDIR)/scripts/link-cache.sh' '$(LINK_CACHE)'") $(TESTFLAGS) $(LONGEST) ./...
 
 soak: ## run the exhaustive tests, and the race detector on all concurrent packages; required before a release
