@@ -72,7 +72,7 @@ func idsOf(s *memserver.Server, name string) (ids []string) {
 	return ids
 }
 
-// ask returns a node's response to a request, before anything of it is sent.
+// ask records a node's response to a request without sending it.
 func ask(s *memserver.Server, r *http.Request) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	s.API.ServeHTTP(w, r)
@@ -85,21 +85,21 @@ func send(w http.ResponseWriter, answer *httptest.ResponseRecorder) {
 	_, _ = w.Write(answer.Body.Bytes())
 }
 
-// Instead of an answer to a line.
+// Values that replace the response to a line.
 const (
 	breaks = ""  // the connection breaks
-	silent = "-" // there is none
+	silent = "-" // no response is sent
 )
 
-// decideLine returns the node's answer to one line of an NDJSON append.
+// decideLine returns the node's response to one line of an NDJSON append.
 func decideLine(s *memserver.Server, r *http.Request, line []byte) string {
 	one := httptest.NewRequest(r.Method, strings.TrimSuffix(r.URL.RequestURI(), "&duplex=true"), bytes.NewReader(line))
 	one.Header, one.Host = r.Header, r.Host
 	return strings.TrimSpace(ask(s, one).Body.String())
 }
 
-// meddle has the node decide each line of NDJSON appends by itself. answer may call decide, which returns
-// the node's answer, and returns what the client gets. id is that of the line's first event.
+// meddle intercepts each line of NDJSON appends. answer receives the ID of the line's first event, and returns the response
+// for the client. It can call decide to apply the line and get the node's response.
 func meddle(s *memserver.Server, answer func(id string, decide func() string) string) {
 	s.Replace("POST /v1/append", func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Content-Type") != typeLines {
@@ -128,7 +128,7 @@ func meddle(s *memserver.Server, answer func(id string, decide func() string) st
 				continue
 			}
 			text := answer(line.Events[0].ID, func() string { return decideLine(s, r, lines.Bytes()) })
-			if line.Request != nil && strings.HasPrefix(text, `{"type"`) { // the test's own answer
+			if line.Request != nil && strings.HasPrefix(text, `{"type"`) { // a response that the test fabricated
 				text = fmt.Sprintf(`{"request":%s,%s`, line.Request, text[1:])
 			}
 			switch text {
