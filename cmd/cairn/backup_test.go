@@ -27,12 +27,12 @@ import (
 // endPosition is where the log of nodeData ends.
 const endPosition = 31
 
-// logFiles are the files of the log of nodeData, which a node serves as its own.
+// logFiles serves the segments of nodeData as if they were the node's own.
 type logFiles struct {
 	*testNode
 	dir     string
 	backups int  // reported to the node
-	lacking bool // the node is older and does not know of backups
+	lacking bool // imitate an older node without the backup route
 }
 
 func serveFiles(t *testing.T, dir string) *logFiles {
@@ -91,8 +91,7 @@ func (f *logFiles) segments(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(files)
 }
 
-// A backup is taken, and again; it becomes a node's data, whole or in part, that
-// stands every check.
+// Takes a backup twice, restores it fully and partially, and checks the restored data.
 func TestBackup_AndRestore(t *testing.T) {
 	t.Parallel()
 	data, segment := nodeData(t)
@@ -108,7 +107,7 @@ func TestBackup_AndRestore(t *testing.T) {
 	if err := json.Unmarshal([]byte(f.ok(t, "", "backup", saved, "--pin")), &again); err != nil || again.New != 0 || again.CopiedBytes != 0 || again.Copied != 0 || again.Segments < 2 || again.Position != endPosition {
 		t.Errorf("again: %+v, %v", again, err)
 	}
-	f.lacking = true // an older node need not know
+	f.lacking = true // the backup succeeds without reporting to the node
 	f.ok(t, "", "backup", saved)
 	f.lacking = false
 	if f.backups != 2 {
@@ -183,7 +182,7 @@ func TestBackup_AndRestore(t *testing.T) {
 			t.Errorf("%q: exit %d\n%s%s", tt.args, code, out, errs)
 		}
 	}
-	// Damage behind what is asked for is named, and the next backup mends it.
+	// Corruption after the requested position is reported, and the next backup repairs it.
 	files, err := filepath.Glob(filepath.Join(saved, "log", "*.seg"))
 	if err != nil || len(files) < 2 {
 		t.Fatal(files, err)
@@ -223,7 +222,7 @@ func TestBackup_AndRestore(t *testing.T) {
 		}
 	}
 
-	// The stopped node itself gives the same backup, and its events.
+	// A backup or export from the stopped node's directory gives the same result.
 	var stopped storage.BackupResult
 	code, out, errs = offlineRun(t.Context(), "backup", filepath.Join(dir, "stopped"), "--data", data)
 	if err := json.Unmarshal([]byte(out), &stopped); code != 0 || err != nil || stopped.Log != again.Log || stopped.Position != endPosition || stopped.Segments != again.Segments {
@@ -249,13 +248,12 @@ func TestBackup_AndRestore(t *testing.T) {
 	}
 }
 
-// A damaged segment and a missing one come from the other node; check is content
-// then.
+// A corrupt and a missing segment are fetched from another node, after which the check passes.
 func TestRepair(t *testing.T) {
 	t.Parallel()
 	data, segment := nodeData(t)
 	f := serveFiles(t, filepath.Join(t.TempDir(), "log"))
-	f.cluster.leaderless.Store(true) // it may be the last one that runs
+	f.cluster.leaderless.Store(true) // it may be the only node still running
 	if err := os.CopyFS(f.dir, os.DirFS(filepath.Dir(segment))); err != nil {
 		t.Fatal(err)
 	}
@@ -291,8 +289,8 @@ func TestRepair(t *testing.T) {
 	}
 }
 
-// The operating system would take the name of a share for a directory below the working directory.
-func TestBackup_RemotePlace(t *testing.T) {
+// The operating system would treat a network location as a relative path.
+func TestBackup_RejectsRemoteLocation(t *testing.T) {
 	data, _ := nodeData(t)
 	t.Chdir(t.TempDir())
 	for _, place := range []string{"nfs://nas/x", "file:///x", "me@nas:/x"} {
@@ -308,7 +306,7 @@ func TestBackup_RemotePlace(t *testing.T) {
 	if made, err := os.ReadDir("."); err != nil || len(made) > 0 {
 		t.Errorf("the working directory has %v, %v", made, err)
 	}
-	// Other colons are no fault, and what an earlier release has written can be read.
+	// Other paths with colons are valid, and a backup that an earlier release wrote to such a path is readable.
 	for _, args := range []string{"backup 12:00/x --data " + data, "backup ./nfs:/nas/x --data " + data, "check nfs://nas/x"} {
 		if code, _, errs := offlineRun(t.Context(), strings.Fields(args)...); code != 0 {
 			t.Errorf("%s: exit %d, %s", args, code, errs)

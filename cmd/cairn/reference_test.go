@@ -17,7 +17,7 @@ import (
 
 var writeReference = flag.Bool("write-reference", false, "regenerate the generated pages in docs/")
 
-// docs/reference.md has every flag and command there is, and the limits: `make generate` writes it.
+// docs/reference.md lists every command, flag and limit. `make generate` writes it.
 func TestReference(t *testing.T) { checkGenerated(t, "../../docs/reference.md", reference(t)) }
 
 // checkGenerated compares a page with what it should be. With -write-reference it writes the page first.
@@ -107,7 +107,7 @@ func flagNames(c *cobra.Command) string {
 	return ": " + strings.Join(names, ", ")
 }
 
-// inCell makes a text of the programs one of a table or list.
+// inCell escapes help text for a Markdown table or list.
 var inCell = strings.NewReplacer("|", `\|`, "\n", " ", "<", `\<`)
 
 func useOf(c *cobra.Command) string {
@@ -143,7 +143,7 @@ func flagsOf(set *pflag.FlagSet) (all []described) {
 	return all
 }
 
-// values are the names of values in place of Go's types.
+// values maps flag types to the placeholders that the reference shows.
 var values = map[string]string{
 	"string": "TEXT", "strings": "TEXT", "stringArray": "TEXT", "ints": "N", "int": "N", "uint": "N", "uint32": "N", "float": "N",
 	"duration": "TIME", "position": "POSITION",
