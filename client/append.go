@@ -147,13 +147,17 @@ func (c *Client) checkVersion(ctx context.Context, stream string, o *appendOptio
 // AppendMany atomically appends the events of a to one or more streams, provided that all of a.Conditions are met. It
 // does not modify a. In all other respects it behaves like [Client.Append].
 func (c *Client) AppendMany(ctx context.Context, a event.Append) (Result, error) {
+	return c.append(ctx, c.manyCall(a))
+}
+
+func (c *Client) manyCall(a event.Append) *appendCall {
 	position := uint64(0)
 	for i := range a.Conditions {
 		position = max(position, a.Conditions[i].After)
 	}
 	var ids []string
 	a.Events, ids = withIDs(answering(c.underWay.answered(a.Settles), a.Events))
-	return c.append(ctx, &appendCall{Append: a, position: position, ids: ids})
+	return &appendCall{Append: a, position: position, ids: ids}
 }
 
 // withIDs assigns an ID to every event that lacks one, and returns the events and their IDs. It copies the slice before
@@ -189,6 +193,7 @@ type resultForm struct {
 	Duplicate     bool              `json:"duplicate"`
 	Erased        bool              `json:"erased"`
 	Deleted       bool              `json:"deleted"`
+	Timers        []TimerSet        `json:"timers"`
 }
 
 func (f *resultForm) result() (Result, error) {

@@ -26,6 +26,9 @@ type appendCall struct {
 	position uint64         // highest log position that the conditions refer to
 	ids      []string       // event IDs; nil if the server derives them from the idempotency key
 
+	timers []NewTimer // set atomically with the events
+	set    []TimerSet // the timers, once the append has succeeded
+
 	final      func(*Problem) bool // see call.final
 	resolveFor time.Duration       // how long to repeat the append while its outcome is unknown
 }
@@ -66,7 +69,7 @@ func (c *Client) appendOnce(ctx context.Context, a *appendCall) (Result, error) 
 		return Result{}, err
 	}
 	var first *failedAttempt
-	if s := c.shared(); s != nil && s.log == log && a.mayShare() {
+	if s := c.shared(); s != nil && s.log == log && len(a.timers) == 0 && a.mayShare() {
 		begun := time.Now()
 		result, err := s.append(ctx, a.toStreams())
 		if err == nil {
@@ -78,7 +81,12 @@ func (c *Client) appendOnce(ctx context.Context, a *appendCall) (Result, error) 
 			first = &failedAttempt{node: s.node, begun: begun, err: err}
 		}
 	}
-	r, err := a.request()
+	var r *call
+	if len(a.timers) > 0 {
+		r, err = c.timersRequest(ctx, a)
+	} else {
+		r, err = a.request()
+	}
 	if err != nil {
 		return Result{}, fmt.Errorf("encode append: %w", &encodingError{err})
 	}
@@ -98,7 +106,7 @@ func (c *Client) appendOnce(ctx context.Context, a *appendCall) (Result, error) 
 	if err != nil {
 		return Result{}, &UnknownError{IDs: a.ids, Err: err}
 	}
-	result.IDs = a.ids
+	result.IDs, a.set = a.ids, form.Timers
 	return result, nil
 }
 

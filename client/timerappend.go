@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -27,49 +26,26 @@ type NewTimer struct {
 // AppendWithTimers is like [Client.AppendMany], but also sets timers, which it returns in the same order. The events and
 // the timers commit together or not at all. A retry returns the original timers. It requires cluster version 9.
 func (c *Client) AppendWithTimers(ctx context.Context, a event.Append, timers ...NewTimer) (Result, []TimerSet, error) {
-	if err := c.checkSettles(a.Settles); err != nil {
-		return Result{}, nil, err
-	}
-	var ids []string
-	a.Events, ids = withIDs(answering(c.underWay.answered(a.Settles), a.Events))
-	a.Events = c.underWay.tagged(&a)
-	r, err := c.timersRequest(ctx, a, timers)
-	if err != nil {
-		return Result{}, nil, fmt.Errorf("encode append: %w", &encodingError{err})
-	}
-	response, err := c.do(ctx, r)
-	if err != nil {
-		if unknown, ok := errors.AsType[*unknownOutcomeError](err); ok {
-			err = &UnknownError{IDs: ids, Err: unknown.error}
+	call := c.manyCall(a)
+	call.timers = timers
+	for _, t := range timers {
+		for i := range t.Conditions {
+			call.position = max(call.position, t.Conditions[i].After)
 		}
-		c.underWay.noteRefused(a.Settles, err)
-		return Result{}, nil, err
 	}
-	c.underWay.noteSettled(a.Settles)
-	var form struct {
-		resultForm
-		Timers []TimerSet `json:"timers"`
-	}
-	var result Result
-	if err = response.decode(&form); err == nil {
-		result, err = form.result()
-	}
-	if err != nil {
-		return Result{}, nil, &UnknownError{IDs: ids, Err: err}
-	}
-	result.IDs = ids
-	return result, form.Timers, nil
+	result, err := c.append(ctx, call)
+	return result, call.set, err
 }
 
-func (c *Client) timersRequest(ctx context.Context, a event.Append, timers []NewTimer) (*call, error) {
+func (c *Client) timersRequest(ctx context.Context, a *appendCall) (*call, error) {
 	r := change(http.MethodPost, withQuery("/v1/append", c.cfg.readAs(nil, false)), nil)
 	if a.Key != "" {
 		r.header = map[string]string{headerIdempotencyKey: a.Key}
 	}
 	var w appendjson.Encoder
-	c.beginAppend(ctx, &w, r, a)
+	c.beginAppend(ctx, &w, r, a.Append)
 	w.Raw(`,"timers":[`)
-	for i, t := range timers {
+	for i, t := range a.timers {
 		if i > 0 {
 			w.Raw(",")
 		}

@@ -70,13 +70,14 @@ func useStoredForm(x *request.Exchange, ctx context.Context, a *event.Append, re
 	}
 	v := x.Node.Reads.View(0).WithDeleted()
 	defer v.Close()
+	events, _ := a.SplitTimers()
 	found, err := v.Reused(a, x.Node.Reads.ClusterVersion())
-	if err != nil || len(found) != len(a.Events) || slices.ContainsFunc(found, func(id event.IDAt) bool { return id.Position == 0 }) {
+	if err != nil || len(found) != len(events) || slices.ContainsFunc(found, func(id event.IDAt) bool { return id.Position == 0 }) {
 		return false, err
 	}
-	for i := range a.Events {
+	for i := range events {
 		stored, err := v.Event(found[i].Position)
-		if err != nil || !cloudevent.SpellAs(&stored, &a.Events[i]) {
+		if err != nil || !cloudevent.SpellAs(&stored, &events[i]) {
 			return false, err
 		}
 	}

@@ -1,13 +1,19 @@
 package e2e
 
 import (
+	"context"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"cairn/client"
 	"cairn/client/internal/clienttest"
 	"cairn/event"
+	"cairn/event/cloudevent"
 )
 
 func TestAppendWithTimers(t *testing.T) {
@@ -28,5 +34,41 @@ func TestAppendWithTimers(t *testing.T) {
 	a.Events[0].ID = "second"
 	if _, _, err := c.AppendWithTimers(ctx, a, timers...); !client.IsIDReused(err) {
 		t.Errorf("a used key: got %v, want id-reused", err)
+	}
+}
+
+func TestAppendWithTimers_RetriesWhileLeased(t *testing.T) {
+	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`)})
+	s.Add(event.Event{Stream: "order-1", Type: "OrderPlaced", Data: []byte("{}")})
+	var appends atomic.Int32
+	node := httputil.NewSingleHostReverseProxy(must(url.Parse(s.URL)))
+	c := newClient(t, nil, clienttest.Serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/append" && appends.Add(1) == 1 {
+			clienttest.Problem(w, http.StatusInsufficientStorage, client.CodeDiskFull, "")
+			return
+		}
+		node.ServeHTTP(w, r)
+	}))
+	results := make(chan error, 2)
+	startWork(t, c, func(ctx context.Context, d *client.Delivery) error {
+		mail := []event.Event{{Stream: "mail", Type: "MailSent"}}
+		_, _, err := c.AppendWithTimers(ctx, event.Append{Events: mail, Settles: []event.Settlement{d.Settlement()}}, client.NewTimer{In: time.Hour, Events: mail})
+		results <- err
+		return nil
+	}, client.WorkOptions{})
+	if err := <-results; err != nil || appends.Load() != 2 {
+		t.Errorf("got %v after %d attempts, want success after 2", err, appends.Load())
+	}
+}
+
+func TestAppendWithTimers_EquivalentCloudEventIsRetry(t *testing.T) {
+	c, ctx := newClient(t, nil, newNode(t).URL), clienttest.Context(t)
+	for i, at := range []string{"2030-01-01T00:00:00Z", "2030-01-01T00:00:00.000+00:00"} {
+		e := must(cloudevent.Decode([]byte(`{"specversion":"1.0","source":"shop","id":"1","type":"Placed","data":{},"time":"` + at + `"}`)))
+		e.Stream = "order-1"
+		timer := client.NewTimer{In: time.Hour, Events: []event.Event{{Stream: "order-1", Type: "Late"}}}
+		if r, set, err := c.AppendWithTimers(ctx, event.Append{Events: []event.Event{e}}, timer); err != nil || r.Duplicate != (i == 1) || len(set) != 1 {
+			t.Fatalf("attempt %d: got %+v, %+v, %v", i, r, set, err)
+		}
 	}
 }
