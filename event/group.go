@@ -41,6 +41,9 @@ type GroupDefined struct {
 	// Replaces, if non-nil, makes the change conditional: it must equal the position of the group's current definition,
 	// or zero if the group does not exist. It requires ClusterVersionMatches.
 	Replaces *uint64 `json:"replaces,omitempty"`
+	// Begins is the event type that starts the group's workflows. If it is empty, the group keeps its start type. It
+	// requires ClusterVersionStartTypes.
+	Begins string `json:"begins,omitempty"`
 }
 
 // GroupPaused pauses or resumes delivery for a consumer group.

@@ -186,6 +186,9 @@ const (
 	// ClusterVersionIndexes adds secondary indexes to projection definitions.
 	ClusterVersionIndexes = 9
 
+	// ClusterVersionStartTypes stores the event type that starts a workflow with its consumer group.
+	ClusterVersionStartTypes = 9
+
 	// ClusterVersionAtomicTimers lets one command append events and set timers, or replace a timer.
 	ClusterVersionAtomicTimers = 9
 

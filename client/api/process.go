@@ -26,6 +26,9 @@ type ProcessReport struct {
 	Left     []uint64  `json:"left,omitempty"`  // Positions (`at`) of the stored outcomes that the replay has not reached yet.
 	At       uint64    `json:"at,omitzero"`     // Position (`at`) of the last stored outcome that the function received.
 	Now      time.Time `json:"now,omitzero"`    // Time of the last outcome that the function received, or of the starting event.
+	// Position (`at`) of the `late` outcome from which the function last read the current time. Omitted if that outcome
+	// was not late.
+	NowAt uint64 `json:"now_at,omitzero"`
 
 	Opens    bool            `json:"opens,omitzero"` // The worker is about to run the workflow function and requests its history.
 	Starts   *ProcessStep    `json:"starts,omitzero"`
@@ -104,6 +107,7 @@ type ProcessReply struct {
 type ProcessOutcome struct {
 	At   uint64    `json:"at,omitzero"` // Position of the event that stores the outcome. Omitted if none is needed.
 	Time time.Time `json:"time"`
+	Late bool      `json:"late,omitzero"` // A deploy inserted this step or wait, so `time` may be earlier than its end.
 
 	Step    string         `json:"step,omitzero"` // For a step, its event type.
 	N       uint32         `json:"n,omitzero"`

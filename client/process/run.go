@@ -31,6 +31,7 @@ type run struct {
 	left    map[uint64]bool // log positions of stored outcomes that the replay has not reached yet
 	next    int             // index in past after the most recently replayed outcome
 	ahead   bool            // the node's last reply allows starting a step without reporting it first
+	lateAt  uint64          // position of the last outcome if it did not advance workflow time, or 0
 	changes map[string]uint32
 
 	counts  map[string]uint32 // number of steps reached so far, by event type
@@ -45,6 +46,7 @@ type run struct {
 	// These fields are synchronized, because a workflow function may mistakenly use several goroutines.
 	busy    atomic.Bool            // a step or wait is in progress
 	inStep  atomic.Pointer[string] // the type of the running step, or nil
+	nowAt   atomic.Uint64          // lateAt at the last call of Now
 	calls   sync.WaitGroup
 	mu      sync.Mutex
 	name    string // name for the next wait; guarded by mu
@@ -224,6 +226,9 @@ func (p *Process) got(o *api.ProcessOutcome) *api.ProcessOutcome {
 		p.next = at + 1
 	}
 	p.report.At, p.report.Now = cmp.Or(o.At, p.report.At), o.Time
+	if p.lateAt = 0; o.Late {
+		p.lateAt = o.At
+	}
 	return o
 }
 
@@ -238,6 +243,7 @@ func (p *Process) tell(r api.ProcessReport) api.ProcessReply {
 	all := &p.report
 	r.Begins, r.Hears, r.Worker, r.Position, r.Fence, r.Attempt = all.Begins, all.Hears, all.Worker, all.Position, all.Fence, all.Attempt
 	r.Last, r.At, r.Now, r.Left = all.Last, all.At, all.Now, slices.Collect(maps.Keys(p.left))
+	r.NowAt = p.nowAt.Load()
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		reply, err := p.send(&r)
 		var refused *client.Problem

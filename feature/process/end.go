@@ -22,7 +22,7 @@ func (t *turn) mayFail(f *api.ProcessFailure) error {
 		return err
 	}
 	for _, o := range slices.Backward(t.ahead()) {
-		if o.step != "" && o.failure == nil && !slices.Contains(f.Undo, o.step) {
+		if o.step != "" && o.failure == nil && !t.isAmong(o.step, f.Undo...) {
 			return t.otherVersion(o, "the function fails before %s, which the process has done, so that would not be undone. Nothing was undone: correct the program, and type %s", o.step, t.retryCommand(t.tag))
 		}
 	}
@@ -45,7 +45,7 @@ func (t *turn) forgetsNothing(does string, next []string) error {
 			does, what, o.Heard, t.retryCommand(t.tag))
 	}
 	for _, id := range slices.Sorted(maps.Keys(t.started)) {
-		if s := t.started[id]; !s.Doubt && !slices.Contains(next, s.step) {
+		if s := t.started[id]; !s.Doubt && !t.isAmong(s.step, next...) {
 			return park("the function %s without the step %s, which may have happened. Find out, and type %s with its --result, or with --not-done", does, s.step, t.retryCommand(t.tag))
 		}
 	}

@@ -50,16 +50,40 @@ func (n *Needs) Finished(ctx context.Context, g *Group, e *event.Event) (*api.Fi
 		f.Outcome = api.ProcessCompleted
 	default:
 		f.Outcome = api.ProcessFailed
-		wakes := event.Query{Items: []event.QueryItem{{Types: []string{g.Own(TypeWoken)}, Tags: []string{tag}}}}
-		return f, n.backward(ctx, event.Filter{Query: wakes}, func(w *event.Event) bool {
-			c := g.cancellationOf(w)
-			if received := c != nil && w.Position < f.Position && g.HearsIn(w.Stream); received && (w.Erased || strings.Contains(f.Reason, c.reason)) {
-				f.Outcome = api.ProcessCancelled
-			}
-			return f.Outcome == api.ProcessFailed
-		})
+		if cancelled, err := n.wasCancelled(ctx, g, tag, f.Position); err != nil {
+			return nil, err
+		} else if cancelled {
+			f.Outcome = api.ProcessCancelled
+		}
 	}
 	return f, nil
+}
+
+// wasCancelled reports whether the workflow that failed at position end had received a cancellation before its first
+// compensation.
+func (n *Needs) wasCancelled(ctx context.Context, g *Group, tag string, end uint64) (cancelled bool, err error) {
+	var begun begunData
+	err = n.backward(ctx, event.Filter{Stream: g.Stream(tag)}, func(e *event.Event) bool {
+		switch {
+		case e.Position >= end:
+		case e.Type == g.Own(TypeBegun):
+			_ = json.Unmarshal(e.Data, &begun) // after an erasure, all earlier cancellations count
+			return false
+		case notesOf(e).Undoes:
+			end = e.Position
+		}
+		return true
+	})
+	if err != nil {
+		return false, err
+	}
+	wakes := event.Query{Items: []event.QueryItem{{Types: []string{g.Own(TypeWoken)}, Tags: []string{tag}}}}
+	err = n.backward(ctx, event.Filter{Query: wakes}, func(e *event.Event) bool {
+		received := e.Position < end && (e.Position > begun.After || g.cancelsAhead(e))
+		cancelled = received && g.HearsIn(e.Stream) && g.IsCancellation(e)
+		return !cancelled
+	})
+	return cancelled, err
 }
 
 // Ignored returns the event that records that start, which was passed to Group.IgnoredStart, started nothing. It returns

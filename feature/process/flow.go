@@ -108,6 +108,8 @@ type Group struct {
 	Name  string
 	Key   string   // prefix of the tags that identify workflow instances, without the colon
 	Types []string // event types that any version of the application subscribes to
+	// StartType is the start event type of the latest definition, or "" if the cluster has not stored it.
+	StartType string
 	// Within restricts the subscription to streams that match these patterns. Nil means all streams.
 	Within []string
 	names  func(typ string) []string // set by FollowRenames; may be nil
@@ -313,6 +315,12 @@ func (t *turn) open() (api.ProcessReply, error) {
 			f.For, f.Limit, f.Name, f.Event = nil, "", "", nil
 		}
 		reply.Past = append(reply.Past, f)
+		for _, name := range t.namesOf(o.step) { // the function may use any name of a renamed step
+			if name != o.step && t.byID[t.id(name, o.n)] == nil {
+				f.Step = name
+				reply.Past = append(reply.Past, f)
+			}
+		}
 	}
 	return reply, nil
 }

@@ -65,6 +65,8 @@ type notes struct {
 	Limit string          `json:"limit,omitempty"`
 	Row   *api.ProcessRow `json:"row,omitempty"`
 	Name  string          `json:"name,omitempty"`
+	// Offset is set if Limit is a timestamp that follows workflow time by a round duration.
+	Offset time.Duration `json:"offset,omitempty"`
 	// Passes is set if this sleep completed because the workflow had already spent longer in another sleep. The
 	// function can still reach that other sleep.
 	Passes bool `json:"passes,omitempty"`

@@ -238,18 +238,32 @@ func (h *history) take(e *event.Event) error {
 // addStep adds a step's outcome. It ignores events without the expected step ID, because an operator may have appended
 // unrelated events.
 func (h *history) addStep(o *outcome) {
-	names := append([]string{o.step}, h.namesOf(o.step)...)
-	at := slices.IndexFunc(names, func(typ string) bool { return o.ID == h.id(typ, h.counts[typ]) })
-	if at < 0 {
+	if !h.identify(o) {
 		return
 	}
-	o.step, o.n = names[at], h.counts[names[at]]
-	h.counts[o.step]++
+	for _, name := range h.namesOf(o.step) {
+		h.counts[name] = max(h.counts[name], o.n+1)
+	}
 	if s := h.started[o.ID]; s != nil { // an outcome supplied by an operator lacks this metadata
 		o.Late, o.Now, o.Undoes = cmp.Or(o.Late, s.Late), cmp.Or(o.Now, s.Now), o.Undoes || s.Undoes
 		delete(h.started, o.ID)
 	}
 	h.add(o)
+}
+
+// identify sets the type and sequence number from which the ID of o was derived, and reports whether there are any. All
+// names of a renamed type share one sequence, but releases before 0.7 started again at 0 for each.
+func (h *history) identify(o *outcome) bool {
+	names := h.namesOf(o.step)
+	for o.n = h.counts[o.step]; ; o.n-- {
+		if at := slices.IndexFunc(names, func(typ string) bool { return o.ID == h.id(typ, o.n) }); at >= 0 {
+			o.step = names[at]
+			return true
+		}
+		if o.n == 0 || len(names) == 1 {
+			return false
+		}
+	}
 }
 
 func (h *history) addWait(o *outcome) {
@@ -296,7 +310,15 @@ func (h *history) id(what string, n uint32) string {
 	return api.DerivedID(h.begun.Stream, h.begun.ID, h.Name+"/"+what, uint64(n))
 }
 
-func (h *history) stepID(s *api.ProcessStep) string { return h.id(s.Type, s.N) }
+// stepID returns the ID of a step's outcome. A step that was started before its type was renamed keeps its ID.
+func (h *history) stepID(s *api.ProcessStep) string {
+	for _, name := range h.namesOf(s.Type) {
+		if id := h.id(name, s.N); h.started[id] != nil || h.allowed[id] {
+			return id
+		}
+	}
+	return h.id(s.Type, s.N)
+}
 
 // freeID returns the first unused wait ID for key.
 func (h *history) freeID(key string) string {
@@ -312,7 +334,7 @@ func (h *history) inForce() map[string]uint32 { return maps.Clone(h.changes) }
 // form converts o to its API representation. If the worker cannot safely replay a wait by itself, form omits the wait's
 // arguments, which forces the worker to ask the node.
 func (h *history) form(o *outcome) api.ProcessOutcome {
-	f := api.ProcessOutcome{At: o.Position, Time: cmp.Or(o.Now, timeOf(&o.Event)), Step: o.step, N: o.n, Failure: o.failure, Row: []byte(o.waitedData.Row)}
+	f := api.ProcessOutcome{At: o.Position, Time: cmp.Or(o.Now, timeOf(&o.Event)), Late: o.Late > 0, Step: o.step, N: o.n, Failure: o.failure, Row: []byte(o.waitedData.Row)}
 	switch e := h.returned(o); {
 	case o.step != "" && o.failure == nil:
 		f.Data = o.Data

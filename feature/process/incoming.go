@@ -46,11 +46,11 @@ func (h *history) hear(ctx context.Context, log Reader) error {
 	})
 }
 
-// cancelsAhead reports whether e cancelled the workflow before its start event was appended. Nodes do not know which
-// type starts a workflow, so they accept a cancellation as soon as any event with the tag is pending.
-func (h *history) cancelsAhead(e *event.Event) bool {
+// cancelsAhead reports whether e cancelled the workflow before its start event was appended. Workers may disagree on the
+// start type during a deploy, so nodes accept a cancellation as soon as any event with the tag is pending.
+func (g *Group) cancelsAhead(e *event.Event) bool {
 	told := notesOf(e).Told
-	return told != nil && told.State == api.ProcessNotBegun && h.IsCancellation(e)
+	return told != nil && told.State == api.ProcessNotBegun && g.IsCancellation(e)
 }
 
 // load sets in.whole, unless in is nil or Reader.Heard would no longer return the event.

@@ -50,14 +50,13 @@ type Backward func(ctx context.Context, f event.Filter, visit func(*event.Event)
 // worker's permissions. It caches each workflow's state, so it must read an immutable view. It is not safe for
 // concurrent use.
 type Needs struct {
-	backward   Backward
-	runs       map[string]*run   // by stream; nil if the workflow has ended or never started
-	startTypes map[string]string // results of startType, by group name
+	backward Backward
+	runs     map[string]*run // by stream; nil if the workflow has ended or never started
 }
 
 // NewNeeds returns a Needs that reads one view of the log through b.
 func NewNeeds(b Backward) *Needs {
-	return &Needs{backward: b, runs: map[string]*run{}, startTypes: map[string]string{}}
+	return &Needs{backward: b, runs: map[string]*run{}}
 }
 
 // run summarizes a workflow since its start or last restart.

@@ -38,59 +38,19 @@ func (n *Needs) Origins(ctx context.Context, g *Group, tag string) (positions []
 // result is the oldest pending event of that type. Otherwise it is every pending event, and possibly none of them starts
 // the workflow.
 func (n *Needs) PendingStarts(ctx context.Context, g *Group, tag string, pending func(*event.Event) bool) (positions []uint64, known bool, err error) {
-	oldest := map[string][]uint64{} // by the oldest name of the type
+	known = g.StartType != ""
 	err = n.backward(ctx, g.heardBy(tag), func(e *event.Event) bool {
 		canStart := e.Type != g.Own(TypeWoken) && len(g.Tags(e)) == 1 && g.HearsIn(e.Stream)
-		if canStart && pending(e) {
-			positions, oldest[strings.Clone(g.namesOf(e.Type)[0])] = append(positions, e.Position), []uint64{e.Position}
+		switch {
+		case !canStart || !pending(e):
+		case !known:
+			positions = append(positions, e.Position)
+		case g.isAmong(e.Type, g.StartType):
+			positions = []uint64{e.Position}
 		}
 		return true
 	})
-	if err != nil || len(positions) == 0 {
-		return nil, false, err
-	}
-	typ, cached := n.startTypes[g.Name]
-	if !cached {
-		if typ, err = n.startType(ctx, g); err != nil {
-			return nil, false, err
-		}
-		n.startTypes[g.Name] = typ
-	}
-	if typ == "" {
-		return positions, false, nil
-	}
-	return oldest[typ], true, nil
-}
-
-// recentBeginnings limits how many Begun events startType examines.
-const recentBeginnings = 1_000
-
-// startType returns the type of the event from which a worker last started a workflow of g, or "" if it finds none.
-// Nodes do not store the start type of a definition.
-func (n *Needs) startType(ctx context.Context, g *Group) (typ string, err error) {
-	var tag string
-	var start uint64
-	left := recentBeginnings
-	err = n.backward(ctx, g.Beginnings(), func(e *event.Event) bool {
-		var b begunData
-		owner, own := g.Owner(e.Stream)
-		byWorker := own && e.CausationID != "" // the end command only guesses the start event, and sets no causation ID
-		if byWorker && json.Unmarshal(e.Data, &b) == nil && b.State == nil {
-			tag, start = owner, b.After
-		}
-		left--
-		return start == 0 && left > 0
-	})
-	if err != nil || start == 0 {
-		return "", err
-	}
-	err = n.backward(ctx, g.heardBy(tag), func(e *event.Event) bool {
-		if e.Position == start {
-			typ = strings.Clone(g.namesOf(e.Type)[0])
-		}
-		return e.Position > start
-	})
-	return typ, err
+	return positions, known, err
 }
 
 // oldestHeard returns the position of the group's oldest event that has tag and satisfies wanted, or 0.

@@ -99,12 +99,22 @@ func (t *turn) sleepBegins() time.Time {
 	return t.report.Now
 }
 
-// lateSleepBegins returns the start time of a sleep inserted by a deploy. The inserted steps and waits before it may
-// not have advanced workflow time, but the sleep starts only when all of them have ended.
-func (t *turn) lateSleepBegins() time.Time {
-	begins := t.sleepBegins()
+// lagOf returns how far workflow time was behind when the function computed q's deadline from it. Inserted steps and
+// waits must not advance workflow time, because the replay could then take another branch than the recorded one. The
+// deadline moves instead.
+func (t *turn) lagOf(q *question) time.Duration {
+	if !q.isRound() {
+		return 0
+	}
+	return t.afterLate(t.report.Now, t.report.NowAt).Sub(t.report.Now)
+}
+
+// afterLate returns the time at which the replayed outcomes up to position through that a deploy inserted at the replay
+// position had all ended, or begins if that is later.
+func (t *turn) afterLate(begins time.Time, through uint64) time.Time {
 	for _, o := range t.outcomes {
-		if o.Late == t.place && !t.isLeft(o) && t.endOf(o).After(begins) {
+		precedes := o.Late == t.place && o.Position <= through && !t.isLeft(o)
+		if precedes && t.endOf(o).After(begins) {
 			begins = t.endOf(o)
 		}
 	}
@@ -118,7 +128,8 @@ func (t *turn) endOf(o *outcome) time.Time {
 		return time.Unix(0, in.time).UTC()
 	}
 	stored := timeOf(&o.Event)
-	if date := limitOf(&o.notes).date; o.step == "" && o.wasUp() && date.Before(stored) {
+	mayHaveMoved := o.Offset > 0 && (len(o.For) > 0 || o.notes.Row != nil) // see lagOf; workflow time includes a sleep's deadline
+	if date := limitOf(&o.notes).date; o.step == "" && o.wasUp() && !mayHaveMoved && date.Before(stored) {
 		return date
 	}
 	return stored

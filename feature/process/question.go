@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -8,7 +9,8 @@ import (
 	"cairn/event"
 )
 
-// limit is a wait's optional timeout, either a duration or an absolute time.
+// limit is a wait's optional timeout, either a duration or an absolute time. A time that was computed from workflow
+// time has both.
 type limit struct {
 	given bool
 	in    time.Duration
@@ -29,11 +31,25 @@ func parseLimit(text string) (limit, bool) {
 
 func limitOf(n *notes) limit {
 	l, _ := parseLimit(n.Limit) // validated before it was stored
+	l.in = cmp.Or(l.in, n.Offset)
 	return l
 }
 
+// offsetOf returns the round duration by which date follows the workflow time now, or 0 if there is none. Workflow time
+// has an arbitrary fraction of a second, so such a date was almost certainly computed from it.
+func offsetOf(date, now time.Time) time.Duration {
+	for _, precision := range [...]time.Duration{time.Nanosecond, time.Microsecond, time.Millisecond} { // of Go, Python and JavaScript
+		if l := (limit{in: date.Sub(now.Truncate(precision))}); l.isRound() {
+			return l.in
+		}
+	}
+	return 0
+}
+
 func (l limit) same(other limit) bool {
-	return l.given && other.given && l.in == other.in && l.date.Equal(other.date)
+	sameDate := l.date.Equal(other.date)
+	sameDuration := l.in == other.in && (l.in != 0 || sameDate)
+	return l.given && other.given && (sameDuration || sameDate && !l.date.IsZero())
 }
 
 // takesNoTime reports whether l is a duration of zero or less. It assumes that l.given is true.
@@ -67,7 +83,13 @@ func (q *question) idName() string {
 	return "wait/" + q.For[0]
 }
 
-func (q *question) notes() notes { return notes{For: q.For, Limit: q.Limit, Row: q.Row, Name: q.Name} }
+func (q *question) notes() notes {
+	n := notes{For: q.For, Limit: q.Limit, Row: q.Row, Name: q.Name}
+	if !q.date.IsZero() {
+		n.Offset = q.in
+	}
+	return n
+}
 
 // isOther reports whether q and the stored wait n have different names. Names count only if both have one, because a
 // deploy may add or remove a name.

@@ -84,7 +84,11 @@ func TestSleep_MixedVersions(t *testing.T) {
 			extra(p, "Checked")
 			p.wait(payment)
 			extra(p, "Thanked")
-			sleep(p, day)
+			if seed%2 == 0 {
+				sleep(p, day)
+			} else {
+				sleepUntil(p, p.now().Add(day))
+			}
 			extra(p, "Packed")
 			p.do("Shipped", nil)
 		})
@@ -110,5 +114,44 @@ func TestSleep_MixedVersions(t *testing.T) {
 			}
 			t.Fatalf("-model-seed %d: paid at %v, shipped at %v: %v\n%s", seed, paid, shipped, w.Problems(), &story)
 		}
+	}
+}
+
+// The payment arrives on day 3, and a worker with an inserted wait for it returns on day 5.
+func TestSleep_WorkerReturnsAfterEvent(t *testing.T) {
+	for name, c := range map[string]struct {
+		delay func(p calls, start time.Time)
+		ends  time.Duration
+	}{
+		"duration":      {func(p calls, _ time.Time) { sleep(p, 14*day) }, 17 * day},
+		"computed date": {func(p calls, _ time.Time) { sleepUntil(p, p.now().Add(14*day)) }, 17 * day},
+		"two dates":     {func(p calls, _ time.Time) { sleepUntil(p, p.now().Add(day)); sleepUntil(p, p.now().Add(13*day)) }, 17 * day},
+		"timeout": {func(p calls, _ time.Time) {
+			p.wait(api.ProcessWait{For: []string{"Signed"}, Limit: p.now().Add(14 * day).Format(time.RFC3339Nano)})
+		}, 17 * day},
+		"date computed before a step":   {func(p calls, _ time.Time) { end := p.now().Add(14 * day); p.do("New", nil); sleepUntil(p, end) }, 17 * day},
+		"date computed after a step":    {func(p calls, _ time.Time) { p.do("New", nil); sleepUntil(p, p.now().Add(14*day)) }, 19 * day},
+		"date computed before the wait": {func(p calls, start time.Time) { sleepUntil(p, start.Add(14*day)) }, 14 * day},
+		"unrelated date":                {func(p calls, start time.Time) { p.now(); sleepUntil(p, start.Add(14*day+time.Second/3)) }, 14 * day},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, func(p calls) { p.do("Charged", nil); panic(crash) })
+			w.turn(w.Clock)
+			w.idle(3 * day)
+			w.add("Paid", "1")
+			w.idle(2 * day)
+			w.deploy(func(p calls) {
+				start := p.now()
+				p.wait(payment)
+				c.delay(p, start)
+				p.do("Charged", nil)
+			})
+			if w.work(c.ends - 5*day - time.Second); w.ending() != "" {
+				t.Fatal("the sleep ended early")
+			}
+			if w.work(2 * time.Second); w.ending() != "{}" {
+				t.Fatalf("the sleep did not end: %v", w.Problems())
+			}
+		})
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"cairn/event"
 )
 
-// Stalls reports whether a started workflow would stall if the delivery of e with the given fencing token were
-// acknowledged now. It does not recognize start events, because nodes do not store the start type.
+// Stalls reports whether a workflow would stall, or never start, if the delivery of e with the given fencing token were
+// acknowledged now.
 func (n *Needs) Stalls(ctx context.Context, g *Group, e *event.Event, fence uint64) (bool, error) {
 	tags := g.Tags(e)
 	if len(tags) != 1 {
@@ -23,6 +23,9 @@ func (n *Needs) Stalls(ctx context.Context, g *Group, e *event.Event, fence uint
 	})
 	if err != nil || last > fence { // the workflow has advanced during this lease
 		return false, err
+	}
+	if last == 0 {
+		return g.isAmong(e.Type, g.StartType) && !e.Erased, nil
 	}
 	r, err := n.run(ctx, g, tags[0])
 	switch {

@@ -22,7 +22,8 @@ type standing struct {
 	told   *told  // the stored response to an earlier attempt of that command
 
 	// These fields summarize the workflow's stream since its last start or restart. If the stream is empty, began, last
-	// and lastTags describe the first pending event that could start the workflow, if there is one.
+	// and lastTags describe the first pending event of the start type if hasStart is set, or else of any type.
+	hasStart bool
 	version  uint64
 	began    uint64 // the workflow receives events after this position
 	last     uint64 // position of the last event
@@ -69,8 +70,13 @@ func (s *standing) hear(e *event.Event) (more bool, err error) {
 		s.next = e.Position
 	}
 	canStart := len(tags) == 1 && e.Type != s.Own(TypeWoken)
-	if s.last == 0 && canStart && (pending || hasPosition(s.Parked, e.Position)) {
-		s.began, s.last, s.lastTags, s.cancelled = e.Position, e.Position, slices.Clone(e.Tags), nil
+	if s.version == 0 && !s.hasStart && canStart && (pending || hasPosition(s.Parked, e.Position)) {
+		if s.last == 0 {
+			s.cancelled = nil
+		}
+		if s.hasStart = s.isAmong(e.Type, s.StartType); s.hasStart || s.last == 0 {
+			s.began, s.last, s.lastTags = e.Position, e.Position, slices.Clone(e.Tags)
+		}
 	}
 	if strings.HasPrefix(e.ID, lostPrefix) {
 		s.lost = e.Position

@@ -27,6 +27,9 @@ func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 		}
 		return none, t.unsure(s, fmt.Sprintf("it began at %s, and its worker ended", time.Unix(0, before.Time).UTC().Format(time.RFC3339)))
 	}
+	if before := t.started[id]; before != nil && !before.Doubt && before.step != s.Type {
+		return none, t.unsure(s, "it ran as "+before.step+", with another idempotency key")
+	}
 	if err := t.obeyCancellation(s); err != nil {
 		return none, err
 	}
@@ -63,15 +66,15 @@ func (t *turn) doubt(s *api.ProcessStep) string {
 	var before *outcome // last step at or before the replay position
 	for _, o := range t.outcomes {
 		switch {
-		case o.step == s.Type && !o.late:
+		case t.isAmong(o.step, s.Type) && !o.late:
 			return fmt.Sprintf("a new version of the program does another %s before the place where the process is, so nobody knows which of them was done: give the new step a type of its own", s.Type)
-		case o.step == s.Type && o.Late > 0 && o.Late != t.place:
+		case t.isAmong(o.step, s.Type) && o.Late > 0 && o.Late != t.place:
 			return inLoop(s)
 		case o.step != "" && o.Position <= t.place && !o.late:
 			before = o
 		}
 	}
-	if before != nil && slices.ContainsFunc(ahead, func(o *outcome) bool { return o.step == before.step }) {
+	if before != nil && slices.ContainsFunc(ahead, func(o *outcome) bool { return t.isAmong(o.step, before.step) }) {
 		return inLoop(s)
 	}
 	if at, found := t.find(t.place); found && t.outcomes[at].step == "" && t.outcomes[at].Heard == 0 {
@@ -195,7 +198,7 @@ func (t *turn) storeStep(events []event.Event, o api.ProcessOutcome) (api.Proces
 	if err == nil && anew {
 		err = settled
 	}
-	o.At, o.Time = e.Position, cmp.Or(late.Now, timeOf(&e))
+	o.At, o.Time, o.Late = e.Position, cmp.Or(late.Now, timeOf(&e)), late.Late > 0
 	ahead = ahead && err == nil && t.staysAhead()
 	return api.ProcessReply{Outcome: &o, Ahead: ahead}, err
 }

@@ -12,6 +12,9 @@ import (
 // wait returns the outcome of a wait, or suspends the workflow if there is none yet.
 func (t *turn) wait(w *api.ProcessWait) (none api.ProcessReply, err error) {
 	l, ok := parseLimit(w.Limit)
+	if !l.date.IsZero() {
+		l.in = offsetOf(l.date, t.report.Now)
+	}
 	q := &question{w, l, t.Group}
 	switch {
 	case !ok:
@@ -89,9 +92,9 @@ func (t *turn) current(q *question) (*current, error) {
 	case c.slept != nil && p.wait.Until != nil:
 		c.until, c.isDate = *p.wait.Until, !limitOf(&p.notes).date.IsZero()
 	case !q.date.IsZero():
-		c.until, c.isDate = q.date, true
+		c.until, c.isDate = q.date.Add(t.lagOf(q)), true
 	case q.isSleep() && c.late > 0 && q.isRound():
-		c.until, c.isDate = t.lateSleepBegins().Add(q.in), true
+		c.until, c.isDate = t.afterLate(t.sleepBegins(), t.last).Add(q.in), true
 	default:
 		c.until, c.isDate = t.clock.Add(q.in), q.in < 0
 	}
@@ -235,7 +238,7 @@ func (t *turn) sleep(c *current) error {
 	switch {
 	case !c.given:
 	case c.slept != nil && c.slept.wait.Until != nil:
-		data.Until, n.Limit, n.Late = &c.until, c.slept.Limit, c.slept.Late
+		data.Until, n.Limit, n.Offset, n.Late = &c.until, c.slept.Limit, c.slept.Offset, c.slept.Late
 	default:
 		woken := t.Woken(t.tag, c.id)
 		t.link(&woken, t.begun.ID) // a retry must set an identical timer, whichever event woke the workflow

@@ -220,6 +220,7 @@ type run struct {
 	left   map[uint64]bool
 	next   int
 	ahead  bool
+	lateAt uint64
 	begun  event.Event
 	counts map[string]uint32
 	undo   []string
@@ -281,6 +282,9 @@ func (r *run) got(o *api.ProcessOutcome) *api.ProcessOutcome {
 		r.next = 1 + slices.IndexFunc(r.past, func(past api.ProcessOutcome) bool { return past.At == o.At })
 	}
 	r.report.At, r.report.Now = cmp.Or(o.At, r.report.At), o.Time
+	if r.lateAt = 0; o.Late {
+		r.lateAt = o.At
+	}
 	return o
 }
 
@@ -335,6 +339,9 @@ func (r *run) wait(w api.ProcessWait) string {
 	return string(heard.Data)
 }
 
-func (r *run) now() time.Time { return r.report.Now }
+func (r *run) now() time.Time {
+	r.report.NowAt = r.lateAt
+	return r.report.Now
+}
 
 func (r *run) fail(reason string) { panic(leaving{How: api.LeaveUndo, Reason: reason}) }

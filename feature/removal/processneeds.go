@@ -155,12 +155,23 @@ func newNeededEvents(v *fsm.View, m fsm.Reader) *neededEvents {
 	return &neededEvents{view: v, groups: workflowGroups(m), needs: NeedsOfProcesses(v)}
 }
 
+// WorkflowOf returns the workflow that consumer group g drives, or nil if g is nil or an ordinary group.
+func WorkflowOf(m fsm.Reader, g *group.Group) *process.Group {
+	if g == nil {
+		return nil
+	}
+	w := process.GroupOf(g.Name, g.Key, g.Match.Types)
+	if w != nil {
+		w.Within, w.StartType = g.Match.Within, g.StartType
+		w.FollowRenames(m.Catalog().Types().Names)
+	}
+	return w
+}
+
 // workflowGroups returns the consumer groups that drive workflows.
 func workflowGroups(m fsm.Reader) (groups []*process.Group) {
 	for _, g := range m.Groups().All() {
-		if processes := process.GroupOf(g.Name, g.Key, g.Match.Types); processes != nil {
-			processes.Within = g.Match.Within
-			processes.FollowRenames(m.Catalog().Types().Names)
+		if processes := WorkflowOf(m, g); processes != nil {
 			groups = append(groups, processes)
 		}
 	}

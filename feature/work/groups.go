@@ -40,7 +40,7 @@ func (s *Groups) Describe(ctx context.Context, g *dispatch.Counted) (api.Group, 
 	a := api.Group{
 		Name: g.Name, Defined: g.Defined, After: g.After, Cursor: state.Cursor, Paused: g.Paused(s.LogTime()), Held: s.Reads.Groups().StoppedByRestore(),
 		UnderWay: state.UnderWay, Waiting: state.Waiting, Parked: state.Parked, Delayed: state.Delayed, First: state.First,
-		Warnings: g.Warnings(),
+		Warnings: g.Warnings(), Begins: g.StartType,
 	}
 	if err := json.Unmarshal(g.Canonical(), &a.GroupDefinition); err != nil {
 		return a, err

@@ -2,6 +2,7 @@ package group
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -27,6 +28,8 @@ type Group struct {
 	After   uint64 // the group delivers events after this position
 	Defined uint64 // position of the newest definition
 	Matched uint64 // position of the latest definition that changed the event filter, or 0
+	// StartType is the event type that starts the group's workflows, or "" if none was stored.
+	StartType string
 	// Unsure is the position up to which workers may already have processed events without the group having a record of
 	// it. It is set when the group is moved or recreated, and when the log is restored or recovered.
 	Unsure uint64
@@ -204,8 +207,9 @@ func (r *Registry) define(b *event.GroupDefined, position uint64) (*Registry, er
 	}
 	if r.groups[b.Name] != nil {
 		return r.change(b.Name, func(g *Group) error {
+			startType := cmp.Or(b.Begins, g.StartType)
 			switch {
-			case bytes.Equal(g.Canonical(), d.Canonical()):
+			case bytes.Equal(g.Canonical(), d.Canonical()) && startType == g.StartType:
 				return &event.Unchanged{Position: g.Defined}
 			case b.Replaces != nil && *b.Replaces != g.Defined:
 				return event.Refuse("another client has defined group %s at position %d", b.Name, g.Defined)
@@ -217,7 +221,7 @@ func (r *Registry) define(b *event.GroupDefined, position uint64) (*Registry, er
 			case g.Key != d.Key || !bytes.Equal(g.MatchForm(), d.MatchForm()):
 				return event.Refuse("match and key of group %s can't change: define a group with another name, and give it a start", b.Name)
 			}
-			g.Definition, g.Defined = d, position
+			g.Definition, g.Defined, g.StartType = d, position, startType
 			return nil
 		})
 	}
@@ -227,7 +231,7 @@ func (r *Registry) define(b *event.GroupDefined, position uint64) (*Registry, er
 	if len(r.groups) >= maxGroups {
 		return nil, event.Refuse("there are %d groups already, which is the limit: delete one first", maxGroups)
 	}
-	g := &Group{Definition: d, Name: b.Name, Begin: position, After: position, Defined: position}
+	g := &Group{Definition: d, Name: b.Name, Begin: position, After: position, Defined: position, StartType: b.Begins}
 	if b.After != nil {
 		if g.After = *b.After; g.After >= position {
 			return nil, event.Refuse("there is no event at position %d", g.After)

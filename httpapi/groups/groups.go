@@ -75,6 +75,11 @@ func (s *Service) defineGroup(x *request.Exchange, name string) error {
 // Put creates or updates a consumer group, subject to the caller's permissions. It reports whether the group already
 // existed.
 func (s *Service) Put(ctx context.Context, x *request.Exchange, name string, given []byte) (known bool, err error) {
+	return s.PutWorkflow(ctx, x, name, given, "")
+}
+
+// PutWorkflow is like Put. If it changes the group, it also stores startType, unless that is empty.
+func (s *Service) PutWorkflow(ctx context.Context, x *request.Exchange, name string, given []byte, startType string) (known bool, err error) {
 	def, start, err := group.Parse(name, given, nil)
 	if err != nil {
 		return false, err
@@ -131,6 +136,9 @@ func (s *Service) Put(ctx context.Context, x *request.Exchange, name string, giv
 	body := event.GroupDefined{Name: name, Definition: def.Canonical(), After: start.After}
 	if s.Reads.ClusterVersion() >= event.ClusterVersionMatches {
 		body.NewMatch, body.Replaces = known, start.Replaces
+	}
+	if s.Reads.ClusterVersion() >= event.ClusterVersionStartTypes {
+		body.Begins = startType
 	}
 	if x.Caller.DefinesSome() { // make the write conditional, in case an admin redefines the group concurrently
 		body.Replaces = new(definedAt(g))

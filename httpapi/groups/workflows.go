@@ -1,33 +1,28 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 
 	"cairn/client/api"
 	"cairn/event"
-	"cairn/feature/process"
 	"cairn/feature/removal"
 	"cairn/fsm"
 	"cairn/fsm/group"
 	"cairn/httpapi/request"
 )
 
-// stallsSince is the first cluster version at which all nodes have AcknowledgeForWorkflow.
-const stallsSince = event.ClusterVersionAtomicTimers
-
 const stallReason = "a consumer acknowledged this event without running its workflow: give that consumer a group of its own"
 
 // stalls reports whether g drives workflows, and acknowledging a delivery would stall one. This node must have applied
 // the fence.
 func (s *Service) stalls(ctx context.Context, g *group.Group, position, fence uint64) (bool, error) {
-	all := process.GroupOf(g.Name, g.Key, g.Match.Types)
-	if all == nil || s.Reads.ClusterVersion() < stallsSince {
+	all := removal.WorkflowOf(s.Reads, g)
+	if all == nil || s.Reads.ClusterVersion() < event.ClusterVersionStartTypes { // older nodes lack AcknowledgeForWorkflow
 		return false, nil
 	}
-	all.Within = g.Match.Within
-	all.FollowRenames(s.Reads.Catalog().Types().Names)
 	check := func() (bool, error) {
 		v := s.Reads.View(0)
 		defer v.Close()
@@ -72,4 +67,18 @@ func (s *Service) AcknowledgeForWorkflow(ctx context.Context, g *group.Group, po
 		_, err = s.work.Settle(ctx, g, "", results, nil)
 	}
 	return err == nil, err
+}
+
+// SetStartType stores which of g's event types starts its workflows. The work permission is sufficient, because workers
+// determine that type with each report. If g is outdated, the error has the code api.CodeConditionFailed.
+func (s *Service) SetStartType(ctx context.Context, g *group.Group, typ string) error {
+	if g.StartType == typ || !slices.Contains(g.Match.Types, typ) || s.Reads.ClusterVersion() < event.ClusterVersionStartTypes {
+		return nil
+	}
+	body := event.GroupDefined{Name: g.Name, Definition: g.Canonical(), Replaces: &g.Defined, Begins: typ}
+	_, err := s.Change(ctx, event.StreamGroups, event.TypeGroupDefined, body)
+	if errors.As(err, new(*fsm.RefusedError)) && s.AwaitCurrent(ctx) == nil {
+		return cmp.Or(overtaken(g.Name, s.Reads.Groups().Find(g.Name), body.Replaces), err)
+	}
+	return err
 }

@@ -84,7 +84,7 @@ func (s *Service) defineGroup(ctx context.Context, x *request.Exchange, name str
 		wider = readableBy(x.Caller)
 	}
 	if len(types) == len(known) && slices.Equal(wider, within) {
-		return nil
+		return s.groups.SetStartType(ctx, g, d.Begins)
 	}
 	if !mayChange {
 		p := x.Access.Missing("admin")
@@ -92,20 +92,23 @@ func (s *Service) defineGroup(ctx context.Context, x *request.Exchange, name str
 			name, process.Quote(d.Key), process.Quote(d.Begins), flags("--hears", d.Hears))
 		return p
 	}
-	err := s.putGroup(ctx, x, name, next, projection.Match{Types: types, Within: wider})
+	err := s.putGroup(ctx, x, name, d.Begins, next, projection.Match{Types: types, Within: wider})
 	if request.HasCode(err, api.CodeForbidden) && g != nil && !slices.Equal(wider, within) { // widening is not permitted, so keep the previous stream patterns
-		err = s.putGroup(ctx, x, name, next, projection.Match{Types: types, Within: within})
+		if len(types) == len(known) {
+			return s.groups.SetStartType(ctx, g, d.Begins)
+		}
+		err = s.putGroup(ctx, x, name, d.Begins, next, projection.Match{Types: types, Within: within})
 	}
 	return err
 }
 
-func (s *Service) putGroup(ctx context.Context, x *request.Exchange, name string, d api.GroupDefinition, m projection.Match) (err error) {
+func (s *Service) putGroup(ctx context.Context, x *request.Exchange, name, startType string, d api.GroupDefinition, m projection.Match) (err error) {
 	if d.Match, err = json.Marshal(&m); err != nil {
 		return err
 	}
 	body, err := json.Marshal(d)
 	if err == nil {
-		_, err = s.groups.Put(ctx, x, name, body)
+		_, err = s.groups.PutWorkflow(ctx, x, name, body, startType)
 	}
 	return err
 }

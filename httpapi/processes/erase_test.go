@@ -89,7 +89,6 @@ func TestErase_ResumesAfterEndingSome(t *testing.T) {
 
 func TestErase_EndsProcessStartedMeanwhile(t *testing.T) {
 	s := serveShop(t)
-	s.sleeps(50, forPaid) // reveals the start type
 	s.byAnn("Registered", 1)
 	once := sync.OnceFunc(func() {
 		s.Store.AddEvents(event.Event{Stream: "ann", Type: "Placed", Tags: []string{"order:2"}, Data: []byte("{}")})
@@ -132,7 +131,7 @@ func TestErase_ParkedEventNamesErasure(t *testing.T) {
 }
 
 func TestErase_UnknownStartTypeEndsNothing(t *testing.T) {
-	s := serveShop(t)
+	s := serveWithoutStartType(t)
 	s.byAnn("Paid", 1)
 	const continues = `"processes":{"count":1,"first":[{"name":"fulfil","process":"order:1"`
 	s.Post(dryRun, forget).Check(t, 200, `"started":{"count":0}`, continues)

@@ -135,3 +135,22 @@ func TestOtherConsumer_EarlierWorkersAreUnaffected(t *testing.T) {
 		})
 	}
 }
+
+func TestFinished_CancelledIgnoresText(t *testing.T) {
+	t.Run("reworded failure", func(t *testing.T) {
+		s := serveShop(t)
+		s.add("Placed", 1)
+		s.tell("cancel", `,"reason":"too late"`).Check(t, 200)
+		s.lease().report(`"ends":{"failure":"stopped"}`).Check(t, 200)
+		s.checkFinished("", "order:1 cancelled")
+	})
+	t.Run("cancelled during compensation", func(t *testing.T) {
+		s := serveShop(t)
+		s.add("Placed", 1)
+		r := s.lease()
+		r.report(`"did":{"type":"Refunded","n":0,"undoes":true}`).Check(t, 200)
+		s.Post("/v1/streams/fulfil/events", `{"type":"fulfil.Woken","tags":["order:1"],"data":{"cancel":"paid"}}`).Check(t, 201)
+		r.report(`"ends":{"failure":"not paid"}`).Check(t, 200)
+		s.checkFinished("", "order:1 failed")
+	})
+}

@@ -73,6 +73,11 @@ func (s *Service) report(x *request.Exchange, name string) error {
 	if err := groups.CheckWork(x, name); err != nil { // check again, because the group may have been defined while the body was being read
 		return err
 	}
+	if r.Opens && g.StartType == "" { // the worker defined the group before the cluster was upgraded
+		if err := s.groups.SetStartType(ctx, g, r.Begins); err != nil && !request.HasCode(err, api.CodeConditionFailed) {
+			return s.ChangeError(err)
+		}
+	}
 	log, err := s.logOf(ctx, x, g)
 	if err != nil {
 		return err

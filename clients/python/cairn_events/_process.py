@@ -35,7 +35,7 @@ class AsyncProcess:
         return self._run.begun
 
     def now(self) -> datetime:
-        return datetime_of(self._run.now)
+        return datetime_of(self._run.read_time())
 
     def do(self, type: str, step: Callable[[Step], Awaitable[T]]) -> Coroutine[Any, Any, T]:
         return self._run.turn(type, lambda: self._run.do(type, step))

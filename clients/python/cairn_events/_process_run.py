@@ -88,6 +88,10 @@ class Run:
         self._next = 0
         """The index behind the one to which it came last."""
         self._at = 0
+        self._late_at = 0
+        """The position of the last outcome if it did not advance workflow time, or 0."""
+        self._now_at = 0
+        """The value of _late_at when the function last read the time."""
         self._changes: dict[str, int] = {}
         self._counts: Counter[tuple[str, str]] = Counter()
         self._undo: list[tuple[str, Effect]] = []
@@ -271,7 +275,12 @@ class Run:
         self._counts[kind, name] += 1
         return self._counts[kind, name] - 1
 
+    def read_time(self) -> str:
+        self._now_at = self._late_at
+        return self.now
+
     def _got(self, outcome: Document) -> Document:
+        self._late_at = outcome["at"] if outcome.get("late") else 0
         self.now, self._at = outcome["time"], outcome.get("at", self._at)
         if self._at in self._pending:
             self._next = self._pending.pop(self._at) + 1
@@ -336,6 +345,8 @@ class Run:
                             "fence": delivery.fence, "attempt": delivery.attempt}
         if self._reply:
             report |= {"last": self._reply["last"], "left": [*self._pending], "at": self._at, "now": self.now}
+        if self._now_at:  # nodes before release 0.7 reject the field
+            report["now_at"] = self._now_at
         self._reply = await self._send(report | what)
         if leave := self._reply.get("leave"):
             reason = leave.get("reason", "")

@@ -300,6 +300,26 @@ class Tests(unittest.TestCase):
         self.assertEqual(["Delivered"], results(orders, "Closed"))
         self.assertEqual([{}], results(orders, "fulfil.Ended"))
 
+    def test_deadline_after_inserted_wait(self) -> None:
+        def inserted(p: Process) -> None:
+            p.wait("PaymentReceived")
+            p.sleep_until(p.now() + 14 * DAY)
+            p.do("Reminded", lambda step: None)
+            p.wait("OrderCancelled")
+
+        def original(p: Process) -> None:
+            p.wait("OrderCancelled")
+
+        orders = new_test(original)
+        orders.append(about("OrderPlaced"))
+        orders.advance(20 * DAY)
+        orders.deploy(inserted)
+        orders.append(about("PaymentReceived"))
+        orders.advance(13 * DAY)
+        self.assertEqual([], results(orders, "Reminded"))
+        orders.advance(DAY)
+        self.assertEqual([None], results(orders, "Reminded"))
+
     def test_a_deploy_adds_a_step_to_a_loop(self) -> None:
         def version(bonus: Callable[[Process], bool]) -> Callable[[Process], None]:
             def function(p: Process) -> None:

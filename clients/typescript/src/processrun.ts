@@ -58,6 +58,9 @@ export class Run implements Process {
   #next = 0;
   #at = 0;
   #time = "";
+  /** The position of the last outcome if it did not advance workflow time, and its value at the last call of `now`. */
+  #lateAt = 0;
+  #nowAt = 0;
   /** The name of the next wait. */
   #name = "";
   readonly #changes = new Map<string, number>();
@@ -151,6 +154,7 @@ export class Run implements Process {
       left: [...this.#ahead.keys()],
       at: this.#at,
       now: this.#time,
+      ...(this.#nowAt > 0 && { now_at: this.#nowAt }), // nodes before release 0.7 reject the field
     };
     this.#reply = await this.#send({ begins, hears, worker, position, fence, attempt, ...place, ...what });
     const { leave, changes = {} } = this.#reply;
@@ -225,6 +229,7 @@ export class Run implements Process {
   #take(outcome: api.ProcessOutcome | undefined): api.ProcessOutcome {
     if (!outcome) throw new Error("the node's reply has no outcome");
     this.#time = outcome.time;
+    this.#lateAt = outcome.late ? (outcome.at ?? 0) : 0;
     if (!outcome.at) return outcome;
     this.#at = outcome.at;
     this.#next = (this.#ahead.get(outcome.at) ?? this.#next - 1) + 1;
@@ -233,6 +238,7 @@ export class Run implements Process {
   }
 
   now(): Date {
+    this.#nowAt = this.#lateAt;
     return new Date(this.#time);
   }
 

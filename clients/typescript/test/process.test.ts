@@ -392,6 +392,23 @@ test("a deployment may reorder the types of a wait and add a sleep", async () =>
   assert.deepEqual(stepsOf(orders), ["Shipped"]);
 });
 
+test("a deadline after an inserted wait is not early", async () => {
+  const orders = new ProcessTest("fulfil", (p: Process) => p.wait("OrderCancelled"), order);
+  await orders.append(about("OrderPlaced"));
+  await orders.advance("20h");
+  await orders.deploy(async (p) => {
+    await p.wait("PaymentReceived");
+    await p.sleep(new Date(p.now().getTime() + 14 * 3_600_000));
+    await p.do("Reminded", () => null);
+    await p.wait("OrderCancelled");
+  });
+  await orders.append(about("PaymentReceived"));
+  await orders.advance("13h");
+  assert.deepEqual(stepsOf(orders), []);
+  await orders.advance("1h");
+  assert.deepEqual(stepsOf(orders), ["Reminded"]);
+});
+
 test("a parked process resumes after a fix is deployed", async () => {
   const orders = new ProcessTest("fulfil", (p: Process) => p.do("Charged", () => Number.NaN), order);
   await assert.rejects(orders.append(about("OrderPlaced")), /JSON cannot represent NaN/);

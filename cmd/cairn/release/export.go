@@ -54,18 +54,19 @@ func export(ctx context.Context, c *client.Client, dir string, s *Step) error {
 		}
 		return writeDefinition(dir, "projections/"+s.Name, cmp.Or(p.Next, &p).Definition)
 	}
-	g, _, err := (&planner{c: c}).currentGroup(ctx, s.Name)
+	g, status, err := (&planner{c: c}).currentGroup(ctx, s.Name)
 	if g == nil {
 		return err // nil if the group has been deleted since
 	}
 	settings := map[string]any{"name": s.Name, "lease": g.Lease, "attempts": g.Attempts, "on_failure": g.OnFailure}
 	if p := process.GroupOf(s.Name, g.Key, g.Match.Types); p != nil {
-		// Only workers know which type begins a process, and the cluster treats "begins" and "hears" alike.
 		types := p.Types
 		if len(types) > 1 {
 			types = slices.DeleteFunc(types, func(typ string) bool { return typ == p.Own(process.TypeWoken) })
 		}
-		err = writeDefinition(dir, "processes/"+s.Name, map[string]any{"name": s.Name, "key": p.Key, "begins": types[0], "hears": types[1:]})
+		begins := cmp.Or(status.Begins, types[0]) // clusters before version 9 treat "begins" and "hears" alike
+		hears := slices.DeleteFunc(types, func(typ string) bool { return typ == begins })
+		err = writeDefinition(dir, "processes/"+s.Name, map[string]any{"name": s.Name, "key": p.Key, "begins": begins, "hears": hears})
 	} else {
 		settings["key"], settings["match"] = g.Key, jsontext.Value(g.MatchForm())
 	}

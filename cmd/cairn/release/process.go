@@ -12,12 +12,12 @@ import (
 	"cairn/client"
 	"cairn/client/api"
 	"cairn/cmd/cairn/definitions"
+	"cairn/event"
 	"cairn/feature/process"
 	"cairn/fsm/projection"
 )
 
-// planProcess plans the consumer group and the projection that make up a process. The cluster stores nothing else about
-// it, so moving a type between "begins" and "hears" is not a change.
+// planProcess plans the consumer group and the projection that make up a process.
 func planProcess(d definitions.Process) planFunc {
 	return func(ctx context.Context, p *planner, s *Step) error {
 		s.run = func(ctx context.Context) error { return p.c.DefineProcesses(ctx, d.Name, d.Definition) }
@@ -48,7 +48,7 @@ func planProcess(d definitions.Process) planFunc {
 }
 
 func (p *planner) processGroup(ctx context.Context, s *Step, d *definitions.Process) error {
-	old, _, err := p.currentGroup(ctx, d.Name)
+	old, status, err := p.currentGroup(ctx, d.Name)
 	if err != nil {
 		return err
 	}
@@ -62,8 +62,8 @@ func (p *planner) processGroup(ctx context.Context, s *Step, d *definitions.Proc
 			return refusal{fmt.Errorf("the group of this name must select events by type alone, but matches %s; rename the process", old.MatchForm())}
 		}
 	}
-	if old != nil && len(d.Definition.Hears) > 0 {
-		s.notef("'begins' and 'hears' are compared as one list, because only workers know which type begins a process")
+	if old != nil && p.version < event.ClusterVersionStartTypes && len(d.Definition.Hears) > 0 {
+		s.notef("'begins' and 'hears' are compared as one list, because this cluster version does not store the start type")
 	}
 	needed := process.Types(d.Name, &d.Definition, nil)
 	for _, typ := range match.Types {
@@ -80,5 +80,10 @@ func (p *planner) processGroup(ctx context.Context, s *Step, d *definitions.Proc
 	if err != nil {
 		return refusal{err}
 	}
-	return p.compareGroups(s, old, next)
+	err = p.compareGroups(s, old, next)
+	if err == nil && old != nil && p.version >= event.ClusterVersionStartTypes && status.Begins != d.Definition.Begins {
+		s.Action = Change
+		s.notef("the start type becomes %s", d.Definition.Begins)
+	}
+	return err
 }

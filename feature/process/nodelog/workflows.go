@@ -30,17 +30,7 @@ type Workflows struct {
 }
 
 // Of returns the workflow that consumer group g drives, or nil if g is nil or an ordinary group.
-func (s *Workflows) Of(g *group.Group) *process.Group {
-	if g == nil {
-		return nil
-	}
-	all := process.GroupOf(g.Name, g.Key, g.Match.Types)
-	if all != nil {
-		all.Within = g.Match.Within
-		all.FollowRenames(s.Reads.Catalog().Types().Names)
-	}
-	return all
-}
+func (s *Workflows) Of(g *group.Group) *process.Group { return removal.WorkflowOf(s.Reads, g) }
 
 // EarlierWorkers reports whether workers older than release 0.4 may still be running this workflow.
 func (s *Workflows) EarlierWorkers(ctx context.Context, all *process.Group) (bool, error) {

@@ -1,0 +1,63 @@
+package process_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"cairn/client/api"
+	"cairn/feature/process"
+)
+
+func (w *world) rename(names ...string) {
+	w.cache = process.Cache{}
+	w.group.FollowRenames(func(typ string) []string {
+		if slices.Contains(names, typ) {
+			return names
+		}
+		return []string{typ}
+	})
+}
+
+func daily(step string) func(calls) {
+	return func(p calls) {
+		for round := range 4 {
+			p.do(step, round)
+			sleep(p, day)
+		}
+	}
+}
+
+func TestRename_StepRunsOnce(t *testing.T) {
+	w := newWorld(t, daily("Charged"))
+	w.work(day)
+	w.rename("Charged", "Billed")
+	w.deploy(daily("Billed"))
+	w.work(day)
+	w.deploy(daily("Charged"))
+	w.work(2 * day)
+	w.want("Charged(0) Charged(1) Billed(2) Charged(3)", "{}")
+}
+
+// Releases before 0.7 stored a renamed step again, with the same sequence number.
+func TestRename_StepStoredUnderBothNames(t *testing.T) {
+	w := newWorld(t, func(p calls) { p.do("Charged", nil); p.do("Billed", nil); sleep(p, day) })
+	w.work(0)
+	w.rename("Charged", "Billed")
+	w.work(day)
+	w.want("Charged Billed", "{}")
+}
+
+func TestRename_InterruptedAtMostOnceStep(t *testing.T) {
+	w := newWorld(t, func(p calls) { p.do("OnceCharged", nil) })
+	w.afterEffect = func(_, _ string) { panic(crash) }
+	w.turn(w.Clock)
+	w.rename("OnceCharged", "OnceBilled")
+	w.deploy(func(p calls) { p.do("OnceBilled", nil) })
+	if w.work(day); !strings.Contains(w.backlog().Why, "nobody knows whether OnceBilled") {
+		t.Fatalf("the workflow is not parked: %v", w.Problems())
+	}
+	w.mustTell(api.CommandRetry, api.ProcessCommand{Result: []byte("1")})
+	w.work(day)
+	w.want("OnceCharged", "{}")
+}
