@@ -11,6 +11,7 @@ import (
 	"cairn/fsm/fold"
 	"cairn/fsm/index"
 	"cairn/fsm/projection"
+	"cairn/fsm/removed"
 	eventlog "cairn/log"
 )
 
@@ -67,7 +68,7 @@ func (m *Machine) TreeRoot() []byte {
 // LoadedCatalog returns the catalog that a restart would load from the log.
 func (m *Machine) LoadedCatalog() (*projection.Catalog, error) {
 	st := state{position: m.decider.state.position}
-	err := st.load(m.image.index, m.image.log)
+	err := st.load(m.image.index, m.image.log, removed.Checkpoint{})
 	return st.catalog, err
 }
 

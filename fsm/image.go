@@ -101,7 +101,7 @@ func (m *Machine) openImage() (*image, state, index.Savepoint, error) {
 	img.refs.Store(1)
 	err = checkIdentity(dir, log, &st)
 	if err == nil {
-		err = st.load(x, log)
+		err = st.load(x, log, img.readDeletions(&st))
 	}
 	if err != nil {
 		return fail(errors.Join(err, img.close()))

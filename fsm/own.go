@@ -218,7 +218,7 @@ func (s *state) withDeletion(e *event.Event) error {
 }
 
 func (s *state) setDeletions(next *removed.Deletions) {
-	s.Deletions, s.catalog = next, s.catalog.WithDeleted(next.Events())
+	s.Deletions, s.catalog = next, s.catalog.WithDeleted(next.Events(), next.Newest())
 }
 
 func (s *state) withExpiry(e *event.Event) error {

@@ -146,7 +146,7 @@ func openStateFold(o *FoldOptions) (*stateFold, error) {
 			o.StateDir, saved.Index, saved.Position, o.Index, o.Position)
 	case f.state.logID != "":
 		if err = errors.Join(supports(f.state.version), checkIdentity(o.LogDir, log, &f.state)); err == nil {
-			err = f.state.load(x, log)
+			err = f.state.load(x, log, removed.Checkpoint{})
 		}
 	}
 	if err != nil {

@@ -38,6 +38,7 @@ type frozen struct {
 	savepoint index.Savepoint
 	version   uint32
 	logID     string
+	deletions func() []byte // encodes deletionsFile; nil if it is not due
 	// wantManifest is set by Snapshot. Then a checkpoint and its manifest are created.
 	wantManifest bool
 	manifest     snapshot.Manifest
@@ -116,7 +117,7 @@ func (s *savepointer) freeze(wantManifest bool) *frozen {
 	st := &s.m.decider.state
 	f := &frozen{
 		image: s.m.image, version: st.version, logID: st.logID, wantManifest: wantManifest, done: make(chan struct{}),
-		savepoint: index.Savepoint{Index: st.index, Position: st.position, Extra: st.encode()},
+		savepoint: index.Savepoint{Index: st.index, Position: st.position, Extra: st.encode()}, deletions: st.dueDeletions(),
 	}
 	s.yields = false
 	f.image.acquire()
@@ -203,6 +204,11 @@ func (s *savepointer) writeSteps(f *frozen) error {
 	}
 	if err := snapshot.WriteSavepoint(s.m.opts.FS, f.image.dir, sp.Index, sp.Position); err != nil {
 		return err
+	}
+	if f.deletions != nil {
+		if err := snapshot.ReplaceFile(s.m.opts.FS, s.m.opts.FS.PathJoin(f.image.dir, deletionsFile), f.deletions()); err != nil {
+			return err
+		}
 	}
 	s.m.durable.Store(&sp)
 	if f.wantManifest {

@@ -35,6 +35,7 @@ type state struct {
 	ancestors []event.Ancestor // not stored, but read when the image is opened; no entry changes it
 
 	systemVersions SystemVersions // not stored; set by load
+	checkpointCost uint64         // the ReplayCost of the deletions in deletionsFile
 }
 
 // savedState is the stored form of a state. Only this node reads it.
@@ -91,26 +92,38 @@ func decodeState(index, position uint64, b []byte) (state, error) {
 }
 
 // load rebuilds the parts of the state that a savepoint does not store, by replaying system events up to the state's
-// position.
-func (s *state) load(x *index.Index, log *eventlog.Log) error {
+// position. It skips the deletions and releases in saved, which may be the zero value.
+func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint) error {
 	var own []event.Event  // events of the '$log' stream
 	replayed := newState() // a separate state preserves s.logID: a partly replayed restored log yields its ancestor's ID
-	err := eachOf(x, log, s.position, func(e *event.Event, deletion *removed.Deletion) (err error) {
+	replayed.Deletions, s.checkpointCost = saved.Deletions, saved.ReplayCost()
+	last := max(saved.Newest(), saved.LastRelease()) // is read for its stream version
+	skip := func(position uint64) bool { return position < last && saved.Includes(position) }
+	var newest uint64 // the last deletion in saved that the catalog has seen
+	err := eachOf(x, log, s.position, skip, func(e *event.Event, deletion *removed.Deletion) (err error) {
 		if e.Stream == event.StreamLog {
 			own = append(own, *e)
 		}
 		s.systemVersions.note(e)
-		if deletion != nil {
+		before := newest
+		for at, ok := saved.Next(newest + 1); ok && at <= e.Position; at, ok = saved.Next(at + 1) {
+			newest = at
+		}
+		if newest > before { // the set is missing only for generations that a later event replaces
+			replayed.catalog = replayed.catalog.WithDeleted(saved.Unseen[newest], newest)
+		}
+		switch {
+		case e.Position == last:
+		case deletion != nil:
 			replayed.setDeletions(replayed.Deletions.WithDecoded(deletion))
-			return nil
-		}
-		if removed.IsRelease(e) {
+		case removed.IsRelease(e) && saved.Deletions == nil:
 			replayed.Deletions, err = replayed.Deletions.Replay(e)
-			return err
+		default:
+			err = replayed.applyFrom(log, e)
 		}
-		return replayed.apply(e)
+		return err
 	}, event.StreamLog, event.StreamAccess, event.StreamProjections, event.StreamTypes, event.StreamErasures, event.StreamDeletions, event.StreamGroups)
-	if err == nil {
+	if err == nil && saved.Deletions == nil {
 		replayed.Deletions, err = replayed.Deletions.Replayed(log)
 	}
 	if err != nil {
@@ -126,16 +139,18 @@ func (s *state) load(x *index.Index, log *eventlog.Log) error {
 // readAhead is the number of system events that eachOf reads and decodes concurrently.
 const readAhead = 32
 
-// eachOf calls take for each event of the given system streams up to position through, in log order. It also passes a
-// deletion in decoded form, because decoding deletions dominates the startup of a log with many expired streams.
-func eachOf(x *index.Index, log *eventlog.Log, through uint64, take func(*event.Event, *removed.Deletion) error, streams ...string) error {
+// eachOf calls take for each event of the given system streams up to position through, in log order, unless skip
+// returns true. It also passes a deletion in decoded form, because decoding dominates the replay of many deletions.
+func eachOf(x *index.Index, log *eventlog.Log, through uint64, skip func(uint64) bool, take func(*event.Event, *removed.Deletion) error, streams ...string) error {
 	v := x.View(through)
 	defer v.Close()
 	var positions []uint64
 	for _, stream := range streams {
 		it := v.Stream(stream, 1, false)
 		for p, ok := it.Next(); ok; p, ok = it.Next() {
-			positions = append(positions, p)
+			if !skip(p) {
+				positions = append(positions, p)
+			}
 		}
 		err := it.Err()
 		it.Close()

@@ -6,6 +6,7 @@ import (
 
 	"cairn/fsm/fold"
 	"cairn/fsm/index"
+	"cairn/fsm/removed"
 	eventlog "cairn/log"
 )
 
@@ -24,7 +25,7 @@ func (s *StateCheck) CompareRows(ctx context.Context, logDir, scratch string, pr
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, log.Close()) }()
-	if err := s.state.load(s.index, log); err != nil {
+	if err := s.state.load(s.index, log, removed.Checkpoint{}); err != nil {
 		return nil, err
 	}
 	catalog := s.state.catalog

@@ -9,7 +9,6 @@ import (
 
 	"cairn/event"
 	"cairn/fsm/projection/schema"
-	"cairn/internal/positions"
 )
 
 const (
@@ -32,7 +31,7 @@ type Catalog struct {
 	newest      *schema.Registration // the schema just registered, if the last event was a registration
 	neededUntil uint64               // position of the last event that retired a generation built from since-erased payloads
 	changed     *activation          // the last schema activation, or nil
-	deleted     *positions.Set       // events of deleted streams
+	deleted     deletedEvents        // events of deleted streams
 }
 
 // named is the catalog entry of one projection. It has a live generation, one that is being built (next), or both.
@@ -64,7 +63,7 @@ type Generation struct {
 	// Unseen holds the events that were deleted before the generation was defined, which it skips. A rebuild of an
 	// unchanged definition, or one with other indexes, inherits the previous generation's set, so that totals still
 	// include events deleted in between.
-	Unseen *positions.Set
+	deletedEvents
 
 	Withdrawn *Withdrawn // a later definition that was rolled back, or nil
 
@@ -145,7 +144,7 @@ func (c *Catalog) define(body *event.ProjectionDefined, position uint64) (*Catal
 	}
 	g.Projection = c.WithAliases(g.Projection)
 	n, known := c.names[body.Name]
-	g.ID, g.Unseen = position, n.unseen(g.Definition(), c.deleted)
+	g.ID, g.deletedEvents = position, n.unseen(g.Definition(), c.deleted)
 	newest, same := n.newest(), c.Defines(g.Definition())
 	if same && body.BlockedBy == 0 && (newest.Withdrawn == nil || body.Replaces > 0) {
 		// A newer cluster version justifies a rebuild only if the projection's event types have schemas.

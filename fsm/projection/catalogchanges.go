@@ -71,5 +71,5 @@ func sameRules(a, b *Generation) bool {
 	if a == nil || a == b {
 		return a == b
 	}
-	return a.Engine == b.Engine && a.Unseen.Len() == b.Unseen.Len() && a.Definition().SameRows(b.Definition())
+	return a.Engine == b.Engine && a.UnseenThrough == b.UnseenThrough && a.Definition().SameRows(b.Definition())
 }

@@ -22,6 +22,7 @@ type Deletions struct {
 	events      *positions.Set // the deleted events
 	streamEnds  *positions.Set // last event of each fully deleted stream
 	deletions   *positions.Set // the system events that record deletions
+	releases    *positions.Set // the system events that release deletions
 	released    *positions.Set // the deletions whose payloads may be overwritten
 	gone        *positions.Set // the events deleted by released deletions
 	lastRelease uint64         // position of the latest event that released deletions, or 0
@@ -132,7 +133,7 @@ func (s *Deletions) With(e *event.Event) (*Deletions, error) {
 // WithDecoded is like With for an event that is already decoded.
 func (s *Deletions) WithDecoded(d *Deletion) *Deletions {
 	if s == nil {
-		s = &Deletions{names: newNamesSeen(), latest: new(latestByName)}
+		s = &Deletions{names: new(namesSeen), latest: new(latestByName)}
 	}
 	next := *s
 	for _, deleted := range d.streams {
@@ -172,6 +173,7 @@ func (s *Deletions) Replay(e *event.Event) (*Deletions, error) {
 	}
 	next := *s
 	next.released, next.lastRelease = s.released.With(body.Deletions), e.Position
+	next.releases = s.releases.With([]uint64{e.Position})
 	return &next, nil
 }
 

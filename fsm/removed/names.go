@@ -2,8 +2,9 @@ package removed
 
 import (
 	"hash/crc32"
-	"hash/maphash"
 	"sync/atomic"
+
+	"github.com/cespare/xxhash/v2"
 )
 
 // latestByName holds a position for each hash of a stream name, so its size does not depend on the number of streams.
@@ -18,7 +19,6 @@ func (t *latestByName) slot(name string) *atomic.Uint64 {
 // lets Apply skip the deletion lookup for streams that were never deleted. When the filter is full, a layer of twice
 // the size is added.
 type namesSeen struct {
-	seed   maphash.Seed
 	layers [][]uint64 // one bit array per layer
 	free   int        // remaining capacity of the last layer, in names
 }
@@ -27,8 +27,6 @@ const (
 	leastNames  = 1 << 10
 	bitsPerName = 16
 )
-
-func newNamesSeen() *namesSeen { return &namesSeen{seed: maphash.MakeSeed()} }
 
 func (s *namesSeen) add(name string) {
 	if s.free == 0 {
@@ -60,6 +58,6 @@ func (s *namesSeen) has(name string) bool {
 }
 
 func (s *namesSeen) bits(name string) [3]uint64 {
-	h := maphash.String(s.seed, name)
+	h := xxhash.Sum64String(name) // checkpoints store the filter, so the hash must not change
 	return [...]uint64{h, h>>21 | h<<43, h>>42 | h<<22}
 }

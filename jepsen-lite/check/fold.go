@@ -76,7 +76,7 @@ func (v *evidence) defined() *definitions {
 			d.take(e)
 		}
 		if gone := v.deletedBy[uint64(i)+1]; gone != nil {
-			d.catalogs = append(d.catalogs, catalogAt{uint64(i) + 1, d.last().WithDeleted(gone)})
+			d.catalogs = append(d.catalogs, catalogAt{uint64(i) + 1, d.last().WithDeleted(gone, uint64(i)+1)})
 		}
 	}
 	for _, g := range d.generations {

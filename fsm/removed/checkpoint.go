@@ -1,0 +1,126 @@
+package removed
+
+import (
+	"bytes"
+	"encoding/binary"
+	"hash/crc32"
+	"maps"
+	"slices"
+
+	"cairn/internal/positions"
+)
+
+// A checkpoint is encoded as lists of numbers. Each list is its length followed by its elements, all as uvarints.
+//
+//	┌────────────┬──────────────┬────────┬───────┬───────────────────────────────────────┐
+//	│ "cairndel" │ version byte │ log ID │ lists │ CRC-32 of all the rest, little-endian │
+//	└────────────┴──────────────┴────────┴───────┴───────────────────────────────────────┘
+//
+// The lists are: the scalar fields; latestByName; the layers of namesSeen; for each list of recentDeletions, its positions
+// and then the events of each; the keys of Unseen; and the result of positions.Pack.
+const checkpointHeader = "cairndel\x01"
+
+// Checkpoint is a stored copy of a Deletions, from which a node starts without replaying them.
+type Checkpoint struct {
+	*Deletions
+	// Unseen holds the earlier values of Events that projections still use, by the value of Newest at that time.
+	Unseen map[uint64]*positions.Set
+}
+
+// ReplayCost estimates the work of replaying all deletions and releases, in events. It never decreases.
+func (s *Deletions) ReplayCost() uint64 {
+	if s == nil {
+		return 0
+	}
+	return s.events.Len() + s.gone.Len() + deletionOverhead*s.deletions.Len()
+}
+
+// Includes reports whether the event at a position is a deletion or a release that s has applied.
+func (s *Deletions) Includes(position uint64) bool {
+	return s != nil && (s.deletions.Has(position) || s.releases.Has(position))
+}
+
+// Encoder returns a function that encodes c. Only the goroutine that calls With may call Encoder, which copies the mutable
+// parts. Any goroutine may call the result, once.
+func (c Checkpoint) Encoder(logID string) func() []byte {
+	latest, layers := make([]uint64, len(c.latest)), slices.Clone(c.names.layers)
+	for i := range latest {
+		latest[i] = c.latest[i].Load()
+	}
+	layers[len(layers)-1] = slices.Clone(layers[len(layers)-1]) // the others are full
+	scalars := []uint64{c.newest, c.lastRelease, c.recent.forgotten, uint64(c.recent.size), uint64(c.names.free), uint64(len(layers))}
+	return func() []byte {
+		lists := append([][]uint64{scalars, latest}, layers...)
+		for _, d := range [...]*recentDeletion{c.recent.current, c.recent.previous} {
+			first := len(lists)
+			for lists = append(lists, nil); d != nil; d = d.older {
+				lists = append(lists, d.events)
+				lists[first] = append(lists[first], d.position)
+			}
+		}
+		keys, sets := slices.Sorted(maps.Keys(c.Unseen)), []*positions.Set{c.events, c.streamEnds, c.deletions, c.releases, c.released, c.gone}
+		for _, key := range keys {
+			sets = append(sets, c.Unseen[key])
+		}
+		b := []byte(checkpointHeader + logID)
+		for _, list := range append(append(lists, keys), positions.Pack(sets)...) {
+			b = binary.AppendUvarint(b, uint64(len(list)))
+			for _, n := range list {
+				b = binary.AppendUvarint(b, n)
+			}
+		}
+		return binary.LittleEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
+	}
+}
+
+// DecodeCheckpoint decodes the result of Encoder. It returns the zero value if b is corrupt, has another version or belongs
+// to another log.
+func DecodeCheckpoint(b []byte, logID string) Checkpoint {
+	end := len(b) - crc32.Size
+	body, ok := bytes.CutPrefix(b[:max(end, 0)], []byte(checkpointHeader+logID))
+	if !ok || logID == "" || crc32.ChecksumIEEE(b[:end]) != binary.LittleEndian.Uint32(b[end:]) {
+		return Checkpoint{}
+	}
+	r := listReader(body)
+	scalars := r.list()
+	s := &Deletions{
+		newest: scalars[0], lastRelease: scalars[1], recent: recentDeletions{forgotten: scalars[2], size: int(scalars[3])},
+		names: &namesSeen{free: int(scalars[4])}, latest: new(latestByName),
+	}
+	for i, position := range r.list() {
+		s.latest[i].Store(position)
+	}
+	for range scalars[5] {
+		s.names.layers = append(s.names.layers, r.list())
+	}
+	for _, link := range [...]**recentDeletion{&s.recent.current, &s.recent.previous} {
+		for _, position := range r.list() {
+			*link = &recentDeletion{position: position, events: r.list()}
+			link = &(*link).older
+		}
+	}
+	keys, packed := r.list(), [][]uint64{}
+	for len(r) > 0 {
+		packed = append(packed, r.list())
+	}
+	c, sets := Checkpoint{s, map[uint64]*positions.Set{}}, positions.Unpack(packed)
+	s.events, s.streamEnds, s.deletions, s.releases, s.released, s.gone = sets[0], sets[1], sets[2], sets[3], sets[4], sets[5]
+	for i, set := range sets[6:] {
+		c.Unseen[keys[i]] = set
+	}
+	return c
+}
+
+// listReader holds the remaining lists of a checkpoint whose checksum has been verified.
+type listReader []byte
+
+func (r *listReader) list() []uint64 {
+	count, at := binary.Uvarint(*r)
+	list := make([]uint64, count)
+	for i := range list {
+		n, size := binary.Uvarint((*r)[at:])
+		list[i], at = n, at+size
+	}
+	*r = (*r)[at:]
+	return list
+}
