@@ -18,6 +18,14 @@ import (
 // its duration. This batches continuous deletions, so that files are not rewritten for every stream.
 const releaseShare = 20
 
+const (
+	// longPause limits that pause, unless the work itself took longer. A round releases the whole backlog, so with a
+	// proportional pause each round would be longer than the last under heavy expiry.
+	longPause = 5 * time.Minute
+	// searchTime limits one step of a search, and thereby the time that Apply needs for its release.
+	searchTime = time.Second
+)
+
 // releaser is the leader's state for releasing payloads for removal. Only the Eraser's loop uses it.
 type releaser struct {
 	// These are the results of fsm.Storage.Unneeded for which the leader is awaiting snapshots. Later erasures do not change
@@ -25,12 +33,13 @@ type releaser struct {
 	erasure      removed.ErasedPart
 	erasureNeeds uint64
 
-	free    *Unreleased // deletions to release once all live nodes have a snapshot; nil if none
-	needed  uint64      // minimum position of those snapshots
-	looked  uint64      // position at which the search resumes; 0 if no search is in progress
-	next    time.Time   // earliest time of the next search
-	removes time.Time   // start time of the removal in progress; zero if none
-	removed uint64      // position up to which this node's files have been wiped; the archive may be behind
+	free     []event.Command // the releases to propose once the search has ended and all live nodes have a snapshot
+	searched time.Duration   // time spent on the search in progress
+	needed   uint64          // minimum position of those snapshots
+	looked   uint64          // position at which the search resumes; 0 if no search is in progress
+	next     time.Time       // earliest time of the next search
+	removes  time.Time       // start time of the removal in progress; zero if none
+	removed  uint64          // position up to which this node's files have been wiped; the archive may be behind
 
 	// These are the inputs of the last search, which is repeated only if one of them changes.
 	deletions *removed.Deletions
@@ -41,8 +50,10 @@ type releaser struct {
 	ripens int64  // earliest log time at which another deletion becomes old enough
 }
 
-// rest delays the next search in proportion to the time elapsed since begun.
-func (s *releaser) rest(begun time.Time) { s.next = time.Now().Add(releaseShare * time.Since(begun)) }
+// rest delays the next search in proportion to the duration of the last search or removal.
+func (s *releaser) rest(work time.Duration) {
+	s.next = time.Now().Add(min(releaseShare*work, max(longPause, work)))
+}
 
 // again makes findFree re-examine all deletions.
 func (s *releaser) again() { s.free, s.looked, s.deletions = nil, 0, nil }
@@ -109,11 +120,11 @@ func (r *Eraser) releaseDeleted(ctx context.Context, through uint64, held func()
 		return nil
 	}
 	if !s.removes.IsZero() {
-		s.rest(s.removes)
+		s.rest(time.Since(s.removes))
 		s.removes = time.Time{}
 	}
-	if s.free == nil {
-		if err := r.findFree(ctx); err != nil || s.free == nil {
+	if s.free == nil || s.looked > 0 {
+		if err := r.findFree(ctx); err != nil || s.free == nil || s.looked > 0 {
 			return err
 		}
 	}
@@ -123,15 +134,14 @@ func (r *Eraser) releaseDeleted(ctx context.Context, through uint64, held func()
 	if err := r.awaitSnapshots(ctx, s.needed); err != nil {
 		return err
 	}
-	c, err := s.free.Release()
+	for _, c := range s.free { // together, so that one removal covers them all
+		if err := r.propose(ctx, c); err != nil {
+			s.again()
+			return err
+		}
+	}
 	s.free = nil
-	if err == nil {
-		err = r.propose(ctx, c)
-	}
-	if err != nil {
-		s.again()
-	}
-	return err
+	return nil
 }
 
 // propose proposes commands sequentially, and treats a rejection as an error.
@@ -174,7 +184,7 @@ func (r *Eraser) ripe(ctx context.Context) (uint64, error) {
 }
 
 // findFree searches for deletions whose payloads no projection needs, and appends their extracts to the log. It skips
-// the search if nothing has changed.
+// the search if nothing has changed. A search takes as many calls as it needs to cover the deletions that preceded it.
 func (r *Eraser) findFree(ctx context.Context) error {
 	s, deletions, catalog := &r.releaser, r.machine.Deletions(), r.machine.Catalog()
 	ripe, err := r.ripe(ctx)
@@ -184,12 +194,11 @@ func (r *Eraser) findFree(ctx context.Context) error {
 		return err
 	}
 	if s.looked == 0 {
-		s.deletions, s.catalog, s.through = deletions, catalog, ripe
+		s.deletions, s.catalog, s.through, s.searched = deletions, catalog, ripe, 0
 	}
 	begun := time.Now()
-	_, applied := r.machine.Applied()
-	found, err := FindUnreleased(ctx, r.machine, s.looked, min(applied, ripe), eraseTimeout/2)
-	s.rest(begun) // the proposals below don't count as work, because they may only wait for a leader
+	found, err := FindUnreleased(ctx, r.machine, s.looked, min(s.deletions.Newest(), s.through), searchTime)
+	s.searched += time.Since(begun) // the proposals below don't count as work, because they may only wait for a leader
 	var commands []event.Command
 	if err == nil {
 		commands, err = found.Commands()
@@ -197,14 +206,18 @@ func (r *Eraser) findFree(ctx context.Context) error {
 	if err == nil {
 		err = r.propose(ctx, commands...)
 	}
-	if err != nil {
+	if err == nil && len(found.Free) > 0 {
+		var release event.Command
+		release, err = found.Release()
+		s.free = append(s.free, release)
+	}
+	if s.looked = found.Next; err != nil {
 		s.again()
-		return err
+	}
+	if s.looked == 0 {
+		s.rest(s.searched)
 	}
 	// A state from before this position may have a projection that needs the payloads.
 	_, s.needed = r.machine.Applied()
-	if s.looked = found.Next; len(found.Free) > 0 {
-		s.free = &found
-	}
-	return nil
+	return err
 }

@@ -1,0 +1,109 @@
+package removal_test
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"cairn/cluster"
+	"cairn/event"
+	"cairn/feature/removal"
+	"cairn/fsm/fsmtest"
+	"cairn/internal/eventually"
+	"cairn/internal/freeport"
+	"cairn/server/node"
+	"cairn/server/node/nodetest"
+)
+
+// Each removal rewrites all rows, so it must cover a backlog that does not fit in one release.
+func TestReleaser_ReleasesWholeBacklog(t *testing.T) {
+	t.Parallel()
+	w := nodetest.Start(t, "n1", func(o *node.Options) { o.Cluster.SegmentSize, o.SavepointBytes = 64<<20, 40<<20 })
+	w.Parts().Eraser.Close()
+	w.Define("notes", `{"match":{"category":"s"},"key":"'all'","when":{"*":"{'same': event.data.a == 'x'}"}}`)
+	data := fmt.Appendf(nil, `{"a":"%0*d","b":"%0*d"}`, 100_000, 0, 110_000, 0)
+	for i := range 10 { // their extracts take 10 MB
+		stream := fmt.Sprint("s-", i)
+		appendTo(t, w.Node, 10, func(int) string { return stream }, data)
+		w.Delete(stream)
+	}
+	r := w.Parts().Eraser.ByHand()
+	eventually.Succeeds(t, func() error {
+		if err := r.Step(t.Context()); !w.Machine().Deletions().AnyGone() {
+			return errors.Join(errors.New("nothing is released"), err)
+		}
+		return nil
+	})
+	if d := w.Machine().Deletions(); !d.Released(d.Newest()) {
+		t.Error("the first round left deletions for the next")
+	}
+}
+
+func appendTo(t testing.TB, w *node.Node, events int, stream func(int) string, data []byte) {
+	var a event.Append
+	for i := range events {
+		a.Events = append(a.Events, event.Event{Stream: stream(i), Type: "Said", ID: event.NewID(), IDChosen: true, Data: data})
+	}
+	eventually.True(t, "an append", func() bool {
+		o, err := w.Cluster().Propose(t.Context(), &a)
+		return err == nil && o.OK()
+	})
+}
+
+// BenchmarkExpiry appends 1,000 streams per iteration. With expiry, it also waits until all of them are removed from disk,
+// and includes that in the CPU time. Use a fixed count, such as -benchtime 100x.
+func BenchmarkExpiry(b *testing.B) {
+	data := fmt.Appendf(nil, `{"amount":1,"text":"%0300d"}`, 0)
+	for _, expires := range []bool{false, true} {
+		b.Run(fmt.Sprint("expiry=", expires), func(b *testing.B) {
+			w := startWithDefaults(b)
+			const total = `{"match":{"category":"s"},"key":"'all'","init":{"n":0},"when":{"*":"{'n': state.n + event.data.amount}"}}`
+			if status := nodetest.Ask(b, w, "PUT", "/v1/projections/total", total, nil); status >= 300 {
+				b.Fatalf("define the projection: status %d", status)
+			}
+			if expires {
+				c, err := removal.ExpiryCommand("s", time.Second)
+				if o, failed := w.Cluster().ProposeSystem(b.Context(), c); err != nil || failed != nil || !o.OK() {
+					b.Fatal(o, err, failed)
+				}
+			}
+			defer fsmtest.ReportCPU(b)()
+			streams := uint64(0)
+			for b.Loop() {
+				appendTo(b, w, 1000, func(int) string { streams++; return fmt.Sprint("s-", streams) }, data)
+			}
+			loaded, tick := time.Now(), time.Tick(100*time.Millisecond)
+			for done := !expires; !done; <-tick {
+				d := w.Machine().Deletions()
+				done = d.Count() == streams && d.Released(d.Newest()) && w.Machine().Storage().Wiped() >= d.LastRelease()
+				if time.Since(loaded) > 20*time.Minute {
+					b.Fatal("the removal did not complete")
+				}
+			}
+			b.ReportMetric(time.Since(loaded).Seconds(), "s-until-removed")
+		})
+	}
+}
+
+func startWithDefaults(b *testing.B) *node.Node {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		b.Fatal(err)
+	}
+	o := node.Options{
+		Dir: filepath.Join(b.TempDir(), "data"), ID: "n1", Version: "test", Logger: slog.New(slog.DiscardHandler), Listener: l,
+		OnFatal: func(err error) { b.Error(err) },
+	}
+	o.Cluster.Members = cluster.Members{Raft: cluster.Endpoint{Bind: freeport.Loopback(b)}, Gossip: cluster.Endpoint{Bind: freeport.Loopback(b)}}
+	o.Cluster.Expect, o.Cluster.HTTP = 1, "http://"+l.Addr().String()
+	n, err := node.Start(b.Context(), o)
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { _ = n.Stop() })
+	return n
+}
