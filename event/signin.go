@@ -77,6 +77,9 @@ type UserAdded struct {
 	// Checked is the position at which the node verified that the user was not revoked. The event is rejected if any
 	// token has been revoked since.
 	Checked uint64 `json:"checked"`
+	// Banned adds the user as already revoked. Such an event carries the ban of a user whose name is erased. It requires
+	// ClusterVersionBans.
+	Banned bool `json:"banned,omitempty"`
 }
 
 // RolesGranted assigns a caller number, the position of this event, to a user with a particular set of roles. Events

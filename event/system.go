@@ -186,6 +186,9 @@ const (
 	// ClusterVersionIndexes adds secondary indexes to projection definitions.
 	ClusterVersionIndexes = 9
 
+	// ClusterVersionBans keeps a revoked user from signing in after their name is erased.
+	ClusterVersionBans = 9
+
 	// ClusterVersionStartTypes stores the event type that starts a workflow with its consumer group.
 	ClusterVersionStartTypes = 9
 

@@ -49,12 +49,12 @@ func TestErase_WaitForProcesses(t *testing.T) {
 
 func TestErase_WaitFindsDataWrittenBack(t *testing.T) {
 	t.Parallel()
-	for _, selection := range []string{"--tag customer:1", "--projection mail --row ann"} {
+	for _, selection := range []string{"--tag customer:1", "--projection mail --row bo"} {
 		n := newProcessNode(t)
-		n.ok(t, "", "append", "user-1", "--type", "Registered", "--tag", "customer:1", "--data", `{"mail":"ann"}`)
+		n.ok(t, "", "append", "user-1", "--type", "Registered", "--tag", "customer:1", "--data", `{"mail":"bo"}`)
 		n.ok(t, `{"name":"mail","match":{"types":["Registered"]},"key":"event.data.mail"}`, "projection", "apply", "-f", "-")
 		n.goneAfter(func() {
-			if _, err := n.client.Append(t.Context(), "user-1", []event.Event{{Type: "Mailed", Data: []byte(`"ann"`)}}); err != nil {
+			if _, err := n.client.Append(t.Context(), "user-1", []event.Event{{Type: "Mailed", Data: []byte(`"bo"`)}}); err != nil {
 				t.Error(err)
 			}
 		})

@@ -75,7 +75,7 @@ func (v revocations) banned() (users []event.UserAdded) {
 	seen := map[string]bool{}
 	for _, number := range slices.Backward(slices.Sorted(maps.Keys(v.users))) {
 		user := v.users[number]
-		if v.numbers[number] && !v.erased[number] && !seen[string(user.Subject)] {
+		if (v.numbers[number] || user.Banned) && !v.erased[number] && !seen[string(user.Subject)] {
 			users = append(users, user)
 		}
 		seen[string(user.Subject)] = true
@@ -163,7 +163,11 @@ func (r *restore) applyRevocations(m *fsm.Machine, index uint64) (uint64, error)
 		}
 	}
 	for _, user := range r.toBan(m.ClusterVersion()) {
-		if m.Access().User(user.Subject) == 0 {
+		if err := revoke(m.Access().User(user.Subject)); err != nil {
+			return 0, err
+		}
+		if m.Access().User(user.Subject) == 0 || user.Banned { // a later erasure may remove the restored user
+			user.Banned = user.Banned && m.ClusterVersion() >= event.ClusterVersionBans
 			if _, user.Checked = m.Applied(); m.Access().Find(user.Name) != nil {
 				user.Name = fmt.Sprintf("%s~%d", user.Name, user.Checked)
 			}

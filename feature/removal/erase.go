@@ -36,6 +36,9 @@ func AskedFor(one string, more []string) []string {
 	return append([]string{one}, more...)
 }
 
+// maxRowPositions limits api.ErasurePlan.RowPositions, so that they fit in a request.
+const maxRowPositions = 100_000
+
 // PreviewErasure performs a dry run of an erasure.
 func (s *Remover) PreviewErasure(ctx context.Context, r api.ErasureRequest) (api.ErasurePlan, error) {
 	p, err := s.planErasure(ctx, r)
@@ -60,7 +63,10 @@ func (s *Remover) PreviewErasure(ctx context.Context, r api.ErasureRequest) (api
 	plan.Processes = named(p.Continuing(needing))
 	tried, err := s.Planner.TryErasure(ctx, &p)
 	plan.Mixed, plan.Related, plan.Tagged, plan.MoreLeft = tried.Mixed, tried.Related, tried.Tagged, tried.More
-	plan.Changed, plan.Stops = tried.Changed, tried.Stops
+	plan.Changed, plan.Stops, plan.Removed, plan.Shared = tried.Changed, tried.Stops, tried.Removed, tried.Shared
+	if len(p.ofRow) <= maxRowPositions {
+		plan.RowPositions = p.ofRow
+	}
 	return plan, err
 }
 
@@ -130,6 +136,9 @@ func (s *Remover) Erase(ctx context.Context, r api.ErasureRequest, id string, en
 func (s *Remover) eraseAll(ctx context.Context, r *api.ErasureRequest, p *ErasePlan, id string) (at uint64, err error) {
 	for _, positions := range p.Parts() {
 		body, err := s.erasurePart(r, p, id, positions)
+		if err == nil {
+			err = s.keepBans(ctx, p)
+		}
 		if err != nil {
 			return 0, err
 		}
@@ -184,5 +193,6 @@ func (s *Remover) addRemaining(ctx context.Context, e *api.Erasure, r *api.Erasu
 	}
 	left, err := s.Planner.FindLeft(ctx, p) // the lists are only advice, so an error just marks them as incomplete
 	e.Mixed, e.Related, e.Tagged, e.MoreLeft = left.Mixed, left.Related, left.Tagged, left.More || err != nil
+	e.Shared = left.Shared
 	return nil
 }

@@ -18,6 +18,8 @@ type Left struct {
 	Mixed []string
 	// Related are streams that have no selected event, but an event with the same correlation id as a selected one.
 	Related []string
+	// Shared lists the streams in Mixed and Related that must not be erased whole, because of other people's timers.
+	Shared []string
 	// Tagged lists tags that the selected events share with events that keep their data.
 	Tagged []string
 	// More is true if the result may be incomplete, because a list is full or the search timed out.
@@ -46,7 +48,30 @@ func (planner *Planner) FindLeft(ctx context.Context, p *ErasePlan) (Left, error
 		}
 		*search.to, left.More = names, left.More || late || len(names) == leftNames
 	}
+	for _, stream := range slices.Concat(left.Mixed, left.Related) {
+		if shared, err := s.hasOthersTimers(ctx, stream); shared || err != nil { // if in doubt, do not suggest the stream
+			left.Shared = append(left.Shared, stream)
+		}
+	}
 	return left, ctx.Err()
+}
+
+// hasOthersTimers reports whether erasing a stream may erase another person's timer. Only a stream that contains selected
+// events can be presumed to be this person's.
+func (s *leftSearch) hasOthersTimers(ctx context.Context, stream string) (found bool, err error) {
+	if s.planner.wakesWorkflows(stream) {
+		return true, nil
+	}
+	isOthers := func(e event.Event) bool {
+		unrelated := s.plan.hits[stream] == 0 && !slices.Contains(s.plan.related, e.CorrelationID)
+		return e.Stream == stream && (unrelated || hasOtherTag(&e, s.plan.tags))
+	}
+	ctx, cancel := context.WithTimeout(ctx, eraseTime)
+	defer cancel()
+	err = s.planner.eachTimer(ctx, s.v, &EraseTarget{Streams: []string{stream}}, func(timer *event.Event, a *event.Append) {
+		found = found || !s.plan.isSelected(timer.Position) && slices.ContainsFunc(a.Events, isOthers)
+	})
+	return found, err
 }
 
 // leftSearch holds the state of one FindLeft call.
@@ -62,7 +87,8 @@ func (s *leftSearch) stays(e *event.Event) (bool, error) {
 		return false, nil
 	}
 	if !e.Erased {
-		return true, nil
+		isEmpty := string(e.Data) == "null" && len(e.Meta) == 0
+		return !isEmpty || !s.planner.wakesWorkflows(e.Stream), nil
 	}
 	size, err := fold.ExtractSize(s.v.State(), e.Position) // fields of a deleted event retained for projections
 	return size > 0, err
@@ -94,7 +120,7 @@ func (s *leftSearch) mixed(ctx context.Context) (names []string, err error) {
 		}
 		if stays {
 			names = append(names, stream)
-		} else {
+		} else if !s.planner.wakesWorkflows(stream) { // its timers have no data
 			others = append(others, stream)
 		}
 	}
@@ -133,7 +159,7 @@ func (s *leftSearch) related(ctx context.Context) (names []string, err error) {
 // tagged finds tags of the selected events that also occur on events that keep their data.
 func (s *leftSearch) tagged(ctx context.Context) (tags []string, err error) {
 	for _, tag := range s.plan.tags {
-		if slices.Contains(s.plan.target.Tags, tag) || tag == process.ToldTag { // all operator commands share ToldTag
+		if slices.Contains(s.plan.target.Tags, tag) || tag == process.ToldTag || tag == process.RowTag { // all workflows share these
 			continue
 		}
 		stays, err := s.anyStays(ctx, withTag(tag))

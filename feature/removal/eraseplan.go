@@ -53,6 +53,7 @@ type ErasePlan struct {
 	Started []StartedProcess // workflows that the selected events started
 
 	uncertain map[string]NeedingProcess // by stream: workflows with a pending selected event and an unknown start type
+	users     []event.Event             // the selected events that added users
 	ofRow     []uint64                  // positions of the selected row's events that are not yet erased
 
 	found   []uint64          // directly selected positions, before WholeStreams or Processes expanded them
@@ -187,7 +188,9 @@ func (p *planning) addPositions(m fsm.Reader, v *fsm.View) error {
 		if err != nil {
 			return err
 		}
-		p.add(&e)
+		if p.add(&e); e.Stream == event.StreamAccess && e.Type == event.TypeUserAdded && !e.Erased {
+			p.users = append(p.users, e)
+		}
 	}
 	for _, position := range p.target.erased {
 		e, err := v.Event(position)

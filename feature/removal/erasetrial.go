@@ -2,6 +2,7 @@ package removal
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"cairn/feature/rows"
@@ -23,7 +24,13 @@ func (planner *Planner) TryErasure(ctx context.Context, p *ErasePlan) (t EraseTr
 	}
 	ctx, cancel := context.WithTimeout(ctx, eraseTime)
 	defer cancel()
-	for _, name := range p.Projections {
+	names := slices.Clone(p.Projections)
+	for _, g := range planner.m.Catalog().Guarding() { // try these first, because their rows decide later appends
+		if at := slices.Index(names, g.Name); at > 0 {
+			names = slices.Insert(slices.Delete(names, at, at+1), 0, g.Name)
+		}
+	}
+	for _, name := range names {
 		if t.Without, err = planner.rows.TryWithout(ctx, name, p.Positions, t.Without); err != nil || len(t.Stops) == rows.MaxStops {
 			break
 		}

@@ -49,7 +49,12 @@ func (p *planning) addWholeStreams(ctx context.Context, v *fsm.View, planner *Pl
 // isShared reports whether a stream has an event about another data subject, or a timer will append one. Selected
 // events count too, because an event that names two customers may be in the other customer's stream.
 func (p *planning) isShared(ctx context.Context, v *fsm.View, planner *Planner, stream string, row *rows.OfRow) (shared bool, err error) {
-	isOthers := func(e event.Event) bool { return e.Stream == stream && (p.hasOtherTag(&e) || p.isOfOtherRow(&e, row)) }
+	if planner.wakesWorkflows(stream) {
+		return true, nil
+	}
+	isOthers := func(e event.Event) bool {
+		return e.Stream == stream && (hasOtherTag(&e, p.target.Tags) || p.isOfOtherRow(&e, row))
+	}
 	events := fsm.Selection{Filter: event.Filter{Stream: stream}, Before: p.target.Before}
 	err = v.Each(ctx, events, func(e *event.Event) (bool, error) {
 		shared = isOthers(*e)
@@ -65,13 +70,18 @@ func (p *planning) isShared(ctx context.Context, v *fsm.View, planner *Planner, 
 	return shared, err
 }
 
-// hasOtherTag reports whether an event has another tag of the same kind as one of the target, such as customer:8 if the target has
+// wakesWorkflows reports whether stream receives the timeouts and commands of all workflows of a definition.
+func (planner *Planner) wakesWorkflows(stream string) bool {
+	return WorkflowOf(planner.m, planner.m.Groups().Find(stream)) != nil
+}
+
+// hasOtherTag reports whether an event has another tag of the same kind as one of tags, such as customer:8 if tags has
 // customer:7. An erased event counts too, because the other events of its stream may be about that customer.
-func (p *planning) hasOtherTag(e *event.Event) bool {
-	return slices.ContainsFunc(p.target.Tags, func(asked string) bool {
+func hasOtherTag(e *event.Event, tags []string) bool {
+	return slices.ContainsFunc(tags, func(asked string) bool {
 		kind, _, named := strings.Cut(asked, ":")
 		return named && slices.ContainsFunc(e.Tags, func(tag string) bool {
-			return strings.HasPrefix(tag, kind+":") && !slices.Contains(p.target.Tags, tag)
+			return strings.HasPrefix(tag, kind+":") && !slices.Contains(tags, tag)
 		})
 	})
 }

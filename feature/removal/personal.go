@@ -13,6 +13,9 @@ var personal = regexp.MustCompile(
 		`|(^|[^\w])[A-Z]{2}\d{2}[A-Z0-9]{11,30}($|[^\w])` +
 		`|\p{Lu}\p{Ll}+[ ._-]+(\p{Lu}\p{Ll}*[ ._-]+)*\p{Lu}\p{Ll}+`)
 
+// derivedID matches an ID from api.DerivedID: 32 bytes in unpadded base64url.
+var derivedID = regexp.MustCompile(`^[\w-]{42}[AEIMQUYcgkosw048](/|$)`)
+
 // maxPersonal is the maximum number of potentially identifying names to report.
 const maxPersonal = 20
 
@@ -20,7 +23,7 @@ const maxPersonal = 20
 func identifying(lists ...[]string) []string {
 	var found []string
 	for _, name := range slices.Concat(lists...) {
-		if len(found) < maxPersonal && personal.MatchString(name) && !slices.Contains(found, name) {
+		if len(found) < maxPersonal && personal.MatchString(derivedID.ReplaceAllString(name, "")) && !slices.Contains(found, name) {
 			found = append(found, name)
 		}
 	}

@@ -17,6 +17,8 @@ type Without struct {
 	// Stops are rows that would stop, because a remaining event can't be folded without an erased
 	// one. The newest are first.
 	Stops []api.StoppedRow
+	// Removed are rows of projections with guards that would cease to exist.
+	Removed []api.RemovedRow
 	// Changed is an example of a row that would still exist, with another state. It is nil if none was found.
 	Changed *api.ChangedRow
 }
@@ -25,6 +27,8 @@ type Without struct {
 const (
 	// MaxStops is the maximum length of Without.Stops.
 	MaxStops = 10
+	// maxRemoved is the maximum length of Without.Removed.
+	maxRemoved = 20
 	// maxExample is the maximum size in bytes of a state shown as an example.
 	maxExample = 1_000
 )
@@ -93,6 +97,8 @@ func (r *generationReader) tryRow(ctx context.Context, key string, t *Without) e
 	if f := row.Failed; f != nil {
 		failed := api.FailedRow{Key: key, Position: f.Position, Reason: f.Reason}
 		t.Stops = append(t.Stops, api.StoppedRow{Projection: r.gen.Name, Guarding: r.gen.Guarding(), FailedRow: failed})
+	} else if removed := fold.Exists(&now.Row) && !fold.Exists(&row); removed && r.gen.Guarding() && len(t.Removed) < maxRemoved {
+		t.Removed = append(t.Removed, api.RemovedRow{Projection: r.gen.Name, Key: key})
 	} else if t.Changed == nil && fold.Exists(&now.Row) && r.isExample(key, &now.Row, &row) {
 		t.Changed = &api.ChangedRow{Projection: r.gen.Name, Key: key, Before: now.Row.State, After: row.State}
 	}

@@ -160,7 +160,7 @@ func (r *Registry) Caller(text string, o *Operator, now time.Time) (*Caller, err
 func (c *Caller) Expired(now time.Time) bool { return !c.Expires.IsZero() && !now.Before(c.Expires) }
 
 // Forget removes the names of revoked tokens whose creation events were erased. An erased user can sign in again as a
-// new user.
+// new user, unless a later event carries the ban (event.UserAdded.Banned).
 func (r *Registry) Forget(numbers []uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

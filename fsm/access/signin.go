@@ -126,7 +126,7 @@ func (r *Registry) decideSignIn(body any, now time.Time) error {
 		if r.lastRevoked > body.Checked {
 			return event.RefuseForNow("a token was revoked meanwhile")
 		}
-		if r.Find(body.Name) != nil {
+		if !body.Banned && r.Find(body.Name) != nil {
 			return event.RefuseForNow("the name %q was taken meanwhile", body.Name)
 		}
 	case *event.RolesGranted:
@@ -170,6 +170,9 @@ func (r *Registry) updateSignInLocked(e *event.Event, body any) {
 		delete(r.providers, body.Name)
 	case *event.UserAdded:
 		r.names[e.Position], r.users[string(body.Subject)] = body.Name, e.Position
+		if body.Banned {
+			return
+		}
 		r.tokens[e.Position] = &token{Caller: Caller{Number: e.Position, Name: body.Name, Created: time.Unix(0, e.Time).UTC(), IsUser: true}}
 	case *event.RolesGranted:
 		r.grants[e.Position] = body

@@ -636,6 +636,8 @@ class Erasure(_Erasure, total=False):
     """Other streams that share a correlation ID with an erased event. Only on creation."""
     tagged: list[str]
     """Tags of the erased events that also occur on other events. Only on creation."""
+    shared: list[str]
+    """The streams in `mixed` and `related` with timers that may belong to other people. Only on creation."""
     more_left: bool
     """`mixed`, `related` and `tagged` may be incomplete. Only on creation."""
     whole: list[str]
@@ -656,6 +658,12 @@ class StoppedRow(TypedDict):
     position: int
     reason: str
     """Why the event at `position` could not be applied."""
+    key: str
+
+
+class RemovedRow(TypedDict):
+    """A projection row that an erasure would remove."""
+    projection: str
     key: str
 
 
@@ -691,6 +699,15 @@ class ErasurePlan(_ErasurePlan, total=False):
     stops: list[StoppedRow]
     """Projection rows that would fail, because a remaining event cannot be applied without the erased ones.
     Lists up to 10 of the rows that could be checked in one second."""
+    removed: list[RemovedRow]
+    """Rows of projections with guards that would cease to exist, so that guards may reject later events for
+    them. Lists up to 20 of the rows that could be checked in that time."""
+    row_positions: list[int]
+    """Positions of the events of `row`, unless there are more than 100,000. An erased row no longer leads to
+    its events, so add these to `positions` to make the request repeatable."""
+    shared: list[str]
+    """The streams in `mixed` and `related` that have timers which may belong to other people. Do not erase
+    them whole."""
     changed: ErasurePlanChanged
     """An example of a row that would change, with its state before and after. Rows are rebuilt as if the
     erased events had never existed."""
@@ -831,6 +848,8 @@ class Group(_Group, total=False):
     """The group delivers no events until it is resumed."""
     held: bool
     """All groups are suspended after a restore or recovery, until `POST /v1/cluster/resume`."""
+    begins: str
+    """The event type that starts the group's workflows. Stored from cluster version 9."""
     delayed: int
     """Number of events waiting for a delayed retry. They block later events with the same ordering key.
     Omitted if zero."""

@@ -33,6 +33,9 @@ export class Run {
     #next = 0;
     #at = 0;
     #time = "";
+    /** The position of the last outcome if it did not advance workflow time, and its value at the last call of `now`. */
+    #lateAt = 0;
+    #nowAt = 0;
     /** The name of the next wait. */
     #name = "";
     #changes = new Map();
@@ -125,6 +128,7 @@ export class Run {
             left: [...this.#ahead.keys()],
             at: this.#at,
             now: this.#time,
+            ...(this.#nowAt > 0 && { now_at: this.#nowAt }), // nodes before release 0.7 reject the field
         };
         this.#reply = await this.#send({ begins, hears, worker, position, fence, attempt, ...place, ...what });
         const { leave, changes = {} } = this.#reply;
@@ -198,6 +202,7 @@ export class Run {
         if (!outcome)
             throw new Error("the node's reply has no outcome");
         this.#time = outcome.time;
+        this.#lateAt = outcome.late ? (outcome.at ?? 0) : 0;
         if (!outcome.at)
             return outcome;
         this.#at = outcome.at;
@@ -206,6 +211,7 @@ export class Run {
         return outcome;
     }
     now() {
+        this.#nowAt = this.#lateAt;
         return new Date(this.#time);
     }
     do(type, effect) {

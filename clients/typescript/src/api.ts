@@ -340,6 +340,8 @@ export type Erasure = {
   related?: string[];
   /** Tags of the erased events that also occur on other events. Only on creation. */
   tagged?: string[];
+  /** The streams in `mixed` and `related` with timers that may belong to other people. Only on creation. */
+  shared?: string[];
   /** `mixed`, `related` and `tagged` may be incomplete. Only on creation. */
   more_left?: boolean;
   /** Up to 1,000 streams that were erased completely. Only on creation and its retries. */
@@ -376,6 +378,21 @@ export type ErasurePlan = {
    * Lists up to 10 of the rows that could be checked in one second.
    */
   stops?: StoppedRow[];
+  /**
+   * Rows of projections with guards that would cease to exist, so that guards may reject later events for
+   * them. Lists up to 20 of the rows that could be checked in that time.
+   */
+  removed?: RemovedRow[];
+  /**
+   * Positions of the events of `row`, unless there are more than 100,000. An erased row no longer leads to
+   * its events, so add these to `positions` to make the request repeatable.
+   */
+  row_positions?: number[];
+  /**
+   * The streams in `mixed` and `related` that have timers which may belong to other people. Do not erase
+   * them whole.
+   */
+  shared?: string[];
   /**
    * An example of a row that would change, with its state before and after. Rows are rebuilt as if the
    * erased events had never existed.
@@ -613,6 +630,8 @@ export type Group = {
   paused?: boolean;
   /** All groups are suspended after a restore or recovery, until `POST /v1/cluster/resume`. */
   held?: boolean;
+  /** The event type that starts the group's workflows. Stored from cluster version 9. */
+  begins?: string;
   /** Number of events currently leased to workers. */
   under_way: number;
   /** Number of events awaiting delivery, including those blocked by a parked event. Capped at 10,000. */
@@ -1153,6 +1172,8 @@ export type ProcessOutcome = {
   /** Position of the event that stores the outcome. Omitted if none is needed. */
   at?: number;
   time: string;
+  /** A deploy inserted this step or wait, so `time` may be earlier than its end. */
+  late?: boolean;
   /** For a step, its event type. */
   step?: string;
   n?: number;
@@ -1209,6 +1230,11 @@ export type ProcessReport = {
   at?: number;
   /** Time of the last outcome that the function received, or of the starting event. */
   now?: string;
+  /**
+   * Position (`at`) of the `late` outcome from which the function last read the current time. Omitted if
+   * that outcome was not late.
+   */
+  now_at?: number;
   /** The worker is about to run the workflow function and requests its history. */
   opens?: boolean;
   starts?: ProcessStep;
@@ -1932,6 +1958,12 @@ export type StoppedRow = {
   position: Position;
   /** Why the event at `position` could not be applied. */
   reason: string;
+  key: string;
+};
+
+/** A projection row that an erasure would remove. */
+export type RemovedRow = {
+  projection: string;
   key: string;
 };
 

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/user"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -15,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/client"
+	"cairn/client/api"
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/words"
 )
@@ -25,6 +28,8 @@ type eraseFlags struct {
 	status, certificate string // erasure IDs passed to --status and --certificate
 	list, wait          bool
 	waitLimit           time.Duration // --timeout if it was given; 0 means no limit
+	resumeFile          string        // see planErasure
+	rowPositions        []uint64      // read from resumeFile
 }
 
 func NewErase(a *cli.App) *cobra.Command {
@@ -129,12 +134,15 @@ func erase(a *cli.App, cmd *cobra.Command, f *eraseFlags, args []string) error {
 	case f.Reason == "" && !f.dryRun:
 		return cli.Usagef(cmd, "--reason is required; it is stored permanently in the log")
 	}
-	return eraseEvents(ctx, a, f)
+	if err = eraseEvents(ctx, a, f); err == nil && !f.dryRun && f.resumeFile != "" {
+		_ = os.Remove(f.resumeFile) // it may not exist
+	}
+	return err
 }
 
 func eraseEvents(ctx context.Context, a *cli.App, f *eraseFlags) error {
 	plan, agreed, err := agreeTo(ctx, a, f.removalFlags, "permanently erase these events?", func(ctx context.Context, c *client.Client) (client.ErasurePlan, error) {
-		p, err := c.PlanErasure(ctx, f.ErasureRequest)
+		p, err := f.planErasure(ctx, c)
 		if err == nil && f.wait {
 			err = checkVerifiable(f, &p)
 		}
@@ -164,6 +172,9 @@ func eraseEvents(ctx context.Context, a *cli.App, f *eraseFlags) error {
 	}
 	if f.Log == "" && len(f.Positions) > 0 { // pin the plan's log ID, so that nothing is erased if the log has been replaced since
 		f.Log = plan.Log
+	}
+	if err := f.saveRow(&plan); err != nil {
+		fmt.Fprintf(a.Stderr, "cairn: this command cannot be repeated if it is interrupted: %v\n", err)
 	}
 	if f.By == "" {
 		if u, err := user.Current(); err == nil {
@@ -223,6 +234,8 @@ func printPlan(w io.Writer, p *client.ErasurePlan, whole bool) bool {
 	}
 	cli.PrintEach(w, "these rows will stop, because their remaining events can't be applied without the erased data; a definition that does not need the data avoids that:",
 		p.Stops, cli.StoppedRowText)
+	cli.PrintEach(w, "these guarded rows will disappear, so guards may reject later events for them; append any closing event before you erase:",
+		p.Removed, func(r api.RemovedRow) string { return words.Printable(r.Key) + " of " + words.Printable(r.Projection) })
 	printNeeding(w, p.Processes)
 	printIdentifying(w, p.Identifying)
 	return true
@@ -236,8 +249,13 @@ func leftText(p *client.ErasurePlan, whole bool) string {
 	if whole {
 		advice = "they appear to be shared with other people; 'cairn read' shows them, and --stream erases them anyway"
 	}
-	cli.PrintList(&b, "these streams also have other events or timers, which stay", p.Mixed, "  "+advice)
-	cli.PrintList(&b, "these streams have other events with the same correlation id, and stay as they are", p.Related,
+	unshared := func(streams []string) []string {
+		return slices.DeleteFunc(slices.Clone(streams), func(stream string) bool { return slices.Contains(p.Shared, stream) })
+	}
+	cli.PrintList(&b, "these streams have related events, which stay, and timers that may belong to other people", p.Shared,
+		"  do not erase them whole; 'cairn read' shows the positions of the events")
+	cli.PrintList(&b, "these streams also have other events or timers, which stay", unshared(p.Mixed), "  "+advice)
+	cli.PrintList(&b, "these streams have other events with the same correlation id, and stay as they are", unshared(p.Related),
 		"  they may repeat the erased data, as AI agents often do; 'cairn read' shows them, and --stream erases them, too")
 	cli.PrintList(&b, "other events with these tags stay", p.Tagged, "  if a tag identifies the same person, --tag erases them, too")
 	if p.MoreLeft {

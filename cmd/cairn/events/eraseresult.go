@@ -44,7 +44,7 @@ func erasedText(e *client.Erasure, whole bool) string {
 		fmt.Fprintf(&b, "ended %s\n", words.Plural(e.Ended.Count, "process", "processes"))
 	}
 	fmt.Fprintf(&b, "erased the data of %s: no node returns them any more\n", words.Counted(e.Events, "event"))
-	b.WriteString(leftText(&client.ErasurePlan{Mixed: e.Mixed, Related: e.Related, Tagged: e.Tagged, MoreLeft: e.MoreLeft}, whole))
+	b.WriteString(leftText(&client.ErasurePlan{Mixed: e.Mixed, Related: e.Related, Shared: e.Shared, Tagged: e.Tagged, MoreLeft: e.MoreLeft}, whole))
 	if all := e.Processes; all != nil {
 		var names []string
 		for _, p := range all.First {
@@ -59,16 +59,15 @@ func erasedText(e *client.Erasure, whole bool) string {
 }
 
 // erasedRowAdvice explains how to complete or verify an erasure by row.
-const erasedRowAdvice = `an erased row cannot be selected again: instead of --row, pass the positions that "cairn read '$erasures' -o json" lists, without --whole-streams`
+const erasedRowAdvice = `only an unfinished command on the same machine can select an erased row again; otherwise, instead of --row, pass the positions that "cairn read '$erasures' -o json" lists, without --whole-streams`
 
-// checkVerifiable returns an error if the plan shows that --wait would fail in a way that repeating the command cannot
-// repair.
+// checkVerifiable returns an error if the plan shows that --wait would fail.
 func checkVerifiable(f *eraseFlags, p *client.ErasurePlan) error {
 	if p.Started == nil {
 		return errors.New("nothing was erased: nodes up to release 0.5 cannot verify an erasure; upgrade all nodes, or omit --wait and use --status")
 	}
 	if f.Row != "" && !f.EndProcesses && p.Started.Count > 0 {
-		return fmt.Errorf("nothing was erased: these events started %s, and an erased row cannot be selected again; add --end-processes, or let the processes finish first",
+		return fmt.Errorf("nothing was erased: these events started %s; add --end-processes, or let the processes finish first",
 			words.Plural(p.Started.Count, "unfinished process", "unfinished processes"))
 	}
 	return nil
