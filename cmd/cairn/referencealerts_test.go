@@ -36,7 +36,16 @@ func TestReference_Alerts(t *testing.T) {
 		if description == "" {
 			t.Errorf("%s has no description that says what to do", rule.Alert)
 		}
-		fmt.Fprintf(&b, "\n### %s\n\n(%s) %s\n", rule.Alert, rule.Labels["severity"], link.ReplaceAllString(description, "[$1]($1)"))
+		fmt.Fprintf(&b, "\n### %s\n\n(%s) %s %s\n", rule.Alert, rule.Labels["severity"], alertCondition(rule.Annotations["summary"]),
+			link.ReplaceAllString(description, "[$1]($1)"))
 	}
 	checkGenerated(t, page, b.String())
+}
+
+// alertCondition returns the first sentence of an alert's summary, with placeholders such as INSTANCE for its template variables.
+func alertCondition(summary string) string {
+	first, _, _ := strings.Cut(strings.TrimSuffix(summary, "."), ". ")
+	label := regexp.MustCompile(`\{\{ \$labels\.(\w+) \}\}`)
+	first = label.ReplaceAllStringFunc(first, func(s string) string { return strings.ToUpper(label.ReplaceAllString(s, "$1")) })
+	return strings.ReplaceAll(first, "{{ $value }}", "N") + "."
 }
