@@ -21,7 +21,7 @@ const callHealth = "health"
 // newMonitor connects a health monitor to this node. It must not run before Raft does.
 func (n *Node) newMonitor() *health.Monitor {
 	return health.NewMonitor(health.Config{
-		Server: n.cfg.NodeID, Interval: max(time.Second, n.cfg.HeartbeatTimeout), Sync: n.probeDisk, Diagnosed: n.diagnosed,
+		Server: n.cfg.NodeID, Interval: max(time.Second, n.cfg.HeartbeatTimeout), Sync: n.probeDisk, CPU: n.cpuTime, Diagnosed: n.diagnosed,
 		State: func() health.State {
 			s := health.State{Servers: membership.Servers(n.raft), Term: n.raft.CurrentTerm(), Leader: string(n.leadership.load().leader)}
 			s.Applied, _ = n.sm.Applied()
@@ -29,7 +29,7 @@ func (n *Node) newMonitor() *health.Monitor {
 			return s
 		},
 		Call: func(ctx context.Context, to raft.Server, body []byte) ([]byte, error) {
-			return n.ask(ctx, to, callHealth, body)
+			return n.network.Call(ctx, n.peerAddress(to.ID, to.Address), callHealth, body)
 		},
 		Reach: func(ctx context.Context, to raft.Server) bool {
 			d, hasConnections := n.network.(wire.Dialer)
@@ -37,6 +37,12 @@ func (n *Node) newMonitor() *health.Monitor {
 		},
 		Ping: func(server string) bool { return n.members.Ping(server) },
 	})
+}
+
+// stored records a write to the Raft log.
+func (n *Node) stored(entries int, bytes int64, took time.Duration) {
+	n.stats.stored(entries, bytes, took)
+	n.health.Writes.Record(took)
 }
 
 // probeDisk syncs one byte next to the Raft log. The file is never read, so an error is not fatal.
@@ -69,7 +75,7 @@ func (n *Node) diagnosed(before, now *health.Diagnosis) {
 	}
 	v := n.leadership.load()
 	if leader := string(v.leader); slices.Contains(now.Unfit, leader) && !slices.Contains(before.Unfit, leader) {
-		n.logger.Warn("replacing the leader: its disk is slow, or it lacks working links to a quorum", "leader", leader, "hint", hint)
+		n.logger.Warn("replacing the leader: it is slow, or it lacks working links to a quorum", "leader", leader, "hint", hint)
 		if v.forward != nil {
 			n.running.Go(func() { n.shortenTimeouts(n.ending, v) })
 		}

@@ -75,3 +75,24 @@ func TestTransfer_ReportsActualLeader(t *testing.T) {
 		}
 	})
 }
+
+// In virtual time, the followers of an unreachable leader give up on it after the heartbeat timeout, and not before.
+func TestHealth_SilentLeaderIsReplacedPromptly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMemCluster(t, 3, func(_ int, cfg *Config) { cfg.HeartbeatTimeout, cfg.LeaseTimeout = 0, 0 })
+		defer c.closeAll()
+		for range 10 {
+			time.Sleep(10 * time.Second)
+			old := c.leader()
+			c.hub.setCut(nodeID(old), true)
+			follower := c.nodes[(old+1)%3]
+			time.Sleep(750 * time.Millisecond)
+			early, _ := follower.Leader()
+			time.Sleep(750 * time.Millisecond)
+			if late, _ := follower.Leader(); early != nodeID(old) || late == early || late == "" {
+				t.Errorf("%s was cut off: the leader is %q after 0.75 s, and %q after 1.5 s", nodeID(old), early, late)
+			}
+			c.hub.setCut(nodeID(old), false)
+		}
+	})
+}

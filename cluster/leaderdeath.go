@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"syscall"
 	"time"
+
+	"cairn/cluster/membership"
 )
 
 // A follower can detect that the leader's process has died long before the heartbeat timeout. It keeps a watch RPC
@@ -13,8 +15,8 @@ import (
 // exits. If the leader's port then refuses connections, no more heartbeats can come, so the follower shortens its
 // timeouts to the leader lease.
 //
-// A leader that is partitioned, paused or slow does not refuse connections, so the normal timeout applies. Raft is safe
-// with any timeout, and pre-vote prevents disruption if the follower is wrong.
+// A leader that is partitioned, paused or slow does not refuse connections, so the normal timeout applies (watchSilence).
+// Raft is safe with any timeout, and pre-vote prevents disruption if the follower is wrong.
 const (
 	callWatch    = "watch"
 	watchTimeout = 40 * time.Second // duration of one watch RPC, after which the follower starts another
@@ -56,6 +58,26 @@ func (n *Node) leaderDied(ctx context.Context, v *leadership) bool {
 	defer cancel()
 	_, err = n.peers.Call(probe, v.forward.addr(), callTerm, []byte(v.leader))
 	return errors.Is(err, syscall.ECONNREFUSED)
+}
+
+// watchSilence starts an election as soon as the leader has been silent for the heartbeat timeout, which Raft's own timer
+// notices up to two timeouts later. The leader must also leave an RPC unanswered, because a pause or a slow write on this
+// node delays heartbeats too. Jitter keeps the followers from campaigning simultaneously. It runs until ctx is done.
+func (n *Node) watchSilence(ctx context.Context) {
+	half := n.cfg.HeartbeatTimeout / 2
+	for membership.Pause(ctx, max(half/2, half-time.Since(n.raft.LastContact())), nil) {
+		v, contact := n.leadership.load(), n.raft.LastContact()
+		if v.forward == nil || time.Since(contact) < half {
+			continue
+		}
+		probe, cancel := context.WithTimeout(ctx, half+rand.N(half/2))
+		_, err := n.network.Call(probe, v.forward.addr(), callTerm, []byte(v.leader))
+		<-probe.Done()
+		if err != nil && ctx.Err() == nil && n.raft.LastContact().Equal(contact) {
+			n.shortenTimeouts(ctx, v)
+		}
+		cancel()
+	}
 }
 
 // serveWatch blocks until the caller cancels or this node shuts down. Followers use the open RPC to detect a crash of

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cairn/cluster/health"
 	"cairn/cluster/storage"
 	"cairn/cluster/wire"
 )
@@ -21,6 +22,7 @@ type replica struct {
 	news    *wire.News
 	commits *wire.Commits
 	stats   *metrics
+	timer   *health.Stopwatch
 
 	installed install   // the last installed snapshot; Raft's FSM goroutine owns this and the next two fields
 	begun     time.Time // when the last snapshot install began
@@ -49,6 +51,7 @@ func (r *replica) Apply(l *raft.Log) any { return r.ApplyBatch([]*raft.Log{l})[0
 // ApplyBatch verifies all entries, waits until they are on the local disk, and applies them. Any error is fatal,
 // because the node must not skip an entry that other nodes have applied.
 func (r *replica) ApplyBatch(logs []*raft.Log) []any {
+	defer r.timer.Start(len(logs))()
 	if err := r.fatal.Check(); err != nil {
 		return allErrors(len(logs), err)
 	}
@@ -77,6 +80,7 @@ func allErrors(n int, err error) []any { return slices.Repeat([]any{err}, n) }
 // Snapshot takes a snapshot of the state machine, unless a fatal error has occurred. In that case Raft counts entries
 // as applied that replica rejected, and would compact them although the snapshot lacks them.
 func (r *replica) Snapshot() (raft.FSMSnapshot, error) {
+	defer r.timer.Start(1)() // entries wait meanwhile
 	if err := r.fatal.Check(); err != nil {
 		return nil, err
 	}

@@ -52,7 +52,7 @@ func Start(ctx context.Context, cfg Config, sm StateMachine, snaps storage.Snaps
 func (n *Node) startStores(_ context.Context, snaps storage.Snapshots) error {
 	o := storage.Options{
 		StableDB: n.cfg.StableDB, WAL: n.cfg.WAL, StallTimeout: n.cfg.StallTimeout, CacheBytes: n.cfg.CacheBytes,
-		Fatal: n.fatal, Stored: n.stats.stored, Accepted: n.news.Add, Logger: n.logger,
+		Fatal: n.fatal, Stored: n.stored, Accepted: n.news.Add, Logger: n.logger,
 		ReleaseSpace: n.cfg.ReleaseSpace, AwaitSpace: n.cfg.AwaitSpace, Tight: n.tight,
 		Ending:  n.ending.Done(),
 		Chained: func() bool { return n.sm.ClusterVersion() >= event.ClusterVersionChained },
@@ -78,7 +78,7 @@ func (n *Node) startStores(_ context.Context, snaps storage.Snapshots) error {
 	if n.fresh && n.cfg.Standby && len(n.cfg.Join) == 0 {
 		return &storage.StartError{Reason: "this standby has no data, and a standby cannot form a cluster", Remedy: "give it the gossip addresses of the cluster as -join"}
 	}
-	n.machine = &replica{StateMachine: n.sm, fatal: n.fatal, log: n.log, news: &n.news, commits: &n.commits, stats: n.stats}
+	n.machine = &replica{StateMachine: n.sm, fatal: n.fatal, log: n.log, news: &n.news, commits: &n.commits, stats: n.stats, timer: &n.health.Applies}
 	n.planSnapshot()
 	return nil
 }
@@ -266,6 +266,7 @@ func (n *Node) startLoops(context.Context, storage.Snapshots) error {
 	n.running.Go(func() { n.followElections(n.ending) })
 	n.running.Go(func() { n.compact(n.ending) })
 	n.running.Go(func() { n.watchLeader(n.ending) })
+	n.running.Go(func() { n.watchSilence(n.ending) })
 	n.running.Go(func() { n.catchUp(n.ending) })
 	n.running.Go(func() { n.health.Run(n.ending) })
 	n.network.Serve(n.serve)

@@ -1,9 +1,9 @@
-// Package health detects lasting partial faults, which Raft's heartbeats do not reveal: a slow disk, a link that works
-// in only one direction, or a link that drops large packets or new connections.
+// Package health detects lasting partial faults, which Raft's heartbeats do not reveal: a node that is much slower than
+// its peers, a link that works in only one direction, or a link that drops large packets or new connections.
 //
-// Each node probes its disk and its links, and exchanges the results with its peers (monitor.go). Pure functions of
-// that evidence decide which nodes should serve and lead (this file), and describe the faults (problems.go). Probes
-// bypass the queues in which requests wait, and disks are compared with each other, so overload is not a fault.
+// Each node measures its disk, its state machine and its links, and exchanges the results with its peers (monitor.go).
+// Pure functions of that evidence decide which nodes should serve and lead (this file and latency.go), and describe the
+// faults (problems.go). Measurements exclude queueing, and nodes are compared with each other, so overload is not a fault.
 //
 // Package cluster acts on a diagnosis only by rejecting requests and dropping Raft messages. A wrong diagnosis can
 // therefore cost availability, but never safety. All exported methods are safe for concurrent use.
@@ -50,13 +50,19 @@ type report struct {
 	Stalled    bool   `json:"stalled"`     // the node applies nothing although another is ahead
 	Full       bool   `json:"full"`        // the node has no disk space for entries
 	DiskError  bool   `json:"disk_error"`  // the node's last faultTicks disk probes failed
-	SlowLeader bool   `json:"slow_leader"` // the node's disk was slow while it led, within the last holdTicks
+	SlowLeader bool   `json:"slow_leader"` // the node was slow while it led, within the last holdTicks
 
-	// SyncLow and SyncHigh are a low and a high estimate of the disk's recent sync latency, or 0 if it is unknown.
-	SyncLow  time.Duration `json:"sync_low"`
-	SyncHigh time.Duration `json:"sync_high"`
+	latencies
+	Links  map[string]link          `json:"links"`  // by the ID of the called server
+	Delays map[string]time.Duration `json:"delays"` // mean delay of pings, by the ID of the called voter
+}
 
-	Links map[string]link `json:"links"` // by the ID of the called server
+// latencies holds low and high estimates of a node's recent latencies. They are 0 if unknown.
+type latencies struct {
+	SyncLow   time.Duration `json:"sync_low"` // of the disk probe
+	SyncHigh  time.Duration `json:"sync_high"`
+	EntryLow  time.Duration `json:"entry_low"` // of storing and applying an entry
+	EntryHigh time.Duration `json:"entry_high"`
 }
 
 // Evidence is what one node knows about the cluster at one moment. It is immutable.
@@ -66,6 +72,7 @@ type Evidence struct {
 	voters  []string
 	silent  int               // number of voters that neither respond to this node nor refuse its connections
 	reports map[string]report // recent reports, including this node's; nodes of release 0.5 send none
+	lagging map[string]lag    // by server ID
 }
 
 // Leader returns the latest leader that any node reports and that has not itself reported stepping down, or "".
@@ -87,9 +94,12 @@ func (e *Evidence) anyAhead(index uint64) bool {
 	return slices.ContainsFunc(e.voters, func(id string) bool { return e.reports[id].Applied > index })
 }
 
-// slow reports whether a server's disk is slow. It compares that disk's low estimate with the others' high estimates,
+// slow reports whether a server is much slower than its peers.
+func (e *Evidence) slow(id string) bool { return e.slowDisk(id) || e.lagging[id].detail != "" }
+
+// slowDisk reports whether a server's disk is slow. It compares that disk's low estimate with the others' high estimates,
 // so that no disk stands out when all slow down or recover at about the same time.
-func (e *Evidence) slow(id string) bool {
+func (e *Evidence) slowDisk(id string) bool {
 	own := e.reports[id].SyncLow
 	return own >= slowSync && slices.ContainsFunc(e.voters, func(other string) bool {
 		high := e.reports[other].SyncHigh
@@ -113,7 +123,7 @@ func (e *Evidence) staysConnected(a, b string) bool {
 	return slices.Contains(both, linkOldOnly) && !slices.Contains(both, linkDown) && !slices.Contains(both, linkSmallOnly)
 }
 
-// canLead reports whether a voter has a healthy disk, and links to enough such voters among alive to form a quorum.
+// canLead reports whether a voter is not slow, and has links to enough such voters among alive to form a quorum.
 func (e *Evidence) canLead(id string, alive []string, linked func(a, b string) bool) bool {
 	votes := 0
 	for _, other := range alive {
@@ -134,19 +144,19 @@ func (e *Evidence) writable() []string {
 	return slices.DeleteFunc(slices.Clone(e.voters), func(id string) bool { return e.reports[id].Full })
 }
 
-// hasCandidate reports whether probes show that some voter can lead. A recent slow leader is no alternative to the
+// hasCandidate reports whether some voter can lead. A recent slow leader is no alternative to the
 // current one, because leadership would rotate if the slowness came from the leader's own load.
-func (e *Evidence) hasCandidate() bool {
+func (e *Evidence) hasCandidate(linked func(a, b string) bool) bool {
 	voters, slowLeader := e.writable(), e.slow(e.Leader())
 	return slices.ContainsFunc(voters, func(id string) bool {
-		return e.canLead(id, voters, e.connects) && !(slowLeader && e.reports[id].SlowLeader)
+		return e.canLead(id, voters, linked) && !(slowLeader && e.reports[id].SlowLeader)
 	})
 }
 
 // unfit returns the voters that should not lead. It returns none unless probes show that another voter can lead,
 // because an impaired leader is better than none.
 func (e *Evidence) unfit() []string {
-	if !e.hasCandidate() {
+	if !e.hasCandidate(e.connects) {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(e.voters), func(id string) bool { return e.canLead(id, e.voters, e.mayConnect) })
@@ -155,8 +165,10 @@ func (e *Evidence) unfit() []string {
 // impairment returns why clients should use another node than this one, or "" if they need not.
 func (e *Evidence) impairment() string {
 	switch leader := e.Leader(); {
-	case e.slow(e.self) && e.hasCandidate():
+	case e.slowDisk(e.self) && e.hasCandidate(e.connects):
 		return "has a slow or hung disk"
+	case e.lagging[e.self].detail != "" && e.hasCandidate(e.mayConnect): // such a node may lack fresh reports
+		return "is much slower than its peers"
 	case e.staysConnected(e.self, leader) && !e.hasQuorum(e.voters):
 		return "" // no node is better off, as in a DNS outage, so established connections are better than none
 	case !e.mayConnect(e.self, leader):

@@ -18,7 +18,7 @@ func evidence(self, voters, faults string) *Evidence {
 	e := &Evidence{self: self, servers: ids, voters: ids, reports: map[string]report{}}
 	has := func(fault string) bool { return slices.Contains(strings.Fields(faults), fault) }
 	for _, id := range ids {
-		r := report{Term: 2, Leader: "a", SyncLow: time.Millisecond, SyncHigh: time.Millisecond, Links: map[string]link{}}
+		r := report{Term: 2, Leader: "a", latencies: latencies{SyncLow: time.Millisecond, SyncHigh: time.Millisecond}, Links: map[string]link{}}
 		r.Full, r.SlowLeader = has(id+"="), has(id+"<")
 		if has(id + "^") {
 			r.Term, r.Leader = 3, ""

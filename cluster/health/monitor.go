@@ -45,6 +45,7 @@ type Config struct {
 	Reach     func(ctx context.Context, to raft.Server) bool                         // opens a new connection to a peer, which Call rarely does
 	Ping      func(server string) bool                                               // probes a peer's gossip port
 	Sync      func() bool                                                            // makes a small durable write and reports success
+	CPU       func() time.Duration                                                   // returns the CPU time that the process has used
 	Diagnosed func(before, now *Diagnosis)                                           // receives each diagnosis; must not block
 }
 
@@ -58,7 +59,10 @@ type Diagnosis struct {
 
 // Monitor collects evidence and keeps a current Diagnosis.
 type Monitor struct {
+	Writes, Applies Stopwatch // the node times its Raft log writes and its state machine with these
+
 	cfg     Config
+	syncs   Stopwatch
 	run     string
 	wake    chan struct{}
 	current atomic.Pointer[Diagnosis]
@@ -66,7 +70,11 @@ type Monitor struct {
 
 	mu         sync.Mutex // guards the following fields, and those of each peer
 	peers      map[string]*peer
-	disk       disk
+	pinged     []raft.Server // the voters that respond, including this node
+	queueing   roundTrips    // this node's pings of itself
+	latencies  latencies     // as of the last tick
+	ticks      int
+	failed     int    // consecutive disk probes that failed
 	applied    uint64 // this node's applied index at the last tick
 	stalled    int    // consecutive ticks in which this node was behind another and applied nothing
 	cutOff     bool   // this node lost its leader and its links to a quorum, and replication has not resumed
@@ -102,6 +110,7 @@ func notify(c chan<- struct{}) {
 // Run probes and diagnoses until ctx is done, and then waits for the probes in progress.
 func (m *Monitor) Run(ctx context.Context) {
 	defer m.probes.Wait()
+	m.probes.Go(func() { m.pingVoters(ctx) })
 	syncs := make(chan struct{}, 1)
 	synced := make(chan struct{})
 	go func() {
@@ -149,7 +158,14 @@ func (m *Monitor) advance(state State, last *Diagnosis) {
 	for _, p := range m.peers {
 		p.advance()
 	}
-	m.disk.sample()
+	m.ticks++
+	syncLow, syncHigh := m.syncs.tick()
+	if last.slowDisk(last.self) { // one fast sync does not show that a slow disk has recovered
+		syncLow = syncHigh
+	}
+	writeLow, writeHigh := m.Writes.tick()
+	applyLow, applyHigh := m.Applies.tick()
+	m.latencies = latencies{syncLow, syncHigh, writeLow + applyLow, writeHigh + applyHigh}
 	leader := last.Leader()
 	behind := last.anyAhead(state.Applied)
 	waiting := m.cutOff && state.Applied == m.applied && (behind || !last.connects(last.self, leader))
@@ -185,23 +201,26 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 	own := report{
 		Server: e.self, Run: m.run, Sequence: last.reports[e.self].Sequence + 1, Links: map[string]link{},
 		Term: state.Term, Leader: state.Leader, Applied: state.Applied, Stalled: m.stalled >= faultTicks && state.Applied == m.applied,
-		Full: state.Full, SlowLeader: m.slowLeader > 0, DiskError: m.disk.failed >= faultTicks,
+		Full: state.Full, SlowLeader: m.slowLeader > 0, DiskError: m.failed >= faultTicks,
+		latencies: m.latencies, Delays: map[string]time.Duration{e.self: m.queueing.sum / delayWindow},
 	}
-	own.SyncLow, own.SyncHigh = m.disk.estimates()
-	if last.slow(e.self) { // one fast sync does not show that a slow disk has recovered
-		own.SyncLow = own.SyncHigh
-	}
-	peers := map[string]*peer{}
+	peers, latest := map[string]*peer{}, map[string]report{e.self: own}
+	m.pinged = nil
 	for _, s := range state.Servers {
 		id := string(s.ID)
 		if e.servers = append(e.servers, id); s.Suffrage == raft.Voter {
 			e.voters = append(e.voters, id)
 		}
+		p := cmp.Or(m.peers[id], &peer{})
+		if s.Suffrage == raft.Voter && p.link() != linkDown && len(state.Servers) > 2 { // two nodes have no links to compare
+			m.pinged = append(m.pinged, s)
+		}
 		if id == e.self {
 			continue
 		}
-		p := cmp.Or(m.peers[id], &peer{})
-		peers[id], own.Links[id] = p, p.link()
+		if peers[id], own.Links[id] = p, p.link(); p.link() != linkDown {
+			own.Delays[id], latest[id] = p.trips.sum/delayWindow, p.report
+		}
 		if s.Suffrage == raft.Voter && p.silent && p.link() == linkDown {
 			e.silent++
 		}
@@ -211,6 +230,8 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 	}
 	slices.Sort(e.servers)
 	m.peers, e.reports[e.self] = peers, own
+	// Use the latest reports even if they are not fresh, because those from and to a lagging node arrive late.
+	e.lagging = m.confirmLagsLocked(&Evidence{voters: e.voters, reports: latest}, last.lagging)
 	d := &Diagnosis{Evidence: e, Impairment: e.impairment(), Stalled: own.Stalled}
 	// After a partition, heartbeats and probes can resume seconds before entries, which wait for a TCP retransmission.
 	if m.cutOff && state.Applied == m.applied && e.anyAhead(state.Applied) {

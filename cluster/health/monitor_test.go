@@ -64,6 +64,7 @@ func watch(t *testing.T, s scenario, check func(second float64, d *Diagnosis)) {
 			c := Config{
 				Server: string(server.ID), Interval: time.Second,
 				Sync: func() bool { return true }, Ping: func(string) bool { return true }, Diagnosed: func(_, _ *Diagnosis) {},
+				CPU:   func() time.Duration { return 0 },
 				Reach: func(context.Context, raft.Server) bool { return true },
 				State: func() State { return State{Servers: servers, Leader: "a", Term: 2, Applied: uint64(10 * second())} },
 				Call: func(ctx context.Context, to raft.Server, body []byte) ([]byte, error) {
@@ -82,7 +83,7 @@ func watch(t *testing.T, s scenario, check func(second float64, d *Diagnosis)) {
 			running.Go(func() { monitors[server.ID].Run(t.Context()) })
 			time.Sleep(310 * time.Millisecond)
 		}
-		for ; second() < 40; time.Sleep(time.Second / 2) {
+		for ; second() < 45; time.Sleep(time.Second / 2) {
 			for _, m := range monitors {
 				check(second(), m.Diagnosis())
 			}
@@ -96,14 +97,24 @@ func TestMonitor(t *testing.T) {
 		want string
 		scenario
 	}{
-		"slow disk":          {"slow-disk:a", slowSyncs(disks{"a": {1500}})},
-		"mostly slow disk":   {"slow-disk:a", slowSyncs(disks{"a": {600, 600, 600, 600, 600, 1}})},
-		"hung disk":          {"slow-disk:a", slowSyncs(disks{"a": {20_000}})},
-		"occasional stalls":  {"", slowSyncs(disks{"a": {2500, 1, 1, 1}})},
-		"equally slow disks": {"", slowSyncs(disks{"a": {1500}, "b": {1000}, "c": {2000}})},
-		"all disks hang":     {"", slowSyncs(disks{"a": {12_000}, "b": {12_000}, "c": {12_000}})},
-		"overloaded node":    {"", callsOfA(func(int) error { time.Sleep(2500 * time.Millisecond); return nil })},
-		"older release":      {"", callsOfA(func(int) error { return &wire.PeerError{Code: wire.CodeNoHandler} })},
+		"slow disk":                     {"slow-disk:a", slowSyncs(disks{"a": {1500}})},
+		"mostly slow disk":              {"slow-disk:a", slowSyncs(disks{"a": {600, 600, 600, 600, 600, 1}})},
+		"hung disk":                     {"slow-disk:a", slowSyncs(disks{"a": {20_000}})},
+		"occasional stalls":             {"", slowSyncs(disks{"a": {2500, 1, 1, 1}})},
+		"equally slow disks":            {"", slowSyncs(disks{"a": {1500}, "b": {1000}, "c": {2000}})},
+		"all disks hang":                {"", slowSyncs(disks{"a": {12_000}, "b": {12_000}, "c": {12_000}})},
+		"overloaded node":               {"", busyA(callsOfA(delay(2500)))},
+		"slightly overloaded node":      {"", busyA(callsOfA(delay(60)))},
+		"busy node with a slow network": {"slow-node:a", busyA(slowLinks("ab ac", 60))},
+		"throttled node":                {"slow-node:a", callsOfA(delay(60))},
+		"equally slow links":            {"", slowLinks("ab ac bc", 300)},
+		"one slow link":                 {"", slowLinks("ab", 100)},
+		"distant node":                  {"", func(c *Config, _ func() bool) { slowLinks("ab ac", 80)(c, func() bool { return true }) }},
+		"occasional pauses": {"", callsOfA(func(int) error {
+			time.Sleep(2*time.Second - time.Duration(time.Now().UnixNano())%(7*time.Second))
+			return nil
+		})},
+		"older release": {"", callsOfA(func(int) error { return &wire.PeerError{Code: wire.CodeNoHandler} })},
 		"large packets": {"large-packets:a", callsOfA(func(size int) error {
 			if size > 1200 {
 				return context.DeadlineExceeded
@@ -141,7 +152,7 @@ func TestMonitor(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			watch(t, c.scenario, func(second float64, d *Diagnosis) {
 				got := summary(d.Problems())
-				if healthy := c.want == "" || second < 10 || second > 36; healthy && got != "" {
+				if healthy := c.want == "" || second < 10 || second > 36 && c.want != "slow-node:a" || second > 42; healthy && got != "" {
 					t.Errorf("second %.1f: %s reports %q, want nothing", second, d.self, got)
 				} else if second > 17 && second < 30 && got != c.want {
 					t.Errorf("second %.1f: %s reports %q, want %q", second, d.self, got, c.want)

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -21,6 +20,7 @@ const paddingBytes = 10_000
 // peer holds the observations of another server.
 type peer struct {
 	report report
+	trips  roundTrips
 	proven bool // a large probe has succeeded
 	silent bool // the last failed probe timed out, so the peer may be running behind a partition
 
@@ -136,8 +136,11 @@ func (m *Monitor) probe(ctx context.Context, s raft.Server, padding int) bool {
 	return true
 }
 
-// Serve handles a peer's probe.
+// Serve handles a peer's probe or ping.
 func (m *Monitor) Serve(_ context.Context, body []byte) ([]byte, error) {
+	if len(body) == 0 {
+		return nil, nil
+	}
 	var r report
 	body, _, _ = bytes.Cut(body, []byte{0})
 	if err := json.Unmarshal(body, &r); err != nil {
@@ -151,47 +154,16 @@ func (m *Monitor) encodeReport() ([]byte, error) {
 	return json.Marshal(m.Diagnosis().reports[m.cfg.Server])
 }
 
-// disk holds the observations of this node's disk.
-type disk struct {
-	begun   time.Time       // start of the sync in progress; zero if there is none
-	took    time.Duration   // latency of the last completed sync; 0 if unknown
-	failed  int             // consecutive syncs that failed
-	samples []time.Duration // one for each of the last faultTicks ticks
-}
-
-// sample records the current latency. A sync in progress counts, because it never completes on a hung disk.
-func (d *disk) sample() {
-	took := d.took
-	if !d.begun.IsZero() {
-		took = max(took, time.Since(d.begun))
-	}
-	if d.samples = append(d.samples, took); len(d.samples) > faultTicks {
-		d.samples = d.samples[1:]
-	}
-}
-
-// estimates returns the lowest and the second highest sample, so that one outlier raises neither.
-func (d *disk) estimates() (low, high time.Duration) {
-	if len(d.samples) < faultTicks {
-		return 0, 0
-	}
-	sorted := slices.Sorted(slices.Values(d.samples))
-	return sorted[0], sorted[faultTicks-2]
-}
-
 // probeDisk times one sync for each request.
 func (m *Monitor) probeDisk(requests <-chan struct{}) {
 	for range requests {
-		m.mu.Lock()
-		m.disk.begun = time.Now()
-		m.mu.Unlock()
+		begun, stop := time.Now(), m.syncs.Start(1)
 		ok := m.cfg.Sync()
-		m.mu.Lock()
-		m.disk.took, m.disk.begun = max(time.Since(m.disk.begun), time.Microsecond), time.Time{}
-		m.disk.failed = streak(m.disk.failed, !ok)
-		if !ok && m.disk.took < slowSync { // a quick failure does not show that the disk is fast
-			m.disk.took = 0
+		if stop(); !ok && time.Since(begun) < slowSync {
+			m.syncs.Record(0) // a quick failure does not show that the disk is fast
 		}
+		m.mu.Lock()
+		m.failed = streak(m.failed, !ok)
 		m.mu.Unlock()
 	}
 }

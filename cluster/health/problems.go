@@ -17,7 +17,7 @@ type Problem struct {
 }
 
 // Kinds lists the values of Problem.Kind.
-var Kinds = []string{"unreachable", "link", "large-packets", "new-connections", "gossip", "slow-disk", "disk-error", "stalled", "no-leader", "leader-critical"}
+var Kinds = []string{"unreachable", "link", "large-packets", "new-connections", "gossip", "slow-disk", "slow-node", "disk-error", "stalled", "no-leader", "leader-critical"}
 
 // Problems returns the faults that the evidence shows, causes before consequences.
 func (e *Evidence) Problems() []Problem {
@@ -32,12 +32,14 @@ func (e *Evidence) Problems() []Problem {
 	}
 	leader := e.Leader()
 	for _, id := range e.servers {
-		if r := e.reports[id]; e.slow(id) {
+		if r := e.reports[id]; e.slowDisk(id) {
 			add("slow-disk", id, fmt.Sprintf("has a slow or hung disk: a sync takes %s or more", r.SyncLow.Round(10*time.Millisecond)))
 		} else if r.DiskError && !r.Full {
 			add("disk-error", id, "cannot write a file: check its disk and its limit on open files; its log output has the error")
 		} else if r.Stalled && e.mayConnect(id, leader) && slices.Contains(e.voters, id) {
 			add("stalled", id, "is behind other nodes and applies no entries: unless it is downloading a snapshot, read its log output")
+		} else if e.slow(id) {
+			add("slow-node", id, e.lagging[id].detail)
 		}
 	}
 	switch {

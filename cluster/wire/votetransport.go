@@ -37,7 +37,7 @@ type Unfit func(server string) bool
 
 func (u Unfit) drops(h raft.RPCHeader) bool { return u != nil && u(string(h.ID)) }
 
-var errUnfit = errors.New("the sender must not lead: its disk is slow, or it lacks working links to a quorum")
+var errUnfit = errors.New("the sender must not lead: it is slow, or it lacks working links to a quorum")
 
 // Contacts provides the membership state with which VoteTransport filters Raft requests.
 type Contacts interface {

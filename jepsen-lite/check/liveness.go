@@ -11,7 +11,7 @@ import (
 
 var liveness = checker{
 	"liveness",
-	"From 10 s into a partial fault, some node serves, every ready node serves within 1 s, every status names the fault, and the leader does not change. Equally slow nodes stay ready and keep their leader.",
+	"From 10 s into a partial fault, some node serves, every ready node serves within 1 s, every status names the fault, and the leader does not change. If one node is slow, a writer gets half of its normal rate. Equally slow nodes stay ready and keep their leader.",
 	checkLiveness,
 }
 
@@ -22,16 +22,17 @@ const (
 )
 
 func checkLiveness(v *evidence, _ Options, verdict *Verdict) {
-	probes := 0
+	probes, rates := 0, ""
 	for i := range v.h.Episodes {
 		e := &episode{Episode: &v.h.Episodes[i], evidence: v, verdict: verdict, reported: map[string]bool{}}
 		e.checkService()
 		e.checkProgress()
 		e.checkStatuses()
 		e.checkLeaders()
+		rates += e.checkRate()
 		probes += len(e.Probes)
 	}
-	verdict.Detail = fmt.Sprintf("%s in %s", count(probes, "probe"), count(len(v.h.Episodes), "episode"))
+	verdict.Detail = fmt.Sprintf("%s in %s", count(probes, "probe"), count(len(v.h.Episodes), "episode")) + rates
 }
 
 // episode checks one history.Episode.
@@ -94,6 +95,21 @@ func (e *episode) checkService() {
 	e.verdict.problem("%s: no node was ready and served throughout", e.Fault)
 }
 
+// checkRate requires that one writer gets at least half of its normal rate, and describes both rates.
+func (e *episode) checkRate() string {
+	if e.Normal == (history.Pace{}) {
+		return ""
+	}
+	rate := func(p history.Pace) float64 {
+		return float64(p.Appends) / max(e.evidence.given(p.Start, p.End), 1).Seconds()
+	}
+	text := fmt.Sprintf("%s: one writer made %.0f appends/s, and %.0f before the fault", e.Fault, rate(e.Writer), rate(e.Normal))
+	if e.Normal.Appends == 0 || 2*rate(e.Writer) < rate(e.Normal) {
+		e.verdict.problem("%s", text)
+	}
+	return "; " + text
+}
+
 // checkProgress requires that an overloaded cluster still acknowledges appends, although some may time out.
 func (e *episode) checkProgress() {
 	if e.Expect != history.Overloaded || len(e.Probes) == 0 {
@@ -151,7 +167,7 @@ func (e *episode) checkLeaders() {
 		if term > 0 {
 			elections++
 			// An election at the end of the grace period only shows in the next status.
-			if e.due(max(e.Start, s.At-serveTime)) || elections > maxElections {
+			if e.due(max(e.Start, s.At-serveTime)) || elections > maxElections && !e.Unsteady {
 				e.problem(s.Leader, s.At, "leadership is not stable: won election %d of the episode, in term %d", elections, s.Term)
 			}
 		}

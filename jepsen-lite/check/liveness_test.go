@@ -12,6 +12,7 @@ func degraded() history.Episode {
 	const s = time.Second
 	return history.Episode{
 		Fault: "leader-slow-disk", Expect: history.Degraded, Suspects: []string{"n1"}, Fragile: true, Start: 100 * s,
+		Normal: history.Pace{Start: 99 * s, End: 100 * s, Appends: 100}, Writer: history.Pace{Start: 110 * s, End: 113 * s, Appends: 150},
 		Probes: []history.Probe{
 			{Node: "n1", At: 109 * s, Ready: true, Failed: "timeout"},
 			{Node: "n1", At: 110 * s, Failed: "no-leader"},
@@ -47,6 +48,7 @@ func TestLiveness(t *testing.T) {
 		{"all are unready", with(func(e *history.Episode) { e.Probes[2].Ready = false }), "no node was ready"},
 		{"the client fails", with(func(e *history.Episode) { e.Probes[3].Failed = "timeout" }), "does not find"},
 		{"the client stalls twice", with(func(e *history.Episode) { e.Probes = append(e.Probes, e.Probes[3]) }), "keeps returning"},
+		{"a slow writer", with(func(e *history.Episode) { e.Writer.Appends = 147 }), "49 appends/s"},
 		{"too short", with(func(e *history.Episode) { e.Probes = e.Probes[:1] }), "no node was probed"},
 		{"no status", with(func(e *history.Episode) { e.Statuses[2].Error = "timeout" }), "no status"},
 		{"no suspect", with(func(e *history.Episode) { e.Statuses[2].Suspects = nil }), "suspects []"},

@@ -72,7 +72,12 @@ func (v *volume) Read(_ <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.Read
 }
 
 func (v *volume) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
-	torn, errno := v.faults.meet(Write, in.Pid)
+	name := ""
+	if n, code := v.held(in.NodeId); code.Ok() {
+		name = n.name
+		v.mu.RUnlock()
+	}
+	torn, errno := v.faults.meetFile(Write, in.Pid, name)
 	if errno != 0 {
 		return 0, fuse.Status(errno)
 	}

@@ -41,9 +41,10 @@ const (
 
 // Fault is something wrong with the disk. Ops are the operations that EIO and Stall affect.
 type Fault struct {
-	Kind Kind
-	Ops  Ops
-	For  time.Duration // Stall delays each operation by at most about this long; 0 = no limit
+	Kind   Kind
+	Ops    Ops
+	Suffix string        // if set, the fault affects only writes to files whose names end with it
+	For    time.Duration // Stall delays each operation by at most about this long; 0 = no limit
 }
 
 // active is a fault that is switched on.
@@ -114,8 +115,14 @@ func (f *faults) close() {
 // must hold no lock. If errno is not 0, the operation must not take place. ECANCELED means that the
 // power failed or the process was killed, so that nobody waits for the result.
 func (f *faults) meet(op Ops, pid uint32) (torn bool, errno unix.Errno) {
+	return f.meetFile(op, pid, "")
+}
+
+// meetFile is meet for an operation on the file with the given name.
+func (f *faults) meetFile(op Ops, pid uint32, name string) (torn bool, errno unix.Errno) {
 	for _, a := range *f.now.Load() {
 		switch {
+		case !strings.HasSuffix(name, a.Suffix):
 		case a.Kind == Torn:
 			torn = torn || op == Write
 		case a.Ops&op == 0:

@@ -25,9 +25,19 @@ type Episode struct {
 	Expect   Expectation   `json:"expect"`
 	Suspects []string      `json:"suspects,omitempty"` // every status must name one of these nodes
 	Fragile  bool          `json:"fragile,omitempty"`  // one more failure can stop the cluster
+	Unsteady bool          `json:"unsteady,omitempty"` // the fault itself causes elections until it is detected
+	Normal   Pace          `json:"normal,omitzero"`    // before the fault; if it is set, Writer is measured too
+	Writer   Pace          `json:"writer,omitzero"`    // after the grace period
 	Start    time.Duration `json:"start"`
 	Probes   []Probe       `json:"probes"`
 	Statuses []Status      `json:"statuses"` // in the order of their arrival
+}
+
+// Pace is the number of sequential appends that one writer completed in a period.
+type Pace struct {
+	Start   time.Duration `json:"start"`
+	End     time.Duration `json:"end"`
+	Appends int           `json:"appends"`
 }
 
 // AnyNode is the Node of requests by a client that retries and fails over.

@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
+	"cairn/internal/sleep"
 	"cairn/jepsen-lite/disk"
 	"cairn/jepsen-lite/history"
+	"cairn/jepsen-lite/lab"
 	"cairn/jepsen-lite/partial"
 	"cairn/jepsen-lite/workload"
 )
@@ -39,9 +43,16 @@ func (w *World) Partial(ctx context.Context, names []string, voters int, load *w
 		}
 		followers := slices.DeleteFunc(numbers(w.free()), func(n int) bool { return n == leader.Number() || n > voters })
 		f := partial.New(name, append([]int{leader.Number()}, followers...), w.rng)
+		e := f.Episode(voters, 0)
+		if f.Drag.Node > 0 {
+			if e.Normal, err = load.Pace(ctx); err != nil {
+				return err
+			}
+		}
 		w.Logger.Info("fault", "nemesis", "partial", "what", f.Name, "leader", leader.Name(), "suspects", f.Suspects)
 		s := &struck{w.degrade(f), "partial", w.Recorder.Now()}
-		if err := errors.Join(observe(f.Episode(voters, s.start)), w.heal(ctx, s), w.whole(ctx)); err != nil {
+		e.Start = s.start
+		if err := errors.Join(observe(e), w.heal(ctx, s), w.whole(ctx)); err != nil {
 			return err
 		}
 	}
@@ -50,8 +61,9 @@ func (w *World) Partial(ctx context.Context, names []string, voters int, load *w
 
 // degrade begins a partial fault.
 func (w *World) degrade(f partial.Fault) *fault {
+	var outages atomic.Int64
 	effects := func() int64 {
-		sum := int64(w.Lab.Traffic().Cut)
+		sum := int64(w.Lab.Traffic().Cut+w.Lab.Traffic().Lost) + outages.Load()
 		for _, d := range w.Disks {
 			sum += d.Counters().Stalled
 		}
@@ -60,6 +72,9 @@ func (w *World) degrade(f partial.Fault) *fault {
 	active, before := &fault{what: f.Name}, effects()
 	w.Lab.Firewall(f)
 	var releases []func()
+	if f.Drag.Node > 0 {
+		releases = append(releases, w.drag(f.Drag, &outages))
+	}
 	for n, latency := range f.Disks {
 		releases = append(releases, w.Disks[n].Inject(disk.Fault{Kind: disk.Stall, Ops: disk.Sync, For: latency}))
 		if latency > partialTime { // only a hung disk justifies an exit
@@ -71,7 +86,44 @@ func (w *World) degrade(f partial.Fault) *fault {
 		for _, release := range releases {
 			release()
 		}
-		return map[string]int64{"packets dropped or syncs delayed": effects() - before}, w.start(active.nodes)
+		return map[string]int64{"packets dropped or operations delayed": effects() - before}, w.start(active.nodes)
 	}
 	return active
+}
+
+// drag slows down a node until release is called, and counts its outages.
+func (w *World) drag(d partial.Drag, outages *atomic.Int64) (release func()) {
+	var links []lab.Link
+	for _, other := range numbers(w.Lab.Nodes()) {
+		if other != d.Node {
+			links = append(links, lab.Link{From: d.Node, To: other}, lab.Link{From: other, To: d.Node})
+		}
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var cycles sync.WaitGroup
+	repeat := func(c partial.Cycle, down, up func()) {
+		cycles.Go(func() {
+			for c.Down > 0 && ctx.Err() == nil {
+				outages.Add(1)
+				down()
+				_ = sleep.For(ctx, c.Down) // the loop condition handles cancellation
+				up()
+				_ = sleep.For(ctx, c.Up)
+			}
+		})
+	}
+	node := w.Lab.Node(d.Node)
+	repeat(d.Flap, func() { w.Lab.Cut(links...) }, func() { w.Lab.Restore(links...) })
+	repeat(d.Throttle, func() { _ = node.Pause() }, node.Resume) // the processes checker reports a node that has exited
+	w.Lab.Degrade(lab.Quality{Loss: float64(d.Loss) / 100}, links...)
+	unblock := func() {}
+	if d.Apply > 0 {
+		unblock = w.Disks[d.Node].Inject(disk.Fault{Kind: disk.Stall, Ops: disk.Write, Suffix: ".seg", For: d.Apply})
+	}
+	return func() {
+		cancel()
+		cycles.Wait()
+		unblock()
+		w.Lab.Degrade(lab.Quality{}, links...)
+	}
 }

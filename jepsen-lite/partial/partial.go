@@ -1,4 +1,4 @@
-// Package partial describes lasting partial faults: firewall rules, packet-size limits and slow disks that leave a healthy,
+// Package partial describes lasting partial faults: firewall rules, packet loss and slow nodes that leave a healthy,
 // mutually connected majority. It only describes them. Package sim injects them into simulated nodes, and package nemesis
 // into real ones. Nodes are identified by their numbers, from 1 on.
 package partial
@@ -40,11 +40,30 @@ type Rule struct {
 	Opens                  bool // matches only new TCP connections, so established ones continue
 }
 
-// Fault is a set of firewall rules and slow disks.
+// Cycle is a periodic outage, which begins with the fault. The zero value has none.
+type Cycle struct{ Down, Up time.Duration }
+
+// Left returns how long the current outage continues at a time since the start of the fault, or 0 between outages.
+func (c Cycle) Left(at time.Duration) time.Duration { return max(0, c.Down-at%max(1, c.Down+c.Up)) }
+
+// Drag slows down one node, although its disk syncs quickly and all its links work most of the time.
+type Drag struct {
+	Node     int
+	Loss     int           // percent of the packets between it and its peers that are lost
+	Flap     Cycle         // outages of its links to its peers
+	Throttle Cycle         // pauses of its process
+	Apply    time.Duration // latency of each write to its event log
+}
+
+// Affects reports whether the slow node is at one end of a link.
+func (d Drag) Affects(from, to int) bool { return d.Node == from || d.Node == to }
+
+// Fault is a set of firewall rules, slow disks and a slow node.
 type Fault struct {
 	Name  string
 	Rules []Rule
 	Disks map[int]time.Duration // fsync latency by node
+	Drag  Drag
 	// Suspects are the faulty nodes, or both ends of a faulty link. The status must name one of them, if there are any.
 	Suspects []int
 }
@@ -69,7 +88,8 @@ func (f Fault) Episode(voters int, start time.Duration) history.Episode {
 	for _, n := range f.Suspects {
 		e.Suspects = append(e.Suspects, fmt.Sprintf("n%d", n))
 	}
-	hitsRaft := len(f.Disks) > 0 || slices.ContainsFunc(f.Rules, func(r Rule) bool { return r.Port != GossipPort })
+	e.Unsteady = f.Drag.Loss > 0 || f.Drag.Flap.Down > 0
+	hitsRaft := f.Drag.Node > 0 || len(f.Disks) > 0 || slices.ContainsFunc(f.Rules, func(r Rule) bool { return r.Port != GossipPort })
 	e.Fragile = voters == 3 && hitsRaft
 	return e
 }
@@ -110,6 +130,8 @@ func catalogue(nodes []int) []Fault {
 	cut := func(name string, a, b int) Fault {
 		return Fault{Name: name, Rules: []Rule{{From: a, To: b}, {From: b, To: a}}, Suspects: []int{a, b}}
 	}
+	drag := func(name string, d Drag) Fault { return Fault{Name: name, Drag: d, Suspects: []int{d.Node}} }
+	const ms = time.Millisecond
 	callsTo := func(node, port int) (rules []Rule) {
 		for _, n := range nodes {
 			rules = append(rules, Rule{From: n, To: node, Caller: n, Port: port})
@@ -134,6 +156,13 @@ func catalogue(nodes []int) []Fault {
 		network("leader-mute", leader, Rule{From: leader}),
 		network("leader-new-connections", leader, Rule{To: leader, Opens: true}),
 		network("follower-new-connections", follower, Rule{From: follower, Opens: true}, Rule{To: follower, Opens: true}),
+		drag("leader-stalled-apply", Drag{Node: leader, Apply: hung}),
+		drag("leader-slow-apply", Drag{Node: leader, Apply: 200 * ms}),
+		drag("leader-loss-10", Drag{Node: leader, Loss: 10}),
+		drag("leader-loss-30", Drag{Node: leader, Loss: 30}),
+		drag("leader-flapping", Drag{Node: leader, Flap: Cycle{800 * ms, 1500 * ms}}),
+		drag("leader-throttled", Drag{Node: leader, Throttle: Cycle{96 * ms, 4 * ms}}),
+		drag("follower-loss-20", Drag{Node: follower, Loss: 20}),
 		disk("all-disks-slow", slow, nodes...), // a control: no node is better than another, so nothing may change
 	}
 }

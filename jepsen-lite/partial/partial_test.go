@@ -14,7 +14,7 @@ func healthy(f Fault, nodes []int, set uint) bool {
 				continue
 			}
 			for _, caller := range []int{0, a, b} {
-				if f.Disks[a] > 0 || f.Drops(Packet{a, b, caller, RaftPort, 9000, true}) || f.Drops(Packet{a, b, caller, GossipPort, 9000, true}) {
+				if f.Disks[a] > 0 || f.Drag.Node == a || f.Drops(Packet{a, b, caller, RaftPort, 9000, true}) || f.Drops(Packet{a, b, caller, GossipPort, 9000, true}) {
 					return false
 				}
 			}

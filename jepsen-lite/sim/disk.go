@@ -36,6 +36,7 @@ type disk struct {
 	delay func()       // blocks for the duration of a sync
 	fuse  atomic.Int64 // number of changes until burn is called; 0 = never
 	burn  func()
+	apply func() // blocks for the duration of a write to a segment; may be nil
 }
 
 func newDisk(fs vfs.FS, delay, burn func()) *disk {
@@ -57,6 +58,9 @@ func (d *disk) before(op errorfs.Op) error {
 	}
 	if op.Kind == errorfs.OpFileSyncData && strings.HasSuffix(op.Path, ".seg") {
 		d.delay()
+	}
+	if op.Kind == errorfs.OpFileWriteAt && strings.HasSuffix(op.Path, ".seg") && d.apply != nil {
+		d.apply()
 	}
 	return nil
 }

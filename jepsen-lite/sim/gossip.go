@@ -55,7 +55,7 @@ func (g *gossip) WriteToAddress(b []byte, a memberlist.Address) (time.Time, erro
 		return now, nil
 	}
 	p := &packet{Buf: append([]byte(nil), b...), From: &net.UDPAddr{IP: net.ParseIP(e.address), Port: partial.GossipPort}}
-	time.AfterFunc(n.delayLocked(w), func() { n.deliver(host, p) })
+	time.AfterFunc(n.delayLocked(w)+n.dragLocked(w), func() { n.deliver(host, p) })
 	return now, nil
 }
 

@@ -90,6 +90,7 @@ func (h *host) start(fuse int64) {
 			h.world.powerLoss(h)
 		}
 	})
+	r.disk.apply = h.awaitApply
 	r.disk.fuse.Store(fuse)
 	h.run = r
 	h.past.Go(r.live)

@@ -29,6 +29,7 @@ type network struct {
 	ends     map[string]*endpoint // by address; under mu
 	links    map[way]quality      // under mu
 	firewall partial.Fault        // under mu
+	began    time.Time            // when firewall was set; under mu
 	changed  chan struct{}        // closed and replaced when links or firewall change; under mu
 
 	held, lost, slowed atomic.Int64 // messages that waited, packets that were lost, messages that were delayed
@@ -60,7 +61,7 @@ func (n *network) set(links map[way]quality) {
 // setFirewall replaces the rules that drop packets, and heals all links.
 func (n *network) setFirewall(f partial.Fault) {
 	n.mu.Lock()
-	n.firewall = f
+	n.firewall, n.began = f, time.Now()
 	n.mu.Unlock()
 	n.set(nil)
 }
@@ -151,6 +152,7 @@ func (e *endpoint) send(done, shut <-chan struct{}, to string, m message) (*endp
 	for first := true; ; first = false {
 		n.mu.Lock()
 		blocked, changed, delay := n.blocksLocked(way{e.address, to}, m), n.changed, n.delayLocked(way{e.address, to})
+		drag := n.dragLocked(way{e.address, to})
 		n.mu.Unlock()
 		switch {
 		case e.killed():
@@ -168,6 +170,12 @@ func (e *endpoint) send(done, shut <-chan struct{}, to string, m message) (*endp
 				return nil, errReset
 			case <-shut:
 				return nil, errReset
+			}
+		case drag > 0:
+			select {
+			case <-time.After(drag):
+			case <-done:
+				return nil, errTimeout
 			}
 		}
 		time.Sleep(delay)

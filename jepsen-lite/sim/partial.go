@@ -34,14 +34,49 @@ func (w *world) lasting(o Options, work *workload.Run) {
 		}
 	}
 	f, idle := partial.New(o.Fault, nodes, rng), time.Duration(0)
-	if o.idle() {
+	if o.idle() && f.Drag.Apply == 0 { // only entries reveal a slow Apply
 		idle = history.Degraded.Grace()
 	}
+	e := f.Episode(len(nodes), 0)
+	if f.Drag.Node > 0 {
+		var err error
+		if e.Normal, err = work.Pace(context.Background()); err != nil {
+			w.fail("%v", err)
+		}
+	}
 	w.log.note("nemesis: %s; %s is the leader, and the suspects are %v", f.Name, leader.host.name, f.Suspects)
-	observe(f.Episode(len(nodes), inject(f)), o.Length, idle)
+	e.Start = inject(f)
+	observe(e, o.Length, idle)
 
 	w.log.note("nemesis: healed")
 	healed := history.Episode{Fault: "healed " + f.Name, Expect: history.Healed, Start: inject(partial.Fault{})}
 	time.Sleep(history.Healed.Grace())
 	observe(healed, 2*time.Second, 0)
+}
+
+// retransmission is the initial retransmission timeout of TCP on Linux. It doubles with each attempt.
+const retransmission = 200 * time.Millisecond
+
+// dragLocked returns how long a slow node delays a message. A throttled node is modelled by the messages that wait for it.
+func (n *network) dragLocked(w way) (delay time.Duration) {
+	d, at := n.firewall.Drag, time.Since(n.began)
+	if !d.Affects(numberAt(w.from), numberAt(w.to)) {
+		return 0
+	}
+	for delay < raftTimeout && (d.Flap.Left(at+delay) > 0 || n.rng.IntN(100) < d.Loss) {
+		delay = 2*delay + retransmission
+	}
+	return delay + d.Throttle.Left(at+delay)
+}
+
+// awaitApply blocks for as long as a write to the event log takes. A hung write ends when the fault is healed.
+func (h *host) awaitApply() {
+	for n, began := h.world.net, time.Now(); ; time.Sleep(100 * time.Millisecond) {
+		n.mu.Lock()
+		d := n.firewall.Drag
+		n.mu.Unlock()
+		if d.Node != h.number || time.Since(began) >= d.Apply {
+			return
+		}
+	}
 }

@@ -18,6 +18,7 @@ import (
 
 const (
 	probeEvery = time.Second
+	paceTime   = 2500 * time.Millisecond // longer than the period of any fault
 	// failover is how long a client with default settings may take to find a node that serves. It allows for one attempt
 	// that times out.
 	failover = 5 * time.Second
@@ -26,12 +27,7 @@ const (
 // Observe probes every node until ctx is done, and records the episode. It sends no appends or reads during the initial idle
 // period, so that the cluster has to detect a fault without traffic. Calls must not overlap.
 func (r *Run) Observe(ctx context.Context, e history.Episode, idle time.Duration) error {
-	var urls []string
-	for _, n := range r.opts.Nodes {
-		urls = append(urls, n.URL)
-	}
-	// Like an application, this client has default settings and discovers the other nodes.
-	roaming, err := r.opts.Dial.client(client.Config{Nodes: urls, Token: r.opts.Nodes[0].Token})
+	roaming, err := r.roamingClient()
 	if err != nil {
 		return err
 	}
@@ -42,8 +38,7 @@ func (r *Run) Observe(ctx context.Context, e history.Episode, idle time.Duration
 	var mu sync.Mutex // guards e
 	var probers sync.WaitGroup
 	repeat := func(after time.Duration, step func(*actor, context.Context)) {
-		r.actors++
-		a := r.newActor(r.actors, "probe", &group{})
+		a := r.newProber()
 		probers.Go(func() {
 			if sleep.For(ctx, after) == nil {
 				a.run(ctx, probeEvery, step)
@@ -59,6 +54,14 @@ func (r *Run) Observe(ctx context.Context, e history.Episode, idle time.Duration
 		})
 	}
 	probe(roaming, history.AnyNode)
+	if e.Normal != (history.Pace{}) {
+		writer := r.newProber()
+		probers.Go(func() {
+			if sleep.For(ctx, e.Expect.Grace()) == nil {
+				e.Writer = writer.pace(ctx, roaming, paceTime)
+			}
+		})
+	}
 	for i, n := range r.opts.Nodes {
 		probe(r.clients[i], n.Name)
 		repeat(0, func(_ *actor, ctx context.Context) {
@@ -76,6 +79,51 @@ func (r *Run) Observe(ctx context.Context, e history.Episode, idle time.Duration
 	return nil
 }
 
+// roamingClient returns a client that has default settings and discovers the other nodes, as that of an application does.
+func (r *Run) roamingClient() (*client.Client, error) {
+	var urls []string
+	for _, n := range r.opts.Nodes {
+		urls = append(urls, n.URL)
+	}
+	return r.opts.Dial.client(client.Config{Nodes: urls, Token: r.opts.Nodes[0].Token})
+}
+
+func (r *Run) newProber() *actor {
+	r.actors++
+	return r.newActor(r.actors, "probe", &group{})
+}
+
+// Pace measures the rate of one writer for a second. It must not overlap with Observe.
+func (r *Run) Pace(ctx context.Context) (history.Pace, error) {
+	c, err := r.roamingClient()
+	if err != nil {
+		return history.Pace{}, err
+	}
+	defer c.Close()
+	return r.newProber().pace(ctx, c, time.Second), nil
+}
+
+// pace appends sequentially for the given time.
+func (a *actor) pace(ctx context.Context, c *client.Client, length time.Duration) history.Pace {
+	p := history.Pace{Start: a.of.opts.Recorder.Now()}
+	for p.End = p.Start; p.End < p.Start+length && ctx.Err() == nil; {
+		op := a.appendProbe(ctx, c, history.AnyNode, 10)
+		if p.End = op.End; op.Outcome == history.OK {
+			p.Appends++
+		}
+	}
+	return p
+}
+
+// appendProbe appends one event of the given size to the actor's own stream.
+func (a *actor) appendProbe(ctx context.Context, c *client.Client, node string, size int) history.Op {
+	_, op := a.appendWith(ctx, c, node, event.Append{Events: []event.Event{a.event(a.name("probe-%d", a.number), "Noted", 0, size)}})
+	if node == history.AnyNode && op.Append.Duplicate {
+		a.of.opts.Recorder.Op(op.EarlierAttempt())
+	}
+	return op
+}
+
 // probe checks whether a node is ready and whether it serves. The safety checkers also see its appends.
 func (a *actor) probe(ctx context.Context, c *client.Client, node string) history.Probe {
 	ctx, cancel := context.WithTimeout(ctx, failover)
@@ -84,10 +132,7 @@ func (a *actor) probe(ctx context.Context, c *client.Client, node string) histor
 	p.Ready = node == history.AnyNode || c.Ready(ctx) == nil
 	stream := a.name("probe-%d", a.number)
 	for _, size := range []int{10, 20_000} {
-		_, op := a.appendWith(ctx, c, node, event.Append{Events: []event.Event{a.event(stream, "Noted", 0, size)}})
-		if node == history.AnyNode && op.Append.Duplicate {
-			a.of.opts.Recorder.Op(op.EarlierAttempt())
-		}
+		op := a.appendProbe(ctx, c, node, size)
 		p.Slowest = max(p.Slowest, op.End-op.Start)
 		if op.Outcome != history.OK {
 			p.Failed = fmt.Sprintf("append of %d bytes: %s", size, op.Detail)
