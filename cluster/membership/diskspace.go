@@ -89,6 +89,9 @@ func diskFull(low []string, rooms map[string]space.Room) *wire.DiskFullError {
 	disks := make([]string, len(low))
 	for i, id := range low {
 		disks[i] = fmt.Sprintf("%s has %d MiB free, %d MiB are reserved", nodeid.Of(id), rooms[id].Free/mib, rooms[id].Reserve/mib)
+		if cause := rooms[id].Cause; cause != "" {
+			disks[i] = nodeid.Of(id) + ": " + cause
+		}
 	}
 	return &wire.DiskFullError{Detail: "too few disks have space for appends (" + strings.Join(disks, "; ") +
 		"); nothing was written. Free some space there, or enlarge the disks: appends then work again"}

@@ -98,3 +98,22 @@ func TestProcess_Quota(t *testing.T) {
 	l.writers[0].pending = append(l.writers[0].pending, "other")
 	l.checkNodes()
 }
+
+func TestProcess_NoInodes(t *testing.T) {
+	sample.Scenario(t, 1)
+	t.Parallel()
+	disk := newSmallDisk(t, "400m,nr_inodes=300")
+	c := newCluster(t, 1, small...)
+	p := c.nodes[0]
+	disk.on(p)
+	c.up()
+	body := `{"type":"Added","data":"` + strings.Repeat("x", 8000) + `"}`
+	eventually.True(t, "a rejection and a status that name the inodes", func() bool {
+		disk.run("sh", "-c", "seq -f "+disk.dir+"/foreign-%g 300 | xargs touch || true")
+		a, _ := p.request(t.Context(), http.MethodPost, "/v1/streams/a-1/events", body)
+		return strings.Contains(a.String(), "out of inodes") && strings.Contains(p.mustGet("/v1/cluster").String(), "out of inodes")
+	})
+	disk.run("sh", "-c", "rm "+disk.dir+"/foreign-*")
+	eventually.True(t, "a healthy disk", func() bool { return p.diskState(p) == "ok" })
+	appendUntil(t, c.nodes, "a-1", "with inodes")
+}

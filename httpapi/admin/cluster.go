@@ -161,7 +161,7 @@ func archiveOf(s *cluster.Status) *api.Archive {
 
 // diskOf converts free disk space to its API representation. It returns nil if the space is unknown.
 func diskOf(r space.Room) *api.Disk {
-	d := &api.Disk{Free: r.Free, Reserve: r.Reserve, State: "ok"}
+	d := &api.Disk{Free: r.Free, Reserve: r.Reserve, State: "ok", Cause: r.Cause}
 	switch {
 	case r == space.Room{}:
 		return nil

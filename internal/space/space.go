@@ -16,6 +16,8 @@
 package space
 
 import (
+	"cmp"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -44,10 +46,11 @@ const (
 
 // Room describes a node's free disk space.
 type Room struct {
-	Free    int64 `json:"free"`           // free bytes, including the ballast files
-	Reserve int64 `json:"reserve"`        // bytes; 0 = the free space is unknown
-	Low     bool  `json:"low,omitempty"`  // less than the reserve is free: appends must stop if the quorum depends on this node
-	Full    bool  `json:"full,omitempty"` // less than half the reserve is free: the node should take no work that other nodes can do
+	Free    int64  `json:"free"`            // free bytes, including the ballast files
+	Reserve int64  `json:"reserve"`         // bytes; 0 = the free space is unknown
+	Low     bool   `json:"low,omitempty"`   // less than the reserve is free: appends must stop if the quorum depends on this node
+	Full    bool   `json:"full,omitempty"`  // less than half the reserve is free: the node should take no work that other nodes can do
+	Cause   string `json:"cause,omitempty"` // why writes fail although the file system reports free bytes
 }
 
 // seen returns r updated with a new measurement. As hysteresis, Low and Full stay set until the free space exceeds
@@ -60,7 +63,7 @@ func (r Room) seen(free, reserve int64) Room {
 		return 0
 	}
 	return Room{
-		Free: free, Reserve: reserve,
+		Free: free, Reserve: reserve, Cause: r.Cause,
 		Low:  free < reserve+slack(r.Low),
 		Full: free < reserve/2+slack(r.Full),
 	}
@@ -174,8 +177,9 @@ func (d *Disk) check() bool {
 	if err != nil {
 		o.Logger.Debug("cannot reserve disk space", "error", err)
 	}
+	cause := ""
 	if refused != 0 && (free == 0 || IsFull(err) || IsFull(d.ballast.try()) || !d.refused.CompareAndSwap(refused, 0)) {
-		free = 0
+		free, cause = 0, causeOfRefusal(o.Dir, int64(usage.AvailBytes), reserve)
 	} else if refused != 0 || held != d.held { // measure again, because the ballast or test write changed the free space
 		if usage, err := o.FS.GetDiskUsage(o.Dir); err == nil {
 			free = int64(usage.AvailBytes)
@@ -184,9 +188,21 @@ func (d *Disk) check() bool {
 	d.held = held
 	before := *d.room.Load()
 	now := before.seen(free+held, reserve)
+	now.Cause = cause
 	d.room.Store(&now)
 	d.warn(before, now)
 	return true
+}
+
+// causeOfRefusal explains why a write failed for lack of space, unless the free bytes explain that.
+func causeOfRefusal(dir string, free, reserve int64) string {
+	switch {
+	case lacksInodes(dir):
+		return fmt.Sprintf("the file system has %d MiB free but has run out of inodes, so delete other programs' files", free>>20)
+	case free > reserve:
+		return fmt.Sprintf("a write failed although the file system has %d MiB free, so check its quotas", free>>20)
+	}
+	return ""
 }
 
 // warn warns long before the reserve is reached, and then once a minute.
@@ -211,6 +227,6 @@ func (d *Disk) warn(before, now Room) {
 	worse := now.Low && !before.Low || now.Full && !before.Full
 	if worse || time.Since(d.warned) >= warnPause {
 		d.warned = time.Now()
-		d.options.Logger.Warn(text, "data", d.options.Dir, "free", now.Free, "reserve", now.Reserve, "hint", "free some space, or give the node a larger disk")
+		d.options.Logger.Warn(text, "data", d.options.Dir, "free", now.Free, "reserve", now.Reserve, "hint", cmp.Or(now.Cause, "free some space, or give the node a larger disk"))
 	}
 }

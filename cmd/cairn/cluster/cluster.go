@@ -203,7 +203,8 @@ func diskText(s *client.Cluster) string {
 	text := ""
 	for _, m := range s.Members {
 		if d := m.Disk; d != nil && d.State != "ok" {
-			text += fmt.Sprintf("the disk of %s is %s: %s free, %s are reserved\n", words.Printable(cli.MemberName(s, m)), words.Printable(d.State), words.Bytes(d.Free), words.Bytes(d.Reserve))
+			why := cmp.Or(words.Printable(d.Cause), fmt.Sprintf("%s free, %s are reserved", words.Bytes(d.Free), words.Bytes(d.Reserve)))
+			text += fmt.Sprintf("the disk of %s is %s: %s\n", words.Printable(cli.MemberName(s, m)), words.Printable(d.State), why)
 		}
 	}
 	if s.DiskFull {

@@ -98,7 +98,7 @@ function nodeItem(member) {
     ["Applied", lag > 0 ? `${number(applied)}, ${number(lag)} behind` : number(applied), lag > 1000],
     [
       "Free disk",
-      disk && `${size(disk.free)}${disk.state === "ok" ? "" : `, ${disk.state}`}`,
+      disk && `${size(disk.free)}${disk.state === "ok" ? "" : `, ${disk.cause ?? disk.state}`}`,
       disk && disk.state !== "ok",
     ],
     ["Error", error, true],

@@ -5,7 +5,7 @@ import { count, list } from "./words.js";
 /**
  * @typedef {{ id: string, server: string, role: string, alive: boolean, http: string, applied: number, lag?: number, version?: string,
  *   standby?: boolean, standby_http?: string,
- *   error?: string, archive_error?: string, clock_off?: number, disk?: { free: number, reserve: number, state: string } }} Member
+ *   error?: string, archive_error?: string, clock_off?: number, disk?: { free: number, reserve: number, state: string, cause?: string } }} Member
  * @typedef {{ reason?: string, leader: string, size: number, survives: number, disk_full?: boolean, held?: boolean, members: Member[],
  *   failing_tasks?: { node: string, task: string, error?: string }[],
  *   archive?: { restorable?: string }, backup?: string, log: string, cluster_version: number, time_ahead?: number,

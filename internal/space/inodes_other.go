@@ -1,0 +1,5 @@
+//go:build !linux
+
+package space
+
+func lacksInodes(string) bool { return false }
