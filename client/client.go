@@ -227,7 +227,7 @@ func New(cfg Config) (*Client, error) {
 	if c.streaming == nil {
 		c.streaming = newTransport(true, roots)
 	}
-	c.nodes.dropIdle = c.dropIdle
+	c.nodes.abandon = c.abandon
 	return c, nil
 }
 
@@ -237,6 +237,17 @@ func (c *Client) Close() {
 	c.probes.Wait()
 	c.sharing.close()
 	c.reading.close()
+	c.dropIdle()
+}
+
+// abandon stops using the connections to an address that has failed. A new connection may reach a healthy node, because the
+// address may be that of a load balancer, or resolve to another IP address by now.
+func (c *Client) abandon(node string) {
+	for _, s := range []*sharedConn{c.sharing.conn.Load(), c.reading.conn.Load()} {
+		if s != nil && s.node == node && s.usable() {
+			s.retire()
+		}
+	}
 	c.dropIdle()
 }
 

@@ -24,10 +24,8 @@ const (
 
 // nodes tracks the addresses and health of the cluster's nodes, and the current leader.
 type nodes struct {
-	seeds []string // Config.Nodes; never changes
-	// dropIdle, if non-nil, closes idle connections. Without it, after a node's IP address changed, the client would
-	// try every stale pooled connection instead of resolving the name again.
-	dropIdle func()
+	seeds   []string          // Config.Nodes; never changes
+	abandon func(node string) // if non-nil, it is called when a node begins to fail
 	// secure restricts the client to nodes with TLS. Otherwise a request and its token could be sent in plain text just
 	// because the cluster advertises a node that does not use TLS yet.
 	secure bool
@@ -150,8 +148,8 @@ func (n *nodes) failed(node string) {
 	if cool == nil {
 		cool = &cooldown{length: minCooldown / 2}
 		n.failing[node] = cool
-		if n.dropIdle != nil {
-			n.dropIdle()
+		if n.abandon != nil {
+			n.abandon(node)
 		}
 	}
 	cool.length, cool.probing = min(2*cool.length, maxCooldown), false

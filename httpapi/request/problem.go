@@ -202,6 +202,9 @@ func (x *Exchange) problem(p *Problem) {
 	switch status {
 	case http.StatusServiceUnavailable:
 		h["Retry-After"] = retryAfter
+		if p.Code == api.CodeTimeout && x.Node.Cluster.Established() != nil {
+			h["Connection"] = []string{"close"} // load balancers move only new connections away from an unready node
+		}
 	case http.StatusInsufficientStorage:
 		h["Retry-After"] = retrySpace
 	case http.StatusUnauthorized:

@@ -278,6 +278,13 @@ class Caller:
         members = {member["id"]: read_address(member["http"]) for member in cluster["members"]}
         self.nodes.learn([node for node in members.values() if node], members.get(cluster["leader"]))
 
+    def abandon(self, node: Address) -> None:
+        """Avoid a node and close its idle connections. Behind a load balancer, a new one may reach a healthy node."""
+        self.nodes.failed(node)
+        with contextlib.suppress(IndexError):  # another thread was faster
+            while idle := self._idle.get(node):
+                idle.pop().close()
+
     def close(self) -> None:
         self.closed = True
         for connection in list(self._long):
@@ -349,7 +356,7 @@ class Retries:
         """Note why the last attempt failed. write says whether it could have written."""
         if not isinstance(error, Refusal):
             self.unknown |= write and not isinstance(error, NotSent)
-            self._caller.nodes.failed(self._node)
+            self._caller.abandon(self._node)
             return
         self._problem = error.problem
         self._caller.history.note_rejection(error.response.log, error.problem.as_of)
@@ -358,7 +365,7 @@ class Retries:
         if can_serve and not error.other_log:
             self._caller.note(error.response)
         else:
-            self._caller.nodes.failed(self._node)
+            self._caller.abandon(self._node)
 
     async def again(self, error: Exception) -> None:
         """Wait before the next attempt, or raise the error of the call if there is none."""

@@ -106,6 +106,8 @@ class Sharing:
         await line.waiter.wait(None)  # the way fails lines that nobody answers
         if line.error:
             raise FailedLine(way.node, line.error)
+        if line.answer.get("type") == "urn:cairn:error:timeout":
+            way.retire()  # behind a load balancer, a new connection may reach a healthy node
         return self._result(line.answer, way.node, log)
 
     def _result(self, answer: dict[str, Any], node: Address, log: str) -> dict[str, Any]:

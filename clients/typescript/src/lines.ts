@@ -125,6 +125,7 @@ export class Lines<T = api.Appended> {
     const waiting = typeof answer.request === "number" ? this.#take(answer.request) : undefined;
     if (answer.leader) this.#cluster.nodes.answered(this.node, answer.leader);
     const problem = problemOf(answer, { node: this.node, log: this.log, position: answer.position ?? 0 });
+    if (problem?.code === "timeout") this.retire(); // behind a load balancer, a new connection may reach a healthy node
     if (problem) waiting?.reject(new Refusal(problem));
     else waiting?.resolve(answer as T);
   }

@@ -101,6 +101,11 @@ export class NodeTransport implements Transport {
     return `; ${name} names the proxy ${proxy}${direct ? ", but this client connects directly" : ""}`;
   }
 
+  renew(): void {
+    for (const agent of [this.#plain, this.#secure])
+      for (const socket of Object.values(agent.freeSockets ?? {}).flat()) socket?.destroy();
+  }
+
   close(): void {
     this.#plain.destroy();
     this.#secure.destroy();

@@ -80,7 +80,7 @@ export class Retries {
   }
 
   #note(error: unknown): void {
-    const { nodes } = this.#cluster;
+    const { nodes, transport } = this.#cluster;
     const write = this.#call.write ?? false;
     if (error instanceof Refusal) {
       const { status } = error.problem.document;
@@ -91,10 +91,12 @@ export class Retries {
       if (status < 500 || ["overloaded", "disk-full", "no-leader"].includes(error.problem.code))
         nodes.answered(this.#node, error.leader);
       else nodes.failed(this.#node);
+      if (error.problem.code === "timeout") transport.renew?.();
       return;
     }
     this.#unknown ||= write && !(error instanceof NotSent) && !(error instanceof OtherLog && !error.done);
     if (!(error instanceof Broken)) nodes.failed(this.#node);
+    if (!(error instanceof NotSent)) transport.renew?.();
   }
 
   /** Returns the error for a rejection. The outcome is unknown if a delayed attempt could still commit. */
