@@ -81,7 +81,7 @@ spec:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 2
             failureThreshold: 1800
-          livenessProbe: # never /readyz: a restart does not repair a slow disk or a broken link
+          livenessProbe: # also succeeds during a repair. Never use /readyz: a restart does not repair a slow disk or a broken link
             httpGet: {path: /healthz, port: http}
             timeoutSeconds: 5
             failureThreshold: 6

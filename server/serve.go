@@ -29,7 +29,10 @@ func serve(ctx context.Context, c *Config) error {
 	for _, text := range misspelt(os.Environ()) {
 		logger.Warn("unknown environment variable", "hint", text)
 	}
+	// The watchdog stays armed when the process re-executes itself for a repair.
+	started := pingWatchdog(logger, func() string { return "STATUS=starting: reading or repairing its data" })
 	n, err := start(ctx, c, logger, fatal(c.output, c))
+	started()
 	switch {
 	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
 		logger.Info("stopped before the node was up")
@@ -39,9 +42,7 @@ func serve(ctx context.Context, c *Config) error {
 	}
 	logger.Info("node is up", "id", n.ID(), "http", c.HTTPURL(),
 		"raft", cmp.Or(c.Cluster.Raft.Advertise, c.Cluster.Raft.Bind), "gossip", cmp.Or(c.Cluster.Gossip.Advertise, c.Cluster.Gossip.Bind))
-	stopping := notifyService(n, logger, lines.recent)
-	<-ctx.Done()
-	stopping()
+	notifyService(ctx, n, logger, lines.recent)
 	logger.Info("stopping", "hint", "a second signal exits immediately")
 	if terminated.Load() && n.Cluster().Ready() == nil { // an unready node already fails /readyz, so it needs no drain period
 		n.Drain()

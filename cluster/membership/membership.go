@@ -61,6 +61,7 @@ type Membership struct {
 	formless atomic.Pointer[string]             // why the last bootstrap attempt failed; nil if none has failed
 
 	succeeded atomic.Pointer[succession] // set if one of this cluster's standbys was recovered as a new cluster
+	rivals    atomic.Pointer[[]string]   // latest result of Config.Rivals
 
 	joinTried chan struct{} // closed when each address of -join was tried once
 
@@ -160,7 +161,7 @@ func (m *Membership) Start(ctx context.Context) error {
 		return err
 	}
 	m.cancel = cancel
-	for _, loop := range []func(context.Context){m.duplicatesLoop, m.joinLoop, m.bootstrapLoop, m.pollLoop, m.selfLoop, m.handshakeLoop, m.secretLoop} {
+	for _, loop := range []func(context.Context){m.duplicatesLoop, m.joinLoop, m.bootstrapLoop, m.pollLoop, m.selfLoop, m.handshakeLoop, m.secretLoop, m.rivalsLoop} {
 		m.loops.Go(func() { loop(lifetime) })
 	}
 	return nil

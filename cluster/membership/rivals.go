@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -64,9 +65,28 @@ func (m *Membership) rivalry() error {
 	return nil
 }
 
-// siblings returns the gossip members with a different log that was restored or recovered from the same parent as this
-// node's.
+// rivalsLoop contacts the former peers of a recovered node until a majority has joined it, because -join may name none of
+// them. Its first round ends before the node can elect itself.
+func (m *Membership) rivalsLoop(ctx context.Context) {
+	defer m.rivals.Store(nil)
+	for ancestors := m.deps.Log.Ancestors(); m.cfg.Rivals != nil && len(ancestors) > 0 && m.lacksMajority(); {
+		round, cancel := context.WithTimeout(ctx, m.tune.call)
+		found, err := m.cfg.Rivals(round, ancestors[len(ancestors)-1].Log)
+		if cancel(); err != nil {
+			m.log.Warn("cannot contact the former peers", "error", err, "hint", "make sure that none of them was recovered too")
+		}
+		if m.rivals.Store(&found); !Pause(ctx, m.tune.leaderTick, nil) {
+			return
+		}
+	}
+}
+
+// siblings returns the former peers and gossip members with a different log that was restored or recovered from the same
+// parent as this node's.
 func (m *Membership) siblings() (ids []string) {
+	if found := m.rivals.Load(); found != nil {
+		ids = slices.Clone(*found)
+	}
 	for _, i := range m.roster.state.Load().strangers {
 		if i.Parent != "" && i.Parent == m.parent() {
 			ids = append(ids, nodeid.Of(i.ID))

@@ -2,12 +2,16 @@ package main
 
 import (
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
+
+	"cairn/internal/eventually"
 )
 
 // A node notifies systemd when it starts serving, even before its peers are up. It also reports readiness, watchdog pings,
@@ -55,4 +59,37 @@ func TestProcess_NotifiesSystemd(t *testing.T) {
 		t.Error("it starts with a wrong setting")
 	}
 	hears(`STATUS=-expect: "three" is not a number`)
+}
+
+// A node that has re-executed itself for a repair is already supervised, so it must show that it is alive. The test holds
+// up the repair by making its note a named pipe.
+func TestProcess_LongRepairSatisfiesSupervisors(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	c.up()
+	p, socket := c.nodes[0], filepath.Join(t.TempDir(), "notify")
+	appendUntil(t, c.nodes, "a-1", "before the repair")
+	p.stop()
+	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
+	must(t, err)
+	defer manager.Close()
+	note := filepath.Join(p.dir, "raft", "DAMAGED")
+	must(t, syscall.Mkfifo(note, 0o600))
+	p.wrap = []string{"env", "NOTIFY_SOCKET=" + socket, "WATCHDOG_USEC=3000"}
+	p.start()
+
+	must(t, manager.SetReadDeadline(time.Now().Add(hang)))
+	b := make([]byte, 4096)
+	if n, err := manager.Read(b); err != nil || !strings.HasPrefix(string(b[:n]), "WATCHDOG=1\n") {
+		t.Fatalf("systemd received %q, %v", b[:n], err)
+	}
+	eventually.True(t, "liveness", func() bool { a, err := p.get("/healthz"); return err == nil && a.status == http.StatusOK })
+	if a, err := p.get("/readyz"); err != nil || a.problem() != "timeout" {
+		t.Errorf("readiness during the repair: %s, %v", a, err)
+	}
+	must(t, os.WriteFile(note, []byte("state\ntest"), 0o600))
+	p.waitReady()
+	p.waitLine("repaired corrupt data")
+	p.mustGet("/v1/streams/a-1/events")
+	p.stop() // although the service manager no longer reads its socket
 }

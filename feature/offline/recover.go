@@ -2,6 +2,7 @@ package offline
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -18,6 +19,9 @@ import (
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"
 )
+
+// FormerPeersFile, in the raft directory of a recovered node, holds Recovery.Others as JSON.
+const FormerPeersFile = "former.json"
 
 // RecoverOptions are the options of BeginRecovery.
 type RecoverOptions struct {
@@ -127,6 +131,10 @@ func (r *Recovery) Finish(ctx context.Context) (Recovered, error) {
 	}
 	// Check again, because another node may have started while the operator was deciding.
 	if err := r.checkOthers(ctx); err != nil {
+		return done, err
+	}
+	former, _ := json.Marshal(r.Others) // plain fields cannot fail to encode
+	if err := snapshot.ReplaceFile(r.o.FS, r.o.FS.PathJoin(r.o.Dir, "raft", FormerPeersFile), former); err != nil {
 		return done, err
 	}
 	// These three writes leave the node usable in the old cluster if the process crashes here.

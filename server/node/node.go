@@ -124,6 +124,7 @@ type Node struct {
 	noting     sync.Mutex        // serializes writes of damagedFile
 	damaged    string            // the part that this start has tried to repair, if any
 	unrepaired error             // why that repair failed
+	endRepair  func()            // frees the listener for the HTTP server
 	repairs    int               // number of successful repairs during this start
 }
 
@@ -144,9 +145,11 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	n.tasks.Intercept = o.InterceptTask
 	onFatal := o.OnFatal
 	o.OnFatal = func(err error) { onFatal(n.noteDamage(err)) }
+	n.endRepair = n.serveDuringRepair()
 	for _, step := range []func(context.Context) error{n.repairNoted, n.openData, n.openMachine, n.startCluster, n.startHTTP} {
 		if err := step(ctx); err != nil {
 			err = n.failedStart(ctx, err)
+			n.endRepair()
 			// Log cleanup errors only at debug level, because they result from the startup error.
 			if also := n.Stop(); also != nil {
 				o.Logger.Debug("cleanup after a failed start", "error", also)
@@ -228,6 +231,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 		integrity.CallTree: n.heads.Serve, work.CallDispatch: dispatcher.Serve, removal.CallSave: saves.Serve,
 	}
 	c.JustRestored, c.CertificateExpires, c.FailingTasks = n.justRestored, n.certificateExpires, n.tasks.Failures
+	c.Rivals = n.recoveredPeers
 	if o.Archive != "" {
 		n.archiver, err = archiver.New(archiver.Options{
 			Place: o.Archive, Every: o.ArchiveEvery, Store: o.ArchiveStore,
@@ -375,6 +379,7 @@ func (n *Node) startHTTP(context.Context) error {
 		return err
 	}
 	n.server = server
+	n.endRepair()
 	n.background = append(n.background, waker.Start(n.tasks, server.Workflows, n.cluster, n.options.API.Auth))
 	n.answers.Store(server)
 	n.serving.Go(func() {

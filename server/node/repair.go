@@ -217,6 +217,19 @@ func (n *Node) correct(name string) (done bool, err error) {
 	return eventlog.Correct(o.FS, path)
 }
 
+// dialerOf returns a dialer whose handshake rejects servers of other logs than the given one.
+func (n *Node) dialerOf(log string) (wire.Dialer, error) {
+	c := n.options.Cluster
+	if c.Network != nil {
+		return nil, errors.New("a simulated network can be used only by the running cluster")
+	}
+	keys, err := wire.OpenKeys("", c.Secret)
+	if err != nil {
+		return nil, err
+	}
+	return wire.NewDialer(wire.Options{Keys: keys, Certificates: c.Certificates, LogID: func() string { return log }, Logger: n.options.Logger})
+}
+
 // askPeers calls ask for the nodes in the address book in turn, until it reports that it is done or time runs out.
 func (n *Node) askPeers(ctx context.Context, patience time.Duration, ask func(*addressBook, *client.Files) (done bool, err error)) error {
 	var book addressBook
@@ -224,16 +237,7 @@ func (n *Node) askPeers(ctx context.Context, patience time.Duration, ask func(*a
 	if err != nil || json.Unmarshal(b, &book) != nil || len(book.Peers) == 0 {
 		return errors.Join(errors.New("no other node is known"), err)
 	}
-	c := n.options.Cluster
-	if c.Network != nil {
-		return errors.New("a simulated network cannot be used before the node starts")
-	}
-	keys, err := wire.OpenKeys("", c.Secret)
-	if err != nil {
-		return err
-	}
-	// The handshake rejects other servers and other logs.
-	dialer, err := wire.NewDialer(wire.Options{Keys: keys, Certificates: c.Certificates, LogID: func() string { return book.Log }, Logger: n.options.Logger})
+	dialer, err := n.dialerOf(book.Log)
 	if err != nil {
 		return err
 	}

@@ -3,9 +3,17 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"slices"
 
+	"github.com/hashicorp/raft"
+
+	"cairn/cluster/wire"
 	"cairn/event"
+	"cairn/feature/offline"
 	"cairn/fsm"
+	"cairn/internal/nodeid"
+	"cairn/internal/parallel"
 )
 
 // justRestored reports whether the log was restored from a backup and has received only system events since. It
@@ -26,4 +34,28 @@ func (n *Node) justRestored() (just bool, err error) {
 		return false, err
 	})
 	return just, err
+}
+
+// recoveredPeers returns the former peers of a recovered node that continue the old log as yet another log. It calls them in
+// the old log's name, and they reject the handshake with their log's ID. An emptied node has a new server ID, so it cannot
+// adopt the old log from such a call. recoveredPeers implements membership.Config.Rivals.
+func (n *Node) recoveredPeers(ctx context.Context, oldLog string) ([]string, error) {
+	b, err := n.note(offline.FormerPeersFile).Load()
+	if b == nil {
+		return nil, err
+	}
+	var former []raft.Server
+	dialer, err := n.dialerOf(oldLog)
+	if err = errors.Join(err, json.Unmarshal(b, &former)); err != nil {
+		return nil, err
+	}
+	return slices.Concat(parallel.Map(former, func(s raft.Server) []string {
+		conn, err := dialer.Dial(ctx, string(s.Address), string(s.ID))
+		if err == nil {
+			_ = conn.Close() // the peer still has the old log
+		} else if past, ok := errors.AsType[*wire.PastError](err); ok && past.Log != n.machine.LogID() {
+			return []string{nodeid.Of(string(s.ID))}
+		}
+		return nil
+	})...), nil
 }
