@@ -11,7 +11,7 @@ async def call(cairn: AsyncCairn) -> None:
 
 
 async def main() -> None:
-    async with AsyncCairn(fixed=True) as cairn:
+    async with AsyncCairn() as cairn:
         while line := await asyncio.to_thread(input):
             await asyncio.gather(*(call(cairn) for _ in range(int(line))))
             print("done", flush=True)

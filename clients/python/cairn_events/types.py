@@ -108,8 +108,7 @@ class ClusterAncestors(TypedDict):
     """Both logs have the same events up to this position."""
 
 
-class MemberDisk(TypedDict):
-    """Free space on the node's data disk. Omitted if the node cannot determine it."""
+class _MemberDisk(TypedDict):
     free: int
     """Bytes that the node can still write."""
     reserve: int
@@ -117,6 +116,12 @@ class MemberDisk(TypedDict):
     state: Literal["ok", "low", "full"]
     """`low`: less than the reserve is free. `full`: less than half of the reserve is free, and the node
     declines writes that the other nodes can commit without it."""
+
+
+class MemberDisk(_MemberDisk, total=False):
+    """Free space on the node's data disk. Omitted if the node cannot determine it."""
+    cause: str
+    """Why writes fail although the file system reports free bytes, such as a lack of inodes."""
 
 
 class _Member(TypedDict):
@@ -165,7 +170,8 @@ class ClusterProblem(TypedDict):
     only small calls succeed. `gossip`: a gossip port is blocked. `slow-disk`: a disk hangs, or is much slower
     than another. `stalled`: a voter applies no entries. `no-leader`: no leader is known. `leader-critical`:
     the cluster would not survive losing its leader. `disk-error`: a node cannot write a file. `new-
-    connections`: only established connections between nodes work. Later releases may add kinds."""
+    connections`: only established connections between nodes work. `slow-node`: a voter responds, or stores
+    and applies entries, much more slowly than the others. Later releases may add kinds."""
     nodes: list[str]
     """ID of the suspected node, or of the nodes at the ends of the suspected links."""
     detail: str

@@ -110,6 +110,8 @@ export class Lines {
         if (answer.leader)
             this.#cluster.nodes.answered(this.node, answer.leader);
         const problem = problemOf(answer, { node: this.node, log: this.log, position: answer.position ?? 0 });
+        if (problem?.code === "timeout")
+            this.retire(); // behind a load balancer, a new connection may reach a healthy node
         if (problem)
             waiting?.reject(new Refusal(problem));
         else

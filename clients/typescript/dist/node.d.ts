@@ -7,5 +7,6 @@ export declare class NodeTransport implements Transport {
     /** Uses HTTP/2, because the response must stream while the request is still open. */
     exchange(node: string, { method, path, headers, signal }: Request): Promise<Exchange>;
     proxyNote(node: string): string;
+    renew(): void;
     close(): void;
 }

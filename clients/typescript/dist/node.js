@@ -98,6 +98,11 @@ export class NodeTransport {
         const direct = !("Bun" in globalThis || "Deno" in globalThis); // these may use the proxy
         return `; ${name} names the proxy ${proxy}${direct ? ", but this client connects directly" : ""}`;
     }
+    renew() {
+        for (const agent of [this.#plain, this.#secure])
+            for (const socket of Object.values(agent.freeSockets ?? {}).flat())
+                socket?.destroy();
+    }
     close() {
         this.#plain.destroy();
         this.#secure.destroy();

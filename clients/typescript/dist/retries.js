@@ -77,7 +77,7 @@ export class Retries {
         return first && !(this.#call.once && this.#unknown);
     }
     #note(error) {
-        const { nodes } = this.#cluster;
+        const { nodes, transport } = this.#cluster;
         const write = this.#call.write ?? false;
         if (error instanceof Refusal) {
             const { status } = error.problem.document;
@@ -90,11 +90,15 @@ export class Retries {
                 nodes.answered(this.#node, error.leader);
             else
                 nodes.failed(this.#node);
+            if (error.problem.code === "timeout")
+                transport.renew?.();
             return;
         }
         this.#unknown ||= write && !(error instanceof NotSent) && !(error instanceof OtherLog && !error.done);
         if (!(error instanceof Broken))
             nodes.failed(this.#node);
+        if (!(error instanceof NotSent))
+            transport.renew?.();
     }
     /** Returns the error for a rejection. The outcome is unknown if a delayed attempt could still commit. */
     #refused(problem) {

@@ -53,6 +53,8 @@ export class SharedReads {
         const problem = status === 200 ? undefined : problemOf(body, { node, log: line.log ?? "", position });
         if (status !== 200 && (!problem || problem.code === "overloaded"))
             return undefined; // a line lacks Retry-After
+        if (problem?.code === "timeout")
+            lines.retire(); // as for appends
         const refusal = problem && new Refusal(problem);
         return { node, text: "", body, log: line.log ?? "", position, leader: undefined, refusal };
     }

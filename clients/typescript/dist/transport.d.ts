@@ -37,6 +37,8 @@ export interface Transport {
     visible?(hide: () => void): Promise<void>;
     /** Returns a suffix for error messages if the environment configures a proxy for the node, and otherwise "". */
     proxyNote?(node: string): string;
+    /** Closes pooled connections, so that a load balancer can choose a healthy node for the next request. */
+    renew?(): void;
     /** Closes idle connections. */
     close(): void;
 }

@@ -867,6 +867,8 @@ export type Member = {
      * declines writes that the other nodes can commit without it.
      */
     state: "ok" | "low" | "full";
+    /** Why writes fail although the file system reports free bytes, such as a lack of inodes. */
+    cause?: string;
   };
   /**
    * Clock offset in seconds relative to the majority of nodes: positive if ahead, negative if behind.
@@ -1799,7 +1801,8 @@ export type ClusterProblem = {
    * only small calls succeed. `gossip`: a gossip port is blocked. `slow-disk`: a disk hangs, or is much
    * slower than another. `stalled`: a voter applies no entries. `no-leader`: no leader is known.
    * `leader-critical`: the cluster would not survive losing its leader. `disk-error`: a node cannot write a
-   * file. `new-connections`: only established connections between nodes work. Later releases may add kinds.
+   * file. `new-connections`: only established connections between nodes work. `slow-node`: a voter responds,
+   * or stores and applies entries, much more slowly than the others. Later releases may add kinds.
    */
   kind: string;
   /** ID of the suspected node, or of the nodes at the ends of the suspected links. */
