@@ -24,15 +24,15 @@ import (
 // when it is started again.
 type Node struct {
 	Name                 string
-	Dir                  string // its data
-	Log                  string // the file with what it prints
+	Dir                  string // data directory
+	Log                  string // file that receives the process's output
 	Client, Peer, Gossip string // its addresses on loopback
 
-	User *syscall.Credential // as whom it runs, in Dir; nil = as this program, and where that does
-	Env  []string            // its environment; nil = that of this program
+	User *syscall.Credential // if set, the process runs as this user, in Dir
+	Env  []string            // nil inherits the environment
 
 	command []string
-	process atomic.Pointer[launch.Process] // the last one that was started; nil before
+	process atomic.Pointer[launch.Process] // the latest process, or nil before the first start
 }
 
 // ports stay claimed as long as the benchmark runs.
@@ -51,11 +51,11 @@ func NewNode(name, data, logs string) (*Node, error) {
 	return n, os.WriteFile(n.Log, nil, 0o644)
 }
 
-// Arguments are those of cairn-node, for a new cluster of these nodes.
+// Arguments returns the cairn-node arguments for a new cluster of these nodes.
 func (n *Node) Arguments(all []*Node) []string { return n.Joining(len(all), all...) }
 
-// Joining returns the arguments of cairn-node that joins some nodes; expect is as for [launch.Node.Args].
-// The node stops at once, because no load balancer has to notice.
+// Joining returns the cairn-node arguments for joining nodes; expect is as for [launch.Node.Args]. The node shuts down without a delay,
+// because there is no load balancer to drain.
 func (n *Node) Joining(expect int, nodes ...*Node) []string {
 	var join []string
 	for _, other := range nodes {
@@ -65,17 +65,16 @@ func (n *Node) Joining(expect int, nodes ...*Node) []string {
 	return append(at.Args(expect, join), "-drain", "0")
 }
 
-// Start starts a process, which End must end.
+// Start starts a process, which the caller must stop with End.
 func (n *Node) Start(binary string, arguments ...string) error {
 	out, err := os.OpenFile(n.Log, os.O_APPEND|os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
-	defer out.Close() // the process has its own
+	defer out.Close() // the child has its own descriptor
 	cmd := exec.Command(binary, arguments...)
 	cmd.Stdout, cmd.Stderr, cmd.Env = out, out, n.Env
-	// In a process group of its own it doesn't get Ctrl-C, which is for this program: that ends
-	// the nodes.
+	// Use a separate process group, so that Ctrl-C reaches only the benchmark, which then stops the nodes.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Credential: n.User}
 	if n.User != nil {
 		cmd.Dir = n.Dir
@@ -107,7 +106,7 @@ func processes(nodes []*Node) (all []*launch.Process) {
 	return all
 }
 
-// End sends all nodes that run a signal and waits until they have ended.
+// End signals the running nodes and waits until they exit.
 func End(signal syscall.Signal, nodes ...*Node) {
 	launch.Stop(signal, 20*time.Second, processes(nodes)...)
 }
@@ -122,8 +121,7 @@ func Check(nodes ...*Node) error {
 	return nil
 }
 
-// Await tries something until it works, one of the nodes has ended or the time is over. It tries
-// often, because benchmarks measure how long that takes.
+// Await calls try until it succeeds, a node exits or limit passes. It polls frequently, because benchmarks time this wait.
 func Await(ctx context.Context, limit time.Duration, nodes []*Node, try func(context.Context) error) error {
 	err := launch.Await(ctx, limit, 10*time.Millisecond, try, processes(nodes)...)
 	if errors.Is(err, launch.ErrEnded) {
@@ -142,7 +140,7 @@ func Ready(ctx context.Context, nodes []*Node) error {
 	return nil
 }
 
-// CPUTime returns the CPU time that a process has used so far. Only Linux tells.
+// CPUTime returns the CPU time that a process has used so far. It requires Linux.
 func CPUTime(pid int) (time.Duration, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

@@ -23,7 +23,6 @@ func main() {
 	}
 }
 
-// settings are those of a run.
 type settings struct {
 	steps             []int // events, ascending
 	nodes             int

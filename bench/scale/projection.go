@@ -26,7 +26,7 @@ func (b *bench) measureProjection(ctx context.Context) ([]line, error) {
 	return []line{{"a projection built beside 500 appends/s", measure.Count(rate) + " events/s"}}, err
 }
 
-// build returns how many events a second go into a new projection.
+// build returns the build rate of a new projection, in events per second.
 func (b *bench) build(ctx context.Context) (rate float64, err error) {
 	end, err := b.position(ctx)
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 	"cairn/bench/measure"
 )
 
-// measureReads reads streams of 100 events that lie all over the log, the newest events of a tag that each 20th event has, and
-// those of a tag that 100 events all over the log have.
+// measureReads reads 100-event streams that span the log, the newest events of a tag on every 20th event, and a tag with 100 scattered
+// events.
 func (b *bench) measureReads(ctx context.Context) ([]line, error) {
 	var lines []line
 	for _, r := range []struct {

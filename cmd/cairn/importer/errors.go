@@ -11,7 +11,7 @@ import (
 // errStopped aborts an import at a rejected line that has already been reported.
 var errStopped = errors.New("stopped")
 
-// usageError says that the options are wrong, or don't fit the files.
+// usageError reports options that are invalid or do not apply to the files.
 type usageError string
 
 func (e usageError) Error() string { return string(e) }
