@@ -34,10 +34,10 @@
 //	idempotencykey.go                            idempotency keys
 //	position.go, readconsistency.go              positions from other logs, and read consistency
 //	current.go                                   read barriers
-//	access*.go, rules.go, own.go                 authentication, authorization and revocation
+//	access*.go, rules.go, ownership.go           authentication, authorization and revocation
 //	usage.go                                     per-token usage and rate limits
 //	slow.go                                      slow request log and audit log
 //	problem*.go, panic.go                        problem documents and error codes
 //	schema*.go                                   conversion of events to the client's schema versions
-//	budget.go, readturns.go                      the memory budget, and fair scheduling of large reads
+//	budget.go, readscheduler.go                  the memory budget, and fair scheduling of large reads
 package request

@@ -151,7 +151,7 @@ type Node struct {
 	Metrics *Metrics
 	Usage   *usage.Book
 	Budget  *Budget
-	Turns   *Turns
+	Turns   *ReadScheduler
 	Readers Readers
 	Upcasts func() Upcasts // returns the default schema conversions; NewestUpcasts outside tests
 
@@ -181,7 +181,7 @@ func NewNode(o Options) *Node {
 	n.Usage = usage.NewBook(func() *access.Registry { return n.Reads.Access() })
 	n.slow.lines = rate.NewLimiter(rate.Every(slowEvery), slowBurst)
 	n.Upcasts = n.NewestUpcasts
-	n.Turns = newTurns(max(1, runtime.GOMAXPROCS(0)/2), n.Applied) // half of the processors are left for other work
+	n.Turns = newReadScheduler(max(1, runtime.GOMAXPROCS(0)/2), n.Applied) // half of the processors are left for other work
 	n.background.Go(n.watch)
 	return n
 }

@@ -10,9 +10,9 @@ import (
 )
 
 // Long reads are scheduled fairly, and a slow client does not block the others.
-func TestTurns_RoundRobin(t *testing.T) {
+func TestReadScheduler_RoundRobin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all := newTurns(1, func() uint64 { return 0 })
+		all := newReadScheduler(1, func() uint64 { return 0 })
 		var order []string
 		stuck := make(chan struct{})
 		nothing := func() error { return nil }
@@ -45,9 +45,9 @@ func TestTurns_RoundRobin(t *testing.T) {
 }
 
 // While appends are running, queued long reads pause to leave them CPU time.
-func TestTurns_Pause(t *testing.T) {
+func TestReadScheduler_Pause(t *testing.T) {
 	applied := uint64(0)
-	all := newTurns(1, func() uint64 { return applied })
+	all := newReadScheduler(1, func() uint64 { return applied })
 	now := time.Unix(1, 0)
 	for _, step := range []struct {
 		appends uint64
@@ -73,7 +73,7 @@ func TestTurns_Pause(t *testing.T) {
 }
 
 func TestPanic_ReleasesReadTurn(t *testing.T) {
-	turns := newTurns(1, func() uint64 { return 0 })
+	turns := newReadScheduler(1, func() uint64 { return 0 })
 	fine := func() error { return nil }
 	fault := func() error { panic("a fault") }
 	for _, steps := range [][2]func() error{{fault, fine}, {fine, fault}} {

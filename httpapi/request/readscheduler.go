@@ -9,10 +9,10 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// Turns limits the concurrency of large reads. Each reader processes one chunk per turn, and turns are granted in FIFO
+// ReadScheduler limits the concurrency of large reads. Each reader processes one chunk per turn, and turns are granted in FIFO
 // order, so all readers progress equally and thousands use no more CPU than a few. Appends and small reads bypass it.
-// While appends are arriving and readers are queued, Turns pauses between turns to leave CPU time for the appends.
-type Turns struct {
+// While appends are arriving and readers are queued, ReadScheduler pauses between turns to leave CPU time for the appends.
+type ReadScheduler struct {
 	Sem     *semaphore.Weighted
 	applied func() uint64 // the last applied position
 	Waiting atomic.Int64
@@ -33,61 +33,61 @@ const (
 	appendsLast = 100 * time.Millisecond
 )
 
-// newTurns returns a Turns that allows atOnce concurrent reads.
-func newTurns(atOnce int, applied func() uint64) *Turns {
-	return &Turns{Sem: semaphore.NewWeighted(int64(atOnce)), applied: applied}
+// newReadScheduler returns a ReadScheduler that allows atOnce concurrent reads.
+func newReadScheduler(atOnce int, applied func() uint64) *ReadScheduler {
+	return &ReadScheduler{Sem: semaphore.NewWeighted(int64(atOnce)), applied: applied}
 }
 
 // Run acquires a read slot and calls read and then send. If send blocks for longer than sendingTurn, the slot is
 // released early.
-func (t *Turns) Run(ctx context.Context, read, send func() error) error {
-	t.Waiting.Add(1)
-	err := t.Sem.Acquire(ctx, 1)
-	t.Waiting.Add(-1)
+func (s *ReadScheduler) Run(ctx context.Context, read, send func() error) error {
+	s.Waiting.Add(1)
+	err := s.Sem.Acquire(ctx, 1)
+	s.Waiting.Add(-1)
 	if err != nil {
 		return Gone(err)
 	}
-	begun, over := time.Now(), func() { t.Sem.Release(1) }
+	begun, over := time.Now(), func() { s.Sem.Release(1) }
 	defer func() { over() }() // release the slot even if read or send panics, so that other readers continue
 	if err := read(); err != nil {
 		return err
 	}
-	stalled := time.AfterFunc(sendingTurn, func() { t.Sem.Release(1) })
+	stalled := time.AfterFunc(sendingTurn, func() { s.Sem.Release(1) })
 	over = func() {
 		if stalled.Stop() {
-			t.end(time.Since(begun))
+			s.end(time.Since(begun))
 		}
 	}
 	return send()
 }
 
 // Read is like Run for a read that sends nothing.
-func (t *Turns) Read(ctx context.Context, read func() error) error {
-	return t.Run(ctx, read, func() error { return nil })
+func (s *ReadScheduler) Read(ctx context.Context, read func() error) error {
+	return s.Run(ctx, read, func() error { return nil })
 }
 
 // end releases a read slot that was held for took, after a pause if appends need the CPU.
-func (t *Turns) end(took time.Duration) {
-	if pause := t.pause(time.Now(), took); pause > 0 {
-		time.AfterFunc(pause, func() { t.Sem.Release(1) })
+func (s *ReadScheduler) end(took time.Duration) {
+	if pause := s.pause(time.Now(), took); pause > 0 {
+		time.AfterFunc(pause, func() { s.Sem.Release(1) })
 		return
 	}
-	t.Sem.Release(1)
+	s.Sem.Release(1)
 }
 
 // pause returns how long to delay the next large read in order to leave CPU time for appends.
-func (t *Turns) pause(now time.Time, took time.Duration) (pause time.Duration) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if applied := t.applied(); applied != t.seen {
-		t.seen, t.changed = applied, now
+func (s *ReadScheduler) pause(now time.Time, took time.Duration) (pause time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if applied := s.applied(); applied != s.seen {
+		s.seen, s.changed = applied, now
 	}
-	if now.Sub(t.changed) > appendsLast || t.Waiting.Load() == 0 {
-		t.spent = 0
+	if now.Sub(s.changed) > appendsLast || s.Waiting.Load() == 0 {
+		s.spent = 0
 		return 0
 	}
-	if t.spent += took; t.spent >= pauseAfter {
-		pause, t.spent = pauseFactor*t.spent, 0
+	if s.spent += took; s.spent >= pauseAfter {
+		pause, s.spent = pauseFactor*s.spent, 0
 	}
 	return pause
 }
