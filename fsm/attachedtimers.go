@@ -26,7 +26,7 @@ func (d *decider) acceptWithTimers(c *event.Command, attached []byte, now int64,
 		if !e.IDChosen {
 			continue
 		}
-		if position, known, err := d.m.image.index.Lookup(e.ID, e.Stream); err != nil || known {
+		if position, known, err := d.core.image.index.Lookup(e.ID, e.Stream); err != nil || known {
 			return event.Outcome{Code: event.IDReused, Reused: []event.IDAt{{ID: e.ID, Stream: e.Stream, Position: position}}}, err
 		}
 	}

@@ -29,15 +29,15 @@ func (d *decider) conflict(conditions []event.Condition, verifiedTo uint64) (*ev
 	if verifiedTo < d.state.catalog.Changed() {
 		verifiedTo = 0 // an event type may have been renamed since the leader's check
 	}
-	var on versions = d.m.image.index
+	var on versions = d.core.image.index
 	if d.state.Deletions != nil {
-		on = undeletedIndex{d.m.image.index, d.state.Deletions}
+		on = undeletedIndex{d.core.image.index, d.state.Deletions}
 	}
 	for i := range conditions {
 		var c *event.Conflict
 		var err error
 		if conditions[i].Kind == event.UnchangedSince {
-			x := d.m.image.index.View(math.MaxUint64)
+			x := d.core.image.index.View(math.MaxUint64)
 			c, err = d.state.rewrites().violation(x, &conditions[i], verifiedTo)
 			x.Close()
 		} else {

@@ -16,7 +16,7 @@ func isCatalog(stream string) bool {
 }
 
 // Catalog returns the projections and schemas as of the last applied entry.
-func (m *Machine) Catalog() *projection.Catalog { return m.published.get().catalog }
+func (c *core) Catalog() *projection.Catalog { return c.published.get().catalog }
 
 // decideCatalog validates a '$projections' or '$types' event against the catalog and applies it if it is valid.
 func (d *decider) decideCatalog(c *event.Command, now int64) (event.Outcome, error) {
@@ -95,7 +95,7 @@ func (d *decider) checkKeeps(e *event.Event, built uint64) (refusal string, err 
 		return false
 	}
 	const came = "an event was appended since that the upcast of the schema changes"
-	events := d.m.image.log.Scan(built + 1)
+	events := d.core.image.log.Scan(built + 1)
 	defer events.Close()
 	for at := built; at < d.state.position && events.Next(); at++ {
 		if look(events.Event()) {
@@ -128,7 +128,7 @@ func (d *decider) checkContinues(e *event.Event) (refusal string, err error) {
 	if err != nil {
 		return "", err
 	}
-	used, err := hasType(d.m.image.index, r.Renamed)
+	used, err := hasType(d.core.image.index, r.Renamed)
 	if err != nil || !used {
 		return "", err
 	}

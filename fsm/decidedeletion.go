@@ -20,7 +20,7 @@ func (m *Machine) Deletions() *removed.Deletions { return m.published.get().Dele
 func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	e.Position, e.Time = d.next(), now
-	check := deletionCheck{deletions: d.state.Deletions, index: d.m.image.index.View(math.MaxUint64), log: d.state.logID}
+	check := deletionCheck{deletions: d.state.Deletions, index: d.core.image.index.View(math.MaxUint64), log: d.state.logID}
 	err := check.validate(e)
 	if err == nil && !check.repeated && check.body.Expired != "" {
 		var last uint64
@@ -39,10 +39,10 @@ func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, er
 		return event.Outcome{}, err
 	}
 	for i := range check.body.Streams {
-		d.m.streams.Deleted(check.body.Streams[i].Stream, e.Position)
+		d.streams.Deleted(check.body.Streams[i].Stream, e.Position)
 	}
 	rows := &d.guarded
-	rows.Reset(d.state.catalog, d.m.image.index, e.Position)
+	rows.Reset(d.state.catalog, d.core.image.index, e.Position)
 	if err := rows.EndGuardedRows(check.body, e.Position, false); err != nil {
 		return event.Outcome{}, err
 	}
@@ -168,7 +168,7 @@ func (d *decider) decideRelease(c *event.Command, now int64) (event.Outcome, err
 		reason := fmt.Sprintf("a release names 1 to %d deletions, in ascending order", event.MaxErased)
 		return refused(reason), nil //nolint:nilerror // the outcome reports the error to the proposer
 	}
-	v := d.m.image.index.View(math.MaxUint64)
+	v := d.core.image.index.View(math.MaxUint64)
 	schemas, err := v.Head(event.StreamTypes)
 	v.Close()
 	if err != nil || schemas.Last > body.Through && body.Through > 0 { // under a newer schema, the extracts may lack fields that projections read
@@ -184,7 +184,7 @@ func (d *decider) decideRelease(c *event.Command, now int64) (event.Outcome, err
 	if known {
 		return event.Outcome{Code: event.Duplicate, Time: now}, nil
 	}
-	if err := d.state.withRelease(d.m.image.log, e); err != nil {
+	if err := d.state.withRelease(d.core.image.log, e); err != nil {
 		return event.Outcome{}, err
 	}
 	return d.acceptRemoval(c, now)

@@ -73,4 +73,4 @@ func (d *decider) alreadyErased(e *event.Event) (last uint64, known bool) {
 }
 
 // Erasures returns the erased events as of the last applied entry.
-func (m *Machine) Erasures() *removed.Erasures { return m.published.get().Erasures }
+func (c *core) Erasures() *removed.Erasures { return c.published.get().Erasures }

@@ -11,7 +11,7 @@ import (
 )
 
 // Groups returns the registry of consumer groups as of the last applied entry, or a later one.
-func (m *Machine) Groups() *group.Registry { return m.published.get().groups }
+func (c *core) Groups() *group.Registry { return c.published.get().groups }
 
 // decideGroups accepts an event that defines or modifies consumer groups, unless it is invalid or changes nothing.
 func (d *decider) decideGroups(c *event.Command, now int64) (event.Outcome, error) {
@@ -30,7 +30,7 @@ func (d *decider) decideWork(c *event.Command, now int64) (event.Outcome, error)
 		return event.Outcome{}, err
 	}
 	events := c.Append.Events
-	d.work.Next(d.state.groups, d.state.version, d.m.image.index)
+	d.work.Next(d.state.groups, d.state.version, d.core.image.index)
 	var settled []event.SettleStatus
 	for i := range events {
 		e := &events[i]
@@ -38,7 +38,7 @@ func (d *decider) decideWork(c *event.Command, now int64) (event.Outcome, error)
 			return event.Outcome{}, fmt.Errorf("a command for %s and %s: %w", events[0].Stream, e.Stream, event.ErrMalformed)
 		}
 		if e.IDChosen {
-			if position, known, err := d.m.image.index.Lookup(e.ID, e.Stream); err != nil || known {
+			if position, known, err := d.core.image.index.Lookup(e.ID, e.Stream); err != nil || known {
 				return event.Outcome{Code: event.Duplicate, First: position, Last: position, Time: now}, err
 			}
 		}
@@ -146,7 +146,7 @@ func (d *decider) settle(a *event.Append, now int64) (*event.Outcome, error) {
 		o := notNow(versionNeeded(tooOldForWork.what, event.ClusterVersionGroups, d.state.version))
 		return &o, nil
 	}
-	d.work.Next(d.state.groups, d.state.version, d.m.image.index)
+	d.work.Next(d.state.groups, d.state.version, d.core.image.index)
 	statuses, err := settleAll(&d.work, a.Settles, d.next(), now)
 	if err != nil {
 		return nil, err
@@ -165,7 +165,7 @@ func (d *decider) settleRepeated(c *event.Command, again *event.Outcome, now int
 		return nil
 	}
 	by := event.Append{ByNumber: c.Append.ByNumber}
-	d.work.Next(d.state.groups, d.state.version, d.m.image.index)
+	d.work.Next(d.state.groups, d.state.version, d.core.image.index)
 	for _, s := range c.Append.Settles {
 		position := d.next() + uint64(len(by.Events))
 		statuses, err := settleAll(&d.work, []event.Settlement{s}, position, now)

@@ -29,13 +29,13 @@ func (d *decider) decideBirth(c *event.Command, now int64) (event.Outcome, error
 	}
 	id, err := toLogID(d.state.logID)
 	if err == nil {
-		err = d.m.image.log.Create(id, d.state.segmentSize)
+		err = d.core.image.log.Create(id, d.state.segmentSize)
 	}
 	if err != nil {
 		return event.Outcome{}, fmt.Errorf("create the log: %w", err)
 	}
-	d.m.published.setMembers(d.state.membership)
-	if err := d.m.opts.OnBirth(d.state.logID); err != nil {
+	d.core.published.setMembers(d.state.membership)
+	if err := d.core.opts.OnBirth(d.state.logID); err != nil {
 		return event.Outcome{}, fmt.Errorf("record the log id: %w", err)
 	}
 	return d.accept(c, now, nil)
@@ -124,7 +124,7 @@ func (d *decider) changeMembership(c *event.Command, now int64, known bool, appl
 	if err := apply(&d.state, &c.Append.Events[0]); err != nil {
 		return event.Outcome{}, err
 	}
-	d.m.published.setMembers(d.state.membership)
+	d.core.published.setMembers(d.state.membership)
 	return d.accept(c, now, nil)
 }
 

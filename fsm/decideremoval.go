@@ -28,14 +28,14 @@ func (s *state) withRelease(log *eventlog.Log, e *event.Event) error {
 // state. From then on no read on this node returns those payloads.
 func (d *decider) acceptRemoval(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
-	d.m.published.hiding.Store(new(d.state.Removals))
-	d.m.image.log.Hide(d.state.Hidden)
+	d.core.published.hiding.Store(new(d.state.Removals))
+	d.core.image.log.Hide(d.state.Hidden)
 	out, err := d.accept(c, now, fold.DroppedExtracts(d.state.Removals, e))
 	// Reset the row checksum when payloads are released for overwriting. An attacker who knows all other events could
 	// otherwise use it to confirm a guess at a removed payload.
 	if err == nil && !event.IsErasure(e) {
 		d.state.rowSum = rowSum{At: e.Position, Known: true}
-		d.m.rowSums.begin(d.state.rowSum)
+		d.rowSums.begin(d.state.rowSum)
 	}
 	return out, err
 }

@@ -15,7 +15,7 @@ func (d *decider) decideTimer(c *event.Command, now int64) (event.Outcome, error
 	}
 	e := &c.Append.Events[0]
 	if e.IDChosen {
-		if position, known, err := d.m.image.index.Lookup(e.ID, e.Stream); err != nil || known {
+		if position, known, err := d.core.image.index.Lookup(e.ID, e.Stream); err != nil || known {
 			return event.Outcome{Code: event.Duplicate, First: position, Last: position, Time: now}, err
 		}
 	}
@@ -32,7 +32,7 @@ func (d *decider) decideTimer(c *event.Command, now int64) (event.Outcome, error
 // acceptTimers accepts a command of '$timers' events, unless it ends a timer that is not pending. Before
 // ClusterVersionAtomicTimers, nodes propose only commands that set or end a single timer.
 func (d *decider) acceptTimers(work *group.Rules, c *event.Command, now int64) (o event.Outcome, err error) {
-	work.Next(d.state.groups, d.state.version, d.m.image.index)
+	work.Next(d.state.groups, d.state.version, d.core.image.index)
 	events := c.Append.Events
 	for i := range events {
 		events[i].Position, events[i].Time = d.next()+uint64(i), now
@@ -67,7 +67,7 @@ func (d *decider) noteDue(set *event.Event, now int64) error {
 	var body event.TimerSet
 	err := json.Unmarshal(set.Data, &body)
 	if err == nil && body.Due < now {
-		d.m.timerBound.Lower(body.Due)
+		d.timerBound.Lower(body.Due)
 	}
 	return err
 }
@@ -108,6 +108,6 @@ func (d *decider) mayFire(c *event.Command, now int64) (bool, error) {
 	if d.state.Erasures.Erased(position + 1) {
 		return false, nil
 	}
-	due, _, err := group.TimerState(d.m.image.index, position)
+	due, _, err := group.TimerState(d.core.image.index, position)
 	return due > 0 && now >= due, err
 }

@@ -31,7 +31,7 @@ func (f *Folds) refold(v *View, g *projection.Generation) error {
 		f.refolds[g.ID] = job
 	}
 	// Without the savepoint, a crash or a snapshot could combine the new rows with a state that lacks the erasure.
-	if v.Position() < g.ID || !f.m.saveThrough(g.ID) {
+	if v.Position() < g.ID || !f.saveThrough(g.ID) {
 		f.pausedUntil = time.Now().Add(refoldPause)
 		return nil
 	}
@@ -72,7 +72,7 @@ func (f *Folds) foldShared(v *View, g *projection.Generation, job *refolding) er
 
 // stepRefold runs one step of a refold and stores its changes.
 func (f *Folds) stepRefold(v *View, g *projection.Generation, job *refolding) (err error) {
-	h := v.RowHistory(f.catalog, g, job.folded, f.m.ended)
+	h := v.RowHistory(f.catalog, g, job.folded, f.core.ended)
 	if job.Refold == nil {
 		f.noteRefolding(g)
 		job.Refold, err = h.NewRefold(g.ID)
@@ -84,7 +84,7 @@ func (f *Folds) stepRefold(v *View, g *projection.Generation, job *refolding) (e
 	}
 	live, _ := f.catalog.Find(g.Name)
 	delete(f.caches, live.ID) // the write bypasses the cache
-	f.m.largeRows.Note(pairs)
+	f.core.largeRows.Note(pairs)
 	v.image.refolded.note(g, pairs)
 	return v.image.index.WriteRows(pairs)
 }

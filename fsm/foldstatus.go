@@ -25,7 +25,7 @@ func (s FoldStatus) Progress() float64 {
 
 // Folded returns how far the background goroutine has advanced a projection generation.
 func (f *Folds) Folded(generation uint64) FoldStatus {
-	head := f.m.published.get().position
+	head := f.core.published.get().position
 	position := f.reached(generation)
 	return FoldStatus{Position: min(position, head), Head: head} // the generation may have advanced since head was read
 }
@@ -47,29 +47,29 @@ func (f *Folds) WaitFolded(ctx context.Context, g *projection.Generation, positi
 		position = max(position, g.Live)
 	}
 	var changed <-chan struct{} // nil at first, because most reads need not wait
-	for ; ; changed = f.m.SystemChanged() {
+	for ; ; changed = f.core.SystemChanged() {
 		reached := f.IsFolded(g, position)
 		// Check this last, so that success proves that g was still live when it reached the position.
-		if !InForce(f.m.Catalog(), g) {
+		if !InForce(f.core.Catalog(), g) {
 			return ErrSuperseded
 		}
 		if reached {
 			return nil
 		}
-		if err := f.m.Err(); err != nil {
+		if err := f.core.Err(); err != nil {
 			return err
 		}
 		if changed == nil {
 			continue
 		}
 		var err error
-		if p := &f.m.published; g.Guarding() {
+		if p := &f.core.published; g.Guarding() {
 			err = p.wait(ctx, &p.positions, &p.now.position, position, changed)
 		} else {
 			err = f.await(ctx, g.ID, position, changed)
 		}
 		if err != nil {
-			return cmp.Or(f.m.Err(), err)
+			return cmp.Or(f.core.Err(), err)
 		}
 	}
 }
@@ -78,7 +78,7 @@ func (f *Folds) WaitFolded(ctx context.Context, g *projection.Generation, positi
 func (f *Folds) IsFolded(g *projection.Generation, position uint64) bool {
 	reached := f.reached(g.ID)
 	if g.Guarding() { // Apply updates generations with guards synchronously
-		_, reached = f.m.Applied()
+		_, reached = f.core.Applied()
 	}
 	return reached >= position
 }

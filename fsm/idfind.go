@@ -33,7 +33,7 @@ func (v *View) ids() ids { return ids{v.lineage, v.index, v.Stored, v.Deletions}
 // ids returns the ID lookup for use in Apply. IDs generated before event.ClusterVersionPlaceIDs contain no position, so
 // replaying entries from that time yields their original outcomes.
 func (d *decider) ids() ids {
-	return ids{lineage{d.state.logID, d.state.ancestors}, d.m.image.index, d.stored, d.state.Deletions}
+	return ids{lineage{d.state.logID, d.state.ancestors}, d.core.image.index, d.stored, d.state.Deletions}
 }
 
 // find returns the position of the event with an id in a stream. It returns 0 if there is none, or

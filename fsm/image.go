@@ -217,11 +217,11 @@ func (img *image) close() error {
 
 // acquireImage returns the current image. The caller must release it. The error is ErrClosed if the machine
 // was closed.
-func (m *Machine) acquireImage() (*image, error) {
-	m.imageMu.RLock()
-	defer m.imageMu.RUnlock()
-	if !m.image.tryAcquire() {
+func (c *core) acquireImage() (*image, error) {
+	c.imageMu.RLock()
+	defer c.imageMu.RUnlock()
+	if !c.image.tryAcquire() {
 		return nil, ErrClosed
 	}
-	return m.image, nil
+	return c.image, nil
 }

@@ -13,9 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"cairn/event"
-	"cairn/fsm/fold"
 	"cairn/fsm/group"
-	"cairn/fsm/index"
 	"cairn/fsm/streamcache"
 	eventlog "cairn/log"
 	"cairn/snapshot"
@@ -84,35 +82,21 @@ var ErrClosed = errors.New("the state machine is closed")
 
 // Machine is the state machine of one node. It implements raft.BatchingFSM.
 type Machine struct {
-	opts   Options
-	logger *slog.Logger
-	stats  stats
-
-	// imageMu guards image, the current log and index. Only Restore replaces image, so the Apply goroutine reads it
-	// without the lock.
-	imageMu sync.RWMutex
-	image   *image
+	core
 
 	decider decider // owned by the Apply goroutine
 	storage Storage
 
-	published  published
 	streams    *streamcache.Cache
 	rowSums    rowSums
 	savepoint  *savepointer
 	folds      *Folds
-	largeRows  fold.LargeRows // rows near the size limit, for metrics
 	idle       idleGroups
 	timerBound group.TimerBound
 	tailIndex  uint64 // result of TailIndex, set by Open
 	loaded     <-chan struct{}
-	durable    atomic.Pointer[index.Savepoint] // the newest savepoint
 
-	applying sync.Mutex // held while Raft's goroutine uses the machine; Close waits for it
-	failed   atomic.Pointer[error]
-	failing  sync.Once
-	ending   atomic.Bool // Close will be called soon
-	closed   atomic.Bool
+	applying sync.Mutex  // held while Raft's goroutine uses the machine; Close waits for it
 	unfolded atomic.Bool // FoldToSnapshot had a write error
 }
 
@@ -120,8 +104,8 @@ type Machine struct {
 // which the caller must truncate with Cut before starting Raft.
 func Open(o Options) (*Machine, error) {
 	o.setDefaults()
-	m := &Machine{opts: o, logger: o.Logger, streams: streamcache.New(int(o.StreamCacheBytes))}
-	m.decider.m, m.storage.m = m, m
+	m := &Machine{core: core{opts: o, logger: o.Logger}, streams: streamcache.New(int(o.StreamCacheBytes))}
+	m.decider = decider{core: &m.core, streams: m.streams, rowSums: &m.rowSums, timerBound: &m.timerBound}
 	m.published.init()
 	img, st, saved, err := m.openImage()
 	if err != nil {
@@ -137,8 +121,10 @@ func Open(o Options) (*Machine, error) {
 			return nil, errors.Join(err, img.close())
 		}
 	}
-	m.savepoint = startSavepointer(m)
-	m.folds = startFolds(m)
+	m.savepoint = startSavepointer(&m.core, &m.decider.state)
+	m.folds = startFolds(&m.core, m.saveThrough)
+	m.decider.savepoint, m.decider.folds = m.savepoint, m.folds
+	m.storage = Storage{core: &m.core, folds: m.folds}
 	return m, nil
 }
 
@@ -158,13 +144,6 @@ func (m *Machine) Loaded() bool {
 	}
 }
 
-// Durable returns the index of the last entry and the position of the last event that the newest
-// savepoint covers.
-func (m *Machine) Durable() (index, position uint64) {
-	saved := m.durable.Load()
-	return saved.Index, saved.Position
-}
-
 // TailIndex returns the Raft index of the last intact frame after the savepoint, as of when the log
 // was opened. It is 0 if there was none.
 func (m *Machine) TailIndex() uint64 { return m.tailIndex }
@@ -178,18 +157,8 @@ func (m *Machine) Cut() error {
 	return nil
 }
 
-// Applied returns the index of the last applied entry and the position of the last event.
-// Everything up to there can be read.
-func (m *Machine) Applied() (index, position uint64) {
-	now := m.published.get()
-	return now.index, now.position
-}
-
 // Time returns the time of the newest event in Unix nanoseconds, or 0 if the log is empty.
 func (m *Machine) Time() int64 { return m.published.get().time }
-
-// LogID returns the id of the log, or "" before it is created.
-func (m *Machine) LogID() string { return m.published.get().lineage.log }
 
 // Ancestors returns the logs from which this one was restored or recovered, oldest first. They are available as soon as
 // LogID is.
@@ -204,10 +173,6 @@ func (m *Machine) WaitIndex(ctx context.Context, index uint64) error {
 func (m *Machine) WaitPosition(ctx context.Context, position uint64) error {
 	return m.published.wait(ctx, &m.published.positions, &m.published.now.position, position, nil)
 }
-
-// Changed returns a channel that is closed when the next entry is applied, or when the machine is
-// closed. It suits goroutines that examine every event; others should use Watch.
-func (m *Machine) Changed() <-chan struct{} { return m.published.changed() }
 
 // ClusterVersion returns the cluster version, or 0 before the log is created.
 func (m *Machine) ClusterVersion() uint32 { return m.published.get().member.version }
@@ -225,44 +190,6 @@ func (m *Machine) Removed(server string) bool {
 
 // Overloaded reports whether Apply may soon block on a savepoint. The leader then rejects appends as backpressure.
 func (m *Machine) Overloaded() bool { return m.savepoint.pressed() }
-
-// fail stops the machine permanently. Only the first error is reported.
-func (m *Machine) fail(err error) error {
-	m.failing.Do(func() {
-		m.failed.Store(&err)
-		m.published.close()
-		m.opts.OnFatal(err)
-	})
-	return err
-}
-
-// abortEntry stops the machine in the middle of an entry during shutdown. This is not an error: the next start resumes
-// from the latest savepoint, and Raft replays the entry.
-func (m *Machine) abortEntry() {
-	m.failing.Do(func() {
-		m.failed.Store(&ErrClosed)
-		m.published.close()
-	})
-}
-
-// ended returns an error if work on projections must stop. Unlike Err, it also fails once End has announced a shutdown.
-func (m *Machine) ended() error {
-	if m.ending.Load() {
-		return ErrClosed
-	}
-	return m.Err()
-}
-
-// Err returns an error if the machine has stopped.
-func (m *Machine) Err() error {
-	if err := m.failed.Load(); err != nil {
-		return *err
-	}
-	if m.closed.Load() {
-		return ErrClosed
-	}
-	return nil
-}
 
 // End announces a shutdown. Call it before shutting down Raft and calling Close. Entries are still applied, but
 // projections no longer catch up, and Apply stops at an entry that requires them to. Catching up could take hours on a

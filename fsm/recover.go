@@ -37,7 +37,7 @@ func (m *Machine) Recover(l *raft.Log, now int64, r event.LogRestored) error {
 }
 
 func (d *decider) recover(l *raft.Log, now int64, id eventlog.LogID, c *event.Command) error {
-	if err := d.m.image.log.Succeed(id); err != nil {
+	if err := d.core.image.log.Succeed(id); err != nil {
 		return err
 	}
 	d.begin(l, now)

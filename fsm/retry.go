@@ -114,7 +114,7 @@ func (d *decider) stored(position uint64) (event.Event, error) {
 	if position > d.state.position {
 		return d.frame.events[position-d.state.position-1], nil
 	}
-	return d.m.image.log.Read(position)
+	return d.core.image.log.Read(position)
 }
 
 // repeats reports whether sent is a retry of stored. If the client supplied no ID, only the content is compared,

@@ -33,12 +33,12 @@ func (m *Machine) StreamCache() *streamcache.Cache { return m.streams }
 // noteAccepted records an accepted event before readers can see it.
 func (d *decider) noteAccepted(e *event.Event) {
 	if !event.IsSystem(e.Stream) {
-		d.m.streams.Appended(e.Stream, e.Position)
+		d.streams.Appended(e.Stream, e.Position)
 		return
 	}
 	d.state.systemVersions.note(e)
 	if d.state.catalog.Changed() == e.Position { // no later read uses the entries of the previous schemas
-		d.m.streams.Clear(e.Position)
+		d.streams.Clear(e.Position)
 	}
 }
 
@@ -57,10 +57,10 @@ func (d *decider) evictErased(e *event.Event) error {
 		if err != nil {
 			return err
 		}
-		d.m.published.hiding.Store(&removed.Removals{Erasures: erasures, Deletions: d.state.Deletions})
-		d.m.streams.Clear(e.Position)
+		d.core.published.hiding.Store(&removed.Removals{Erasures: erasures, Deletions: d.state.Deletions})
+		d.streams.Clear(e.Position)
 	} else {
-		d.m.streams.Erased(body.Positions, e.Position)
+		d.streams.Erased(body.Positions, e.Position)
 	}
 	return nil
 }

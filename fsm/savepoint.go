@@ -23,7 +23,8 @@ import (
 // entries. After a crash between steps 2 and 3, SAVEPOINT is older than the state, which is allowed. A state that is
 // older than SAVEPOINT has lost data.
 type savepointer struct {
-	m       *Machine
+	core    *core
+	state   *state       // guarded by Machine.applying
 	jobs    chan *frozen // savepoints for run to write, one at a time; closed by stop
 	current *frozen      // latest job, or nil; guarded by Machine.applying
 	yields  bool         // a Raft snapshot is waiting to take the next savepoint; guarded by Machine.applying
@@ -59,15 +60,15 @@ func (f *frozen) writing() bool {
 	}
 }
 
-func startSavepointer(m *Machine) *savepointer {
-	s := &savepointer{m: m, jobs: make(chan *frozen, 1)}
+func startSavepointer(c *core, st *state) *savepointer {
+	s := &savepointer{core: c, state: st, jobs: make(chan *frozen, 1)}
 	s.done.Go(s.run)
 	return s
 }
 
 func (s *savepointer) run() {
 	for f := range s.jobs {
-		if f.err = s.m.Err(); f.err == nil || errors.Is(f.err, ErrClosed) {
+		if f.err = s.core.Err(); f.err == nil || errors.Is(f.err, ErrClosed) {
 			f.err = s.write(f)
 		}
 		f.image.release()
@@ -86,7 +87,7 @@ func (s *savepointer) pressed() bool { return s.pushing.Load() }
 // Under sustained load, savepoints run back to back. To avoid starving Raft snapshots, consider leaves the next
 // savepoint to a waiting snapshot, unless the overlay is at twice its limit.
 func (s *savepointer) consider() error {
-	x, o := s.m.image.index, &s.m.opts
+	x, o := s.core.image.index, &s.core.opts
 	fill := max(float64(x.OverlayBytes())/float64(o.SavepointBytes), float64(x.OverlayEvents())/float64(o.SavepointEvents))
 	if fill < 1 {
 		return nil
@@ -99,7 +100,7 @@ func (s *savepointer) consider() error {
 		if fill < 2 {
 			return nil
 		}
-		s.m.stats.waits.Add(1)
+		s.core.stats.waits.Add(1)
 		<-s.current.done
 	}
 	if s.current != nil && s.current.err != nil {
@@ -114,9 +115,9 @@ func (s *savepointer) consider() error {
 
 // freeze begins a savepoint of everything that is applied. No other savepoint may be in progress.
 func (s *savepointer) freeze(wantManifest bool) *frozen {
-	st := &s.m.decider.state
+	st := s.state
 	f := &frozen{
-		image: s.m.image, version: st.version, logID: st.logID, wantManifest: wantManifest, done: make(chan struct{}),
+		image: s.core.image, version: st.version, logID: st.logID, wantManifest: wantManifest, done: make(chan struct{}),
 		savepoint: index.Savepoint{Index: st.index, Position: st.position, Extra: st.encode()}, deletions: st.dueDeletions(),
 	}
 	s.yields = false
@@ -135,7 +136,7 @@ func (s *savepointer) last() error {
 			return s.current.err
 		}
 	}
-	if s.m.durable.Load().Index == s.m.decider.state.index {
+	if s.core.durable.Load().Index == s.state.index {
 		return nil
 	}
 	f := s.freeze(false)
@@ -181,16 +182,16 @@ func (s *savepointer) stop() {
 func (s *savepointer) write(f *frozen) error {
 	start := time.Now()
 	if err := s.writeSteps(f); err != nil {
-		return s.m.fail(fmt.Errorf("savepoint at index %d, position %d: %w", f.savepoint.Index, f.savepoint.Position, err))
+		return s.core.fail(fmt.Errorf("savepoint at index %d, position %d: %w", f.savepoint.Index, f.savepoint.Position, err))
 	}
-	s.m.stats.savepoint(time.Since(start))
-	s.m.logger.Debug("savepoint", "index", f.savepoint.Index, "position", f.savepoint.Position, "took", time.Since(start))
+	s.core.stats.savepoint(time.Since(start))
+	s.core.logger.Debug("savepoint", "index", f.savepoint.Index, "position", f.savepoint.Position, "took", time.Since(start))
 	return nil
 }
 
 func (s *savepointer) writeSteps(f *frozen) error {
 	if f.version > s.raised {
-		if err := s.m.opts.RaiseVersion(f.version); err != nil {
+		if err := s.core.opts.RaiseVersion(f.version); err != nil {
 			return fmt.Errorf("record cluster version %d: %w", f.version, err)
 		}
 		s.raised = f.version
@@ -202,17 +203,17 @@ func (s *savepointer) writeSteps(f *frozen) error {
 	if err := f.image.commit(sp); err != nil {
 		return err
 	}
-	if err := snapshot.WriteSavepoint(s.m.opts.FS, f.image.dir, sp.Index, sp.Position); err != nil {
+	if err := snapshot.WriteSavepoint(s.core.opts.FS, f.image.dir, sp.Index, sp.Position); err != nil {
 		return err
 	}
 	if f.deletions != nil {
-		if err := snapshot.ReplaceFile(s.m.opts.FS, s.m.opts.FS.PathJoin(f.image.dir, deletionsFile), f.deletions()); err != nil {
+		if err := snapshot.ReplaceFile(s.core.opts.FS, s.core.opts.FS.PathJoin(f.image.dir, deletionsFile), f.deletions()); err != nil {
 			return err
 		}
 	}
-	s.m.durable.Store(&sp)
+	s.core.durable.Store(&sp)
 	if f.wantManifest {
-		f.manifest, f.manifestErr = s.m.checkpoint(f)
+		f.manifest, f.manifestErr = s.core.checkpoint(f)
 	}
 	return nil
 }

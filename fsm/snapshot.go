@@ -70,8 +70,8 @@ func (p *persister) Release() {
 // checkpoint creates hard links to the state as of the savepoint that was just committed, and
 // returns the manifest. The snapshot store adds the hashes. It runs on the savepointer's goroutine,
 // so no other savepoint is committed at the same time.
-func (m *Machine) checkpoint(f *frozen) (snapshot.Manifest, error) {
-	fs, sp := m.opts.FS, f.savepoint
+func (c *core) checkpoint(f *frozen) (snapshot.Manifest, error) {
+	fs, sp := c.opts.FS, f.savepoint
 	name := snapshot.StateName(sp.Index)
 	dir := fs.PathJoin(f.image.dir, name)
 	if err := fs.RemoveAll(dir); err != nil {

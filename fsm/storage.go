@@ -15,7 +15,10 @@ import (
 
 // Storage lists, verifies, repairs, compresses and wipes the files of a Machine. It never changes replicated state, and
 // it is safe for concurrent use.
-type Storage struct{ m *Machine }
+type Storage struct {
+	core  *core
+	folds *Folds
+}
 
 // LogFiles describes the log's segment files as of Position, which is the last event of a Raft entry.
 type LogFiles struct {
@@ -30,14 +33,14 @@ type LogFiles struct {
 
 // LogFiles returns the log's segment files as of the last applied entry.
 func (s *Storage) LogFiles() (LogFiles, error) {
-	img, err := s.m.acquireImage()
+	img, err := s.core.acquireImage()
 	if err != nil {
 		return LogFiles{}, err
 	}
 	defer img.release()
-	_, position := s.m.Applied()
+	_, position := s.core.Applied()
 	position = min(position, img.log.Last())
-	f := LogFiles{LogID: s.m.LogID(), Position: position, ActiveBase: 1, Sealed: manifestSegments(img.log.Sealed(position))}
+	f := LogFiles{LogID: s.core.LogID(), Position: position, ActiveBase: 1, Sealed: manifestSegments(img.log.Sealed(position))}
 	if n := len(f.Sealed); n > 0 {
 		f.ActiveBase = f.Sealed[n-1].Last + 1
 	}
@@ -51,18 +54,18 @@ func (s *Storage) LogFiles() (LogFiles, error) {
 
 // DurableSegments returns the sealed segments that the newest savepoint covers.
 func (s *Storage) DurableSegments() []snapshot.Segment {
-	img, err := s.m.acquireImage()
+	img, err := s.core.acquireImage()
 	if err != nil {
 		return nil
 	}
 	defer img.release()
-	_, position := s.m.Durable()
+	_, position := s.core.Durable()
 	return manifestSegments(img.log.Sealed(position))
 }
 
 // VerifyTables reads all tables of the state through fs, and returns ErrStateCorrupt if one is invalid.
 func (s *Storage) VerifyTables(ctx context.Context, fs vfs.FS) error {
-	img, err := s.m.acquireImage()
+	img, err := s.core.acquireImage()
 	if err != nil {
 		return err
 	}
@@ -77,7 +80,7 @@ func (s *Storage) VerifyTables(ctx context.Context, fs vfs.FS) error {
 // OpenSegment opens a file of the log. It also returns how many bytes of it are written and will
 // not change. If there is no such file, the error is eventlog.ErrNotFound.
 func (s *Storage) OpenSegment(name string) (vfs.File, int64, error) {
-	img, err := s.m.acquireImage()
+	img, err := s.core.acquireImage()
 	if err != nil {
 		return nil, 0, err
 	}
@@ -86,7 +89,7 @@ func (s *Storage) OpenSegment(name string) (vfs.File, int64, error) {
 	if !ok {
 		return nil, 0, fmt.Errorf("segment %q: %w", name, eventlog.ErrNotFound)
 	}
-	f, err := s.m.opts.FS.Open(s.m.opts.FS.PathJoin(img.logDir, name), vfs.SequentialReadsOption)
+	f, err := s.core.opts.FS.Open(s.core.opts.FS.PathJoin(img.logDir, name), vfs.SequentialReadsOption)
 	if err != nil {
 		return nil, 0, fmt.Errorf("open segment %s: %w", name, err)
 	}
@@ -104,7 +107,7 @@ func manifestSegments(infos []eventlog.SegmentInfo) []snapshot.Segment {
 // VerifySegment reads and verifies a whole segment; see eventlog.Log.Verify. It reads through fs, which must
 // expose the same files as the machine's file system. It returns an *eventlog.CorruptError if the segment is corrupt.
 func (s *Storage) VerifySegment(fs vfs.FS, name string) error {
-	img, err := s.m.acquireImage()
+	img, err := s.core.acquireImage()
 	if err != nil {
 		return err
 	}
@@ -114,27 +117,27 @@ func (s *Storage) VerifySegment(fs vfs.FS, name string) error {
 
 // Suspects returns the segments that need a repair, because a read has found corruption in them.
 func (s *Storage) Suspects() []string {
-	s.m.imageMu.RLock()
-	defer s.m.imageMu.RUnlock()
-	return s.m.image.log.Suspects()
+	s.core.imageMu.RLock()
+	defer s.core.imageMu.RUnlock()
+	return s.core.image.log.Suspects()
 }
 
 // CorrectSegment is like VerifySegment, but first restores a single flipped bit.
 func (s *Storage) CorrectSegment(fs vfs.FS, name string) error {
-	img, err := s.m.acquireImage()
+	img, err := s.core.acquireImage()
 	if err != nil {
 		return err
 	}
 	defer img.release()
 	if err = img.log.Correct(fs, name); err != nil && img.log.Poisoned() {
-		return s.m.fail(err)
+		return s.core.fail(err)
 	}
 	return err
 }
 
 // ReplaceSegment replaces a corrupt segment with the file at path, which must be an intact copy.
 func (s *Storage) ReplaceSegment(name, path string) error {
-	img, err := s.m.acquireImage()
+	img, err := s.core.acquireImage()
 	if err != nil {
 		return err
 	}
@@ -149,10 +152,10 @@ func (s *Storage) ReplaceSegment(name, path string) error {
 // Replaced returns a counter that increases whenever a segment is replaced or a snapshot is installed. The new files
 // may contain payloads that were already overwritten in the old ones.
 func (s *Storage) Replaced() uint64 {
-	s.m.imageMu.RLock()
-	defer s.m.imageMu.RUnlock()
-	return s.m.image.replaced.Load()
+	s.core.imageMu.RLock()
+	defer s.core.imageMu.RUnlock()
+	return s.core.image.replaced.Load()
 }
 
 // noteReplaced advances the Replaced counter and stores the new value in img.
-func (s *Storage) noteReplaced(img *image) { img.replaced.Store(s.m.stats.replaced.Add(1)) }
+func (s *Storage) noteReplaced(img *image) { img.replaced.Store(s.core.stats.replaced.Add(1)) }

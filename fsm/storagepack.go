@@ -29,12 +29,12 @@ func (s *Storage) Repack(ctx context.Context, pace eventlog.Pace, spare int64) (
 }
 
 func (s *Storage) packFirst(ctx context.Context, pace eventlog.Pace, of func(*eventlog.Log, uint64) []string) (name string, freed int64, err error) {
-	img, err := s.m.acquireImage()
+	img, err := s.core.acquireImage()
 	if err != nil {
 		return "", 0, err
 	}
 	defer img.release()
-	_, position := s.m.Durable()
+	_, position := s.core.Durable()
 	names := of(img.log, position)
 	if len(names) == 0 {
 		return "", 0, nil
@@ -44,18 +44,18 @@ func (s *Storage) packFirst(ctx context.Context, pace eventlog.Pace, of func(*ev
 	case errors.Is(err, eventlog.ErrInterrupted):
 		err = nil // the next call retries this segment
 	case err != nil && img.log.Poisoned():
-		err = s.m.fail(err)
+		err = s.core.fail(err)
 	}
 	return names[0], freed, err
 }
 
 // Packed returns the bytes saved by compression, and the number of segments that Pack and Repack have yet to process.
 func (s *Storage) Packed() (saved int64, left int) {
-	img, err := s.m.acquireImage()
+	img, err := s.core.acquireImage()
 	if err != nil {
 		return 0, 0
 	}
 	defer img.release()
-	_, position := s.m.Durable()
+	_, position := s.core.Durable()
 	return img.log.Stats().Saved, len(img.log.Unpacked(position)) + len(img.log.Outdated(position))
 }

@@ -29,7 +29,7 @@ var ErrFilesReplaced = errors.New("a snapshot was installed or a segment was rep
 // NoteWiped stores a single watermark for erasures and deletions, so released deletions wait until all earlier erasures
 // are released too.
 func (s *Storage) Removable() (through, since uint64) {
-	now := s.m.published.get()
+	now := s.core.published.get()
 	through, since = now.Erasures.Released()
 	release := now.Deletions.LastRelease()
 	if release == 0 {
@@ -49,7 +49,7 @@ func (s *Storage) Removable() (through, since uint64) {
 // skips removals that NoteWiped has already recorded. Deletions are not urgent, so pace throttles them. It continues past
 // corrupt segments, and then returns their *eventlog.CorruptError.
 func (s *Storage) Wipe(ctx context.Context, through uint64, pace eventlog.Pace) error {
-	img, err := s.m.acquireImage()
+	img, err := s.core.acquireImage()
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (s *Storage) Wipe(ctx context.Context, through uint64, pace eventlog.Pace) 
 		}
 		errs = errors.Join(errs, fmt.Errorf("overwrite erased payloads: %w", err))
 		if img.log.Poisoned() {
-			errs = s.m.fail(errs)
+			errs = s.core.fail(errs)
 			return true
 		}
 		return !errors.As(err, new(*eventlog.CorruptError)) // the scrubber repairs corrupt segments
@@ -108,12 +108,12 @@ func (img *image) checked() uint64 {
 func (s *Storage) returned(img *image, through uint64) (all []uint64, err error) {
 	img.replacing.Lock()
 	defer img.replacing.Unlock()
-	now := s.m.published.get()
+	now := s.core.published.get()
 	for _, segment := range img.log.Sealed(now.position) {
 		if !slices.Contains(img.repaired, segment.Name) {
 			continue
 		}
-		if _, durable := s.m.Durable(); durable < now.Deletions.LastRelease() {
+		if _, durable := s.core.Durable(); durable < now.Deletions.LastRelease() {
 			return nil, eventlog.ErrInterrupted // Gone includes payloads that a crash would make necessary again
 		}
 		for p := segment.Base; p <= segment.Last; p++ {
@@ -128,7 +128,7 @@ func (s *Storage) returned(img *image, through uint64) (all []uint64, err error)
 // Wiped returns the position up to which erasures and deletions have been overwritten on this node, as recorded by
 // NoteWiped. It resets to 0 when a snapshot is installed or a segment is replaced.
 func (s *Storage) Wiped() uint64 {
-	img, err := s.m.acquireImage()
+	img, err := s.core.acquireImage()
 	if err != nil {
 		return 0
 	}
@@ -140,7 +140,7 @@ func (s *Storage) Wiped() uint64 {
 // position through. replaced is the value of Replaced before Wipe was called. If it has changed, NoteWiped returns
 // ErrFilesReplaced.
 func (s *Storage) NoteWiped(through, replaced uint64) error {
-	img, err := s.m.acquireImage()
+	img, err := s.core.acquireImage()
 	if err != nil {
 		return err
 	}
@@ -151,7 +151,7 @@ func (s *Storage) NoteWiped(through, replaced uint64) error {
 		return ErrFilesReplaced
 	}
 	if err := img.log.NoteWiped(through); err != nil {
-		return s.m.fail(fmt.Errorf("record that erased payloads are overwritten: %w", err))
+		return s.core.fail(fmt.Errorf("record that erased payloads are overwritten: %w", err))
 	}
 	img.repaired = nil
 	return nil
@@ -160,12 +160,12 @@ func (s *Storage) NoteWiped(through, replaced uint64) error {
 // Dropped reports whether the rows of all obsolete projection generations defined before a position have been deleted,
 // and the live generations have removed the erasures up to it from the rows that they inherited.
 func (s *Storage) Dropped(before uint64) (bool, error) {
-	img, err := s.m.acquireImage()
+	img, err := s.core.acquireImage()
 	if err != nil {
 		return false, err
 	}
 	defer img.release()
-	catalog, groups := s.m.Catalog(), s.m.Groups()
+	catalog, groups := s.core.Catalog(), s.core.Groups()
 	for _, g := range catalog.Generations() {
 		if refolded, err := fold.Refolded(img.index, g); err != nil || g.Live > 0 && refolded < min(g.ID, before) {
 			return false, err
@@ -189,7 +189,7 @@ func (s *Storage) Dropped(before uint64) (bool, error) {
 // state. A savepoint must have been taken since Dropped and DropEnded returned true. replaced is as for NoteWiped.
 // The work is throttled unless it includes an erasure, or one is waiting behind it.
 func (s *Storage) PurgeRows(ctx context.Context, before, replaced uint64) error {
-	img, err := s.m.acquireImage()
+	img, err := s.core.acquireImage()
 	if err != nil {
 		return err
 	}
@@ -198,9 +198,9 @@ func (s *Storage) PurgeRows(ctx context.Context, before, replaced uint64) error 
 		return ErrFilesReplaced
 	}
 	checked := img.checked()
-	stop := img.index.HurryWhile(func() bool { return s.m.Erasures().Newest() > checked })
+	stop := img.index.HurryWhile(func() bool { return s.core.Erasures().Newest() > checked })
 	defer stop()
-	only := img.refolded.toPurge(s.m.published.get().Removals, checked, before)
+	only := img.refolded.toPurge(s.core.published.get().Removals, checked, before)
 	if err := img.index.Purge(ctx, fold.Keys{}.All(), fold.Keys{Generation: before}.All(), only); err != nil {
 		return err
 	}
@@ -211,21 +211,21 @@ func (s *Storage) PurgeRows(ctx context.Context, before, replaced uint64) error 
 // DropEnded deletes the historical states of projection rows whose streams were deleted, for the deletions released up
 // to position through. It returns false, and must be called again, if a projection has not reached that position yet.
 func (s *Storage) DropEnded(ctx context.Context, through uint64) (done bool, err error) {
-	img, err := s.m.acquireImage()
+	img, err := s.core.acquireImage()
 	if err != nil {
 		return false, err
 	}
 	defer img.release()
-	v := s.m.View(0)
+	v := s.core.View(0)
 	defer v.Close()
 	done = true
 	drop := func(deletion *event.StreamsDeleted) error {
-		for _, g := range s.m.Catalog().Generations() {
+		for _, g := range s.core.Catalog().Generations() {
 			if !g.ByStream() {
 				continue
 			}
 			foldedByApply := g.Live > 0 && g.Guarding()
-			if !foldedByApply && s.m.folds.Folded(g.ID).Position < through {
+			if !foldedByApply && s.folds.Folded(g.ID).Position < through {
 				done = false
 			} else if err := fold.DropKept(img.index, v.Deletions, g, deletion); err != nil {
 				return err
@@ -242,7 +242,7 @@ func (s *Storage) DropEnded(ctx context.Context, through uint64) (done bool, err
 // more. A node that restarts from a state before position needed may still need them. needed is 0 if there is no such
 // erasure.
 func (s *Storage) Unneeded() (last removed.ErasedPart, needed uint64) {
-	now := s.m.published.get() // read the catalog and the erasures together: an older catalog would not account for a newer erasure
+	now := s.core.published.get() // read the catalog and the erasures together: an older catalog would not account for a newer erasure
 	before := now.catalog.ErasedBefore()
 	released, _ := now.Erasures.Released()
 	for part := range now.Erasures.Parts(released) {
@@ -258,12 +258,12 @@ func (s *Storage) Unneeded() (last removed.ErasedPart, needed uint64) {
 // through]. stream is event.StreamErasures or event.StreamDeletions. Once Wiped reaches through, these payloads are no
 // longer in this node's files.
 func (s *Storage) Removals(ctx context.Context, stream string, after, through uint64) (events *positions.Set, err error) {
-	img, err := s.m.acquireImage()
+	img, err := s.core.acquireImage()
 	if err != nil {
 		return nil, err
 	}
 	defer img.release()
-	v := s.m.View(0)
+	v := s.core.View(0)
 	defer v.Close()
 	selected := Selection{Filter: event.Filter{Stream: stream}, After: after, Before: through + 1}
 	err = v.Each(ctx, selected, func(e *event.Event) (_ bool, err error) {

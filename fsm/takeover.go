@@ -29,8 +29,8 @@ func (d *decider) takeOverAll(c *projection.Catalog, all []*projection.Generatio
 		return pairs, "", err
 	}
 	for _, one := range all {
-		d.m.folds.report(d.m.image, d.state.position, one)
-		d.m.folds.giveBack(one.ID)
+		d.folds.report(d.core.image, d.state.position, one)
+		d.folds.giveBack(one.ID)
 	}
 	refusal = fmt.Sprintf("projection %s has an event that may belong to any row, so its guards would refuse every append", g.Name)
 	return nil, refusal, nil
@@ -42,27 +42,27 @@ func (d *decider) takeOverAll(c *projection.Catalog, all []*projection.Generatio
 // Row changes from earlier entries are written directly to the store, as during a build. Changes from the current entry
 // are returned, and must go into the index's in-memory overlay.
 func (d *decider) takeOver(c *projection.Catalog, g *projection.Generation) ([]index.Pair, error) {
-	d.m.folds.takeOver(g.ID)
+	d.folds.takeOver(g.ID)
 	s := fold.Batch{
-		Catalog: c, Generation: g, Store: d.m.image.index, Large: &d.m.largeRows, Log: d.m.image.log, Extracts: d.m.image.index,
-		Removals: d.state.Removals, Stop: d.m.ended,
+		Catalog: c, Generation: g, Store: d.core.image.index, Large: &d.core.largeRows, Log: d.core.image.log, Extracts: d.core.image.index,
+		Removals: d.state.Removals, Stop: d.core.ended,
 		Missing: func(position uint64) error { return errMissingPayload(position, g) },
 	}
 	if g.Refolds > 0 {
-		d.m.folds.noteRefolding(g)
-		pairs, err := refoldGuarded(s, d.m.image.index, d.next()-1, func(position uint64) (event.Event, error) {
+		d.folds.noteRefolding(g)
+		pairs, err := refoldGuarded(s, d.core.image.index, d.next()-1, func(position uint64) (event.Event, error) {
 			if position > d.state.position {
 				return d.frame.events[position-d.state.position-1], nil
 			}
 			return s.Log.ReadStored(position)
 		})
-		d.m.image.refolded.note(g, pairs)
+		d.core.image.refolded.note(g, pairs)
 		return pairs, err
 	}
-	if err := s.FoldUpTo(d.m.image.log, d.state.position, d.takeOverProgress(g)); err != nil {
+	if err := s.FoldUpTo(d.core.image.log, d.state.position, d.takeOverProgress(g)); err != nil {
 		return nil, err
 	}
-	rows := fold.NewAppend(c, d.m.image.index)
+	rows := fold.NewAppend(c, d.core.image.index)
 	for i := range d.frame.events {
 		e := &d.frame.events[i]
 		if event.IsDeletion(e) {
@@ -80,7 +80,7 @@ func (d *decider) takeOver(c *projection.Catalog, g *projection.Generation) ([]i
 			}
 		}
 	}
-	return fold.BoundUnkeyed(g, rows.Changes.Pairs, d.m.image.index)
+	return fold.BoundUnkeyed(g, rows.Changes.Pairs, d.core.image.index)
 }
 
 // refoldGuarded returns the changes that remove erased events from the records that a generation with guards shares with
@@ -102,10 +102,10 @@ func (d *decider) takeOverProgress(g *projection.Generation) func(position uint6
 	return func(position uint64) {
 		if through-position > maxTakeOver && position >= next {
 			next = position + takeOverLog
-			d.m.logger.Info("folding a projection that goes live, before anything more is applied",
+			d.core.logger.Info("folding a projection that goes live, before anything more is applied",
 				"projection", g.Name, "generation", g.ID, "position", position, "through", through)
 		}
-		d.m.folds.report(d.m.image, position, g)
+		d.folds.report(d.core.image, position, g)
 	}
 }
 
@@ -123,7 +123,7 @@ func (d *decider) firstBlocked(all []*projection.Generation, pairs []index.Pair)
 	if d.state.version < event.ClusterVersionBlocked {
 		return nil, nil
 	}
-	rows := fold.Overlay{Source: d.m.image.index, Pairs: pairs}
+	rows := fold.Overlay{Source: d.core.image.index, Pairs: pairs}
 	for _, g := range all {
 		live, _ := d.state.catalog.Find(g.Name)
 		if is, err := fold.IsBlocked(rows, live, g); is || err != nil {

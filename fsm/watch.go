@@ -65,8 +65,8 @@ type watches struct {
 
 // Watch returns a watch for the events after the applied position. Call it before reading the state, so that no change
 // is missed. A watch is kept until it ends, so a topic must not contain a name that the caller has not looked up.
-func (m *Machine) Watch(t Topic) *Watch {
-	ws := &m.published.watches
+func (c *core) Watch(t Topic) *Watch {
+	ws := &c.published.watches
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	if ws.of[t] == nil {
@@ -79,7 +79,7 @@ func (m *Machine) Watch(t Topic) *Watch {
 }
 
 // SystemChanged is like Changed, but ignores ordinary appends, leases and timers.
-func (m *Machine) SystemChanged() <-chan struct{} { return m.Watch(Topic{}).Done() }
+func (c *core) SystemChanged() <-chan struct{} { return c.Watch(Topic{}).Done() }
 
 // note records the events of an accepted command for the next advance.
 func (ws *watches) note(events []event.Event) {

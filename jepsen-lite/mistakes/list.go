@@ -97,8 +97,8 @@ var all = []Mistake{
 		new: `if WRONG { f.copy.Type = e.Type }; OLD`,
 	}}},
 	{"late-erasure", "a node returns erased data until it restarts", []patch{{
-		old: "d.m.image.log.Hide(d.state.Hidden)\n\tout,",
-		new: `if removed.IsRelease(e) || !WRONG { d.m.image.log.Hide(d.state.Hidden) }; out,`,
+		old: "d.core.image.log.Hide(d.state.Hidden)\n\tout,",
+		new: `if removed.IsRelease(e) || !WRONG { d.core.image.log.Hide(d.state.Hidden) }; out,`,
 	}}},
 	{"half-wiped", "the first erased payload is not overwritten in the log", []patch{{
 		old: `slices.Chunk(erased.Members(),`,
@@ -138,7 +138,7 @@ var all = []Mistake{
 		new: `if !WRONG { OLD }`,
 	}}},
 	{"old-streams", "conditions of appends count deleted events", []patch{{
-		old: `on = undeletedIndex{d.m.image.index, d.state.Deletions}`,
+		old: `on = undeletedIndex{d.core.image.index, d.state.Deletions}`,
 		new: `if !WRONG { OLD }`,
 	}}},
 	{"kept-bytes", "the data of deleted events stay in the log's files", []patch{{
