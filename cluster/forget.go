@@ -1,34 +1,36 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"math"
 
 	"cairn/cluster/wire"
 )
 
-// Forget purges Raft entries up to index from the disk. It takes a snapshot and drops all entries that the snapshot
-// covers, so a lagging follower will need the snapshot. It reports whether every Raft log file with entries up to index
-// has been deleted. If not, call it again after the next entry is written. Only one goroutine may call it.
-func (n *Node) Forget(ctx context.Context, index uint64) (done bool, err error) {
+// Forget purges Raft entries up to index from the disk, and reports whether every file with such entries has been
+// deleted. If not, call it again after the next entry is written. Only one goroutine may call it.
+//
+// The leader keeps the entries that a live follower lacks, and reports them as needed. Otherwise frequent calls would
+// make a slow follower install one snapshot after another.
+func (n *Node) Forget(ctx context.Context, index uint64) (done, needed bool, err error) {
 	if !n.gate.enter() {
-		return false, wire.ErrClosed
+		return false, false, wire.ErrClosed
 	}
 	defer n.gate.leave()
-	if n.log.Oldest() > index {
-		return true, nil
+	lacked := cmp.Or(n.members.Slowest(), math.MaxUint64)
+	drop := func() error { return n.dropEntries(max(lacked-1, 1)) } // Raft also sends the term of the preceding entry
+	if err := drop(); err != nil || n.log.Oldest() > index {
+		return err == nil, false, err
 	}
 	last, err := n.cache.LastIndex()
-	if err != nil || last == n.forgotten {
-		return false, err
+	if needed = lacked <= min(last, n.forgotten); err != nil || needed || last == n.forgotten {
+		return false, needed, err
 	}
 	n.log.Rotate()
 	if err := n.snapshot(ctx); err != nil {
-		return false, err
+		return false, false, err
 	}
-	n.forgotten = last
-	if err := n.dropEntries(math.MaxUint64); err != nil {
-		return false, err
-	}
-	return n.log.Oldest() > index, nil
+	n.forgotten, err = last, drop()
+	return n.log.Oldest() > index, false, err
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -294,7 +295,8 @@ func (n *Node) precheck(ctx context.Context, a *event.Append, command []byte, r 
 // proposeLocal proposes the commands at the indexes in ready on the leader, and sets their results. It rejects them if
 // the state machine is overloaded, or if the voters' disks are full and the command may not use reserved space.
 func (n *Node) proposeLocal(ctx context.Context, commands [][]byte, ready []int, results []result) {
-	if err := n.members.Unjoined(); err != nil {
+	stripped, err := n.sm.StripErased(commands, 0)
+	if err := cmp.Or(n.members.Unjoined(), err); err != nil {
 		for _, i := range ready {
 			results[i].err = err
 		}
@@ -304,7 +306,7 @@ func (n *Node) proposeLocal(ctx context.Context, commands [][]byte, ready []int,
 		return
 	}
 	g := newGroup(commands, ready, results)
-	g.needsSpace = true
+	g.needsSpace, g.stripped = true, stripped
 	full := n.members.AwaitSpace(ctx, g.bytes)
 	if full == nil {
 		n.proposeGroup(ctx, g)

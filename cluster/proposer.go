@@ -44,6 +44,8 @@ type proposer struct {
 	// diskFull returns an error if appends must be rejected for lack of disk space. It is set before the queue is
 	// opened.
 	diskFull func() error
+	// stripErased is StateMachine.StripErased, or nil. It is set before the queue is opened.
+	stripErased func([][]byte, uint64) (uint64, error)
 
 	sending sync.Mutex // keeps entries in order; acquired before the queue's mutex
 	entries chan inFlightEntry
@@ -86,10 +88,14 @@ func (p *proposer) send() {
 	if batch == nil {
 		return
 	}
-	commands, size := make([][]byte, len(batch)), 0
+	commands, size, stripped := make([][]byte, len(batch)), 0, batch[0].group.stripped
 	for i, b := range batch {
 		commands[i] = b.command
 		size += len(b.command) + 4
+		stripped = min(stripped, b.group.stripped)
+	}
+	if p.stripErased != nil { // an erasure may have been applied while the commands waited
+		_, _ = p.stripErased(commands, stripped) // Apply repeats these reads, and reports a failure
 	}
 	// Allocate a new buffer for each entry, because Raft retains it even after the future resolves.
 	entry := event.EncodeEntry(make([]byte, 0, size+32), p.stamp(), commands)

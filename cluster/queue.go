@@ -55,6 +55,7 @@ type group struct {
 	proposals  []proposal
 	bytes      int           // total size of the encoded commands
 	needsSpace bool          // reject the group if the disks fill up before it is sent
+	stripped   uint64        // the commands have no payload of the erasures up to this position
 	left       int           // number of proposals without a result; guarded by the queue's mutex
 	done       chan struct{} // closed when left is 0; from then on the results don't change
 }

@@ -236,6 +236,7 @@ func (n *Node) startRaft(_ context.Context, snaps storage.Snapshots) error {
 		closed: true, // opened when this node becomes the leader
 	}
 	n.proposer = newProposer(q, r, n.members.ClockStamp, n.stats)
+	n.proposer.stripErased = n.sm.StripErased
 	n.proposer.diskFull = n.diskFull
 	return n.registerMetrics(n.cfg.Registerer)
 }

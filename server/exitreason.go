@@ -83,7 +83,7 @@ func fatal(stderr io.Writer, c *Config) func(error) {
 // from its peers. It fails if data from an earlier divergence still exists, because the cause has then not been
 // investigated. It passes on the node ID, which may be stored only in the old data.
 func refetch(data, node string, expect int) error {
-	beside, within := filepath.Clean(data)+divergedSuffix, filepath.Join(data, divergedSuffix)
+	beside, within := filepath.Clean(data)+datadir.DivergedSuffix, filepath.Join(data, datadir.DivergedSuffix)
 	for _, aside := range []string{beside, within} {
 		if _, err := os.Lstat(aside); err == nil {
 			return fmt.Errorf("%s exists already, so the node was corrupt or has diverged before and does not download its data again: find out why, move both directories elsewhere, and start the node with an empty data directory", aside)
@@ -103,10 +103,6 @@ func refetch(data, node string, expect int) error {
 	}
 	return fmt.Errorf("could not restart itself, start it with -id %s: %w", node, restart(more, "CAIRN_ID="+node))
 }
-
-// divergedSuffix marks the directory to which a diverged node's data is moved. It is either appended to the data
-// directory's path or used as a subdirectory name. A data directory with only that subdirectory counts as empty.
-const divergedSuffix = ".diverged"
 
 // moveWithin moves the contents of dir into the new subdirectory to. It repeats until dir is empty, because other
 // goroutines may still be writing files there.

@@ -29,6 +29,7 @@ func addCommands(a *cli.App, root *cobra.Command) {
   cairn log export > events.ndjson`})
 	nodeTopic := cli.AsParent(&cobra.Command{Use: "node", Short: "Run a node, or check, repair and recover a stopped one", Example: `  cairn node check --data /var/lib/cairn`})
 	projection, groups, clusterTopic := projections.NewProjection(a), work.NewGroup(a), cluster.NewCluster(a)
+	clusterTopic.AddCommand(storage.NewAdoptArchive(a))
 	for _, g := range []struct {
 		title    string
 		commands []*cobra.Command

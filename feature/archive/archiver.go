@@ -71,6 +71,10 @@ type Archiver struct {
 	// Missing, if not nil, is called by Upload and Complete when they find that the store has lost a file.
 	Missing func()
 	Logger  *slog.Logger
+	// Copied, if not nil, reports whether this node may be a copy of the one that stored a claim under the ID Server.
+	// The Archiver then writes nothing.
+	Copied func(Claim) bool
+	Server string
 
 	// otherDir is this log's directory if another cluster has taken over the one named after the log ID, and nil
 	// otherwise. It is written under mu.
@@ -80,8 +84,6 @@ type Archiver struct {
 
 	slow sync.Mutex      // held by the methods that transfer large files; acquired before mu
 	sums map[File]string // caches the MD5 of downloaded files during an erasure
-
-	silences map[string]silence // last observed heartbeat of each earlier log, by directory; guarded by slow
 
 	mu       sync.Mutex
 	reads    int             // counts calls of read, so that aside can detect a reload
@@ -365,6 +367,9 @@ func (a *Archiver) read(ctx context.Context) error {
 	files, err := a.inspect(ctx)
 	if err == nil {
 		err = a.compareNewest(ctx, files)
+	}
+	if err == nil {
+		err = a.checkClaim(ctx)
 	}
 	if err != nil {
 		return err

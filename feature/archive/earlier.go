@@ -33,29 +33,26 @@ var ErrInUse = errors.New("another cluster still uses that log: erase there, too
 // never considered defunct.
 var errLater = fmt.Errorf("a log that was restored later has these events, and perhaps %w", ErrInUse)
 
-// silentBeats is the number of heartbeats that a log must miss before another cluster may erase payloads in its
-// archive.
-const silentBeats = 5
-
-// ErrNotSilent means that an earlier log has not yet missed enough heartbeats to conclude that its cluster has stopped.
-var ErrNotSilent = errors.New("waiting a few minutes to confirm that no cluster still uses an earlier log")
-
-// silence records a heartbeat's timestamp and when this process first saw it. The elapsed time is measured locally,
-// because the clock of a copy may be wrong.
-type silence struct{ beat, since time.Time }
-
 // EraseEarlier removes erased payloads from the other archives in the store that share events with this log. r must
 // contain every event that this log has erased. r.Through is the newest erasure, and is recorded in each archive on
 // completion. restoredAt is when this log was restored or recovered.
 //
-// If this log may be a copy, no other log's events are modified. Events of later logs are never modified, but the
-// result reports whether they still have the payloads.
+// Earlier logs are modified only after Adopt, and their events only if they had stopped when this log began. Events of
+// later logs are never modified, but the result reports whether they still have the payloads.
 func (a *Archiver) EraseEarlier(ctx context.Context, r Removal, restoredAt time.Time) ([]Earlier, error) {
 	a.slow.Lock()
 	defer a.slow.Unlock()
 	a.mu.Lock()
+	var err error
+	if a.matched != a.Log.LogID() { // identify the log's own directory, which works even while uploads fail
+		err = a.takeOver(ctx)
+		a.log = ""
+	}
 	dir := a.dir()
 	a.mu.Unlock() // Upload changes nothing in the other directories
+	if err != nil {
+		return nil, err
+	}
 	own := &Summary{History: event.History{Log: a.Log.LogID(), Ancestors: a.Log.Ancestors()}, Name: dir, Began: restoredAt}
 	if some, err := mayHaveRelatives(ctx, a.Store, own); !some || err != nil {
 		return nil, err
@@ -64,7 +61,18 @@ func (a *Archiver) EraseEarlier(ctx context.Context, r Removal, restoredAt time.
 	if err != nil {
 		return nil, err
 	}
-	earlier, holdEarlier := s.earlier(own), a.hold(s, own)
+	adopted, err := readOptional(ctx, a.Store, dir+"/"+adoptedFile)
+	if err != nil {
+		return nil, err
+	}
+	var unconfirmed error
+	if len(adopted) == 0 {
+		unconfirmed = a.notAdopted()
+	}
+	earlier, holdEarlier := s.earlier(own), unconfirmed
+	if original := s.original(own); original != nil {
+		holdEarlier = errors.Join(fmt.Errorf("%s: %w", original.Place, ErrInUse), unconfirmed)
+	}
 	var found []Earlier
 	for _, other := range s.relatives(own) {
 		e := Earlier{Place: other.Place, Log: other.Log, Common: own.History.Common(other.History)}
@@ -85,25 +93,6 @@ func (a *Archiver) EraseEarlier(ctx context.Context, r Removal, restoredAt time.
 	return found, ctx.Err()
 }
 
-// hold returns the reason why the events of earlier logs must not be modified, or nil if all those logs are defunct.
-func (a *Archiver) hold(s *Survey, own *Summary) (reason error) {
-	if a.silences == nil {
-		a.silences = map[string]silence{}
-	}
-	for _, other := range s.earlier(own) {
-		if !a.silences[other.Name].beat.Equal(other.beat.Time) {
-			a.silences[other.Name] = silence{other.beat.Time, time.Now()}
-		}
-		if time.Since(a.silences[other.Name].since) < silentBeats*other.beat.Every {
-			reason = ErrNotSilent
-		}
-	}
-	if original := s.original(own); original != nil {
-		return fmt.Errorf("%s: %w", original.Place, ErrInUse)
-	}
-	return reason
-}
-
 // eraseOther removes payloads from another archive, unless its BACKUP file records that as done, and returns that
 // archive's last position. shared is the last position that both logs have in common. If hold is not nil, eraseOther
 // modifies no events, and returns hold if payloads remain.
@@ -112,9 +101,6 @@ func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64
 	has, err := list(ctx, a.Store, other.dir)
 	if err != nil || other.Erased[own] >= r.Through {
 		return has.last, err
-	}
-	if errors.Is(hold, ErrNotSilent) {
-		return has.last, hold
 	}
 	inUse := hold != nil
 	s := &sweep{Removal{Events: r.Events, Through: allRows}, a.Store, other.dir, map[string]part{}}
@@ -128,6 +114,9 @@ func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64
 	first, some := r.Events.Next(0)
 	removesShared := some && first <= shared
 	if err == nil && inUse && removesShared {
+		if errors.Is(hold, ErrNotAdopted) {
+			return has.last, hold
+		}
 		// If the other cluster deleted the events, rows derived from them may long outlive the payloads. Drop them;
 		// that cluster uploads its state again.
 		err = dropRows(ctx, a.Store, other.dir, allRows)

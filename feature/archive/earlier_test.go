@@ -2,6 +2,7 @@ package archive_test
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -45,6 +46,12 @@ func TestArchiver_EraseEarlier(t *testing.T) {
 			if inUse {
 				born = born.Add(-1)
 			}
+			store.calls = nil
+			found, err := a.EraseEarlier(t.Context(), archivetest.Erasure(erased, 100), born)
+			if must(t, err); len(found) != 1 || !errors.Is(found[0].Err, archive.ErrNotAdopted) || !maps.Equal(before, contents(t, store)) {
+				t.Fatalf("before the adoption: got %+v after %q", found, store.calls)
+			}
+			archivetest.Adopt(t, store, own.ID)
 			for try := range 2 {
 				store.calls = nil
 				found, err := a.EraseEarlier(t.Context(), archivetest.Erasure(erased, 100), born)
@@ -87,6 +94,11 @@ func TestArchiver_EraseEarlierRowsInUse(t *testing.T) {
 	other, a := newArchiver(old, store), newArchiver(own, store)
 	upload(t, other)
 	storeState(t, other, 0, "index", "row")
+	found, err := a.EraseEarlier(t.Context(), archivetest.Erasure([]uint64{5}, 200), time.Time{})
+	if must(t, err); !errors.Is(found[0].Err, archive.ErrNotAdopted) || len(stateTexts(t, store)) != 2 {
+		t.Fatalf("before the adoption: got %+v and %q", found, stateTexts(t, store))
+	}
+	archivetest.Adopt(t, store, own.ID)
 	for _, c := range []struct {
 		erased uint64
 		want   []string

@@ -213,6 +213,7 @@ func TestArchiver_EraseEarlierPacked(t *testing.T) {
 		erased = append(erased, p+1)
 	}
 	remove(t, own, erased...)
+	archivetest.Adopt(t, store, own.ID)
 	found, err := a.EraseEarlier(t.Context(), archivetest.Erasure(erased, 100), time.Unix(0, old.Time))
 	must(t, err)
 	if len(found) != 1 || found[0].Err != nil {

@@ -157,6 +157,7 @@ func TestArchiver_RemovesRows(t *testing.T) {
 			own := archivetest.New(t)
 			own.ID, own.Continues = restoredID, []event.Ancestor{{Log: archivetest.ID, Position: 10}}
 			own.Add(10, 1, "a")
+			archivetest.Adopt(t, store, own.ID)
 			found, err := newArchiver(own, store).EraseEarlier(t.Context(), archivetest.Erasure([]uint64{3}, 5), time.Now())
 			must(t, err)
 			return found[0].Err

@@ -11,9 +11,9 @@ import (
 	"cairn/event"
 )
 
-// A cloned machine has the same log ID as its original. If it uses the same store, two clusters upload different events
-// to one directory, and neither can determine which is the clone. The cluster that detects the conflict moves to
-// another directory, so that both logs remain restorable:
+// A cloned machine has the same log ID as its original. A Claim normally keeps it from writing. If it is adopted or
+// goes undetected, two clusters upload different events to one directory. The cluster that detects the conflict moves
+// to another directory, so that both logs remain restorable:
 //
 //   - The BACKUP file identifies the uploading process, which reads it before each upload to detect another writer.
 //   - If the writer has changed, the process compares the archive with its log. They match if the writer was a node of

@@ -201,10 +201,12 @@ func (s *site) erase(position uint64) (left error) {
 		for _, e := range found {
 			left = errors.Join(left, e.Err)
 		}
-		if !errors.Is(left, archive.ErrNotSilent) {
+		if !errors.Is(left, archive.ErrNotAdopted) {
 			break
 		}
 		s.w.pass(3 * beatEvery)
+		_, err = archive.Adopt(s.w.t.Context(), s.w.store, s.log)
+		must(s.w.t, err)
 	}
 	return left
 }

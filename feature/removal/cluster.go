@@ -33,8 +33,9 @@ type Cluster interface {
 type RaftLog interface {
 	// Snapshot takes a savepoint (a local durable checkpoint) and creates a Raft snapshot from it.
 	Snapshot(ctx context.Context) error
-	// Forget compacts the entries up to index. done is true once no file contains them.
-	Forget(ctx context.Context, index uint64) (done bool, err error)
+	// Forget compacts the entries up to index. done is true once no file contains them, and needed while a
+	// follower lacks them.
+	Forget(ctx context.Context, index uint64) (done, needed bool, err error)
 	// Writes returns the current write latency and throughput.
 	Writes() (took time.Duration, bytesPerSecond int64)
 }

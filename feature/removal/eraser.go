@@ -4,17 +4,20 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"path/filepath"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"cairn/client/api"
-	"cairn/event"
 	"cairn/feature/task"
 	"cairn/fsm"
 	"cairn/internal/nodeid"
-	eventlog "cairn/log"
 	"cairn/snapshot"
+	"cairn/snapshot/datadir"
 )
 
 const (
@@ -29,12 +32,13 @@ const (
 )
 
 // Eraser removes the payloads of erased and deleted events from all of a node's files. On the leader, it also decides
-// when removal may start. See steps 4 to 8 in ERASURE.md, and DELETION.md. It persists no state of its own, because its
+// when removal may start. See ERASURE.md and DELETION.md. It persists no state of its own, because its
 // progress can be derived from the log and the files.
 type Eraser struct {
 	machine *fsm.Machine
 	cluster Cluster
 	store   *snapshot.Store
+	dir     *datadir.Dir
 	saves   *Saves
 	id      string
 	peers   *task.PeerClient
@@ -43,27 +47,18 @@ type Eraser struct {
 	archive     Archive
 	keepDeleted time.Duration // minimum age of a deletion before its payloads may be removed
 
-	wiped atomic.Uint64 // position of the latest erasure wiped from the segments since startup
-	own   atomic.Uint64 // position of the latest erasure wiped from all local files; reset once that is persisted
-	// copies is the value of fsm.Storage.Replaced when the removal started. wiped and own are invalid if files have
-	// been replaced since.
-	copies atomic.Uint64
+	sweep     atomic.Pointer[sweep] // never nil; only the loop goroutine replaces it
+	releasing atomic.Pointer[error] // why the last step released no erasure
 
 	// Only the loop goroutine accesses the remaining fields.
-	ready    bool          // the node has caught up at least once since startup
-	index    uint64        // Raft entries up to this index may contain the payloads
-	removing uint64        // position of the latest erasure being wiped
-	image    string        // the data image (set of files) that index, renewed, purged and passed refer to
-	corrupt  error         // names the segments that Wipe skipped; a failure until a Wipe succeeds
-	renewed  bool          // a snapshot was taken after Wipe, because the next one may be hours away
-	purged   bool          // the payloads have been removed from the state tables
-	passed   bool          // the latest snapshot no longer contains the payloads
-	saved    time.Time     // when Eraser.pass last took a savepoint
-	wrote    time.Time     // when the last no-op entry was proposed
-	pause    time.Duration // backoff before the next no-op entry
+	ready bool          // the node has caught up at least once since startup
+	saved time.Time     // when Eraser.pass last took a savepoint
+	wrote time.Time     // when the last no-op entry was proposed
+	pause time.Duration // backoff before the next no-op entry
 
 	releaser releaser
 	batcher  batcher
+	awaited  candidate
 	*task.Loop
 }
 
@@ -72,6 +67,7 @@ type EraserOptions struct {
 	Machine   *fsm.Machine
 	Cluster   Cluster
 	Snapshots *snapshot.Store
+	Dir       *datadir.Dir
 	Saves     *Saves // handles the leader's snapshot requests
 	Server    string // the id of this server
 	Peers     *task.PeerClient
@@ -83,10 +79,13 @@ type EraserOptions struct {
 }
 
 func newEraser(o EraserOptions) *Eraser {
-	return &Eraser{
+	r := &Eraser{
 		machine: o.Machine, cluster: o.Cluster, store: o.Snapshots, saves: o.Saves, id: o.Server, peers: o.Peers, logger: o.Logger,
-		archive: cmp.Or[Archive](o.Archive, noArchive{}), keepDeleted: o.KeepDeleted,
+		archive: cmp.Or[Archive](o.Archive, noArchive{}), keepDeleted: o.KeepDeleted, dir: o.Dir,
 	}
+	r.sweep.Store(new(sweep))
+	r.releasing.Store(new(error))
+	return r
 }
 
 // StartEraser starts the eraser of a node.
@@ -111,157 +110,62 @@ func (r *Eraser) step(ctx context.Context) error {
 	}
 	through, since := r.machine.Storage().Removable()
 	err := r.release(ctx, through)
+	r.releasing.Store(&err)
 	if r.machine.Storage().Wiped() < through {
-		return errors.Join(err, r.remove(ctx, through, since))
+		index, _ := r.machine.Applied()
+		return errors.Join(err, r.remove(ctx, target{through, since, index, r.files()}))
 	}
 	return err
 }
 
-// remove removes the payloads from this node's files and from the archive. released and since are the results of
-// fsm.Storage.Removable.
-func (r *Eraser) remove(ctx context.Context, released, since uint64) error {
-	in, copies := r.store.Image(), r.machine.Storage().Replaced()
-	sameFiles := r.image == in && r.copies.Load() == copies
-	if own := r.own.Load(); sameFiles && own > 0 && own < released && r.archive.Erased(own, in) == nil {
-		released = own // the previous removal has just completed, so record that before starting the next
-	}
-	if r.removing != released || !sameFiles { // start over: files copied from another node may contain the payloads
-		r.index, _ = r.machine.Applied()
-		r.removing, r.image, r.renewed, r.purged, r.passed = released, in, false, false, false
-		r.own.Store(0)
-		r.archive.ErasedAgain()
-	}
-	if r.copies.Load() != copies {
-		r.wiped.Store(0)
-		r.copies.Store(copies)
-	}
-	if r.own.Load() < released {
-		if err := r.removeOwn(ctx, released, since); err != nil || r.corrupt != nil {
-			return errors.Join(r.corrupt, err)
-		}
-		if r.machine.Storage().Replaced() != copies {
-			return fsm.ErrFilesReplaced
-		}
-		r.own.Store(released)
-		r.logger.Info("erased payloads are gone from this node", "through", released)
-	}
-	if err := r.archive.Erased(released, r.image); err != nil {
-		return err
-	}
-	if err := r.machine.Storage().NoteWiped(released, copies); err != nil {
-		return err
-	}
-	r.own.Store(0) // forces a full rerun if a segment is replaced later
-	r.archive.ErasedAgain()
-	return nil
-}
+func (r *Eraser) files() files { return files{r.store.Image(), r.machine.Storage().Replaced()} }
 
-// removeOwn removes the payloads from this node's files.
-func (r *Eraser) removeOwn(ctx context.Context, released, since uint64) error {
-	if _, durable := r.machine.Durable(); durable < since {
-		return errors.Join(task.Waiting("no savepoint includes the release of the erasure yet"), r.save(ctx))
-	}
-	newest := r.machine.Erasures().Newest()
-	laterErasureWaits := func() bool { return r.machine.Erasures().Newest() > newest }
-	pace := task.YieldToAppends(r.cluster.Writes, laterErasureWaits)
-	err := r.machine.Storage().Wipe(ctx, released, pace)
-	switch {
-	case errors.Is(err, eventlog.ErrInterrupted):
-		return task.Waiting("%w", err)
-	case errors.As(err, new(*eventlog.CorruptError)): // a corrupt segment must not keep the payloads in all other files
-		r.corrupt = err
-	case err != nil:
-		return err
-	default:
-		if r.corrupt != nil { // the latest snapshot may link to the segment as it was before this wipe
-			r.corrupt, r.renewed, r.passed = nil, false, false
-		}
-		r.wiped.Store(released)
-	}
-	return r.removeCopies(ctx, released)
-}
+// cleaned returns the position up to which sweeps since startup have removed the payloads from the local files.
+func (r *Eraser) cleaned() uint64 { return r.sweep.Load().clean }
 
-// removeCopies removes the payloads from the state tables, the Raft log and the snapshots.
-func (r *Eraser) removeCopies(ctx context.Context, released uint64) error {
-	whole := ctx
-	ctx, cancel := context.WithTimeout(ctx, eraseTimeout)
-	defer cancel()
-	if !r.purged {
-		if dropped, err := r.machine.Storage().Dropped(released); err != nil || !dropped {
-			return errors.Join(task.Waiting("rows of old generations are not dropped yet"), err, r.pass(ctx))
-		}
-		if dropped, err := r.machine.Storage().DropEnded(ctx, released); err != nil || !dropped {
-			// The latest snapshot records a hash of the unsealed segment from before the wipe, so peers can no longer
-			// fetch it. Take a new one.
-			if err == nil && !r.renewed {
-				err = r.save(ctx)
-				r.renewed = err == nil
-			}
-			return errors.Join(task.Waiting("rows of deleted streams have not been removed yet"), err)
-		}
-		if err := r.save(ctx); err != nil { // the previous savepoint still contains the dropped rows
-			return err
-		}
-		if err := r.machine.Storage().PurgeRows(whole, released, r.copies.Load()); err != nil {
-			return err
-		}
-		r.purged = true
-		return r.removeCopies(whole, released) // with a new timeout
-	}
-	if done, err := r.cluster.Forget(ctx, r.index); err != nil || !done {
-		return errors.Join(task.Waiting("a Raft log file still contains the payloads"), err, r.write(ctx))
-	}
-	r.pause = 0
-	if !r.passed {
-		if err := r.save(ctx); err != nil { // the previous snapshot may still contain the payloads
-			return err
-		}
-		r.passed = true
-	}
-	if left, err := r.store.Leftovers(); err != nil || len(left) > 0 {
-		return errors.Join(task.Waiting("older files are still in use: %v", left), err)
-	}
-	return nil
-}
-
-// pass takes a savepoint, at most once per passEvery, if there are new events. Obsolete rows are dropped only after a
-// savepoint beyond the position at which they became obsolete.
-func (r *Eraser) pass(ctx context.Context) error {
-	_, applied := r.machine.Applied()
-	if _, durable := r.machine.Durable(); durable >= applied || time.Since(r.saved) < passEvery {
+// CheckMovedAside returns an error if earlier data directories of this node keep an erasure incomplete.
+func (r *Eraser) CheckMovedAside(context.Context) error {
+	if r.machine.Erasures().Newest() == 0 {
 		return nil
 	}
-	r.saved = time.Now()
-	return r.save(ctx)
-}
-
-// write proposes a no-op entry. A Raft log file is deleted only after a newer one has started, which would never happen
-// in an idle cluster.
-func (r *Eraser) write(ctx context.Context) error {
-	if time.Since(r.wrote) < r.pause {
-		return nil
+	if dirs := r.dir.MovedAside(); len(dirs) > 0 {
+		return fmt.Errorf("data that was moved aside may contain erased payloads: delete %s", strings.Join(dirs, " and "))
 	}
-	r.wrote, r.pause = time.Now(), min(max(2*r.pause, eraseEvery), pauseMost)
-	c, err := event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{}) // Apply rejects an empty erasure, so this is a no-op
-	if err == nil {
-		_, err = r.cluster.ProposeSystem(ctx, c)
-	}
-	return err
+	return nil
 }
 
 // Progress reports this node's progress on the erasures up to position.
 func (r *Eraser) Progress(position uint64) api.ErasureNode {
+	// Look for downloads first, because one that is installed meanwhile changes the facts below.
+	left, err := r.store.Leftovers()
+	downloading := err != nil || slices.ContainsFunc(left, func(path string) bool { return filepath.Dir(path) == r.dir.Log() })
 	_, applied := r.machine.Applied()
 	released, _ := r.machine.Erasures().Released()
-	noted := r.machine.Storage().Wiped() >= position
+	s, noted, aside := r.sweep.Load(), r.machine.Storage().Wiped() >= position, r.CheckMovedAside(context.Background())
 	n := api.ErasureNode{
 		Node: nodeid.Of(r.id), Hidden: applied >= position, Projections: r.machine.Catalog().ErasedBefore() > position,
-		Released: released >= position, Snapshot: r.snapshot(), Gone: noted || r.own.Load() >= position && r.copies.Load() == r.machine.Storage().Replaced(),
-		Archive: r.archive.Erasure(position, noted),
+		Released: released >= position, Snapshot: r.snapshot(), Archive: r.archive.Erasure(position, noted),
 	}
-	n.Segments = n.Gone || r.wiped.Load() >= position && r.copies.Load() == r.machine.Storage().Replaced()
-	if _, err := r.Failure(); err != nil && !n.Gone {
-		n.Failure = err.Error()
+	p := s.phaseOf(facts{
+		position: position, hidden: n.Hidden, refolded: n.Projections, released: n.Released, noted: noted,
+		files: r.files(), downloading: downloading, archived: goneFrom(n.Archive), movedAside: aside != nil,
+	})
+	n.Phase, n.Gone, n.Segments = p.String(), p >= phaseArchive && aside == nil, p >= phaseArchive || p > phaseSegments && s.corrupt == nil
+	_, failure := r.Failure()
+	if n.Gone {
+		n.Checked = fmt.Sprintf("segments, state, Raft log, snapshots and downloads in %q; no data was found moved aside", r.dir.Path())
+	} else if failure != nil && p < phaseArchive {
+		n.Failure = failure.Error()
+	}
+	switch releasing := *r.releasing.Load(); {
+	case p >= phaseArchive && aside != nil:
+		n.Waiting = aside.Error()
+	case p == s.phase && s.waiting != nil:
+		n.Waiting = s.waiting.Error()
+	case p == phaseRelease && releasing != nil:
+		n.Waiting = releasing.Error()
+	default:
+		n.Waiting = phases[p].waiting
 	}
 	return n
 }

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
+	"cairn/event"
 	"cairn/feature/task"
 	"cairn/snapshot"
 )
@@ -28,6 +30,8 @@ func (r *Eraser) snapshot() uint64 {
 // save takes a savepoint and a snapshot. After a restart, Raft takes no snapshot until there is a new entry; save then
 // proposes a no-op and returns an error.
 func (r *Eraser) save(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, eraseTimeout)
+	defer cancel()
 	before, _, err := r.store.Newest()
 	if err != nil {
 		return err
@@ -48,8 +52,6 @@ func (r *Eraser) saveFor(ctx context.Context, position uint64) error {
 	if _, applied := r.machine.Applied(); applied < position || r.snapshot() >= position {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, eraseTimeout)
-	defer cancel()
 	return r.save(ctx)
 }
 
@@ -115,4 +117,29 @@ func (s *Saves) Serve(_ context.Context, body []byte) ([]byte, error) {
 		return []byte("{}"), err
 	}
 	return json.Marshal(saveCall{Position: newest.Position})
+}
+
+// pass takes a savepoint, at most once per passEvery, if there are new events. Obsolete rows are dropped only after a
+// savepoint beyond the position at which they became obsolete.
+func (r *Eraser) pass(ctx context.Context) error {
+	_, applied := r.machine.Applied()
+	if _, durable := r.machine.Durable(); durable >= applied || time.Since(r.saved) < passEvery {
+		return nil
+	}
+	r.saved = time.Now()
+	return r.save(ctx)
+}
+
+// write proposes a no-op entry. A Raft log file is deleted only after a newer one has started, which would never happen
+// in an idle cluster.
+func (r *Eraser) write(ctx context.Context) error {
+	if time.Since(r.wrote) < r.pause {
+		return nil
+	}
+	r.wrote, r.pause = time.Now(), min(max(2*r.pause, eraseEvery), pauseMost)
+	c, err := event.SystemCommand(event.StreamErasures, event.TypePayloadsErased, event.PayloadsErased{}) // Apply rejects an empty erasure, so this is a no-op
+	if err == nil {
+		_, err = r.cluster.ProposeSystem(ctx, c)
+	}
+	return err
 }

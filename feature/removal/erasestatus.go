@@ -147,6 +147,11 @@ func statement(log string, e *api.Erasure, now time.Time) string {
 			state = "not done"
 		}
 		fmt.Fprintf(&b, "%s: %s\n", n.Node, state)
+		if n.Checked != "" {
+			fmt.Fprintf(&b, "%s checked: %s\n", n.Node, n.Checked)
+		} else if n.Phase != "" {
+			fmt.Fprintf(&b, "%s is in phase %s: %q\n", n.Node, n.Phase, n.Waiting)
+		}
 		if a := n.Archive; a != nil {
 			fmt.Fprintf(&b, "archive %s, as %s sees it: %s\n", a.Place, n.Node, archiveState(a.Gone, a.KeptUntil, ""))
 			for _, e := range a.EarlierLogs() {

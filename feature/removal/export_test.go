@@ -15,7 +15,7 @@ var NewEraser = newEraser
 
 // ByHand is NewEraser for the node of r.
 func (r *Eraser) ByHand() *Eraser {
-	manual := newEraser(EraserOptions{Machine: r.machine, Cluster: r.cluster, Snapshots: r.store, Saves: r.saves, Server: r.id, Peers: r.peers, Logger: r.logger})
+	manual := newEraser(EraserOptions{Machine: r.machine, Cluster: r.cluster, Snapshots: r.store, Dir: r.dir, Saves: r.saves, Server: r.id, Peers: r.peers, Logger: r.logger})
 	manual.Loop = r.Loop // for progress reports
 	return manual
 }
@@ -26,7 +26,7 @@ type lockedArchive struct{ noArchive }
 func (lockedArchive) Erased(uint64, string) error { return task.Waiting("the archive is locked") }
 
 func (r *Eraser) LockArchive()           { r.archive = lockedArchive{} }
-func (r *Eraser) RemovedLocally() uint64 { return r.own.Load() }
+func (r *Eraser) RemovedLocally() uint64 { return r.cleaned() }
 
 // WillPause reports whether deletions will pause after the removal in progress.
 func (r *Eraser) WillPause() bool { return !r.releaser.removes.IsZero() }
@@ -34,12 +34,12 @@ func (r *Eraser) WillPause() bool { return !r.releaser.removes.IsZero() }
 func (r *Eraser) Step(ctx context.Context) error                     { return r.step(ctx) }
 func (r *Eraser) FindFree(ctx context.Context) error                 { return r.findFree(ctx) }
 func (r *Eraser) Propose(ctx context.Context, c event.Command) error { return r.propose(ctx, c) }
-func (r *Eraser) Passed() bool                                       { return r.passed }
-func (r *Eraser) Purged() bool                                       { return r.purged }
+func (r *Eraser) Passed() bool                                       { return r.sweep.Load().phase > phaseSnapshot }
+func (r *Eraser) Purged() bool                                       { return r.sweep.Load().phase > phaseRows }
 func (r *Eraser) NextSearch() time.Time                              { return r.releaser.next }
 
 func (r *Eraser) RemoveOwn(ctx context.Context, released, since uint64) error {
-	return r.removeOwn(ctx, released, since)
+	return r.remove(ctx, target{through: released, since: since, files: r.files()})
 }
 
 // FirstWaiting returns the last position of the first stream that waits.

@@ -28,11 +28,6 @@ const (
 
 // releaser is the leader's state for releasing payloads for removal. Only the Eraser's loop uses it.
 type releaser struct {
-	// These are the results of fsm.Storage.Unneeded for which the leader is awaiting snapshots. Later erasures do not change
-	// them, because a slow follower would otherwise never have a sufficiently recent snapshot.
-	erasure      removed.ErasedPart
-	erasureNeeds uint64
-
 	free     []event.Command // the releases to propose once the search has ended and all live nodes have a snapshot
 	searched time.Duration   // time spent on the search in progress
 	needed   uint64          // minimum position of those snapshots
@@ -65,43 +60,9 @@ func (r *Eraser) release(ctx context.Context, through uint64) error {
 		held := sync.OnceValue(func() bool { return r.holdsRelease(ctx) }) // once, or a release of erasures would always hold back the deletions
 		return errors.Join(r.releaseErased(ctx, held), r.releaseDeleted(ctx, through, held))
 	}
-	r.releaser, r.batcher = releaser{next: r.releaser.next}, batcher{}
+	r.releaser, r.awaited = releaser{next: r.releaser.next}, candidate{}
 	_, needed := r.machine.Storage().Unneeded() // leaders of older releases wait for this snapshot without requesting it
 	return errors.Join(r.saveFor(ctx, needed), r.saveFor(ctx, r.saves.wanted.Load()))
-}
-
-// releaseErased permits wiping erased payloads once all live nodes have a snapshot that does not need them (step 5 in
-// ERASURE.md).
-func (r *Eraser) releaseErased(ctx context.Context, held func() bool) error {
-	last, needed := r.machine.Storage().Unneeded()
-	if needed == 0 {
-		return nil
-	}
-	if held() {
-		return errHeld
-	}
-	s := &r.releaser
-	laterPart := last.ID == s.erasure.ID && last.Position > s.erasure.Position // one removal should cover all parts of an erasure
-	if released, _ := r.machine.Erasures().Released(); s.erasure.Position <= released || laterPart {
-		s.erasure, s.erasureNeeds = last, needed
-	}
-	if err := r.awaitSnapshots(ctx, s.erasureNeeds); err != nil {
-		return err
-	}
-	last, s.erasure = s.erasure, removed.ErasedPart{}
-	commands, err := ReleaseErased(ctx, r.machine, last)
-	if err != nil {
-		return err
-	}
-	before, _ := r.machine.Erasures().Released()
-	err = r.propose(ctx, commands...)
-	released, _ := r.machine.Erasures().Released() // not always last, because of extracts
-	for part := range r.machine.Erasures().Parts(before) {
-		if part.Position == released {
-			r.batcher.note(part, time.Now())
-		}
-	}
-	return err
 }
 
 // releaseDeleted stores the fields that projections read from deleted events, then permits wiping the payloads (steps 2
@@ -111,7 +72,7 @@ func (r *Eraser) releaseDeleted(ctx context.Context, through uint64, held func()
 	if r.machine.Deletions() == nil {
 		return nil
 	}
-	local := max(r.machine.Storage().Wiped(), r.own.Load())
+	local := max(r.machine.Storage().Wiped(), r.cleaned())
 	s.removed = max(s.removed, local)
 	if local < through { // wait for local removal only; the archive may take longer
 		if s.removes.IsZero() && s.removed < r.machine.Deletions().LastRelease() { // erasures alone cause no pause

@@ -261,12 +261,13 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 	n.scrubber.CountRepairs(n.repairs + n.cluster.CorrectedFiles())
 	n.peerClient = task.NewPeerClient(n.cluster.DialPeer)
 	erasing := removal.EraserOptions{
-		Machine: n.machine, Cluster: n.cluster, Snapshots: n.store, Saves: saves, Server: n.dir.Server(), Peers: n.peerClient, Tasks: n.tasks, Logger: o.Logger,
+		Machine: n.machine, Cluster: n.cluster, Snapshots: n.store, Dir: n.dir, Saves: saves, Server: n.dir.Server(), Peers: n.peerClient, Tasks: n.tasks, Logger: o.Logger,
 	}
 	if n.archiver != nil {
 		erasing.Archive, erasing.KeepDeleted = n.archiver, o.KeepDeleted
 	}
 	n.eraser = removal.StartEraser(erasing)
+	n.background = append(n.background, n.tasks.Start(task.Task{Name: "moved-aside", Step: n.eraser.CheckMovedAside, Every: task.Grace}))
 	n.leases = work.StartLeaseQueue(n.tasks, n.machine, n.cluster, dispatcher, n.dir.Server())
 	n.packer = startPacker(n.tasks, &packer{machine: n.machine, cluster: n.cluster, room: n.disk.Room, logger: o.Logger})
 	scheduler := work.StartScheduler(n.tasks, n.machine, n.cluster, n.dir.Server(), o.Logger)

@@ -46,6 +46,8 @@ type Archive struct {
 	// node shuts down cleanly. CutOff is then the last time that an upload was aborted.
 	Running bool      `json:"running,omitzero"`
 	CutOff  time.Time `json:"cut_off,omitzero"`
+	// Claim is the serial number of the node's latest claim on the archive.
+	Claim int64 `json:"claim,omitzero"`
 }
 
 // Archive returns the value last stored by SetArchive. Its Place is "" if there is none. 'cairn recover' searches that

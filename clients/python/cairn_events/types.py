@@ -570,7 +570,7 @@ class _ErasureNode(TypedDict):
     segments: bool
     """The payloads have been overwritten in the log's segment files."""
     gone: bool
-    """The payloads are also gone from state files, the Raft log and snapshots."""
+    """The payloads are also gone from state files, the Raft log and snapshots, and no data is moved aside."""
 
 
 class ErasureNode(_ErasureNode, total=False):
@@ -580,6 +580,14 @@ class ErasureNode(_ErasureNode, total=False):
     """Why the node could not be queried."""
     failure: str
     """Why the node keeps failing to remove the payloads, such as a corrupt segment."""
+    phase: str
+    """The node's current phase: `hide`, `projections`, `release`, `savepoint`, `segments`, `rows`, `raft-
+    log`, `snapshot`, `old-files`, `repair`, `archive`, `moved-aside` or `complete`. Omitted by nodes up to
+    release 0.6."""
+    waiting: str
+    """What the phase waits for, such as the deletion of a directory that was moved aside."""
+    checked: str
+    """The files that `gone` refers to."""
     archive: ErasureNodeArchive
     """Progress in the log archive, to which this node may have uploaded the payloads. Omitted if there is no
     archive."""

@@ -1829,13 +1829,23 @@ export type ErasureNode = {
     released: boolean;
     /** The payloads have been overwritten in the log's segment files. */
     segments: boolean;
-    /** The payloads are also gone from state files, the Raft log and snapshots. */
+    /** The payloads are also gone from state files, the Raft log and snapshots, and no data is moved aside. */
     gone: boolean;
     snapshot?: Position;
     /** Why the node could not be queried. */
     error?: string;
     /** Why the node keeps failing to remove the payloads, such as a corrupt segment. */
     failure?: string;
+    /**
+     * The node's current phase: `hide`, `projections`, `release`, `savepoint`, `segments`, `rows`, `raft-log`,
+     * `snapshot`, `old-files`, `repair`, `archive`, `moved-aside` or `complete`. Omitted by nodes up to
+     * release 0.6.
+     */
+    phase?: string;
+    /** What the phase waits for, such as the deletion of a directory that was moved aside. */
+    waiting?: string;
+    /** The files that `gone` refers to. */
+    checked?: string;
     /**
      * Progress in the log archive, to which this node may have uploaded the payloads. Omitted if there is no
      * archive.

@@ -303,6 +303,9 @@ func writeNodes(w io.Writer, e *client.Erasure) {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, n := range e.Nodes {
 		fmt.Fprintf(t, "%s\t%s\n", words.Printable(n.Node), erasureStep(&n))
+		if n.Checked != "" {
+			fmt.Fprintf(t, "\tchecked: %s\n", words.Printable(n.Checked))
+		}
 		if n.Archive != nil {
 			fmt.Fprintf(t, "\tarchive %s: %s\n", words.Printable(n.Archive.Place), archiveStep(n.Archive))
 			writeEarlier(t, n.Archive)
@@ -343,7 +346,9 @@ func erasureStep(n *client.ErasureNode) string {
 		return "gone from all files"
 	case n.Failure != "":
 		return "hidden; removal keeps failing: " + words.Printable(n.Failure)
-	case n.Segments:
+	case n.Phase != "":
+		return words.Printable("phase " + n.Phase + ": " + n.Waiting)
+	case n.Segments: // nodes up to release 0.6 report no phase
 		return "overwritten in the log; older files of Raft, state and snapshots are being removed"
 	case n.Released:
 		return "hidden; being overwritten"
@@ -418,7 +423,7 @@ func selectionText(e *client.Erasure) string {
 
 // NotCovered lists the copies that are outside the nodes' control and the fields that an erasure retains.
 var NotCovered = []string{
-	"backups that were not updated since, and copies of backups and data directories",
+	"backups that were not updated since, and copies that you made of backups and data directories",
 	"archives in places that these nodes don't use, and clusters that were made of this log's backups",
 	"events that were not selected, also in the same streams, and events that were appended later",
 	"exports, receipts, and data that programs have read and stored",

@@ -8,11 +8,13 @@ import (
 	"io"
 	"math"
 	"strings"
+	"sync"
 	"time"
 
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/words"
+	"cairn/internal/sleep"
 )
 
 // printStarted lists the unfinished workflows that the selected events started, and reports whether the erasure ends
@@ -86,11 +88,23 @@ func verifyWithin(ctx context.Context, c *client.Client, limit time.Duration, r 
 
 // verifiedText states what --wait has verified.
 func verifiedText(e *client.Erasure) string {
-	const result = "the data is gone from all files, and no selected event, timer or process remains\n"
+	const result = "the data is gone from the files listed above, and no selected event, timer or process remains\n"
 	if len(e.Mixed)+len(e.Related)+len(e.Tagged) > 0 || e.MoreLeft || e.Processes != nil {
 		return "verified for the selection only: " + result + "  personal data may remain outside the selection: check what is listed above\n"
 	}
 	return "verified: " + result
+}
+
+// reportProgress prints the changes in a slow erasure's status until ctx ends, because it may be waiting for the operator.
+func reportProgress(ctx context.Context, w io.Writer, c *client.Client, id string) {
+	for last := ""; sleep.For(ctx, 10*time.Second) == nil; {
+		var b strings.Builder
+		e, err := c.Erasure(ctx, id)
+		if writeNodes(&b, &e); err == nil && b.String() != last {
+			last = b.String()
+			fmt.Fprint(w, last)
+		}
+	}
 }
 
 // awaitErasure implements --wait for the erasure e. It prints e even if verification fails, because the erasure has
@@ -100,15 +114,20 @@ func awaitErasure(ctx context.Context, a *cli.App, f *eraseFlags, e client.Erasu
 	limit := cmp.Or(f.waitLimit, math.MaxInt64/2)
 	var failed error
 	err := a.WithClientFor(ctx, a.Timeout+limit, func(ctx context.Context, c *client.Client) error {
+		var reporting sync.WaitGroup
+		defer reporting.Wait()
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		id := e.ID
+		reporting.Go(func() { reportProgress(ctx, a.Stderr, c, id) })
 		e, failed = verifyWithin(ctx, c, limit, f.ErasureRequest, e)
 		return nil // WithClientFor would describe the timeout as an unresponsive cluster
 	})
 	err = cmp.Or(err, failed)
 	var b strings.Builder
 	b.WriteString(erasedText(&e, f.WholeStreams))
-	if err != nil {
-		writeNodes(&b, &e)
-	} else {
+	writeNodes(&b, &e)
+	if err == nil {
 		b.WriteString(verifiedText(&e))
 		printIdentifying(&b, e.Identifying)
 		fmt.Fprintf(&b, "an erasure does not cover:\n  %s\nfor a signed statement: cairn erase --certificate %s\n", strings.Join(NotCovered, "\n  "), words.Printable(e.ID))

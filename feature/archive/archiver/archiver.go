@@ -47,6 +47,7 @@ type Archiver struct {
 	archive   *archive.Archiver
 	machine   *fsm.Machine
 	snapshots *snapshot.Store
+	dir       *datadir.Dir
 	cluster   Cluster // set by Start
 	id        string
 	place     string // Options.Place
@@ -56,9 +57,7 @@ type Archiver struct {
 	every     time.Duration // interval between uploads of new events
 
 	wanted     atomic.Pointer[cleaned]     // the position up to which erasures must be applied to the archive, or nil
-	erasedTo   atomic.Uint64               // newest erasure whose payloads are gone from the archive
 	eraseError atomic.Pointer[error]       // why the last attempt to erase payloads in the archive failed
-	again      atomic.Uint64               // counts the calls of ErasedAgain
 	earlier    atomic.Pointer[earlierLogs] // result of the last erasure pass over other logs' archives; nil if none since startup
 
 	state atomic.Pointer[membership.Archive] // immutable copy of the field own, for Tell
@@ -78,6 +77,7 @@ type Archiver struct {
 	uploaded  time.Time          // when the last upload began
 	nextLook  time.Time          // when to look for logs in the archive, while this node has no log
 	nextCheck time.Time          // when to check for missing files
+	nextClaim time.Time          // when to renew the claim
 	headed    uint64             // number of events covered by the archived tree head
 	nextHead  time.Time          // when to request the next signed tree head
 	removed   uint64             // deletions released up to this position have been applied to the archive since this node became active
@@ -123,10 +123,10 @@ func New(o Options) (*Archiver, error) {
 	}
 	a := &Archiver{
 		machine: o.Machine, snapshots: o.Snapshots, id: o.Dir.Server(), place: o.Place, head: o.Head, note: o.OnRestorable,
-		logger: o.Logger, every: cmp.Or(o.Every, archiveEvery),
+		dir: o.Dir, logger: o.Logger, every: cmp.Or(o.Every, archiveEvery),
 	}
 	a.archive = &archive.Archiver{
-		Log: o.Machine, Logger: a.logger,
+		Log: o.Machine, Logger: a.logger, Server: a.id, Copied: copyDetector(o.Dir, archiveHeads*a.every),
 		Store: archive.Watch(cmp.Or(o.Store, store), func() { a.begun.Store(time.Now().UnixNano()) }),
 		Sync: func(ctx context.Context) error {
 			if a.stopped.Load() {
@@ -152,15 +152,14 @@ func New(o Options) (*Archiver, error) {
 }
 
 // noteArchive records the archive location in the data directory, for 'cairn recover'.
-func noteArchive(dir *datadir.Dir, place string) error {
+func noteArchive(dir *datadir.Dir, place string) (err error) {
+	note := datadir.Archive{Place: place, Running: true, Claim: dir.Archive().Claim}
 	if archive.IsBucket(place) {
-		return dir.SetArchive(datadir.Archive{Place: place, Settings: archive.Settings(), Running: true})
-	}
-	whole, err := filepath.Abs(place)
-	if err != nil {
+		note.Settings = archive.Settings()
+	} else if note.Place, err = filepath.Abs(place); err != nil {
 		return fmt.Errorf("the archive %s: %w", place, err)
 	}
-	return dir.SetArchive(datadir.Archive{Place: whole})
+	return dir.SetArchive(note)
 }
 
 // publish stores an immutable copy of the current status for Tell.
@@ -184,6 +183,7 @@ func (a *Archiver) Start(tasks *task.Runner, c Cluster) {
 	a.Loop = tasks.Start(task.Task{Name: "archive", Every: min(archivePoll, a.every), Step: func(ctx context.Context) error {
 		a.begun.Store(time.Now().UnixNano())
 		a.step(ctx)
+		a.renewClaim(ctx)
 		a.publish()
 		a.begun.Store(0)
 		return a.lastError()

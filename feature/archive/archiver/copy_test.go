@@ -7,11 +7,12 @@ import (
 	"testing"
 
 	"cairn/feature/backup"
+	"cairn/internal/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
 
-// A clone of a machine uploads diverging events to the same archive while the original is idle. The original continues in another
+// An adopted clone of a machine uploads diverging events to the same archive while the original is idle. The original continues in another
 // directory and warns about the clone.
 func TestArchive_ClonedMachine(t *testing.T) {
 	t.Parallel()
@@ -28,6 +29,7 @@ func TestArchive_ClonedMachine(t *testing.T) {
 	real.AwaitArchive()
 	other := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o); o.Dir = copied })
 	other.Append(50)
+	eventually.True(t, "the clone to be adopted", func() bool { adopt(t, other); return other.Parts().Archiver.Tell().Reached })
 	other.AwaitArchive()
 
 	real.Append(10)

@@ -3,6 +3,7 @@ package archiver
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"cairn/client/api"
@@ -21,6 +22,12 @@ var errArchived = task.Waiting("the archive still has erased payloads")
 type cleaned struct {
 	through uint64
 	image   string
+	done    atomic.Bool // a pass over the archive has started after that, and completed
+}
+
+// covers reports whether the erasures up to position are gone from the archive. c may be nil.
+func (c *cleaned) covers(position uint64) bool {
+	return c != nil && c.through >= position && c.done.Load()
 }
 
 // wiped returns the position up to which removed payloads are gone from the node's local files. Unlike
@@ -48,10 +55,10 @@ func (a *Archiver) lacksPayload(position uint64) bool {
 // Erased returns nil if all erasures up to through have been applied to the archive. Otherwise it schedules them and
 // returns an error. The payloads must already be gone from the node's local files, which image identifies.
 func (a *Archiver) Erased(through uint64, image string) error {
-	if a.erasedTo.Load() >= through {
+	if a.wanted.Load().covers(through) {
 		return nil
 	}
-	a.wanted.Store(&cleaned{through, image})
+	a.wanted.CompareAndSwap(nil, &cleaned{through: through, image: image})
 	if reason := a.eraseError.Load(); reason != nil {
 		return errors.Join(errArchived, *reason)
 	}
@@ -59,11 +66,7 @@ func (a *Archiver) Erased(through uint64, image string) error {
 }
 
 // ErasedAgain resets the erasure progress, so that the next call of Erased schedules a new pass over the archive.
-func (a *Archiver) ErasedAgain() {
-	a.again.Add(1)
-	a.wanted.Store(nil)
-	a.erasedTo.Store(0)
-}
+func (a *Archiver) ErasedAgain() { a.wanted.Store(nil) }
 
 // earlierLogs is the result of an erasure pass over the archives of related logs.
 type earlierLogs struct {
@@ -120,12 +123,6 @@ func (a *Archiver) eraseEarlier(ctx context.Context, released uint64) {
 	a.earlier.Store(&next)
 }
 
-// continues reports whether other archives are known, without searching the store, to share events with this log: those
-// of its ancestors or of a cloned machine.
-func (a *Archiver) continues() bool {
-	return len(a.machine.Ancestors()) > 0 || a.archive.Notice() != ""
-}
-
 // restored returns the position and time of the log's latest restore or recovery, or zero values if there was none.
 func (a *Archiver) restored() (position uint64, at time.Time, err error) {
 	v := a.machine.View(0)
@@ -146,14 +143,11 @@ func (a *Archiver) restored() (position uint64, at time.Time, err error) {
 // Erasure reports the archive's progress on the erasures up to position. noted indicates that the node has durably
 // recorded them as complete.
 func (a *Archiver) Erasure(position uint64, noted bool) *api.ErasureArchive {
-	is := &api.ErasureArchive{Place: a.archive.Place(), Gone: noted || a.erasedTo.Load() >= position}
+	is := &api.ErasureArchive{Place: a.archive.Place(), Gone: noted || a.wanted.Load().covers(position)}
 	if reason := a.eraseError.Load(); !is.Gone && reason != nil {
 		is.Reason, is.KeptUntil = (*reason).Error(), archive.KeptUntil(*reason)
 	}
 	known := a.earlier.Load()
-	if known == nil && !a.continues() { // the node has just started, and knows of no other archive
-		return is
-	}
 	if known == nil || known.through < position || known.err != nil {
 		is.Gone = false
 		if is.Reason == "" {

@@ -35,6 +35,10 @@ func TestErase_ReachesEarlierArchives(t *testing.T) {
 	restored.Name("Secretia", "customer:9", 4)
 	restored.AwaitArchive()
 	e := restored.Erase("customer:9")
+	eventually.True(t, "the erasure to wait for the operator", func() bool {
+		return errors.Is(restored.Parts().Archiver.LeftInEarlierLogs(), archive.ErrNotAdopted)
+	})
+	adopt(t, restored)
 	restored.AwaitGone(e.ID, 1)
 	nodetest.ExpectNowhere(t, dir, "Secretia")
 	nodetest.ExpectNowhere(t, restored.Options.Dir, "Secretia")

@@ -11,3 +11,5 @@ func (a *Archiver) LeftInEarlierLogs() error {
 	}
 	return nil
 }
+
+var CopyDetector = copyDetector

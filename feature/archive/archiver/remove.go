@@ -66,16 +66,14 @@ func (a *Archiver) erase(ctx context.Context) {
 		a.uploaded = time.Time{}
 	}
 	a.removeErased(ctx, max(archived, a.record.allowed))
-	if a.own.Reached && (a.record.allowed > 0 || released == 0) { // Reached: the log's own archive directory has been identified
-		a.eraseEarlier(ctx, a.record.allowed)
-	}
+	a.eraseEarlier(ctx, max(a.record.allowed, min(released, a.machine.Storage().Wiped())))
 }
 
 // removeErased removes erased payloads from the archive as soon as the eraser requests it. It runs on every node, not
 // just the active uploader, because any node may have an interrupted upload. A request beyond position allowed waits.
 func (a *Archiver) removeErased(ctx context.Context, allowed uint64) {
-	again, own := a.again.Load(), a.wanted.Load()
-	if own == nil || own.through <= a.erasedTo.Load() {
+	own := a.wanted.Load()
+	if own == nil || own.done.Load() {
 		return
 	}
 	wanted := own.through
@@ -89,8 +87,7 @@ func (a *Archiver) removeErased(ctx context.Context, allowed uint64) {
 	if through > allowed || !a.erasing.due() {
 		return
 	}
-	a.earlier.CompareAndSwap(nil, &earlierLogs{}) // from now on an erasure is complete only after a search of the other logs
-	events, done, err := a.remove(ctx, event.StreamErasures, a.machine.Storage().Wiped(), through, &a.erasing)
+	_, done, err := a.remove(ctx, event.StreamErasures, a.machine.Storage().Wiped(), through, &a.erasing)
 	if until := archive.KeptUntil(err); !until.IsZero() { // back off for longer, because each attempt reads all affected files again
 		a.lockedFor, a.erasing.next = through, time.Now().Add(min(time.Until(until), archiveChecks*a.every))
 	}
@@ -101,13 +98,8 @@ func (a *Archiver) removeErased(ctx context.Context, allowed uint64) {
 		return
 	}
 	a.eraseError.Store(nil)
-	if a.again.Load() == again { // otherwise the payloads reappeared on this node during the pass, and may have been uploaded
-		a.erasedTo.Store(wanted)
-		a.logger.Info("erased payloads are gone from the archive", "through", wanted)
-	}
-	if !a.own.Reached && events > 0 { // a full store rejects uploads, but the removal has just identified the log's directory
-		a.eraseEarlier(ctx, max(through, a.record.allowed))
-	}
+	own.done.Store(true)
+	a.logger.Info("erased payloads are gone from the archive", "through", wanted)
 }
 
 // removeDeleted removes the payloads of deleted events from the archive, by default at most once a day. Only the active

@@ -113,3 +113,11 @@ func ReadDir(t testing.TB, store archive.Store, dir string, n *Log) uint64 {
 	}
 	return last
 }
+
+// Adopt confirms, as an operator does, that a log has replaced the earlier ones.
+func Adopt(t testing.TB, store archive.Store, log string) {
+	t.Helper()
+	if _, err := archive.Adopt(t.Context(), store, log); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -195,6 +195,7 @@ func TestBucket_EraseEarlier(t *testing.T) {
 	}
 	own.Hide(func(uint64) bool { return true })
 	must(t, errors.Join(own.Sync(own.Last()), own.Wipe(erased)))
+	archivetest.Adopt(t, store, own.ID)
 	found, err := newArchiver(own, store).EraseEarlier(t.Context(), archivetest.Erasure(erased, 41), time.Unix(0, old.Time))
 	if err != nil || len(found) != 1 || found[0].Err != nil {
 		t.Fatalf("%+v, %v", found, err)

@@ -1,0 +1,36 @@
+package storage
+
+import (
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/words"
+	"cairn/feature/archive"
+)
+
+// NewAdoptArchive returns the command that lets a restored or copied cluster modify its original's archive.
+func NewAdoptArchive(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "adopt-archive PLACE/LOG",
+		Short: "Confirm that a restored or copied cluster has replaced the original",
+		Long: `Allow a restored or recovered cluster to erase data in the archives of earlier logs, and
+nodes that run from copied data directories to upload. Stop the original first, and never run
+this for a test copy. The command writes to the archive directory of the cluster's current log.`,
+		Example: `  cairn cluster adopt-archive /mnt/archive/0190a5b6-7c00-7000-8000-0000000000b2`,
+		Args:    cli.ExactArgs(1, "the archive directory of a log"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			written, err := archive.AdoptPlace(cmd.Context(), args[0])
+			if own := cli.ChownFunc(args[0]); own != nil && !archive.IsBucket(args[0]) { // the nodes must be able to read root's files
+				for _, path := range written {
+					err = errors.Join(err, own(path))
+				}
+			}
+			if err != nil {
+				return err
+			}
+			return a.PrintDone(map[string]string{"adopted": args[0]}, "adopted %s: the nodes continue within a minute\n", words.Printable(args[0]))
+		},
+	}
+}

@@ -1,0 +1,88 @@
+package archiver_test
+
+import (
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"cairn/feature/archive"
+	"cairn/internal/eventually"
+	"cairn/server/node"
+	"cairn/server/node/nodetest"
+)
+
+func adopt(t *testing.T, w *nodetest.Node) {
+	t.Helper()
+	if _, err := archive.AdoptPlace(t.Context(), w.Parts().Archiver.Place()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func readTree(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		b, err := os.ReadFile(path)
+		files[path] = string(b)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+// A node that runs from a copied data directory changes nothing in the archive until it is adopted. A moved one needs no step.
+func TestClaim_CopyDoesNotWrite(t *testing.T) {
+	for name, tt := range map[string]struct{ originalRan, originalStays bool }{
+		"the original has run since": {originalRan: true}, "the original is on this machine": {originalStays: true}, "moved": {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir, copied := t.TempDir(), filepath.Join(t.TempDir(), "data")
+			original := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o) })
+			original.Name("Secretia", "customer:9", 1)
+			stop := func() {
+				original.AwaitArchive()
+				original.AwaitArchive() // the previous step has ended, and stored the claim
+				original.Stop()
+			}
+			stop()
+			if err := os.CopyFS(copied, os.DirFS(original.Options.Dir)); err != nil {
+				t.Fatal(err)
+			}
+			if tt.originalRan {
+				original.Start()
+				stop()
+			}
+			if !tt.originalStays {
+				if err := os.RemoveAll(original.Options.Dir); err != nil {
+					t.Fatal(err)
+				}
+			}
+			before := readTree(t, dir)
+			w := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o); o.Dir = copied })
+			e := w.Erase("customer:9")
+			if tt.originalRan || tt.originalStays {
+				eventually.True(t, "the status to name the next step", func() bool {
+					s := w.Parts().Archiver.Tell()
+					return strings.Contains(s.Failure, "adopt-archive") && strings.Contains(s.Notice, "adopt-archive")
+				})
+				if w.Stop(); !maps.Equal(before, readTree(t, dir)) {
+					t.Error("the copy has modified the archive")
+				}
+				w.Start()
+				adopt(t, w)
+			}
+			w.AwaitGone(e.ID, 1)
+			w.Stop()
+			nodetest.ExpectNowhere(t, dir, "Secretia")
+		})
+	}
+}
