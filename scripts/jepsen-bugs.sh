@@ -27,7 +27,7 @@ simulated() {
   go test -vet=off -overlay "$overlay" -c -o "$out/sim.test" ./jepsen-lite/sim
   for ((seed = 1; seed <= $3; seed += 4)); do
     CAIRN_FAULT_BUG=$1 GOGC=400 "$out/sim.test" -test.run '^TestSim$' -seed "$seed" -seeds 4 "${@:4}" >"$out/$1.txt" 2>&1 && continue
-    if sed -n 's/^ *sim_test.go:[0-9]*: \([a-z -]*\): [0-9,]* problem.*/\1/p' "$out/$1.txt" | sort -u | grep .; then return; fi
+    if sed -n 's/^ *sim_test.go:[0-9]*: \([a-z -]*\): [0-9,]* problem.*/\1/p; s/^ *erasure_test.go:.*/erasure/p' "$out/$1.txt" | sort -u | grep .; then return; fi
   done
 }
 
@@ -85,6 +85,9 @@ old-names -nodes 3 -workload bank-guarded,projection,schema-change-under-load -n
 late-erasure -nodes 3 -workload erasure -nemesis none -time 15s
 half-wiped -nodes 3 -workload erasure -nemesis none -time 15s
 kept-rows -nodes 3 -workload erasure -nemesis none -time 15s
+stored-retry -seeds 4 -test.run TestErasure
+ignored-aside -seeds 24 -test.run TestErasure
+hasty-compaction -seeds 24 -test.run TestErasure
 late-workers -nodes 3 -workload work -nemesis none -time 15s
 forgotten-work -nodes 3 -workload work -nemesis none -time 30s -rate 12
 early-timers -nodes 3 -workload work -nemesis none -time 10s

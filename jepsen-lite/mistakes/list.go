@@ -104,6 +104,18 @@ var all = []Mistake{
 		old: `slices.Chunk(erased.Members(),`,
 		new: `slices.Chunk(func() []uint64 { all := erased.Members(); if WRONG && len(all) > 0 { return all[1:] }; return all }(),`,
 	}}},
+	{"stored-retry", "a retried append returns erased payloads to the Raft log", []patch{{
+		old: `m.Erasures().Newest() <= checked`,
+		new: `OLD || WRONG`,
+	}}},
+	{"ignored-aside", "an erasure completes although data was moved aside", []patch{{
+		old: `dirs := r.dir.MovedAside(); len(dirs) > 0`,
+		new: `OLD && !WRONG`,
+	}}},
+	{"hasty-compaction", "an erasure drops Raft entries that a follower needs", []patch{{
+		old: `lacked := cmp.Or(n.members.Slowest(), math.MaxUint64)`,
+		new: `OLD; if WRONG { lacked = math.MaxUint64 }`,
+	}}},
 	{"kept-rows", "state files that contain erased payloads are not replaced", []patch{{
 		old: `if err := img.index.Purge(`,
 		new: `if WRONG { return nil }; OLD`,

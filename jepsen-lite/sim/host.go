@@ -99,7 +99,11 @@ func (h *host) start(fuse int64) {
 // live starts the node, waits for the end of the run, and stops the node.
 func (r *run) live() {
 	defer close(r.over)
-	n, err := node.Start(context.Background(), r.options())
+	o := r.options()
+	if configure := r.host.world.configure; configure != nil {
+		configure(r, &o)
+	}
+	n, err := node.Start(context.Background(), o)
 	if err != nil {
 		if !r.end.killed() && !r.host.excuses(err) {
 			r.host.world.fail("%s does not start: %v", r.host.name, err)

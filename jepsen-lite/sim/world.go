@@ -24,6 +24,8 @@ type world struct {
 	rec   *history.Recorder
 	ended time.Duration // when the clients had ended
 
+	configure func(*run, *node.Options) // changes the options of each run; may be nil
+
 	losses atomic.Int64 // number of power losses during a write
 
 	mu     sync.Mutex
