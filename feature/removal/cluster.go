@@ -39,3 +39,12 @@ type RaftLog interface {
 	// Writes returns the current write latency and throughput.
 	Writes() (took time.Duration, bytesPerSecond int64)
 }
+
+// DataDir is the subset of *datadir.Dir that the Eraser uses.
+type DataDir interface {
+	Path(parts ...string) string
+	// Log returns the directory that contains the images and the downloads.
+	Log() string
+	// MovedAside returns the directories with earlier data of this node.
+	MovedAside() []string
+}

@@ -17,7 +17,6 @@ import (
 	"cairn/fsm"
 	"cairn/internal/nodeid"
 	"cairn/snapshot"
-	"cairn/snapshot/datadir"
 )
 
 const (
@@ -38,7 +37,7 @@ type Eraser struct {
 	machine *fsm.Machine
 	cluster Cluster
 	store   *snapshot.Store
-	dir     *datadir.Dir
+	dir     DataDir
 	saves   *Saves
 	id      string
 	peers   *task.PeerClient
@@ -67,7 +66,7 @@ type EraserOptions struct {
 	Machine   *fsm.Machine
 	Cluster   Cluster
 	Snapshots *snapshot.Store
-	Dir       *datadir.Dir
+	Dir       DataDir
 	Saves     *Saves // handles the leader's snapshot requests
 	Server    string // the id of this server
 	Peers     *task.PeerClient
