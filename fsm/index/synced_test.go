@@ -23,13 +23,14 @@ func allSucceed(t *testing.T, errs ...error) {
 	}
 }
 
-const syncedRows = 12
+const syncedRows = 5
 
 // syncedIndex creates an index in which most rows are flushed, and the last are only in a WAL.
 func syncedIndex(t *testing.T) string {
 	dir := t.TempDir()
 	x, _, err := Open(Options{FS: vfs.Default, Dir: dir})
 	allSucceed(t, err)
+	x.store.compactions.Unregister() // Pebble itself would notice a lost compaction, because its inputs are deleted
 	for i := range syncedRows {
 		allSucceed(t, x.WriteRows([]Pair{{Key: fmt.Append(nil, "00000001row-", i), Value: []byte("value")}}))
 		if i < syncedRows-2 {
@@ -50,7 +51,7 @@ func expectSyncedRows(t *testing.T, x *Index) {
 	allSucceed(t, x.Close())
 }
 
-// An index with a damaged MANIFEST or WAL must not open without some of its rows.
+// An index with a damaged MANIFEST or WAL must not open, because it could lack rows.
 func TestSynced_Damage(t *testing.T) {
 	intact, rng := syncedIndex(t), rand.New(rand.NewPCG(sample.Seed(t), 0))
 	for i := range sample.Size(36, 360) {
@@ -62,6 +63,9 @@ func TestSynced_Damage(t *testing.T) {
 			allSucceed(t, how.File(slices.Max(paths), nil, rng))
 			if x, _, err := Open(Options{FS: vfs.Default, Dir: dir}); err == nil {
 				expectSyncedRows(t, x)
+				if pattern != syncedFile {
+					t.Error("the damage passed for a torn write")
+				}
 			}
 		})
 	}
