@@ -51,15 +51,15 @@ func (h *heads) again(ctx context.Context, nodes []*lab.Node, last uint64) ([]hi
 
 // signedHeads fetches a node's signed tree heads for the given sizes, where 0 means the latest. On error, it returns those fetched so far.
 func signedHeads(ctx context.Context, n *lab.Node, patience time.Duration, sizes ...uint64) (all []history.Head, err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
 	c, err := lab.Connect(client.Config{AttemptTimeout: patience}, n)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
 	for _, size := range sizes {
+		ctx, cancel := context.WithTimeout(ctx, patience) // per head, because their number grows with the run
 		signed, err := c.TreeHead(ctx, size)
+		cancel()
 		if err != nil {
 			return all, err
 		}
