@@ -30,7 +30,7 @@
 //	apply.go                      applying a Raft entry, command by command
 //	conditions.go, retry.go       append conditions and deduplication of retries
 //	schemacheck.go                schema validation of event data
-//	own.go, decide*.go            system events: tokens, definitions, consumer groups, timers, removals
+//	systemevents.go, decide*.go   system events: tokens, definitions, consumer groups, timers, removals
 //	view*.go, id*.go              point-in-time reads and lookup by event ID
 //	fold*.go, takeover.go         folding projections, in the background or in Apply
 //	savepoint.go, snapshot*.go    local checkpoints and Raft snapshots
