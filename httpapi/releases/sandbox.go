@@ -24,10 +24,18 @@ type sandbox struct {
 	processes   *processes.Service
 }
 
-// diverted is a cluster whose system commands go to a sandbox instead of the log.
+// diverted is a cluster whose system commands go to a sandbox instead of the log. It has only the read-only methods of the
+// real cluster, so any other write fails the request.
 type diverted struct {
-	request.Cluster
-	to *trial.Sandbox
+	readOnly
+	request.Proposer // nil
+	request.Members  // nil
+	to               *trial.Sandbox
+}
+
+type readOnly interface {
+	request.Leadership
+	Superseded() error
 }
 
 func (d diverted) ProposeSystem(_ context.Context, c event.Command) (event.Outcome, error) {
@@ -40,7 +48,7 @@ func newSandbox(real *request.Node) (*sandbox, error) {
 		return nil, err
 	}
 	n := &request.Node{Options: real.Options, Metrics: real.Metrics, Ending: real.Ending}
-	n.Reads, n.Cluster = state, diverted{real.Cluster, state}
+	n.Reads, n.Cluster = state, diverted{readOnly: real.Cluster, to: state}
 	p, g := projections.New(n), groups.New(n, nil)
 	return &sandbox{p, g, processes.New(n, nil, g, nil, nil, p)}, nil
 }

@@ -6,7 +6,9 @@
 package releases
 
 import (
+	"cmp"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -26,7 +28,8 @@ const (
 // Service handles dry runs of releases.
 type Service struct {
 	*request.Node
-	trials *semaphore.Weighted
+	trials  *semaphore.Weighted
+	callers sync.Map // set of the users and tokens that hold or await one of the trials
 }
 
 // New returns a Service for n.
@@ -57,6 +60,12 @@ func (s *Service) try(x *request.Exchange) error {
 	steps, err := readSteps(x)
 	if err != nil {
 		return err
+	}
+	if caller := cmp.Or(x.Caller.User, x.Caller.Number); caller != 0 {
+		if _, busy := s.callers.LoadOrStore(caller, nil); busy {
+			return request.Problemf(api.CodeOverloaded, "this token is already running a release dry run: try again when it has finished")
+		}
+		defer s.callers.Delete(caller)
 	}
 	end, ctx := time.Now().Add(maxTime), x.Within(request.DefaultTimeout)
 	if s.trials.Acquire(ctx, 1) != nil {

@@ -3,7 +3,9 @@ package releases_test
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 
 	"cairn/event"
 	"cairn/httpapi/apitest"
@@ -43,4 +45,24 @@ func TestTry_Refusals(t *testing.T) {
 	if got := ts.Store.Last(); got != before {
 		t.Errorf("the dry runs wrote %d events", got-before)
 	}
+}
+
+func TestTry_OneSlotPerToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ts := apitest.ServeInBubble(t, apitest.NewNode())
+		first, second := ts.Token(t, "first", event.Rights{Admin: true}), ts.Token(t, "second", event.Rights{Admin: true})
+		ts.Require()
+		try := func(token string) apitest.Answer { return ts.Post("/v1/releases/try", `{"steps":[]}`, token) }
+		try(first).Check(t, 200)
+		ts.Store.SetLimit(ts.Store.Last()) // the node lags, so dry runs wait while they hold their slots
+		ts.Store.AddEvents(event.Event{Stream: "a", Type: "T"})
+		var running sync.WaitGroup
+		for _, token := range []string{first, second} {
+			running.Go(func() { try(token).Check(t, 200) })
+			synctest.Wait()
+			try(token).Check(t, 429, "already running")
+		}
+		ts.Store.SetLimit(0)
+		running.Wait()
+	})
 }
