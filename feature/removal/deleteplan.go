@@ -8,6 +8,7 @@ import (
 
 	"cairn/event"
 	"cairn/fsm"
+	"cairn/fsm/fold"
 	"cairn/fsm/index"
 	"cairn/fsm/projection"
 )
@@ -34,7 +35,8 @@ type DeletePlan struct {
 // deletionPart is the portion of a deletion that fits in one streams-deleted event.
 type deletionPart struct {
 	event.StreamsDeleted
-	events, size int // number of deleted events; approximate encoded size in bytes
+	events, size int     // number of deleted events; approximate encoded size in bytes
+	cost         float64 // sum of fold.EndCost
 }
 
 // partBytes is the size at which a part takes no more streams. Its last stream may double that size, which still fits into
@@ -48,14 +50,14 @@ func PlanDeletion(ctx context.Context, m fsm.Reader, targets ...DeleteTarget) (D
 	defer v.Close()
 	var p DeletePlan
 	for _, t := range targets {
-		if err := p.add(ctx, v, t); err != nil {
+		if err := p.add(ctx, v, m.Catalog(), t); err != nil {
 			return DeletePlan{}, err
 		}
 	}
 	return p, nil
 }
 
-func (p *DeletePlan) add(ctx context.Context, v *fsm.View, t DeleteTarget) error {
+func (p *DeletePlan) add(ctx context.Context, v *fsm.View, c *projection.Catalog, t DeleteTarget) error {
 	if event.IsSystem(t.Stream) {
 		return &event.InvalidError{Field: "stream", Reason: "is a system stream, which can't be deleted"}
 	}
@@ -97,14 +99,17 @@ func (p *DeletePlan) add(ctx context.Context, v *fsm.View, t DeleteTarget) error
 			Positions: event.DeletedPositions(positions),
 		}, len(positions))
 	}
-	return nil
+	cost, err := fold.EndCost(c, v.State(), t.Stream)
+	p.parts[len(p.parts)-1].cost += cost
+	return err
 }
 
 // part returns the last part, or a new one if the last is full.
 func (p *DeletePlan) part() *deletionPart {
 	if n := len(p.parts); n > 0 {
 		last := &p.parts[n-1]
-		if last.events < event.MaxDeleted && last.size < partBytes && len(last.Streams) < event.MaxDeletedStreams {
+		fits := last.events < event.MaxDeleted && last.size < partBytes && len(last.Streams) < event.MaxDeletedStreams
+		if fits && last.cost < 1 {
 			return last
 		}
 	}

@@ -124,6 +124,9 @@ func TestIndexes_EqualSortedRows(t *testing.T) {
 			func() { w.activate(anyPayment(t)) },
 			func() { w.eraseAny(t) },
 			pay,
+			func() { AnyDeletion(t, w.l, w.m, "a-1", "a-2", "b-1") },
+			func() { w.eraseAny(t) },
+			pay,
 			func() { refolds += w.redefine() },
 			func() { w.activate(anyPayment(t)) },
 			func() {
@@ -193,6 +196,26 @@ func TestIndexes_LeaveNoBytes(t *testing.T) {
 					t.Error("a file still contains an entry")
 				}
 			})
+		}
+	}
+}
+
+// Apply parses each guarded row whose entries it deletes, so a plan spreads large rows over several commands.
+func TestIndexes_DeletionIsBudgeted(t *testing.T) {
+	for indexes, want := range map[string]int{`{}`: 1, `{"a":["amount"]}`: 2} {
+		w := newTwins(t, event.ClusterVersionNewest)
+		defer w.m.Close()
+		Define(t, w.l, w.m, "indexed", withIndexes(fmt.Sprintf(`{"init":{"text":"%060000d"},"guards":{"*":[{"rule":"true"}]}}`, 0), indexes))
+		targets := make([]removal.DeleteTarget, 150)
+		for i := range targets {
+			targets[i].Stream = fmt.Sprint("a-", i)
+			w.deposits(targets[i].Stream, 1)
+		}
+		commands := Deleting(t, w.m, targets...)
+		w.apply(commands...)
+		page, err := w.m.Rows(t.Context(), "indexed", rows.Query{Limit: 1}, w.m.Position())
+		if err != nil || len(commands) != want || len(page.Rows) > 0 {
+			t.Errorf("indexes %s: got %d commands, %d rows, %v; want %d commands", indexes, len(commands), len(page.Rows), err, want)
 		}
 	}
 }

@@ -23,6 +23,25 @@ func (a *Append) EndGuardedRows(body *event.StreamsDeleted, at uint64, gone bool
 	return nil
 }
 
+// EndCost returns the share of an append's budget that EndGuardedRows needs for a stream. It counts the rows with
+// indexes, which Apply must parse to find their entries.
+func EndCost(c *projection.Catalog, rows Source, stream string) (share float64, err error) {
+	for _, g := range c.Guarding() {
+		if !g.ByStream() || len(g.Indexes()) == 0 {
+			continue
+		}
+		row, _, err := rows.Row(KeysOf(g).Row(stream))
+		if err != nil {
+			return 0, err
+		}
+		if row != nil {
+			const entryBytes = 256 // deleting an entry counts as parsing this many bytes
+			share += float64(len(row)+len(g.Indexes())*entryBytes) / maxGuardBytes
+		}
+	}
+	return share, nil
+}
+
 // EndRows deletes g's rows for the streams that the deletion at position at removes entirely. gone means that the
 // streams' payloads are no longer available. A row that once existed may then be missing, so EndRows stores a creation
 // (birth) record for it.
