@@ -167,8 +167,9 @@ func TestRename_EarlierVersionKeepsRows(t *testing.T) {
 	r.commit(rows.DefineCommand(r.m.Machine, "sum", []byte(`{"indexes":{"sum":["sum"]},`+sumOf("New", 0)[1:])))
 	r.commit(fsmtest.Enforced(t, r.m, "sum"), nil)
 	r.wantSum("sum", "New", 2)
-	if _, err := rows.DefineCommand(r.m.Machine, "other", []byte(sumOf("New", 0))); err == nil || !strings.Contains(err.Error(), "other name Old") {
-		t.Errorf("a new definition that would skip events: got %v", err)
+	fsmtest.Define(t, r.l, r.m, "other", sumOf("New", 0))
+	if got := fmt.Sprint(r.m.Catalog().Warnings(r.m.Catalog().Newest("other").Definition())); !strings.Contains(got, "other name Old") {
+		t.Errorf("a new definition that skips events: got warnings %s", got)
 	}
 }
 

@@ -18,6 +18,8 @@ type Trial struct {
 	Failures []FailedRow `json:"failures,omitempty" api:"max=10"` // The first failures, at most one per row.
 	Examples []string    `json:"examples,omitempty"`              // Schema examples that cannot be applied, so events like them would fail too.
 	Deleted  uint64      `json:"deleted,omitzero" api:"min=1"`    // Upper bound on the number of deleted events that the rows would not reflect.
+
+	DropsDeleted bool `json:"drops_deleted,omitzero"` // The current rows may include deleted events, whose effects the new rows would lose permanently.
 }
 
 // Attempt is the result of a dry run of a projection definition over existing events.
@@ -28,6 +30,7 @@ type Attempt struct {
 	Refusals []GuardRefusal `json:"refusals,omitempty" api:"inline max=10"` // The newest events that its guards would reject.
 	Through  uint64         `json:"through"`                                // Position that the dry run reached, and as of which the rows are valid.
 	Complete bool           `json:"complete"`                               // The dry run reached the end of the log.
+	Warnings []string       `json:"warnings,omitempty"`                     // Likely mistakes in the definition.
 }
 
 // GuardRefusal is an existing event that a guard would reject if it were appended again.

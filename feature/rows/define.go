@@ -17,17 +17,15 @@ import (
 // the newest expression engine that all nodes have. If the definition is not valid, the error is a
 // *projection.Error.
 func DefineCommand(m fsm.Reader, name string, body []byte) (event.Command, error) {
-	d, err := projection.ParseDefinition(name, body)
+	d, err := m.Catalog().Parse(name, body)
 	if err == nil {
 		err = cmp.Or(d.CheckVersion(m.ClusterVersion()), m.Catalog().CheckNames(d), m.Catalog().CheckTotal(d))
 	}
 	if err != nil {
 		return event.Command{}, err
 	}
-	if g := m.Catalog().Reindexes(d); g != nil { // a newer engine or newer rules could change the rows
-		return defineCommand(m, d, event.ProjectionDefined{Engine: g.Engine, Version: g.Version})
-	}
-	return defineCommand(m, d, event.ProjectionDefined{Engine: projection.EngineAt(m.ClusterVersion()), Version: m.ClusterVersion()})
+	engine, version := m.Catalog().RulesFor(d, m.ClusterVersion())
+	return defineCommand(m, d, event.ProjectionDefined{Engine: engine, Version: version})
 }
 
 // RedefineCommand returns the command that defines a projection again with the same definition, and

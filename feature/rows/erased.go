@@ -5,6 +5,8 @@ import (
 	"maps"
 	"sync"
 
+	"golang.org/x/sync/semaphore"
+
 	"cairn/fsm"
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
@@ -20,8 +22,10 @@ type staleRowCache struct {
 
 // staleRows lists the rows of one generation that depend on erased events. A nil *staleRows is empty.
 type staleRows struct {
-	through uint64            // position of the last erasure that is included
-	first   map[string]uint64 // position of the first erased event, by row key; immutable
+	through  uint64            // position of the last erasure that is included
+	first    map[string]uint64 // position of the first erased event, by row key; immutable
+	affected []string          // row keys of the erased events, in the order of the erasures; immutable
+	entries  *staleEntries     // shared with the lists for earlier and later erasures
 
 	mu       sync.Mutex
 	refolded map[readRow]projection.Row // states recomputed by earlier reads; guarded by mu
@@ -52,16 +56,14 @@ func (cache *staleRowCache) forGeneration(
 	defer cache.mu.Unlock()
 	known := cache.rows[g.ID]
 	if known == nil {
-		known = &staleRows{}
+		known = &staleRows{first: map[string]uint64{}, entries: &staleEntries{lock: semaphore.NewWeighted(1), pending: map[string]bool{}}}
 	}
 	last := erasures.Newest()
 	if known.through >= last {
 		return known, nil
 	}
 	next := &staleRows{through: last, first: maps.Clone(known.first), refolded: make(map[readRow]projection.Row)}
-	if next.first == nil {
-		next.first = make(map[string]uint64)
-	}
+	next.affected, next.entries = known.affected, known.entries
 	for _, position := range erasures.Between(max(known.through, g.ID), last) {
 		e, err := v.Log().ReadStored(position)
 		if err != nil {
@@ -81,6 +83,7 @@ func (cache *staleRowCache) forGeneration(
 		case g.ByStream() && deletions.Gone(position): // without this event, its row may have ended later
 			keys = []string{e.Stream}
 		}
+		next.affected = append(next.affected, keys...)
 		for _, key := range keys {
 			if next.first[key] == 0 || position < next.first[key] {
 				next.first[key] = position

@@ -20,7 +20,7 @@ var (
 	// ErrErasedRow indicates that a read timed out while recomputing a row without its erased events, before the
 	// projection was rebuilt. The next read resumes the computation.
 	ErrErasedRow = errors.New(
-		"events of this row were erased, and it is being computed again without them, which takes time: try again")
+		"events of a row were erased, and it is being computed again without them, which takes time: try again")
 	// ErrTooManyEvents indicates that a stream has too many events to merge on demand.
 	ErrTooManyEvents = fmt.Errorf(
 		"the stream has more than %d events up to then: define a projection, which stores the state", maxReplay)

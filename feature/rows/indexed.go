@@ -1,10 +1,10 @@
 package rows
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"cairn/fsm/fold"
@@ -17,66 +17,105 @@ import (
 // rows as of the position of that batch. One batch fills the page, unless a condition or a removal excludes rows.
 type indexListing struct {
 	*generationReader
-	rd     *Reader
-	scan   *projection.Scan
-	page   *pageBuilder
-	listed map[string]bool // keys on the page, because a row may move into a later batch
-	last   []byte          // entry of the last row that the page has examined
+	rd         *Reader
+	scan       *projection.Scan
+	page       *pageBuilder
+	listed     map[string]bool // keys on the page, because a row may move into a later batch
+	last       []byte          // entry of the last row that the page has examined
+	recomputed []fold.Entry    // sorted entries that replace the stored ones of stale rows
 }
 
 // indexedRows is Reader.Rows for a query with an index.
 func (rd *Reader) indexedRows(ctx context.Context, r *generationReader, q *Query) (Page, error) {
-	scan, err := r.gen.Scan(q.Index, q.After)
+	scan, err := r.gen.Scan(q.Index)
 	if err != nil {
 		if _, next := r.catalog.Find(r.gen.Name); next != nil {
-			if _, invalid := next.Scan(q.Index, q.After); invalid == nil {
+			if _, invalid := next.Scan(q.Index); invalid == nil {
 				err = &BuildingError{rd.m.Folds().Folded(next.ID).Progress()}
 			}
 		}
 		return Page{}, err
 	}
+	cursors, err := rd.cursorsOf(r.view)
+	if err == nil {
+		err = cursors.resume(scan, q.After)
+	}
+	if err != nil {
+		return Page{}, err
+	}
 	l := indexListing{generationReader: r, rd: rd, scan: scan, listed: map[string]bool{}}
-	// After a crash, the entries may be far ahead of the log. Wait for it before buildPage takes a slot.
-	if _, err := l.entries(ctx, 0); err != nil {
+	// After a crash, the entries may be far ahead of the log, and after an erasure many may need recomputing. Wait for
+	// both before buildPage takes a slot.
+	if _, err := l.begin(ctx, 0); err != nil {
 		return Page{}, err
 	}
 	return buildPage(ctx, rd, func() (Page, error) {
 		l.page = newPageBuilder(ctx, q, r.gen.ID)
 		err := l.fill(ctx)
 		if l.page.More {
-			l.page.Next = scan.Cursor(l.last)
+			l.page.Next = cursors.after(scan, l.last)
 		}
 		return l.page.Page, err
 	})
 }
 
 func (l *indexListing) fill(ctx context.Context) error {
-	var recomputed []fold.Entry
-	for first, size := true, l.page.q.Limit+1; ; first, size = false, max(size, readTogether) {
-		entries, err := l.entries(ctx, size)
-		if err == nil && first {
-			l.page.AsOf = l.moment.position
-			recomputed, err = l.staleEntries(ctx)
-		}
-		if err != nil {
-			return err
-		}
+	size := l.page.q.Limit + 1
+	stored, err := l.begin(ctx, size)
+	for l.page.AsOf = l.moment.position; err == nil; stored, err = l.entries(ctx, size) {
+		entries := l.merge(stored, size)
 		more := len(entries) == size
 		if more {
 			l.scan.Pass(entries[size-1].Sort)
 		}
-		for len(recomputed) > 0 && !(more && l.scan.Contains(recomputed[0].Sort)) {
-			entries, recomputed = append(entries, recomputed[0]), recomputed[1:]
-		}
-		slices.SortFunc(entries, l.compare)
-		entries = slices.CompactFunc(entries, func(a, b fold.Entry) bool { return l.compare(a, b) == 0 })
-		if err := l.add(ctx, entries); err != nil || l.page.More || !more {
+		if err := l.add(ctx, slices.DeleteFunc(entries, l.isErased)); err != nil || l.page.More || !more {
 			return err
 		}
+		size = max(size, readTogether)
 	}
+	return err
 }
 
-func (l *indexListing) compare(a, b fold.Entry) int { return l.scan.Compare(a.Sort, b.Sort) }
+// begin is like entries, but also sets l.recomputed as of the same position.
+func (l *indexListing) begin(ctx context.Context, limit int) (stored []fold.Entry, err error) {
+	if l.stale == nil {
+		return l.entries(ctx, limit)
+	}
+	cache := l.stale.entries
+	if err = cache.lock.Acquire(ctx, 1); err == nil {
+		defer cache.lock.Release(1)
+		if stored, err = l.entries(ctx, limit); err == nil {
+			err = cache.update(ctx, l.generationReader)
+		}
+		l.recomputed = cache.sorted
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("%w (%w)", ErrErasedRow, err)
+	}
+	return stored, err
+}
+
+// merge returns the next limit entries of the scan, from the stored and the recomputed ones.
+func (l *indexListing) merge(stored []fold.Entry, limit int) []fold.Entry {
+	from, _ := slices.BinarySearchFunc(l.recomputed, fold.Entry{Sort: l.scan.From}, compareEntries)
+	n, _ := slices.BinarySearchFunc(l.recomputed[from:], fold.Entry{Sort: l.scan.To}, compareEntries)
+	if l.scan.Descending {
+		from += max(n-limit, 0)
+	}
+	all := append(stored, l.recomputed[from:][:min(n, limit)]...)
+	if slices.SortFunc(all, compareEntries); l.scan.Descending {
+		slices.Reverse(all)
+	}
+	all = slices.CompactFunc(all, func(a, b fold.Entry) bool { return compareEntries(a, b) == 0 })
+	return all[:min(len(all), limit)]
+}
+
+// isErased reports whether an erasure has moved or removed the row of an entry.
+func (l *indexListing) isErased(e fold.Entry) bool {
+	_, stale := l.stale.firstErased(e.Key)
+	_, current := slices.BinarySearchFunc(l.recomputed, e, compareEntries)
+	return stale && !current
+}
 
 // entries reads the next stored entries, and moves the reader to the position that they reflect.
 func (l *indexListing) entries(ctx context.Context, limit int) ([]fold.Entry, error) {
@@ -101,29 +140,7 @@ func (l *indexListing) entries(ctx context.Context, limit int) ([]fold.Entry, er
 	return entries, ctx.Err()
 }
 
-// staleEntries returns the entries in the scan's range that stale rows have without their erased events, sorted.
-func (l *indexListing) staleEntries(ctx context.Context) (entries []fold.Entry, err error) {
-	for keys := range slices.Chunk(slices.Sorted(l.stale.keys()), readTogether) {
-		rows, err := l.findAll(keys)
-		if err != nil {
-			return nil, err
-		}
-		for _, s := range rows {
-			entry, err := l.locate(ctx, &s)
-			if err != nil {
-				return nil, err
-			}
-			if l.scan.Contains(entry) {
-				entries = append(entries, fold.Entry{Sort: entry, Key: s.Key})
-			}
-		}
-	}
-	slices.SortFunc(entries, l.compare)
-	return entries, nil
-}
-
-// add offers the rows of entries to the page until it is complete. It skips an entry that no longer matches its row, so
-// neither the order of the rows nor the cursor reveals erased data.
+// add offers the rows of entries to the page until it is complete. It skips an entry that no longer matches its row.
 func (l *indexListing) add(ctx context.Context, entries []fold.Entry) error {
 	for batch := range slices.Chunk(entries, readTogether) {
 		keys := make([]string, len(batch))
@@ -135,17 +152,17 @@ func (l *indexListing) add(ctx context.Context, entries []fold.Entry) error {
 			return err
 		}
 		for i, s := range rows {
-			entry, err := l.locate(ctx, &s)
+			now, err := l.locate(ctx, &s, l.scan.Index)
 			if err != nil {
 				return err
 			}
-			if !bytes.Equal(entry, batch[i].Sort) || l.listed[s.Key] {
+			if now == nil || compareEntries(now[0], batch[i]) != 0 || l.listed[s.Key] {
 				continue
 			}
 			if l.page.endsBefore(&s) {
 				return nil
 			}
-			if l.last = entry; l.page.offer(&s) {
+			if l.last = batch[i].Sort; l.page.offer(&s) {
 				l.listed[s.Key] = true
 			}
 		}
@@ -153,15 +170,18 @@ func (l *indexListing) add(ctx context.Context, entries []fold.Entry) error {
 	return nil
 }
 
-// locate rewinds a row and returns its entry, or nil if the row does not exist.
-func (l *indexListing) locate(ctx context.Context, s *State) ([]byte, error) {
-	err := l.rewind(ctx, s)
+// locate rewinds a row and returns its entries in the given indexes, or nil if the row does not exist.
+func (r *generationReader) locate(ctx context.Context, s *State, in ...*projection.Index) (entries []fold.Entry, err error) {
+	err = r.rewind(ctx, s)
 	if errors.Is(err, ErrDeletedPast) {
 		return nil, nil
 	}
 	if err = cmp.Or(err, ctx.Err()); err != nil || !fold.Exists(&s.Row) {
 		return nil, err
 	}
-	state, err := l.gen.StateOf(&s.Row)
-	return l.scan.AppendEntry(nil, s.Key, state), err
+	state, err := r.gen.StateOf(&s.Row)
+	for _, x := range in {
+		entries = append(entries, fold.Entry{Sort: x.AppendEntry(nil, s.Key, state), Key: s.Key})
+	}
+	return entries, err
 }

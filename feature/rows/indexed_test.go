@@ -1,6 +1,7 @@
 package rows_test
 
 import (
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"strings"
@@ -133,4 +134,67 @@ func filterFillsPage(t *testing.T) {
 			t.Errorf("index %q without time: got %+v, %v", index, page, err)
 		}
 	}
+}
+
+// A page that runs out of time ends at a row that its condition excluded.
+func TestIndex_CursorHidesFields(t *testing.T) {
+	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
+	defer m.Close()
+	Outcomes(t, m, l.Logs)
+	Define(t, l, m, "a", `{"indexes":{"amount":["amount"]}}`)
+	Outcomes(t, m, []*raft.Log{l.Add(Appended(Amount("private-1", "T", `"private"`)), Appended(Amount("a-2", "T", `"public"`)))})
+	q := byAmount(1)
+	q.Where, _ = projection.CompileCondition("state.amount == 'public'")
+	page, err := m.Rows(hurried{t.Context()}, "a", q, m.Position())
+	cursor, malformed := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(page.Next, rows.CursorPrefix))
+	if err := errors.Join(err, malformed); err != nil || len(page.Rows) > 0 || strings.Contains(string(cursor), "private") {
+		t.Fatalf("got %d rows, cursor %q, %v", len(page.Rows), cursor, err)
+	}
+	q.After = page.Next
+	if page, err = rows.NewReader(m.Machine).Rows(hurried{t.Context()}, "a", q, 0); err != nil || len(page.Rows) != 1 {
+		t.Errorf("second page: got %+v, %v", page, err)
+	}
+}
+
+// erasedRows returns a machine whose row i has the amount -i, until an erasure reverts it to i. No rebuild follows.
+func erasedRows(t testing.TB, count int) (*Node, *Ledger) {
+	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
+	t.Cleanup(func() { m.Close() })
+	Outcomes(t, m, l.Logs)
+	Define(t, l, m, "a", `{"indexes":{"amount":["amount"]}}`)
+	var commands []event.Command
+	var erased []uint64
+	for i := 1; i <= count; i++ {
+		stream := fmt.Sprint("a-", i)
+		commands = append(commands, Appended(Amount(stream, "T", fmt.Sprint(i))), Appended(Amount(stream, "T", fmt.Sprint(-i))))
+		erased = append(erased, m.Position()+uint64(len(commands)))
+	}
+	Outcomes(t, m, []*raft.Log{l.Add(commands...)})
+	Decided(t, m, l.Add(Erasing(t, m, erased...)))
+	return m, l
+}
+
+// No read has the time to recompute all rows. Retries share that work, and later pages do not repeat it.
+func TestIndex_LargeErasure(t *testing.T) {
+	m, l := erasedRows(t, 1000)
+	expectFirst := func(want string, retries int) {
+		t.Helper()
+		if err := m.Folds().WaitFolded(t.Context(), m.Catalog().Newest("a"), m.Position()); err != nil {
+			t.Fatal(err)
+		}
+		page, err := rows.Page{}, rows.ErrErasedRow
+		for ; retries >= 0 && errors.Is(err, rows.ErrErasedRow); retries-- {
+			page, err = m.Rows(&brief{t.Context(), 200}, "a", byAmount(1), 0)
+		}
+		if err != nil || len(page.Rows) != 1 || page.Rows[0].Key != want {
+			t.Fatalf("got %+v, %v; want row %s", page, err, want)
+		}
+	}
+	expectFirst("a-1", 30)
+	expectFirst("a-1", 0)
+	moved := Decided(t, m, l.Add(Appended(Amount("a-1", "T", "5000")))).First
+	Decided(t, m, l.Add(Appended(Amount("a-500", "T", "1.5"))))
+	expectFirst("a-500", 0)
+	Decided(t, m, l.Add(Erasing(t, m, moved)))
+	expectFirst("a-1", 0)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
 
@@ -17,9 +18,10 @@ import (
 
 // Reader reads current and historical rows of a node's projections. It is safe for concurrent use.
 type Reader struct {
-	m     *fsm.Machine
-	stale staleRowCache
-	pages *semaphore.Weighted // see buildPage
+	m       *fsm.Machine
+	stale   staleRowCache
+	pages   *semaphore.Weighted // see buildPage
+	cursors atomic.Pointer[cursors]
 }
 
 // NewReader returns a Reader. A Reader caches what it has computed, so a node should have only one.

@@ -1,6 +1,7 @@
 package projection
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -11,7 +12,7 @@ import (
 // A projection that lists one name of a renamed event type also selects the other names. An event with a name that the
 // definition omits is applied as if it had the listed name, so the rename leaves the rows unchanged. The exception is a
 // rename that converts the data: rules for the old name were not written for the result, so Catalog.Decide requires
-// rules for the new name.
+// rules for the new name. Likewise, an event that no upcast converts fails instead of reaching the rules for that name.
 //
 // A generation's aliases never change. A rename that adds one rebuilds the projection.
 
@@ -75,10 +76,11 @@ func (c *Catalog) WithAliases(p *Projection) *Projection {
 		return p
 	}
 	next := *p
-	next.match, next.listed, next.former = match, listed, nil
+	next.match, next.listed, next.former = match, listed, map[string]bool{}
 	for alias, name := range listed {
-		if names := c.coming.Names(name); slices.Index(names, alias) < slices.Index(names, name) {
-			next.former = append(next.former, alias)
+		names := c.coming.Names(name)
+		for i := slices.Index(names, name); i > slices.Index(names, alias); i-- {
+			next.former[alias] = next.former[alias] || !c.coming.Renaming(names[i]).KeepsData()
 		}
 	}
 	return &next
@@ -99,23 +101,27 @@ func (p *Projection) Listed(typ string) string {
 }
 
 // IsFormerName reports whether the definition lists typ only under a later name.
-func (p *Projection) IsFormerName(typ string) bool { return slices.Contains(p.former, typ) }
+func (p *Projection) IsFormerName(typ string) bool {
+	_, former := p.former[typ]
+	return former
+}
 
 // nameFor sets event.type to the name that p lists. Projections share an Input, so each must set it.
 func (in *Input) nameFor(p *Projection) {
 	in.members[expr.EventType] = expr.TextOf(p.Listed(in.event.Type))
 }
 
-// SkippedNames returns an *Error for each name of a renamed type that match.types omits although it lists another one.
+// Warnings returns d.Warnings, and one for each name of a renamed type that match.types omits although it lists another.
 // That is possible only for renames from before event.ClusterVersionAliases.
-func (c *Catalog) SkippedNames(d *Definition) (faults []error) {
+func (c *Catalog) Warnings(d *Definition) []string {
+	warnings := d.Warnings()
 	match, _ := d.aliases(c.coming)
 	for _, typ := range d.Match.Types {
 		for _, name := range c.coming.Names(typ) {
 			if !match.mayMatchType(name) {
-				faults = append(faults, wrong("match.types", "lists %s, but skips the events stored under its other name %s: list both", typ, name))
+				warnings = append(warnings, fmt.Sprintf("match.types: lists %s, but skips the events stored under its other name %s: list both.", typ, name))
 			}
 		}
 	}
-	return faults
+	return warnings
 }

@@ -2,6 +2,7 @@ package projection
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -351,18 +352,17 @@ func (c *Catalog) Upcast(g *Generation, e *event.Event) (*event.Event, error) {
 
 // UpcastWithin is Upcast with a budget. When it is used up, UpcastWithin fails with ErrBudget.
 func (c *Catalog) UpcastWithin(g *Generation, e *event.Event, b *Budget) (*event.Event, error) {
-	if !c.coming.NeedsUpcast(e.Type, e.Schema) {
-		return e, nil
+	if c.coming.NeedsUpcast(e.Type, e.Schema) {
+		e = new(*e)
+		took, err := c.coming.UpcastTo(e, g.Schemas, b.most())
+		if err := cmp.Or(b.spend(took), err); err != nil {
+			return nil, err
+		}
 	}
-	brought := *e
-	took, err := c.coming.UpcastTo(&brought, g.Schemas, b.most())
-	if out := b.spend(took); out != nil {
-		return nil, out
+	if g.former[e.Type] { // rows store this text, so it must never change
+		return nil, fmt.Errorf("no upcast converts this event of type %s to type %s: add rules for %[1]s to the projection", e.Type, g.Listed(e.Type))
 	}
-	if err != nil {
-		return nil, err
-	}
-	return &brought, nil
+	return e, nil
 }
 
 // Stranded returns the keys of the rows affected by an event that could not be upcast. It computes them from the stored

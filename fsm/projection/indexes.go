@@ -26,21 +26,22 @@ type Index struct {
 	fields []indexField
 }
 
-// indexField is a field of the state, written as name, time(name) or nocase(name).
+// indexField is a field of the state, written as name, number(name), time(name) or nocase(name).
 type indexField struct {
 	name      string // member names, separated by dots
-	collation string // how strings compare: asTime, asNoCase, or "" for byte order
+	collation string // how strings compare: asNumber, asTime, asNoCase, or "" for byte order
 }
 
 const (
+	asNumber = "number"
 	asTime   = "time"
 	asNoCase = "nocase"
 )
 
 // These bound the time that Apply spends on a field. Stored entries depend on them, so they must never change.
 const (
-	maxFolded   = 512 // leading characters whose case asNoCase ignores
-	maxTimeText = 64  // bytes of the longest text that asTime parses
+	maxFolded = 512 // leading characters whose case asNoCase ignores
+	maxParsed = 64  // bytes of the longest text that asNumber and asTime parse
 )
 
 // decodeIndexes reads the member "indexes". An empty object leaves d.Indexes nil.
@@ -61,8 +62,8 @@ func (d *Definition) SameRows(other *Definition) bool {
 	return bytes.Equal(a.Canonical(), b.Canonical())
 }
 
-// Reindexes returns the generation from whose definition d differs in its indexes and nothing else, or nil.
-func (c *Catalog) Reindexes(d *Definition) *Generation {
+// reindexes returns the generation from whose definition d differs in its indexes and nothing else, or nil.
+func (c *Catalog) reindexes(d *Definition) *Generation {
 	if g := c.names[d.Name].withSameRows(d); g != nil && !maps.EqualFunc(g.def.Indexes, d.Indexes, slices.Equal) {
 		return g
 	}
@@ -85,7 +86,7 @@ func compileIndexes(sources map[string][]string) (all []*Index, err error) {
 			f, ok := parseIndexField(source)
 			if !ok {
 				return nil, wrong(fmt.Sprintf("%s[%d]", path, i), "must be a field of the state without 'state.', "+
-					"such as total, address.city, time(placed) or nocase(name); a query chooses the direction")
+					"such as total, address.city, number(price), time(placed) or nocase(name); a query chooses the direction")
 			}
 			if x.has(f.name) {
 				return nil, wrong(path, "lists the field %s twice", f.name)
@@ -99,7 +100,7 @@ func compileIndexes(sources map[string][]string) (all []*Index, err error) {
 
 func parseIndexField(source string) (f indexField, ok bool) {
 	f.name = source
-	for _, collation := range []string{asTime, asNoCase} {
+	for _, collation := range []string{asNumber, asTime, asNoCase} {
 		if inner, ok := strings.CutPrefix(source, collation+"("); ok && strings.HasSuffix(inner, ")") {
 			f = indexField{inner[:len(inner)-1], collation}
 		}
@@ -148,7 +149,12 @@ func (f indexField) appendKey(dst []byte, v expr.Value) []byte {
 		text, _ := v.AppendJSON(nil, MaxState) // it was parsed from at most that many bytes
 		return sortkey.AppendNumber(dst, string(text))
 	case expr.String:
-		if f.collation == asTime && len(v.Text()) <= maxTimeText {
+		if f.collation == asNumber && len(v.Text()) <= maxParsed {
+			if n, err := expr.Parse([]byte(v.Text())); err == nil && n.Kind() == expr.Number {
+				return f.appendKey(dst, n)
+			}
+		}
+		if f.collation == asTime && len(v.Text()) <= maxParsed {
 			if t, ok := sortkey.ParseTime(v.Text()); ok {
 				return sortkey.AppendTime(dst, t)
 			}

@@ -3,12 +3,10 @@ package projection
 import (
 	"bytes"
 	"cmp"
-	"encoding/base64"
-	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"maps"
 	"slices"
+	"strings"
 
 	"cairn/fsm/projection/expr"
 	"cairn/fsm/projection/sortkey"
@@ -40,18 +38,18 @@ type Scan struct {
 	*Index
 	From, To   []byte
 	Descending bool
-	equal      []byte // common prefix of the entries: the number of the index, and the fields with a single value
+	Equal      []byte // common prefix of the entries: the number of the index, and the fields with a single value
 }
 
-// Scan returns the entries that q selects after a cursor, which is "" for the first page. The error is a *QueryError.
-func (p *Projection) Scan(q IndexQuery, cursor string) (*Scan, error) {
+// Scan returns the entries that q selects. The error is a *QueryError.
+func (p *Projection) Scan(q IndexQuery) (*Scan, error) {
 	at := slices.IndexFunc(p.indexes, func(x *Index) bool { return x.Name == q.Name })
 	if at < 0 {
-		return nil, badQuery("index", "the projection has no index %q, only %v: add it to the definition",
-			q.Name, slices.Sorted(maps.Keys(p.def.Indexes)))
+		return nil, badQuery("index", "the projection has no index %q (it has %s): add it to the definition",
+			q.Name, cmp.Or(strings.Join(slices.Sorted(maps.Keys(p.def.Indexes)), ", "), "none"))
 	}
-	s := &Scan{Index: p.indexes[at], Descending: q.Descending, equal: []byte{byte(at)}}
-	s.From, s.To = s.equal, sortkey.End(s.equal)
+	s := &Scan{Index: p.indexes[at], Descending: q.Descending, Equal: []byte{byte(at)}}
+	s.From, s.To = s.Equal, sortkey.End(s.Equal)
 	known := func(parameter string, fields expr.Value) error {
 		for name := range fields.Members() {
 			if !s.has(name) {
@@ -66,10 +64,7 @@ func (p *Projection) Scan(q IndexQuery, cursor string) (*Scan, error) {
 	if err := s.applyMatch(q.Match); err != nil {
 		return nil, err
 	}
-	if err := s.applyRange(q); err != nil {
-		return nil, err
-	}
-	return s, s.resume(cursor)
+	return s, s.applyRange(q)
 }
 
 // applyMatch limits each leading field to its value.
@@ -86,8 +81,8 @@ func (s *Scan) applyMatch(match expr.Value) error {
 		if err != nil {
 			return err
 		}
-		s.equal = slices.Concat(s.equal, key)
-		s.within(s.equal)
+		s.Equal = slices.Concat(s.Equal, key)
+		s.within(s.Equal)
 	}
 	return nil
 }
@@ -122,15 +117,15 @@ func (s *Scan) bound(f indexField, operator string, v expr.Value) error {
 		return badQuery(path, "must not be null: omit it for an open range")
 	case len(f.text(v)) > sortkey.MaxText:
 		return badQuery(path, "is longer than the %d bytes by which an index sorts text: shorten it", sortkey.MaxText)
-	case operator == "prefix" && (v.Kind() != expr.String || f.collation == asTime):
+	case operator == "prefix" && (v.Kind() != expr.String || f.collation == asTime || f.collation == asNumber):
 		return badQuery(path, "applies only to text: use gte and lt")
 	}
 	key, err := f.operand(path, v)
 	if err != nil {
 		return err
 	}
-	s.within(slices.Concat(s.equal, key[:1])) // a range excludes missing fields and values of other types
-	switch key = slices.Concat(s.equal, key); operator {
+	s.within(slices.Concat(s.Equal, key[:1])) // a range excludes missing fields and values of other types
+	switch key = slices.Concat(s.Equal, key); operator {
 	case "gt":
 		s.narrow(sortkey.End(key), s.To)
 	case "gte":
@@ -140,7 +135,7 @@ func (s *Scan) bound(f indexField, operator string, v expr.Value) error {
 	case "lte":
 		s.narrow(s.From, sortkey.End(key))
 	case "prefix":
-		s.within(sortkey.AppendPrefix(slices.Clone(s.equal), f.text(v)))
+		s.within(sortkey.AppendPrefix(slices.Clone(s.Equal), f.text(v)))
 	default:
 		return badQuery(path, "is not an operator: use gt, gte, lt, lte or prefix")
 	}
@@ -153,6 +148,8 @@ func (f indexField) operand(path string, v expr.Value) ([]byte, error) {
 	switch {
 	case key[0] == sortkey.Other:
 		return nil, badQuery(path, "must be a string, a number or a boolean")
+	case key[0] == sortkey.Text && f.collation == asNumber:
+		return nil, badQuery(path, "must be a number, such as 9.5")
 	case key[0] != sortkey.Time && key[0] != sortkey.Null && f.collation == asTime:
 		return nil, badQuery(path, "must be a time, such as 2026-03-05 or 2026-03-05T08:00:00+01:00")
 	}
@@ -171,19 +168,6 @@ func (s *Scan) narrow(from, to []byte) {
 	}
 }
 
-// Contains reports whether an entry is in the range.
-func (s *Scan) Contains(entry []byte) bool {
-	return bytes.Compare(entry, s.From) >= 0 && bytes.Compare(entry, s.To) < 0
-}
-
-// Compare orders two entries in the direction of the scan.
-func (s *Scan) Compare(a, b []byte) int {
-	if s.Descending {
-		return bytes.Compare(b, a)
-	}
-	return bytes.Compare(a, b)
-}
-
 // Pass removes an entry, and all that the scan reads before it, from the range.
 func (s *Scan) Pass(entry []byte) {
 	if s.Descending {
@@ -193,23 +177,5 @@ func (s *Scan) Pass(entry []byte) {
 	}
 }
 
-// Cursor returns the text with which a query continues after an entry: a checksum, followed by the entry without the
-// common prefix. It is valid on every node, and in every generation in which the index has the same fields.
-func (s *Scan) Cursor(entry []byte) string {
-	rest := entry[len(s.equal):]
-	sum := crc32.ChecksumIEEE(fmt.Appendf(nil, "%q%s", s.fields, entry[1:]))
-	return base64.RawURLEncoding.EncodeToString(append(binary.BigEndian.AppendUint32(nil, sum), rest...))
-}
-
-func (s *Scan) resume(cursor string) error {
-	if cursor == "" {
-		return nil
-	}
-	b, err := base64.RawURLEncoding.DecodeString(cursor)
-	entry := slices.Concat(s.equal, b[min(len(b), crc32.Size):])
-	if err != nil || s.Cursor(entry) != cursor {
-		return badQuery("after", "is not the next value of a page with this index and match: start again without it")
-	}
-	s.Pass(entry)
-	return nil
-}
+// Identity is the same for all scans of indexes with the same fields that match the same values.
+func (s *Scan) Identity() []byte { return fmt.Appendf(nil, "%q%s", s.fields, s.Equal[1:]) }

@@ -70,10 +70,10 @@ func (d *Definition) Warnings() []string {
 	return warnings
 }
 
-// CheckNames returns an *Error if a definition has a name that can never match or omits a name of a renamed type,
-// unless the projection has this definition already, apart from its indexes.
+// CheckNames returns an *Error if a definition has a name that can never match, unless the projection has this
+// definition already, apart from its indexes.
 func (c *Catalog) CheckNames(d *Definition) error {
-	if faults := slices.Concat(d.Match.Faults(), d.typeFaults(), c.SkippedNames(d)); len(faults) > 0 && !c.Defines(d) && c.Reindexes(d) == nil {
+	if faults := slices.Concat(d.Match.Faults(), d.typeFaults()); len(faults) > 0 && !c.Defines(d) && c.reindexes(d) == nil {
 		return faults[0]
 	}
 	return nil

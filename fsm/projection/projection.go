@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"cairn/event"
 	"cairn/fsm/projection/expr"
@@ -24,7 +23,7 @@ type Projection struct {
 
 	match  Match             // the filter of def, extended to aliases
 	listed map[string]string // the name that def lists, by alias
-	former []string          // the aliases that are older than their listed name
+	former map[string]bool   // for each alias that is older than its listed name, whether a rename between them converts the data
 }
 
 // rules are the rules for the events of one type.
@@ -57,7 +56,7 @@ type program struct {
 // Compile compiles a definition for an expression engine. d must come from ParseDefinition, and
 // must not be changed afterwards. The error is an *Error.
 func Compile(d *Definition, engine int) (*Projection, error) {
-	p := &Projection{def: d, match: d.Match, byStream: strings.TrimSpace(d.Key) == "event.stream", rules: map[string]*rules{}}
+	p := &Projection{def: d, match: d.Match, byStream: d.byStream(), rules: map[string]*rules{}}
 	var err error
 	if p.init, err = expr.Parse(d.Init); err != nil {
 		return nil, wrong("init", "%v", err)

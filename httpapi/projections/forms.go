@@ -51,7 +51,7 @@ type Definition struct {
 		Message string `json:"message,omitzero"`
 	} `json:"guards,omitzero"`
 	// Up to 8 secondary indexes by name, each with up to 6 fields of the state, such as `total`, `address.city`,
-	// `time(placed)` or `nocase(name)`. Requires cluster version 9.
+	// `number(price)`, `time(placed)` or `nocase(name)`. Requires cluster version 9.
 	Indexes map[string][]string `json:"indexes,omitzero"`
 }
 

@@ -4,11 +4,10 @@ import (
 	"context"
 	"slices"
 
-	"github.com/go-json-experiment/json"
-
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/rows"
+	"cairn/feature/rows/trial"
 	"cairn/fsm/projection"
 	"cairn/httpapi/request"
 )
@@ -92,7 +91,8 @@ func (s *Service) checkDefinition(ctx context.Context, x *request.Exchange, name
 	if err := s.checkOwn(ctx, x, name); err != nil {
 		return err
 	}
-	d, err := projection.ParseDefinition(name, body)
+	c := s.Reads.Catalog()
+	d, err := c.Parse(name, body)
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,6 @@ func (s *Service) checkDefinition(ctx context.Context, x *request.Exchange, name
 		return x.Access.Lacks(right, "Guards refuse appends, so the token must be able to append all types to all streams that they cover. "+
 			"Match fewer streams, or leave the guards out")
 	}
-	c := s.Reads.Catalog()
 	if c.Newest(name) == nil {
 		if err := x.Access.CheckShare("projections", name, c.Names(), projectionsShare); err != nil {
 			return err
@@ -147,13 +146,7 @@ func (s *Service) DefineFor(ctx context.Context, x *request.Exchange, name strin
 
 // checkAttempt returns an error if the definition in a dry run matches streams that the caller may not read.
 func checkAttempt(x *request.Exchange, body []byte) error {
-	var named struct {
-		Name string `json:"name"`
-	}
-	if json.Unmarshal(body, &named) != nil || !projection.ValidName(named.Name) {
-		named.Name = "try"
-	}
-	d, err := projection.ParseDefinition(named.Name, body)
+	d, err := projection.ParseDefinition(trial.NameOf(body), body)
 	if err != nil {
 		return err
 	}

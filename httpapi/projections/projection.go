@@ -56,7 +56,7 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	x.SetPosition(max(s.Applied(), o.First))
 	var warnings []string
 	if g := s.Reads.Catalog().Newest(name); g != nil && g.ID == o.First {
-		warnings = g.Definition().Warnings()
+		warnings = s.Reads.Catalog().Warnings(g.Definition())
 	}
 	return x.AnswerJSON(status, struct {
 		Name       string     `json:"name"`
@@ -224,7 +224,7 @@ func (s *Service) generationStatus(g *projection.Generation, failures int) (Proj
 	status := ProjectionStatus{
 		Name: g.Name, Generation: g.ID, State: api.StateBuilding, Guarding: g.Guarding(), Since: g.Live,
 		Position: folded.Position, Head: folded.Head, Progress: math.Floor(folded.Progress()*10_000) / 10_000,
-		Engine: g.Engine, Definition: jsontext.Value(g.Definition().Canonical()), Warnings: g.Definition().Warnings(),
+		Engine: g.Engine, Definition: jsontext.Value(g.Definition().Canonical()), Warnings: s.Reads.Catalog().Warnings(g.Definition()),
 	}
 	if w := g.Withdrawn; w != nil {
 		status.Withdrawn = &api.WithdrawnDefinition{Generation: w.Generation, BlockedBy: w.BlockedBy}

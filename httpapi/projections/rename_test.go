@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/event"
 	"cairn/httpapi/apitest"
 )
 
@@ -57,4 +58,27 @@ func TestRename_GroupsReceiveBothNames(t *testing.T) {
 		ts.Do("PUT", path, `{"start":"beginning","match":{"types":["`+name+`"]}}`, apitest.IsJSON).Check(t, 201)
 		ts.Post(path+"/lease", `{"max":10,"wait":"30s"}`).Check(t, 200, `{"sum":5}`, `{"sum":6}`)
 	}
+}
+
+// An event that predates the first schema and violates it has no upcast, so its sum is not the sum of the new type.
+func TestRename_UnconvertedEventStopsRow(t *testing.T) {
+	const path, received = "/v1/projections/sum", `"Received":"{'sum': event.data.sum}"}}`
+	ts := apitest.Serve(t, apitest.NewNode())
+	ts.Post("/v1/streams/order-1/events", `{"type":"Paid","data":{"amount":"none","sum":900}}`).Check(t, 201)
+	ts.Post("/v1/streams/order-2/events", `{"type":"Paid","data":{"amount":5}}`).Check(t, 201)
+	ts.Registers(t, "Paid", euros, paidToReceived)
+	ts.Do("PUT", path, `{"when":{`+received, apitest.IsJSON).Check(t, 202, "add rules for Paid")
+	ts.Get(path+"/rows/order-1").Check(t, 200, `"state":{}`, "no upcast converts")
+	ts.Get(path+"/rows/order-2").Check(t, 200, `{"sum":5}`)
+	ts.Do("PUT", path, `{"when":{"Paid":"{'sum': event.data.sum / 100}",`+received, apitest.IsJSON).Check(t, 202)
+	ts.Get(path+"/rows").Check(t, 200, `{"sum":9}`, `{"sum":5}`)
+}
+
+func TestRename_EarlierVersionWarns(t *testing.T) {
+	const definition = `{"match":{"types":["Received"]}}`
+	ts := apitest.Serve(t, apitest.NewNodeAt(event.ClusterVersionAliases-1))
+	ts.Registers(t, "Paid", euros, paidToReceived)
+	ts.Post("/v1/projections/try", definition).Check(t, 200, "other name Paid")
+	ts.Do("PUT", "/v1/projections/sum", definition, apitest.IsJSON).Check(t, 202, "other name Paid")
+	ts.Get("/v1/projections/sum").Check(t, 200, "other name Paid")
 }

@@ -3,6 +3,7 @@ package projections
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"cairn/feature/rows"
 	"cairn/fsm/projection"
@@ -20,6 +21,9 @@ func rowQueryOf(p *request.Params, at rows.Moment) rows.Query {
 	if p.Text("index") == "" {
 		if descending || p.Has("match") || p.Has("range") {
 			p.Fault("index", "is required for match, range and descending order: name one of the projection's indexes")
+		}
+		if strings.HasPrefix(p.Text("after"), rows.CursorPrefix) {
+			p.Fault("after", "is the cursor of an index: pass the same index and match as for the previous page")
 		}
 		q.Prefix, q.After = p.Bounded("prefix", request.MaxRowKey), p.Bounded("after", request.MaxRowKey)
 		return q

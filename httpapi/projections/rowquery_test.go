@@ -31,7 +31,7 @@ func TestRows_Index(t *testing.T) {
 	set("e", `{"to":{"name":"Ørn' || true 📦"},"kg":1e1}`)
 	set("f", `{"to":7}`)
 	set("g", `{"kg":[1]}`)
-	const indexes = `"to":["nocase(to.name)","open","time(at)"],"kg":["kg"]}}`
+	const indexes = `"to":["nocase(to.name)","open","time(at)"],"kg":["kg"],"n":["number(kg)"]}}`
 	ts.Do("PUT", "/v1/projections/parcels", `{"indexes":{`+indexes, apitest.IsJSON).Check(t, 202, `"live"`)
 	read := func(query string) (keys, next string) {
 		var page struct {
@@ -49,6 +49,8 @@ func TestRows_Index(t *testing.T) {
 	}
 	for query, want := range map[string]string{
 		`kg`:                                       "fcbaedg",
+		`n`:                                        "fcbadeg",
+		`n&range={"kg":{"gt":"9.50"}}`:             "ade",
 		`kg&range={"kg":{}}`:                       "fcbaedg",
 		`kg&match={"kg":10.0}`:                     "ae",
 		`kg&match={"kg":null}`:                     "f",
@@ -86,33 +88,35 @@ func TestRows_Index(t *testing.T) {
 	}
 
 	for query, want := range map[string]string{
-		`index=none`:               "only [at kg to]",
-		`order=desc`:               "index: is required",
-		`match={}`:                 "index: is required",
-		`params={"a":1}`:           "only by where",
-		`index=kg&prefix=a`:        "cannot be combined",
-		`index=kg&at_position=2`:   "only the current rows",
-		`index=kg&after=a`:         "after: is not the next value",
-		`index=to&after=` + cursor: "after: is not the next value",
-		`index=kg&match={"kg":1}&after=` + cursor:                         "after: is not the next value",
-		`index=kg&match=[1]`:                                              "must be a JSON object",
-		`index=kg&match={"kg":1,"g":1}`:                                   "has no field",
-		`index=kg&match={"kg":[1]}`:                                       "use range or where",
-		`index=kg&match={"kg":{}}`:                                        "use range or where",
-		`index=kg&match={"kg":{"gt":0}}`:                                  "use range or where",
-		`index=kg&match=`:                                                 "must be a JSON object",
-		`range={}`:                                                        "index: is required",
-		`index=kg&range={"g":{}}`:                                         "range: index kg has no field",
-		`index=kg&range={"kg":1}`:                                         "must be an object",
-		`index=kg&range={"kg":{"gt":{}}}`:                                 "range.kg.gt: must be a string",
-		`index=kg&match={"kg":1}&range={"kg":{}}`:                         "is also in match",
-		`index=to&range={"open":{}}`:                                      "needs a value in match",
-		`index=to&range={"to.name":{},"open":{}}`:                         "needs a value in match",
-		`index=kg&range={"kg":{"ne":1}}`:                                  "is not an operator",
-		`index=kg&range={"kg":{"lt":null}}`:                               "must not be null",
-		`index=kg&range={"kg":{"prefix":1}}`:                              "only to text",
-		`index=to&match={"open":true}`:                                    "needs a value",
-		`index=to&match={"to.name":"a","open":true,"at":"soon"}`:          "must be a time",
+		`index=none`:                                             "it has at, kg, n, to",
+		`after=` + cursor:                                        "is the cursor of an index",
+		`index=n&match={"kg":"9,5"}`:                             "must be a number",
+		`order=desc`:                                             "index: is required",
+		`match={}`:                                               "index: is required",
+		`params={"a":1}`:                                         "only by where",
+		`index=kg&prefix=a`:                                      "cannot be combined",
+		`index=kg&at_position=2`:                                 "only the current rows",
+		`index=kg&after=a`:                                       "after: is not the next value",
+		`index=to&after=` + cursor:                               "after: is not the next value",
+		`index=kg&match={"kg":1}&after=` + cursor:                "after: is not the next value",
+		`index=kg&match=[1]`:                                     "must be a JSON object",
+		`index=kg&match={"kg":1,"g":1}`:                          "has no field",
+		`index=kg&match={"kg":[1]}`:                              "use range or where",
+		`index=kg&match={"kg":{}}`:                               "use range or where",
+		`index=kg&match={"kg":{"gt":0}}`:                         "use range or where",
+		`index=kg&match=`:                                        "must be a JSON object",
+		`range={}`:                                               "index: is required",
+		`index=kg&range={"g":{}}`:                                "range: index kg has no field",
+		`index=kg&range={"kg":1}`:                                "must be an object",
+		`index=kg&range={"kg":{"gt":{}}}`:                        "range.kg.gt: must be a string",
+		`index=kg&match={"kg":1}&range={"kg":{}}`:                "is also in match",
+		`index=to&range={"open":{}}`:                             "needs a value in match",
+		`index=to&range={"to.name":{},"open":{}}`:                "needs a value in match",
+		`index=kg&range={"kg":{"ne":1}}`:                         "is not an operator",
+		`index=kg&range={"kg":{"lt":null}}`:                      "must not be null",
+		`index=kg&range={"kg":{"prefix":1}}`:                     "only to text",
+		`index=to&match={"open":true}`:                           "needs a value",
+		`index=to&match={"to.name":"a","open":true,"at":"soon"}`: "must be a time",
 		`index=kg&range={"kg":{"lt":"` + strings.Repeat("a", 129) + `"}}`: "128 bytes",
 	} {
 		ts.Get(parcelsPath(query)).Check(t, 400, want)

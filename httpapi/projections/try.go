@@ -57,11 +57,11 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 	if err := s.foldAttempt(x.Request.Context(), attempt, most); err != nil {
 		return err
 	}
-	tried, err := trial.Definition(x.Request.Context(), s.Reads, attempt.Name(), body.B) // also run the check that defining would run, which covers the newest events
+	tried, err := trial.Definition(x.Request.Context(), s.Reads, trial.NameOf(body.B), body.B) // also run the check that defining would run, which covers the newest events
 	if err != nil {
 		return err
 	}
-	attempt.Unseen = tried.Unseen
+	attempt.Unseen, attempt.Drops = tried.Unseen, tried.Drops
 	_, refusal := tried.Refusal()
 	return s.answerAttempt(x, attempt, refusal, prefix, limit)
 }
@@ -73,6 +73,7 @@ func (s *Service) answerAttempt(x *request.Exchange, a *trial.Attempt, refusal, 
 		api.Attempt
 	}{rowsOf(rows), api.Attempt{
 		Trial: a.Summary(), More: more, Refusal: refusal, Refusals: a.GuardRefusals(), Through: a.Through, Complete: a.Complete(),
+		Warnings: a.Warnings(),
 	}})
 }
 
@@ -102,7 +103,8 @@ func (s *Service) tryDefinition(ctx context.Context, x *request.Exchange, name s
 		return none, err
 	}
 	t, err := trial.Definition(ctx, s.Reads, name, body)
-	if err != nil || t.Tried == 0 && len(t.Examples) == 0 && t.Unseen == 0 {
+	seesAll := t.Unseen == 0 && !t.Drops
+	if err != nil || t.Tried == 0 && len(t.Examples) == 0 && seesAll {
 		return none, err
 	}
 	if path, why := t.Refusal(); why != "" && !force {

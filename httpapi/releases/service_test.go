@@ -60,7 +60,7 @@ func TestTry_OneSlotPerToken(t *testing.T) {
 		for _, token := range []string{first, second} {
 			running.Go(func() { try(token).Check(t, 200) })
 			synctest.Wait()
-			try(token).Check(t, 429, "already running")
+			try(token).Check(t, 503, "already running")
 		}
 		ts.Store.SetLimit(0)
 		running.Wait()

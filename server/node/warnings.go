@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"cairn/fsm/access"
-	"cairn/fsm/projection"
 )
 
 // logWarnings warns about stored projections, consumer groups and tokens that refer to names that can never match. New
@@ -18,8 +17,7 @@ func (n *Node) logWarnings() {
 	}
 	catalog := n.machine.Catalog()
 	for _, name := range catalog.Names() {
-		d := catalog.Newest(name).Definition()
-		warn("projection", name, append(d.Warnings(), projection.Sentences(catalog.SkippedNames(d))...))
+		warn("projection", name, catalog.Warnings(catalog.Newest(name).Definition()))
 	}
 	for _, g := range n.machine.Groups().All() {
 		warn("group", g.Name, g.Warnings())

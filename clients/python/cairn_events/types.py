@@ -95,10 +95,14 @@ class Attempt(_Attempt, total=False):
     """Schema examples that cannot be applied, so events like them would fail too."""
     deleted: int
     """Upper bound on the number of deleted events that the rows would not reflect."""
+    drops_deleted: bool
+    """The current rows may include deleted events, whose effects the new rows would lose permanently."""
     refusal: str
     """Why the definition would be rejected without `force`."""
     refusals: list[AttemptRefusals]
     """The newest events that its guards would reject."""
+    warnings: list[str]
+    """Likely mistakes in the definition."""
 
 
 class ClusterAncestors(TypedDict):
@@ -397,6 +401,8 @@ class Trial(_Trial, total=False):
     """Schema examples that cannot be applied, so events like them would fail too."""
     deleted: int
     """Upper bound on the number of deleted events that the rows would not reflect."""
+    drops_deleted: bool
+    """The current rows may include deleted events, whose effects the new rows would lose permanently."""
 
 
 class _Defined(TypedDict):
@@ -1147,7 +1153,7 @@ class Definition(TypedDict, total=False):
     every rule is true for the state before the event."""
     indexes: dict[str, list[str]]
     """Up to 8 secondary indexes by name, each with up to 6 fields of the state, such as `total`,
-    `address.city`, `time(placed)` or `nocase(name)`. Requires cluster version 9."""
+    `address.city`, `number(price)`, `time(placed)` or `nocase(name)`. Requires cluster version 9."""
 
 
 class ProjectionBlocked(TypedDict):

@@ -37,6 +37,8 @@ export type Attempt = {
     examples?: string[];
     /** Upper bound on the number of deleted events that the rows would not reflect. */
     deleted?: number;
+    /** The current rows may include deleted events, whose effects the new rows would lose permanently. */
+    drops_deleted?: boolean;
     /** Why the definition would be rejected without `force`. */
     refusal?: string;
     /** The newest events that its guards would reject. */
@@ -49,6 +51,8 @@ export type Attempt = {
     through: number;
     /** The dry run reached the end of the log. */
     complete: boolean;
+    /** Likely mistakes in the definition. */
+    warnings?: string[];
     rows: Row[];
 };
 /** The status of a cluster as seen by one node. */
@@ -235,7 +239,7 @@ export type Definition = {
     }>>;
     /**
      * Up to 8 secondary indexes by name, each with up to 6 fields of the state, such as `total`,
-     * `address.city`, `time(placed)` or `nocase(name)`. Requires cluster version 9.
+     * `address.city`, `number(price)`, `time(placed)` or `nocase(name)`. Requires cluster version 9.
      */
     indexes?: Record<string, string[]>;
 };
@@ -1795,6 +1799,8 @@ export type Trial = {
     examples?: string[];
     /** Upper bound on the number of deleted events that the rows would not reflect. */
     deleted?: number;
+    /** The current rows may include deleted events, whose effects the new rows would lose permanently. */
+    drops_deleted?: boolean;
 };
 /**
  * A summary of the unfinished workflow instances (processes) that depend on data that a deletion or erasure

@@ -25,6 +25,7 @@ const ExitChanges = 4
 type releaseFlags struct {
 	dir                   string
 	dryRun, exitCode, yes bool
+	dropDeleted           []string
 }
 
 func NewApply(a *cli.App) *cobra.Command {
@@ -58,6 +59,7 @@ release does not apply, such as an existing group's start, is listed as kept.`,
 	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan and change nothing")
 	flags.BoolVar(&f.exitCode, "exit-code", false, "with --dry-run, exit with 4 if there are changes")
 	flags.BoolVar(&f.yes, "yes", false, "don't ask for confirmation")
+	flags.StringSliceVar(&f.dropDeleted, "drop-deleted", nil, "let a change drop deleted events from the totals of this `projection`")
 	cli.RequireValues(flags, "file")
 	return cmd
 }
@@ -82,7 +84,7 @@ func applyFolder(a *cli.App, cmd *cobra.Command, f *releaseFlags) error {
 		return err
 	}
 	defer c.Close()
-	plan, err := release.NewPlan(ctx, c, cluster.ClusterVersion, set)
+	plan, err := release.NewPlan(ctx, c, cluster.ClusterVersion, set, f.dropDeleted)
 	if err != nil {
 		return err
 	}

@@ -101,6 +101,7 @@ func printAttempt(a *cli.App, name string, tried *client.Attempt) {
 	if tried.More {
 		fmt.Fprintln(a.Stderr, "there are more rows: see --limit and --prefix")
 	}
+	a.PrintWarnings(name, tried.Warnings)
 	printTrial(a.Stderr, name, &tried.Trial)
 	for _, e := range tried.Refusals {
 		fmt.Fprintf(a.Stderr, "%s: a guard would refuse the event at position %d of %s: %s\n", words.Printable(name), e.Position, words.Printable(e.Stream), words.Printable(e.Reason))

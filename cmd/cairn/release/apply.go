@@ -32,7 +32,7 @@ func (p *Plan) Apply(ctx context.Context, before func(s *Step, unseen bool) erro
 var errConcurrent = errors.New("its definition in the cluster has changed since the plan was made")
 
 func (p *Plan) perform(ctx context.Context, s *Step, before func(*Step, bool) error) error {
-	now, err := (&planner{c: p.c, version: p.version}).step(ctx, s)
+	now, err := (&planner{target: p.target}).step(ctx, s)
 	switch {
 	case err != nil:
 		return err
@@ -64,7 +64,7 @@ func (s *Step) hasFindings() bool { return s.Trial != nil || s.SchemaTrial != ni
 
 // verify checks that the cluster now matches every definition.
 func (p *Plan) verify(ctx context.Context) error {
-	fresh := &planner{c: p.c, version: p.version}
+	fresh := &planner{target: p.target}
 	for _, s := range p.Steps {
 		if s.Action == Unmanaged {
 			continue

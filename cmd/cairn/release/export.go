@@ -54,7 +54,7 @@ func export(ctx context.Context, c *client.Client, dir string, s *Step) error {
 		}
 		return writeDefinition(dir, "projections/"+s.Name, cmp.Or(p.Next, &p).Definition)
 	}
-	g, status, err := (&planner{c: c}).currentGroup(ctx, s.Name)
+	g, status, err := (&planner{target: target{c: c}}).currentGroup(ctx, s.Name)
 	if g == nil {
 		return err // nil if the group has been deleted since
 	}

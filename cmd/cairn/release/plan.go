@@ -51,10 +51,12 @@ type Step struct {
 	Provisional bool `json:"provisional,omitzero"` // earlier steps may change this step's differences or trial
 	Done        bool `json:"done,omitzero"`        // Apply has completed the step
 
-	request   api.ReleaseStep // the step as a node simulates it
-	ofProcess bool            // the step adjusts a group that an earlier step creates
-	plan      planFunc
-	run       func(context.Context) error // performs the step and waits until it takes effect
+	request     api.ReleaseStep // the step as a node simulates it
+	ofProcess   bool            // the step adjusts a group that an earlier step creates
+	mayDrop     bool            // the user accepts that the rows lose the effects of deleted events
+	keepsEngine bool            // the projection keeps an outdated expression engine
+	plan        planFunc
+	run         func(context.Context) error // performs the step and waits until it takes effect
 }
 
 // planFunc fills in a step from the current state of the cluster.
@@ -96,11 +98,17 @@ func (s *Step) judge(reason string) error {
 // refusal is the reason why a definition cannot be applied, as opposed to a failure to find out.
 type refusal struct{ error }
 
+// target is the cluster that a plan changes.
+type target struct {
+	c       *client.Client
+	version uint32   // cluster version
+	mayDrop []string // projections whose rows may lose the effects of deleted events
+}
+
 // planner plans consecutive steps, and remembers how they affect later ones.
 type planner struct {
-	c         *client.Client
-	version   uint32 // cluster version
-	simulates bool   // a node will simulate the steps, so provisional ones need no trial
+	target
+	simulates bool // a node will simulate the steps, so provisional ones need no trial
 
 	registered, coming *schema.Registry // schemas before and after the planned steps; nil until needed
 	redefines          bool             // a planned step changes an existing projection
@@ -109,7 +117,7 @@ type planner struct {
 
 // step plans the definition that base identifies.
 func (p *planner) step(ctx context.Context, base *Step) (*Step, error) {
-	s := &Step{Kind: base.Kind, Name: base.Name, Source: base.Source, Action: Unchanged, plan: base.plan}
+	s := &Step{Kind: base.Kind, Name: base.Name, Source: base.Source, Action: Unchanged, plan: base.plan, keepsEngine: base.keepsEngine}
 	err := s.plan(ctx, p, s)
 	if problem, ok := errors.AsType[*client.Problem](err); ok && (client.IsBadDefinition(err) || client.IsSchemaConflict(err)) {
 		err = refusal{errors.New(cmp.Or(problem.Detail, problem.Error()))}
@@ -124,13 +132,13 @@ func (p *planner) step(ctx context.Context, base *Step) (*Step, error) {
 type Plan struct {
 	Steps []*Step
 
-	c         *client.Client
-	version   uint32
+	target
 	simulated bool // a node can simulate the steps
 }
 
-// NewPlan compares set with a cluster of the given cluster version.
-func NewPlan(ctx context.Context, c *client.Client, version uint32, set *definitions.Set) (*Plan, error) {
+// NewPlan compares set with a cluster of the given cluster version. It refuses to drop deleted events from the rows of
+// a projection that is not in mayDrop.
+func NewPlan(ctx context.Context, c *client.Client, version uint32, set *definitions.Set, mayDrop []string) (*Plan, error) {
 	existing, err := inventory(ctx, c)
 	if err != nil {
 		return nil, fmt.Errorf("list the cluster's definitions: %w", err)
@@ -140,7 +148,7 @@ func NewPlan(ctx context.Context, c *client.Client, version uint32, set *definit
 	}
 	// A projection that switches to a new name should follow the rename. That fails if its current definition cannot
 	// handle the new schemas.
-	plan, switching := &Plan{c: c, version: version}, switchingNames(set, existing)
+	plan, switching := &Plan{target: target{c, version, mayDrop}}, switchingNames(set, existing)
 	if err = plan.fill(ctx, order(set, existing, switching)); err == nil && len(switching) > 0 && (plan.Err() != nil || !plan.simulated) {
 		err = plan.fill(ctx, order(set, existing, nil))
 		for _, s := range plan.Steps {
@@ -178,7 +186,7 @@ func (p *Plan) fill(ctx context.Context, steps []*Step) error {
 }
 
 func (p *Plan) planSteps(ctx context.Context, steps []*Step) error {
-	planner := &planner{c: p.c, version: p.version, simulates: p.simulated}
+	planner := &planner{target: p.target, simulates: p.simulated}
 	p.Steps = nil
 	for _, base := range steps {
 		s, err := planner.step(ctx, base)

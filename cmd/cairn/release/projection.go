@@ -4,17 +4,21 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"cairn/client"
 	"cairn/client/api"
 	"cairn/cmd/cairn/definitions"
 	"cairn/cmd/cairn/jsondiff"
+	"cairn/event"
 	"cairn/fsm/projection"
 )
 
 func planProjection(d definitions.Projection) planFunc {
 	return func(ctx context.Context, p *planner, s *Step) error {
 		s.request = api.ReleaseStep{Kind: s.Kind, Name: d.Name, Definition: d.JSON}
+		s.mayDrop = slices.Contains(p.mayDrop, d.Name)
 		s.run = func(ctx context.Context) error {
 			defined, err := p.c.DefineProjection(ctx, d.Name, d.JSON)
 			if err != nil {
@@ -38,7 +42,13 @@ func planProjection(d definitions.Projection) planFunc {
 		if err := s.compare(old.Canonical(), d.Definition.Canonical()); err != nil {
 			return err
 		}
-		if engine := projection.EngineAt(p.version); 0 < now.Engine && now.Engine < engine {
+		changesRules := slices.ContainsFunc(s.Changes, func(c jsondiff.Change) bool { return !strings.HasPrefix(c.Path, "/indexes") })
+		switch engine := projection.EngineAt(p.version); {
+		case now.Engine == 0 || now.Engine >= engine || s.keepsEngine:
+		case len(s.Changes) > 0 && !changesRules:
+			s.keepsEngine = true
+			s.notef("keeps expression engine %d, because only its indexes change; the next release upgrades it, which can change rows", now.Engine)
+		default:
 			s.Changes = append(s.Changes, jsondiff.Change{Path: "/engine", Old: fmt.Append(nil, now.Engine), New: fmt.Append(nil, engine)})
 		}
 		if len(s.Changes) == 0 {
@@ -71,6 +81,10 @@ func (p *planner) tryProjection(ctx context.Context, s *Step, d *definitions.Pro
 	if err != nil {
 		return err
 	}
+	s.Notes = append(s.Notes, slices.DeleteFunc(t.Warnings, func(w string) bool { return slices.Contains(s.Notes, w) })...)
+	if p.version < event.ClusterVersionIndexes && s.Action == Change && t.Deleted > 0 {
+		t.DropsDeleted = true // the node may be too old to tell
+	}
 	if !t.Complete {
 		s.notef("the trial ended at position %d; 'cairn projection try --for' covers more events", t.Through)
 	}
@@ -85,6 +99,11 @@ func (p *planner) tryProjection(ctx context.Context, s *Step, d *definitions.Pro
 func (s *Step) recordTrial(t *client.Trial, refusals []api.GuardRefusal) {
 	if t != nil && (t.Failed > 0 || t.Deleted > 0 || len(t.Examples) > 0) {
 		s.Trial = t
+	}
+	if t != nil && t.DropsDeleted && !s.mayDrop {
+		s.Action = Refused
+		s.Reason = "the change permanently removes any effects of deleted events from its rows: put the new rules in another projection, " +
+			"or accept the loss with --drop-deleted " + s.Name
 	}
 	for _, e := range refusals {
 		s.notef("a guard would refuse the event at position %d of %s: %s", e.Position, e.Stream, e.Reason)

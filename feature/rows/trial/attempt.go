@@ -23,21 +23,23 @@ type Attempt struct {
 	midway  bool   // the range starts mid-log, so rows may lack earlier events
 }
 
-// attemptName is the default name for an unnamed definition.
-const attemptName = "trial"
+// NameOf returns the name in a definition, or a default if it has no valid one.
+func NameOf(body []byte) string {
+	var named struct{ Name string }
+	if json.Unmarshal(body, &named) != nil || !projection.ValidName(named.Name) {
+		return "trial" // ParseDefinition reports any error
+	}
+	return named.Name
+}
 
 // Begin starts an Attempt over the positions in (after, at]. It returns a *projection.Error if the definition is
 // invalid.
 func Begin(m fsm.Reader, body []byte, after, at uint64) (*Attempt, error) {
-	var named struct{ Name string }
-	if json.Unmarshal(body, &named) != nil || !projection.ValidName(named.Name) {
-		named.Name = attemptName // ParseDefinition reports any error
-	}
-	d, err := projection.ParseDefinition(named.Name, body)
+	c := m.Catalog()
+	d, err := c.Parse(NameOf(body), body)
 	if err != nil {
 		return nil, err
 	}
-	c := m.Catalog()
 	g, err := defined(m, c, d)
 	if err != nil {
 		return nil, err
@@ -47,8 +49,8 @@ func Begin(m fsm.Reader, body []byte, after, at uint64) (*Attempt, error) {
 	return a, nil
 }
 
-// Name returns the definition's name, or a default if it is unnamed.
-func (a *Attempt) Name() string { return a.gen.Name }
+// Warnings returns the likely mistakes in the definition.
+func (a *Attempt) Warnings() []string { return a.catalog.Warnings(a.gen.Definition()) }
 
 // Fold processes events for roughly the duration most. It returns false at the end of the range or when the rows exceed
 // the memory limit.

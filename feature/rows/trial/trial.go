@@ -33,6 +33,7 @@ type Result struct {
 	Guarding bool            // the definition has guards
 	Failed   int             // number of tested events on which a rule or guard failed
 	Unseen   uint64          // matching events that are skipped because they were deleted; see fsm.View.CountUnseen
+	Drops    bool            // the live rows include deleted events that the new ones would skip
 	Stops    []api.FailedRow // the first failed event of each row; Key is "" if the event has no row
 	// Examples lists the event types (in Key) whose latest schema has an example that the definition fails on.
 	Examples []api.FailedRow
@@ -288,12 +289,9 @@ func (t *trial) fail(key string, e *event.Event, why error) {
 // has this definition. If the definition is not valid, the error is a *projection.Error.
 func Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Result, error) {
 	c := m.Catalog()
-	d, err := projection.ParseDefinition(name, body)
-	if err != nil {
+	d, err := c.Parse(name, body)
+	if err != nil || c.Defines(d) {
 		return Result{}, err
-	}
-	if c.Defines(d) {
-		return Result{}, nil
 	}
 	g, err := defined(m, c, d)
 	if err != nil {
@@ -304,7 +302,9 @@ func Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Re
 		v := m.View(0)
 		defer v.Close()
 		g.Unseen = c.Unseen(d)
-		t.Unseen, err = v.CountUnseen(g)
+		if t.Unseen, err = v.CountUnseen(g); err == nil {
+			t.Drops, err = dropsDeleted(ctx, v, c, g)
+		}
 	}
 	return t, err
 }
@@ -314,12 +314,14 @@ func defined(m fsm.Reader, c *projection.Catalog, d *projection.Definition) (*pr
 	if err := cmp.Or(d.CheckVersion(m.ClusterVersion()), c.CheckNames(d)); err != nil {
 		return nil, err
 	}
-	engine := projection.EngineAt(m.ClusterVersion())
+	engine, version := c.RulesFor(d, m.ClusterVersion())
 	p, err := projection.Compile(d, engine)
 	if err != nil {
 		return nil, err
 	}
-	return generation(m, c, d.Name, p, engine), checkOldNames(m, c, p)
+	g := generation(m, c, d.Name, p, engine)
+	g.Version = version
+	return g, checkOldNames(m, c, p)
 }
 
 // generation returns the generation that a projection would get if it were defined now.
