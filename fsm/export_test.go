@@ -126,7 +126,10 @@ func (m *Machine) StateToSave() index.Savepoint {
 
 // The loop that folds projections.
 
-func (m *Machine) StartFolds() { m.folds = startFolds(m) }
+func (m *Machine) StartFolds() {
+	m.folds = startFolds(&m.core, m.saveThrough)
+	m.decider.folds, m.storage.folds = m.folds, m.folds
+}
 
 func (m *Machine) TakeOver(c *projection.Catalog, g *projection.Generation) ([]index.Pair, error) {
 	return m.decider.takeOver(c, g)
