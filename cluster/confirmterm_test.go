@@ -14,7 +14,8 @@ import (
 	"cairn/cluster/wire"
 )
 
-// A round asks only the nearest voters, cancels no call, and does not wait long for a voter that hangs.
+// To confirm its term for a read, the leader asks only the nearest voters, cancels no call, and does not wait long for a
+// voter that hangs.
 func TestConfirmTerm_AsksFew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 5, nil)

@@ -23,7 +23,7 @@ import (
 	"cairn/internal/built"
 )
 
-// manifests are what the file has, by kind.
+// manifests holds the decoded Kubernetes resources, by kind.
 type manifests struct {
 	services []core.Service
 	budget   policy.PodDisruptionBudget
@@ -60,7 +60,7 @@ func read(t *testing.T) (m manifests) {
 	return m
 }
 
-// All selectors choose the pods, and names of ports and volumes lead somewhere.
+// Every selector matches the pods, and every referenced port and volume is defined.
 func TestKubernetes_PartsFindEachOther(t *testing.T) {
 	m := read(t)
 	pod := m.set.Spec.Template
@@ -131,7 +131,7 @@ func value(c core.Container, name string) string {
 	return ""
 }
 
-// cairn-node knows all variables, and takes their values together, whatever addresses pods have.
+// cairn-node recognizes the manifest's environment variables and accepts their values, whatever addresses the pods have.
 func TestKubernetes_Settings(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "cairn-node")
 	if err := built.Node(program); err != nil {
@@ -150,7 +150,7 @@ func checkSettings(t *testing.T, program, help, address string) {
 	t.Helper()
 	node := read(t).set.Spec.Template.Spec.Containers[0]
 	fields := strings.NewReplacer("$(POD)", "cairn-0", "$(NAMESPACE)", "default", "$(POD_IP)", address)
-	// It is only asked whether a node is ready, at a socket that is not there.
+	// With -check, cairn-node validates its settings and probes a missing socket instead of starting a node.
 	check := exec.CommandContext(t.Context(), program, "-check", "-http", "unix:"+filepath.Join(t.TempDir(), "none"))
 	check.Env = []string{}
 	for _, v := range node.Env {

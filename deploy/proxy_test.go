@@ -22,7 +22,7 @@ import (
 	"cairn/internal/launch"
 )
 
-// Each proxy has a node of its own, which names only the proxy to its clients. So none of them can go around it.
+// Each proxy has its own node, which advertises only the proxy's address, so that clients cannot bypass the proxy.
 func TestProxies_ClientsWork(t *testing.T) {
 	l := newLab(t)
 	for _, p := range proxies(t) {
@@ -102,7 +102,7 @@ func (l *lab) testFormats(t *testing.T, url string) {
 	}
 }
 
-// singleAppends returns how many appends the node has got as requests of their own.
+// singleAppends returns the number of appends that the node received as separate HTTP requests.
 func (l *lab) singleAppends(t *testing.T, url string) (n int) {
 	resp, err := l.http.Get(url + "/metrics")
 	check(t, err)

@@ -19,7 +19,7 @@ import (
 	"cairn/internal/launch"
 )
 
-// patience is when a test gives up.
+// patience is the timeout for each wait in these tests.
 const patience = 2 * time.Minute
 
 // proxy is one way to set up nginx or HAProxy. In its configuration FRONT is its address, NODE that of the node, and TLS the
@@ -42,7 +42,7 @@ func haproxy(name, bind, settings string) proxy {
 		"defaults\n mode http\n timeout connect 5s\n timeout client 50s\n timeout server 50s\nlisten cairn\n bind FRONT %s\n %s\n server node NODE\n", bind, settings)}
 }
 
-// shipped is a file for operators, with the places of the test instead of theirs.
+// shipped loads a proxy configuration that Cairn ships, and substitutes the test's addresses and paths.
 func shipped(t *testing.T, program, file string, shares bool) proxy {
 	config, err := os.ReadFile(file)
 	if err != nil {

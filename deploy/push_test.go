@@ -14,7 +14,7 @@ import (
 	"cairn/internal/built"
 )
 
-// Kubernetes takes the manifest, its pods find their secret, and cairn takes its arguments.
+// push.yaml is a valid Kubernetes manifest, its pods refer to their secret correctly, and cairn accepts its arguments.
 func TestPush(t *testing.T) {
 	file, err := os.ReadFile("push.yaml")
 	if err != nil {
@@ -38,7 +38,7 @@ func TestPush(t *testing.T) {
 		t.Fatal(err)
 	}
 	line := strings.ReplaceAll(strings.Join(c.Args, "\n"), c.VolumeMounts[0].MountPath+"/secret", secret)
-	// It ends because there is no node.
+	// With valid arguments, the command fails only because no node is listening.
 	push := exec.CommandContext(t.Context(), program, strings.Split(line, "\n")...)
 	push.Env = []string{"CAIRN_NODE=unix:" + filepath.Join(dir, "none")}
 	out, err := push.CombinedOutput()

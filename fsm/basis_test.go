@@ -16,7 +16,8 @@ import (
 	"cairn/internal/sample"
 )
 
-// basisHistory applies random changes to a machine, and tracks for each basis whether one of them has affected it.
+// basisHistory applies random changes to a machine, and tracks which bases they invalidate. A basis is an append condition
+// that the events selected by an earlier read are unchanged.
 type basisHistory struct {
 	t      *rapid.T
 	l      *fsmtest.Ledger
@@ -155,7 +156,8 @@ func (h *basisHistory) check(change []event.Command, seen map[event.Change]bool)
 	}
 }
 
-// A basis fails exactly when its selection has changed, and stays failed, also across restarts.
+// A basis (the condition that an earlier read is still current) fails exactly when the selected events have changed, and
+// keeps failing, also across restarts.
 func TestBasis_MatchesModel(t *testing.T) {
 	sample.Checks(t, 25)
 	seen := map[event.Change]bool{}

@@ -7,8 +7,9 @@ import (
 	"cairn/event"
 )
 
-// A basis that is older than the remembered deletions is compared with all deleted events, even if the leader has
-// verified it recently. Otherwise a delayed attempt could commit after its retry was rejected.
+// A basis is an append condition that an earlier read is still current. Nodes track only recent deletions individually, so
+// a basis that predates them must be checked against all deleted events, even if the leader has verified it recently.
+// Otherwise a delayed attempt of the append could commit after its retry was rejected.
 func TestBasis_OlderThanRememberedDeletions(t *testing.T) {
 	const size, rounds = 50_000, 12
 	var r rewrites

@@ -12,7 +12,8 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// The first batch marks the birth records as complete, so it must run even if no event matches.
+// A projection's first batch marks its index of row creations (birth records) as complete, so it must run even if no event
+// matches.
 func TestFold_FirstBatchIsNotSkipped(t *testing.T) {
 	l, m := NewLedgerAt(t, event.ClusterVersionNewest), OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()

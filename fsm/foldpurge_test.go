@@ -12,8 +12,9 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// A failure record outlives the truncation of its event. If a later deletion removes it, no refold sees its key, although
-// the tables still contain its value. So the purge must cover all rows, even if the truncation has been purged already.
+// A projection's record of a failed event survives the truncation of that event. If a later deletion removes the record,
+// recomputing the erased rows does not find its key, although the sstables still contain its value. The purge must
+// therefore cover all rows, even if the truncation has been purged already.
 func TestPurgeRows_AllIfErasedEventWasDeleted(t *testing.T) {
 	l, m := NewLedgerAt(t, event.ClusterVersionNewest), OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()

@@ -29,7 +29,7 @@ func TestWipe_FilesReplacedMeanwhile(t *testing.T) {
 			Outcomes(t, m, ReleaseErased(t, l, m, Unneeded(m)))
 		},
 	}
-	// Each gives m files of the other machine, which has wiped nothing.
+	// Each function copies files to m from the other machine, which still has all payloads.
 	arrivals := map[string]func(t *testing.T, other, m *Node){
 		"snapshot": func(t *testing.T, other, m *Node) {
 			from := OpenStore(t, other.FS, other)

@@ -72,7 +72,7 @@ func TestWatch_EndsOnlyForItsTopic(t *testing.T) {
 	}
 }
 
-// A drain relies on this: the leases of a group do not change unless its watch ends.
+// Every change to a consumer group's leases triggers its watch. A seek relies on this to wait until no event is leased.
 func TestWatch_Group(t *testing.T) {
 	w := NewWorkshop(t, rand.New(rand.NewPCG(sample.Seed(t), 0)))
 	defer w.M.Close()

@@ -51,7 +51,7 @@ func (f *testFrame) appendNext(b *testing.B, l *Log, frame *FrameBuilder) {
 	}
 }
 
-// One operation is one event.
+// The reported cost per operation is that of one event.
 func BenchmarkAppend(b *testing.B) {
 	for _, n := range []int{1, 100} {
 		b.Run(fmt.Sprintf("frame=%d", n), func(b *testing.B) {

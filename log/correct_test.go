@@ -70,8 +70,8 @@ func TestCorrect_MisleadingCRC(t *testing.T) {
 	}
 }
 
-// The generator has an even number of terms, so every odd number of flips is detected. Two flips cancel only if their
-// distance is a multiple of its period. Together that gives a Hamming distance of 4.
+// The CRC's generator polynomial has an even number of terms, so every odd number of bit flips is detected. Two flips
+// cancel only if their distance is a multiple of its period. Together that gives a Hamming distance of 4.
 func TestCorrect_HammingDistance(t *testing.T) {
 	if terms := bits.OnesCount32(crc32.Castagnoli) + 1; terms%2 != 0 {
 		t.Errorf("the generator has %d terms", terms)

@@ -198,8 +198,8 @@ func TestBind_BeforeJoinIsTried(t *testing.T) {
 	}
 }
 
-// A node that has promised to form a log is bound to it at once. If that had to wait, the log could get
-// another id.
+// A node that has agreed to bootstrap a cluster adopts the proposed log ID without first trying its -join addresses.
+// Otherwise the log could get another ID.
 func TestBind_FounderDoesNotWait(t *testing.T) {
 	t.Parallel()
 	n, _ := lateJoiner(t)

@@ -79,7 +79,8 @@ func TestAcknowledged_Damage(t *testing.T) {
 	}
 }
 
-// A truncation by the leader is no loss, but the entries before it stay protected, also at a second start.
+// Raft entries that a leader truncates do not count as lost. Losing the entries before them is still detected, also at a
+// second start.
 func TestAcknowledged_Truncation(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		dir := t.TempDir()
@@ -102,7 +103,8 @@ func TestAcknowledged_Truncation(t *testing.T) {
 	}
 }
 
-// Without a watermark, only the files of an earlier release are accepted. Such a release may also leave it outdated.
+// Raft's files may lack the watermark (the record of what the node has acknowledged) only if an earlier release wrote
+// them. Such a release may also leave the watermark outdated.
 func TestAcknowledged_EarlierRelease(t *testing.T) {
 	dir := t.TempDir()
 	s, err := startIn(dir)

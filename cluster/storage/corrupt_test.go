@@ -226,7 +226,8 @@ func TestOpen_CorruptDatabase(t *testing.T) {
 	}
 }
 
-// Raft would retry the read forever, and the follower that needs the entry would never catch up.
+// Reading a corrupt entry stops the node. Otherwise Raft would retry the read forever, and the follower that needs the
+// entry would never catch up.
 func TestRaftLogs_CorruptEntryIsFatal(t *testing.T) {
 	store, fatal, entry := raft.NewInmemStore(), &endings{}, sealedEntry(1, 10)
 	entry.Data[0] ^= 1

@@ -23,7 +23,8 @@ guards: {Paid: [{rule: state.sum + 1 > 0}]}
 `, key, revision)
 }
 
-// A release needs consent exactly if it changes the rows, and formatting alone never changes them.
+// `cairn apply` needs explicit consent exactly if a change would drop deleted events from a projection's rows.
+// Reformatting a definition never does.
 func TestApply_DeletedEventsNeedConsent(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(sample.Seed(t), 0))

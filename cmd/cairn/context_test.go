@@ -132,7 +132,7 @@ func TestContext_Pin(t *testing.T) {
 		return a.Pin
 	}
 	must(t, "context", "add", "far", "--node", n.url, "--pin")
-	must(t, "context", "add", "far", "--node", n.url) // the pin stays
+	must(t, "context", "add", "far", "--node", n.url) // keeps the context's --pin setting
 	must(t, "context", "use", "far")
 	if !pins() || !pins("--context", "far") || pins("--pin=false") || pins("--node", n.url) {
 		t.Error("the pin must hold for the nodes of the context, unless the command says otherwise")

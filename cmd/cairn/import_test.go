@@ -66,7 +66,7 @@ func TestImport(t *testing.T) {
 // faulty is a file with malformed lines, and with line 6, which the node rejects.
 var faulty = importLines(1, 2) + "nonsense\n" + `{"type":"T"}` + "\n" + importLines(3, 3) + importLines(6, 6) + `{"stream":"$s","type":"T"}` + "\n" + importLines(7, 9)
 
-// takenSix is another event with the id of line 6.
+// takenSix is a different event with the ID of input line 6. Storing it first makes the node reject that line.
 var takenSix = event.Event{Stream: "s-0", Type: "T", ID: "id-6", Data: []byte(`"taken"`)}
 
 func TestImport_ContinueOnError(t *testing.T) {

@@ -15,7 +15,7 @@ var madeID = regexp.MustCompile(`"id":"[0-9a-f-]{36}",`)
 // orders is a table as a spreadsheet in a country with decimal commas saves it.
 const orders = "Orders 2023;;;\n;;;\nOrder No;Date;Customer;Total\n1001;03.11.2023;Zoë;1.234,50\n1002;04.11.2023;Anna;5\n1002;04.11.2023;Anna;5\nTotal;;;1244,5\n"
 
-// placed are flags for orders.
+// placed holds the flags that import the table orders as OrderPlaced events.
 var placed = []string{"--type", "OrderPlaced", "--map", "stream=order-{Order No}", "--number", "Total", "--date", "Date"}
 
 func TestImport_Map(t *testing.T) {

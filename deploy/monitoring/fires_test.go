@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// Each alert fires when it should, and not before: Prometheus' own tool lets the time pass, as
-// alerts.test.yaml says.
+// Each alert fires on time and not earlier. promtool simulates the time series in alerts.test.yaml.
 func TestAlerts_Fire(t *testing.T) {
 	cases, err := os.ReadFile("alerts.test.yaml")
 	if err != nil {

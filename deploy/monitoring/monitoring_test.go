@@ -51,7 +51,7 @@ func TestMonitoring(t *testing.T) {
 	})
 }
 
-// readRules reads the alerts, and the figures that are recorded for them.
+// readRules reads the alerting and recording rules.
 func readRules(t *testing.T) []rulefmt.Rule {
 	t.Helper()
 	groups, errs := rulefmt.ParseFile("alerts.yaml", false, model.LegacyValidation, parser.NewParser(parser.Options{}), slog.New(slog.DiscardHandler))
@@ -63,7 +63,7 @@ func readRules(t *testing.T) []rulefmt.Rule {
 
 func checkAlerts(t *testing.T, there series) {
 	there = maps.Clone(there)
-	there["up"] = []labels.Labels{labels.FromStrings(model.MetricNameLabel, "up")} // Prometheus has it of every node
+	there["up"] = []labels.Labels{labels.FromStrings(model.MetricNameLabel, "up")} // Prometheus adds this metric for every target
 	for _, rule := range readRules(t) {
 		if rule.Record != "" {
 			for _, one := range there[strings.Replace(rule.Record, ":", "_", 1)] {
@@ -119,8 +119,8 @@ func checkDashboard(t *testing.T, there series) {
 	}
 }
 
-// check fails the test unless all that an expression names is there, and what a text says of
-// its result.
+// check fails the test if expr uses a metric or label that the node does not export, or if the template text uses a label
+// that the result lacks.
 func (s series) check(t *testing.T, name, expr, text string) {
 	t.Helper()
 	faults, has := s.faults(expr)
@@ -134,7 +134,7 @@ func (s series) check(t *testing.T, name, expr, text string) {
 	}
 }
 
-// faults returns what an expression names and is not there, and the labels that it can have.
+// faults returns an error message for each unknown metric or label in expr, and the labels that its result can have.
 func (s series) faults(expr string) (faults, has []string) {
 	tree, err := parser.NewParser(parser.Options{}).ParseExpr(expr)
 	if err != nil {
@@ -170,7 +170,7 @@ func (s series) faults(expr string) (faults, has []string) {
 	return faults, has
 }
 
-// meets reports whether a metric is there for each value that a matcher names.
+// meets reports whether the named metric has a series for each label value that m lists.
 func (s series) meets(name string, m *labels.Matcher) bool {
 	if slices.Contains(scraped, m.Name) {
 		return true

@@ -22,7 +22,7 @@ import (
 	"cairn/internal/testnode"
 )
 
-// runningNode is a real node, alone and with HTTPS, for some metrics are only there with it.
+// runningNode is a real single-node cluster. It serves HTTPS, because some metrics are exported only then.
 type runningNode struct {
 	t    *testing.T
 	url  string
@@ -31,7 +31,7 @@ type runningNode struct {
 
 func startNode(t *testing.T) *runningNode {
 	t.Helper()
-	// Its certificate is that of the standard library's test servers, and so is the client.
+	// Reuse the certificate of package httptest for the node, and the client that trusts it.
 	trusted := httptest.NewTLSServer(nil)
 	t.Cleanup(trusted.Close)
 	certificate := filepath.Join(t.TempDir(), "node.pem")
@@ -46,7 +46,7 @@ func startNode(t *testing.T) *runningNode {
 	t.Setenv("CAIRN_SECRET_FILE", secret)
 	n := &runningNode{t, testnode.Start(t), trusted.Client()}
 
-	// Some metrics are only there with a token that expires.
+	// Some metrics are exported only if a token has an expiry time.
 	program := filepath.Join(t.TempDir(), "cairn")
 	if err := built.Cairn(program); err != nil {
 		t.Fatal(err)
@@ -68,7 +68,7 @@ func encode(t *testing.T, c *tls.Certificate) []byte {
 	return append(file, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
 }
 
-// await polls until done says yes, and gives up after a minute.
+// await polls until done returns true, for at most a minute.
 func (n *runningNode) await(what string, done func() bool) {
 	n.t.Helper()
 	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
@@ -106,7 +106,7 @@ func (n *runningNode) must(method, path, body string) string {
 	return answer
 }
 
-// series are the labels of all that /metrics has, by name.
+// series holds the label sets of the series in /metrics, by metric name.
 type series map[string][]labels.Labels
 
 func (n *runningNode) series() series {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A package that is made later is an upgrade: apt refuses what it takes for an older one.
+// A later build must have a higher Debian version, because apt refuses to downgrade a package.
 func TestDebianVersion(t *testing.T) {
 	_, err := exec.LookPath("dpkg")
 	comparable := err == nil

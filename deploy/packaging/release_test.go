@@ -22,8 +22,8 @@ func output(t *testing.T, name string, args ...string) string {
 	return string(out)
 }
 
-// A release has the same bytes each time, and its package is one that Debian can unpack,
-// with programs that run and a unit that systemd takes and finds well locked in.
+// A release build is reproducible. Its Debian package unpacks, its binaries run, and its unit passes systemd's validation
+// and security analysis.
 func TestRelease(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("SKIPPED: it looks into a package of Linux")
@@ -66,8 +66,8 @@ func TestRelease(t *testing.T) {
 	checkUnit(t, root, "cairn-push@.service", "cairn")
 }
 
-// checkSettings looks whether the package brings settings to begin with, and leaves those of an operator alone: what
-// dpkg knows as a configuration file, it asks about at an upgrade, and a wrong answer would cut the node off.
+// checkSettings checks that the package provides initial settings and preserves an operator's. node.env must not be a
+// conffile, because dpkg would offer to replace it during an upgrade, which would disconnect the node.
 func checkSettings(t *testing.T, file, root string) {
 	if asked := output(t, "dpkg-deb", "-I", file, "conffiles"); strings.Contains(asked, "node.env") {
 		t.Errorf("dpkg asks about %s", asked)
@@ -150,5 +150,5 @@ func checkUnit(t *testing.T, root, name, program string) {
 	if out := output(t, "systemd-analyze", "verify", "--man=no", unit); strings.TrimSpace(out) != "" {
 		t.Errorf("verify: %s", out)
 	}
-	output(t, "systemd-analyze", "security", "--offline=true", "--threshold=20", "--no-pager", unit) // 2.0 of 10
+	output(t, "systemd-analyze", "security", "--offline=true", "--threshold=20", "--no-pager", unit) // allows an exposure score of at most 2.0 out of 10
 }

@@ -21,7 +21,7 @@ const late = 15 * time.Minute
 // Removal specifies the erased or deleted payloads to remove from an archive.
 type Removal struct {
 	Events  *positions.Set
-	Through uint64 // position of the event that released the payloads; rows of older archived states are removed too
+	Through uint64 // position of the event that permitted the removal; rows of older archived states are removed too
 	// Erased marks an erasure, which must also purge noncurrent versions of files. After a deletion, they remain until
 	// the store expires them.
 	Erased bool

@@ -26,7 +26,7 @@ const (
 	// attentionShare extends the cache lifetime to this multiple of the last scan's duration, so that a node spends at
 	// most about 5% of its time refreshing GET /v1/attention.
 	attentionShare = 20
-	// groupsPerTurn is the maximum number of groups that one turn counts.
+	// groupsPerTurn is the number of consumer groups that one call of Scanner.InTurn counts before other reads can run.
 	groupsPerTurn = 1000
 )
 

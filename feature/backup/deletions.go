@@ -13,10 +13,10 @@ import (
 	"cairn/internal/positions"
 )
 
-// The payloads of deleted events are removed from the backup once their deletion is released. If the restore point
-// precedes the release, the new log must delete those events too, and it receives their extracts (the fields that
-// projections still need). It then has the same rows that the old cluster returns as of the restore point. An
-// unreleased deletion after the restore point is undone.
+// The leader "releases" a deletion with an event that permits removing its payloads, also from backups. If the restore
+// point precedes the release, the new log must delete those events too, and it receives their extracts (the fields that
+// projections still need). It then has the same rows that the old cluster returns as of the restore point. An unreleased
+// deletion after the restore point is undone.
 
 // deletions holds all stream deletions recorded in a backup.
 type deletions struct {

@@ -98,7 +98,7 @@ func (s *shop) delete(stream string) {
 	s.do(commands...)
 }
 
-// release releases the deleted payloads that no projection needs.
+// release permits the physical removal of the deleted payloads that no projection needs.
 func (s *shop) release() {
 	s.t.Helper()
 	found, err := removal.FindUnreleased(s.t.Context(), s.machine, 0, s.last(), time.Hour)

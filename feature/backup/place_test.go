@@ -351,11 +351,12 @@ func TestPlace_EndsEarly(t *testing.T) {
 		says(RestoreOptions{Position: 6, Time: late}, false, "")
 		says(RestoreOptions{Position: 7}, true, beat)
 
-		// A heartbeat from a node without a quorum does not prove completeness.
+		// A node without a quorum cannot know what the others have acknowledged. Its heartbeat therefore does not prove that the
+		// archive has all events, and the restore must still report that some may be missing.
 		must(t, behind.Beat(t.Context(), beatEvery, time.Time{}, time.Time{}))
 		says(RestoreOptions{Time: late}, true, beat)
 
-		// The later events of the next log don't show that the old one was complete.
+		// Events that a restored cluster appends later do not prove that the old cluster archived all of its own.
 		next := w.expect(RestoreOptions{}, "", old, 6)
 		next.append(1)
 		next.stop()

@@ -94,7 +94,7 @@ func TestRestore_Resumes(t *testing.T) {
 	checkRestored(t, fs, testData, records, r)
 }
 
-// Ctrl-C keeps the files, too.
+// A restore that is cancelled, as by Ctrl-C, keeps its downloaded files for the next attempt.
 func TestRestore_CancelledWhileCopying(t *testing.T) {
 	fs, n := vfs.NewMem(), newSourceAt(t, testLogID, event.ClusterVersionNewest)
 	n.fill(t, 1, 30)

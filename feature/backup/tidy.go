@@ -25,8 +25,8 @@ type tidying struct {
 	packs    bool          // the cluster version allows compressed segments
 }
 
-// survey collects the erasures, released deletions and cluster version changes starting at position from. An earlier
-// run has applied those before it.
+// survey collects erasures, cluster version changes, and the events that permit removing the payloads of deleted streams.
+// It starts at position from, because an earlier backup run has applied those before it.
 func (t *tidying) survey(ctx context.Context, r *run, m *Manifest, from uint64) error {
 	for _, s := range m.Segments {
 		if err := ctx.Err(); err != nil {

@@ -26,7 +26,7 @@ func (s *source) upgrade(t *testing.T) {
 	}
 }
 
-// delete deletes streams and releases their payloads.
+// delete deletes streams and permits the physical removal of their payloads.
 func (s *source) delete(t *testing.T, streams ...string) {
 	t.Helper()
 	var targets []removal.DeleteTarget

@@ -34,7 +34,7 @@ func scrubOf(t *testing.T, w *nodetest.Node, log *nodetest.Messages, fs vfs.FS, 
 	return s
 }
 
-// withoutRepairs leaves the repairs to the scrubber of the test, and the segments uncompressed.
+// withoutRepairs disables the node's repair and compression tasks, so that only the test's scrubber changes segments.
 func withoutRepairs(o *node.Options) {
 	o.InterceptTask = func(k *task.Task) {
 		if k.Name == "repair" || k.Name == "compression" {

@@ -218,7 +218,7 @@ func TestNamedWaits(t *testing.T) {
 	w.want("Price(90) Fee(5)", "{}")
 }
 
-// A move of the group wakes no process that has nothing to do.
+// A seek of the consumer group does not wake a workflow whose awaited event has not arrived.
 func TestSeek_DoesNotWakeIdleWorkflow(t *testing.T) {
 	w := newWorld(t, shop)
 	w.work(0)

@@ -109,8 +109,8 @@ func (t *turn) lagOf(q *question) time.Duration {
 	return t.afterLate(t.report.Now, t.report.NowAt).Sub(t.report.Now)
 }
 
-// afterLate returns the time at which the replayed outcomes up to position through that a deploy inserted at the replay
-// position had all ended, or begins if that is later.
+// afterLate returns when the last of the steps and waits that a deploy inserted at the replay position ended, or begins if
+// that is later. It considers only replayed outcomes up to position through.
 func (t *turn) afterLate(begins time.Time, through uint64) time.Time {
 	for _, o := range t.outcomes {
 		precedes := o.Late == t.place && o.Position <= through && !t.isLeft(o)

@@ -66,7 +66,7 @@ func TestWait_InsertedPreservesTime(t *testing.T) {
 	w.want("Discount", "{}")
 }
 
-// Versions with different steps take turns, crash and pause. None may shorten the sleep that follows the payment.
+// Workers with different versions of a workflow alternate, crash and pause. None may shorten the sleep after the payment.
 func TestSleep_MixedVersions(t *testing.T) {
 	for seed := *modelSeed; seed < *modelSeed+*modelRuns; seed++ {
 		rng := rand.New(rand.NewPCG(seed, 0))

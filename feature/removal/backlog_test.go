@@ -19,7 +19,8 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// Each removal rewrites all rows, so it must cover a backlog that does not fit in one release.
+// Removing deleted payloads from disk rewrites all projection rows. One pass must therefore cover all pending deletions,
+// even if the leader needs several commands to permit their removal.
 func TestReleaser_ReleasesWholeBacklog(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", func(o *node.Options) { o.Cluster.SegmentSize, o.SavepointBytes = 64<<20, 40<<20 })

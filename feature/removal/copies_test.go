@@ -38,7 +38,8 @@ func TestErase_WaitsForCopies(t *testing.T) {
 	}
 }
 
-// Repeating erased events, in any grouping, or an erased timer has the usual outcome and stores no payload.
+// Retrying an append or a timer whose events were erased has the same outcome as any retry, however the events are
+// grouped, and does not store the payloads again.
 func TestErase_RetriesStoreNothing(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nodetest.OnFiles)

@@ -199,7 +199,7 @@ func (p *DeletePlan) Positions() ([]uint64, error) {
 	return all, nil
 }
 
-// noteProjection records a projection that has applied one of the events to delete.
+// noteProjection lists g in Ending if its row is removed with the whole stream, and otherwise in Keeping.
 func (p *DeletePlan) noteProjection(g *projection.Generation, whole bool) {
 	if g.ByStream() && whole {
 		p.Ending = addName(p.Ending, g.Name)

@@ -187,7 +187,7 @@ func (s *Remover) addRemaining(ctx context.Context, e *api.Erasure, r *api.Erasu
 			e.Processes = named(p.Continuing(nil))
 		}
 	}
-	// Clients verify an erasure by row from this response, so a count of zero distinguishes it from an older node's.
+	// For an erasure by row, report even zero unfinished workflows, because clients take a missing count for an older node.
 	if unfinished := p.Unfinished(); len(unfinished) > 0 || r.Row != "" {
 		e.Started = namedStarted(unfinished)
 	}

@@ -8,8 +8,8 @@ import (
 	"cairn/event"
 )
 
-// keepBans records the bans of the revoked users that p erases again, without their names. Erasing such a record lifts
-// the ban.
+// keepBans keeps the revoked users that p erases from signing in again, by appending a ban without the name for each.
+// Erasing that ban in turn lifts it.
 func (s *Remover) keepBans(ctx context.Context, p *ErasePlan) error {
 	for _, e := range p.users {
 		var user event.UserAdded

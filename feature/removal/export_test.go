@@ -42,7 +42,7 @@ func (r *Eraser) RemoveOwn(ctx context.Context, released, since uint64) error {
 	return r.remove(ctx, target{through: released, since: since, files: r.files()})
 }
 
-// FirstWaiting returns the last position of the first stream that waits.
+// FirstWaiting returns the last event position of the first expired stream whose deletion is blocked.
 func (s *ExpirySearch) FirstWaiting() uint64 { return s.waits[0] }
 
 func (planner *Planner) SetMaxEvents(n int) { planner.maxEvents = n }

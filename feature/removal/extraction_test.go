@@ -259,8 +259,9 @@ func TestExtracts_RenamedType(t *testing.T) {
 	ExpectState(t, m, "paid", "all", rows.Moment{}, `{"sum":2,"type":"Paid"}`)
 }
 
-// An erasure is released only together with the erasure of its extracts, or it would be reported as complete while they are
-// still on disk. Later erasures of other extracts must not postpone that release.
+// Extracts are the fields of deleted events that the log retains for projections. The removal of erased payloads may start
+// only once their extracts are erased too, or the erasure would be reported as complete while they are on disk. Later
+// erasures of other extracts must not postpone it.
 func TestReleaseErased_IncludesExtracts(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()

@@ -33,7 +33,8 @@ var refoldDefinitions = map[string]string{
 		"when":{"Deposited":"{'last': event.data.amount}","Withdrawn":"{'before': state.last}"}}`,
 }
 
-// twins is a history in which erasures refold rows, and the same history with full rebuilds.
+// twins holds two versions of a history: erasures recompute only the affected rows (refold) in one, and rebuild whole
+// projections in the other.
 type twins struct {
 	t        Failer
 	l        *Ledger
@@ -177,8 +178,8 @@ func (w *twins) eraseAny(t *rapid.T) {
 	}
 }
 
-// Refolding gives the outcomes and records of full rebuilds, also on nodes that lag, crash, wipe payloads, install
-// snapshots and rebuild their state from the log.
+// Recomputing only the rows that an erasure affects (refolding) gives the same outcomes and records as a full rebuild,
+// also on nodes that lag, crash, wipe payloads, install snapshots and rebuild their state from the log.
 func TestRefold_EqualsRebuild(t *testing.T) {
 	sample.Checks(t, 15)
 	refolds, wipes := 0, 0
@@ -246,7 +247,7 @@ func (w *twins) deposits(stream string, n int) uint64 {
 	return w.m.Position() - uint64(n) + 1
 }
 
-// A row of several pages has snapshots, which all move, and receives events while it is refolded.
+// An erasure recomputes a row with a long history, which shifts all its checkpoints, while the row receives new events.
 func TestRefold_LongRows(t *testing.T) {
 	w := newTwins(t, event.ClusterVersionNewest)
 	defer w.m.Close()
@@ -290,7 +291,8 @@ func TestRefold_OrRebuild(t *testing.T) {
 	}
 }
 
-// A node that missed an erasure until the payloads were overwritten finds the rows by their records.
+// A node that applies an erasure after the payloads were overwritten cannot compute the row keys from them. It finds the
+// affected rows through its stored records instead.
 func TestRefold_WithoutPayloads(t *testing.T) {
 	w := newTwins(t, event.ClusterVersionNewest)
 	defer w.m.Close()

@@ -10,7 +10,7 @@ import (
 	"cairn/fsm/removed"
 )
 
-// These bound the time between two releases of erasures while nodes are still working on the first.
+// These bound how long the leader holds back new erasures while nodes are still removing the payloads of earlier ones.
 const (
 	minBatchWait = 30 * time.Second
 	maxBatchWait = 8 * time.Minute
@@ -33,7 +33,7 @@ func (c candidate) next(newest candidate, released uint64) candidate {
 	return c
 }
 
-// releaseErased ends phaseRelease on the leader.
+// releaseErased, on the leader, permits removing erased payloads once no live node's snapshot needs them.
 func (r *Eraser) releaseErased(ctx context.Context, held func() bool) error {
 	released, _ := r.machine.Erasures().Released()
 	for part := range r.machine.Erasures().Parts(r.batcher.last.Position) {

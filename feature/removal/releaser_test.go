@@ -241,7 +241,8 @@ func TestReleaser_WithoutLeader(t *testing.T) {
 	}
 }
 
-// Each snapshot of the follower misses the latest erasure. The leader must release the earlier ones, and only those.
+// The follower's snapshot always lacks the latest erasure. The leader must permit removing the payloads of the earlier
+// erasures, and only those.
 func TestReleaser_FollowerLagsBehindErasures(t *testing.T) {
 	t.Parallel()
 	leader := nodetest.Start(t, "n1", nodetest.OnFiles)

@@ -62,7 +62,8 @@ func TestIndex_PageIsConsistentUnderWrites(t *testing.T) {
 	}
 }
 
-// An index needs the new cluster version. Adding it keeps the engine, so sums stay as they were.
+// Adding an index requires a cluster upgrade, but keeps the projection's older expression engine, so its sums do not
+// change.
 func TestIndex_AddedToOldProjection(t *testing.T) {
 	const rules = `"init":{"amount":0},"when":{"*":"{'amount': state.amount + event.data.amount}"}}`
 	indexed := []byte(`{"indexes":{"amount":["amount"]},` + rules)

@@ -63,7 +63,8 @@ func (h *indexHistory) pay() {
 	}
 }
 
-// reindex replaces a second index, whose name decides the number of the one that is queried. It does not wait for the build.
+// reindex replaces an unused index. Its name sorts before or after the queried index, which can renumber that one. It does
+// not wait for the build.
 func (h *indexHistory) reindex() {
 	for _, name := range slices.Sorted(maps.Keys(indexedGuards)) {
 		h.ask("PUT", "/v1/projections/"+name, fmt.Sprintf(`{"match":{"types":["Paid"]},"init":{"sum":0},"guards":%s,

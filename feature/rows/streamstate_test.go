@@ -13,7 +13,7 @@ import (
 	"cairn/fsm/fsmtest"
 )
 
-// The limit applies to the events that remain, not to their versions.
+// The limit on merged events counts only those that remain after a truncation, however high their versions are.
 func TestStreamState_Truncated(t *testing.T) {
 	m, l := fsmtest.OpenMachine(t, vfs.NewMem(), nil), fsmtest.NewLedger(t)
 	defer m.Close()

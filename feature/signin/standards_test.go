@@ -71,7 +71,7 @@ func TestClaims_ExplainsRefusal(t *testing.T) {
 	})
 }
 
-// Some organizations do not allow users to consent, so no scope may imply the prompt.
+// Sign-in does not request a consent prompt for any scope, because some organizations do not allow users to consent.
 func TestFlow_NoImplicitConsent(t *testing.T) {
 	inCompany(t, func(t *testing.T, c *company) {
 		for _, scopes := range []string{"", "email", "email offline_access"} {

@@ -71,7 +71,7 @@ func TestBatch_Bytes(t *testing.T) {
 	}
 }
 
-// One event with many parts can fill a slice.
+// One event that changes many rows can reach the size limit of a batch by itself.
 func TestBatch_BytesOfParts(t *testing.T) {
 	parts := make([]string, 1000)
 	for i := range parts {

@@ -32,7 +32,8 @@ func TestRules_Skip(t *testing.T) {
 	}
 }
 
-// The cluster settles a deleted event, but not while it is leased.
+// The leader drops a deleted event from a consumer group, so that it does not block later events with the same key. It
+// must wait until the event's lease expires, because a worker may still be handling it.
 func TestRules_Deleted(t *testing.T) {
 	n := newNode(t, `{"lease":"10s"}`)
 	k := first(2)
@@ -47,7 +48,7 @@ func TestRules_Deleted(t *testing.T) {
 	n.now += 10 * second
 	n.settle(event.SettleOK, deleted)
 	n.settle(event.AlreadySettled, deleted)
-	n.settle(event.LeaseLost, event.Result{Key: "a", Position: 4, Result: event.ResultDeleted}) // only the cursor position can settle all remaining events
+	n.settle(event.LeaseLost, event.Result{Key: "a", Position: 4, Result: event.ResultDeleted}) // dropping all remaining events requires the group's cursor position, 5
 	n.settle(event.SettleOK, event.Result{Key: "a", Position: 5, Result: event.ResultDeleted})
 	if len(n.records) != 1 {
 		t.Errorf("want only the cursor left: %q", n.records)

@@ -71,7 +71,8 @@ func TestSynced_Damage(t *testing.T) {
 	}
 }
 
-// An earlier release deletes logs without updating the watermark.
+// An earlier release deletes Pebble's log files without updating the watermark that records what was synced. That must not
+// be mistaken for data loss.
 func TestSynced_EarlierRelease(t *testing.T) {
 	dir := syncedIndex(t)
 	for range 2 { // with and without rows in the WAL

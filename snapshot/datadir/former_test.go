@@ -53,7 +53,7 @@ func (f onlyFile) Create(name string, category vfs.DiskWriteCategory) (vfs.File,
 	return f.FS.Create(name, category)
 }
 
-// The note is written into an existing file if no other can be created.
+// The record of a directory's former log is written into an existing file if the node may not create a new one.
 func TestFormer_OwnsOnlyTheFile(t *testing.T) {
 	for _, before := range []string{"", "a-much-longer-log-id\n"} {
 		fs := onlyFile{vfs.NewMem()}

@@ -19,7 +19,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// rewrites lists changes of stream a, which has the events 1 and 2, by the state that they leave.
+// rewrites holds operations that change how the events 1 and 2 of stream a are read, keyed by the resulting folded state.
 var rewrites = map[string]func(*testing.T, *client.Client){
 	"null null": func(t *testing.T, c *client.Client) {
 		must(c.Erase(t.Context(), client.ErasureRequest{Stream: "a", Reason: "test"}))
@@ -47,7 +47,8 @@ func (n *basisNode) intercepting(text string, handle func(*http.Request)) *clien
 	}))
 }
 
-// eachBoundary runs a test with and without a basis, for a stream and for a query.
+// eachBoundary runs a test for a stream and for a query, at the cluster versions before and after reads began to return a
+// basis (the token with which an append checks that a read is still current).
 func eachBoundary(t *testing.T, name string, test func(*testing.T, *basisNode, client.Decider[[]string])) {
 	for _, version := range []uint32{event.ClusterVersionBasis - 1, event.ClusterVersionBasis} {
 		for _, query := range []bool{false, true} {

@@ -60,7 +60,8 @@ func lagging(t *testing.T) (*memserver.Server, *client.Client) {
 	return leader, readingLocally(t, leader)
 }
 
-// readingLocally returns a client that has learned that reads return a basis, so that its decisions start with a local read.
+// readingLocally returns a client whose decisions start with a local read. A client does that only after a first read has
+// shown that the cluster can detect stale reads at the append.
 func readingLocally(t *testing.T, f *memserver.Server) *client.Client {
 	c := newClient(t, nil, f.URL)
 	load(t, c, client.Decider[[]string]{Streams: []string{"missing"}})

@@ -121,7 +121,7 @@ func (b *oneLineAhead) Read(to []byte) (int, error) {
 	return n, err
 }
 
-// takenThree has the id of line 3.
+// takenThree is a different event with the ID of input line 3. Storing it first makes the node reject that line.
 var takenThree = event.Event{Stream: "a", Type: "Other", ID: "3", IDChosen: true}
 
 // With OneByOne, nothing is attempted after the first refusal, even if the connection breaks.

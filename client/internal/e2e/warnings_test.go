@@ -65,7 +65,7 @@ func TestProcess_LogsIgnoredStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	startProcessWorker(t, c, d)
-	// The second start arrives while the instance waits, and the third after it has ended.
+	// The workflow's start event is repeated twice: while the instance waits for payment, and after it has ended.
 	for _, before := range []string{"OrderPlaced", "PaymentReceived"} {
 		tags := []string{"order:7"}
 		r, err := c.Append(ctx, "order-7", []event.Event{{Type: before, Tags: tags}, {Type: "OrderPlaced", Tags: tags}})

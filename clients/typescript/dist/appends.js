@@ -41,7 +41,8 @@ export class Appends {
      */
     async append(append, context) {
         const { settles = [], signal } = context;
-        // A permanent rejection parks the delivery, which also rules out a delayed attempt.
+        // A permanent rejection parks (dead-letters) the delivered event and ends its lease, so a delayed attempt cannot
+        // commit.
         const { isConclusive = (problem) => isRefused(problem) || !mayHoldLater(problem) } = context;
         let unknown;
         for (let wait = 20;; wait = Math.min(2 * wait, 1_000)) {

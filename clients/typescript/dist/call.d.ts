@@ -21,7 +21,7 @@ export interface Call {
     readonly ids?: readonly string[];
     /** How long a node may stay silent, in milliseconds. */
     readonly limit?: number | undefined;
-    /** It reads a stream from its start or from a later version, so it may use a shared connection. */
+    /** Set if the request reads a stream from its start or from a later version. Such reads may share a connection. */
     readonly shares?: "start" | "tail" | undefined;
     /** A 404 response is returned instead of thrown, because the caller needs its headers. */
     readonly mayBeMissing?: boolean;
@@ -40,7 +40,10 @@ export interface Answer {
     readonly refusal: Refusal | undefined;
     /** The parsed body, which replaces `text` on a shared connection. */
     readonly body?: unknown;
-    /** The headers Cairn-Rewritten and Cairn-System-Versions, for clusters that return no basis. */
+    /**
+     * The headers Cairn-Rewritten and Cairn-System-Versions, which reveal erasures, deletions and schema changes. Decisions
+     * use them before cluster version 9.
+     */
     readonly rewritten?: number | undefined;
     readonly systemVersions?: string | undefined;
 }

@@ -18,7 +18,10 @@ export declare class Cluster {
     readonly id: string;
     /** The projections that decisions have used, by name and log. */
     readonly projections: Map<string, api.Projection>;
-    /** The last read of a decision returned a basis, so an append can probably validate a local read. */
+    /**
+     * Whether the last read of a decision returned a basis, the token with which an append checks that the read is still
+     * current. If so, the next decision can start with a local read, which may be stale.
+     */
     hasBasis: boolean;
     constructor(settings: Settings, transport: Transport);
     /** Sends a request, with retries and failover. `first` is a failed attempt that the caller has already made. */

@@ -21,7 +21,10 @@ export class Cluster {
     id = crypto.getRandomValues(new Uint32Array(3)).join();
     /** The projections that decisions have used, by name and log. */
     projections = new Map();
-    /** The last read of a decision returned a basis, so an append can probably validate a local read. */
+    /**
+     * Whether the last read of a decision returned a basis, the token with which an append checks that the read is still
+     * current. If so, the next decision can start with a local read, which may be stale.
+     */
     hasBasis = false;
     constructor(settings, transport) {
         this.settings = settings;

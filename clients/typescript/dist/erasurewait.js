@@ -11,7 +11,7 @@ export async function awaitErasure(client, request, first, signal) {
     const selections = [request];
     let running = 0;
     if (request.row) {
-        // An erased row no longer leads to its streams or its processes.
+        // An erased projection row can no longer select its streams or processes, so take them from the first response.
         const { whole = [], started } = first;
         for (let i = 0; i < whole.length; i += maxStreams)
             selections.push({ streams: whole.slice(i, i + maxStreams) });

@@ -28,7 +28,8 @@ export class Folded {
     }
     async refresh(needed) {
         const { model, held } = this;
-        // Without a basis, everything is read again, unless the fold has consumed a class instance in `begin`.
+        // Without a basis (see model.ts), nodes cannot confirm that earlier events are unchanged, so all are read again. That
+        // is impossible if the fold has modified a class instance in `begin`, because the initial state is then lost.
         const rereads = model.place.position > 0 && !model.basis && !held.beginIsLost();
         if (rereads)
             this.#start();

@@ -27,7 +27,10 @@ export class CairnSaver extends BaseCheckpointSaver {
     #category;
     /** The most recently used threads. */
     #recent = new Map();
-    /** Pins the threads of each active run, by its writer. After an eviction, a run would conflict with its own writes. */
+    /**
+     * Keeps the threads of active runs in memory, because a run would conflict with its own writes after an eviction. The
+     * key is the writer object that LangGraph creates for each run.
+     */
     #runs = new WeakMap();
     /** All threads that are still referenced. */
     #threads = new Map();

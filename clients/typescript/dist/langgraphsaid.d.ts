@@ -3,7 +3,7 @@ import { type Said } from "./said.js";
 /** Tracks which messages of a thread are known to be in its transcript. */
 export declare class Heard {
     #private;
-    /** The thread has messages. */
+    /** Whether any message of the thread is known to be in its transcript. */
     get any(): boolean;
     /** Returns the new messages in channel values. `took` is the duration of the graph's step in milliseconds. */
     news(values: readonly (readonly [channel: string, value: unknown])[], took?: number): News;

@@ -6,7 +6,7 @@ const roles = { human: "user", ai: "assistant" };
 /** Tracks which messages of a thread are known to be in its transcript. */
 export class Heard {
     #ids = new Set();
-    /** The thread has messages. */
+    /** Whether any message of the thread is known to be in its transcript. */
     get any() {
         return this.#ids.size > 0;
     }
@@ -16,7 +16,8 @@ export class Heard {
         for (const [channel, value] of values) {
             for (const message of messagesIn(channel, value)) {
                 try {
-                    // Input messages get their IDs only in the next checkpoint, so they are first identified by their text.
+                    // LangGraph assigns IDs to input messages only in the next checkpoint. Until then, a message is tracked by its
+                    // text, so that it is not added to the transcript again when it reappears with an ID.
                     const words = `${message.type}: ${message.text}`;
                     const isNew = news.note(message.id ?? words, true) && !(message.id !== undefined && news.note(words, false));
                     if (isNew)

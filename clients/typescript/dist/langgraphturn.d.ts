@@ -2,7 +2,7 @@ import type { RunnableConfig } from "@langchain/core/runnables";
 import type { PendingWrite } from "@langchain/langgraph-checkpoint";
 import type { Condition } from "./api.js";
 import { type Thread } from "./langgraphtuple.js";
-/** Returns the turn of a run at a checkpoint. */
+/** Returns the object that tracks a run's pending writes for a checkpoint, creating it if necessary. */
 export declare function turnOf(thread: Thread, config: RunnableConfig, namespace: string, checkpoint: string): Turn;
 /**
  * Waits for the run's writes in parent graphs, and throws if one was rejected, because the subgraph must then save

@@ -2,7 +2,7 @@ import { ConditionFailed, OutcomeUnknown } from "./errors.js";
 import { newId } from "./ids.js";
 import { saved, tagOf, written } from "./langgraphthread.js";
 import { aroundOf, loadOf, remember, writerOf } from "./langgraphtuple.js";
-/** The maximum number of turns kept per thread. Most are removed at the next checkpoint. */
+/** The maximum number of {@link Turn} objects per thread. Most are removed at the next checkpoint. */
 const mostTurns = 10_000;
 const turnsByThread = new WeakMap();
 function turnsOf(thread) {
@@ -10,7 +10,7 @@ function turnsOf(thread) {
     turnsByThread.set(thread, turns);
     return turns;
 }
-/** Returns the turn of a run at a checkpoint. */
+/** Returns the object that tracks a run's pending writes for a checkpoint, creating it if necessary. */
 export function turnOf(thread, config, namespace, checkpoint) {
     const name = nameOf(config, namespace, checkpoint);
     const seen = loadOf(config, namespace)?.seen ?? 0;

@@ -33,7 +33,11 @@ export class Run {
     #next = 0;
     #at = 0;
     #time = "";
-    /** The position of the last outcome if it did not advance workflow time, and its value at the last call of `now`. */
+    /**
+     * `#lateAt` is the position of the last step or wait if a deployment inserted it into the recorded history, and
+     * otherwise 0. `#nowAt` is its value at the last call of `now`. The node uses that to adjust deadlines, because inserted
+     * steps do not advance workflow time.
+     */
     #lateAt = 0;
     #nowAt = 0;
     /** The name of the next wait. */

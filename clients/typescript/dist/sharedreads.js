@@ -54,7 +54,7 @@ export class SharedReads {
         if (status !== 200 && (!problem || problem.code === "overloaded"))
             return undefined; // a line lacks Retry-After
         if (problem?.code === "timeout")
-            lines.retire(); // as for appends
+            lines.retire(); // a new connection may reach a healthy node
         const refusal = problem && new Refusal(problem);
         return { node, text: "", body, log: line.log ?? "", position, leader: undefined, refusal };
     }

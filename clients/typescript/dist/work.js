@@ -181,7 +181,7 @@ export class Work {
         }
         this.#start();
     }
-    /** Starts handlers for ready runs, up to the concurrency limit. */
+    /** Starts handlers for the waiting runs (leased events with the same key), up to the concurrency limit. */
     #start() {
         for (const run of [...this.#ready]) {
             const name = nameOf(run);
@@ -322,7 +322,7 @@ export class Work {
             return error;
         }
     }
-    /** Releases a run for immediate redelivery. */
+    /** Releases the leased events of one key for immediate redelivery. */
     async #giveBack(run) {
         const first = run.deliveries[0];
         if (first)

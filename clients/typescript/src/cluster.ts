@@ -27,7 +27,10 @@ export class Cluster {
   readonly id: string = crypto.getRandomValues(new Uint32Array(3)).join();
   /** The projections that decisions have used, by name and log. */
   readonly projections: Map<string, api.Projection> = new Map();
-  /** The last read of a decision returned a basis, so an append can probably validate a local read. */
+  /**
+   * Whether the last read of a decision returned a basis, the token with which an append checks that the read is still
+   * current. If so, the next decision can start with a local read, which may be stale.
+   */
   hasBasis = false;
 
   constructor(settings: Settings, transport: Transport) {

@@ -1,4 +1,5 @@
-// Validates the reads of a decision on clusters before version 9, which return no basis.
+// Checks that the events a decision has read were not erased, deleted or upcast since. This is needed before cluster
+// version 9, because reads there return no basis (the token with which nodes perform that check).
 import type * as api from "./api.js";
 import type { Cluster } from "./cluster.js";
 import { Forbidden } from "./errors.js";

@@ -53,7 +53,8 @@ export class Fold<E extends AnyEvent, S> {
     if (events.length === 0 && !this.#initial) return;
     const before = this.snapshot;
     const clone = this.aggregate?.clone;
-    // The fold may keep or modify the data of an event, so the twin needs its own.
+    // The events are folded a second time into a separate state for the cache. That pass needs copies, because the fold
+    // may keep or modify an event's data.
     const copies = before ? copyJson(events) : [];
     const state = await this.#reduce(this.state, events);
     this.state = state;

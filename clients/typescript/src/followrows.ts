@@ -109,7 +109,8 @@ class RowFeed<S> {
     const target = this.#target;
     const parameters = { after: this.#after, limit, ...(target ? { at_position: target } : { wait: `${longPoll}ms` }) };
     const path = withQuery(apiPath("projections", this.#projection, "changes"), parameters);
-    // The call has no `place`, because the node accepts a checkpoint of any log and responds with `compare`.
+    // The call omits `place`, which would reject a checkpoint from before a restore. The node accepts any checkpoint, and
+    // sets `compare` if the client must fetch all rows again.
     const { text } = await this.#cluster.request({
       path,
       signal,

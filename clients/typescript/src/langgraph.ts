@@ -88,7 +88,10 @@ export class CairnSaver extends BaseCheckpointSaver {
   readonly #category: string;
   /** The most recently used threads. */
   readonly #recent = new Map<string, Thread>();
-  /** Pins the threads of each active run, by its writer. After an eviction, a run would conflict with its own writes. */
+  /**
+   * Keeps the threads of active runs in memory, because a run would conflict with its own writes after an eviction. The
+   * key is the writer object that LangGraph creates for each run.
+   */
   readonly #runs = new WeakMap<object, Set<Thread>>();
   /** All threads that are still referenced. */
   readonly #threads = new Map<string, WeakRef<Thread>>();

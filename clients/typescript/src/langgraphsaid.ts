@@ -9,7 +9,7 @@ const roles: Record<string, string> = { human: "user", ai: "assistant" };
 export class Heard {
   readonly #ids = new Set<string>();
 
-  /** The thread has messages. */
+  /** Whether any message of the thread is known to be in its transcript. */
   get any(): boolean {
     return this.#ids.size > 0;
   }
@@ -20,7 +20,8 @@ export class Heard {
     for (const [channel, value] of values) {
       for (const message of messagesIn(channel, value)) {
         try {
-          // Input messages get their IDs only in the next checkpoint, so they are first identified by their text.
+          // LangGraph assigns IDs to input messages only in the next checkpoint. Until then, a message is tracked by its
+          // text, so that it is not added to the transcript again when it reappears with an ID.
           const words = `${message.type}: ${message.text}`;
           const isNew = news.note(message.id ?? words, true) && !(message.id !== undefined && news.note(words, false));
           if (isNew) news.said.push(...saidBy(message, took));

@@ -57,7 +57,7 @@ export interface Thread {
   readonly saving: Map<Promise<unknown>, { namespace: string; from: string }>;
   /** The namespaces in which a lookup found no checkpoint. */
   readonly empty: Set<string>;
-  /** The writers of runs with a failed save. Their later saves must not recreate the thread. */
+  /** The runs with a failed save, identified by LangGraph's writer object. Their later saves must not recreate the thread. */
   readonly refused: WeakSet<object>;
   heard: Heard;
   /** The application's tags. */

@@ -6,7 +6,7 @@ import { newId } from "./ids.js";
 import { saved, tagOf, written } from "./langgraphthread.js";
 import { aroundOf, loadOf, remember, type Thread, writerOf } from "./langgraphtuple.js";
 
-/** The maximum number of turns kept per thread. Most are removed at the next checkpoint. */
+/** The maximum number of {@link Turn} objects per thread. Most are removed at the next checkpoint. */
 const mostTurns = 10_000;
 
 const turnsByThread = new WeakMap<Thread, Map<string, Turn>>();
@@ -17,7 +17,7 @@ function turnsOf(thread: Thread): Map<string, Turn> {
   return turns;
 }
 
-/** Returns the turn of a run at a checkpoint. */
+/** Returns the object that tracks a run's pending writes for a checkpoint, creating it if necessary. */
 export function turnOf(thread: Thread, config: RunnableConfig, namespace: string, checkpoint: string): Turn {
   const name = nameOf(config, namespace, checkpoint);
   const seen = loadOf(config, namespace)?.seen ?? 0;

@@ -98,11 +98,11 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
   #beginning: Promise<void> | undefined;
   #redo: Redo | undefined;
   /**
-   * Items of an earlier attempt that this one has not repeated yet. They are kept, because another run has continued
-   * since.
+   * Conversation items that an earlier attempt of this process step stored, and that the retry has not added again yet.
+   * They cannot be replaced, because another run has since changed the session, so `addItems` skips their duplicates.
    */
   #earlier: AgentInputItem[] = [];
-  /** By trace, the position of its last append. The SDK's compaction passes no run context. */
+  /** The position of the last append in each SDK trace. Compaction needs it, because the SDK passes it no run context. */
   readonly #traces = new WeakMap<object, number>();
   /** The stream is known to have existed. If it is deleted, the run must not recreate it. */
   #begun = false;

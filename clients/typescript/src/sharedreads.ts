@@ -61,7 +61,7 @@ export class SharedReads {
     if (status === 303 && shares === "start") this.#redirected += aloneAfterRedirect;
     const problem = status === 200 ? undefined : problemOf(body, { node, log: line.log ?? "", position });
     if (status !== 200 && (!problem || problem.code === "overloaded")) return undefined; // a line lacks Retry-After
-    if (problem?.code === "timeout") lines.retire(); // as for appends
+    if (problem?.code === "timeout") lines.retire(); // a new connection may reach a healthy node
     const refusal = problem && new Refusal(problem);
     return { node, text: "", body, log: line.log ?? "", position, leader: undefined, refusal };
   }

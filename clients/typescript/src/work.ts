@@ -250,7 +250,7 @@ export class Work<E extends AnyEvent> {
     this.#start();
   }
 
-  /** Starts handlers for ready runs, up to the concurrency limit. */
+  /** Starts handlers for the waiting runs (leased events with the same key), up to the concurrency limit. */
   #start(): void {
     for (const run of [...this.#ready]) {
       const name = nameOf(run);
@@ -396,7 +396,7 @@ export class Work<E extends AnyEvent> {
     }
   }
 
-  /** Releases a run for immediate redelivery. */
+  /** Releases the leased events of one key for immediate redelivery. */
   async #giveBack(run: Run<E>): Promise<void> {
     const first = run.deliveries[0];
     if (first) await this.#settling.tell(first.delivery, { result: "retry", in: "0s", begun: false });

@@ -11,7 +11,8 @@ import (
 	"cairn/snapshot/datadir"
 )
 
-// The disk of a running node appears on another host. It is a move only if the claim is not renewed.
+// The disk of a running node appears on another host. It counts as moved, rather than copied, only if the original stops
+// renewing its claim file in the archive.
 func TestCopyDetector_WaitsForRenewal(t *testing.T) {
 	dir := nodetest.Start(t, "n1", nodetest.OnFiles).Parts().Dir
 	if err := dir.SetArchive(datadir.Archive{Claim: 7, Running: true}); err != nil {

@@ -22,7 +22,7 @@ var errArchived = task.Waiting("the archive still has erased payloads")
 type cleaned struct {
 	through uint64
 	image   string
-	done    atomic.Bool // a pass over the archive has started after that, and completed
+	done    atomic.Bool // the archive was cleaned too, in a pass that started after the local files were clean
 }
 
 // covers reports whether the erasures up to position are gone from the archive. c may be nil.

@@ -46,8 +46,8 @@ type recordWait struct {
 	since   time.Time // when that wait began
 }
 
-// update takes the last archived position and that of the last released erasure. The wait ends if one erasure stays out of
-// the archive for longer than limit, so that failing uploads cannot block erasures.
+// update takes the last archived position and that of the last erasure whose payloads may be removed. The wait ends if one
+// erasure stays out of the archive for longer than limit, so that failing uploads cannot block erasures.
 func (w *recordWait) update(archived, released uint64, now time.Time, limit time.Duration) {
 	if archived >= w.awaited {
 		w.allowed, w.awaited, w.since = max(w.allowed, w.awaited), released, now

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// An erasure is released every second, and the archive is always two behind, except while uploads fail.
+// One erasure per second becomes ready for removal. The archive lags by two erasures, and by more while uploads fail.
 func TestRecordWait(t *testing.T) {
 	const limit, fails, recovers = 30, 100, 200
 	var w recordWait

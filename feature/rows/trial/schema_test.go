@@ -59,7 +59,7 @@ func TestPreviewSchema_TriesExamplesOnProjections(t *testing.T) {
 		t.Errorf("with guards: %+v, %v; the preview has %+v", faults, err, got.Faults)
 	}
 
-	// Cents are accepted today, and euros would be refused.
+	// The guards accept the example's 500 cents, but would reject the 5 euros that the new schema converts them to.
 	m.define("least", `{"when":{"*":"{}"},"guards":{"Withdrawn":[{"rule":"event.data.amount >= 100","message":"too little"},{"rule":"has(state.open)"}]}}`)
 	m.define("most", `{"when":{"*":"{}"},"guards":{"Withdrawn":[{"rule":"event.data.amount >= 100"}]}}`)
 	e, r = schemaEvent(t, m, "Withdrawn", 2, `{"schema":{},"upcast":"{'amount': data.amount / 100}","examples":[{"old":{"amount":500},"new":{"amount":5}}]}`)
