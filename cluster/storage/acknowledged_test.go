@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -123,6 +124,25 @@ func TestAcknowledged_EarlierRelease(t *testing.T) {
 	}
 	if _, err = startIn(dir); !asksToRejoin(err) {
 		t.Errorf("without its watermark the node starts with %v", err)
+	}
+}
+
+func TestOpen_CorruptFreelist(t *testing.T) {
+	dir := t.TempDir()
+	s, err := startIn(dir)
+	succeed(t, err)
+	castVote(t, s.stable, 1)
+	succeed(t, s.Close())
+	b, err := os.ReadFile(s.options.StableDB)
+	const flags, count, firstID, freelist = 8, 10, 16, 0x10
+	for page := b; len(page) > 0; page = page[os.Getpagesize():] {
+		if page[flags] == freelist && page[count] > 0 {
+			page[firstID] ^= 0x20
+		}
+	}
+	succeed(t, err, os.WriteFile(s.options.StableDB, b, 0o600))
+	if _, err := startIn(dir); !asksToRejoin(err) || !strings.Contains(err.Error(), "unreachable unfreed") {
+		t.Errorf("got %v, want the page that the list has lost", err)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	raftwal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+	"go.etcd.io/bbolt"
 
 	"cairn/internal/boltmeta"
 )
@@ -42,6 +43,24 @@ func (o *Options) correctDatabases() (corrected int, err error) {
 		}
 	}
 	return corrected, nil
+}
+
+// checkPages fails or panics unless each page of a bbolt file is either in use or free. A corrupt list of free pages
+// would otherwise make a later write panic.
+func checkPages(path string) error {
+	db, err := bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true, PreLoadFreelist: true, Timeout: 1})
+	if err != nil {
+		return nil //nolint:nilerr // opening the file for writing creates it, or reports the problem
+	}
+	defer db.Close()
+	return db.View(func(tx *bbolt.Tx) error {
+		// Read all pages first, because the caller could not recover from a fault in the goroutine of Check.
+		err := tx.ForEach(func(_ []byte, b *bbolt.Bucket) error { return b.ForEach(func(_, _ []byte) error { return nil }) })
+		for problem := range tx.Check() {
+			err = fmt.Errorf("%s is corrupt: %w", path, problem)
+		}
+		return err
+	})
 }
 
 // CheckWAL fails if raft-wal would silently drop entries of the log in dir, whose files state lists. It performs the checks of

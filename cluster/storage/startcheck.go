@@ -145,6 +145,11 @@ func (o *Options) openFiles(tail *tailFS, r *diskSpace) (closeAll func() error, 
 			err = &StartError{err.Error(), remedyRejoin}
 		}
 	}()
+	for _, file := range o.databases() {
+		if err := checkPages(file); err != nil {
+			return nil, err
+		}
+	}
 	stable, err := raftboltdb.New(raftboltdb.Options{
 		Path: o.StableDB, BoltOptions: &bbolt.Options{Timeout: lockTimeout},
 	})
