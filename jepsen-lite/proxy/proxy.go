@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"cairn/client"
+	"cairn/event/frames"
 )
 
 // Filter returns the response to a request, normally from [Request.Send]. An error breaks the client's connection. ctx
@@ -124,7 +125,10 @@ func (r *Request) Send(ctx context.Context) (*Response, error) {
 	for _, values := range response.Header {
 		values[0] = r.proxy.addresses.Replace(values[0])
 	}
-	return &Response{[]byte(r.proxy.addresses.Replace(string(body))), response.StatusCode, response.Header}, nil
+	if response.Header.Get("Content-Type") != frames.MediaType { // frames have lengths, and pages name no node
+		body = []byte(r.proxy.addresses.Replace(string(body)))
+	}
+	return &Response{body, response.StatusCode, response.Header}, nil
 }
 
 // Unavailable returns the response of a node that has no leader.

@@ -19,6 +19,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/klauspost/compress/zstd"
+	"github.com/pierrec/lz4/v4"
 )
 
 // Files calls look with the content of each file, and again with the records of each table.
@@ -37,7 +38,7 @@ func Files(dir string, look func(path string, b []byte)) error {
 			case strings.HasSuffix(path, ".sst"):
 				b, err = records(b)
 				look(path, b)
-			case strings.Contains(path, ".seg") && len(b) > 64 && b[12] == 1:
+			case strings.Contains(path, ".seg") && len(b) > 64 && b[12] != 0:
 				b, err = frames(b)
 				look(path, b)
 			}
@@ -49,15 +50,50 @@ func Files(dir string, look func(path string, b []byte)) error {
 	})
 }
 
-// frames returns the events of a packed segment: Zstandard frames between its header and its table, whose
-// offset the header has.
-func frames(packed []byte) ([]byte, error) {
-	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
+// frames returns the decompressed blocks of a packed segment. log/packed.go describes the format.
+func frames(packed []byte) (all []byte, err error) {
+	const headerSize, withoutDictionary, withLZ4 = 64, 1, 3
+	number := func(at int) int { return int(binary.LittleEndian.Uint32(packed[at:])) }
+	codec, blockSize, size, table := packed[12], number(48), number(52)-headerSize, number(56)
+	if codec > withLZ4 {
+		return nil, fmt.Errorf("unknown codec %d", codec)
+	}
+	var parts [][]byte
+	for from, entry := headerSize, table; from < table; from, entry = number(entry), entry+8 {
+		if entry+4 > len(packed) || number(entry) < from || number(entry) > table {
+			return nil, errors.New("the block table is invalid")
+		}
+		parts = append(parts, packed[from:number(entry)])
+	}
+	options := []zstd.DOption{zstd.WithDecoderConcurrency(1)}
+	var dictionary []byte
+	if codec != withoutDictionary && len(parts) > 0 {
+		dictionary, parts = parts[0], parts[1:]
+		options = append(options, zstd.WithDecoderDictRaw(0, dictionary))
+	}
+	d, err := zstd.NewReader(nil, options...)
 	if err != nil {
 		return nil, err
 	}
 	defer d.Close()
-	return d.DecodeAll(packed[64:min(len(packed), int(binary.LittleEndian.Uint32(packed[56:])))], nil)
+	for _, part := range parts {
+		block := make([]byte, blockSize)
+		if codec == withLZ4 {
+			var n int
+			n, err = lz4.UncompressBlockWithDict(part, block, dictionary)
+			block = block[:max(n, 0)]
+		} else {
+			block, err = d.DecodeAll(part, block[:0])
+		}
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, block...)
+	}
+	if len(all) != size {
+		return nil, fmt.Errorf("the blocks have %d bytes instead of %d", len(all), size)
+	}
+	return all, nil
 }
 
 // records returns all keys and values of a table.
