@@ -95,14 +95,14 @@ func (c *Client) iterate(ctx context.Context, o ReadOptions, first func(*ReadOpt
 		events := *memory // events of the current page; the next page reuses the slice
 		defer func() { releaseEvents(memory, events) }()
 		var spare []byte // buffer for the next response
-		for second := false; err == nil; second = true {
+		for prefetches := false; err == nil; {
 			var a *response
 			if a, err = get(); err != nil {
 				break
 			}
 			open = a.more
 			asked, p, received := r, a.outline(r), time.Now()
-			fetchAhead := second && open == nil && p.Next != "" && (left <= 0 || left > largePage)
+			fetchAhead := prefetches && p.Next != "" && (left <= 0 || left > largePage)
 			if fetchAhead {
 				r, spare = p.nextLarge(left-largePage, spare), nil
 				get = sync.OnceValues(ask)
@@ -129,11 +129,12 @@ func (c *Client) iterate(ctx context.Context, o ReadOptions, first func(*ReadOpt
 					return
 				}
 			}
+			prefetches = a.header.Get("Content-Type") != frames.MediaType || !c.allowsLongRequests() || time.Since(received) >= c.fastPage
 			switch {
 			case p.Next == "":
 				return
 			case fetchAhead: // the next page is on its way
-			case a.header.Get("Content-Type") == frames.MediaType && c.allowsLongRequests() && time.Since(received) < c.fastPage:
+			case !prefetches:
 				r, spare, get = p.nextPages(left, spare), nil, ask
 			default:
 				if open != nil {

@@ -34,7 +34,6 @@ const (
 type sharing struct {
 	forReads  bool                       // this instance belongs to readSharing and carries reads
 	appending atomic.Int32               // appends in progress
-	http2     atomic.Bool                // the next connection uses HTTP/2, because one with HTTP/1.1 could not be opened
 	alone     atomic.Uint64              // number of calls sent as standalone requests
 	conn      atomic.Pointer[sharedConn] // latest connection, which may be opening or closed; nil if there has been none
 	lines     sync.Pool                  // pool of *queuedLine; not global, because a synctest bubble needs its own channels

@@ -114,7 +114,9 @@ func (s *sharedConn) run() {
 		again := s.c.cfg.MaxBackoff
 		if errors.Is(err, errUnsupported) {
 			again = sharedAgain
-			s.sharing.http2.Store(http1)
+			if s.sharing.forReads {
+				s.c.reading.http2.Store(http1)
+			}
 		}
 		s.sharing.avoid(s.node, again)
 		return
@@ -131,11 +133,11 @@ func (s *sharedConn) run() {
 	s.failAll(causeOf(s.wire, errors.Join(errNotShared, s.receiveReads())))
 }
 
-// prefersHTTP1 reports whether to use full-duplex HTTP/1.1, which passes each line through fewer goroutines than HTTP/2.
+// prefersHTTP1 reports whether to use full-duplex HTTP/1.1, which passes each read through fewer goroutines than HTTP/2.
 // TLS connections keep HTTP/2, because they often end at a proxy, and few proxies stream HTTP/1.1 in both directions.
 func (s *sharedConn) prefersHTTP1() bool {
 	ownTransports := s.c.cfg.Transport == nil && s.c.cfg.Streaming == nil
-	return ownTransports && !s.sharing.http2.Load() && !strings.HasPrefix(s.node, "https:")
+	return s.sharing.forReads && ownTransports && !s.c.reading.http2.Load() && !strings.HasPrefix(s.node, "https:")
 }
 
 // errUnsupported reports that a node, or a proxy in front of it, does not support shared connections.
@@ -170,8 +172,6 @@ func (s *sharedConn) connect(http1 bool) (io.ReadCloser, error) {
 	target, log := "/v1/append?on_error=continue", s.c.history.newest()
 	if s.sharing.forReads {
 		target, log = "/v1/reads", "" // each read line carries its own log ID
-	} else if http1 {
-		target += "&duplex=true"
 	}
 	req, err := s.request(target, log)
 	if err != nil {
@@ -199,7 +199,7 @@ func (s *sharedConn) connect(http1 bool) (io.ReadCloser, error) {
 	}
 	s.log, s.name = is, resp.Header.Get(headerNode)
 	s.readFrom(resp.Body)
-	if (s.sharing.forReads || http1) && !s.answersProbe() {
+	if s.sharing.forReads && !s.answersProbe() {
 		return nil, errors.Join(errUnsupported, resp.Body.Close())
 	}
 	return resp.Body, nil
@@ -209,7 +209,7 @@ func (s *sharedConn) connect(http1 bool) (io.ReadCloser, error) {
 // delays each line that it forwards over HTTP/1.1.
 const probeDelay = 190 * time.Millisecond
 
-// answersProbe reports whether an invalid line gets a prompt response in one of three tries. Receiving headers is not
+// answersProbe reports whether a no-op read gets a prompt response in one of three tries. Receiving headers is not
 // enough, because nginx passes them on immediately but then stops forwarding the request.
 func (s *sharedConn) answersProbe() bool {
 	for number := range uint64(3) {

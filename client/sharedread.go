@@ -36,6 +36,7 @@ const (
 type readSharing struct {
 	sharing
 	redirected atomic.Int32 // number of upcoming reads that bypass the shared connection
+	http2      atomic.Bool  // the next connection uses HTTP/2, because one with HTTP/1.1 could not be opened
 }
 
 // sharedReads returns the open connection for reads to a node. If there is none it returns nil, and opens one in

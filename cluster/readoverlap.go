@@ -8,6 +8,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// maxOverlapWait limits the wait for a voter, which no context can cancel. Overlapping a slower round would gain little.
+const maxOverlapWait = 50 * time.Millisecond
+
 // BeginRead starts a read index round without waiting for it, so that the caller can read the state meanwhile. The
 // caller must call confirmed once, and discard what it has read unless the result is true. BeginRead returns nil if
 // the caller must use ReadIndex instead: on a follower, while committed entries are unapplied, and under load, when
@@ -26,7 +29,7 @@ func (n *Node) BeginRead() (confirmed func() bool) {
 	}
 	others, needed := n.otherVoters()
 	voters, patience, expired := n.termCalls.fastest(others)
-	if needed == 0 || len(voters) != needed {
+	if needed == 0 || len(voters) != needed || patience > maxOverlapWait {
 		return nil
 	}
 	if !n.leads(v.term) || n.termCalls.overlapping.Swap(true) {

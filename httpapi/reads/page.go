@@ -115,7 +115,9 @@ func (l *listing) pages() error {
 	if l.binary {
 		media = request.MediaFrames
 	}
-	l.x.Header()["Content-Type"] = media
+	if l.x.Header()["Content-Type"] = media; l.morePages > 0 {
+		l.x.Stream(media)
+	}
 	if !inLine(l.x) && (l.form.Stops || l.x.NeedsLength()) {
 		l.part = math.MaxInt // buffer the whole page, so that a schema error can set the status and the length is known
 	}

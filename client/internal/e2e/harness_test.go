@@ -93,7 +93,7 @@ const (
 
 // decideLine returns the node's response to one line of an NDJSON append.
 func decideLine(s *memserver.Server, r *http.Request, line []byte) string {
-	one := httptest.NewRequest(r.Method, strings.TrimSuffix(r.URL.RequestURI(), "&duplex=true"), bytes.NewReader(line))
+	one := httptest.NewRequest(r.Method, r.URL.RequestURI(), bytes.NewReader(line))
 	one.Header, one.Host = r.Header, r.Host
 	return strings.TrimSpace(ask(s, one).Body.String())
 }
@@ -107,7 +107,6 @@ func meddle(s *memserver.Server, answer func(id string, decide func() string) st
 			return
 		}
 		control := http.NewResponseController(w)
-		_ = control.EnableFullDuplex()
 		_, at := s.Machine.Applied()
 		w.Header().Set(headerLog, s.Machine.LogID())
 		w.Header().Set(headerPosition, fmt.Sprint(at))
@@ -121,11 +120,6 @@ func meddle(s *memserver.Server, answer func(id string, decide func() string) st
 			}
 			if err := json.Unmarshal(lines.Bytes(), &line); err != nil {
 				panic(err)
-			}
-			if len(line.Events) == 0 { // the probe of a new connection
-				fmt.Fprintln(w, decideLine(s, r, lines.Bytes()))
-				_ = control.Flush()
-				continue
 			}
 			text := answer(line.Events[0].ID, func() string { return decideLine(s, r, lines.Bytes()) })
 			if line.Request != nil && strings.HasPrefix(text, `{"type"`) { // a response that the test fabricated
