@@ -42,6 +42,9 @@ func offsetOf(date, now time.Time) time.Duration {
 		if l := (limit{in: date.Sub(now.Truncate(precision))}); l.isRound() {
 			return l.in
 		}
+		if date.Equal(date.Truncate(time.Minute)) {
+			break // a fixed date would match one in 1,000 workflow times once they are truncated to milliseconds
+		}
 	}
 	return 0
 }
