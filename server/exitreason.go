@@ -89,8 +89,10 @@ func refetch(data, node string, expect int) error {
 			return fmt.Errorf("%s exists already, so the node was corrupt or has diverged before and does not download its data again: find out why, move both directories elsewhere, and start the node with an empty data directory", aside)
 		}
 	}
-	err := os.Rename(data, beside)
-	if err != nil { // the directory may be a mount point, or its parent may not be writable
+	// Renaming a symbolic link would leave the data where no erasure looks for it. A rename fails if the directory is a
+	// mount point, or its parent is not writable.
+	info, err := os.Lstat(filepath.Clean(data))
+	if err != nil || !info.IsDir() || os.Rename(data, beside) != nil {
 		err = moveWithin(data, within)
 	}
 	if err != nil {

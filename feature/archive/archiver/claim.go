@@ -14,7 +14,7 @@ func copyDetector(dir *datadir.Dir, period time.Duration) func(archive.Claim) bo
 	last, started := dir.Archive(), time.Now()
 	host, _ := os.Hostname() // the serial number alone still detects older copies
 	return func(c archive.Claim) bool {
-		outdated := last.Claim > 0 && c.Serial > last.Claim
+		outdated := c.Serial > last.Claim && (last.Claim > 0 || c.Host != host) // release 0.6 stores no serial number
 		// Either the node has moved after a crash, or the original is running and will soon renew its claim.
 		undecided := last.Running && c.Host != host && time.Since(started) < 2*period
 		return outdated || undecided || dir.IsCopyOf(c.Path)
