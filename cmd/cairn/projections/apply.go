@@ -59,7 +59,7 @@ release does not apply, such as an existing group's start, is listed as kept.`,
 	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan and change nothing")
 	flags.BoolVar(&f.exitCode, "exit-code", false, "with --dry-run, exit with 4 if there are changes")
 	flags.BoolVar(&f.yes, "yes", false, "don't ask for confirmation")
-	flags.StringSliceVar(&f.dropDeleted, "drop-deleted", nil, "let a change drop deleted events from the totals of this `projection`")
+	flags.StringSliceVar(&f.dropDeleted, "drop-deleted", nil, "let a change drop deleted events from the totals of this `projection`; repeatable")
 	cli.RequireValues(flags, "file")
 	return cmd
 }
