@@ -60,7 +60,9 @@ func TestRepair_EveryKindOfFile(t *testing.T) {
 			for _, how := range damage.Kinds() {
 				if sampled() {
 					t.Run(fmt.Sprint(nodes, " nodes/", how, "/", strings.ReplaceAll(kind, "/", ":")), func(t *testing.T) {
-						t.Parallel()
+						if nodes == 1 { // several clusters in one starved process time out in their TLS handshakes
+							t.Parallel()
+						}
 						damageFile(t, nodes, kind, how)
 					})
 				}
