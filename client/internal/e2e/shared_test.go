@@ -324,7 +324,8 @@ func TestShared_ContextDone(t *testing.T) {
 	}
 }
 
-// An append without a response is retried as a separate request. The connection stays open, because other lines get responses.
+// An append without a response is retried as a separate request. The client then replaces the connection, because a load
+// balancer may have a healthier node. Only the append that triggers the new connection is also sent separately.
 func TestShared_OneUnanswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := memserver.Open(t, nil)
@@ -347,7 +348,7 @@ func TestShared_OneUnanswered(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := <-lost; err != nil || alone(f) != 1 || connections(f) != 1 || len(idsOf(f, "a")) != 5 {
+		if err := <-lost; err != nil || alone(f) != 2 || connections(f) != 2 || len(idsOf(f, "a")) != 5 {
 			t.Errorf("%v, %d appends as requests of their own, %d connections, events %q", err, alone(f), connections(f), idsOf(f, "a"))
 		}
 	})
