@@ -87,11 +87,11 @@ func filesOf(n *lab.Node, pattern string) []string {
 	return paths
 }
 
-// withDictionary returns the segments whose header names the codec that has a dictionary.
+// withDictionary returns the segments whose header names a codec that has a dictionary.
 func withDictionary(n *lab.Node) []string {
 	return slices.DeleteFunc(filesOf(n, "log/*.seg"), func(path string) bool {
 		b, err := os.ReadFile(path)
-		return err != nil || len(b) < 64 || b[12] != 2
+		return err != nil || len(b) < 64 || b[12] < 2
 	})
 }
 
