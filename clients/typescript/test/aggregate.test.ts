@@ -74,14 +74,16 @@ test("a decision reflects changes that its first read missed", async (t) => {
   for (const [i, [expected, change, ifStale]] of cases.entries()) {
     const { cairn, proxy, node } = await proxied(t, direct);
     const { last_position } = await cairn.append(`s-${i}`, numbered(1, 2));
-    await cairn.load(transcripts().cached, { streams: ["other"] }); // a first basis enables local reads
+    // A first basis enables local reads. The node may have appended a system event since last_position.
+    const { position } = await cairn.load(transcripts().cached, { streams: ["other"] });
+    assert.ok(position >= last_position);
     proxy.reads.length = 0;
     proxy.stale = await fetch(`${node}/v1/streams/s-${i}/events?consistency=local`);
     await change(`s-${i}`);
     const decide = (state: unknown[]) => (ifStale && state.length < 3 ? ifStale() : copy(state));
     const { state, appended } = await cairn.decide({ streams: [`s-${i}`], begin: [], fold, decide });
     assert.deepEqual([state, appended?.version], [expected, i + 1]);
-    assert.match(proxy.reads[0] ?? "", new RegExp(`min_position=${last_position}%40.*consistency=local`));
+    assert.match(proxy.reads[0] ?? "", new RegExp(`min_position=${position}%40.*consistency=local`));
     assert.equal(proxy.reads.length === 1, i === 0);
   }
 });
