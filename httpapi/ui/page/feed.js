@@ -45,10 +45,11 @@ export class Feed {
       return { ...(await this.newest(room)), reset };
     }
     const last = events.at(-1);
-    const gap = this.#known > 0 && more && last !== undefined;
+    const gap = this.#known > 0 && more && last !== undefined && last.position > this.#known;
     const passed = gap ? (Object.keys(this.filter).length > 0 ? 1 : last.position - this.#known - 1) : 0;
+    const unseen = events.filter((event) => event.position > this.#known); // another call may have overtaken this one
     this.#known = Math.max(position, events[0]?.position ?? 0);
-    return { events, passed, reset };
+    return { events: unseen, passed, reset };
   }
 
   /** The newest position that is known, and its log. */
