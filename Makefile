@@ -103,8 +103,9 @@ modules: test-programs ## test the separate Go modules, including the examples a
 # The race detector clears the shadow memory of a large allocation by remapping it, which is slower than overwriting it.
 race soak: export TEST_PART := all
 race: export GORACE ?= clear_shadow_mmap_threshold=67108864
+# Under the detector, tests are bound by the CPU. Too many clusters at once would time out in their TLS handshakes.
 race: test-programs ## run the core packages under the race detector
-	@CGO_ENABLED=1 scripts/test.sh -race -tags pebblegozstd -short -skip '$(NO_RACE)' $(TESTFLAGS) $(RACE)
+	@CGO_ENABLED=1 scripts/test.sh -race -tags pebblegozstd -p $$(getconf _NPROCESSORS_ONLN) -parallel 3 -short -skip '$(NO_RACE)' $(TESTFLAGS) $(RACE)
 
 # The sources are the routes in httpapi/, their types, and the commands' flags. The order matters, because later steps
 # read the output of earlier ones.
