@@ -64,7 +64,7 @@ type RolledBackError struct {
 }
 
 func (e *RolledBackError) Error() string {
-	return fmt.Sprintf("the data directory was rolled back: %s; this node has no vote any more and rejoins as a new server, %s", e.Why, e.Server)
+	return fmt.Sprintf("the data directory was rolled back: %s; this node no longer votes and rejoins as a new server, %s", e.Why, e.Server)
 }
 
 // handshakes is the in-memory state of the rollback detection handshakes with other servers. Config.Memory holds the

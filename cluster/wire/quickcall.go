@@ -2,12 +2,14 @@ package wire
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"sync"
 	"time"
 )
@@ -33,7 +35,10 @@ const (
 // isQuick reports whether the named RPC uses the compact binary protocol instead of HTTP.
 func isQuick(name string) bool { return name == CallTerm || name == CallReadIndex }
 
-var errNotQuick = errors.New("the other node takes calls only over HTTP")
+var (
+	errNotQuick = errors.New("the other node accepts calls only over HTTP")
+	errLate     = errors.New("no response before the deadline") // no byte of it has been read, so the connection is still usable
+)
 
 // quickConn is a connection that uses the compact binary RPC protocol. It is not safe for concurrent use.
 type quickConn struct {
@@ -52,6 +57,11 @@ func (c *quickConn) send(first string, second []byte) error {
 }
 
 func (c *quickConn) receive() (first string, second []byte, err error) {
+	if _, err := c.r.Peek(1); errors.Is(err, os.ErrDeadlineExceeded) {
+		return "", nil, errLate
+	} else if err != nil {
+		return "", nil, err
+	}
 	b, err := c.field()
 	if err == nil {
 		second, err = c.field()
@@ -96,6 +106,9 @@ func (c *callServer) serveQuick(ctx context.Context, control *http.ResponseContr
 
 // quickClient sends RPCs with the compact binary protocol. Two idle connections per node are enough: one for the
 // sequential read index rounds, and one for Client.Begin.
+//
+// Callers give up within milliseconds, and a new connection would make a slow peer slower. So a dial or an RPC that its
+// caller has abandoned finishes on a goroutine, which pools the connection. Closing the connection ends that goroutine.
 type quickClient struct {
 	dial func(ctx context.Context, addr string) (net.Conn, error)
 
@@ -112,7 +125,7 @@ func newQuickClient(dial func(ctx context.Context, addr string) (net.Conn, error
 func (q *quickClient) call(ctx context.Context, addr, name string, body []byte) ([]byte, error) {
 	c, older := q.take(addr)
 	if c != nil {
-		answer, err := q.exchange(ctx, addr, c, false, name, body)
+		answer, err := q.exchange(ctx, addr, c, name, body)
 		if _, answered := errors.AsType[*PeerError](err); err == nil || answered || ctx.Err() != nil {
 			return answer, err
 		}
@@ -121,37 +134,92 @@ func (q *quickClient) call(ctx context.Context, addr, name string, body []byte) 
 	if older {
 		return nil, errNotQuick
 	}
-	conn, err := q.dial(ctx, addr)
-	if err != nil {
-		return nil, &NotSentError{err}
-	}
-	answer, err := q.exchange(ctx, addr, &quickConn{conn, bufio.NewReaderSize(conn, 1<<10)}, true, name, body)
+	c, err := q.open(ctx, addr)
 	if errors.Is(err, errNotQuick) {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		q.older[addr] = time.Now().Add(idleTimeout) // try again later, when the peer may run a newer release
+		return nil, err
 	}
-	return answer, err
+	if err != nil {
+		return nil, &NotSentError{err}
+	}
+	return q.exchange(ctx, addr, c, name, body)
 }
 
-// exchange performs one RPC on c, and returns c to the pool if it is still usable.
-func (q *quickClient) exchange(ctx context.Context, addr string, c *quickConn, fresh bool, name string, body []byte) (answer []byte, err error) {
-	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
-	if fresh {
-		err = c.leaveHTTP()
+// open returns a new connection to addr.
+func (q *quickClient) open(ctx context.Context, addr string) (*quickConn, error) {
+	opened, failed := make(chan *quickConn), make(chan error, 1)
+	go func() {
+		conn, err := q.dial(context.WithoutCancel(ctx), addr)
+		if err != nil {
+			failed <- err
+			return
+		}
+		c := &quickConn{conn, bufio.NewReaderSize(conn, 1<<10)}
+		if err := cmp.Or(c.SetDeadline(time.Now().Add(peerTimeout)), c.leaveHTTP(), c.SetDeadline(time.Time{})); err != nil {
+			_ = c.Close()
+			failed <- err
+			return
+		}
+		select {
+		case opened <- c:
+		case <-ctx.Done():
+			q.keep(addr, c)
+		}
+	}()
+	select {
+	case c := <-opened:
+		return c, nil
+	case err := <-failed:
+		return nil, err
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
 	}
+}
+
+// discard reads the response to an abandoned RPC, which no other caller may receive, and then pools c.
+func (q *quickClient) discard(addr string, c *quickConn) {
+	err := c.SetReadDeadline(time.Now().Add(helloTimeout))
 	if err == nil {
-		err = c.send(name, body)
+		_, _, err = c.receive()
 	}
-	var code string
-	if err == nil {
-		code, answer, err = c.receive()
-	}
-	if open := stop(); open && err == nil {
+	q.release(addr, c, err)
+}
+
+// release pools c if err is nil, and closes it otherwise.
+func (q *quickClient) release(addr string, c *quickConn, err error) {
+	if err == nil && c.SetReadDeadline(time.Time{}) == nil {
 		q.keep(addr, c)
 	} else {
 		_ = c.Close()
 	}
+}
+
+// settle disposes of c after an RPC that ended with err.
+func (q *quickClient) settle(addr string, c *quickConn, err error) {
+	if errors.Is(err, errLate) {
+		go q.discard(addr, c)
+	} else {
+		q.release(addr, c, err)
+	}
+}
+
+// exchange performs one RPC on c, and returns c to the pool if it is still usable.
+func (q *quickClient) exchange(ctx context.Context, addr string, c *quickConn, name string, body []byte) (answer []byte, err error) {
+	interrupted := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		_ = c.SetReadDeadline(time.Now()) // fails only if c is closed, which also ends the read
+		close(interrupted)
+	})
+	var code string
+	if err = c.send(name, body); err == nil { // an idle connection has room for a request, so this does not block
+		code, answer, err = c.receive()
+	}
+	if !stop() {
+		<-interrupted // the deadline must not hit the next user of c
+	}
+	q.settle(addr, c, err)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return nil, fmt.Errorf("call %s of %s: %w", name, addr, context.Cause(ctx))
@@ -180,16 +248,16 @@ func (p *Client) Begin(addr, name string, body []byte, limit time.Duration) (wai
 	if c == nil {
 		return nil
 	}
-	sendErr := c.send(name, body) // an idle connection has room for a request, so this does not block
-	return func() []byte {
-		if sendErr == nil && c.SetReadDeadline(time.Now().Add(limit)) == nil {
-			if code, response, err := c.receive(); err == nil && code == "" && c.SetReadDeadline(time.Time{}) == nil {
-				q.keep(addr, c)
-				return response
-			}
+	sendErr := c.send(name, body)
+	return func() (response []byte) {
+		code, err := "", cmp.Or(sendErr, c.SetReadDeadline(time.Now().Add(limit)))
+		if err == nil {
+			code, response, err = c.receive()
 		}
-		_ = c.Close()
-		return nil
+		if q.settle(addr, c, err); err != nil || code != "" {
+			return nil
+		}
+		return response
 	}
 }
 

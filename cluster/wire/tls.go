@@ -113,6 +113,9 @@ func (n *tcpNetwork) dialTLS(ctx context.Context, raw net.Conn, k *key) (net.Con
 		c.ServerName = k.Name + byNodeCA
 	}
 	c.GetClientCertificate = func(asked *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		if err := raw.SetDeadline(time.Now().Add(helloFinish)); err != nil { // the peer has responded
+			return nil, err
+		}
 		if shown != nil && asked.SupportsCertificate(&k.own.cert) != nil {
 			return shown, nil
 		}
@@ -148,7 +151,7 @@ func (n *tcpNetwork) acceptTLS(ctx context.Context, raw net.Conn) (net.Conn, *ke
 		if shown != nil && "."+demands == byNodeCA {
 			c.Certificates[0] = *shown
 		}
-		return c, nil
+		return c, raw.SetDeadline(time.Now().Add(helloFinish))
 	}})
 	if err := conn.HandshakeContext(ctx); err != nil {
 		return nil, nil, nil, fmt.Errorf("encrypt: %w", err)

@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	helloTimeout = 3 * time.Second // time that each side allows for the connection handshake
+	helloTimeout = 3 * time.Second // time that each side waits for the peer's first message of a handshake
+	helloFinish  = 8 * time.Second // time for the rest of a TLS handshake, which an overloaded peer should not have to repeat
 	dialTimeout  = 2 * time.Second // time allowed to establish a TCP connection
 	raftPool     = 3               // idle Raft connections kept to each node
 	maxHellos    = 128             // maximum concurrent incoming handshakes
@@ -40,6 +41,7 @@ type tcpNetwork struct {
 	certificates *certificates
 	idle         time.Duration // progress timeout of Raft connections: moveTimeout, except in tests
 	hellos       chan struct{} // semaphore that limits concurrent incoming handshakes
+	dials        dialLimit
 	closed       chan struct{}
 	running      sync.WaitGroup
 
@@ -309,6 +311,11 @@ func (n *tcpNetwork) Reach(ctx context.Context, addr string) error {
 }
 
 func (n *tcpNetwork) dialPeer(ctx context.Context, addr string) (net.Conn, error) {
+	release, err := n.dials.acquire(addr, n.closed)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	return n.dial(ctx, addr, "", connPeer, dialTimeout)
 }
 
