@@ -191,8 +191,8 @@ func (out *answer) refused(p *client.Problem) {
 	}
 }
 
-// answerConflict lists the events that caused a conflict: those after the stream versions in seen, and those after
-// looked that match tagged.
+// answerConflict lists the events that the agent missed and that made its append conflict: those after the stream versions in seen, and
+// those that match the query tagged and follow looked, the position of its last read.
 func (b *toolset) answerConflict(ctx context.Context, seen map[string]uint64, tagged event.Query, looked logPosition) (*answer, error) {
 	position, log, err := b.c.Position(ctx)
 	if err != nil {
@@ -205,7 +205,7 @@ func (b *toolset) answerConflict(ctx context.Context, seen map[string]uint64, ta
 			return nil
 		}
 		news = append(news, p.Events...)
-		if p.Next != "" && len(p.Events) > 0 { // looked_at must not advance past this page
+		if p.Next != "" && len(p.Events) > 0 { // more pages follow, so the position reported to the agent must not skip them
 			now.position = min(now.position, p.Events[len(p.Events)-1].Position)
 		}
 		return err

@@ -301,5 +301,5 @@ func (b *toolset) follow(ctx context.Context, filter event.Filter, looked *logPo
 	return nil
 }
 
-// looked adds the looked_at position, which the agent passes to its next append or read.
+// looked adds the log position of this read (looked_at) to the result. The agent passes it to its next append or read.
 func (a *answer) looked(at logPosition) { a.printf("looked_at: %s", at) }

@@ -53,7 +53,7 @@ func (l *leases) extend(d *client.Delivery) {
 	})
 }
 
-// again restarts the maxLease timer of d if its lease is being renewed.
+// again lets the lease of d be renewed for another maxLease, if it is still being renewed.
 func (l *leases) again(d *client.Delivery) {
 	if l == nil {
 		return

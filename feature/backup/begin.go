@@ -27,7 +27,7 @@ type BeginOptions struct {
 
 	SegmentSize int64 // segment size in bytes; 0 means 64 MiB
 
-	// Own is as in RestoreOptions.
+	// Own changes the owner of a path to the user that will run the node; see RestoreOptions.Own.
 	Own func(path string) error
 }
 
@@ -85,7 +85,6 @@ func Begin(ctx context.Context, o BeginOptions, events iter.Seq2[Past, error]) (
 	return &b.done, nil
 }
 
-// begin holds the state of one call of Begin.
 type begin struct {
 	segmentSize int64
 	machine     *fsm.Machine
@@ -97,7 +96,7 @@ type begin struct {
 	lines   []int // input line number of each pending event
 	size    int   // size of the pending commands in bytes
 
-	commands [][]byte // encoded commands for the next entry, all with the timestamp in last
+	commands [][]byte // encoded commands for the next Raft entry, which all have the timestamp b.last
 }
 
 // fill applies all events. Closing the machine makes them durable.

@@ -96,7 +96,7 @@ func (c *Checked) Files() (files []string) {
 	return files
 }
 
-// describe fills in the fields that come from the manifest and the survey.
+// describe fills in the fields that come from the backup's manifest and from the list of logs in its location.
 func (c *Checked) describe(r *restore) {
 	c.Log, c.Position, c.Taken = r.manifest.Log, r.manifest.Position, r.manifest.Taken
 	for _, s := range r.manifest.Segments {

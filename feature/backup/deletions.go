@@ -23,12 +23,12 @@ type deletions struct {
 	last     uint64                           // position of the last restored event
 	then     *projection.Catalog              // the projection definitions at the restore point
 	all      map[uint64]*event.StreamsDeleted // by position
-	released map[uint64]uint64                // position of a deletion → position of the event that released it
+	released map[uint64]uint64                // position of a deletion → position of the event that permitted wiping its payloads
 	releases []release
-	ended    map[string]end // streams that lose restored events to a released deletion after the restore point
+	ended    map[string]end // streams whose restored events stay deleted, because a later deletion may have wiped them
 }
 
-// end identifies the last released deletion that affects a stream's restored events.
+// end identifies the last deletion that may have wiped the payloads of a stream's restored events from the backup.
 type end struct {
 	at    uint64
 	whole bool // all restored events of the stream are deleted
@@ -38,10 +38,10 @@ type end struct {
 type release struct {
 	at     uint64
 	events *positions.Set
-	then   *projection.Catalog // the projection definitions at the release, for which the events' extracts were made
+	then   *projection.Catalog // the projection definitions at that position, which determined the payload fields that were kept
 }
 
-// readDeletions collects the deletions and releases from the system events in own. last is the last restored position.
+// readDeletions collects the deletions, and the permissions to wipe their payloads, from the system events in own. last is the restore point.
 func readDeletions(own []event.Event, last uint64) (*deletions, error) {
 	d := &deletions{last: last, all: map[uint64]*event.StreamsDeleted{}, released: map[uint64]uint64{}, ended: map[string]end{}}
 	definitions := fsm.NewDefinitions()
@@ -92,7 +92,7 @@ func (d *deletions) later() []uint64 {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(d.all)), func(at uint64) bool { return at <= d.last })
 }
 
-// release records the restored events whose payloads the release event e frees for removal.
+// release handles an event e that permits wiping deleted payloads, by recording which of the restored events it affects.
 func (d *deletions) release(e *event.Event, now *projection.Catalog) error {
 	body, err := event.DecodeRelease(e)
 	if err != nil {
@@ -124,8 +124,8 @@ func (d *deletions) restored(s *event.DeletedStream) (version uint64, events []u
 	return s.Through - uint64(len(all)-n), all[:n], err
 }
 
-// isGone reports whether e's payload was released by a deletion or is otherwise missing. If a projection at the restore
-// point applied e but cannot apply it again, isGone returns an *UncoveredError or, with WithoutLost, records e as lost.
+// isGone reports whether e must be restored without its payload, because a deletion has wiped it or it is otherwise missing. If a
+// projection cannot be rebuilt without that payload, isGone returns an *UncoveredError or, with WithoutLost, records e as lost.
 func (c *copying) isGone(e *event.Event) (gone bool, err error) {
 	d, uncovered := c.removed, ""
 	i := slices.IndexFunc(d.releases, func(r release) bool { return r.events.Has(e.Position) })
@@ -175,8 +175,7 @@ func (e *UncoveredError) Error() string {
 		"Their data is gone, so its rows cannot be rebuilt", e.Projection, e.Stream)
 }
 
-// appendDeletions appends to the new log the deletions and releases from after the restore point that must remain in
-// effect.
+// appendDeletions repeats in the new log the deletions after the restore point that cannot be undone, because their data may be wiped.
 func (c *copying) appendDeletions(history event.History) error {
 	d, free := c.removed, []uint64(nil)
 	for at, by := range d.released {
@@ -193,8 +192,7 @@ func (c *copying) appendDeletions(history event.History) error {
 			if err != nil {
 				return err
 			}
-			// Keep an unreleased deletion if a released one follows it, because only a prefix of a stream can be
-			// deleted.
+			// Also repeat the deletions that precede the last irreversible one, because only a prefix of a stream can be deleted.
 			if last := d.ended[s.Stream]; len(events) > 0 && at <= last.at {
 				body.Streams = append(body.Streams, event.DeletedStream{
 					Stream: s.Stream, Through: version, Whole: at == last.at && last.whole, Positions: event.DeletedPositions(events),
@@ -206,7 +204,7 @@ func (c *copying) appendDeletions(history event.History) error {
 		}
 		needs := uint32(event.ClusterVersionDeletions)
 		if slices.ContainsFunc(body.Streams, func(s event.DeletedStream) bool { return !s.Whole }) {
-			needs = event.ClusterVersionRestoredDeletions // a partial deletion may cover every restored version of the stream
+			needs = event.ClusterVersionRestoredDeletions // older releases mishandle a truncation that leaves a stream empty
 		}
 		if err := c.raise(needs); err != nil {
 			return err

@@ -72,7 +72,7 @@ func (r *restore) addErasures() error {
 		}
 	}
 	of := event.History{Log: r.ErasuresLog}
-	before := uint64(math.MaxUint64) // an erasure without a log ID that precedes this position belongs to the same log as the one after it
+	before := uint64(math.MaxUint64) // before this position, an erasure without a log ID takes that of the next erasure
 	for i, e := range slices.Backward(r.Erasures) {
 		if !event.IsErasure(&e) {
 			continue
@@ -109,8 +109,8 @@ func (r *restore) addErasures() error {
 // ErrUnnamedErasures means that an erasure does not identify its log and RestoreOptions.ErasuresLog is empty.
 var ErrUnnamedErasures = errors.New("the log must be given")
 
-// appendErasures appends erasure events for the payloads that the restore omitted or found missing, except those
-// already covered by a released erasure among the restored events.
+// appendErasures records in the new log that the payloads which the restore omitted or found missing are erased. It skips those for which
+// the restored events already record both the erasure and the permission to wipe them.
 func (c *copying) appendErasures(history event.History) error {
 	released, _ := c.restoredErasures.Released()
 	positions := slices.DeleteFunc(c.erased.Positions(), func(p uint64) bool { return p > c.last || c.restoredErasures.ErasedBy(p, released) })

@@ -63,7 +63,7 @@ func (r *restore) readKin(ctx context.Context) error {
 	return nil
 }
 
-// noteErased records an erasure from a later log, limited to the positions up to common, which both logs share.
+// noteErased records an erasure made in a successor of the backup's log. It applies only up to common, the last position that both share.
 func (r *restore) noteErased(e event.Event, common uint64) error {
 	body, err := event.DecodeErasure(&e)
 	if err != nil {

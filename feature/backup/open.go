@@ -55,7 +55,7 @@ func (o *RestoreOptions) Find(ctx context.Context, place, name string) (err erro
 	return o.choose(ctx, s, name)
 }
 
-// choose implements Find for an existing survey. FromFS must be the file system that holds the manual backup, if any.
+// choose implements Find, given the list s of the logs in the location. FromFS must hold the manual backup, if there is one.
 func (o *RestoreOptions) choose(ctx context.Context, s *archive.Survey, name string) (err error) {
 	if o.chosen, err = s.Choose(ctx, archive.Wish{Name: name, Time: o.Time, Position: o.Position, Log: o.PositionLog}); err != nil {
 		return err

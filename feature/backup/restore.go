@@ -102,8 +102,7 @@ type Restored struct {
 	// Deleted is the number of streams whose events were deleted after the restore point but stay deleted, because the
 	// backup no longer has their data.
 	Deleted int `json:"deleted_streams,omitzero"`
-	// Lost is the number of events marked as erased because their payloads are missing and projections cannot apply
-	// them again. See WithoutLost.
+	// Lost is the number of events that the restore marked as erased because their payloads are missing. See WithoutLost.
 	Lost int `json:"deleted_data,omitzero"`
 	// VoidTokens is true if the old log had access tokens and they are invalid in the new one.
 	VoidTokens bool `json:"void_tokens,omitzero"`
@@ -123,7 +122,6 @@ type Restored struct {
 	Damaged []Finding `json:"damaged,omitempty"`
 }
 
-// restore holds the state of one call of Restore.
 type restore struct {
 	RestoreOptions
 	manifest *Manifest
@@ -144,19 +142,19 @@ type restore struct {
 	erasedLater     []event.Event     // erasures from later logs, limited to the positions shared with the backup
 	revoked         revocations       // token revocations after the restore point
 	bannedElsewhere []event.UserAdded // users that later logs both added and revoked
-	stillRevoked    int               // reported as Restored.Revoked
-	rivals          []string          // reported as Restored.Rivals
-	unseen          error             // reported as Restored.Unseen
-	wipedBy         string            // reported as UncoveredError.WipedBy
+	stillRevoked    int               // number of tokens that were revoked after the restore point and stay revoked
+	rivals          []string          // directories of logs that ran concurrently with this one, and are ignored
+	unseen          error             // why the other logs in the location could not be read
+	wipedBy         string            // ID of another log that erased data in this archive; see UncoveredError
 
 	log                        []event.Event     // the backup's $log events
 	history                    event.History     // ID and ancestors of the backup's log
-	historyLost                bool              // reported as Restored.HistoryLost
+	historyLost                bool              // corruption hides where the backup's log diverged from its ancestors
 	erased                     *removed.Erasures // all known erasures
 	restoredErasures           *removed.Erasures // erasures in the restored events
 	erasures                   uint64            // version of stream '$erasures' in the restored events
 	removed                    *deletions
-	foreign, deleted, lostData int  // reported as Restored.Foreign, Deleted and Lost
+	foreign, deleted, lostData int  // counters for the result; see Restored.Foreign, Deleted and Lost
 	tokens                     bool // there are tokens in the restored events
 
 	frames   uint64 // number of frames written, which is also the last frame's Raft index

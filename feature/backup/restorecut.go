@@ -38,7 +38,7 @@ func (r *restore) findCut() error {
 	if _, err := r.endIn(s); err != nil || r.last > 0 {
 		return err
 	}
-	return errCopyEvents // the fallback path reports that there is nothing to restore
+	return errCopyEvents // the slower event-by-event restore then reports that there is nothing to restore
 }
 
 // checkLater verifies the events after the restore point, and returns errCopyEvents if they affect the restored events.
@@ -128,7 +128,7 @@ func (r *restore) cutLog(dir string, s Segment) (last eventlog.Frame, err error)
 		case e.Erased:
 			shorter.AddErased(p.Record)
 		case shorter.Add(e, p.Record.Salt) != eventlog.Leaf(p.Record.Header):
-			return errCopyEvents // the fallback path reports that this release is too old to re-encode the event
+			return errCopyEvents // the event-by-event restore then reports that this release is too old to re-encode the event
 		}
 		if p.Record.Event.Position == r.last {
 			return errEnough

@@ -131,7 +131,7 @@ func (r *restore) begin(images *snapshot.Images, index uint64) (uint64, error) {
 	r.tokens = len(m.Access().Callers()) > 0
 	released, _ := m.Erasures().Released()
 	switch {
-	case m.Erasures().Newest() > released: // projections may still need payloads that the files lack
+	case m.Erasures().Newest() > released: // an erasure is unfinished, so projections may still need payloads that the files lack
 		err = errCopyEvents
 	case r.NodeID != "" && m.Removed(r.NodeID):
 		err = fmt.Errorf("node %s was removed from the cluster: choose another id", r.NodeID)

@@ -42,8 +42,7 @@ func (r *restore) checkSpace(context.Context) error {
 	return snapshot.CheckSpace(r.FS, r.Data, needed)
 }
 
-// copyEvents copies frame by frame. The headers stay identical, and so does the Merkle tree. Raft's
-// indexes start again at 1.
+// copyEvents copies the events to the new log. Their headers stay identical, and so does the Merkle tree. Raft indexes restart at 1.
 func (r *restore) copyEvents(ctx context.Context, to *eventlog.Log) error {
 	c := copying{restore: r, to: to, lastTime: r.lastTime}
 	for _, s := range r.manifest.Segments {
@@ -57,7 +56,7 @@ func (r *restore) copyEvents(ctx context.Context, to *eventlog.Log) error {
 			}
 			return failed == nil && r.position < r.last
 		})
-		// Keep the backup's segment boundaries, so that the new log's archive can borrow the old log's segments.
+		// Keep the backup's segment boundaries, so that the new log's archive can refer to the old log's files instead of uploading copies.
 		if err = errors.Join(failed, err); err == nil && s.Last < r.last {
 			err = to.Succeed(eventlog.LogID(uuid.MustParse(r.id)))
 		}
@@ -71,21 +70,20 @@ func (r *restore) copyEvents(ctx context.Context, to *eventlog.Log) error {
 	return c.appendExtracts(ctx)
 }
 
-// copying is the state of copyEvents.
 type copying struct {
 	*restore
 	to       *eventlog.Log
 	frame    eventlog.FrameBuilder
 	lastTime int64 // time of the last event written
-	// lost lists additional positions to mark as erased: events whose payloads are missing although projections need
-	// them, and events that contain extracts of erased events.
+	// lost lists additional positions to mark as erased: events whose payloads are missing although projections need them, and events that
+	// contain fields copied from erased events.
 	lost []uint64
 	// clusterVersion is the new log's cluster version, and logVersion is the stream version of $log.
 	clusterVersion uint32
 	logVersion     uint64
-	// deletions and extracts are the stream versions of $deletions and $extracts. lacksExtracts indicates that some
-	// extracts are missing from the restored events, because they were batched with an erased event's extract or
-	// written after the restore point.
+	// deletions and extracts are the stream versions of $deletions and $extracts, which keeps the fields of deleted events that projections
+	// need. lacksExtracts is true if some of those fields are missing from the restored events, because they were stored together with
+	// erased data or after the restore point.
 	deletions, extracts uint64
 	lacksExtracts       bool
 	access              uint64 // version of stream '$access'
@@ -174,9 +172,9 @@ func (c *copying) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// In a recovered log, the events between the last common position and the recovery event may not have been
-	// committed. If the restore point is among them, the log still has its previous ID there, and the history relates
-	// that ID to the backup's. If the history is corrupt, only the first event is known to be shared.
+	// Find the last position that the new log certainly shares with the backup's. That can precede the restore point, because 'cairn
+	// recover' keeps possibly uncommitted events, which still carry the previous log ID. If the record of earlier log IDs is corrupt, only
+	// the first event is known to be shared.
 	common := min(c.last, c.history.Common(event.History{Log: id}))
 	if common == 0 {
 		common, c.historyLost = 1, true

@@ -58,7 +58,7 @@ func (r *restore) findEnd(ctx context.Context) error {
 // lacks. It also returns the time up to which the backup is known to be complete. A clean shutdown proves nothing,
 // because the cluster may have restarted without its archive.
 func (r *restore) openEnd() (until int64, open bool) {
-	// A successor log's first event does not show how long the earlier log kept running.
+	// A later event normally proves that nothing is missing, but not if it records a restore, which may itself have lost events.
 	replaced := slices.ContainsFunc(r.log, func(e event.Event) bool { return e.Position == r.last+1 && e.Type == event.TypeLogRestored })
 	if r.wanted == r.last || r.last < r.manifest.Position && !replaced {
 		return 0, false
@@ -80,8 +80,7 @@ func unreadable(err error) error {
 	return fmt.Errorf("the backup can't be read at the moment, which does not mean that it is damaged: %w", err)
 }
 
-// explain replaces a corruption error in an archive's assembled final segment with the error of the underlying archived
-// file.
+// explain makes a corruption error name the archived file at fault, if s is the last segment, which is assembled from several files.
 func (r *restore) explain(s Segment, err error) error {
 	from, archived := r.FromFS.(*archive.Dir)
 	isPutTogether := archived && s.Base > from.Sealed
@@ -122,7 +121,7 @@ func (e *DamagedError) Error() string {
 
 func (e *DamagedError) Unwrap() error { return e.Cause }
 
-// damageBefore returns the error for damage before the requested end.
+// damageBefore returns the error for corruption before the restore point, which includes the last position that can be restored.
 func (r *restore) damageBefore(err error) error {
 	if errors.Is(err, eventlog.ErrFormat) {
 		return err
@@ -141,8 +140,7 @@ func (r *restore) damageBefore(err error) error {
 	return damaged
 }
 
-// inBorrowed reports whether err is corruption in a segment borrowed from an ancestor's archive. Restoring that
-// ancestor would fail too.
+// inBorrowed reports whether err is corruption in a file that this archive shares with an earlier log's, which is then no alternative.
 func inBorrowed(from *archive.Dir, err error) bool {
 	damage, ok := errors.AsType[*eventlog.CorruptError](err)
 	return ok && !strings.HasPrefix(damage.File, from.Path())
@@ -150,7 +148,7 @@ func inBorrowed(from *archive.Dir, err error) bool {
 
 // endIn reads a segment up to the last requested append, and reports whether a later one follows.
 func (r *restore) endIn(s Segment) (ended bool, err error) {
-	attached := false // the events are timers that must not be restored without the next append
+	attached := false // the current events set timers atomically with the next append, so the restore must not end between them
 	return r.read(s, func(_ *eventlog.Frame, record *eventlog.DumpedRecord) bool {
 		e := &record.Event
 		if e.AppendPlace == 0 {

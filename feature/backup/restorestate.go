@@ -15,7 +15,7 @@ import (
 	"cairn/snapshot"
 )
 
-// findState looks for a state in the archive that is not newer than the restored events.
+// findState looks for an archived state machine snapshot that is not newer than the restore point, to avoid replaying the whole log.
 func (r *restore) findState() error {
 	from, archived := r.FromFS.(*archive.Dir)
 	if !archived {
@@ -68,7 +68,7 @@ func (r *restore) makeState(ctx context.Context, images *snapshot.Images, index 
 		})
 	}
 	if r.state != nil {
-		later := max(index, r.state.Index) // entries after the last frame may have had no events
+		later := max(index, r.state.Index) // the state can be ahead of the last event, because some Raft entries add no events
 		var folded fsm.Folded
 		err := r.fetchState(ctx, images)
 		if err == nil {

@@ -157,7 +157,7 @@ func (r *restore) applyRevocations(m *fsm.Machine, index uint64) (uint64, error)
 			return 0, err
 		}
 	}
-	for i := range r.erasedLater { // r.erased includes these erasures only in a restore that rewrites events
+	for i := range r.erasedLater { // a restore that copies whole files has not yet checked these erasures for erased users
 		if err := r.revoked.note(&r.erasedLater[i], 0); err != nil {
 			return 0, err
 		}

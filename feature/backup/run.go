@@ -68,7 +68,6 @@ type Summary struct {
 	EventsBefore uint64 // last position of the previous backup
 }
 
-// run holds the state of one call of Run.
 type run struct {
 	Options
 	before   *Manifest // the previous backup; empty = there is none
@@ -214,7 +213,7 @@ func (r *run) run(ctx context.Context) (*Summary, error) {
 	return s, nil
 }
 
-// format returns the oldest format that suits the segments.
+// format returns the oldest backup format that can describe the segments, so that older releases can read the backup if possible.
 func (r *run) format(m *Manifest, packs bool) (int, error) {
 	first, err := eventlog.LogOf(r.FS, r.path(m.Segments[0].Name))
 	switch {
@@ -396,7 +395,7 @@ func (r *run) checkContinues(path, name string) error {
 	if damage := (*eventlog.CorruptError)(nil); err != nil && !errors.As(err, &damage) {
 		return err
 	}
-	if is.Hash != has.Hash { // the hash is empty if no frame ends there
+	if is.Hash != has.Hash { // also true if the old length is not at a frame boundary of the new copy, which leaves is.Hash empty
 		return r.diverged(old)
 	}
 	return nil

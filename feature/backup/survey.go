@@ -38,8 +38,8 @@ func (m *Manifest) checkLog(fs vfs.FS, dir string) error {
 	return nil
 }
 
-// mayEndInherited reports whether fs is an archive whose last segment may belong to log because that is an ancestor.
-// This happens if the archive's own segments are corrupt or not yet uploaded.
+// mayEndInherited reports whether the last segment in fs may carry the ID log, because fs is the archive of a log that was restored or
+// recovered from that one. This happens if the archive's own segments are corrupt or not yet uploaded.
 func mayEndInherited(fs vfs.FS, log string) bool {
 	d, archived := fs.(*archive.Dir)
 	if archived && d.Ancestors == nil { // older releases did not record ancestors

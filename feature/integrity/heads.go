@@ -29,14 +29,14 @@ const (
 	headGrace = 50 * time.Millisecond
 )
 
-// question is the request of the CallTree RPC.
+// question is the request of the CallTree RPC, which asks another node for its Merkle root at a given tree size.
 type question struct {
 	Log  string `json:"log"`
 	Size uint64 `json:"size"`
 	Sign bool   `json:"sign,omitzero"` // sign the tree head; otherwise only the root is wanted
 }
 
-// opinion is the response of the CallTree RPC.
+// opinion is the response of the CallTree RPC: one node's Merkle root, with an optional signature and row checksum.
 type opinion struct {
 	Program uint32  `json:"program"` // newest cluster version that the node's binary supports
 	Root    []byte  `json:"root"`

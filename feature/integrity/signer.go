@@ -128,8 +128,7 @@ func (s *signer) sign(ctx context.Context, size uint64) (*signed, error) {
 	return h, err
 }
 
-// attest signs a statement by this node. The statement cannot be mistaken for a tree head, whose second line is just a
-// number.
+// attest signs a text with this node's key. The text cannot be mistaken for a signed tree head, whose second line is just a number.
 func (s *signer) attest(text string) (string, error) {
 	s.mu.Lock()
 	key := ed25519.NewKeyFromSeed(s.file.Seed)

@@ -40,8 +40,8 @@ func newWitnesses(machine *fsm.Machine, policy string) (*witnesses, error) {
 	if _, err := witness.ParsePolicy([]byte(policy)); err != nil {
 		return nil, fmt.Errorf("witnesses: %w", err)
 	}
-	// The policy's quorum specifies which signatures readers require, but readers may use another policy, so ask every
-	// witness. The last quorum line takes effect, so appending one per witness yields each witness's endpoint.
+	// Ask every witness, not just the policy's quorum, because readers may use another policy. To obtain a witness's endpoint, parse the
+	// policy with an extra quorum line that names only that witness; the last such line takes effect.
 	w.all = map[string]note.Verifier{}
 	for line := range strings.Lines(policy) {
 		if fields := strings.Fields(line); len(fields) > 1 && fields[0] == "witness" {

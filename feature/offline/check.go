@@ -105,16 +105,15 @@ func Check(ctx context.Context, o CheckOptions) (c Checked, err error) {
 	return c, k.image()
 }
 
-// check holds the state of one call of Check.
 type check struct {
 	*Checked
-	members raft.Configuration // the latest one that raftLog has found
+	members raft.Configuration // the latest cluster membership found in Raft's files
 	ctx     context.Context
 	o       *CheckOptions
 	dir     *datadir.Dir
 	found   snapshot.Found
 	whole   map[string]eventlog.SegmentInfo // intact sealed segments, by name
-	tail    uint64                          // Raft index of the last events beyond the savepoint; 0 = none, or unknown
+	tail    uint64                          // Raft index of the last events written after the durable checkpoint; 0 if none or unknown
 }
 
 func (k *check) add(file string, offset int64, what, do string) {

@@ -196,8 +196,8 @@ func (r *Recovery) copyArchived(ctx context.Context, a Archived, common uint64) 
 	if err := snapshot.CheckSpace(fs, dir, needed); err != nil {
 		return 0, err
 	}
-	// The archive may still contain erased payloads. A staged log is never marked as wiped, so the node removes them
-	// after its next startup.
+	// The archive may still contain erased payloads. The recovered log is not marked as free of them, so the node removes them after its
+	// next startup.
 	if err := snapshot.MakeDir(fs, incoming, 0o700); err != nil {
 		return 0, err
 	}

@@ -25,7 +25,7 @@ type RebuildOptions struct {
 	FS       vfs.FS
 	Dir      string         // the data directory of a node
 	Progress func(Progress) // called regularly on the caller's goroutine; may be nil
-	Agreed   bool           // see fsm.FoldOptions
+	Agreed   bool           // fail unless the result is certain to equal the other nodes' state
 }
 
 // Rebuilt is the result of Rebuild.

@@ -229,7 +229,7 @@ func (r *Recovery) replay(ctx context.Context) error {
 	}
 	r.NodeTime = r.LastTime
 	if len(r.Others) == 0 {
-		// A lost vote cannot harm the only member. This write replaces a corrupt meta page, so that the node can start.
+		// Rewriting the term replaces a corrupt bbolt meta page, so that the node can start. That may lose a vote, which is safe without peers.
 		if err := errors.Join(r.raft.SetTerm(r.term), r.acceptLoss()); err != nil {
 			return err
 		}
@@ -238,7 +238,7 @@ func (r *Recovery) replay(ctx context.Context) error {
 	return r.checkSpace()
 }
 
-// acceptLoss deletes the record of what the node had acknowledged, once it is the only member and no other can have more.
+// acceptLoss deletes the record of the Raft entries that the node acknowledged, so that a sole member can start without them.
 func (r *Recovery) acceptLoss() error {
 	return errors.Join(r.o.FS.RemoveAll(r.dir.Path("raft", storage.AcknowledgedFile)), snapshot.SyncDir(r.o.FS, r.dir.Path("raft")))
 }

@@ -95,7 +95,6 @@ func durablePosition(fs vfs.FS, d *datadir.Dir, g *snapshot.Images) (uint64, err
 	return max(position, saved), state.Close()
 }
 
-// repair holds the state of one call of Repair.
 type repair struct {
 	RepairOptions
 	dir      string // directory that contains the node's segments

@@ -34,7 +34,7 @@ func (c *Cache) take(g *Group, tag string) *history {
 	}
 	delete(c.all, key)
 	c.size -= h.size
-	h.Group = g // its callbacks belong to the current report
+	h.Group = g // the cached Group has the callbacks of an earlier request
 	return h
 }
 

@@ -10,16 +10,16 @@ import (
 	"cairn/event"
 )
 
-// cancellation describes a Woken event that cancels a workflow.
+// cancellation is a request to cancel a workflow, decoded from the wake-up (Woken) event that carries it.
 type cancellation struct {
 	position uint64
 	reason   string
 }
 
-// These ID prefixes mark special Woken events. Unlike data, an ID survives erasure and deletion.
+// These event ID prefixes mark special wake-up (Woken) events. The marker is in the ID, because that survives erasure and deletion.
 const (
 	cancelPrefix = "cancel/" // appended by the cancel command
-	lostPrefix   = "lost/"   // records an expired lease, which the group forgets when the event is retried or dropped
+	lostPrefix   = "lost/"   // records that a worker's lease expired, which the consumer group forgets after a retry or drop
 )
 
 // NoteOfLoss returns an event that records that a workflow's worker disappeared without reporting. id distinguishes it
@@ -45,8 +45,8 @@ func (g *Group) cancellationOf(e *event.Event) *cancellation {
 // IsCancellation reports whether e cancels a workflow.
 func (g *Group) IsCancellation(e *event.Event) bool { return g.cancellationOf(e) != nil }
 
-// Cancellation returns the cancellation of the workflow identified by tag. It returns nil if the workflow was not
-// cancelled or has ended. b is its backlog, of which Why and Lost are not needed for a parked event.
+// Cancellation returns the cancellation of the workflow identified by tag, or nil if it was not cancelled or has ended. b is its delivery
+// state in the consumer group. The caller may omit b.Why and b.Lost for a parked event.
 func Cancellation(ctx context.Context, log Reader, g *Group, tag string, b Backlog) (*api.ProcessCancellation, error) {
 	s := &standing{Group: g, Backlog: b, tag: tag}
 	if err := s.read(ctx, log); err != nil || s.state == "" || s.ended || s.cancelled == nil {
@@ -61,15 +61,15 @@ func (c *cancellation) undo() error {
 	return &leave{api.ProcessLeave{How: api.LeaveUndo, Reason: c.reason}}
 }
 
-// obeyCancellation returns an error if s must not start because the workflow is cancelled. New steps encountered during
-// replay are checked by turn.doubt instead.
+// obeyCancellation returns an error if step s must not start because the workflow is cancelled. It does not check a step that a deploy has
+// inserted into the recorded history; turn.doubt does.
 func (t *turn) obeyCancellation(s *api.ProcessStep) error {
 	if t.cancelled == nil || s.Undoes || t.isBehind() {
 		return nil
 	}
 	id := t.stepID(s)
 	if before := t.started[id]; before != nil && !before.Doubt {
-		return nil // the step ran, and must run again because its compensation needs the missing result
+		return nil // the step ran but its result was not stored, so it must run again to give its compensation that result
 	}
 	// A worker may have started the step before the cancellation and then crashed. Only at-most-once steps leave a
 	// Started event, so check for lost leases.
@@ -94,8 +94,8 @@ func (t *turn) obeyCancellation(s *api.ProcessStep) error {
 // EarlierWarning is appended to the response to a cancel command if old workers might ignore the cancellation.
 const EarlierWarning = ". But a worker from before release 0.4 has run these processes, and such workers take no notice of a cancellation: upgrade them, or end the process"
 
-// byEarlierWorker reports whether e was written by a worker from before release 0.4, which applies the workflow rules
-// itself. known is true only for Waited events and for Waiting events with a deadline.
+// byEarlierWorker reports whether e was written by a worker from before release 0.4, which applies the workflow rules itself. known is
+// false if e does not reveal that: only Waited events and Waiting events with a deadline do.
 func (g *Group) byEarlierWorker(e *event.Event) (earlier, known bool) {
 	var wait waitingData
 	switch {

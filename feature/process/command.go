@@ -63,7 +63,7 @@ func Tell(ctx context.Context, log Log, g *Group, to string, form *api.ProcessCo
 			return api.ProcessAnswer{Process: s.tag, State: before.State, Done: before.Done}, c.release(ctx, log)
 		}
 		now := fmt.Sprint(s.version, " ", s.heard)
-		if now == seen { // the rejection was not caused by a concurrent append
+		if now == seen { // the workflow has not changed since the rejected attempt, so a retry would be rejected too
 			return none, refusal
 		}
 		seen = now
@@ -273,7 +273,7 @@ func endNow(c *command) error {
 	return nil
 }
 
-// endAgain drops events that were parked after the workflow ended.
+// endAgain handles the end command for a workflow that has already ended, by dropping the events that were parked since.
 func endAgain(c *command) error {
 	if len(c.Parked) == 0 {
 		return c.unfit()
@@ -314,7 +314,7 @@ func retryHeld(c *command) error {
 	case unsure && !doing.Repeatable:
 		return c.refuse("can't go on, because nobody knows whether %s has happened: find out, and give its --result, or --not-done", doing.step)
 	}
-	if c.Lost && !c.Delayed && len(c.appends) == 0 { // the nodes may not have recorded the lost lease yet
+	if c.Lost && !c.Delayed && len(c.appends) == 0 { // record the expired lease now, because the retry makes the group forget it
 		c.addWoken(lostPrefix+event.NewID(), []byte("null"))
 	}
 	c.done = "goes on"

@@ -29,8 +29,8 @@ func (t *turn) mayFail(f *api.ProcessFailure) error {
 	return nil
 }
 
-// forgetsNothing returns an error if stopping now would ignore an event that a wait has consumed, or a step with an
-// unknown outcome. next lists the step types that the function is still going to run.
+// forgetsNothing parks the workflow if failing, ending or restarting now would ignore an event that an earlier run has consumed, or a step
+// that may have had an effect. next lists the step types that the function is still going to run.
 func (t *turn) forgetsNothing(does string, next []string) error {
 	t.place = t.firmPlace()
 	for _, o := range t.ahead() {

@@ -11,8 +11,7 @@ import (
 	"cairn/event"
 )
 
-// Endings returns a query for the events that Finished describes. If outcome is not empty, it omits types that cannot
-// have that outcome.
+// Endings returns a query for the events that record a workflow's end or an ignored start. A non-empty outcome narrows the event types.
 func (g *Group) Endings(outcome string) event.Query {
 	switch outcome {
 	case "":
@@ -23,12 +22,12 @@ func (g *Group) Endings(outcome string) event.Query {
 	return g.ownTypes(TypeEnded)
 }
 
-// Finished describes an event that matches Endings. It returns nil if the event is not in a stream of g.
+// Finished converts an event found with Endings to an entry in the list of finished workflows. It returns nil if e does not belong to g.
 func (n *Needs) Finished(ctx context.Context, g *Group, e *event.Event) (*api.FinishedProcess, error) {
 	f := &api.FinishedProcess{Position: e.Position, Time: timeOf(e)}
 	if tags := g.Tags(e); e.Type == g.Own(TypeIgnored) && e.Stream == g.Name && len(tags) == 1 {
 		var data ignoredData
-		_ = json.Unmarshal(e.Data, &data) // the position is unknown after an erasure
+		_ = json.Unmarshal(e.Data, &data) // fails if the data was erased, which leaves the start event's position 0
 		f.Process, f.Stream, f.Outcome, f.Start = strings.Clone(tags[0]), g.Stream(tags[0]), api.ProcessIgnored, data.Start
 		return f, nil
 	}
@@ -42,7 +41,7 @@ func (n *Needs) Finished(ctx context.Context, g *Group, e *event.Event) (*api.Fi
 		f.Reason = *data.Failure
 	}
 	switch {
-	case e.CausationID == "": // workers always name the delivered event as the cause
+	case e.CausationID == "": // an operator ended the workflow, because a worker's events always have a causation ID
 		f.Outcome = api.ProcessTerminated
 	case e.Erased:
 		f.Outcome = api.ProcessErased
@@ -67,7 +66,7 @@ func (n *Needs) wasCancelled(ctx context.Context, g *Group, tag string, end uint
 		switch {
 		case e.Position >= end:
 		case e.Type == g.Own(TypeBegun):
-			_ = json.Unmarshal(e.Data, &begun) // after an erasure, all earlier cancellations count
+			_ = json.Unmarshal(e.Data, &begun) // fails if the data was erased; cancellations at any earlier position then count
 			return false
 		case notesOf(e).Undoes:
 			end = e.Position
@@ -86,8 +85,8 @@ func (n *Needs) wasCancelled(ctx context.Context, g *Group, tag string, end uint
 	return cancelled, err
 }
 
-// Ignored returns the event that records that start, which was passed to Group.IgnoredStart, started nothing. It returns
-// nil if the workflow has used start, which a seek or the end command can cause to be delivered after its end.
+// Ignored returns an event that records that start was ignored, because its tag already had a workflow. It returns nil if start did start
+// that workflow or was consumed by it, and is merely delivered late, as after a seek or the end command.
 func (n *Needs) Ignored(ctx context.Context, g *Group, start *event.Event) (*event.Event, error) {
 	tag := g.Tags(start)[0]
 	origins, err := n.Origins(ctx, g, tag)

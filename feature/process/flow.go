@@ -71,14 +71,14 @@ type Backlog struct {
 	Leased  bool     // the next event is leased to a worker
 	Fence   uint64   // fencing token of that lease
 	Lost    bool     // an earlier lease on the next event expired
-	Forgot  uint64   // lease history up to this position was lost to a seek, redefinition or restore
+	Forgot  uint64   // up to this position, a seek, redefinition or restore has lost the record of expired leases
 	Delayed bool     // the next event is waiting for its retry time
 	Parked  []uint64 // positions of the parked (dead-lettered) events, ascending
 	Why     string   // why the first parked event was parked
 }
 
-// hidesStep reports whether a worker may have started a step after the given position and crashed without reporting it.
-// lost is the position of the workflow's latest Group.NoteOfLoss, or 0.
+// hidesStep reports whether a worker may have started a step after the given position and crashed without reporting it. lost is the
+// position of the latest event that records an expired lease of this workflow, or 0.
 func (b *Backlog) hidesStep(after, lost uint64) bool {
 	return b.Lost || after < b.Forgot || after < lost
 }
@@ -143,7 +143,7 @@ func (g *Group) Tags(e *event.Event) (tags []string) {
 	return tags
 }
 
-// turn holds the state for handling one worker report.
+// turn holds the state for handling one report, the request in which a worker states which step or wait its workflow has reached.
 type turn struct {
 	*history
 	ctx       context.Context
@@ -152,7 +152,7 @@ type turn struct {
 	delivered *event.Event
 	now       time.Time // timestamp of the latest event, taken before reading the history
 	clock     time.Time
-	left      []*outcome // stored outcomes that the function has not replayed, in log order
+	left      []*outcome // stored results of steps and waits that the workflow function has not replayed, in log order
 	place     uint64
 	stored    uint64 // position of the last event that this report has added to the stream
 }
@@ -201,7 +201,7 @@ func (t *turn) decide(g *Group, cache *Cache) (reply api.ProcessReply, err error
 	return reply, err
 }
 
-// checkOpen returns an error if the delivery is settled, perhaps by an earlier attempt of this report.
+// checkOpen returns an error if the delivered event was already acknowledged, retried or parked, perhaps by a duplicate of this request.
 func (t *turn) checkOpen() error {
 	open, err := t.log.IsOpen(t.delivered)
 	if err == nil && !open {
@@ -223,8 +223,7 @@ func (t *turn) read() error {
 	return nil
 }
 
-// isSecondStart reports whether the delivered event would start an instance if its tag did not have one. caughtUp is the
-// result of catchUp.
+// isSecondStart reports whether the delivered event is a start event whose tag already has a workflow. caughtUp is the error of catchUp.
 func (t *turn) isSecondStart(caughtUp error) bool {
 	r := t.report
 	if !r.Opens || !t.isAmong(t.delivered.Type, r.Begins) {
@@ -311,7 +310,7 @@ func (t *turn) open() (api.ProcessReply, error) {
 	isAside := func(o *outcome) bool { return o.late || o.From > 0 }
 	for i, o := range t.outcomes {
 		f := t.form(o)
-		if isAside(o) || i > 0 && isAside(t.outcomes[i-1]) { // code order and log order differ here, so force the worker to ask the node
+		if isAside(o) || i > 0 && isAside(t.outcomes[i-1]) { // a deploy inserted a call here, so only the node can match waits to results
 			f.For, f.Limit, f.Name, f.Event = nil, "", "", nil
 		}
 		reply.Past = append(reply.Past, f)
@@ -364,14 +363,14 @@ const (
 	longestDeploy = time.Hour
 )
 
-// later requests redelivery of an event that only a newer application version can handle. The delay is the age of e,
+// later requests redelivery of an event that only a newer application version can handle. To back off, the delay equals the age of e,
 // clamped to [shortestPause, longestPause].
 func (t *turn) later(e *event.Event, format string, args ...any) error {
 	return retry(min(max(t.clock.Sub(timeOf(e)), shortestPause), longestPause).Round(time.Millisecond), fmt.Sprintf(format, args...))
 }
 
-// otherVersion requests redelivery while the application version that stored o may still be running. After
-// longestDeploy it parks the event instead.
+// otherVersion handles a stored outcome o that does not fit this worker's code. It requests redelivery, because during a deploy a worker
+// with the matching code may still be running. Once o is older than longestDeploy, it parks the event instead.
 func (t *turn) otherVersion(o *outcome, format string, args ...any) error {
 	if t.clock.Sub(timeOf(&o.Event)) < longestDeploy {
 		return t.later(&o.Event, format, args...)

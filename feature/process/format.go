@@ -60,30 +60,30 @@ type (
 
 // notes is the metadata of a workflow event. Workers from earlier releases write no metadata.
 type notes struct {
-	// For, Limit, Row and Name are the arguments of a wait. A wait always has at least one of the first three.
+	// For, Limit, Row and Name are the arguments of a wait: event types, timeout, row condition and name. One of the first three is set.
 	For   []string        `json:"for,omitempty"`
 	Limit string          `json:"limit,omitempty"`
 	Row   *api.ProcessRow `json:"row,omitempty"`
 	Name  string          `json:"name,omitempty"`
-	// Offset is set if Limit is a timestamp that follows workflow time by a round duration.
+	// Offset is the duration d if the workflow appears to have computed the deadline in Limit as its current time plus d.
 	Offset time.Duration `json:"offset,omitempty"`
-	// Passes is set if this sleep completed because the workflow had already spent longer in another sleep. The
-	// function can still reach that other sleep.
+	// Passes is set if a deploy put this sleep before a longer one at which the workflow was already suspended, and the time spent there
+	// counted for this sleep too. The function can still reach the longer sleep.
 	Passes bool `json:"passes,omitempty"`
 
-	// Late is the function's replay position if it reached this new step or wait before replaying its entire history.
+	// Late is set if a deploy inserted this step or wait into recorded history. It is the position of the last outcome replayed before it.
 	Late uint64 `json:"late,omitempty"`
-	// Now is the workflow time after an outcome that has Late set. Zero means the event's timestamp.
+	// Now is the time that the workflow function sees after such an inserted step or wait. Zero means the event's timestamp.
 	Now time.Time `json:"now,omitzero"`
-	// From is the function's previous replay position if the workflow was suspended at a wait that a deploy inserted.
-	// Such a wait advances the replay position, because the function may never reach the outcomes in between.
+	// From is set if a deploy inserted this wait and the workflow was suspended at it. It is the position of the last outcome replayed
+	// before the wait. Replay continues after the wait's own position, because the function may never reach the outcomes in between.
 	From   uint64 `json:"from,omitempty"`
 	Undoes bool   `json:"undoes,omitempty"`
 
-	// The following four fields are set on Started events.
+	// The following four fields are set on Started events, which record a step whose outcome is not known yet.
 	Fence      uint64 `json:"fence,omitempty"`
 	Reason     string `json:"reason,omitempty"`     // why an operator must intervene; empty if the step is about to run
-	Repeatable bool   `json:"repeatable,omitempty"` // the step may run again without a NotDone event
+	Repeatable bool   `json:"repeatable,omitempty"` // the step may run again without confirmation that it had no effect
 	Doubt      bool   `json:"doubt,omitempty"`      // the step has not run, and an operator must decide whether it should
 
 	Told *told `json:"told,omitempty"` // the operator command that appended this event

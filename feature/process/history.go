@@ -28,23 +28,23 @@ type history struct {
 
 	begun event.Event // the start event; after a restart, its data is the carried-over state
 	after uint64      // the workflow receives events after this position
-	early []uint64    // positions of earlier events carried over by a restart, ascending
+	early []uint64    // positions of events that were still unconsumed at the last restart, ascending
 
 	outcomes []*outcome // in log order
 	byID     map[string]*outcome
 	counts   map[string]uint32   // number of step outcomes, by step type
-	used     map[string]uint32   // by wait ID key: all lower sequence numbers are in use
-	waits    map[string]*waiting // latest Waiting event, by wait ID
-	pending  *waiting            // latest Waiting event, if it has no outcome
-	sleeps   *waiting            // the stream's last event, if it is a Waiting event
-	started  map[string]*started // by step ID: Started events without an outcome or a later NotDone
-	allowed  map[string]bool     // by step ID: a NotDone event permits the step, even if it looks like a deploy mistake
+	used     map[string]uint32   // where the search for an unused wait ID starts, by question.idName
+	waits    map[string]*waiting // the latest suspension at each wait, by wait ID
+	pending  *waiting            // the latest suspension, if its wait has not completed
+	sleeps   *waiting            // the latest suspension, if it is the stream's last event
+	started  map[string]*started // steps that have started and whose outcome is unknown, by step ID
+	allowed  map[string]bool     // steps that may run because they were confirmed as not done, by step ID
 	changes  map[string]uint32
 
-	heard   []incoming      // in log order, including the events that waits have consumed
+	heard   []incoming      // events sent to the workflow, in log order, including those that waits have consumed
 	through uint64          // position up to which incoming events have been read
 	taken   map[uint64]bool // positions of the events that waits have consumed
-	lost    uint64          // position of the latest Group.NoteOfLoss in heard
+	lost    uint64          // position of the latest event that records a worker's expired lease
 
 	cancelled *cancellation // first cancellation received, or nil
 }
@@ -68,7 +68,7 @@ type waiting struct {
 	event.Event
 	wait waitingData
 	notes
-	passed bool   // a shorter sleep has been completed using this sleep's timer
+	passed bool   // a deploy put a shorter sleep before this one, and that sleep has completed; see notes.Passes
 	since  uint64 // position of the first Waiting event for this wait
 }
 
@@ -173,7 +173,7 @@ func (h *history) beginErased(ctx context.Context, log Reader, first *event.Even
 	err := log.Heard(ctx, h.tag, 0, func(e *event.Event) (bool, error) {
 		if found = e.ID == first.CausationID; found {
 			h.begun = *e
-			h.begun.Data, h.begun.Meta, h.begun.Tags = nil, nil, slices.Clone(e.Tags) // a damaged history is never replayed
+			h.begun.Data, h.begun.Meta, h.begun.Tags = nil, nil, slices.Clone(e.Tags) // the workflow cannot be replayed, so it needs no payload
 		}
 		return !found, nil
 	})
@@ -251,8 +251,8 @@ func (h *history) addStep(o *outcome) {
 	h.add(o)
 }
 
-// identify sets the type and sequence number from which the ID of o was derived, and reports whether there are any. All
-// names of a renamed type share one sequence, but releases before 0.7 started again at 0 for each.
+// identify finds the step type and sequence number that hash to the event ID of o, stores them in o, and reports success. For a renamed
+// type it tries all names and lower numbers, because releases before 0.7 numbered each name separately.
 func (h *history) identify(o *outcome) bool {
 	names := h.namesOf(o.step)
 	for o.n = h.counts[o.step]; ; o.n-- {
@@ -286,7 +286,7 @@ func (h *history) add(o *outcome) {
 	h.outcomes, h.byID[o.ID] = append(h.outcomes, o), o
 }
 
-// firstType recovers a wait's first event type from its derived ID, because earlier releases stored only the ID.
+// firstType finds the first event type of a wait by trying which type hashes to id, because earlier releases stored only that ID.
 func (h *history) firstType(id string) []string {
 	for _, typ := range h.Types {
 		key := "wait/" + typ

@@ -16,7 +16,7 @@ type incoming struct {
 	time     int64
 	typ      string
 	wakes    string       // the ID of a Woken event; empty for other types
-	whole    *event.Event // set by history.load
+	whole    *event.Event // the event with its payload; nil until history.load reads it
 }
 
 // incomingSize is the approximate memory of an incoming, excluding its strings.
@@ -53,7 +53,7 @@ func (g *Group) cancelsAhead(e *event.Event) bool {
 	return told != nil && told.State == api.ProcessNotBegun && g.IsCancellation(e)
 }
 
-// load sets in.whole, unless in is nil or Reader.Heard would no longer return the event.
+// load reads the full event from the log into in.whole. It leaves that nil if the event was deleted or no longer matches the group.
 func (h *history) load(ctx context.Context, log Reader, in *incoming) error {
 	if in == nil || in.whole != nil {
 		return nil

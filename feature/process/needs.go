@@ -146,7 +146,7 @@ func (n *Needs) Timer(ctx context.Context, g *Group, a *event.Append) (tags []st
 		return nil, nil
 	}
 	for _, tag := range g.Tags(&a.Events[0]) {
-		var wait waitingData // may not be the stream's last event, if a deploy added steps
+		var wait waitingData // the workflow's current wait, which steps inserted by a deploy may follow in the stream
 		filter := event.Filter{Stream: g.Stream(tag), Query: g.ownTypes(TypeBegun, TypeWaiting, TypeWaited, TypeEnded)}
 		err := n.backward(ctx, filter, func(e *event.Event) bool {
 			if e.Type == g.Own(TypeWaiting) && json.Unmarshal(e.Data, &wait) == nil && wait.ID == a.Events[0].ID {

@@ -18,7 +18,7 @@ func (n *Needs) Origins(ctx context.Context, g *Group, tag string) (positions []
 		var b begunData
 		if e.Erased && e.Version == 1 {
 			begun, cause = e.Position, strings.Clone(e.CausationID)
-		} else if !e.Erased && json.Unmarshal(e.Data, &b) == nil && b.State == nil { // after a restart, After is only the last event received
+		} else if !e.Erased && json.Unmarshal(e.Data, &b) == nil && b.State == nil { // b.After is the start event's position, unless b records a restart
 			positions = append(positions, b.After)
 		}
 		return true

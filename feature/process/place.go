@@ -26,7 +26,7 @@ func (t *turn) locate() {
 		t.place = t.report.At
 	case t.outcomes[at].Late > 0:
 		t.place = t.outcomes[at].Late
-	default: // workers from earlier releases did not record the replay position
+	default: // an older worker stored this inserted call without its replay position, so use the last regular outcome that was replayed
 		for _, o := range t.outcomes {
 			if !o.late && !t.isLeft(o) {
 				t.place = o.Position
@@ -46,8 +46,8 @@ func (t *turn) isLeft(o *outcome) bool {
 	return found
 }
 
-// ahead returns the unreplayed outcomes after the replay position. It excludes compensations, and outcomes that another
-// application version inserted at an earlier replay position.
+// ahead returns the stored step and wait results that the workflow function is still expected to replay. It excludes compensations, and
+// calls that another application version inserted at a point that the function has already passed.
 func (t *turn) ahead() (all []*outcome) {
 	for _, o := range t.left {
 		lateAtEarlierPlace := o.Late > 0 && o.Late < t.place
@@ -58,8 +58,8 @@ func (t *turn) ahead() (all []*outcome) {
 	return all
 }
 
-// firmPlace returns the replay position as it was before a wait inserted by a deploy advanced it. A function that stops
-// right after that wait may have skipped the outcomes in between.
+// firmPlace returns the log position up to which the workflow function has really replayed its history. That is t.place, unless the last
+// call was a wait added by a deploy: its result is stored at the end of the history, so t.place has jumped over unreplayed results.
 func (t *turn) firmPlace() uint64 {
 	if at, found := t.find(t.place); found {
 		return cmp.Or(t.outcomes[at].From, t.place)
@@ -79,8 +79,8 @@ func (t *turn) asleep() *waiting {
 // position.
 func (t *turn) isBehind() bool { return len(t.ahead()) > 0 || t.asleep() != nil }
 
-// lateness returns the metadata for a new step or wait. If the function is still replaying, the metadata preserves its
-// replay position and workflow time.
+// lateness returns the metadata for a new step or wait. If recorded history remains to be replayed, a deploy has inserted the call. The
+// metadata then records where it belongs in the history, and the time that the function saw there.
 func (t *turn) lateness() notes {
 	if t.isBehind() {
 		return notes{Late: t.place, Now: t.report.Now}
@@ -88,8 +88,8 @@ func (t *turn) lateness() notes {
 	return notes{}
 }
 
-// sleepBegins returns the start time with which a sleep is matched to the history. If the sleep follows an inserted
-// step, that is the time when the step actually ran.
+// sleepBegins returns when a sleep is assumed to have started, for comparing it with recorded sleeps. That is the time that the workflow
+// function sees or, directly after a step that a deploy inserted, the time when that step really ran.
 func (t *turn) sleepBegins() time.Time {
 	if at, found := t.find(t.report.At); found && t.outcomes[at].step != "" {
 		if done := timeOf(&t.outcomes[at].Event); done.After(t.report.Now) {
@@ -99,9 +99,8 @@ func (t *turn) sleepBegins() time.Time {
 	return t.report.Now
 }
 
-// lagOf returns how far workflow time was behind when the function computed q's deadline from it. Inserted steps and
-// waits must not advance workflow time, because the replay could then take another branch than the recorded one. The
-// deadline moves instead.
+// lagOf returns how much to postpone a deadline that the workflow computed as "now plus a duration". Steps and waits inserted by a deploy
+// take real time but do not advance the workflow's clock, because the replay could then take another branch than the recorded one.
 func (t *turn) lagOf(q *question) time.Duration {
 	if !q.isRound() {
 		return 0
@@ -109,8 +108,8 @@ func (t *turn) lagOf(q *question) time.Duration {
 	return t.afterLate(t.report.Now, t.report.NowAt).Sub(t.report.Now)
 }
 
-// afterLate returns when the last of the steps and waits that a deploy inserted at the replay position ended, or begins if
-// that is later. It considers only replayed outcomes up to position through.
+// afterLate returns the time at which the steps and waits that a deploy inserted just before the current call had all finished, or begins
+// if that is later. It considers only those that the function has replayed, up to log position through.
 func (t *turn) afterLate(begins time.Time, through uint64) time.Time {
 	for _, o := range t.outcomes {
 		precedes := o.Late == t.place && o.Position <= through && !t.isLeft(o)
@@ -121,14 +120,14 @@ func (t *turn) afterLate(begins time.Time, through uint64) time.Time {
 	return begins
 }
 
-// endOf returns the earliest time at which o is known to have ended. It returns zero if a duration elapsed, because
-// workflow time already includes that.
+// endOf returns when the step or wait o finished: the time of the awaited event, of the deadline, or else of the stored result. It returns
+// zero for a wait that timed out after a duration, because the workflow's clock already includes that duration.
 func (t *turn) endOf(o *outcome) time.Time {
 	if in := t.heardAt(o.Heard); in != nil {
 		return time.Unix(0, in.time).UTC()
 	}
 	stored := timeOf(&o.Event)
-	mayHaveMoved := o.Offset > 0 && (len(o.For) > 0 || o.notes.Row != nil) // see lagOf; workflow time includes a sleep's deadline
+	mayHaveMoved := o.Offset > 0 && (len(o.For) > 0 || o.notes.Row != nil) // lagOf may have postponed the deadline beyond the stored date
 	if date := limitOf(&o.notes).date; o.step == "" && o.wasUp() && !mayHaveMoved && date.Before(stored) {
 		return date
 	}
@@ -137,9 +136,8 @@ func (t *turn) endOf(o *outcome) time.Time {
 
 const advice = "Outside of steps it must not depend on the time, on chance or on settings that change: make these the result of a step"
 
-// keepsWay detects nondeterminism. It is called before any new action other than the wait at which the workflow is
-// suspended. If the same worker stored that wait, the code cannot have changed, so the function should have reached the
-// wait again.
+// keepsWay parks a nondeterministic workflow. It is called when a replay does something new instead of reaching the wait at which the
+// workflow is suspended. A deploy could explain that, but not if this same worker, and so the same code, stored the wait.
 func (t *turn) keepsWay() error {
 	if w := t.sleeps; w != nil && w.wait.Worker == t.report.Worker && !w.passed {
 		return park("the function took another way than before: it doesn't come to the wait for %q again. %s", w.For, advice)
@@ -147,7 +145,7 @@ func (t *turn) keepsWay() error {
 	return nil
 }
 
-// reach decides whether a versioned code change ("from now on") applies from this call onwards, and records it if so.
+// reach handles a version marker (FromNowOn), which enables new code only once the recorded history is replayed. It stores that point.
 func (t *turn) reach(c *api.ProcessChange) (api.ProcessReply, error) {
 	reply := api.ProcessReply{Changes: t.inForce()}
 	if _, known := t.changes[c.Name]; known || t.isBehind() || t.undoing() != nil {
@@ -158,7 +156,7 @@ func (t *turn) reach(c *api.ProcessChange) (api.ProcessReply, error) {
 	return reply, err
 }
 
-// undoing returns the outcome of a compensation that the function has not replayed, or nil.
+// undoing returns a stored result of a compensation that this run has not replayed, or nil. If there is one, rollback has begun.
 func (t *turn) undoing() *outcome {
 	if at := slices.IndexFunc(t.left, func(o *outcome) bool { return o.Undoes }); at >= 0 {
 		return t.left[at]

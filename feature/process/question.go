@@ -9,8 +9,7 @@ import (
 	"cairn/event"
 )
 
-// limit is a wait's optional timeout, either a duration or an absolute time. A time that was computed from workflow
-// time has both.
+// limit is a wait's optional timeout: a duration or a date. Both are set if the workflow computed the date as "now plus a duration".
 type limit struct {
 	given bool
 	in    time.Duration
@@ -35,15 +34,15 @@ func limitOf(n *notes) limit {
 	return l
 }
 
-// offsetOf returns the round duration by which date follows the workflow time now, or 0 if there is none. Workflow time
-// has an arbitrary fraction of a second, so such a date was almost certainly computed from it.
+// offsetOf returns d if date appears to have been computed as now+d, and otherwise 0. The workflow's clock, now, has an arbitrary fraction
+// of a second, so a round difference such as exactly one hour is almost never a coincidence.
 func offsetOf(date, now time.Time) time.Duration {
-	for _, precision := range [...]time.Duration{time.Nanosecond, time.Microsecond, time.Millisecond} { // of Go, Python and JavaScript
+	for _, precision := range [...]time.Duration{time.Nanosecond, time.Microsecond, time.Millisecond} { // clock precisions of Go, Python and JavaScript
 		if l := (limit{in: date.Sub(now.Truncate(precision))}); l.isRound() {
 			return l.in
 		}
 		if date.Equal(date.Truncate(time.Minute)) {
-			break // a fixed date would match one in 1,000 workflow times once they are truncated to milliseconds
+			break // a whole minute is probably a fixed date, which at millisecond precision would match by chance once in 1,000 times
 		}
 	}
 	return 0
@@ -65,8 +64,8 @@ func (l limit) isRound() bool {
 	return l.in > 0 && (l.in%time.Second == 0 || l.in < 10*time.Second && l.in%(50*time.Millisecond) == 0)
 }
 
-// isShorter reports whether both durations are round and l is shorter. Such a sleep may have been inserted before the
-// other by a deploy.
+// isShorter reports whether l is shorter than other. It compares only durations that look like constants in the code, because computed ones
+// differ in each replay.
 func (l limit) isShorter(other limit) bool { return l.isRound() && other.isRound() && l.in < other.in }
 
 // question is a wait that the workflow function has reached, with its parsed timeout.
@@ -78,7 +77,7 @@ type question struct {
 
 func (q *question) isSleep() bool { return len(q.For) == 0 && q.Row == nil }
 
-// idName returns the key from which the wait's ID is derived.
+// idName returns the string that is hashed, with a sequence number, into the event ID of the wait's result.
 func (q *question) idName() string {
 	if len(q.For) == 0 {
 		return "wait/"
@@ -98,11 +97,10 @@ func (q *question) notes() notes {
 // deploy may add or remove a name.
 func (q *question) isOther(n *notes) bool { return q.Name != "" && n.Name != "" && q.Name != n.Name }
 
-// is reports whether the stored wait n, which must resemble q, has the same name or timeout and is therefore the same
-// wait.
+// is reports whether q and the stored wait n have the same name or timeout. If both await the same thing, they are then the same wait.
 func (q *question) is(n *notes) bool { return q.Name != "" && q.Name == n.Name || q.same(limitOf(n)) }
 
-// resembles reports whether the stored wait n could be q in another version of the workflow code.
+// resembles reports whether q and the stored wait n await the same row, a common event type, or only time, and have no conflicting names.
 func (q *question) resembles(n *notes) bool {
 	switch {
 	case q.isOther(n):

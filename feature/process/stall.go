@@ -15,13 +15,13 @@ func (n *Needs) Stalls(ctx context.Context, g *Group, e *event.Event, fence uint
 		return false, nil
 	}
 	var last uint64
-	var byNode, byEarlier bool // who stored the last event; both are false if that is unknown
+	var byNode, byEarlier bool // whether a node or a pre-0.4 worker stored the last event; both false if unknown
 	err := n.backward(ctx, event.Filter{Stream: g.Stream(tags[0])}, func(e *event.Event) bool {
 		last, byNode = e.Position, len(e.Meta) > 0
 		byEarlier, _ = g.byEarlierWorker(e)
 		return false
 	})
-	if err != nil || last > fence { // the workflow has advanced during this lease
+	if err != nil || last > fence { // fence is the log position of the lease, so a later event shows that a worker has run the workflow
 		return false, err
 	}
 	if last == 0 {

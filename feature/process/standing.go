@@ -21,8 +21,8 @@ type standing struct {
 	to, id string // the command being evaluated, if any, and its idempotency ID
 	told   *told  // the stored response to an earlier attempt of that command
 
-	// These fields summarize the workflow's stream since its last start or restart. If the stream is empty, began, last
-	// and lastTags describe the first pending event of the start type if hasStart is set, or else of any type.
+	// These fields summarize the workflow's stream since its last start or restart. Before the workflow has started, began, last and
+	// lastTags describe its pending start event (hasStart is then true) or, failing that, its first pending event.
 	hasStart bool
 	version  uint64
 	began    uint64 // the workflow receives events after this position
@@ -36,13 +36,13 @@ type standing struct {
 	earlier  bool         // the last wait was stored by a worker from before release 0.4
 
 	// These fields summarize the consumer group's events with this tag.
-	heard         int                      // their number
-	next          uint64                   // position of the first one that is neither acknowledged nor parked
-	lost          uint64                   // position of the latest Group.NoteOfLoss
-	cancelled     *api.ProcessCancellation // first cancellation after began
+	heard         int                      // number of such events
+	next          uint64                   // position of the first event that is neither acknowledged nor parked
+	lost          uint64                   // position of the latest event that records a worker's expired lease
+	cancelled     *api.ProcessCancellation // first cancellation since the workflow started
 	cancelPending bool                     // a cancellation is neither acknowledged nor parked
-	awaited       *incoming                // first pending event for which sleeps waits
-	timeIsUp      bool                     // the timer of sleeps has fired
+	awaited       *incoming                // first pending event that would end the current wait
+	timeIsUp      bool                     // the timer of the current wait has fired
 }
 
 // openStep is a step that has a Started event but no outcome.
@@ -131,8 +131,8 @@ func (s *standing) take(e *event.Event) error {
 	return nil
 }
 
-// doing returns the step whose outcome an operator must supply, or nil. Two application versions may each have left
-// one, so it prefers the step named in the park reason.
+// doing returns the step that may or may not have had its effect, which an operator must resolve, or nil. If two application versions have
+// each left such a step, it prefers the one that is named in the reason why the workflow was parked.
 func (s *standing) doing() *openStep {
 	for i, o := range slices.Backward(s.open) {
 		if strings.Contains(" "+strings.ReplaceAll(s.Why, ",", " "), " "+o.step+" ") {

@@ -208,8 +208,8 @@ func (t *turn) isAhead() bool {
 	return len(t.started) == 0 && len(t.left) == 0 && t.cancelled == nil
 }
 
-// staysAhead reports whether no cancellation precedes the outcome just stored. It rereads the log, because this node
-// may have been lagging when it read the history. On error it returns false, so the worker asks before its next step.
+// staysAhead reports whether the worker may start its next step without asking, because the workflow is still not cancelled. It rereads the
+// log, because this node may have been lagging when it read the history. On error it returns false, which is always safe.
 func (t *turn) staysAhead() bool {
 	cancelled := false
 	err := t.log.Heard(t.ctx, t.tag, t.through, func(e *event.Event) (bool, error) {

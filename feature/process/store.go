@@ -77,8 +77,8 @@ func (t *turn) store(settles bool, events ...event.Event) (event.Event, error) {
 	return e, refusal
 }
 
-// mustStore is like store, but parks the delivery if the append is rejected. If it acknowledged the delivery, it
-// returns the settled error.
+// mustStore is like store, but parks the delivery if the append is rejected. If the append also acknowledged the delivery, it returns the
+// sentinel error settled, which makes the worker exit the workflow function.
 func (t *turn) mustStore(settles bool, events ...event.Event) (event.Event, error) {
 	e, err := t.store(settles, events...)
 	switch {

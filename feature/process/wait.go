@@ -47,14 +47,14 @@ func (t *turn) wait(w *api.ProcessWait) (none api.ProcessReply, err error) {
 	return none, t.sleep(c)
 }
 
-// current is a wait without an outcome.
+// current is the wait that the workflow function has just reached, and that has no stored result yet.
 type current struct {
 	*question
 	id     string
-	slept  *waiting  // the stored suspension at this wait (at a longer sleep if passes is set); nil for a new wait
-	passes bool      // see notes.Passes
+	slept  *waiting  // the event that suspended the workflow here in an earlier run; nil for a new wait
+	passes bool      // this sleep is new, and slept belongs to a longer sleep that follows it; see notes.Passes
 	until  time.Time // deadline; zero means none
-	isDate bool      // the deadline is compared with timestamps; otherwise the position of the timer's Woken event decides
+	isDate bool      // an event is in time if its timestamp is not after until; otherwise, if it precedes the timer's event in the log
 	late   uint64
 }
 
@@ -101,8 +101,8 @@ func (t *turn) current(q *question) (*current, error) {
 	return c, nil
 }
 
-// interrupted returns the stored wait that matches q if the workflow was suspended there until a deploy inserted
-// another wait before it. That wait keeps its ID and deadline.
+// interrupted returns an unfinished earlier suspension at wait q, or nil. One exists if the workflow was waiting at q when a deploy
+// inserted another wait before it. q then resumes with its original ID and deadline.
 func (t *turn) interrupted(q *question) (newest *waiting) {
 	for id, w := range t.waits {
 		isAhead := w.Position > t.firmPlace() || q.Name != "" && q.Name == w.Name
@@ -159,8 +159,8 @@ func (t *turn) isOver(c *current) (data waitedData, over bool, err error) {
 	return data, c.hasPassed(t), nil
 }
 
-// catchesUp reports whether c is a newly inserted sleep that has already elapsed while history remains to be replayed.
-// A cancellation is then deferred to a later wait, where the function has registered more compensations.
+// catchesUp reports whether c is a sleep that a deploy inserted into recorded history, and whose time has already passed. A cancellation
+// must not interrupt it, because the steps that remain to be replayed have yet to register their compensations.
 func (t *turn) catchesUp(c *current) bool {
 	isNewSleep, timeIsUp := c.isSleep() && c.slept == nil, c.hasPassed(t) || c.takesNoTime()
 	return isNewSleep && timeIsUp && len(t.ahead()) > 0
@@ -180,7 +180,7 @@ func (t *turn) fulfilling(c *current, through uint64) ([]byte, error) {
 		from = c.slept.since
 	}
 	state, err := t.log.Row(t.ctx, c.Row, from, through)
-	if refusalOf(err) != nil && through > 0 { // if the row was repaired after the deadline, the wait times out
+	if refusalOf(err) != nil && through > 0 { // the condition could not be evaluated at the deadline; if it can now, just time out
 		if _, now := t.log.Row(t.ctx, c.Row, 0, 0); refusalOf(now) == nil {
 			return nil, now
 		}
@@ -195,7 +195,7 @@ func (t *turn) fulfilling(c *current, through uint64) ([]byte, error) {
 func (t *turn) note(c *current, data waitedData) (api.ProcessReply, error) {
 	id, n := c.id, c.notes()
 	n.Late, n.Passes = c.late, c.passes
-	if c.late > 0 { // an inserted wait that completes immediately advances workflow time only if it is a sleep
+	if c.late > 0 { // a wait inserted by a deploy leaves the workflow's clock unchanged, unless it is a sleep
 		if n.Now = t.report.Now; c.isSleep() && c.until.After(n.Now) {
 			n.Now = c.until
 		}
@@ -261,8 +261,8 @@ func (t *turn) sleep(c *current) error {
 	return err
 }
 
-// needsNews reports whether a row wait needs a new Waiting event, because its arguments changed or the wake-up for w
-// was already used.
+// needsNews reports whether a wait for a row must be recorded again, so that nodes keep watching the row. That is the case if the row or
+// condition differs from the record w, or if w has had its one wake-up.
 func (t *turn) needsNews(w *waiting, c *current) bool {
 	if c.Row == nil {
 		return false

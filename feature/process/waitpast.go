@@ -38,9 +38,8 @@ func (t *turn) past(q *question) (*api.ProcessOutcome, error) {
 	return nil, t.otherVersion(o, "a wait for %q has returned the %s at position %d, and now it lacks its type", q.For, e.Type, o.Heard)
 }
 
-// pastFirst returns the first unreplayed outcome that resembles q, in the two cases where the replay position is
-// irrelevant: the names match, or an inserted wait has advanced the position past the outcome. Otherwise a loop's next
-// iteration would be mistaken for its first.
+// pastFirst returns the first unreplayed result that fits wait q, even if replay has moved past it, provided that it has q's name or was
+// skipped only because a deploy inserted a wait. Without that restriction, a loop could get the result of an earlier iteration.
 func (t *turn) pastFirst(q *question) *outcome {
 	at := slices.IndexFunc(t.left, func(o *outcome) bool { return o.step == "" && q.resembles(&o.notes) })
 	if at < 0 {

@@ -9,7 +9,7 @@ type Archive interface {
 	// requests their removal. The Eraser calls it after wiping the node's local files; image identifies that set of
 	// files.
 	Erased(through uint64, image string) error
-	// ErasedAgain makes the next call of Erased rescan the archive. It precedes any change of the arguments.
+	// ErasedAgain discards the cached result of Erased, so that it rescans the archive. Call it before passing Erased other arguments.
 	ErasedAgain()
 	// Erasure reports the archive's progress on the erasures up to position. noted is true if the node has already
 	// recorded them as complete.

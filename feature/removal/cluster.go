@@ -43,7 +43,7 @@ type RaftLog interface {
 // DataDir is the subset of *datadir.Dir that the Eraser uses.
 type DataDir interface {
 	Path(parts ...string) string
-	// Log returns the directory that contains the images and the downloads.
+	// Log returns the directory that contains the node's event log and state, and the files downloaded from other nodes.
 	Log() string
 	// MovedAside returns the directories with earlier data of this node.
 	MovedAside() []string

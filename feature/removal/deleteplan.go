@@ -36,7 +36,7 @@ type DeletePlan struct {
 type deletionPart struct {
 	event.StreamsDeleted
 	events, size int     // number of deleted events; approximate encoded size in bytes
-	cost         float64 // sum of fold.EndCost
+	cost         float64 // work to remove the streams' projection rows, as a share of what one append may cost
 }
 
 // partBytes is the size at which a part takes no more streams. Its last stream may double that size, which still fits into

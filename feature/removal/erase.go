@@ -89,7 +89,7 @@ func (s *Remover) Erase(ctx context.Context, r api.ErasureRequest, id string, en
 		return api.Erasure{}, false, err
 	}
 	if len(p.Positions) == 0 {
-		if e, err = s.Erasure(ctx, id, true); err != nil { // not a retry of an erasure with this ID, so report the one that already covers the events
+		if e, err = s.Erasure(ctx, id, true); err != nil { // everything was already erased under another ID, so report that erasure
 			e, err = s.erasureAt(p.Last)
 		}
 		if err == nil {

@@ -8,8 +8,8 @@ import (
 	"cairn/event"
 )
 
-// keepBans keeps the revoked users that p erases from signing in again, by appending a ban without the name for each.
-// Erasing that ban in turn lifts it.
+// keepBans prevents revoked users from signing in as new users once p has erased their records. For each it appends a ban that omits the
+// user's name. Erasing that ban in turn lifts it.
 func (s *Remover) keepBans(ctx context.Context, p *ErasePlan) error {
 	for _, e := range p.users {
 		var user event.UserAdded

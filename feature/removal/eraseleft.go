@@ -18,7 +18,7 @@ type Left struct {
 	Mixed []string
 	// Related are streams that have no selected event, but an event with the same correlation id as a selected one.
 	Related []string
-	// Shared lists the streams in Mixed and Related that must not be erased whole, because of other people's timers.
+	// Shared lists the streams in Mixed and Related whose erasure could also erase scheduled appends (timers) about other people.
 	Shared []string
 	// Tagged lists tags that the selected events share with events that keep their data.
 	Tagged []string
@@ -56,8 +56,8 @@ func (planner *Planner) FindLeft(ctx context.Context, p *ErasePlan) (Left, error
 	return left, ctx.Err()
 }
 
-// hasOthersTimers reports whether erasing a stream may erase another person's timer. Only a stream that contains selected
-// events can be presumed to be this person's.
+// hasOthersTimers reports whether erasing a whole stream could also erase a scheduled append (timer) about another person. A stream is
+// presumed to belong to the person being erased only if it contains some of the selected events.
 func (s *leftSearch) hasOthersTimers(ctx context.Context, stream string) (found bool, err error) {
 	if s.planner.wakesWorkflows(stream) {
 		return true, nil
@@ -120,7 +120,7 @@ func (s *leftSearch) mixed(ctx context.Context) (names []string, err error) {
 		}
 		if stays {
 			names = append(names, stream)
-		} else if !s.planner.wakesWorkflows(stream) { // its timers have no data
+		} else if !s.planner.wakesWorkflows(stream) { // timers that only wake workflows carry no personal data
 			others = append(others, stream)
 		}
 	}
@@ -159,7 +159,7 @@ func (s *leftSearch) related(ctx context.Context) (names []string, err error) {
 // tagged finds tags of the selected events that also occur on events that keep their data.
 func (s *leftSearch) tagged(ctx context.Context) (tags []string, err error) {
 	for _, tag := range s.plan.tags {
-		if slices.Contains(s.plan.target.Tags, tag) || tag == process.ToldTag || tag == process.RowTag { // all workflows share these
+		if slices.Contains(s.plan.target.Tags, tag) || tag == process.ToldTag || tag == process.RowTag { // internal workflow tags identify no person
 			continue
 		}
 		stays, err := s.anyStays(ctx, withTag(tag))

@@ -27,7 +27,7 @@ type EraseTarget struct {
 
 	After, Before uint64 // exclusive position bounds, not applied to Positions; 0 means unbounded
 
-	whole  []string // streams that an earlier plan added for WholeStreams; they may have become shared since
+	whole  []string // streams that an earlier plan chose to erase whole; another person's events may have arrived since
 	erased []uint64 // positions that earlier attempts erased
 }
 
@@ -52,14 +52,14 @@ type ErasePlan struct {
 
 	Started []StartedProcess // workflows that the selected events started
 
-	uncertain map[string]NeedingProcess // by stream: workflows with a pending selected event and an unknown start type
+	uncertain map[string]NeedingProcess // workflows that a selected event may or may not start, by stream
 	users     []event.Event             // the selected events that added users
 	ofRow     []uint64                  // positions of the selected row's events that are not yet erased
 
 	found   []uint64          // directly selected positions, before WholeStreams or Processes expanded them
 	seen    map[uint64]uint64 // bitmap of the selected events, by position / 64
-	asked   EraseTarget       // as passed to PlanErasure
-	target  EraseTarget       // asked, extended by WholeStreams
+	asked   EraseTarget       // the target as the caller passed it to PlanErasure
+	target  EraseTarget       // that target, plus the streams that its WholeStreams option added
 	hits    map[string]uint64 // by stream: number of selected events, including erased ones; at most planNames streams
 	tags    []string          // tags of the selected events, including erased ones; at most planNames
 	related []string          // correlation IDs under which the data may have been copied; at most planNames
@@ -84,7 +84,7 @@ func (p *ErasePlan) Parts() (parts [][]uint64) {
 	return parts
 }
 
-// Meanwhile returns the target for the events that were appended after the plan was made, and before a position.
+// Meanwhile returns a target for a follow-up erasure, which covers matching events appended between planning and position before.
 func (p *ErasePlan) Meanwhile(before uint64) EraseTarget {
 	t := p.target
 	t.Positions, t.After, t.Before = nil, p.Through, before
@@ -279,7 +279,7 @@ type planning struct {
 	generations []*projection.Generation
 	extracts    fold.Source
 	maxEvents   int
-	err         error // first error from reading extracts
+	err         error // first error from reading the fields retained from deleted events
 
 	workflows []*process.Group
 	concerned map[string]StartedProcess // by stream: workflows that a selected event may have started

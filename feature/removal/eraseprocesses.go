@@ -25,8 +25,8 @@ func (p *ErasePlan) Unfinished() []StartedProcess {
 	return slices.DeleteFunc(slices.Clone(p.Started), func(s StartedProcess) bool { return s.Ended })
 }
 
-// Continuing returns the workflows in needing that the erasure does not end, followed by those that a selected
-// event may or may not start.
+// Continuing returns the affected workflows that keep running after the erasure: those in needing, which depend on the erased data, and
+// those that an erased event might start. It omits the workflows that the erasure itself ends.
 func (p *ErasePlan) Continuing(needing []NeedingProcess) []NeedingProcess {
 	needing = slices.Clone(needing)
 	listed := len(needing)
@@ -95,8 +95,8 @@ func (p *planning) noteProcesses(e *event.Event) {
 	}
 }
 
-// addProcesses fills in Started. If the target sets Processes, it also adds those workflows' streams and timers. It
-// ignores the target's bounds, because a workflow is ended after its start event was selected.
+// addProcesses lists in p.Started the workflows that the selected events started. If the target sets Processes, it also selects their
+// streams and timers, regardless of the target's position bounds, because a workflow keeps writing until it is ended.
 func (p *planning) addProcesses(ctx context.Context, planner *Planner) error {
 	v := planner.m.View(p.Through) // hides deleted events, because their tag may since have started another person's workflow
 	defer v.Close()
@@ -173,7 +173,7 @@ func (p *planning) startsProcess(ctx context.Context, v *fsm.View, needs *proces
 	}
 	if len(starts) > 0 {
 		selected = slices.ContainsFunc(starts, p.isSelected)
-		if selected && !known { // ending it would permanently block the workflow that another person's event may start
+		if selected && !known { // another person's event may be the real start event, so this workflow must not be ended
 			p.uncertain[g.Stream(tag)] = NeedingProcess{Name: g.Name, Tag: tag, Events: true}
 		}
 		return selected && known, false, nil
@@ -187,7 +187,7 @@ func (p *planning) startsProcess(ctx context.Context, v *fsm.View, needs *proces
 
 // isPending reports whether the consumer group g has yet to acknowledge e.
 func isPending(v *fsm.View, g *group.Group, e *event.Event) (bool, error) {
-	cursor, err := group.Cursor(v.State(), g) // read first: a key's row exists by the time the cursor has passed its events
+	cursor, err := group.Cursor(v.State(), g) // read first: events up to the cursor are then sure to be in the per-key records
 	if err != nil {
 		return false, err
 	}
@@ -197,8 +197,8 @@ func isPending(v *fsm.View, g *group.Group, e *event.Event) (bool, error) {
 	return group.IsOpen(v.State(), g, g.IDOf(e), e.Position)
 }
 
-// addWakeTimers adds the timers of the waits of the workflows in Started. Ending a workflow cancels its timer only if
-// the wait is still readable and the request is not interrupted, whereas an erased timer never appends.
+// addWakeTimers selects the timeout timers of the workflows in p.Started for erasure, which keeps them from firing. Ending a workflow is
+// not enough: that cancels its timer only if the wait's event is still readable and the request is not interrupted.
 func (p *planning) addWakeTimers(ctx context.Context, v *fsm.View, planner *Planner) error {
 	var target EraseTarget
 	wakes := map[[2]string]bool{} // by event type and tag

@@ -24,7 +24,7 @@ const (
 	eraseEvery = 250 * time.Millisecond
 	// eraseTimeout limits each step, except for overwriting segments and rewriting state tables.
 	eraseTimeout = time.Minute
-	// passEvery is the minimum interval between savepoints taken only to drop old rows.
+	// passEvery is the minimum interval between the durable checkpoints (savepoints) taken only so that obsolete rows can be dropped.
 	passEvery = time.Second
 	// pauseMost caps the exponential backoff between the no-op entries that force the Raft log to start a new file.
 	pauseMost = time.Minute
@@ -47,7 +47,7 @@ type Eraser struct {
 	keepDeleted time.Duration // minimum age of a deletion before its payloads may be removed
 
 	sweep     atomic.Pointer[sweep] // never nil; only the loop goroutine replaces it
-	releasing atomic.Pointer[error] // why the last step released no erasure
+	releasing atomic.Pointer[error] // why the last step did not permit wiping any erased payloads
 
 	// Only the loop goroutine accesses the remaining fields.
 	ready bool          // the node has caught up at least once since startup
@@ -97,7 +97,7 @@ func StartEraser(o EraserOptions) *Eraser {
 	return r
 }
 
-// step advances the release and removal of payloads as far as is currently possible.
+// step does the work that is currently possible: the leader permits wiping payloads, and every node wipes the permitted ones.
 func (r *Eraser) step(ctx context.Context) error {
 	// Wait until the node has caught up. A lagging node may have to install a snapshot, and taking local snapshots
 	// would delay that.
@@ -119,7 +119,7 @@ func (r *Eraser) step(ctx context.Context) error {
 
 func (r *Eraser) files() files { return files{r.store.Image(), r.machine.Storage().Replaced()} }
 
-// cleaned returns the position up to which sweeps since startup have removed the payloads from the local files.
+// cleaned returns the position of the latest erasure or deletion that this node has wiped from its files since startup.
 func (r *Eraser) cleaned() uint64 { return r.sweep.Load().clean }
 
 // CheckMovedAside returns an error if earlier data directories of this node keep an erasure incomplete.
@@ -135,7 +135,7 @@ func (r *Eraser) CheckMovedAside(context.Context) error {
 
 // Progress reports this node's progress on the erasures up to position.
 func (r *Eraser) Progress(position uint64) api.ErasureNode {
-	// Look for downloads first, because one that is installed meanwhile changes the facts below.
+	// Downloaded files may contain erased data. List them first, so that a download that is installed during this call is not missed.
 	left, err := r.store.Leftovers()
 	downloading := err != nil || slices.ContainsFunc(left, func(path string) bool { return filepath.Dir(path) == r.dir.Log() })
 	_, applied := r.machine.Applied()

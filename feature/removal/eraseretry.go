@@ -10,13 +10,13 @@ import (
 // RecordedErasure is what earlier attempts have committed under one erasure ID.
 type RecordedErasure struct {
 	first     *event.PayloadsErased
-	last      uint64   // position of the last part
-	positions []uint64 // erased by all parts
+	last      uint64   // position of the erasure's last event; a large erasure takes several
+	positions []uint64 // positions of all events that it erased
 }
 
 // Recorded returns the erasure with this ID, or nil if there is none.
 func (planner *Planner) Recorded(id string) (*RecordedErasure, error) {
-	erasures := planner.m.Erasures() // read first, so that the view contains every part
+	erasures := planner.m.Erasures() // read before opening the view, so that the view contains all events of these erasures
 	v := planner.m.View(0)
 	defer v.Close()
 	var r *RecordedErasure
@@ -43,9 +43,9 @@ func (planner *Planner) Recorded(id string) (*RecordedErasure, error) {
 	return r, nil
 }
 
-// IsResumedBy reports whether a request with this plan and reason can be a retry of r. The log records the selected
-// streams and tags, but neither the row nor the requested positions, so those are compared by their events. A row
-// without events looks like the erased one, and only a different reason distinguishes it.
+// IsResumedBy reports whether a request with plan p and this reason can be a retry of erasure r. Streams and tags are compared with those
+// in the log. The log records neither row keys nor requested positions, so r must have erased the events that these select. Any empty row
+// passes that test, so a request for a row must also have the same reason.
 func (r *RecordedErasure) IsResumedBy(p *ErasePlan, reason string) bool {
 	if !sameNames(p.asked.Streams, r.first.Stream, r.first.Streams) || !sameNames(p.asked.Tags, r.first.Tag, r.first.Tags) {
 		return false
@@ -53,7 +53,7 @@ func (r *RecordedErasure) IsResumedBy(p *ErasePlan, reason string) bool {
 	if p.asked.Row != "" && reason != r.first.Reason {
 		return false
 	}
-	if len(p.Positions) >= event.MaxErased { // an attempt that is interrupted between parts leaves at least one full part
+	if len(p.Positions) >= event.MaxErased { // r may have been interrupted between batches, which leaves at least one full batch
 		return true
 	}
 	return !slices.ContainsFunc(slices.Concat(p.asked.Positions, p.ofRow), func(position uint64) bool {
@@ -73,8 +73,8 @@ func sameNames(asked []string, one string, more []string) bool {
 	return slices.Equal(set(asked), set(more))
 }
 
-// PlanAgain returns a plan that describes the result of r and its retry p, and the streams that WholeStreams covers. It
-// starts from the erased events, because an erased row no longer leads to them. The plan must not be executed.
+// PlanAgain returns a plan, for reporting only, that covers both erasure r and its retry p, and lists the streams that are erased whole. It
+// selects the erased events by position, because they can no longer be found through their projection row.
 func (planner *Planner) PlanAgain(ctx context.Context, r *RecordedErasure, p *ErasePlan) (plan ErasePlan, whole []string, err error) {
 	target := p.asked
 	target.erased, target.Processes = slices.Concat(r.positions, p.Positions), false

@@ -13,8 +13,8 @@ import (
 	"cairn/snapshot"
 )
 
-// A node can revert to its latest snapshot, so payloads are released for removal only after every live node has a
-// snapshot that does not need them.
+// A node can revert to its latest snapshot and replay events from there. The leader therefore permits wiping payloads only after every live
+// node has a snapshot that does not need them.
 
 // CallSave is the RPC with which the leader asks a node to take a snapshot.
 const CallSave = "save"
@@ -119,8 +119,8 @@ func (s *Saves) Serve(_ context.Context, body []byte) ([]byte, error) {
 	return json.Marshal(saveCall{Position: newest.Position})
 }
 
-// pass takes a savepoint, at most once per passEvery, if there are new events. Obsolete rows are dropped only after a
-// savepoint beyond the position at which they became obsolete.
+// pass takes a durable checkpoint (savepoint), at most once per passEvery, if there are new events. Obsolete projection rows can be dropped
+// only after a later checkpoint, because crash recovery might otherwise need them.
 func (r *Eraser) pass(ctx context.Context) error {
 	_, applied := r.machine.Applied()
 	if _, durable := r.machine.Durable(); durable >= applied || time.Since(r.saved) < passEvery {

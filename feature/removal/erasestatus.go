@@ -50,10 +50,10 @@ func (s *Remover) erasureByID(id string) (found api.Erasure, err error) {
 	return found, err
 }
 
-// erasures visits the erasures that have a part for which wanted returns true, without per-node progress.
+// erasures visits each erasure for which wanted accepts at least one of its events (parts). It omits the nodes' progress.
 func (s *Remover) erasures(wanted func(removed.ErasedPart) bool, visit func(api.Erasure) error) (err error) {
 	_, applied := s.Reads.Applied()
-	var e api.Erasure // visited once all of its parts are counted
+	var e api.Erasure // accumulates the events of one erasure, of which a large one has several
 	for part := range s.Reads.Erasures().Parts(0) {
 		if !wanted(part) || part.Position > applied {
 			continue

@@ -129,7 +129,7 @@ type timerNames struct {
 
 type timerNamed struct {
 	position uint64 // position of the event that stores the append
-	names    uint64 // union of nameBits over the append's streams and tags
+	names    uint64 // Bloom filter of the append's streams and tags; see nameBits
 }
 
 // nameBits hashes a name to up to three bits of a word, as in a Bloom filter. Other names may have the same bits.

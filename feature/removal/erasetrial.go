@@ -25,7 +25,7 @@ func (planner *Planner) TryErasure(ctx context.Context, p *ErasePlan) (t EraseTr
 	ctx, cancel := context.WithTimeout(ctx, eraseTime)
 	defer cancel()
 	names := slices.Clone(p.Projections)
-	for _, g := range planner.m.Catalog().Guarding() { // try these first, because their rows decide later appends
+	for _, g := range planner.m.Catalog().Guarding() { // projections with guards come first, because their rows determine which appends are accepted
 		if at := slices.Index(names, g.Name); at > 0 {
 			names = slices.Insert(slices.Delete(names, at, at+1), 0, g.Name)
 		}

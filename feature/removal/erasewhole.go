@@ -70,7 +70,7 @@ func (p *planning) isShared(ctx context.Context, v *fsm.View, planner *Planner, 
 	return shared, err
 }
 
-// wakesWorkflows reports whether stream receives the timeouts and commands of all workflows of a definition.
+// wakesWorkflows reports whether stream holds the wake-up events (timeouts and operator commands) that a workflow's instances share.
 func (planner *Planner) wakesWorkflows(stream string) bool {
 	return WorkflowOf(planner.m, planner.m.Groups().Find(stream)) != nil
 }

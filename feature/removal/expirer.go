@@ -150,8 +150,8 @@ func (r *Expirer) propose(ctx context.Context, c event.Command) error {
 	return err
 }
 
-// farAhead is the forward clock jump that triggers a warning. It must exceed the hour that can go unaccounted for after
-// all nodes restart.
+// farAhead is the size of a forward clock jump that triggers a warning. A restart of all nodes can look like a jump of up to an hour, so it
+// must be larger.
 const farAhead = 2 * time.Hour
 
 // ruleTime tracks the time used for expiry, which resists forward clock jumps. See removed.Expiry.SteadyTime.

@@ -93,7 +93,7 @@ func (s *ExpirySearch) readDue(ctx context.Context, v *fsm.View, now int64) erro
 	if err != nil || before <= s.read+1 {
 		return err
 	}
-	events, last := 0, map[string]uint64{} // last saves an index lookup for each further event of a stream
+	events, last := 0, map[string]uint64{} // last caches each stream's last position, to save index lookups
 	old := fsm.Selection{Filter: event.Filter{Category: s.Rule.Category}, After: s.read, Before: before}
 	err = v.Each(ctx, old, func(e *event.Event) (bool, error) {
 		if last[e.Stream] == 0 {

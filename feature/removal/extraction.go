@@ -20,9 +20,9 @@ import (
 // historical read.
 
 const (
-	// extractsTogether is the total size of extracts, in bytes, at which a release batch is full.
+	// extractsTogether limits the bytes of payload fields that are copied for projections before one batch of deletions is wiped.
 	extractsTogether = 8 << 20
-	// maxExtracts limits the extracts of one deletion, in bytes. If they would be larger, its payloads are not released.
+	// maxExtracts limits the bytes of payload fields copied for one deletion. If projections need more, its payloads stay on disk.
 	maxExtracts = 128 << 20
 	// rewrittenTogether is the maximum number of '$extracts' events rewritten per batch.
 	rewrittenTogether = 64
@@ -33,15 +33,15 @@ type extraction struct {
 	view        *fsm.View
 	catalog     *projection.Catalog
 	generations []*projection.Generation
-	reads       map[string]*projection.Reads // cache, keyed by upcast event type and the generations that apply it
+	reads       map[string]*projection.Reads // caches which fields are read, by event type and set of projections
 
 	found []event.Extract
-	bytes int             // total size of the extracts in found
+	bytes int             // total size of the copied fields in found
 	held  map[string]bool // projections that need the full payloads of the current deletion
 }
 
-// addDeletion adds extracts for the events of one deletion. If any projection needs the full payloads, it adds none and
-// records the projection in x.held.
+// addDeletion copies the fields that projections read from the events of one deletion. If any projection needs the full payloads, it copies
+// nothing and records the projection in x.held.
 func (x *extraction) addDeletion(ctx context.Context, body *event.StreamsDeleted) error {
 	x.held = map[string]bool{}
 	from, before, payloads := len(x.found), x.bytes, 0
@@ -73,7 +73,7 @@ func (x *extraction) addDeletion(ctx context.Context, body *event.StreamsDeleted
 			return err
 		}
 	}
-	if 2*(x.bytes-before) > payloads { // the extracts would take more than half of the space that is freed
+	if 2*(x.bytes-before) > payloads { // keep the payloads, because replacing them with the copied fields would save less than half
 		x.hold(all)
 	}
 	if len(x.held) > 0 {
@@ -88,8 +88,8 @@ func (x *extraction) hold(all []*projection.Generation) {
 	}
 }
 
-// counting returns the projection generations that may have applied events of a deleted stream, except those whose row
-// was removed with the stream.
+// counting returns the projection builds (generations) whose rows may still reflect the events of a deleted stream. It omits those whose
+// row was removed with the stream.
 func (x *extraction) counting(d *event.DeletedStream) (all []*projection.Generation, err error) {
 	for _, g := range x.generations {
 		filter := g.Filter()
@@ -109,8 +109,8 @@ func (x *extraction) counting(d *event.DeletedStream) (all []*projection.Generat
 	return all, nil
 }
 
-// add adds the extract of e if any of the given generations applies e. If no single extract serves them all, it adds
-// them to x.held instead.
+// add copies from the deleted event e the fields that the given projections read, so that its payload can be wiped. If one copy cannot
+// serve them all, for example because they read different schema versions, it lists them in x.held, and the payload stays on disk.
 func (x *extraction) add(e *event.Event, some []*projection.Generation) {
 	var counting []*projection.Generation
 	var folded *event.Event
@@ -129,7 +129,7 @@ func (x *extraction) add(e *event.Event, some []*projection.Generation) {
 		same = same && err == nil && sameForm(brought, folded)
 		counting, ofRow, of = append(counting, g), ofRow || g.ByStream(), binary.AppendUvarint(of, g.ID)
 	}
-	complete := x.catalog.Complete() // if false, a generation awaiting replacement may still depend on an erased event
+	complete := x.catalog.Complete() // if false, a projection awaiting its rebuild may still depend on an erased event
 	if len(counting) == 0 || e.Erased && complete {
 		return
 	}
@@ -149,7 +149,7 @@ func (x *extraction) add(e *event.Event, some []*projection.Generation) {
 		return
 	}
 	found := event.Extract{Position: e.Position, Data: data, Meta: meta, Size: len(e.Data), OfRow: ofRow}
-	isFormerName := func(g *projection.Generation) bool { return g.IsFormerName(e.Type) } // see fold.WithExtract
+	isFormerName := func(g *projection.Generation) bool { return g.IsFormerName(e.Type) } // e's type has since been renamed
 	if folded.Type != e.Type || slices.ContainsFunc(counting, isFormerName) {
 		found.Type = folded.Type
 	}
@@ -157,10 +157,9 @@ func (x *extraction) add(e *event.Event, some []*projection.Generation) {
 	x.bytes += found.Bytes()
 }
 
-// withoutErased removes the extracts of erased events from the log. One event of '$extracts' holds many extracts. So it returns
-// commands that write the other extracts again, followed by one that erases the old events. It returns none if no event that was
-// erased up to position through has an extract. It rewrites the events that hold an extract erased up to position by. id is the
-// id of the erasure.
+// withoutErased returns commands that remove the fields copied from erased events (their extracts) from the log. One '$extracts' event
+// holds many extracts, so the commands write the unaffected ones again and then erase the old events, under the erasure ID id. It returns
+// nothing unless an erasure up to position through affects an extract, but then covers all erasures up to position by.
 func withoutErased(ctx context.Context, m fsm.Reader, through, by uint64, id string) (commands []event.Command, err error) {
 	v := m.View(0)
 	defer v.Close()
@@ -168,7 +167,7 @@ func withoutErased(ctx context.Context, m fsm.Reader, through, by uint64, id str
 		return nil, nil
 	}
 	released, _ := v.Erasures.Released()
-	var first uint64 // the first erased event with an extract; all copies of the extracts follow it
+	var first uint64 // position of the first erased event whose fields were copied; all copies come later in the log
 	for _, position := range v.Erasures.Between(released, through) {
 		size, err := fold.ExtractSize(v.State(), position)
 		if err != nil {
@@ -218,8 +217,8 @@ func withoutErased(ctx context.Context, m fsm.Reader, through, by uint64, id str
 	return append(commands, c), err
 }
 
-// batchWithErased returns the extracts in an '$extracts' event, or nil if none belongs to an event that was erased up to
-// position by. It searches the text first, because decoding is much slower.
+// batchWithErased decodes the '$extracts' event at position if it holds fields copied from an event that an erasure up to position by has
+// erased. Otherwise it returns nil. It searches the raw text first, because decoding is much slower.
 func batchWithErased(v *fsm.View, position, by uint64) ([]event.Extract, error) {
 	erased := func(p uint64) bool { return v.Erasures.ErasedBy(p, min(by, v.Erasures.Newest())) }
 	e, err := v.Log().Read(position) // bypass the view, which hides the payload
@@ -230,14 +229,14 @@ func batchWithErased(v *fsm.View, position, by uint64) ([]event.Extract, error) 
 		}
 		all, err := event.DecodeExtraction(&e)
 		if !slices.ContainsFunc(all, func(x event.Extract) bool { return erased(x.Position) }) {
-			all = nil // the match was a field of the data
+			all = nil // false positive: the text matched a "position" field in the application's data
 		}
 		return all, err
 	}
 	return nil, err
 }
 
-// hasEnded reports whether a stream was deleted whole at or after a version. That version must be deleted.
+// hasEnded reports whether a stream was deleted entirely, not just truncated, at or after version, which must be a deleted version.
 func hasEnded(v *fsm.View, stream string, version uint64) (bool, error) {
 	hidden := v.Index().Hidden()
 	v.Index().Hide(nil)

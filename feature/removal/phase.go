@@ -7,18 +7,18 @@ package removal
 type phase uint8
 
 const (
-	// The log determines these phases.
+	// Progress through these phases is derived from the replicated log.
 	phaseHide        phase = iota // no read returns the payloads
-	phaseProjections              // no live projection depends on them
-	phaseRelease                  // no live node can revert to a snapshot that needs them
+	phaseProjections              // no active projection depends on the payloads
+	phaseRelease                  // no live node can revert to a snapshot that needs the payloads
 
-	// A sweep goes through these phases, for all released erasures and deletions together.
-	phaseSavepoint // a crash cannot revert this node to before the release
+	// Each node then wipes its own files in these phases, for all erasures and deletions that the leader has permitted so far.
+	phaseSavepoint // a crash cannot revert this node to a state that needs the payloads
 	phaseSegments  // no intact segment has the payloads
-	phaseRows      // no current state file has values derived from them
-	phaseRaftLog   // no Raft log file has them
-	phaseSnapshot  // the newest snapshot has none of the older files
-	phaseOldFiles  // no older snapshot, image or download exists
+	phaseRows      // no current state file has values derived from the payloads
+	phaseRaftLog   // no Raft log file has the payloads
+	phaseSnapshot  // the newest snapshot contains no file from before the wipe
+	phaseOldFiles  // no older snapshot, copy of the log or download exists
 	phaseRepair    // no segment was skipped as corrupt
 	phaseArchive   // the archive has no payload, even if this node has uploaded one
 
@@ -49,26 +49,26 @@ func (p phase) String() string { return phases[p].name }
 // which may bring payloads back.
 type files struct {
 	image    string
-	replaced uint64 // fsm.Storage.Replaced
+	replaced uint64 // increases whenever a segment is replaced or a snapshot is installed
 }
 
-// target is what a sweep must remove, and from where.
+// target specifies which erased and deleted payloads a node must wipe, and from which set of files.
 type target struct {
-	through, since uint64 // the results of fsm.Storage.Removable
+	through, since uint64 // wipe the removals up to position through, once the state is durable up to position since
 	index          uint64 // Raft entries up to this index may contain the payloads
 	files          files
 }
 
-// sweep is one pass over a node's files and the archive. The zero value has not started.
+// sweep is one pass that wipes erased and deleted payloads from a node's files and the archive. The zero value has not started.
 type sweep struct {
 	target
 	phase   phase
-	clean   uint64 // position up to which this sweep or an earlier one has cleaned the same local files
+	clean   uint64 // the local files are already free of the payloads that were erased or deleted up to this position
 	corrupt error  // names the segments that phaseSegments skipped
 	waiting error  // why the last attempt did not end the phase
 }
 
-// toward returns the sweep that reaches t: s if it is still valid, and otherwise a new one.
+// toward returns the pass that wipes t: s itself if it is still working on the same payloads and files, and otherwise a new one.
 func (s sweep) toward(t target) sweep {
 	switch {
 	case s.files != t.files:
@@ -83,11 +83,11 @@ func (s sweep) toward(t target) sweep {
 func (s sweep) after(err error, corrupt bool) sweep {
 	s.waiting = nil
 	switch {
-	case s.phase == phaseSegments && corrupt: // a corrupt segment must not keep the payloads in all other files
+	case s.phase == phaseSegments && corrupt: // skip the corrupt segment for now, so that it does not delay wiping the other files
 		s.phase, s.corrupt = phaseRows, err
 	case err != nil:
 		s.waiting = err
-	case s.phase == phaseRepair: // the newest snapshot may link to the segment as it was before
+	case s.phase == phaseRepair: // repeat the later phases, because the newest snapshot may still link to the unrepaired segment
 		s.phase, s.corrupt = phaseRows, nil
 	case s.phase == phaseOldFiles && s.corrupt == nil:
 		s.phase, s.clean = phaseArchive, s.through
@@ -99,18 +99,18 @@ func (s sweep) after(err error, corrupt bool) sweep {
 	return s
 }
 
-// facts is what a node knows about one erasure, apart from its sweep.
+// facts holds the observations from which phaseOf derives a node's progress on one erasure.
 type facts struct {
 	position                   uint64
 	hidden, refolded, released bool
-	noted                      bool // the node has durably recorded a complete sweep of its current files
+	noted                      bool // the node has durably recorded that its current files are wiped
 	files                      files
-	downloading                bool // it has files from other nodes that are not installed yet
+	downloading                bool // the node has files from other nodes that are not installed yet
 	archived                   bool // no archive has the payloads
 	movedAside                 bool
 }
 
-// phaseOf returns the first phase whose invariant does not hold for an erasure.
+// phaseOf returns an erasure's current phase on this node, which is the first one that is not finished.
 func (s sweep) phaseOf(f facts) phase {
 	clean := f.noted || s.files == f.files && s.clean >= f.position
 	switch {

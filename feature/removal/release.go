@@ -17,11 +17,11 @@ import (
 // releases them for physical removal. fsm.Storage.Unneeded finds the releasable erasures, and FindUnreleased the
 // releasable deletions. removed.Removals explains why the two differ.
 
-// ReleaseErased returns the command that releases the erasures up to last. But if the log still has extracts of their events, it
-// returns the commands that erase these extracts instead. That is one more erasure, and the release follows it.
+// ReleaseErased returns the command that permits nodes to wipe the payloads of the erasures up to last. If '$extracts' still has fields
+// copied from those payloads, it instead returns commands that erase the copies, as one more erasure.
 //
-// Until last reaches that erasure, ReleaseErased returns no commands, because nodes would report the earlier erasures as complete
-// while their extracts are still on disk.
+// Until last includes that extra erasure, it returns no commands, because nodes would otherwise report the earlier erasures as complete
+// while the copies are still on disk.
 func ReleaseErased(ctx context.Context, m fsm.Reader, last removed.ErasedPart) ([]event.Command, error) {
 	ofExtracts, err := lastExtractErasure(m)
 	if err != nil || ofExtracts > last.Position {
@@ -45,7 +45,7 @@ func ReleaseErased(ctx context.Context, m fsm.Reader, last removed.ErasedPart) (
 	return []event.Command{c}, err
 }
 
-// lastExtractErasure returns the position of the latest unreleased erasure of '$extracts' events, or 0 if there is none.
+// lastExtractErasure returns the position of the latest erasure of copied fields ('$extracts') that nodes may not wipe yet, or 0.
 func lastExtractErasure(m fsm.Reader) (position uint64, err error) {
 	v := m.View(0)
 	defer v.Close()
@@ -79,17 +79,17 @@ type Unreleased struct {
 	extracts []event.Extract // fields that projections read from the events covered by Free
 }
 
-// Commands returns the commands that write the extracts of the events. They must be accepted before the release.
+// Commands returns the commands that store the fields which projections read from the deleted events. Commit them before Release.
 func (u *Unreleased) Commands() ([]event.Command, error) { return extractCommands(u.extracts) }
 
-// Release returns the command that releases the deletions.
+// Release returns the command that permits nodes to wipe the payloads of the deletions in Free.
 func (u *Unreleased) Release() (event.Command, error) {
 	return event.SystemCommand(event.StreamDeletions, event.TypeDeletionsReleased, event.DeletionsReleased{
 		Deletions: u.Free, Through: u.Through,
 	})
 }
 
-// extractCommands returns the commands that write extracts.
+// extractCommands returns the commands that append the fields copied from deleted events to '$extracts'.
 func extractCommands(found []event.Extract) (all []event.Command, err error) {
 	for some := range event.SplitExtracts(found) {
 		c, err := event.SystemCommand(event.StreamExtracts, event.TypeEventsExtracted, event.EventsExtracted{Extracts: some})
@@ -101,11 +101,11 @@ func extractCommands(found []event.Extract) (all []event.Command, err error) {
 	return all, nil
 }
 
-// FindUnreleased examines the unreleased deletions at positions in (after, through]. It stops early when a release
-// batch is full or patience has elapsed. It always finishes at least one deletion, so that a slow one cannot stall the
-// search. On error it returns a partial result.
+// FindUnreleased determines which of the deletions at positions in (after, through] can now have their payloads wiped. It stops early when
+// a batch is full or patience has elapsed, but always finishes one deletion, so that a slow one cannot stall the search. On error it
+// returns a partial result.
 //
-// Before releasing the deletions, the caller must ensure that no node can revert to a state that precedes them.
+// Before permitting the wipe, the caller must ensure that no node can revert to a state that precedes the deletions.
 func FindUnreleased(ctx context.Context, m fsm.Reader, after, through uint64, patience time.Duration) (found Unreleased, err error) {
 	begun := time.Now()
 	v := m.View(0).WithDeleted()

@@ -18,14 +18,14 @@ const (
 
 var errHeld = task.Waiting("nodes are still removing the payloads of earlier erasures")
 
-// candidate is an erasure that may be released once every live node has a snapshot that includes position needs.
+// candidate is an erasure whose payloads may be wiped once every live node has a snapshot that includes the position in needs.
 type candidate struct {
 	last  removed.ErasedPart
 	needs uint64
 }
 
-// next returns the candidate to wait for. A later erasure does not replace c, because a slow follower would then never
-// have a sufficiently recent snapshot. A later part of the same erasure does, so that one sweep covers all parts.
+// next chooses whether the leader keeps waiting for the snapshots that c needs, or switches to newest. It switches only if c is done or
+// newest continues the same erasure, because a slow follower would never catch up with a target that keeps moving.
 func (c candidate) next(newest candidate, released uint64) candidate {
 	if c.last.Position <= released || newest.last.ID == c.last.ID && newest.last.Position > c.last.Position {
 		return newest
@@ -37,7 +37,7 @@ func (c candidate) next(newest candidate, released uint64) candidate {
 func (r *Eraser) releaseErased(ctx context.Context, held func() bool) error {
 	released, _ := r.machine.Erasures().Released()
 	for part := range r.machine.Erasures().Parts(r.batcher.last.Position) {
-		if part.Position == released { // also if an earlier leader has released it
+		if part.Position == released { // taken from the log, so that a wipe permitted by a previous leader counts too
 			r.batcher.note(part, time.Now())
 		}
 	}
@@ -59,21 +59,21 @@ func (r *Eraser) releaseErased(ctx context.Context, held func() bool) error {
 	return r.propose(ctx, commands...)
 }
 
-// batcher makes the leader collect erasures while nodes are removing the previous ones. Each release restarts the removal on
-// all nodes, so frequent erasures would otherwise never complete.
+// batcher makes the leader delay its permission to wipe newly erased payloads (a release) while nodes are still wiping earlier ones. Each
+// permission restarts every node's pass over its files, so with frequent erasures no pass would otherwise finish.
 type batcher struct {
-	last     removed.ErasedPart // the latest released erasure
-	released time.Time          // when this node, as the leader, first saw that release
-	wait     time.Duration      // how long the next release may wait after that; 0 once no node is working on it
+	last     removed.ErasedPart // the latest erasure that nodes are permitted to wipe
+	released time.Time          // when this node, as the leader, first saw that permission
+	wait     time.Duration      // longest delay of the next permission after that time; 0 once no node is wiping
 }
 
-// note records a release. If the release interrupts a removal, the next one waits twice as long, because a removal takes
-// longer in a large store.
+// note records that nodes were permitted to wipe the erasures up to last. If that interrupts a running wipe, the next delay doubles, so
+// that it adapts to how long a wipe takes in this store.
 func (b *batcher) note(last removed.ErasedPart, now time.Time) {
 	*b = batcher{last: last, released: now, wait: min(max(2*b.wait, minBatchWait), maxBatchWait)}
 }
 
-// holds reports whether the next release must wait. busy reports whether a node is working on an erasure.
+// holds reports whether the leader must delay the next permission to wipe. busy reports whether any node is still wiping an erasure.
 func (b *batcher) holds(now time.Time, busy func(removed.ErasedPart) bool) bool {
 	if b.wait == 0 || now.Sub(b.released) > 2*maxBatchWait || !busy(b.last) {
 		b.wait = 0
@@ -82,15 +82,15 @@ func (b *batcher) holds(now time.Time, busy func(removed.ErasedPart) bool) bool 
 	return now.Sub(b.released) < b.wait
 }
 
-// holdsRelease reports whether the next release, of erasures or deletions, must wait for a reachable node.
+// holdsRelease reports whether the leader must delay the next permission to wipe, because a reachable node is still wiping.
 func (r *Eraser) holdsRelease(ctx context.Context) bool {
 	return r.batcher.holds(time.Now(), func(part removed.ErasedPart) bool {
 		return working(r.Progress(part.Position)) || slices.ContainsFunc(r.Others(ctx, part.ID), working)
 	})
 }
 
-// working reports whether a node is removing payloads. A local failure, an Object Lock or a moved-aside directory does
-// not count, because it may last for days.
+// working reports whether a node is actively wiping payloads. It is false while the node is blocked by a failure, by S3 Object Lock or by
+// an old data directory that the operator must delete, because those may last for days.
 func working(n api.ErasureNode) bool {
 	inArchive := n.Archive != nil && !n.Archive.Gone && n.Archive.KeptUntil.IsZero()
 	swept := n.Gone || n.Phase == phaseArchive.String() || n.Phase == phaseMovedAside.String()

@@ -19,18 +19,18 @@ import (
 const releaseShare = 20
 
 const (
-	// longPause limits that pause, unless the work itself took longer. A round releases the whole backlog, so with a
-	// proportional pause each round would be longer than the last under heavy expiry.
+	// longPause caps the pause between removals, unless the removal itself took longer. Each removal handles all deletions that accumulated
+	// during the pause, so without a cap the pauses would keep growing while many streams expire.
 	longPause = 5 * time.Minute
-	// searchTime limits one step of a search, and thereby the time that Apply needs for its release.
+	// searchTime limits one step of the search for deletions that can be wiped, and thereby the time that Apply needs for the result.
 	searchTime = time.Second
 )
 
-// releaser is the leader's state for releasing payloads for removal. Only the Eraser's loop uses it.
+// releaser is the leader's state for deciding when nodes may wipe the payloads of deleted events. Only the Eraser's loop uses it.
 type releaser struct {
-	free     []event.Command // the releases to propose once the search has ended and all live nodes have a snapshot
+	free     []event.Command // commands that permit wiping; proposed once the search has ended and all live nodes have a snapshot
 	searched time.Duration   // time spent on the search in progress
-	needed   uint64          // minimum position of those snapshots
+	needed   uint64          // position that every live node's snapshot must include
 	looked   uint64          // position at which the search resumes; 0 if no search is in progress
 	next     time.Time       // earliest time of the next search
 	removes  time.Time       // start time of the removal in progress; zero if none
@@ -41,7 +41,7 @@ type releaser struct {
 	catalog   *projection.Catalog
 	through   uint64
 
-	ripe   uint64 // deletions up to this position are old enough to be released
+	ripe   uint64 // deletions up to this position are old enough to be wiped
 	ripens int64  // earliest log time at which another deletion becomes old enough
 }
 
@@ -53,11 +53,11 @@ func (s *releaser) rest(work time.Duration) {
 // again makes findFree re-examine all deletions.
 func (s *releaser) again() { s.free, s.looked, s.deletions = nil, 0, nil }
 
-// release proposes, on the leader, the events that permit wiping payloads. On other nodes it takes the snapshots that
-// the leader waits for. through comes from fsm.Storage.Removable.
+// release proposes, on the leader, the events that permit wiping payloads. On other nodes it takes the snapshots that the leader waits for.
+// Wiping is already permitted up to position through.
 func (r *Eraser) release(ctx context.Context, through uint64) error {
 	if leader, _ := r.cluster.Leader(); leader == r.id {
-		held := sync.OnceValue(func() bool { return r.holdsRelease(ctx) }) // once, or a release of erasures would always hold back the deletions
+		held := sync.OnceValue(func() bool { return r.holdsRelease(ctx) }) // evaluate once, or the wipe that releaseErased starts would always delay releaseDeleted
 		return errors.Join(r.releaseErased(ctx, held), r.releaseDeleted(ctx, through, held))
 	}
 	r.releaser, r.awaited = releaser{next: r.releaser.next}, candidate{}
@@ -75,7 +75,7 @@ func (r *Eraser) releaseDeleted(ctx context.Context, through uint64, held func()
 	local := max(r.machine.Storage().Wiped(), r.cleaned())
 	s.removed = max(s.removed, local)
 	if local < through { // wait for local removal only; the archive may take longer
-		if s.removes.IsZero() && s.removed < r.machine.Deletions().LastRelease() { // erasures alone cause no pause
+		if s.removes.IsZero() && s.removed < r.machine.Deletions().LastRelease() { // time the wipe only if it covers deletions; erasures are not throttled
 			s.removes = time.Now()
 		}
 		return nil
@@ -95,7 +95,7 @@ func (r *Eraser) releaseDeleted(ctx context.Context, through uint64, held func()
 	if err := r.awaitSnapshots(ctx, s.needed); err != nil {
 		return err
 	}
-	for _, c := range s.free { // together, so that one removal covers them all
+	for _, c := range s.free { // propose them back to back, so that nodes wipe them all in one pass
 		if err := r.propose(ctx, c); err != nil {
 			s.again()
 			return err
@@ -120,8 +120,8 @@ func (r *Eraser) propose(ctx context.Context, commands ...event.Command) error {
 	return nil
 }
 
-// ripe returns the position up to which deletions are old enough to be released. Until then all nodes and the archive keep the
-// payloads, and a restore of an earlier moment undoes the deletion.
+// ripe returns the position up to which deletions are old enough for their payloads to be wiped. Until then all nodes and the archive keep
+// the payloads, and a restore of an earlier moment undoes the deletion.
 func (r *Eraser) ripe(ctx context.Context) (uint64, error) {
 	if r.keepDeleted == 0 {
 		return math.MaxUint64, nil
@@ -144,8 +144,8 @@ func (r *Eraser) ripe(ctx context.Context) (uint64, error) {
 	return s.ripe, err
 }
 
-// findFree searches for deletions whose payloads no projection needs, and appends their extracts to the log. It skips
-// the search if nothing has changed. A search takes as many calls as it needs to cover the deletions that preceded it.
+// findFree searches for deletions whose payloads can be wiped, and copies the fields that projections read from them to the log. A long
+// search continues over several calls. No search starts unless the deletions or projections have changed, or more are old enough.
 func (r *Eraser) findFree(ctx context.Context) error {
 	s, deletions, catalog := &r.releaser, r.machine.Deletions(), r.machine.Catalog()
 	ripe, err := r.ripe(ctx)
@@ -178,7 +178,7 @@ func (r *Eraser) findFree(ctx context.Context) error {
 	if s.looked == 0 {
 		s.rest(s.searched)
 	}
-	// A state from before this position may have a projection that needs the payloads.
+	// Require snapshots from this position on, because an older one may contain a projection that needs the payloads.
 	_, s.needed = r.machine.Applied()
 	return err
 }

@@ -8,11 +8,11 @@ import (
 	eventlog "cairn/log"
 )
 
-// remove advances the sweep toward t until a phase has to wait.
+// remove wipes the payloads that t specifies, phase by phase, until it is done or a phase has to wait.
 func (r *Eraser) remove(ctx context.Context, t target) error {
 	s := *r.sweep.Load()
 	if s.phase == phaseArchive && s.files == t.files && s.through < t.through {
-		s = r.attempt(ctx, s) // the previous sweep may just have completed, so record that before starting the next
+		s = r.attempt(ctx, s) // the previous wipe may just have finished in the archive, so record that before starting the next
 	}
 	if s = s.toward(t); s.phase == phaseSavepoint {
 		r.archive.ErasedAgain()
@@ -28,7 +28,7 @@ func (r *Eraser) remove(ctx context.Context, t target) error {
 	return errors.Join(s.corrupt, s.waiting)
 }
 
-// attempt works on the current phase of s, and publishes the resulting state.
+// attempt runs the current phase of the wipe s once, and stores the resulting state for progress reports.
 func (r *Eraser) attempt(ctx context.Context, s sweep) sweep {
 	err := r.work(ctx, s)
 	s = s.after(err, errors.As(err, new(*eventlog.CorruptError)) && !errors.Is(err, eventlog.ErrInterrupted))
@@ -36,7 +36,7 @@ func (r *Eraser) attempt(ctx context.Context, s sweep) sweep {
 	return s
 }
 
-// work returns nil once it has established the invariant of the current phase. It is idempotent.
+// work performs the current phase of the wipe s, and returns nil once that phase is complete. It is idempotent.
 func (r *Eraser) work(ctx context.Context, s sweep) error {
 	if r.files() != s.files {
 		return task.Waiting("the node has received files from another node, and starts over")
@@ -62,7 +62,7 @@ func (r *Eraser) work(ctx context.Context, s sweep) error {
 		if err := r.archive.Erased(s.through, s.files.image); err != nil {
 			return err
 		}
-		defer r.archive.ErasedAgain() // the result does not apply to files that are replaced later
+		defer r.archive.ErasedAgain() // discard the cached result, because files that this node receives later need a new check
 		return r.machine.Storage().NoteWiped(s.through, s.files.replaced)
 	}
 	return nil
@@ -86,8 +86,8 @@ func (r *Eraser) purgeRows(ctx context.Context, s sweep) error {
 		return errors.Join(task.Waiting("rows of old generations are not dropped yet"), err, r.pass(ctx))
 	}
 	dropped, err := storage.DropEnded(ctx, s.through)
-	// The previous savepoint still contains the dropped rows. One snapshot is also needed before a long wait, because
-	// peers cannot fetch the previous one, which has a hash of the unsealed segment from before the wipe.
+	// Take a snapshot if rows were dropped, because the previous checkpoint still contains them. Also take one before a long wait: the wipe
+	// has changed the last segment, so peers that fetched the previous snapshot would fail its hash check.
 	if err == nil && (dropped || !errors.Is(s.waiting, errEndedRows)) {
 		err = r.save(ctx)
 	}

@@ -153,7 +153,7 @@ func (l *Activator) putInForce(ctx context.Context) error {
 		})
 	}
 	for _, g := range catalog.Erasing() {
-		command, err := EraseCommand(ctx, l.machine, catalog, g) // outside the attempt, because it may take longer
+		command, err := EraseCommand(ctx, l.machine, catalog, g) // called outside of try, because it may exceed try's timeout
 		try("projection "+g.Name+" without what was erased", g.ID, func(ctx context.Context) error {
 			if err != nil {
 				return err
@@ -222,8 +222,8 @@ func (l *Activator) enforce(ctx context.Context, all []*projection.Generation, c
 	return nil
 }
 
-// later splits the generations built for a pending schema. Those in ready are activated with the schema. names lists
-// the blocked projections that were never active, which the schema does not wait for.
+// later splits the projections that were rebuilt for a pending schema. Those in ready are activated together with the schema. names lists
+// new projections that a failing event keeps from being activated, and which must not delay the schema.
 func (l *Activator) later(with []*projection.Generation) (ready []*projection.Generation, names []string, err error) {
 	c := l.machine.Catalog()
 	for _, g := range with {
@@ -298,12 +298,11 @@ func (l *Activator) withdraw(ctx context.Context, live, blocked *projection.Gene
 	return l.define(ctx, c)
 }
 
-// holdsUpTeams reports whether the pending schema is waiting for a team's blocked generation, and a different, active
-// definition can replace it. Other teams' schemas queue behind that schema, and those teams cannot fix the definition.
+// holdsUpTeams reports whether a team's new projection definition should be reverted to the active one, because it cannot be activated and
+// the pending schema waits for it. Other teams' schemas queue behind that schema, and those teams cannot fix the definition.
 //
-// The active definition may fail on the new schema version, and its guards would then reject appends. It must therefore
-// be one that the team may change, which guards only streams that the team appends to. An admin's projections are left
-// for the admin to fix.
+// The active definition may fail on the new schema version, and its guards would then reject appends. Reverting is therefore limited to
+// definitions that the team may change, which guard only its own streams. An admin's projections are left for the admin to fix.
 func (l *Activator) holdsUpTeams(c *projection.Catalog, blocked *projection.Generation) bool {
 	_, _, with := c.Pending()
 	live, _ := c.Find(blocked.Name)

@@ -26,7 +26,7 @@ type Moment struct {
 // asOf is a Moment resolved to the position of the last event that it includes.
 type asOf struct {
 	position uint64
-	final    bool // no later event can belong to the Moment
+	final    bool // events appended in the future cannot change the result
 }
 
 // resolve converts a Moment to a position. A Version refers to stream, and may be that of a deleted event. stream is "" if the rows
@@ -64,7 +64,7 @@ func (r *generationReader) rowAt(
 	first, stale := r.stale.firstErased(key)
 	if stale {
 		kept = min(at, first-1)
-		if now.Failed == nil && !r.gen.Ends() { // with end rules, omitting an erased event could extend the row beyond now.Last
+		if now.Failed == nil && !r.gen.Ends() { // if events can remove rows, the erased one may have done so, and later events may now apply
 			through = min(at, now.Last)
 		}
 	} else if newest(&now) <= at {
@@ -105,8 +105,8 @@ func (r *generationReader) rowAt(
 	return row, replayed, err
 }
 
-// newest returns the position of the last event of a row. If the row was stopped by its first event, it returns the position of
-// that one. Last would be wrong then: it may be where an earlier row with the same key ended.
+// newest returns the position of a row's last event or, if its very first event could not be applied, of that event. row.Last would be
+// wrong in that case, because it may refer to a removed row with the same key.
 func newest(row *projection.Row) uint64 {
 	if row.Events == 0 && row.Failed != nil {
 		return row.Failed.Position
@@ -171,7 +171,7 @@ func (r *generationReader) asFolded(e *event.Event) (*event.Event, error) {
 	return e, nil
 }
 
-// fold folds one event and reports whether it changed the row.
+// fold applies one event to a row, and reports whether the row changed.
 func (r *generationReader) fold(key string, row *projection.Row, e *event.Event) (changed bool, err error) {
 	e, err = r.asFolded(e)
 	if err != nil || e == nil {
@@ -217,7 +217,7 @@ func (r *generationReader) eachOfRow(
 		return err
 	}
 	switch still, err := r.recordedThrough(key, through); {
-	case err == nil && still < recorded: // the row was refolded meanwhile, and now fails earlier
+	case err == nil && still < recorded: // an erasure recomputed the row during this read, and it now fails at an earlier event
 		return errHidden
 	case err != nil || recorded == through:
 		return err
@@ -236,7 +236,7 @@ func (r *generationReader) eachOfRow(
 	})
 }
 
-// recordedThrough returns the position, at most through, up to which the events that a replay needs are recorded.
+// recordedThrough returns the position, at most through, up to which a replay can rely on the stored list of a row's events.
 func (r *generationReader) recordedThrough(key string, through uint64) (uint64, error) {
 	if _, stale := r.stale.firstErased(key); !stale {
 		return through, nil
@@ -248,8 +248,7 @@ func (r *generationReader) recordedThrough(key string, through uint64) (uint64, 
 	return through, err
 }
 
-// eachRecorded calls visit for each event that is recorded as folded into a row. It stops and returns false when visit returns
-// false.
+// eachRecorded calls visit for each event in the stored list of a row's events. It stops and returns false when visit returns false.
 func (r *generationReader) eachRecorded(
 	key string, after, through uint64, visit func(e *event.Event) (bool, error),
 ) (more bool, err error) {

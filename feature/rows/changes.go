@@ -37,7 +37,6 @@ type Changes struct {
 // resynchronization.
 type CompareReason string
 
-// The reasons to compare all rows.
 const (
 	CompareBeginning  CompareReason = "beginning"  // the client has no rows yet
 	CompareDefinition CompareReason = "definition" // a new generation of the projection is active
@@ -145,7 +144,7 @@ func (r *generationReader) changes(ctx context.Context, q *ChangesQuery) (Change
 			last = max(last, s.Row.Failed.Position)
 		}
 		switch {
-		case last > through: // a later query finds it again
+		case last > through: // the row changed again after this page's range, so a later page reports it
 		case !fold.Exists(&s.Row):
 			c.Ended = append(c.Ended, s.Key)
 		case last > q.After:
@@ -230,7 +229,7 @@ func (r *generationReader) touched(ctx context.Context, q *ChangesQuery, window 
 			return true, nil // the row was removed with its stream, which takeDeleted reports
 		}
 		if err != nil || folded == nil {
-			return true, err // erased before it was folded
+			return true, err // an erased event has changed no row
 		}
 		if more, err := takeDeleted(e.Position - 1); err != nil || !more {
 			return false, err

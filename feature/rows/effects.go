@@ -91,7 +91,7 @@ func (s *effectSearch) of(ctx context.Context, r *generationReader) (list []Effe
 	if err != nil {
 		return nil, err
 	}
-	if lost != "" { // other parts of the event may have rows
+	if lost != "" { // an event can affect several rows, so report this failure and continue with the others
 		if s.seen++; s.seen > s.From {
 			list = append(list, Effect{Projection: r.gen.Name, Failed: lost})
 		}

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// When a row ends, its record is deleted, so lists go only through rows that exist now. Another record keeps the positions between
-// which the row existed. These records are sorted by the row's end. So a list of the present reads none of them, and a list as of
-// an earlier position reads only those of rows that ended since.
+// When an event removes (ends) a row, the row's record is deleted, and a separate record keeps the range of positions in which it existed.
+// Those records are sorted by the position of the removal. A current listing therefore reads none of them, and a historical listing reads
+// only those of rows that were removed since.
 //
-// Deleted records cost lists about 30 ns each until the store has compacted them: 1.4 ms after 50,000 rows have ended.
+// Until the store compacts them, deleted records cost a listing about 30 ns each: 1.4 ms for 50,000 removed rows.
 
 // keySpan is a range of keys: those that have the prefix, are not less than from, and are less than to. An empty to means no limit.
 type keySpan struct{ prefix, from, to string }
@@ -41,9 +41,8 @@ func (r *generationReader) withEnded(ctx context.Context, rows []State, span *ke
 	return rows, err
 }
 
-// endedSince returns the first keys of a span whose rows existed at the reader's Moment and have ended since, sorted. It includes
-// rows with erased events, because without these events they may not have ended. It leaves out rows of deleted streams, which can't
-// be read any more.
+// endedSince returns, sorted, the first keys in span whose rows existed at the time being read and were removed later. It includes rows
+// with erased events, because an erased event may have caused the removal. It omits rows of deleted streams, which are unreadable.
 func (r *generationReader) endedSince(ctx context.Context, span *keySpan, limit int) (keys []string, err error) {
 	first := func() {
 		slices.Sort(keys)

@@ -25,7 +25,7 @@ type staleRows struct {
 	through  uint64            // position of the last erasure that is included
 	first    map[string]uint64 // position of the first erased event, by row key; immutable
 	affected []string          // row keys of the erased events, in the order of the erasures; immutable
-	entries  *staleEntries     // shared with the lists for earlier and later erasures
+	entries  *staleEntries     // recomputed index entries of these rows; reused across erasures
 
 	mu       sync.Mutex
 	refolded map[readRow]projection.Row // states recomputed by earlier reads; guarded by mu
@@ -45,7 +45,7 @@ const (
 	maxRefolded     = 64
 )
 
-// forGeneration returns the stale rows of a generation, or nil if there are none.
+// forGeneration returns the rows of a projection build that still reflect erased events, or nil if there are none.
 func (cache *staleRowCache) forGeneration(
 	v *fsm.View, c *projection.Catalog, erasures *removed.Erasures, deletions *removed.Deletions, g *projection.Generation,
 ) (*staleRows, error) {
@@ -80,7 +80,7 @@ func (cache *staleRowCache) forGeneration(
 		switch {
 		case !folded.Erased:
 			keys = c.KeysOf(g, folded)
-		case g.ByStream() && deletions.Gone(position): // without this event, its row may have ended later
+		case g.ByStream() && deletions.Gone(position): // the payload is wiped, but the row's key is known: it is the stream name
 			keys = []string{e.Stream}
 		}
 		next.affected = append(next.affected, keys...)
@@ -107,7 +107,7 @@ func (s *staleRows) firstErased(key string) (first uint64, used bool) {
 	return first, used
 }
 
-// keys returns the keys of all stale rows, in any order.
+// keys returns the keys of all rows that still reflect erased events, in any order.
 func (s *staleRows) keys() iter.Seq[string] {
 	if s == nil {
 		return maps.Keys(map[string]uint64(nil))

@@ -14,7 +14,7 @@ import (
 // that are not keyed by stream.
 type OfRow struct {
 	m     *fsm.Machine
-	state fsm.StateReader // the state store in which EventsOf saw the projection catch up
+	state fsm.StateReader // the state store at the time of EventsOf; installing a snapshot replaces it
 	gen   *projection.Generation
 	key   string
 }
@@ -34,7 +34,7 @@ func (rd *Reader) EventsOf(ctx context.Context, name, key string, least uint64) 
 	return &OfRow{rd.m, r.view.State(), r.gen, key}, nil
 }
 
-// Generation returns the generation that has the row.
+// Generation returns the build of the projection from which the row's events are read.
 func (o *OfRow) Generation() *projection.Generation { return o.gen }
 
 // Close unpins the generation, so that its rows can be dropped.
@@ -43,7 +43,7 @@ func (o *OfRow) Close() { o.m.Folds().Unpin(o.gen) }
 // In implements fsm.Subset.
 func (o *OfRow) In(v *fsm.View, first, last uint64, backward bool) (index.Iter, error) {
 	if v.State() != o.state {
-		return nil, ErrRowsReplaced // the rows of an installed snapshot may not be folded far enough
+		return nil, ErrRowsReplaced // a snapshot was installed, and its rows may not include all requested events yet
 	}
 	// Erased events are left out too, because the row's key may reveal a part of their payload.
 	gone := func(p uint64) bool { return v.Deleted(p) || v.Erasures.Erased(p) }

@@ -12,8 +12,8 @@ import (
 	"cairn/fsm/projection"
 )
 
-// Failures returns the first failures of a generation, at most limit, and their total number,
-// counted up to 1,000. unkeyed is how many of them are events without a row.
+// Failures returns up to limit errors from applying events to a projection build, and their total number, counted up to 1,000. unkeyed is
+// the number of failed events for which no row key could be computed.
 func Failures(m fsm.Reader, g *projection.Generation, limit int) (first []api.FailedRow, total, unkeyed int, err error) {
 	v := m.View(0)
 	defer v.Close()
@@ -34,8 +34,8 @@ func Failures(m fsm.Reader, g *projection.Generation, limit int) (first []api.Fa
 	return first, len(all), unkeyed, nil
 }
 
-// HasFailed reports whether a generation has already recorded a failure. For a row, that means that the row has stopped. For an
-// event without a row, it means that the event has a failure record.
+// HasFailed reports whether the projection build g has already stored this failure, either in the row, which then no longer updates, or
+// separately if no row key could be computed for the event.
 func HasFailed(v *fsm.View, g *projection.Generation, f *api.FailedRow) (bool, error) {
 	stored := fold.NewReader(v.State(), g)
 	if f.Key == "" {

@@ -21,8 +21,8 @@ type indexListing struct {
 	scan       *projection.Scan
 	page       *pageBuilder
 	listed     map[string]bool // keys on the page, because a row may move into a later batch
-	last       []byte          // entry of the last row that the page has examined
-	recomputed []fold.Entry    // sorted entries that replace the stored ones of stale rows
+	last       []byte          // index entry of the last row examined, after which the next page starts
+	recomputed []fold.Entry    // sorted index entries of the rows that were recomputed without erased events
 }
 
 // indexedRows is Reader.Rows for a query with an index.
@@ -44,8 +44,8 @@ func (rd *Reader) indexedRows(ctx context.Context, r *generationReader, q *Query
 		return Page{}, err
 	}
 	l := indexListing{generationReader: r, rd: rd, scan: scan, listed: map[string]bool{}}
-	// After a crash, the entries may be far ahead of the log, and after an erasure many may need recomputing. Wait for
-	// both before buildPage takes a slot.
+	// Do the slow work before occupying one of buildPage's limited slots: after a crash, waiting for the log to catch up with the index,
+	// and after an erasure, recomputing index entries.
 	if _, err := l.begin(ctx, 0); err != nil {
 		return Page{}, err
 	}
@@ -76,7 +76,7 @@ func (l *indexListing) fill(ctx context.Context) error {
 	return err
 }
 
-// begin is like entries, but also sets l.recomputed as of the same position.
+// begin reads the next stored index entries, and updates the entries of rows with erased events (l.recomputed) to the same position.
 func (l *indexListing) begin(ctx context.Context, limit int) (stored []fold.Entry, err error) {
 	if l.stale == nil {
 		return l.entries(ctx, limit)
@@ -95,7 +95,7 @@ func (l *indexListing) begin(ctx context.Context, limit int) (stored []fold.Entr
 	return stored, err
 }
 
-// merge returns the next limit entries of the scan, from the stored and the recomputed ones.
+// merge returns the next limit index entries in scan order, combining the stored ones with those recomputed after an erasure.
 func (l *indexListing) merge(stored []fold.Entry, limit int) []fold.Entry {
 	from, _ := slices.BinarySearchFunc(l.recomputed, fold.Entry{Sort: l.scan.From}, compareEntries)
 	n, _ := slices.BinarySearchFunc(l.recomputed[from:], fold.Entry{Sort: l.scan.To}, compareEntries)
@@ -110,7 +110,7 @@ func (l *indexListing) merge(stored []fold.Entry, limit int) []fold.Entry {
 	return all[:min(len(all), limit)]
 }
 
-// isErased reports whether an erasure has moved or removed the row of an entry.
+// isErased reports whether a stored index entry is obsolete, because an erasure has removed its row or changed the indexed fields.
 func (l *indexListing) isErased(e fold.Entry) bool {
 	_, stale := l.stale.firstErased(e.Key)
 	_, current := slices.BinarySearchFunc(l.recomputed, e, compareEntries)
@@ -140,7 +140,7 @@ func (l *indexListing) entries(ctx context.Context, limit int) ([]fold.Entry, er
 	return entries, ctx.Err()
 }
 
-// add offers the rows of entries to the page until it is complete. It skips an entry that no longer matches its row.
+// add adds the rows that the index entries point to until the page is full. It skips an entry that no longer matches its row.
 func (l *indexListing) add(ctx context.Context, entries []fold.Entry) error {
 	for batch := range slices.Chunk(entries, readTogether) {
 		keys := make([]string, len(batch))
@@ -170,7 +170,7 @@ func (l *indexListing) add(ctx context.Context, entries []fold.Entry) error {
 	return nil
 }
 
-// locate rewinds a row and returns its entries in the given indexes, or nil if the row does not exist.
+// locate converts s to its state at the position being read, and computes its entries in the given indexes. A missing row has none.
 func (r *generationReader) locate(ctx context.Context, s *State, in ...*projection.Index) (entries []fold.Entry, err error) {
 	err = r.rewind(ctx, s)
 	if errors.Is(err, ErrDeletedPast) {

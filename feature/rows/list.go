@@ -135,8 +135,8 @@ func (r *generationReader) allRows(ctx context.Context, q *Query) nextRows {
 	}
 }
 
-// fewRows is the limit for bornBefore. If more rows existed at a Moment, it is faster to go through
-// all present rows.
+// fewRows is the most rows that a historical listing finds through the index of row creations. Beyond that, scanning all current rows is
+// faster.
 const fewRows = 1 << 14
 
 // bornBefore returns the keys of a query's rows that existed at its Moment, sorted. few is false if

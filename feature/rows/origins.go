@@ -93,7 +93,7 @@ func (r *generationReader) originStart(row *State) (uint64, error) {
 	want := uint64(max(1, min(originEvents, originStates/max(1, len(row.Row.State)))))
 	for at := row.Row.Last; at > 0; {
 		kept, last, err := r.nearest(row.Key, at-1)
-		// A checkpoint without events marks the removal of an earlier row with this key.
+		// A stored row checkpoint with an event count of 0 marks the removal of an earlier row with this key.
 		if err != nil || kept.Events == 0 || row.Row.Events-kept.Events >= want {
 			return last, err
 		}
@@ -128,7 +128,7 @@ func (s *originSearch) hide(set []string) {
 	s.hidden = len(s.take(set)) > 0 || s.hidden
 }
 
-// take removes values from open, and returns those that were there.
+// take marks the fields in set as attributed to an event, and returns those that were not attributed before.
 func (s *originSearch) take(set []string) (found []string) {
 	for _, pointer := range set {
 		if _, ok := s.open[pointer]; ok {

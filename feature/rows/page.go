@@ -23,7 +23,7 @@ type pageBuilder struct {
 	q        *Query
 	size     int         // total size of the states in Rows
 	due      func() bool // reports whether the time budget is spent
-	advanced bool        // a row has been offered, so the next page would start further on
+	advanced bool        // at least one row was examined, so ending the page here still makes progress
 }
 
 func newPageBuilder(ctx context.Context, q *Query, generation uint64) *pageBuilder {

@@ -20,7 +20,7 @@ import (
 type Reader struct {
 	m       *fsm.Machine
 	stale   staleRowCache
-	pages   *semaphore.Weighted // see buildPage
+	pages   *semaphore.Weighted // limits how many pages are built concurrently
 	cursors atomic.Pointer[cursors]
 }
 
@@ -79,8 +79,8 @@ func (rd *Reader) tryOpen(ctx context.Context, name, key string, at Moment, leas
 		rd.m.Folds().Unpin(g)
 		return nil, err
 	}
-	// The rows are valid at the view's position only if the generation is still active after the view is opened.
-	// A snapshot that was installed meanwhile may also have brought rows that have not reached least, or are not refolded yet.
+	// Check again after opening the view, because another build of the projection may have been activated meanwhile. A newly installed
+	// snapshot may also have brought rows that are behind position least, or that still reflect erased events.
 	r := &generationReader{m: rd.m, view: rd.m.View(0), gen: g}
 	var err error
 	if r.catalog = rd.m.Catalog(); !fsm.InForce(r.catalog, g) || !rd.m.Folds().IsFolded(g, max(least, g.Live)) {
@@ -125,7 +125,7 @@ type generationReader struct {
 	catalog *projection.Catalog
 	stored  fold.Reader
 	moment  asOf
-	stale   *staleRows // nil = no row has erased events
+	stale   *staleRows // rows that still reflect erased events; nil if there are none
 	without []uint64   // positions of the events to skip in an erasure dry run, ascending
 }
 
@@ -188,9 +188,9 @@ func hasPayload(v *fsm.View, e *event.Event) (bool, error) {
 	return !e.Erased, nil
 }
 
-// beginRead must precede a read of current records. These may be newer than the view, and newer than records that were
-// read before. The caller passes the position up to which they are folded to endRead, which moves the reader's Moment back
-// to a position that all records read so far include. The whole request is then answered as of that position.
+// beginRead keeps a request consistent while the projection is being updated. Call it before each read of stored rows, and pass endRead the
+// position that those rows reflect. endRead lowers the request's position to one that all rows read so far have reached, and the whole
+// request is answered as of that position.
 func (r *generationReader) beginRead() (endRead func(folded uint64)) {
 	least := r.leastFolded()
 	return func(folded uint64) {
@@ -198,7 +198,7 @@ func (r *generationReader) beginRead() (endRead func(folded uint64)) {
 	}
 }
 
-// leastFolded returns the progress of the background goroutine, which the stored position may lag behind.
+// leastFolded returns the position that the projection's background updater has reached, which may be ahead of the stored position.
 func (r *generationReader) leastFolded() uint64 {
 	if r.gen.Guarding() {
 		return 0

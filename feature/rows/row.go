@@ -12,7 +12,7 @@ import (
 type State struct {
 	Key        string
 	Row        projection.Row
-	Init       []byte // the initial state; show it if Row has no State, because its first event could not be folded
+	Init       []byte // the projection's initial state, which is shown if the row's first event could not be applied
 	Replayed   uint64 // number of events that were folded for this read
 	Final      bool   // later events can't change the result
 	AsOf       uint64 // the result includes the events up to this position

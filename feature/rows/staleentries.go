@@ -14,14 +14,14 @@ import (
 	"cairn/fsm/fold"
 )
 
-// staleEntries caches the index entries that the stale rows of a generation have without their erased events. A row is
-// recomputed only after another event or erasure has affected it, and a read that times out keeps its progress.
+// staleEntries caches the secondary index entries of rows that were recomputed without their erased events. A row is recomputed again only
+// after another event or erasure has affected it, and a read that times out keeps its progress.
 type staleEntries struct {
 	lock    *semaphore.Weighted // guards the other fields
 	sorted  []fold.Entry        // entries of all indexes; replaced, never modified
 	pending map[string]bool     // keys of the rows to recompute
-	erased  int                 // number of staleRows.affected that sorted and pending cover
-	at      uint64              // position of the last event that they cover
+	erased  int                 // how many keys of staleRows.affected are already recomputed or pending
+	at      uint64              // log position up to which changed rows are recomputed or pending
 }
 
 func compareEntries(a, b fold.Entry) int { return bytes.Compare(a.Sort, b.Sort) }
@@ -58,7 +58,7 @@ func (c *staleEntries) invalidate(ctx context.Context, r *generationReader) erro
 	return nil
 }
 
-// update brings the entries to the position of r.
+// update recomputes the cached index entries that are out of date at the position that r reads.
 func (c *staleEntries) update(ctx context.Context, r *generationReader) error {
 	if err := c.invalidate(ctx, r); err != nil || len(c.pending) == 0 {
 		return err

@@ -63,7 +63,7 @@ func stateOfStream(ctx context.Context, v *fsm.View, as Forms, stream string, at
 		return StreamState{}, err
 	}
 	s := StreamState{Final: moment.final, AsOf: min(v.Position(), moment.position)}
-	var last uint64 // stays 0 for a position or a time
+	var last uint64 // last stream version to merge; 0 (unknown) for a read as of a position or a time
 	if at == (Moment{}) {
 		last = head.Version
 	} else if at.Version <= head.Version {

@@ -61,8 +61,8 @@ func eachFolded(
 	})
 }
 
-// FirstExtract returns the position of the first event of some types that a generation folds from its extract, because the payload
-// is gone. It returns 0 if there is none. The upcast of a later schema can't change such an event.
+// FirstExtract returns the position of the first deleted event of the given types for which projection g has only the retained fields
+// instead of the payload, or 0 if there is none. A later schema cannot upcast such an event.
 func FirstExtract(ctx context.Context, m fsm.Reader, g *projection.Generation, types []string) (position uint64, err error) {
 	v := m.View(0)
 	defer v.Close()

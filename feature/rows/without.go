@@ -14,8 +14,7 @@ import (
 
 // Without describes how an erasure would affect projection rows.
 type Without struct {
-	// Stops are rows that would stop, because a remaining event can't be folded without an erased
-	// one. The newest are first.
+	// Stops lists the rows that would stop updating, because a remaining event cannot be applied without an erased one, newest first.
 	Stops []api.StoppedRow
 	// Removed are rows of projections with guards that would cease to exist.
 	Removed []api.RemovedRow
@@ -111,7 +110,7 @@ func (r *generationReader) isExample(key string, now, then *projection.Row) bool
 	if _, stale := r.stale.firstErased(key); stale { // the stored row still has data of an earlier erasure
 		return false
 	}
-	// The stored row may be older or newer than the view. Then other events make a difference too.
+	// The two states are comparable only if neither includes events after the position being read.
 	sameEvents := max(now.Last, then.Last) <= r.moment.position
 	changed := fold.Exists(then) && !bytes.Equal(now.State, then.State)
 	return sameEvents && changed && max(len(now.State), len(then.State)) <= maxExample

@@ -61,7 +61,7 @@ type CachedEvent struct {
 	once  sync.Once
 	json  []byte
 
-	converted atomic.Pointer[conversion] // the first conversion that a subscriber needed
+	converted atomic.Pointer[conversion] // cached JSON in the first other format that a subscriber requested
 }
 
 // conversion is the JSON of an event in another schema version, or as a preview.
@@ -70,7 +70,7 @@ type conversion struct {
 	json []byte
 }
 
-// Converted returns the JSON that KeepConverted stored for an equal form, or nil.
+// Converted returns the event's cached JSON in the format that form identifies (schema versions or preview), or nil.
 func (r *CachedEvent) Converted(form any) []byte {
 	if c := r.converted.Load(); c != nil && c.form == form {
 		return c.json
@@ -78,7 +78,7 @@ func (r *CachedEvent) Converted(form any) []byte {
 	return nil
 }
 
-// KeepConverted shares json with other subscribers, unless the event already has a conversion or json is larger than size allows for.
+// KeepConverted caches the event's JSON in another format for other subscribers, unless one is cached already or json is too large.
 func (r *CachedEvent) KeepConverted(form any, json []byte) {
 	if len(json) <= r.Event.JSONSize() {
 		r.converted.CompareAndSwap(nil, &conversion{form, json})

@@ -31,7 +31,7 @@ const (
 	byCategory
 	byType
 	byTag
-	byAttribute // byAttribute+i is the kind for event.Attributes[i]
+	byAttribute // first of the kinds for event.Attributes: attribute i has the kind byAttribute+i
 )
 
 // keysOf returns index keys such that every event matching f has at least one of them. It returns nil if f cannot be

@@ -75,7 +75,7 @@ type Loop struct {
 	err      error       // failure of the last step, or nil
 	since    time.Time   // when the current run of failures began
 	logged   time.Time   // when the start of a failure was last logged
-	grace    *time.Timer // calls report; a timer, because the next step may take long
+	grace    *time.Timer // reports the failure after Grace, even while the next step is still running
 	reported bool        // the failure has lasted for Grace
 }
 
@@ -97,7 +97,7 @@ func (l *Loop) run(ctx context.Context) {
 	l.clearLocked()
 }
 
-// wait calls Task.Wait. After a failure it limits the wait, so that the failure cannot outlive its cause.
+// wait calls Task.Wait. After a failed step it waits at most a second, so that a retry soon clears a failure whose cause is gone.
 func (l *Loop) wait(ctx context.Context, err error) {
 	if l.task.Wait == nil {
 		return

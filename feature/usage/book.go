@@ -21,8 +21,8 @@ type Book struct {
 	accounts map[uint64]*Account
 	names    map[string]*counts
 	labelled int      // number of token names with their own metric label
-	gone     api.Used // usage of removed unlabelled tokens; keeps the "(others)" counters monotonic
-	sweepAt  int      // number of accounts at which the next sweep is due
+	gone     api.Used // usage of revoked tokens that had no metric label of their own; keeps the "(others)" counters monotonic
+	sweepAt  int      // number of accounts at which those of revoked tokens are next removed
 }
 
 // NewBook returns an empty Book. tokens returns the node's current token registry.

@@ -23,7 +23,7 @@ func TimerCommand(a *event.Append, id string, body event.TimerSet) (event.Comman
 	waits.Append.Unnamed, waits.Append.Schemas = nil, 0
 	for i := range waits.Append.Events {
 		if e := &waits.Append.Events[i]; e.Schema == 0 {
-			e.Schema = event.BeforeSchemas // the type may have a schema by the time the timer fires
+			e.Schema = event.BeforeSchemas // mark the data as unversioned, because the type may have a schema by the time the timer fires
 		}
 	}
 	data := event.EncodeCommand(nil, &waits)

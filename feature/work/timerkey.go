@@ -23,7 +23,7 @@ func (t *Timer) IsForeign(mayAppend func(stream string) bool) bool {
 
 // TimerID returns the ID of a caller's timer with an idempotency key or, if none exists, the next unused ID.
 func TimerID(m fsm.Reader, key string, mayAppend func(stream string) bool) (id string, exists bool, err error) {
-	erased := "" // used only if no later timer belongs to the caller
+	erased := "" // ID of an erased timer, whose owner is unknown; returned only if no later timer belongs to the caller
 	for n := 0; ; n++ {
 		id = idempotency.ID(key, n)
 		switch t, err := TimerByID(m, id); {

@@ -29,7 +29,7 @@ type Problem struct {
 type queue struct {
 	work   []*work // unacknowledged events, in log order
 	leases uint64
-	forgot uint64 // see process.Backlog.Forgot
+	forgot uint64 // last log position at the latest Seek, which discards the record of crashed workers
 }
 
 type work struct {

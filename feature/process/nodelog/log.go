@@ -129,11 +129,11 @@ func (l *Log) backlogs(ctx context.Context, tags ...string) ([]process.Backlog, 
 	v := l.all.Reads.View(0)
 	defer v.Close()
 	records, all := v.State(), make([]process.Backlog, len(tags))
-	cursor, err := group.Cursor(records, l.Group) // read the cursor first: a key's row exists by the time the cursor has passed its events
+	cursor, err := group.Cursor(records, l.Group) // read first: events up to the cursor are then sure to be in the per-key records
 	if err != nil {
 		return all, err
 	}
-	holds := l.Group.OnFailure == group.OnFailureHold // otherwise parked events do not block their key, so the row does not list them
+	holds := l.Group.OnFailure == group.OnFailureHold // only then does a key's delivery record list its parked event
 	for i, tag := range tags {
 		b := &all[i]
 		b.Done, b.Forgot = cursor, l.Group.Unsure

@@ -67,21 +67,21 @@ func (c *CheckedRows) Skip(log string, wait RowSince, through uint64) uint64 {
 	return max(wait.From, checked)
 }
 
-// Reset forgets all positions. Later ones refer to the given log.
+// Reset discards the scan progress of all waits, and sets the ID of the log to which future positions refer.
 func (c *CheckedRows) Reset(log string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.log, c.through = log, map[RowSince]uint64{}
 }
 
-// Forget deletes the position of a wait that has finished.
+// Forget discards the scan progress of a wait that has finished.
 func (c *CheckedRows) Forget(wait RowSince) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.through, wait)
 }
 
-// Note records the position of one wait. Reset must have been called before.
+// Note records that a wait's row has been scanned up to position through. Reset must have been called before.
 func (c *CheckedRows) Note(wait RowSince, through uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -72,7 +72,7 @@ func (w *dropWatch) find(ctx context.Context) (wakes []event.Event, through uint
 // lostAt returns an event for each workflow whose lease expiry is recorded in e, an event in the consumer group's
 // system stream.
 func lostAt(records group.Source, of *group.Group, g *process.Group, e *event.Event) (lost []event.Event, err error) {
-	if of.OnFailure != group.OnFailureHold { // without hold, each notice would be delivered immediately, could crash another worker, and cause another notice
+	if of.OnFailure != group.OnFailureHold { // the workflow is not blocked, so each such event could crash another worker and cause the next
 		return nil, nil
 	}
 	for i, expired := range nodelog.ResultsOf(e, event.ResultExpired) {
@@ -80,7 +80,7 @@ func lostAt(records group.Source, of *group.Group, g *process.Group, e *event.Ev
 		if err != nil {
 			return nil, err
 		}
-		if row != nil { // a missing row means that the event has since been settled
+		if row != nil { // without a delivery record for the key, the event is no longer parked
 			lost = append(lost, g.NoteOfLoss(expired.Key, fmt.Sprintf("%d/%d", e.Position, i)))
 		}
 	}

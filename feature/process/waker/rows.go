@@ -31,7 +31,7 @@ type rowWait struct {
 	nodelog.RowSince
 	stream  string // stream of the workflow instance
 	since   uint64 // position of the workflow's Waiting event
-	woke    bool   // needs no more checks; the entry is kept so that the worker's report can reuse the scan position
+	woke    bool   // the wait needs no more checks, and is kept only so that its row is not scanned again
 	version uint64 // version of the Waiting event; the wait is over once the stream's version differs
 	by      uint64 // number of the token that appended the Waiting event
 	woken   event.Event
@@ -52,20 +52,20 @@ type projectionWatch struct {
 	*waker
 	name string
 
-	// Owned by the task's goroutine.
+	// Only the background task's goroutine accesses these fields.
 	found   []*rowWait // new waits for the next check
 	running chan error // receives the result of the running check; nil if there is none
 	cancel  context.CancelFunc
 	err     error // result of the last check
 
-	// Owned by the running check, if there is one.
-	checked uint64                // the conditions of the waits that are not due are false up to this position
+	// While a check is running, only its goroutine accesses these fields.
+	checked uint64                // up to this position, no wait outside of due has had its condition satisfied
 	waits   map[string][]*rowWait // by row key
 	due     map[*rowWait]bool     // waits to check; a wait stays due until its check succeeds
 	tidied  time.Time
 }
 
-// look starts the checks that are needed, and returns a failure of an earlier one. The checks continue after it returns.
+// look starts background checks of the rows that workflows wait for, without waiting for them. It returns the error of an earlier check.
 func (w *rowWatch) look(ctx context.Context) (faults error) {
 	if log := w.Reads.LogID(); log != w.log || w.projections == nil {
 		w.stop()
@@ -108,7 +108,7 @@ func (w *rowWatch) stop() {
 	w.projections = nil
 }
 
-// start checks the waits up to applied in a new goroutine.
+// start checks in a new goroutine whether the awaited rows have satisfied their conditions up to position applied.
 func (w *projectionWatch) start(applied uint64) {
 	for _, wait := range w.found {
 		w.waits[wait.Row.Key], w.due[wait] = append(w.waits[wait.Row.Key], wait), true
@@ -122,8 +122,7 @@ func (w *projectionWatch) start(applied uint64) {
 	}()
 }
 
-// markChanged makes the waits due whose rows may have changed up to applied. If the rows are unknown, as after an error,
-// that means all of them.
+// markChanged queues for checking the waits whose rows may have changed up to position applied, or all waits if that is unknown.
 func (w *projectionWatch) markChanged(ctx context.Context, applied uint64) error {
 	keys, ok, err := w.Rows.ChangedKeys(ctx, w.name, w.checked, applied, eventsPerRow*len(w.waits))
 	if !ok {

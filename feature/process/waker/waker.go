@@ -21,7 +21,7 @@ type Proposer interface {
 // stepTime limits one step of the task, and one check of a projection.
 const stepTime = time.Minute
 
-// waker holds what the three watches share. It is safe for concurrent use.
+// waker holds the dependencies of rowWatch, dropWatch and moveWatch. It is safe for concurrent use.
 type waker struct {
 	*nodelog.Workflows
 	cluster Proposer

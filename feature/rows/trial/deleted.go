@@ -10,8 +10,8 @@ import (
 	"cairn/fsm/projection"
 )
 
-// dropsDeleted reports whether the live rows of a projection include deleted events that next would skip. It searches
-// the deletions from the newest to the oldest, and assumes that they do if it runs out of time.
+// dropsDeleted reports whether replacing a projection with the definition next would lose the effect of deleted events, which a rebuild
+// skips. It searches the deletions newest first, and returns true if it runs out of time.
 func dropsDeleted(ctx context.Context, v *fsm.View, c *projection.Catalog, next *projection.Generation) (drops bool, err error) {
 	live, _ := c.Find(next.Name)
 	if live == nil || live.Unseen.Len() == next.Unseen.Len() {
@@ -36,7 +36,7 @@ func dropsDeleted(ctx context.Context, v *fsm.View, c *projection.Catalog, next 
 		}
 		for _, d := range body.Streams {
 			positions, err := d.Events()
-			if err != nil || live.Unseen.Has(positions[0]) { // this deletion and all earlier ones precede the live rules
+			if err != nil || live.Unseen.Has(positions[0]) { // the active projection already omits this deletion's events, and those of all earlier ones
 				return false, err
 			}
 			if ended[d.Stream] = ended[d.Stream] || d.Whole && live.ByStream(); ended[d.Stream] || !streams.Matches(&event.Event{Stream: d.Stream}) {

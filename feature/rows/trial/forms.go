@@ -19,7 +19,7 @@ import (
 // A new schema version changes events that projections have already applied. To preview its effect, each projection is
 // run with both the active and the new version, and the results are compared.
 
-// folded is the result of folding an event, or a part of it.
+// folded is the result of applying an event to one row in a dry run.
 type folded struct {
 	key       string                // row key; empty if the event has no row
 	state     []byte                // row state after the event, or "ended"; nil if unchanged
@@ -127,7 +127,7 @@ func tryForms(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, al
 		if err != nil {
 			return nil, err
 		}
-		if g.ID > simulated { // it has no stored rows, so only the baseline knows its failures
+		if g.ID > simulated { // g exists only in a Sandbox, so its existing failures come from the dry run with the active schema
 			result.Stops = slices.DeleteFunc(result.Stops, now.hasFailed)
 		}
 		result.Stops, err = newStops(m, g, result.Stops)
@@ -146,13 +146,13 @@ func tryForm(ctx context.Context, m fsm.Reader, then, now *trial) (Result, error
 	return tried, cmp.Or(err, then.unread, now.unread)
 }
 
-// beside makes t compare its results with those of now. When they skip to the end of a long log, both start from the
-// currently stored rows, as if the latest events were appended again.
+// beside makes the dry run t compare its results with now, the dry run with the active schemas. When they skip to the end of a long log,
+// both start from the currently stored rows, as if the latest events were appended again.
 func (t *trial) beside(now *trial) {
 	t.now, t.stored, now.stored = now, now.gen, now.gen
 }
 
-// hasFailed is rows.HasFailed for the rows of a dry run.
+// hasFailed reports whether this dry run has encountered the failure f too.
 func (t *trial) hasFailed(f api.FailedRow) bool {
 	if row := t.rows[f.Key]; row != nil && !row.unknown {
 		return row.shown.Failed != nil

@@ -10,8 +10,8 @@ import (
 	"cairn/fsm/projection"
 )
 
-// simulated is the position after which a Sandbox numbers its events. No log reaches it, so a simulated generation never
-// finds the rows of a real one.
+// simulated is the base of the fake positions that a Sandbox gives its events. Projection builds are identified by position, and no real
+// log gets this long, so a simulated build cannot read the rows of a real one.
 const simulated = 1 << 62
 
 // Sandbox is a state machine's reader with a private copy of its schemas, projections and consumer groups. It builds no
@@ -20,7 +20,7 @@ type Sandbox struct {
 	fsm.Reader
 	catalog  *projection.Catalog
 	groups   *group.Registry
-	position uint64 // of the last simulated event
+	position uint64 // position of the last simulated event
 }
 
 // NewSandbox returns a Sandbox with the definitions of m, as they will be once all are active.

@@ -64,8 +64,7 @@ func PreviewSchema(ctx context.Context, m fsm.Reader, registration *event.Event,
 	return t, tryWriters(ctx, m, c.Types(), next.Coming(), r.Type, refused, &t)
 }
 
-// keepsForm adds a finding if g would mix schema versions, because the fields retained from deleted events are not
-// upcast.
+// keepsForm warns if projection g would mix schema versions, because the fields that it retains from deleted events cannot be upcast.
 func (t *SchemaPreview) keepsForm(ctx context.Context, m fsm.Reader, g *projection.Generation, types []string) error {
 	position, err := rows.FirstExtract(ctx, m, g, types)
 	if position > 0 {
@@ -113,8 +112,8 @@ func tryWriters(ctx context.Context, m fsm.Reader, now, next *schema.Registry, t
 	return err
 }
 
-// readUnnamed records e as the example if it would change for clients that specify no schema version. For readability
-// it prefers a short event to a newer long one.
+// readUnnamed keeps e as the preview's example if the new schema changes how it appears to clients that specify no schema version. For
+// readability it prefers a short event to a newer long one.
 func (t *SchemaPreview) readUnnamed(now, next *schema.Registry, e *event.Event) {
 	const long = 4 << 10
 	if t.Unnamed != nil && (len(t.Unnamed.Before) <= long || len(e.Data) > long) {

@@ -55,8 +55,8 @@ type trial struct {
 	stored  *projection.Generation // supplies the starting state of rows whose earlier events were skipped; if nil, they start empty
 	unread  error                  // first error from reading a stored row
 	now     *trial                 // baseline run with the active schemas, or nil
-	tried   uint64                 // position of the last event in Tried
-	failed  uint64                 // position of the last event in Failed
+	tried   uint64                 // position of the last event counted in Result.Tried
+	failed  uint64                 // position of the last event counted in Result.Failed
 }
 
 type trialRow struct {
@@ -64,7 +64,7 @@ type trialRow struct {
 	unknown  bool           // the row's earlier events were skipped
 	reported bool           // the row is already in Result.Stops
 	shown    projection.Row // the row as the projection would store it; frozen after a failure
-	before   projection.Row // value of shown before the event at position at
+	before   projection.Row // the row before the current event, which is restored if that event fails
 	at       uint64
 }
 
@@ -101,7 +101,6 @@ func newTrial(c *projection.Catalog, g *projection.Generation) *trial {
 	return &trial{catalog: c, gen: g, rows: map[string]*trialRow{}}
 }
 
-// forget removes all rows.
 func (t *trial) forget() {
 	t.rows, t.bytes = map[string]*trialRow{}, 0
 	if t.now != nil {
@@ -182,8 +181,8 @@ func partAt(parts []folded, i int) folded {
 	return parts[i]
 }
 
-// step applies each part of e in turn. now holds the baseline results under the active schema. A guard error is ignored
-// if the same part also failed in the baseline.
+// step applies e, which the definition may split into several parts, each for one row. now holds the results under the active schema. A
+// guard error is ignored if the same part failed there too, because the new schema did not cause it.
 func (t *trial) step(e *event.Event, unknown bool, now []folded) (parts []folded) {
 	brought, err := t.catalog.Upcast(t.gen, e)
 	if err != nil {
@@ -201,7 +200,7 @@ func (t *trial) step(e *event.Event, unknown bool, now []folded) (parts []folded
 	return parts
 }
 
-// part applies the current part of e. If excused is true, guard evaluation errors are not reported.
+// part applies e to one of the rows that it affects. If excused is true, errors from evaluating guards are not reported.
 func (t *trial) part(e *event.Event, in *projection.Input, unknown, excused bool) folded {
 	key, ok, err := t.gen.Key(in)
 	if folds, judged := t.gen.Concerns(in.Type()); err != nil && (folds || judged) {
@@ -251,7 +250,7 @@ func (t *trial) part(e *event.Event, in *projection.Input, unknown, excused bool
 	return result
 }
 
-// count counts an event in Tried, once for all of its parts.
+// count adds an event to Result.Tried, only once even if it affects several rows.
 func (t *trial) count(e *event.Event) {
 	if t.tried != e.Position {
 		t.tried = e.Position

@@ -112,7 +112,7 @@ func readySince(ctx context.Context, m fsm.Reader, v *fsm.View, g *group.Group, 
 			return read < lookedAt, nil
 		}
 		row, err := group.RowOf(rows, g, def.IDOf(e))
-		if err == nil && row == nil { // a row means that e is queued behind an earlier event with its key
+		if err == nil && row == nil { // if e's key has a delivery record, e is queued behind an earlier event
 			since = max(e.Time, 1)
 		}
 		return since == 0 && read < lookedAt, err

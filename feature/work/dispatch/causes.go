@@ -26,7 +26,7 @@ func CauseOf(reason string) string {
 const (
 	maxCauses    = 100_000 // maximum number of parked events that Causes examines
 	listedCauses = 200     // further causes of a group share one entry
-	otherCauses  = "other" // the cause of that entry
+	otherCauses  = "other" // identifies the entry that combines the causes beyond listedCauses
 )
 
 // Causes groups the parked events of g by reason, ignoring numbers and IDs, most frequent first.

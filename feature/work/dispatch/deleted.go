@@ -16,8 +16,7 @@ import (
 // Events that no longer match the group after a definition change are treated the same way, except that parked ones are
 // left to an operator.
 
-// dropGone queues a drop if the first open event of a due key was deleted or no longer matches the group. It reports
-// whether it did.
+// dropGone skips an ordering key's next unacknowledged event if it was deleted or no longer matches the group, and reports whether it did.
 func (s *search) dropGone(id group.ID, row *group.Row) (bool, error) {
 	position := id.Alone
 	if len(row.Open) > 0 {
@@ -33,7 +32,7 @@ func (s *search) dropGone(id group.ID, row *group.Row) (bool, error) {
 	return gone, err
 }
 
-// gone reports whether an event up to the cursor was deleted, or the group doesn't match it any more.
+// gone reports whether an event that the consumer group's cursor has passed was since deleted, or no longer matches the group's filter.
 func (s *search) gone(position uint64) (bool, error) {
 	if s.view.Deleted(position) {
 		return true, nil
@@ -45,14 +44,13 @@ func (s *search) gone(position uint64) (bool, error) {
 	return err == nil && !s.def.Match.Matches(&e), err
 }
 
-// drop queues a result that skips a key's deleted events: the one at position, or all of them if position is the
-// cursor.
+// drop makes the next proposal skip an ordering key's deleted event at position, or all its deleted events if position is the cursor.
 func (s *search) drop(id group.ID, row *group.Row, position uint64) {
 	s.expired = append(s.expired, event.Result{Key: id.Key, Position: position, Fence: row.Fence, Result: event.ResultDeleted})
 }
 
-// dropWaiting queues results that clear parked or delayed events that can no longer be delivered. It scans once after
-// each deletion or change to the group.
+// dropWaiting makes the next proposal clear the parked or delayed events that can no longer be delivered. It scans once after each deletion
+// or change to the group.
 func (s *search) dropWaiting(m *fsm.Machine, now int64) error {
 	deletions, idle := s.view.Deletions, m.Idle(s.group)
 	nothingIsGone := deletions == nil && s.group.Matched == 0

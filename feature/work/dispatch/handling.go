@@ -61,7 +61,7 @@ type handlingSearch struct {
 	now   int64
 	brief bool
 	due   func() bool                      // reports whether the time budget is spent (fsm.PageEnd)
-	eras  func() (map[string][]era, error) // calls erasOf once for all groups
+	eras  func() (map[string][]era, error) // returns each group's passes over the log; computed once for all groups
 }
 
 func (s *handlingSearch) find() (*api.Handling, error) {
@@ -196,7 +196,7 @@ func erasOf(ctx context.Context, v *fsm.View, groups *group.Registry, position u
 	return byName, err
 }
 
-// settled returns the event's outcome in the latest of eras in which it was settled, or nil.
+// settled returns the result of the event's most recent handling, or nil. After a seek, the group may have handled it several times.
 func (s *handlingSearch) settled(eras []era) (*api.Handling, error) {
 	if found, err := s.answered(); found != nil || err != nil {
 		return found, err
@@ -233,7 +233,7 @@ func (s *handlingSearch) answered() (found *api.Handling, err error) {
 	return found, err
 }
 
-// settledIn scans the group's system stream for the event's outcome in one era, starting at its first lease. It returns
+// settledIn scans the group's system stream for the event's outcome during one pass over the log, starting at its first lease. It returns
 // nil if the event was not delivered before position end.
 func (s *handlingSearch) settledIn(e era, end uint64) (found *api.Handling, err error) {
 	from, err := s.firstLease(e, end)
@@ -278,8 +278,8 @@ func (s *handlingSearch) settledIn(e era, end uint64) (found *api.Handling, err 
 	return found, err
 }
 
-// firstLease returns the position of the lease event that advanced the cursor past s.event in an era, or 0 if there is
-// none before end. It uses binary search, because the cursor is monotonic within an era.
+// firstLease returns the position of the lease event that advanced the group's cursor past s.event during the pass e over the log, or 0 if
+// there is none before end. It uses binary search, because the cursor only moves forward within a pass.
 func (s *handlingSearch) firstLease(e era, end uint64) (first uint64, err error) {
 	begin := max(e.begin, s.event.Position)
 	if begin >= end {

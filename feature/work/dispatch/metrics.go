@@ -16,7 +16,7 @@ type groupCollector struct {
 	m *fsm.Machine
 
 	mu      sync.Mutex
-	counted map[uint64]*countedGroup // by group.Group.Begin; guarded by mu
+	counted map[uint64]*countedGroup // keyed by the position that identifies the group (Group.Begin); guarded by mu
 }
 
 // countedGroup is a cached count of a group's backlog.

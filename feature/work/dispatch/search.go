@@ -83,9 +83,9 @@ func Find(ctx context.Context, m *fsm.Machine, g *group.Group, requests []Reques
 		return Found{}, err
 	}
 	m.NoteIdle(func(i *fsm.Idle) {
-		// Advance the scan's lower bound. Keys added later are due no earlier than their entry's time.
+		// Let the next search skip the due times that had no work. This is safe up to logTime, because no future retry can be due earlier.
 		i.Since = max(i.Since, min(cmp.Or(first, until), logTime))
-		if s.complete && len(s.keys) == 0 && len(s.busy) == 0 { // do not skip busy keys: the event that advances the cursor must list them
+		if s.complete && len(s.keys) == 0 && len(s.busy) == 0 { // events queued behind a busy key must be found again, until a lease event records the key
 			i.Through = max(i.Through, s.end)
 		}
 	}, g)
@@ -120,11 +120,11 @@ type search struct {
 	group    *group.Group
 	def      *group.Definition
 	requests []Request
-	leases   []event.Leased // by request
+	leases   []event.Leased // the lease being built for each request
 	at       int            // index of the first request that is not full
 	events   int            // number of events assigned to that request
 	assigned map[group.ID]*assignment
-	keys     []*assignment // in the order of leases
+	keys     []*assignment // the ordering keys assigned so far, in the order of their leases
 	busy     []string      // keys whose new events were skipped because an earlier event is unfinished
 	expired  []event.Result
 	next     int64

@@ -52,7 +52,7 @@ func States(ctx context.Context, m fsm.Reader, after string, limit int, now int6
 // StateOf returns a consumer group's state as of the last applied entry. now is the timestamp that an entry proposed
 // now would get.
 func StateOf(ctx context.Context, m fsm.Reader, g *group.Group, now int64) (State, error) {
-	searched := m.Idle(g).Through // read it before the cursor, or it could hide events that are leased in between
+	searched := m.Idle(g).Through // no work exists up to here; read before the cursor, or concurrently leased events could be missed
 	v := m.View(0)
 	defer v.Close()
 	c := &groupCount{ctx: ctx, view: v, def: withAllNames(m, g), now: now}
@@ -130,7 +130,7 @@ func (c *groupCount) row(id group.ID, row *group.Row) (more bool, err error) {
 	return true, err // never stop early: a seek is allowed only if no event is leased
 }
 
-// fresh counts the events after the cursor. None of them is at or before the position searched.
+// fresh counts the events that the group has never delivered. It skips the log up to position searched, which is known to have none.
 func (c *groupCount) fresh(m fsm.Reader, g *group.Group, searched uint64) error {
 	before := c.Waiting
 	for after := max(c.Cursor, searched); after < c.view.Position() && c.Waiting < MaxCounted; {
@@ -155,9 +155,8 @@ func (c *groupCount) note(position uint64) {
 	}
 }
 
-// count counts the selected events as waiting, restricted to key unless it is empty. If held is true, they cannot be
-// the oldest event, for example because a parked event blocks them. Once the count reaches MaxCounted, it only looks
-// for an older event.
+// count adds the selected events to the backlog count, restricted to key unless it is empty. If held is true, they do not affect the
+// backlog's age, for example because a parked event blocks them. Once the count reaches MaxCounted, it only updates that age.
 func (c *groupCount) count(s fsm.Selection, key string, held bool) error {
 	full := c.Waiting >= MaxCounted
 	noneIsOlder := c.oldest > 0 && s.After >= c.oldest
