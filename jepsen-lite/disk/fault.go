@@ -15,31 +15,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Kind is what a Fault does.
+// Kind is the type of a disk fault.
 type Kind int
 
 const (
-	// EIO fails operations with EIO and without effect. If an fsync of a file fails, its unsynced
-	// bytes are lost at the next PowerLoss, even when a later fsync succeeds, unless they are
-	// written again.
+	// EIO makes operations return EIO and have no effect. If an fsync of a file fails, its unsynced bytes are lost at the next PowerLoss,
+	// even if a later fsync succeeds, unless they are written again.
 	EIO Kind = iota + 1
-	// Stall delays operations until the fault is released. If the process is killed meanwhile, it
-	// ends at once and its operation has no effect.
+	// Stall blocks operations until the fault is released. If the calling process is killed, its operation returns without effect.
 	Stall
 	// Torn writes the sectors of about the first half of a write, then fails it
 	// with EIO.
 	Torn
 )
 
-// Ops is a set of operations.
+// Ops is a bit set of the file system operations that a fault affects.
 type Ops int
 
 const (
-	Write Ops = 1 << iota // of files, also truncate and allocate
+	Write Ops = 1 << iota // file writes, including truncate and allocate
 	Sync                  // fsync and fdatasync of files and directories
 )
 
-// Fault is something wrong with the disk. Ops are the operations that EIO and Stall affect.
+// Fault describes a disk fault to inject. Ops selects the operations that EIO and Stall affect.
 type Fault struct {
 	Kind   Kind
 	Ops    Ops
@@ -47,7 +45,7 @@ type Fault struct {
 	For    time.Duration // Stall delays each operation by at most about this long; 0 = no limit
 }
 
-// active is a fault that is switched on.
+// active is a fault that has been injected and not yet released.
 type active struct {
 	Fault
 	released chan struct{}
@@ -57,7 +55,7 @@ type active struct {
 type faults struct {
 	failed, stalled, torn atomic.Int64
 
-	now atomic.Pointer[[]*active] // replaced as a whole, under mu
+	now atomic.Pointer[[]*active] // copy-on-write list of the active faults; writers hold mu
 
 	mu     sync.Mutex
 	power  chan struct{} // closed when the power fails, which ends stalled operations
@@ -70,8 +68,7 @@ func newFaults() *faults {
 	return f
 }
 
-// Inject switches a fault on, until release or Unmount is called. release may be called more than
-// once.
+// Inject activates a fault until release or Unmount is called. release is idempotent.
 func (d *Disk) Inject(f Fault) (release func()) {
 	a := &active{Fault: f, released: make(chan struct{})}
 	d.v.faults.change(func(now []*active) []*active { return append(now, a) })
@@ -90,7 +87,7 @@ func (f *faults) change(to func([]*active) []*active) {
 	f.now.Store(&next)
 }
 
-// cutPower ends all stalled operations.
+// cutPower aborts all stalled operations, as a power failure would.
 func (f *faults) cutPower() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -100,7 +97,7 @@ func (f *faults) cutPower() {
 	}
 }
 
-// close ends all stalled operations and switches all faults off, for good.
+// close unblocks all stalled operations and permanently disables all faults.
 func (f *faults) close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -111,14 +108,13 @@ func (f *faults) close() {
 	f.now.Store(&[]*active{})
 }
 
-// meet applies the active faults to an operation of thread pid. This may take long, so the caller
-// must hold no lock. If errno is not 0, the operation must not take place. ECANCELED means that the
-// power failed or the process was killed, so that nobody waits for the result.
+// meet applies the active faults to an operation of thread pid. It may block, so the caller must hold no lock. If errno is not 0, the
+// caller must skip the operation. ECANCELED means that the power failed or the process was killed, so the result will not be read.
 func (f *faults) meet(op Ops, pid uint32) (torn bool, errno unix.Errno) {
 	return f.meetFile(op, pid, "")
 }
 
-// meetFile is meet for an operation on the file with the given name.
+// meetFile applies the active faults to an operation on the named file. See meet for the results.
 func (f *faults) meetFile(op Ops, pid uint32, name string) (torn bool, errno unix.Errno) {
 	for _, a := range *f.now.Load() {
 		switch {
@@ -139,8 +135,7 @@ func (f *faults) meetFile(op Ops, pid uint32, name string) (torn bool, errno uni
 	return torn, 0
 }
 
-// hold waits until the stall a is over. It returns false if the power failed or the process was
-// killed.
+// hold blocks an operation for as long as the Stall fault a requires. It returns false if the power failed or the process was killed.
 func (f *faults) hold(a *active, pid uint32) bool {
 	f.mu.Lock()
 	power, closed := f.power, f.closed

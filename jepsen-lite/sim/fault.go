@@ -19,8 +19,8 @@ import (
 // and counters of its effects.
 type fault func(n *nemesis, ctx context.Context) (what string, hosts []*host, bit map[string]int64)
 
-// Faults in one group would interfere, so a single nemesis injects them sequentially. A fault in two groups occurs only in runs where one
-// nemesis owns both.
+// faults lists all faults. Those in one group would interfere, so a single injector (nemesis) runs them sequentially. A fault in two groups
+// occurs only in simulations where one injector owns both.
 var faults = []struct {
 	name, group string
 	weight      int
@@ -48,15 +48,15 @@ var faults = []struct {
 	{"transfer", "other", 3, (*nemesis).transfer},
 }
 
-// nemesis causes the faults of some groups.
+// nemesis is a fault injector, as in Jepsen. It injects the faults of its groups one at a time.
 type nemesis struct {
 	w      *world
 	rng    *rand.Rand
-	groups string // separated by spaces
-	only   string // the name of the only fault; "" = all
+	groups string // names of its fault groups, separated by spaces
+	only   string // if set, the name of the only fault to inject
 }
 
-// overstay happens only on request, because it needs a node with other settings.
+// overstay names the fault in which a deposed leader keeps leading. It runs only on request, because it needs a longer leader lease.
 const overstay = "overstay"
 
 // causes reports whether this nemesis injects the named fault.
@@ -72,9 +72,9 @@ func Faults() (names []string) {
 	return append(names, partial.Names()...)
 }
 
-// work causes faults until the context ends, and heals the last one.
+// work injects faults until ctx is done, and heals the last one before it returns.
 func (n *nemesis) work(ctx context.Context) {
-	var deck []int // indexes into faults, each as often as its weight
+	var deck []int // indexes into faults, each repeated according to its weight
 	for i, f := range faults {
 		if n.causes(f.name, f.group) {
 			deck = append(deck, slices.Repeat([]int{i}, f.weight)...)
@@ -107,7 +107,7 @@ func (n *nemesis) wait(ctx context.Context, least, most time.Duration) bool {
 	return sleep.For(ctx, least+time.Duration(n.rng.Int64N(int64(most-least)))) == nil && ctx.Err() == nil
 }
 
-// some returns one host, a minority, a majority or all. One host is most likely.
+// some randomly chooses the hosts for a fault: one (the most likely), a minority, a majority or all.
 func (n *nemesis) some() []*host {
 	size := len(n.w.hosts)
 	count := []int{1, 1, 1, size / 2, size/2 + 1, size}[n.rng.IntN(6)]
@@ -137,10 +137,10 @@ func hostNames(hosts []*host) string {
 	return strings.Join(names, ",")
 }
 
-// fuseLength returns the number of disk changes after which a host loses power.
+// fuseLength returns a random number of disk modifications after which a host is to lose power.
 func (n *nemesis) fuseLength() int64 { return 1 + n.rng.Int64N(150) }
 
-// kill ends some nodes while they wait, and starts them again.
+// kill crashes some randomly chosen nodes, and restarts them.
 func (n *nemesis) kill(ctx context.Context) (string, []*host, map[string]int64) {
 	return n.killThese(ctx, n.some())
 }
@@ -164,8 +164,8 @@ func (n *nemesis) killThese(ctx context.Context, hosts []*host) (string, []*host
 	return fmt.Sprintf("kill %s, %d%% of what was not synced kept", hostNames(hosts), percent), hosts, map[string]int64{"ended": ended}
 }
 
-// power makes some nodes lose power in the middle of a write, or at any time if they don't write.
-// In half of the cases they lose it again during their start.
+// power cuts the power of some nodes in the middle of a write, or at an arbitrary time if they do not write. In half of the cases, it cuts
+// the power again while they restart.
 func (n *nemesis) power(ctx context.Context) (string, []*host, map[string]int64) {
 	hosts := n.some()
 	ended, before := int64(0), n.w.losses.Load()
@@ -194,8 +194,8 @@ func (n *nemesis) power(ctx context.Context) (string, []*host, map[string]int64)
 	return "power loss of " + hostNames(hosts), hosts, map[string]int64{"ended": ended, "in a write": burnt}
 }
 
-// bareMajority isolates the largest possible minority and slows the leader's disk. The leader then loses power and restarts with that
-// minority, while the other nodes are isolated. Only its disk carries the first quorum's commits to the second.
+// bareMajority isolates the largest possible minority and slows the leader's disk. The leader then loses power and restarts with that minority,
+// while the other nodes are isolated. The two quorums then overlap only in the leader, so any commit that it had not synced is lost.
 func (n *nemesis) bareMajority(ctx context.Context) (string, []*host, map[string]int64) {
 	r := n.w.leader()
 	if r == nil {
@@ -245,7 +245,7 @@ func (n *nemesis) away(ctx context.Context) (string, []*host, map[string]int64) 
 	return h.name + " is away", []*host{h}, map[string]int64{"ended": ended}
 }
 
-// disturb changes links for a while.
+// disturb applies the given link faults for a random time, and returns how many messages they blocked, dropped and delayed.
 func (n *nemesis) disturb(ctx context.Context, links map[way]quality) map[string]int64 {
 	held, lost, slowed := n.w.net.held.Load(), n.w.net.lost.Load(), n.w.net.slowed.Load()
 	n.w.net.set(links)
@@ -254,7 +254,7 @@ func (n *nemesis) disturb(ctx context.Context, links map[way]quality) map[string
 	return map[string]int64{"held": n.w.net.held.Load() - held, "lost": n.w.net.lost.Load() - lost, "slowed": n.w.net.slowed.Load() - slowed}
 }
 
-// degraded gives links a quality.
+// degraded returns link faults that apply the impairment q to each of the given links.
 func (n *nemesis) degraded(q quality, links []lab.Link) map[way]quality {
 	ways := map[way]quality{}
 	for _, l := range links {
@@ -263,7 +263,7 @@ func (n *nemesis) degraded(q quality, links []lab.Link) map[way]quality {
 	return ways
 }
 
-// numbers returns the numbers of hosts, with some exceptions.
+// numbers returns the 1-based number of each host that is not in except.
 func numbers(hosts []*host, except ...*host) (found []int) {
 	for _, h := range hosts {
 		if !slices.Contains(except, h) {
@@ -273,7 +273,7 @@ func numbers(hosts []*host, except ...*host) (found []int) {
 	return found
 }
 
-// cutOff cuts all links between part and the other hosts.
+// cutOff returns link faults that isolate the hosts in part from all others.
 func (n *nemesis) cutOff(part []*host) map[way]quality {
 	return n.degraded(quality{cut: true}, lab.Between(numbers(part), numbers(n.w.hosts, part...)))
 }
@@ -300,8 +300,8 @@ func (n *nemesis) ring(ctx context.Context) (string, []*host, map[string]int64) 
 	return "a ring in which each node reaches only its neighbours", n.w.hosts, bit
 }
 
-// pause imitates a stopped process, as far as that is possible: the nodes neither send nor receive,
-// and their writes hang, so that Raft does not notice that time has passed.
+// pause approximates SIGSTOP: the nodes neither send nor receive, and their disk writes hang, so that Raft does not notice that time has
+// passed.
 func (n *nemesis) pause(ctx context.Context) (string, []*host, map[string]int64) {
 	part := n.some()
 	for _, h := range part {
@@ -321,7 +321,7 @@ func (n *nemesis) slowNet(ctx context.Context) (string, []*host, map[string]int6
 	return fmt.Sprintf("links take up to %s more and lose %d%%", q.delay, q.loss), n.w.hosts, bit
 }
 
-// slowDisk makes syncs of some disks slow.
+// slowDisk delays the fsync calls of some hosts.
 func (n *nemesis) slowDisk(ctx context.Context) (string, []*host, map[string]int64) {
 	hosts := n.some()
 	longest := 50*time.Millisecond + time.Duration(n.rng.Int64N(int64(2*time.Second)))
@@ -356,7 +356,7 @@ func (n *nemesis) clock(ctx context.Context) (string, []*host, map[string]int64)
 	return fmt.Sprintf("clocks of %s off by %s", hostNames(hosts), by), hosts, map[string]int64{"set": int64(len(hosts))}
 }
 
-// transfer transfers leadership a few times.
+// transfer moves the Raft leadership to another node a few times.
 func (n *nemesis) transfer(ctx context.Context) (string, []*host, map[string]int64) {
 	moved := int64(0)
 	for range 1 + n.rng.IntN(5) {
@@ -370,15 +370,14 @@ func (n *nemesis) transfer(ctx context.Context) (string, []*host, map[string]int
 	return fmt.Sprintf("leadership transferred %d times", moved), nil, map[string]int64{"moved": moved}
 }
 
-// usurp cuts off the leader at about the time at which another node takes over, so that for a while
-// the old leader does not know its successor.
+// usurp isolates the leader during a leadership transfer, so that for a while it does not know that it has been replaced.
 func (n *nemesis) usurp(ctx context.Context) (string, []*host, map[string]int64) {
 	r := n.w.leader()
 	if r == nil {
 		return "", nil, nil
 	}
 	var transfer sync.WaitGroup
-	transfer.Go(func() { _ = r.transfer("") }) // the old leader need not get the response
+	transfer.Go(func() { _ = r.transfer("") }) // may fail, because the old leader is isolated before the response arrives
 	time.Sleep(time.Duration(n.rng.Int64N(int64(4 * time.Millisecond))))
 	bit := n.disturb(ctx, n.cutOff([]*host{r.host}))
 	transfer.Wait()

@@ -21,36 +21,36 @@ import (
 // dataDir is the node's data directory on its disk.
 const dataDir = "data"
 
-// host is a machine with an address and a disk. A node runs on it repeatedly.
+// host is a simulated machine with an address and a disk, which outlive the crashes and restarts of its node.
 type host struct {
 	world   *world
-	number  int    // from 1 on
+	number  int    // starts at 1
 	name    string // also the node's id
 	address string
-	skew    atomic.Int64 // of its clock, nanoseconds
-	stall   atomic.Int64 // at most so much is added to each sync of its disk, nanoseconds
+	skew    atomic.Int64 // offset of the host's clock in nanoseconds
+	stall   atomic.Int64 // maximum extra delay of each disk sync, in nanoseconds
 	latency atomic.Int64 // minimum duration of each sync, nanoseconds
 	stalled atomic.Int64 // number of syncs that took longer because of stall
 
 	damaged atomic.Bool // a fault has damaged its files, so its node may refuse to start
 
 	mu   sync.Mutex
-	fs   *crashfs.MemFS // the disk for the next run; under mu
-	run  *run           // nil while the host is down; under mu
+	fs   *crashfs.MemFS // the disk contents from which the node next starts; guarded by mu
+	run  *run           // the node's current process; nil while the host is down; guarded by mu
 	past sync.WaitGroup
 }
 
-// run is one process of a node, until it is killed or stopped.
+// run simulates one operating system process of a node, from its start until it is killed or stopped.
 type run struct {
 	host *host
 	fs   *crashfs.MemFS
 	disk *disk
 	end  *endpoint
-	up   atomic.Bool   // node is set
+	up   atomic.Bool   // true once startup has finished and the node field may be read
 	node *node.Node    // nil until up is set
 	over chan struct{} // closed when the node's goroutines have ended
 	quit chan struct{} // closed to stop the node cleanly
-	err  error         // of a clean stop; set before over is closed
+	err  error         // result of a clean shutdown; valid once the channel over is closed
 	web  *web
 }
 
@@ -58,7 +58,7 @@ func newHost(w *world, i int) *host {
 	return &host{world: w, number: i + 1, name: fmt.Sprintf("n%d", i+1), address: fmt.Sprintf("10.0.0.%d", i+1), fs: crashfs.New()}
 }
 
-// current returns the run whose node is up, nil if there is none.
+// current returns the host's node process if it has finished starting, and otherwise nil.
 func (h *host) current() *run {
 	if r := h.starting(); r != nil && r.up.Load() {
 		return r
@@ -66,15 +66,15 @@ func (h *host) current() *run {
 	return nil
 }
 
-// starting returns the run, even if its node is not up yet; nil if there is none.
+// starting returns the host's node process even if it is still starting, or nil if the host is down.
 func (h *host) starting() *run {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.run
 }
 
-// start begins a run with the data on the disk, and does not wait for it. If fuse is not 0, the run
-// loses power after so many changes of its disk.
+// start starts the node in the background from the data on its disk. If fuse is not 0, the host loses power after that many disk
+// modifications.
 func (h *host) start(fuse int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -86,7 +86,7 @@ func (h *host) start(fuse int64) {
 		over: make(chan struct{}), quit: make(chan struct{}), web: newWeb(),
 	}
 	r.disk = newDisk(h.fs, h.awaitSync, func() {
-		if !r.end.killed() { // otherwise another run has the host by now
+		if !r.end.killed() { // a killed process must not cut the power of its successor on this host
 			h.world.powerLoss(h)
 		}
 	})
@@ -96,7 +96,7 @@ func (h *host) start(fuse int64) {
 	h.past.Go(r.live)
 }
 
-// live starts the node, waits for the end of the run, and stops the node.
+// live starts the node, waits until its process is killed or asked to stop, and then shuts the node down.
 func (r *run) live() {
 	defer close(r.over)
 	o := r.options()
@@ -122,18 +122,16 @@ func (r *run) live() {
 	}
 }
 
-// kill ends the run as a loss of power does. The next run finds percent of the blocks and directory
-// entries that were not synced; 100 means that only the process died. The node's goroutines
-// continue for a while, but nothing reads their disk or receives their messages. kill returns false
-// if the host was already down.
+// kill simulates a power loss, which the given percentage of unsynced blocks and directory entries survives; 100 means that only the
+// process died. The node's goroutines continue for a while, but their writes and messages have no effect. kill returns false if the host
+// was already down.
 func (h *host) kill(percent int, rng *rand.Rand) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.run == nil {
 		return false
 	}
-	// The run is cut off before its disk is copied. Otherwise it could acknowledge an append that
-	// is not in the copy.
+	// Disconnect the node before copying its disk. Otherwise it could acknowledge an append that is not in the copy.
 	h.run.end.kill()
 	h.run.web.kill()
 	h.fs = h.run.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rng})
@@ -141,7 +139,7 @@ func (h *host) kill(percent int, rng *rand.Rand) bool {
 	return true
 }
 
-// stop ends the run cleanly. Data that is not synced then is lost.
+// stop shuts the node down cleanly, and then discards any data that it has not synced.
 func (h *host) stop() error {
 	r := h.starting()
 	if r == nil {
@@ -177,7 +175,7 @@ func (r *run) fatal(err error) {
 		return
 	}
 	r.host.world.fail("%s met a fatal error: %v", r.host.name, err)
-	go r.host.kill(100, rand.New(rand.NewPCG(1, 1))) // the node waits for fatal to return
+	go r.host.kill(100, rand.New(rand.NewPCG(1, 1))) // in a goroutine, because the node is blocked until fatal returns
 }
 
 // awaitSync blocks for as long as a sync of the disk takes. A hung sync ends when the disk is healed.
@@ -225,7 +223,7 @@ func (r *run) options() node.Options {
 	}
 }
 
-// lease returns for how long the node leads on when it is cut off; 0 = as long as usual.
+// lease returns how long this node remains leader after losing contact with a quorum. Zero selects the default.
 func (h *host) lease() time.Duration {
 	if h == h.world.slow {
 		return 5 * time.Second

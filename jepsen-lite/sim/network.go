@@ -21,35 +21,35 @@ var (
 	errTimeout = errors.New("i/o timeout")
 )
 
-// network carries the messages between nodes. While a link is cut, messages of connections (Raft,
-// calls, HTTP) wait, as with TCP, until their sender gives up. Packets of the gossip are lost.
+// network simulates the network between nodes. While a link is cut, TCP traffic (Raft, RPCs, HTTP) blocks until the sender times out, and
+// UDP gossip packets are dropped.
 type network struct {
 	mu       sync.Mutex
-	rng      *rand.Rand           // under mu
-	ends     map[string]*endpoint // by address; under mu
-	links    map[way]quality      // under mu
-	firewall partial.Fault        // under mu
-	began    time.Time            // when firewall was set; under mu
-	changed  chan struct{}        // closed and replaced when links or firewall change; under mu
+	rng      *rand.Rand           // guarded by mu
+	ends     map[string]*endpoint // by address; guarded by mu
+	links    map[way]quality      // the impaired links; guarded by mu
+	firewall partial.Fault        // rules that drop packets; guarded by mu
+	began    time.Time            // when firewall was set; guarded by mu
+	changed  chan struct{}        // closed and replaced when links or firewall change; guarded by mu
 
-	held, lost, slowed atomic.Int64 // messages that waited, packets that were lost, messages that were delayed
+	held, lost, slowed atomic.Int64 // numbers of blocked messages, dropped packets and delayed messages
 }
 
-// way is the direction from one address to another.
+// way is one direction of the link between two addresses.
 type way struct{ from, to string }
 
-// quality says how a way is disturbed.
+// quality describes how one direction of a link is impaired. The zero value is a healthy link.
 type quality struct {
 	cut   bool
 	delay time.Duration // maximum additional delay
-	loss  int           // percent of packets
+	loss  int           // percentage of packets that are dropped
 }
 
 func newNetwork(rng *rand.Rand) *network {
 	return &network{rng: rng, ends: map[string]*endpoint{}, links: map[way]quality{}, changed: make(chan struct{})}
 }
 
-// set replaces all disturbances.
+// set impairs the given links, and heals all others.
 func (n *network) set(links map[way]quality) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -66,12 +66,12 @@ func (n *network) setFirewall(f partial.Fault) {
 	n.set(nil)
 }
 
-// message is what a firewall knows about a message. It travels as a single packet.
+// message holds the properties of a message that firewall rules can match. Each message is modelled as a single packet.
 type message struct {
-	caller *endpoint // opened the connection; nil for UDP
-	gossip bool      // it uses the gossip port instead of the Raft port
-	opens  bool      // it needs a new connection
-	size   int       // of the payload, in bytes
+	caller *endpoint // the side that opened the connection; nil for UDP
+	gossip bool      // sent to the gossip port instead of the Raft port
+	opens  bool      // the message opens a new connection
+	size   int       // payload size in bytes
 }
 
 // headerSize approximates the bytes that all protocol layers add to a payload.
@@ -94,7 +94,7 @@ func (n *network) blocksLocked(w way, m message) bool {
 // numberAt returns the number of the host at an address, which is the last digit.
 func numberAt(address string) int { return int(address[len(address)-1] - '0') }
 
-// endpoint is one run of a node in the network. After kill nothing arrives that its node sends.
+// endpoint connects one node process to the simulated network. After kill, nothing that the process sends is delivered.
 type endpoint struct {
 	net     *network
 	address string
@@ -105,14 +105,14 @@ type endpoint struct {
 	raft    *transport
 	packets chan *packet
 	streams chan net.Conn
-	web     *web     // for the requests of other nodes
-	opened  sync.Map // the set of connections that this run has opened
+	web     *web     // serves HTTP requests from other nodes
+	opened  sync.Map // the set of connections that this process has opened
 
-	service atomic.Pointer[wire.Service] // nil before Serve
-	options atomic.Pointer[wire.Options] // of the node; nil before it has a network
+	service atomic.Pointer[wire.Service] // handles incoming RPCs; nil until Serve is called
+	options atomic.Pointer[wire.Options] // the node's network options; nil until open is called
 }
 
-// listen creates the endpoint of a run, which replaces the one before at this address.
+// listen creates the endpoint for a new node process, replacing any previous one at this address.
 func (n *network) listen(address string) *endpoint {
 	e := &endpoint{
 		net: n, address: address, dead: make(chan struct{}), shut: make(chan struct{}),
@@ -125,7 +125,7 @@ func (n *network) listen(address string) *endpoint {
 	return e
 }
 
-// kill ends a run for all others. When it returns, nothing that the run does has an effect on them.
+// kill disconnects a node process. Once it returns, nothing that the process does affects other nodes.
 func (e *endpoint) kill() {
 	e.web.kill()
 	e.net.mu.Lock()
@@ -145,8 +145,8 @@ func (e *endpoint) killed() bool {
 	}
 }
 
-// send sends a message to an address, as over a connection, and returns the endpoint at which it
-// arrives. The sender gives up when done is closed, and has ended when shut is.
+// send simulates sending a message over TCP, and returns the receiving endpoint. While the link is blocked it waits, and fails with a
+// timeout if done is closed, or with a connection reset if shut is closed.
 func (e *endpoint) send(done, shut <-chan struct{}, to string, m message) (*endpoint, error) {
 	n := e.net
 	for first := true; ; first = false {
@@ -187,14 +187,14 @@ func (e *endpoint) send(done, shut <-chan struct{}, to string, m message) (*endp
 	}
 }
 
-// connection identifies the connection that a run keeps to another run for one purpose: Raft, or the calls of one name.
+// connection identifies a persistent connection between two node processes. Raft has one, and so does each RPC name.
 type connection struct {
 	peer    *endpoint
 	purpose string
 }
 
-// request sends a message to a Raft address, and returns the endpoint that accepts it, which must be that of server unless
-// server is "". It opens a connection for the first message of each purpose, and for every message without a purpose.
+// request sends a message to a Raft address and returns the receiving endpoint, whose node ID must be server unless that is empty. Messages
+// with the same purpose (Raft or an RPC name) reuse a connection. With an empty purpose, each opens a new one.
 func (e *endpoint) request(done <-chan struct{}, addr, server, purpose string, size int) (*endpoint, error) {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -219,8 +219,7 @@ func (n *network) at(address string) *endpoint {
 	return n.ends[address]
 }
 
-// delayLocked returns how long a message travels: 0.1 to 1 ms, and longer on a disturbed way. A
-// lost part of a connection is sent again.
+// delayLocked returns a message's latency: 0.1 to 1 ms, plus any delay injected on the link, plus 200 ms for each TCP retransmission.
 func (n *network) delayLocked(w way) time.Duration {
 	q := n.links[w]
 	d := 100*time.Microsecond + time.Duration(n.rng.Int64N(int64(900*time.Microsecond)))
@@ -254,14 +253,14 @@ func (e *endpoint) Transport() wire.Transport { return e.raft }
 // open stores the node's options and serves HTTP to other nodes.
 func (e *endpoint) open(o wire.Options) (wire.Network, error) {
 	e.options.Store(&o)
-	go func() { // ends with the endpoint
+	go func() { // exits when the endpoint is closed
 		_ = (&http.Server{Handler: o.Requests}).Serve(e.web)
 	}()
 	return e, nil
 }
 
-// greet does what the handshake of a connection does between real nodes. It refuses a node of
-// another log, or another node than expected. A node without a log takes that of the caller.
+// greet simulates the connection handshake. It rejects a peer with a different log ID, or with a node ID other than meant. A peer that has
+// no log ID yet adopts the caller's.
 func (e *endpoint) greet(peer *endpoint, meant string) error {
 	own, other := e.options.Load(), peer.options.Load()
 	if own == nil || other == nil {
@@ -279,7 +278,7 @@ func (e *endpoint) greet(peer *endpoint, meant string) error {
 	return nil
 }
 
-// Call runs a call on the node at a Raft address.
+// Call sends an RPC to the node at a Raft address.
 func (e *endpoint) Call(ctx context.Context, addr, name string, body []byte) ([]byte, error) {
 	peer, err := e.request(ctx.Done(), addr, "", name, len(body))
 	if err != nil {
@@ -318,7 +317,7 @@ func (e *endpoint) Call(ctx context.Context, addr, name string, body []byte) ([]
 	return nil, fmt.Errorf("call %s at %s: %w", name, addr, errReset)
 }
 
-// Close ends all waiting calls. The owner of the run also kills the endpoint.
+// Close aborts all pending RPCs. It does not disconnect the endpoint, for which the host calls kill.
 func (e *endpoint) Close() error {
 	e.once.Do(func() { close(e.shut) })
 	e.web.kill()
