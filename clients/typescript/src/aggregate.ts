@@ -41,7 +41,7 @@ export class Aggregate<E extends AnyEvent, S> {
   #guard: Guard | undefined;
   readonly #entries: number;
   readonly #maxAge: number;
-  /** Least recently used first. */
+  /** The cached states, least recently used first. */
   readonly #states = new Map<string, { state: Snapshot<S>; cursor: Cursor; expiry: ReturnType<typeof setTimeout> }>();
 
   constructor(options: AggregateOptions<E, S, StateFactory<S>>) {

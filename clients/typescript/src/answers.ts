@@ -16,7 +16,7 @@ export interface Returned {
 /** Extracts the events from a handler's result. If the result is a generator, this runs it. */
 export async function eventsIn(value: unknown): Promise<Returned> {
   if (!Array.isArray(value) && !isGenerator(value)) {
-    // A handler may accidentally return the result of another call, which can also have a `type`.
+    // Reject unknown fields, because a handler may accidentally return another call's result that also has a `type`.
     const alone = isEvent(value) && Object.keys(value).every((name) => members.has(name));
     return alone ? { events: [value], other: undefined } : { events: [], other: value ?? undefined };
   }
@@ -54,7 +54,7 @@ const wrong = [
   ...["schema-unknown", "schema-violation"],
 ];
 
-/** Permanent errors of appends that would have acknowledged a delivery. */
+/** Errors with which nodes permanently rejected the events that a consumer group handler produced. */
 const refused = new WeakSet<Error>();
 
 /** Records the error of an append that acknowledges a delivery, if it is permanent. */

@@ -15,7 +15,7 @@ export function createState<S>(owner: { begin: StateFactory<S> }): S {
 function isClass<S>(begin: StateFactory<S>): begin is new () => S {
   const prototype = Object.getOwnPropertyDescriptor(begin, "prototype");
   if (!prototype?.value || ([Number, String, Boolean] as unknown[]).includes(begin)) return false;
-  // A class that was compiled to ES5 differs from a function only by its methods.
+  // A native class has a read-only `prototype`. A class compiled to ES5 can be recognized only by having methods.
   return !prototype.writable || Reflect.ownKeys(prototype.value).length > 1;
 }
 
@@ -23,8 +23,8 @@ function isClass<S>(begin: StateFactory<S>): begin is new () => S {
 const corrupted = new WeakSet<object>();
 
 /**
- * Call it before a callback runs, and call its result afterwards. `awaited` means that other code has run in between, and
- * may have made the modification.
+ * Detects whether a callback modifies a shared initial state. Call it before the callback, and call its result afterwards. `awaited`
+ * means that other code has run in between, and may have made the modification.
  */
 export type Guard = () => (awaited: boolean) => void;
 
@@ -32,8 +32,8 @@ const reused =
   "an object that every call of begin returns was modified: create that object inside begin, or keep it out of the state";
 
 /**
- * Rejects modifications of the objects that the results of a factory share, as with `begin: () => initial`. With
- * `allowServices`, nested class instances only cause a warning.
+ * Returns a check that throws if a callback modifies an object that `create` reuses between calls, as `begin: () => initial` does.
+ * With `allowServices`, modifying a nested class instance only causes a warning.
  */
 export function guardShared(create: () => unknown, allowServices: boolean): Guard {
   const state = create();
@@ -53,12 +53,12 @@ export function guardShared(create: () => unknown, allowServices: boolean): Guar
   };
 }
 
-/** The guard of the decision that last modified each object. */
+/** For each object in a shared initial state, identifies the `decide` call that last modified it. */
 const modifiers = new WeakMap<object, Guard>();
 
 /**
- * Warns if another decision has modified a class instance in a `begin` that is a value. That is not an error, because the
- * application may have reset the instance, or may continue from an earlier state on purpose.
+ * Returns a check that warns if another `decide` call has modified a class instance in the shared initial state `begin`. It does not
+ * throw, because the application may have reset the instance, or may reuse the state on purpose.
  */
 export function guardValue(begin: unknown): Guard {
   const restored = reachable(begin, isPlain);

@@ -23,9 +23,9 @@ export class Cluster {
   readonly transport: Transport;
   readonly turns: Turns = new Map();
   readonly reads: SharedReads = new SharedReads(this);
-  /** Distinguishes clients in the cache of an aggregate. */
+  /** A random ID for cache keys, so that clients that share an `Aggregate` do not get each other's states. */
   readonly id: string = crypto.getRandomValues(new Uint32Array(3)).join();
-  /** The projections that decisions have used, by name and log. */
+  /** Caches the definitions of the projections whose rows `decide` has read, by name and log ID. */
   readonly projections: Map<string, api.Projection> = new Map();
   /**
    * Whether the last read of a decision returned a basis, the token with which an append checks that the read is still
@@ -70,10 +70,7 @@ export class Cluster {
     return answer;
   }
 
-  /**
-   * Checks that a response's log continues the known one. `written` means that the node has performed a write in that
-   * log.
-   */
+  /** Throws unless a response's log ID is the known one or a successor. `written` means that the request has changed that log. */
   async meet(node: string, log: string | undefined, named: string, written = false): Promise<void> {
     try {
       await this.history.meet(node, log, named);

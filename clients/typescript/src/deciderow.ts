@@ -8,7 +8,7 @@ import type { StateSource } from "./folded.js";
 import { parse } from "./json.js";
 import { Model } from "./model.js";
 
-/** A state that is read from a row. */
+/** Supplies the state for `decide` from a projection row on the server, instead of computing it from events. */
 export class RowSource<S> implements StateSource<S> {
   readonly held: { state: S } = { state: undefined as S };
   modified = false;
@@ -65,7 +65,7 @@ export class RowSource<S> implements StateSource<S> {
     return [unchanged, ...(this.#exists ? [{ stream: key, exists: true }] : []), ...system];
   }
 
-  /** Returns the cached projection if it has this generation, and otherwise fetches the live one. */
+  /** Returns the projection's definition, from the cache if that has the given build (generation), and otherwise from a node. */
   async #projection(generation: number | undefined): Promise<api.Projection> {
     const key = `${this.#row.projection}@${this.model.place.log}`;
     let found = this.#cluster.projections.get(key);
@@ -82,7 +82,7 @@ export class RowSource<S> implements StateSource<S> {
   }
 }
 
-/** Reports whether a projection folds a stream into a row of the same name. */
+/** Reports whether a projection applies a stream's events to a row whose key is the stream's name. */
 function covers({ key, match = {} }: api.Definition, stream: string): boolean {
   const { category, stream_prefix = "", streams = [stream], within = ["*"] } = match;
   return (

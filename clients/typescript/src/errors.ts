@@ -72,7 +72,7 @@ export class RowStopped extends CairnError {
   }
 }
 
-/** The origin of a response. */
+/** The node, log and position from which a response came. */
 export interface Source {
   node: string;
   log: string;

@@ -80,7 +80,7 @@ export interface ReadOptions {
 export const filterNames = ["category", "streamPrefix", "type", "tag", "correlationId", "causationId"] as const;
 export const readOptionNames = ["limit", "descending", "atPosition", "minPosition", "local", "raw", "signal"] as const;
 
-/** Whether a response shows its selection as it was at the position of the read. Clusters before version 9 set neither field. */
+/** `basis` is a token for checking later that a read is still valid; `stale` means that it is not. Both need cluster version 9. */
 export type Validity = { basis?: string; stale?: boolean };
 
 type EventPage = Validity & { events: Recorded[]; version?: number; next?: string; head?: number };
@@ -141,7 +141,7 @@ export function withoutRecordedFields(event: NewEvent): NewEvent {
   return sent;
 }
 
-/** Prepares an event for `append(stream, …)`. One that was read becomes a copy for that stream. */
+/** Prepares an event for `append(stream, …)`. An event that was read from the store is copied to `stream`. */
 export function addressedTo(stream: string, event: NewEvent): NewEvent {
   if (event.stream === undefined) return event;
   if ("position" in event && "version" in event) return { ...withoutRecordedFields(event), stream };

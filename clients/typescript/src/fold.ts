@@ -14,9 +14,9 @@ export class Fold<E extends AnyEvent, S> {
   /** The state after the last call of `apply`, if it belongs to an aggregate and can be cached. */
   snapshot: Snapshot<S> | undefined;
   readonly aggregate: Aggregate<E, S> | undefined;
-  /** `begin`, if it is a value rather than a factory. Other decisions may use the same objects. */
+  /** The initial state, if the application passed a value rather than a factory. Other `decide` calls may share its objects. */
   readonly shared: S | undefined;
-  /** Reports whether a class instance in `shared` was modified, which makes a restart impossible. */
+  /** Reports whether a callback has modified a class instance in the initial state, which then cannot be used for a retry. */
   readonly beginIsLost: () => boolean;
   readonly guard: Guard;
   readonly #create: (() => S) | undefined;
@@ -36,7 +36,7 @@ export class Fold<E extends AnyEvent, S> {
     this.#failOnErased = model.failOnErased ?? false;
   }
 
-  /** Reports whether a restart is possible whatever the callbacks modify. */
+  /** Whether the initial state can always be recovered for a retry, because it shares no class instances. */
   get restartable(): boolean {
     return [...reachable(this.shared, isObject).keys()].every(isPlain);
   }
@@ -70,7 +70,7 @@ export class Fold<E extends AnyEvent, S> {
     try {
       for (const event of events) {
         if (this.#failOnErased && event.erased) throw new Erased(event);
-        // Every event needs the protection, because a fold may return `begin` to reset the state.
+        // Protect the shared initial state at every event, not just the first, because `fold` may return it to reset the state.
         const next = preserving(this.shared, () => this.#reducer.fold(state, event as Recorded<E>));
         state = next instanceof Promise ? await next : next;
       }
@@ -81,7 +81,7 @@ export class Fold<E extends AnyEvent, S> {
   }
 }
 
-/** Returns the state after `decide`, which may have modified it, and the new events. It leaves `shared` unchanged. */
+/** Calls `decide`, and returns the possibly modified state and the new events. It undoes changes to the shared initial state. */
 export async function runCommand<E extends AnyEvent, S>(
   decide: Decider<E, S>["decide"],
   { state, shared, guard }: { state: S; shared?: S | undefined; guard?: Guard },
@@ -101,7 +101,7 @@ export async function runCommand<E extends AnyEvent, S>(
         : withState(events as readonly NewEvent<E>[]);
     });
     if (!(result instanceof Promise)) return result;
-    result.catch(() => undefined); // the check may throw before the result is awaited
+    result.catch(() => undefined); // avoids an unhandled rejection if `check` throws before the await
     check?.(false);
     awaited = true;
     return await result;

@@ -9,15 +9,15 @@ import { Model, Stale } from "./model.js";
 /** The state of one decision, and the append conditions that validate it. */
 export interface StateSource<S> {
   readonly held: { state: S; shared?: S | undefined };
-  /** `decide` has modified the state, so it is no longer the fold of the events. */
+  /** True if the `decide` callback has modified the state, which must then be rebuilt from the events before a retry. */
   modified: boolean;
   readonly model: Model;
-  /** Brings the state up to date, and reports whether it changed. `needed` means that `decide` runs in any case. */
+  /** Brings the state up to date, and reports whether it changed. `needed` means that the caller uses it even if it did not. */
   refresh(needed: boolean): Promise<boolean>;
   conditions(): api.Condition[];
 }
 
-/** A state that the client folds from events. */
+/** Supplies the state for `decide` by reading events and applying the application's `fold` function to them. */
 export class Folded<E extends AnyEvent, S> implements StateSource<S> {
   readonly held: Fold<E, S>;
   modified = false;
@@ -45,8 +45,8 @@ export class Folded<E extends AnyEvent, S> implements StateSource<S> {
 
   async refresh(needed: boolean): Promise<boolean> {
     const { model, held } = this;
-    // Without a basis (see model.ts), nodes cannot confirm that earlier events are unchanged, so all are read again. That
-    // is impossible if the fold has modified a class instance in `begin`, because the initial state is then lost.
+    // Before cluster version 9, nodes cannot confirm that the events read earlier are unchanged, so a retry reads them all again. That is
+    // impossible if `fold` has modified a class instance in `begin`, because the initial state is then lost.
     const rereads = model.place.position > 0 && !model.basis && !held.beginIsLost();
     if (rereads) this.#start();
     for (let restarted = rereads; ; restarted = true) {
@@ -63,7 +63,7 @@ export class Folded<E extends AnyEvent, S> implements StateSource<S> {
       } catch (error) {
         if (error instanceof Unavailable || model.signal?.aborted) throw error;
         held.aggregate?.drop(this.#key);
-        // A cached or local state may also have caused any other error. The next read is complete and linearizable.
+        // An outdated cached state or local read may have caused the error, so retry with a full, linearizable read.
         if (error instanceof Stale) model.countRestart();
         else if (!model.provisional) throw error;
         why = "events were erased, deleted or upcast";

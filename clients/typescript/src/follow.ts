@@ -90,10 +90,10 @@ export async function* follow<E extends AnyEvent>(
     await progress?.save(subscription.reached);
     for (;;) {
       const { events, position } = await subscription.next();
-      await progress?.save(subscription.reached); // a start without a log id can be saved only now
+      await progress?.save(subscription.reached); // a checkpoint needs the log ID, which may be unknown before the first response
       for (const event of events) {
         yield event as Recorded<E>;
-        subscription.reach(event.position); // the loop has asked for the next event
+        subscription.reach(event.position); // the consumer has asked for the next event, so this one is processed
         await progress?.reach(subscription.reached);
       }
       subscription.reach(position);
@@ -119,7 +119,7 @@ class Subscription {
   #connection: AsyncGenerator<Arrived, void, void> | undefined;
   #attempt: Attempt | undefined;
   readonly #followers: Followers | undefined;
-  /** The connection was released because the subscription had caught up. */
+  /** True if the subscription has caught up and closed its connection, to leave it to others in the same web page. */
   #waits = false;
 
   constructor(cluster: Cluster, options: FollowOptions, from: Parted) {

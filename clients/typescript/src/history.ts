@@ -4,10 +4,10 @@ import { LogChanged } from "./errors.js";
 /** A position, optionally with the ID of its log: `812@<log id>`. */
 export type Place = number | string;
 
-/** A parsed {@link Place}. */
+/** A position and its log ID, parsed from a {@link Place} such as `812@<log id>`. */
 export interface Parted {
   position: number;
-  /** If empty, the log in which this client saw the position is assumed. */
+  /** The log ID. If it is empty, the position refers to the log in which this client saw it. */
   log: string;
 }
 
@@ -18,7 +18,7 @@ export function part(place: Place | undefined): Parted {
   return { position: number, log: log ?? "" };
 }
 
-/** Returns the place of a request that contains these positions. */
+/** Returns the highest of the positions, or 0, without a log ID. */
 export function highest(positions: readonly number[] = []): Parted {
   return { position: positions.reduce((a, b) => Math.max(a, b), 0), log: "" };
 }
@@ -36,9 +36,9 @@ export type Ancestors = api.Cluster["ancestors"];
 export class History {
   /** The ID of the newest log, or "" before the first response. */
   newest = "";
-  /** By log, the highest position that the application has seen. */
+  /** The highest position that the application has seen, by log ID. */
   readonly #seen = new Map<string, number>();
-  /** By log, its ancestors, which never change. */
+  /** Caches, by log ID, the earlier logs from which that log was restored or recovered. */
   readonly #ancestors = new Map<string, Ancestors>();
   /** The highest position of the newest log at which a request was rejected. */
   #rejected = 0;
@@ -57,7 +57,7 @@ export class History {
     if (log === this.newest) this.#rejected = Math.max(this.#rejected, position);
   }
 
-  /** The position of the newest log that a read must reach to reflect all earlier responses. */
+  /** The lowest position that a node must have applied for a read to reflect everything that this client has seen. */
   get floor(): number {
     return Math.max(this.#seen.get(this.newest) ?? 0, this.#rejected);
   }
@@ -78,7 +78,7 @@ export class History {
     return log && !(ancestor && write) ? log : this.newest;
   }
 
-  /** Switches to the log of a response if it continues the known one, and otherwise throws {@link LogChanged}. */
+  /** Adopts a response's log ID if that log was restored or recovered from the known one. Throws {@link LogChanged} for others. */
   async meet(node: string, log: string | undefined, named = ""): Promise<void> {
     while (log && log !== this.newest) {
       const known = this.newest;

@@ -8,7 +8,7 @@ const texts = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 const longNumber = /(?:^|[:,[])\s*-?\d{16}/;
 const marked = new RegExp(`"${mark}(-?\\d+)"`, "g");
 
-/** Searches each window from its end, which skips most characters, unlike a regular expression. */
+/** Reports whether the text has 16 consecutive digits. It skips ahead after each non-digit, so it beats a regular expression. */
 function hasSixteenDigits(text: string): boolean {
   for (let end = 15, at = end; end < text.length; ) {
     const code = text.charCodeAt(at);
@@ -91,8 +91,8 @@ type IfWritten<T, K> = unknown extends T ? K : [T] extends [undefined] ? K : [T]
 type Member<T> = unknown extends T ? T : T extends Unwritten ? undefined : Json<T>;
 
 /**
- * `Then` if a round trip through JSON may change the type `T`. Otherwise, and for void and type parameters, no argument
- * matches. The compiler then selects the next overload, so generic functions keep their types.
+ * Selects an overload: it resolves to `Then` if a round trip through JSON may change the type `T`, as for a `Date`. Otherwise, and for
+ * void and type parameters, it matches no argument, so the compiler uses the next overload, which preserves `T`.
  */
 export type IfJsonChanges<T, Then> = unknown extends T
   ? Then

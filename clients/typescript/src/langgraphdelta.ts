@@ -15,7 +15,7 @@ export async function historyOf(
 ): Promise<Record<string, DeltaChannelHistory>> {
   const found = new Map(channels.map((channel) => [channel, [] as CheckpointPendingWrite[]]));
   const seeds = new Map<string, Recorded>();
-  const later: Recorded[] = []; // writes and their parts, in the order of the log
+  const later: Recorded[] = []; // pending-write events and the chunks of oversized values, in log order
   let next = id && tagOf("checkpoint", id, namespace);
   let isTarget = true;
   for await (const event of thread.stream.backwards(namespace)) {

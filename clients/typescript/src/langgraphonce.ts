@@ -10,9 +10,9 @@ import type { Writes } from "./langgraphtuple.js";
 
 /** One attempt of a step. LangGraph passes it to all subgraphs in the config. */
 interface Attempt {
-  /** Marks the events of every attempt of the step. */
+  /** The tag that the events of all attempts of this step carry. */
   readonly tag: string;
-  /** The position of the thread's latest event when the input was chosen. It is undefined once the run has started. */
+  /** The position of the thread's latest event when `once` prepared this attempt. It is undefined once the graph has started. */
   seen: number | undefined;
 }
 
@@ -36,7 +36,7 @@ export async function once<I, C extends RunnableConfig>(
       "thread-shared",
       `the step cannot be retried, because another run has modified thread ${stream.thread} since. Give each process a thread of its own`,
     );
-  // A checkpoint of the root graph means that the input, or all resume values, were consumed.
+  // If an earlier attempt saved a checkpoint of the root graph, it has consumed the input, so continue without any.
   if (own.some(({ type, tags }) => type === saved && tags?.includes(tagOf("namespace", "")))) return [null, marked];
   if (!answers) return [input, marked];
   const taken = await answered(stream, own, attempt.tag);

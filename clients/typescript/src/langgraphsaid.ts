@@ -37,7 +37,7 @@ export class Heard {
   questions(writes: readonly PendingWrite[], task: string): News {
     const news = new News(this.#ids);
     for (const [channel, value] of writes) {
-      // The task that consumes resume values writes all of them, so other copies are skipped.
+      // LangGraph writes the answer to an interrupt several times. Use only the copy from the task that consumes it.
       if (channel !== RESUME || task === person || isQuestionId(task)) continue;
       for (const [i, answer] of [value].flat().entries())
         if (news.note(`${task} ${i}`, true)) news.said.push({ who: "user", text: wordsOf(answer) });
@@ -45,14 +45,14 @@ export class Heard {
     for (const [channel, value] of writes) {
       if (channel !== INTERRUPT) continue;
       const all = [value].flat() as { id?: string; value?: unknown }[];
-      for (const asked of all) // a parent graph repeats the interrupt
+      for (const asked of all) // deduplicated by ID, because a parent graph repeats its subgraph's interrupt
         if (news.note(asked.id ?? "", true)) news.said.push({ who: "assistant", text: wordsOf(asked.value) });
     }
     return news;
   }
 }
 
-/** The new transcript entries of an event. They are marked before it is saved, so that a concurrent event omits them. */
+/** The transcript entries that one event adds. They count as recorded before it is saved, so that no concurrent event repeats them. */
 export class News {
   readonly said: Said[] = [];
   readonly #heard: Set<string>;
@@ -62,7 +62,7 @@ export class News {
     this.#heard = heard;
   }
 
-  /** Marks or unmarks a message, and reports whether that changed anything. */
+  /** Sets whether a message counts as recorded in the transcript, and reports whether that changed anything. */
   note(id: string, heard: boolean): boolean {
     if (this.#heard.has(id) === heard) return false;
     this.#heard[heard ? "add" : "delete"](id);
@@ -70,7 +70,7 @@ export class News {
     return true;
   }
 
-  /** Reverts the marks after a failed save, so that the next event includes these entries. */
+  /** Marks the entries as unrecorded again after a failed save, so that the next event includes them. */
   takeBack(): void {
     for (const [id, heard] of this.#changes.reverse()) this.#heard[heard ? "delete" : "add"](id);
   }

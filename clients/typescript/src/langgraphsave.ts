@@ -19,7 +19,7 @@ export async function settle(
   while (tags.length > 0) {
     if (tags.some((tag) => known.has(tag))) return true;
     await scheduled();
-    // A save that builds on a checkpoint implies that the checkpoint is stored.
+    // If a pending save has one of these checkpoints as its parent, that checkpoint is already stored.
     if ([...saving.values()].some(({ from }) => tags.includes(from))) return true;
     const [one] = [...saving].find(([, { namespace }]) => Object.hasOwn(checkpoints, namespace)) ?? [];
     if (!one) return tags.some((tag) => known.has(tag)); // it may have been saved just now
@@ -68,9 +68,9 @@ export function unerased(thread: Thread, config: RunnableConfig, namespace: stri
   return async () => {
     for (const [graph, id] of places) {
       const item = { types: [saved], tags: [tagOf("checkpoint", id, graph)] };
-      let { event } = await stream.newest(item); // other conditions detect a deletion
+      let { event } = await stream.newest(item); // a deleted thread is detected by the append's conditions instead
       if (!event) {
-        // A parent graph is still saving it. If that fails, this subgraph must not store the same data.
+        // A parent graph may still be saving this checkpoint. If that fails, the subgraph must not store the same data.
         await settle(thread, { [graph]: id });
         event = (await stream.newest(item)).event;
         if (!event && wasRefused(thread, config)) throw overtaken(stream.thread);
@@ -105,7 +105,7 @@ export function originOf(
   const begins = loadOf(config, namespace);
   if (last && begins?.chosen && begins.seen >= last.position) return { run: event, cause: last.event };
   if (last && source === "loop") return { run: last.run, cause: last.run };
-  // A subgraph is caused by the run of its parent.
+  // The causation ID of a subgraph's run is the first event of the closest enclosing graph's run.
   const around = aroundOf(namespace, parents).map(([graph, id]) => known.get(tagOf("checkpoint", id, graph))?.run);
   return { run: event, cause: causation_id ?? around.findLast((run) => run !== undefined) };
 }
@@ -125,7 +125,7 @@ export function changed(
       (one) => one?.from[channel] && one.versions[channel] === channel_versions[channel],
     );
     const other = Object.hasOwn(newVersions, channel) ? id : before?.from[channel];
-    // A fork has the same parent as its original, so it must store the values that the original changed.
+    // A forked checkpoint is a sibling of the one it copies, so it cannot inherit that one's values and must store them.
     if (other === undefined && !last && source !== "fork") continue;
     from[channel] = other ?? id;
     if (from[channel] === id) values[channel] = value;

@@ -20,12 +20,12 @@ export interface CairnStoreOptions {
   category?: string;
   /** Returns tags such as `customer:4001` for the items of a namespace, so that an erasure by tag covers them. */
   tags?: (namespace: readonly string[]) => readonly string[];
-  /** The category of the saver, in which the store checks whether a person was erased. Default: `langgraph`. */
+  /** The stream category of `CairnSaver`, whose threads the store checks for erasures before it writes. Default: `langgraph`. */
   threads?: string;
 }
 
 const stored = "ItemStored";
-/** `created` is the time of the item's first event, which itself omits the field. */
+/** The event that stores an item. `created` is the item's creation time, which its first event omits. */
 type Stored = { type: string; data: { namespace: string[]; key: string; value: Item["value"]; created?: string } };
 
 /** An item has a tag for each prefix of its namespace, up to this number of labels. */
@@ -98,14 +98,14 @@ export class CairnStore extends BaseStore {
     await append(stream, { type: stored, data, tags }, {});
   }
 
-  /** Throws if the newest thread with these tags was erased. Its run may be about to store a person's first item. */
+  /** Throws if the newest thread with these tags was erased, because its agent may still be running and store the data again. */
   async #checkThreads(tags: readonly string[]): Promise<void> {
     const query = { items: [{ tags: [...tags] }], category: this.#threads };
     const [last] = await this.#cairn
       .query(query, { raw: true, descending: true, limit: 1 })
       .toArray()
       .catch((error) => {
-        if (error instanceof Forbidden) return []; // an application without this permission runs no threads
+        if (error instanceof Forbidden) return []; // an application that may not read threads cannot be running one
         throw error;
       });
     if (last?.erased)
@@ -171,7 +171,7 @@ function itemOf({ data: { namespace, key, value, created }, time }: Recorded<Sto
   return { namespace, key, value, createdAt: new Date(created ?? time), updatedAt: new Date(time) };
 }
 
-/** Names of streams and tags are never erased, so they have only a digest of labels and keys. */
+/** Hashes namespace labels and keys for use in stream names and tags, which cannot be erased and so must hold no personal data. */
 function digest(labels: readonly string[]): string {
   const text = labels.map((label) => `${Buffer.byteLength(label)}:${label}`).join("");
   return createHash("sha256").update(text).digest("hex").slice(0, 32);

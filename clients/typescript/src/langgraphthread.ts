@@ -13,7 +13,7 @@ export const saved = "CheckpointSaved";
 /** The event type of a task's pending writes. */
 export const written = "WritesSaved";
 
-/** Keeps a query below the limit of 256 terms. */
+/** The maximum number of items in one query, which keeps it below the nodes' limit of 256 index terms. */
 const mostItems = 100;
 
 /** The fields of an event's data other than the serialized value. */
@@ -23,13 +23,13 @@ export interface Head {
   namespace: string;
   checkpoint: string;
   parent?: string;
-  /** The ID of the run's first event, which itself omits the field. */
+  /** The ID of the first event of the graph run. It is absent in that first event. */
   run?: string;
-  /** By channel, the checkpoint that stores its value. */
+  /** For each channel, the ID of the checkpoint that stores its value, because unchanged values are not stored again. */
   from?: Record<string, string>;
 }
 
-/** `format` is the serializer's type name. */
+/** The data of a checkpoint or writes event. `format` is the encoding that LangGraph's serializer reported. */
 type Data = Head & ({ value: unknown } | { parts: Parts; format: string });
 
 /** A serialized value. */
@@ -152,7 +152,7 @@ export class ThreadStream {
     return (await append(this.name, { ...event, data }, options)).last_position;
   }
 
-  /** Deserializes the value of an event. `others` must include its parts. */
+  /** Deserializes the value of an event. If it was too large for one event, `others` must include the events with its chunks. */
   async valueOf<T>({ data, erased, position }: Recorded, others: readonly Recorded[]): Promise<T> {
     if (erased) throw this.lost(`the data of the event at position ${position} were erased`);
     if (isForeign(data)) throw this.foreign();

@@ -21,7 +21,7 @@ import { givenTags, type Head, saved, type ThreadStream, tagOf, written } from "
 import { part } from "./parts.js";
 
 export interface Value {
-  /** Omits the channel values that an earlier checkpoint stores. */
+  /** The checkpoint, without the channel values that an earlier checkpoint already stores. */
   checkpoint: Checkpoint;
   metadata: CheckpointMetadata;
 }
@@ -36,15 +36,15 @@ export interface Writes {
 /** A summary of a checkpoint that this saver has loaded or saved. */
 export interface Known {
   readonly position: number;
-  /** The id of its event. */
+  /** The ID of the event that stores the checkpoint. */
   readonly event: string;
-  /** The ID of its run's first event. */
+  /** The ID of the first event of the graph run that created the checkpoint. */
   readonly run: string;
   readonly from: Readonly<Record<string, string>>;
   readonly versions: ChannelVersions;
-  /** Its creation time in milliseconds. A loaded checkpoint has none. */
+  /** The checkpoint's creation time in milliseconds. It is set only if this saver has saved the checkpoint. */
   readonly time?: number;
-  /** It had pending writes when it was loaded. */
+  /** Whether the checkpoint had pending writes when it was loaded. */
   readonly hasWrites?: boolean;
 }
 
@@ -127,8 +127,8 @@ export async function load(thread: Thread, event: Recorded, seen: number, chosen
 }
 
 /**
- * Marks the messages of completed subgraphs as recorded. Those do not run again, but the next checkpoint contains their
- * messages.
+ * Marks the messages of completed subgraphs as already in the transcript. Otherwise the resumed run would add them again, because its
+ * next checkpoint contains them.
  */
 export async function hearInner(
   thread: Thread,
@@ -141,7 +141,7 @@ export async function hearInner(
   for (const event of later.filter(({ type, erased }) => type === saved && !erased)) {
     const { namespace, parent } = event.data;
     const { channel_values: values } = (await stream.valueOf<Value>(event, later)).checkpoint;
-    // Changes to a delta channel are only in the writes.
+    // LangGraph checkpoints omit delta channels, so find their messages in the pending writes.
     const writes = await pending(
       stream,
       later.filter(({ tags }) => tags?.includes(tagOf("writes", parent ?? "", namespace))),
@@ -153,7 +153,7 @@ export async function hearInner(
   }
 }
 
-/** Returns the other events that a checkpoint needs: its parts, its writes, and earlier checkpoints with its values. */
+/** Returns the other events needed to load a checkpoint: its chunks, its pending writes, and checkpoints whose values it reuses. */
 export function belonging(stream: ThreadStream, event: Recorded): Promise<Recorded[]> {
   const { namespace, checkpoint: id, from = {} } = event.data as Head;
   const items: QueryItem[] = [{ tags: [tagOf("writes", id, namespace)] }];
@@ -171,29 +171,29 @@ export function know(thread: Thread, namespace: string, id: string, known: Known
 /** Describes how a run loaded its first checkpoint in a namespace. */
 interface Load {
   readonly namespace: string;
-  /** The position of the read. */
+  /** The log position at which the checkpoint was read. */
   readonly seen: number;
-  /** Distinguishes runs that start from the same checkpoint. */
+  /** A unique ID, which distinguishes runs that start from the same checkpoint. */
   readonly id: string;
   /** The checkpoint was requested by ID, so it may not be the latest. */
   readonly chosen: boolean;
 }
 
 /**
- * Encodes a load as a config key, which LangGraph passes to every save. Its value is undefined, so the config still
- * compares and prints as it would without the key.
+ * Records how a run loaded its checkpoint in the name of a config key, because LangGraph passes the config to every save. The key's
+ * value is undefined, so the config still compares and prints as it would without it.
  */
 function noted(load: Load): Record<string, undefined> {
   return { [loadPrefix + JSON.stringify(load)]: undefined };
 }
 
-/** Returns the loads that a config records, oldest first. */
+/** Returns the checkpoint reads that `noted` has recorded in a config, oldest first. */
 function loadsOf({ configurable = {} }: RunnableConfig): Load[] {
   const names = Object.keys(configurable).filter((name) => name.startsWith(loadPrefix));
   return names.map((name) => JSON.parse(name.slice(loadPrefix.length)));
 }
 
-/** Returns the latest load in a namespace, or undefined if the thread was new. */
+/** Returns the run's latest checkpoint read in a namespace, or undefined if the thread was new. */
 export function loadOf(config: RunnableConfig, namespace: string): Load | undefined {
   return loadsOf(config).findLast((load) => load.namespace === namespace);
 }
@@ -209,7 +209,7 @@ export function aroundOf(namespace: string, checkpoints: Readonly<Record<string,
   return Object.entries(checkpoints).filter(([graph]) => isAround(graph));
 }
 
-/** Returns the position of a config's latest load, or 0 if the thread was new. */
+/** Returns the log position at which the run last read a checkpoint, or 0 if the thread was new. */
 export function seenBy(config: RunnableConfig): number {
   return Math.max(0, ...loadsOf(config).map(({ seen }) => seen));
 }

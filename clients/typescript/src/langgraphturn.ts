@@ -6,7 +6,7 @@ import { newId } from "./ids.js";
 import { saved, tagOf, written } from "./langgraphthread.js";
 import { aroundOf, loadOf, remember, type Thread, writerOf } from "./langgraphtuple.js";
 
-/** The maximum number of {@link Turn} objects per thread. Most are removed at the next checkpoint. */
+/** The maximum number of sets of pending writes that are tracked per thread. Most are removed at the next checkpoint. */
 const mostTurns = 10_000;
 
 const turnsByThread = new WeakMap<Thread, Map<string, Turn>>();
@@ -43,7 +43,7 @@ function nameOf(config: RunnableConfig, namespace: string, checkpoint: string): 
 
 const runs = new WeakMap<object, string>();
 
-/** Returns an ID for a run. A manual state update is identified by its load. */
+/** Returns an ID for a graph run. A manual state update is not a run, so it uses the ID of its checkpoint read. */
 function runOf(config: RunnableConfig, namespace: string): string {
   const writer = writerOf(config);
   if (!writer) return loadOf(config, namespace)?.id ?? "";
@@ -125,7 +125,7 @@ export class Turn {
     if (this.#refusal) throw this.#refusal;
   }
 
-  /** Removes this turn once the next checkpoint is at `position`, and the idle turns of runs that it supersedes. */
+  /** Stops tracking these writes once the next checkpoint is saved at `position`, and likewise those of idle, outdated runs. */
   end(position: number): void {
     const turns = turnsOf(this.#thread);
     turns.delete(this.#name);

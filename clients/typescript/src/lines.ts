@@ -6,7 +6,7 @@ import { parse } from "./json.js";
 import { BadResponse, Broken, Refusal, refusalOf } from "./refusal.js";
 import type { Exchange } from "./transport.js";
 
-/** A line that waits for its response. */
+/** An append or read that was sent as one NDJSON line, and that waits for its response. */
 interface Waiting<T> {
   readonly since: number;
   readonly resolve: (answer: T) => void;
@@ -25,9 +25,9 @@ const beginsWithin = 1_000;
  */
 export class Lines<T = api.Appended> {
   readonly node: string;
-  /** The log of all versions and positions on this connection. */
+  /** The ID of the event log that this connection's positions and stream versions refer to. A restore changes that ID. */
   readonly log: string;
-  /** Lines may be sent. */
+  /** True while the connection is open and accepts further appends or reads. */
   usable = false;
   over = false;
   readonly #cluster: Sender;
@@ -159,7 +159,7 @@ export class Lines<T = api.Appended> {
         reject(silent);
       }
     }, after);
-    if (this.#reads) unref(this.#timer); // the connection keeps the process alive, except during a probe
+    if (this.#reads) unref(this.#timer); // the connection already keeps the process alive, unless the read is a background probe
   }
 
   /** Stops accepting lines, and closes the connection once the pending ones have completed. */

@@ -39,7 +39,7 @@ export class LiveAnswer {
   #busy = false;
   #warned = false;
 
-  /** A string as `options` specifies the category. */
+  /** Passing a string as `options` is short for `{ category }`. */
   constructor(cairn: Pick<Client, "append">, name: string, options: string | LiveAnswerOptions = {}) {
     const { category = "answer", tags = [] } = typeof options === "string" ? { category: options } : options;
     this.#cairn = cairn;
@@ -104,7 +104,7 @@ export async function* followAnswer(
   const stream = `${category}-${name}`;
   const attempts = new Set<string>();
   let [current, text] = ["", ""];
-  /** The answer is final unless another attempt starts at or before this version. */
+  /** Once the answer has ended, the stream version up to which to keep reading, in case another writer has restarted it. */
   let last = Number.POSITIVE_INFINITY;
   for await (const { type, data, version } of cairn.follow<Piece>({ stream, signal })) {
     if (data && !attempts.has(data.attempt)) {

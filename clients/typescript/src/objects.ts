@@ -7,7 +7,7 @@ export interface Contents {
   entries: [unknown, unknown][];
 }
 
-/** Reports whether a value has an identity, which includes functions. */
+/** Reports whether a value is an object or a function, which === compares by reference. */
 export function isReference(value: unknown): value is object {
   return isObject(value) || typeof value === "function";
 }
@@ -18,7 +18,10 @@ export function isObject(value: unknown): value is object {
 
 const builtIns = new WeakMap<object, string>();
 
-/** Returns the name of a plain object's class, or "". It compares names, because Jest runs tests with their own built-ins. */
+/**
+ * Returns "Object", "Array", "Map", "Set" or "Date" if that is exactly the value's class, and otherwise "". It checks the
+ * constructor's source instead of its identity, because Jest runs tests in a VM context with separate copies of these classes.
+ */
 function builtInOf(value: object): string {
   const prototype = Object.getPrototypeOf(value) ?? Object.prototype;
   let name = builtIns.get(prototype);

@@ -25,9 +25,9 @@ type SessionEvent =
   | { type: "ItemsRemoved"; data: { count: number; key?: string } }
   | { type: "SessionCleared" | typeof part; data?: { key?: string } | null };
 
-/** Keeps an append below the limit of 2 MiB. Items that do not fit are first stored in parts. */
+/** The byte budget of one append, below the nodes' limit of 2 MiB. Items that exceed it are first stored in chunks. */
 const mostBytes = 2_000_000;
-/** The overhead of an event, excluding its item, stream name and transcript. */
+/** The estimated bytes of an event, excluding its conversation item, stream name and transcript. */
 const fewestBytes = 250;
 
 export interface CairnSessionOptions {
@@ -48,23 +48,23 @@ export interface CairnSessionOptions {
 }
 
 interface History {
-  /** Events with items, the oldest first. */
+  /** The events that added the conversation items, oldest first. */
   readonly added: Recorded<{ type: string; data: ItemData }>[];
   readonly items: AgentInputItem[];
   /** The events that were read and that modify the history, newest first. */
   readonly changed: Recorded[];
-  /** 0 if the stream does not exist. */
+  /** The version of the session's stream, or 0 if the stream does not exist. */
   readonly version: number;
   readonly position: number;
 }
 
-/** The state of a retried step until it first modifies the stream. */
+/** The session as a retried workflow step sees it, with the earlier attempts' items hidden, until the retry first writes. */
 interface Redo {
   /** The items as this attempt sees them. */
   shown: AgentInputItem[];
   /** The history that earlier attempts left. */
   readonly stored: History;
-  /** The version of the step's first event. */
+  /** The stream version of the first event that an earlier attempt of the step appended. */
   readonly first: number;
 }
 
@@ -90,11 +90,11 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
   readonly #stream: string;
   readonly #tags: Set<string>;
   #caseId: string | undefined;
-  /** The session's tags and correlation ID have been read from a stored event. */
+  /** True once the session's tags and correlation ID have been read from a stored event. */
   #hasLearned = false;
   readonly #causationId: string | undefined;
   readonly #key: string | undefined;
-  /** Resolves once the step's earlier attempts have been read. */
+  /** Resolves once the items that earlier attempts of this workflow step stored have been read. */
   #beginning: Promise<void> | undefined;
   #redo: Redo | undefined;
   /**
@@ -118,7 +118,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
   /** The time of the last read or write, in milliseconds. */
   #since = Date.now();
 
-  /** A string as `options` specifies the category. */
+  /** Passing a string as `options` is short for `{ category }`. */
   constructor(id: string = newId(), cairn: Cairn = new Cairn(), options: string | CairnSessionOptions = {}) {
     if (id === "") throw new TypeError('the id of a session can\'t be "": is a variable empty?');
     const given: CairnSessionOptions = typeof options === "string" ? { category: options } : options;
@@ -153,7 +153,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     return items.slice(Math.max(items.length - limit, 0));
   }
 
-  /** Reads the step's earlier attempts on first use. */
+  /** If the session runs in a workflow step, reads what the step's earlier attempts stored. It does so only once. */
   async #begin(): Promise<void> {
     if (this.#key === undefined) return;
     this.#beginning ??= this.#findAttempts().catch((error) => {
@@ -187,11 +187,10 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
   async addItems(items: AgentInputItem[], context: Run = {}): Promise<void> {
     const { usage: run } = context;
     const took = Date.now() - this.#since;
-    // A run that resumes after an approval takes its history from its saved state, so it would miss a concurrent
-    // approval.
+    // A run that resumes after a tool approval does not read the session, so read it here to detect a concurrent approval.
     const history = approved(items).length > 0 ? await this.getItems(Infinity, context) : [];
     await this.#begin();
-    // If a stored tool result can no longer be replaced, a second result for that call is dropped.
+    // An item repeats one from an earlier attempt if it is identical, or if both are results of the same tool call.
     const isRepeated = (item: AgentInputItem, old: AgentInputItem | undefined) =>
       old !== undefined &&
       (canonical(old) === canonical(item) || (resultOf(item) !== undefined && resultOf(old) === resultOf(item)));
@@ -217,7 +216,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     const [wanted, { items: stored, position }] = [[...kept, ...fresh], redo.stored];
     const other = wanted.findIndex((item, i) => i >= stored.length || canonical(item) !== canonical(stored[i]));
     const same = other < 0 ? wanted.length : other;
-    // Nothing is removed yet, because this attempt may also repeat the following items.
+    // So far the retry matches what is stored. Keep the remaining stored items, because it may repeat those too.
     if (other < 0 && (fresh.length > 0 || same === stored.length)) {
       redo.shown = stored.slice(0, same);
       return;
@@ -263,7 +262,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     this.#seen = undefined;
   }
 
-  /** Appends with conditions that exclude other runs. After a conflict, the run cannot append again. */
+  /** Appends on condition that no other agent run has changed the session. After a conflict, this run cannot append again. */
   async #alone<T>(
     run: object | undefined,
     append: (options: { conditions: Condition[]; exists: boolean | undefined }) => Promise<T>,
@@ -301,7 +300,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
         await this.#append(removing(1, this.#key), { version }, run);
         return items[0];
       } catch (error) {
-        if (!(error instanceof ConditionFailed) || run) throw error; // otherwise retry after the conflict
+        if (!(error instanceof ConditionFailed) || run) throw error; // outside of an agent run, a conflict is retried
       }
     }
   }
@@ -313,13 +312,13 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     const written = trace ? this.#traces.get(trace) : undefined;
     if (written === undefined) await this.#cairn.append(this.#stream, { ...cleared, tags: [...this.#tags] });
     else {
-      // A compaction must not drop items that it has not seen.
+      // The SDK compacts a session by clearing it first. That must fail if another run has added items that the summary lacks.
       await this.#append([cleared], { conditions: this.#unchanged(written) }).catch((error) => {
         if (trace) this.#traces.delete(trace);
         throw error instanceof ConditionFailed ? this.#overtaken(error) : error;
       });
     }
-    // A compaction appends its summary next. A conflict at that point would lose the whole conversation.
+    // Stop checking this run for conflicts: rejecting the summary that follows the clearing would lose the conversation.
     if (run) this.#runs.delete(run);
     this.#changed();
   }
@@ -360,7 +359,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
       const { items, version } = replaces ? await this.#last(suffix.length) : { items: [], version: undefined };
       const matches = canonical(items) === canonical(suffix);
       try {
-        // No stream has the version 2^53-1, so after a mismatch only a duplicate of an earlier append succeeds.
+        // On a mismatch, expect an impossible version. The append then succeeds only as a duplicate of one that has committed.
         const options = { key, version: matches ? version : Number.MAX_SAFE_INTEGER };
         return await this.#append(events, options, replaces ? undefined : run);
       } catch (error) {
@@ -454,7 +453,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
         this.#learn(event);
         if (event.type === part) pieces.unshift(event);
         else if (cleared)
-          continue; // the parts of compacted items precede the clearing event
+          continue; // read past the clearing only for chunks of large items, which are stored before it
         else if (event.erased) throw this.#lost(`the data of the event at position ${event.position} were erased`);
         else if (event.type === "ItemsRemoved") removed += event.data.count;
         else if (event.type !== "ItemAdded") continue;
@@ -477,7 +476,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     this.#hasLearned = true;
   }
 
-  /** Calls `#learn` with the latest event if the application writes before it has read. */
+  /** Loads the session's tags and correlation ID from its latest event, if the application writes before it has read. */
   async #learnOnce(): Promise<void> {
     if (this.#hasLearned) return;
     try {

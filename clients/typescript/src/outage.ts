@@ -1,6 +1,6 @@
 import { messageOf } from "./retries.js";
 
-/** In milliseconds. A leader election ends well before the first warning. */
+/** Milliseconds of outage before the first warning. A leader election takes much less, so it causes none. */
 const firstWarning = 10_000;
 const warningInterval = 60_000;
 

@@ -14,7 +14,7 @@ export interface Parts {
 
 /** The maximum size of a value in one event, which leaves a margin below the limit of 1 MiB. */
 export const largest = 1_000_000;
-/** Leaves a margin below the nodes' limit of 128 levels of JSON. */
+/** The maximum JSON nesting depth of a value, which leaves a margin below the nodes' limit of 128. */
 const deepest = 100;
 
 /** Reports whether nodes accept this JSON as event data. They reject unpaired surrogates. */
@@ -29,7 +29,7 @@ export function fits(json: string): boolean {
   return true;
 }
 
-/** Appends a value in parts, each with the fields of `like`. It is idempotent if `id` is given. */
+/** Appends an oversized value as several events, with `like` as their template. It is idempotent if `id` is given. */
 export async function appendParts(
   append: Append,
   stream: string,

@@ -45,7 +45,7 @@ export async function define<B extends AnyEvent, H extends AnyEvent>(
 ): Promise<void> {
   const definition = definitionOf(name, options);
   const before = await cairn.group(name).catch((error: unknown) => {
-    // The definition request reports any permission that it lacks.
+    // This lookup is optional. If a required permission is missing, the request that defines the process fails instead.
     if (error instanceof NotFound || error instanceof Forbidden) return undefined;
     throw error;
   });
@@ -99,7 +99,7 @@ function definitionOf<B extends AnyEvent, H extends AnyEvent>(
   return { key, begins, hears: [...hears] };
 }
 
-/** Sends a report, and retries through outages, because a lost report would repeat the step's side effect. */
+/** Reports a workflow's progress to a node. It retries through outages, because a step whose result is lost would run again. */
 async function send(
   cluster: Cluster,
   path: string,

@@ -34,7 +34,7 @@ export class Program {
 
   #hold(child: ChildProcessWithoutNullStreams): void {
     const needed = this.#open.length > 0;
-    if (needed === this.#held) return; // Bun counts the calls
+    if (needed === this.#held) return; // Bun counts ref() and unref() calls, so they must stay balanced
     this.#held = needed;
     for (const handle of [child, child.stdin, child.stdout, child.stderr] as Handle[])
       if (needed) handle.ref?.();

@@ -75,7 +75,7 @@ function checkJson(field: string, value: unknown, depth: number): void {
 
 function checkFields(event: NewStreamEvent): void {
   for (const [field, value] of Object.entries(event)) {
-    checkJson(field, value, 4); // inside the request, its array and the event
+    checkJson(field, value, 4); // the value is nested in the request, its array and the event, which count towards the depth limit
     if (field === "data") continue;
     const expected = fieldTypes.get(field);
     ensure(expected, field, "is not a field of a new event; move it into data or meta");

@@ -9,11 +9,11 @@ export interface Said {
   /** The name of the tool, for a call or a result. */
   tool?: string;
   model?: string;
-  /** Such as `1.2s`. */
+  /** How long the response or tool call took, such as `1.2s`. */
   duration?: string;
 }
 
-/** Leaves room for other metadata within the limit of 64 KiB. */
+/** The maximum bytes of an event's transcript, which leaves room for other metadata within the limit of 64 KiB. */
 const mostBytes = 48_000;
 /** An event keeps only its last entries, because an application may import a long conversation in one call. */
 const mostEntries = 200;

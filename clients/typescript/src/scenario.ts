@@ -10,7 +10,7 @@ import { newId } from "./ids.js";
 import { parse, stringifyEvents } from "./json.js";
 import { checkAppend, checkEvent, checkSelection } from "./rules.js";
 
-/** A decider with a history. */
+/** A command handler under test, with its given events. */
 export interface Given<E extends AnyEvent, S> {
   /** Sets the command under test: the `decide` function of the decider. */
   when(decide: Decider<E, S>["decide"]): Scenario<E>;

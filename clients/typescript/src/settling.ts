@@ -38,7 +38,7 @@ export function settling(deliveries: readonly Delivery[]): { settles?: api.Settl
 /** The event of each active delivery. */
 const delivered = new WeakMap<Delivery, Recorded>();
 
-/** By delivery, the tags that the handler's events inherit. */
+/** For each delivery, the tags to copy from the delivered event to the events that its handler appends. */
 const inherited = new WeakMap<Delivery, readonly string[]>();
 
 /** Registers a delivery as active. */
@@ -55,7 +55,7 @@ export function end(delivery: Delivery): void {
 
 const settled = new WeakSet<Delivery>();
 
-/** Records that a node has acknowledged a delivery, so that the worker does not. */
+/** Records that the node has already acknowledged a workflow's delivery, so that the worker does not acknowledge it again. */
 export function noteSettled(delivery: Delivery): void {
   settled.add(delivery);
 }
@@ -69,7 +69,7 @@ export function isUnderWay(delivery: Delivery): boolean {
   return delivered.has(delivery) && !delivery.signal.aborted;
 }
 
-/** Adds inherited tags. They are the same in every attempt, so events with explicit IDs get them too. */
+/** Copies the delivered event's tags to a handler's events. They never vary, so retries with explicit IDs stay identical. */
 export function tagged<E extends NewEvent>(settles: readonly Delivery[], events: readonly E[]): readonly E[] {
   const tags = settles.flatMap((delivery) => inherited.get(delivery) ?? []);
   if (tags.length === 0) return events;
@@ -95,7 +95,7 @@ export function answering<E extends NewEvent>(settles: readonly Delivery[], even
   );
 }
 
-/** Returns the highest of `place` and the fencing tokens. Throws {@link LogChanged} if a restore has lost a delivery. */
+/** Returns the highest log position among `place` and the deliveries' leases. Throws {@link LogChanged} if a restore lost a lease. */
 export function latest(history: History, place: Parted, deliveries: readonly Delivery[]): Parted {
   let last = place;
   for (const { fence: position, log } of deliveries) {
@@ -253,7 +253,7 @@ export class Settling {
   }
 }
 
-/** Older nodes reject the field `begun`. */
+/** Removes the field `begun` from a result, for older nodes that reject it. */
 function withoutBegun(one: Waiting): Waiting {
   const { begun: _, ...result } = one.result;
   return { ...one, result };

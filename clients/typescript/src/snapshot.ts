@@ -9,9 +9,9 @@ export interface Snapshot<S> {
 }
 
 /**
- * Returns a snapshot of `twin`, which was folded from the same events as `state` but independently. An object that occurs in
- * both was not created by the fold. It is a constant that the application may compare with ===, so copies share it.
- * If `clone` is doubtful, plain data is copied without it.
+ * Returns a cacheable snapshot of `twin`, a second state computed independently from the same events as `state`. An object that occurs
+ * in both must be an application constant, which may be compared with ===, so copies share it. If `clone` does not make a faithful
+ * copy, a state of plain data is copied without it.
  */
 export function snapshotOfTwin<S>(state: S, twin: S, clone?: (state: S) => S): Snapshot<S> | undefined {
   const flaw = clone && flawOf(state, twin, clone(twin));
@@ -22,7 +22,7 @@ export function snapshotOfTwin<S>(state: S, twin: S, clone?: (state: S) => S): S
     if (flaw && !isPlain(part)) return uncached(flaw);
     if (!isPlain(part))
       throw new TypeError("aggregate: the state contains a class instance or a function, so clone is required");
-    // A getter may be a closure over the original's objects.
+    // A getter cannot be copied safely, because it may be a closure that still reads the original's objects.
     if (properties.some(([, property]) => !("value" in property)))
       return uncached(flaw ?? "it has a getter or a setter; pass clone, or compute the value in a function");
   }
@@ -36,7 +36,7 @@ function uncached(reason: string): undefined {
 
 const inexact = "clone lost a value, a getter or the class of an object; return an exact, deep copy";
 
-/** Returns why a copy of `twin` may behave differently, and the remedy. */
+/** Checks the result of the application's `clone` against its input `twin`. Returns what is wrong and how to fix it, if anything. */
 function flawOf(state: unknown, twin: unknown, copied: unknown): string | undefined {
   const pending = [[state, twin, copied]];
   const copies = new Map<object, unknown>();
@@ -69,15 +69,16 @@ function readPrivate(object: object, getter: string): unknown {
   try {
     return Reflect.get(object, getter);
   } catch {
-    return Symbol(); // Object.create omits private fields, and a missing one equals nothing
+    return Symbol(); // the copy lacks the #private field, so return a value that fails every comparison
   }
 }
 
 const gettersByPrototype = new WeakMap<object, string[] | undefined>();
 
 /**
- * Returns the getters that only return a #private field, and are therefore safe to call. Returns undefined if another such
- * field exists, unless its class has a method to copy itself. Only the source of a class reveals these fields.
+ * Returns a class's getters that only return a #private field, through which a copy can be compared with its original. Returns
+ * undefined if a private field has no such getter and the class has no `clone` or `copy` method. It parses the class's source, because
+ * reflection does not reveal private fields.
  */
 function privateGetters(prototype: object | null): string[] | undefined {
   if (!prototype) return [];

@@ -1,24 +1,24 @@
-// Isolates a `begin` that is a value from the callbacks that modify it. A callback receives the original objects,
-// because applications compare them with ===. If it modifies some, the decision continues with copies of those, and the
-// originals are restored.
+// Protects an initial state that was passed as a value (`begin`) from callbacks that modify it. A callback receives the original objects,
+// because applications compare them with ===. If it modifies some, the decision continues with copies of those, and the originals are
+// restored.
 import { type Contents, contentsOf, differs, isPlain, membersOf, reachable, restore, withCopies } from "./objects.js";
 
-/** An object that running callbacks can reach. */
+/** An object of a shared initial state that callbacks are using, with the contents to restore afterwards. */
 interface Loan {
   owner: object;
   original: Contents;
   users: number;
-  /** Several suspended callbacks could have made or seen a modification. */
+  /** True if the object was modified while several async callbacks were using it, so that none of their results can be trusted. */
   spoiled: boolean;
 }
 
-/** Process-wide, because clients can share an initial state. */
+/** The objects that callbacks are using. The map is global, because several clients can share an initial state. */
 const loans = new WeakMap<object, Loan>();
 
 const overlap =
   "an async fold or decide modified begin while another decision was using it: make begin a function that returns a new state";
 
-/** Runs a callback and undoes its modifications of `begin`, but keeps them in the result. */
+/** Runs a callback, and undoes its changes to the initial state `begin`. The result gets copies of the changed objects. */
 export function preserving<T>(begin: unknown, callback: () => T | Promise<T>): T | Promise<T> {
   if (!isPlain(begin)) return callback();
   const borrowed = borrow(begin);

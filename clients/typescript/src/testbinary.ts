@@ -4,6 +4,6 @@ export async function cairnBinary(): Promise<string> {
   if (!path) return "cairn";
   const module = ["node", "fs/promises"].join(":"); // hides the import from browser bundlers
   const { stat }: typeof import("node:fs/promises") = await import(/* webpackIgnore: true */ /* @vite-ignore */ module);
-  const found = await stat(path).catch(() => undefined); // starting the program reports a wrong path
+  const found = await stat(path).catch(() => undefined); // a wrong path is reported later, when the program fails to start
   return found?.isDirectory() ? `${path}/cairn` : path;
 }

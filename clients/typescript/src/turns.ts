@@ -1,15 +1,15 @@
 import { abortable } from "./attempt.js";
 
 /**
- * The longest turn, in milliseconds. After that, all queued decisions are released, because a callback may hang or make
- * a nested decision on the same stream.
+ * How long one `decide` call may block those queued behind it, in milliseconds. After that they all proceed, because its callback may
+ * hang or call `decide` for the same stream.
  */
 const turnLimit = 1_000;
 
 /** The decisions that compete for one stream or query. */
 interface Queue {
   readonly key: string;
-  /** The functions that resume the decisions. The first decision has the turn. */
+  /** The functions that resume the queued `decide` calls. The first entry belongs to the call that is running. */
   readonly waiters: (() => void)[];
   overdue?: ReturnType<typeof setTimeout>;
 }
@@ -34,7 +34,7 @@ export class QueuePlace {
     this.#turns = turns;
   }
 
-  /** Acquires the turn for `key` in addition to those already held, and reports whether it had to wait. */
+  /** Waits until this call is first in the queue for `key`, as well as in its other queues. Reports whether it had to wait. */
   async takeTurn(key: string, signal: AbortSignal | undefined): Promise<boolean> {
     const own = this.#in.get(key);
     if (own && own.queue === this.#turns.get(key)) return false;

@@ -71,7 +71,7 @@ const mostAhead = 500;
 /** Events with the same key that were leased together. They are handled in order. */
 interface Run<E extends AnyEvent> {
   readonly deliveries: { readonly event: Recorded<E>; readonly delivery: Delivery }[];
-  /** In milliseconds. */
+  /** The duration of the lease in milliseconds. */
   readonly lease: number;
   until: number;
   begun: boolean;
@@ -99,7 +99,7 @@ export class Work<E extends AnyEvent> {
   /** Keys whose events are being handled. */
   readonly #keys = new Set<string>();
   #busy = 0;
-  /** Handlers that have not returned. */
+  /** The number of handler calls in progress. */
   #running = 0;
   /** How long a handler takes on average, in milliseconds. */
   #took = 0;
@@ -143,7 +143,7 @@ export class Work<E extends AnyEvent> {
     }, grace);
     let last: ReturnType<typeof setTimeout> | undefined;
     while (this.#held.size > 0) {
-      // Once all handlers have returned, their results get one attempt timeout to reach the cluster.
+      // Once all handlers have returned, allow `attemptTimeout` for their results to reach the cluster, and then abort.
       if (this.#running === 0)
         last ??= startTimer(() => this.#calls.abort(reason), this.#cluster.settings.attemptTimeout);
       await this.#changed();
@@ -156,7 +156,7 @@ export class Work<E extends AnyEvent> {
     throw reason;
   }
 
-  /** Resolves when a handler or a run has ended. */
+  /** Resolves when a handler returns, or when the worker is done with the leased events of a key. */
   #changed(): Promise<void> {
     return new Promise((resolve) => {
       this.#wake = resolve;
@@ -273,13 +273,13 @@ export class Work<E extends AnyEvent> {
     }
   }
 
-  /** Forgets a run that was completed or released. */
+  /** Stops tracking the leased events of one key, after they were handled or released. */
   #drop(run: Run<E>): void {
     this.#held.delete(run);
     this.#wake();
   }
 
-  /** Handles the events of a run until one fails. The group then redelivers the rest. */
+  /** Handles the leased events of one key in order, until one fails. The consumer group then redelivers the rest. */
   async #handleRun(run: Run<E>): Promise<void> {
     for (let next = run.deliveries[0]; next; next = run.deliveries[0]) {
       if (this.#asks.signal.aborted && !run.lost.signal.aborted) return this.#giveBack(run);
@@ -403,7 +403,7 @@ export class Work<E extends AnyEvent> {
     this.#drop(run);
   }
 
-  /** Extends each lease after a third of its time. Runs that have not started by then are released to other workers. */
+  /** Extends each lease after a third of its duration. Events whose handling has not started by then are released to other workers. */
   #keepLeases(): void {
     const now = Date.now();
     const late = now - this.#checked - checkEvery;
@@ -433,7 +433,7 @@ export class Work<E extends AnyEvent> {
     else if (!(refusal instanceof AlreadySettled) || sent > run.until) this.#lose(run, refusal);
   }
 
-  /** Aborts a run whose lease was lost. */
+  /** Aborts the handling of one key's events after their lease was lost. */
   #lose(run: Run<E>, why: unknown): void {
     if (run.lost.signal.aborted) return;
     run.lost.abort(why);
