@@ -17,8 +17,8 @@ import (
 	"cairn/client/internal/clienttest"
 )
 
-// All nodes move, one after the other, faster than the client asks for the members. Through the
-// others, it still finds the last one.
+// All nodes change their addresses one at a time, faster than the client refreshes its member list. The client still finds the
+// last node by asking the others.
 func TestClient_MovedNodes(t *testing.T) {
 	var mu sync.Mutex
 	var members []string // running nodes; under mu
@@ -60,8 +60,8 @@ func TestClient_MovedNodes(t *testing.T) {
 	appendOne()
 	for i := range 4 {
 		move(i%2, node())
-		appendOne() // one node fails,
-		appendOne() // and so the client asks another one for the members
+		appendOne() // fails at the node that has moved
+		appendOne() // that failure makes the client refresh its member list
 	}
 	// Both nodes move back to their first addresses, and no reachable node can report that.
 	move(0, former[0])
@@ -99,7 +99,7 @@ func TestClient_LooksUpNamesAgain(t *testing.T) {
 	var arrived atomic.Int32
 	all := make(chan struct{}) // closed when that many calls have arrived
 	old := clienttest.Serve(t, func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(io.Discard, r.Body) // otherwise the server does not notice that the connection ends
+		_, _ = io.Copy(io.Discard, r.Body) // the server detects a disconnect only after it has read the body
 		if silent.Load() {
 			asked.Add(1)
 			<-r.Context().Done()

@@ -110,7 +110,7 @@ func TestAppend_DiskFull(t *testing.T) {
 	}
 }
 
-// After a timeout, the error includes the node's last rejection.
+// If an append is retried until it times out, the error includes the node's last rejection.
 func TestAppend_LastRefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := 0
@@ -155,8 +155,8 @@ func TestAppend_SentAgainByTheTransport(t *testing.T) {
 	}
 }
 
-// After an attempt with an unknown outcome, a rejection is final only if no append or deletion can make the condition hold
-// again, because that attempt may still arrive.
+// An attempt with an unknown outcome may still be applied later. So if its retry fails the append condition, the client reports a
+// definite conflict only if no append or deletion can make the condition hold again.
 func TestAppend_ConflictAfterUnknown(t *testing.T) {
 	tests := []struct {
 		name    string

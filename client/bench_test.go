@@ -61,7 +61,7 @@ func benchmarkAppend(b *testing.B, callers int, alone bool) {
 	}
 }
 
-// BenchmarkAppendStream measures the same for a line of AppendStream.
+// BenchmarkAppendStream measures the client's cost per append with AppendStream, if the node responds immediately.
 func BenchmarkAppendStream(b *testing.B) {
 	c, err := New(Config{Nodes: []string{clienttest.Serve(b, answerAtOnce)}, Fixed: true})
 	if err != nil {

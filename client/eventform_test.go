@@ -61,8 +61,8 @@ func TestEventParser_MatchesDecodeEvent(t *testing.T) {
 	})
 }
 
-// If the fast decoder accepts a page, it returns the same as the slow one. If nextOf finds the next
-// page, it is the one that the page names.
+// If the fast decoder accepts a page of events, its result equals that of the general JSON decoder. If nextOf extracts the URL of
+// the next page, it equals the decoded one.
 func FuzzDecodePage(f *testing.F) {
 	const plain = `{"position":1,"stream":"a","version":2,"time":"2026-01-02T03:04:05.000000006Z","id":"x","type":"T","tags":["a","b"],"data":{"a":"\\"}}`
 	for _, events := range []string{

@@ -25,7 +25,7 @@ func TestFaults_AllNodesMove(t *testing.T) {
 			now, lead := urls, leader
 			mu.Unlock()
 			if "http://"+r.Host != now[i] {
-				clienttest.Abort() // it has left this address
+				clienttest.Abort() // the node no longer listens at this address
 			}
 			w.Header().Set(headerLeader, now[lead])
 			if r.URL.Path == "/v1/cluster" {
@@ -45,7 +45,7 @@ func TestFaults_AllNodesMove(t *testing.T) {
 		}
 		next := node(round % 3)
 		mu.Lock()
-		urls[round%3], leader = next, (round+1)%3 // it transfers the leadership before it moves
+		urls[round%3], leader = next, (round+1)%3 // a node transfers leadership before it moves
 		mu.Unlock()
 		c.nodes.mu.Lock()
 		c.nodes.learned = c.nodes.learned.Add(-learnAgain) // simulates that time passes

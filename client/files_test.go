@@ -87,7 +87,7 @@ func testFilesSilent(t *testing.T) {
 func TestFiles_Slow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := silentNode(t, clienttest.FileContents, time.Second)
-		f.idle = 2 * time.Second // less than the whole file takes
+		f.idle = 2 * time.Second // shorter than the whole download
 		body, err := f.Segment(clienttest.Context(t), "x", 0, 16)
 		if err != nil {
 			t.Fatal(err)

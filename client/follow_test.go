@@ -101,11 +101,12 @@ func TestFollow_Resumes(t *testing.T) {
 	}
 }
 
-// A position from another log is never used in this one.
+// A subscription never resumes at its old position if the node reports another log ID, because that position may refer to a
+// different event there.
 func TestFollow_LogChanged(t *testing.T) {
 	tests := []struct {
 		name string
-		log  string // in the header
+		log  string // log ID in the response header
 		text string
 	}{
 		{"refused", "L", "problem log-changed"},

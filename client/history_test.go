@@ -14,7 +14,7 @@ func TestHistory_LogFor(t *testing.T) {
 		log         string
 		position    uint64
 		read, write string
-		common      uint64 // zero if accepted
+		common      uint64 // last position that both logs share; zero if no error is expected
 	}{
 		{"", 0, "M", "M", 0}, {"", 12, "M", "M", 0}, {"", 13, "", "", 10}, {"", 20, "", "", 10}, {"", 21, "", "", 5}, {"", 31, "M", "M", 0},
 		{"L", 0, "L", "M", 0}, {"L", 10, "L", "M", 0}, {"L", 11, "", "", 10}, {"K", 5, "K", "M", 0}, {"K", 6, "", "", 5},

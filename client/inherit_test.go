@@ -7,7 +7,8 @@ import (
 	"cairn/event"
 )
 
-// A worker's result keeps its own tags without duplicates, and the caller's slices are not modified.
+// An event that a worker appends inherits the delivered event's tags and keeps its own, without duplicates. The caller's slices
+// are not modified.
 func TestInheritTags_Merges(t *testing.T) {
 	var u underWay
 	d := &Delivery{Group: "mailer", Event: event.Event{Position: 7, Tags: []string{"customer:1", "order:7"}}}

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// A node that is cut off from its peers still answers the probe that follows its cooldown.
+// The client probes a failed node before using it again. A node that is cut off from its peers still responds to the probe, but
+// must stay avoided.
 func TestProbe_IsolatedNodeStaysAvoided(t *testing.T) {
 	isolated := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")

@@ -13,7 +13,8 @@ import (
 	"cairn/event"
 )
 
-// With InOrder, a line waits for earlier lines to other streams, and for no others.
+// With InOrder, an append is sent only after earlier appends to other streams have a response. It does not wait for those to its
+// own stream.
 func TestLineQueue_InOrder(t *testing.T) {
 	q := newLineQueue(10, 1<<10)
 	for i, stream := range []string{"a", "a", "", "", "b", "b"} { // "" is an append to several streams
@@ -38,7 +39,8 @@ func TestLineQueue_InOrder(t *testing.T) {
 	}
 }
 
-// A short request ends before a line that must wait for a response.
+// If appends are sent in finite requests instead of one streaming request, a request ends before an append that must wait for an
+// earlier response.
 func TestLineQueue_InOrderShort(t *testing.T) {
 	q := newLineQueue(10, 1<<10)
 	q.push(&queuedLine{b: []byte("{0"), first: event.IDAt{Stream: "a"}}, true)

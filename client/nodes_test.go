@@ -67,8 +67,8 @@ func TestClient_LearnsTheCluster(t *testing.T) {
 	}
 }
 
-// A leader that has failed is tried again as soon as another node names it. Appends on a shared connection would
-// not find out by themselves that it works.
+// The client returns to a leader that had failed as soon as another node reports it as the leader. Appends on a shared connection
+// would otherwise never discover that it has recovered.
 func TestClient_ReturnsToTheLeader(t *testing.T) {
 	var nodes [2]string
 	for i := range nodes {
@@ -113,9 +113,9 @@ func TestNodes_Pick(t *testing.T) {
 		n.failed("b")
 		n.failed("c")
 		check("a", false)
-		check("b", false, "a") // it has failed less often
+		check("b", false, "a") // b has failed less often than c
 		time.Sleep(3 * minCooldown)
-		check("c", false, "a") // a member comes before a configured address again
+		check("c", false, "a") // after the cooldown, a discovered member is preferred to a configured address
 		n.answered("c", "", false)
 		n.failed("c")
 		time.Sleep(minCooldown + 1)

@@ -12,8 +12,8 @@ import (
 	"cairn/client/internal/clienttest"
 )
 
-// A proxy that uses HTTP/2 to the client and HTTP/1.1 to the node withholds the response until the request ends. Lines on an
-// endless request would be stored without a response, and later reported as duplicates.
+// A proxy that uses HTTP/2 to the client and HTTP/1.1 to the node withholds the response until the request ends. Appends in a
+// streaming request would be stored without a response, and later reported as duplicates.
 func TestAppendStream_ResponseHeldBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stored := 0
@@ -55,10 +55,10 @@ func TestRead_TruncatedPageIsRetried(t *testing.T) {
 	}
 }
 
-// Reads share a connection only if its lines get through, and without delay.
+// The client multiplexes reads on one streaming request only if a probe shows that no proxy buffers or delays it.
 func TestSharedReads_Probe(t *testing.T) {
 	for name, test := range map[string]struct {
-		delays []time.Duration // response delays; further lines get no response
+		delays []time.Duration // delay of each probe's response; further probes get none
 		shares bool
 	}{
 		"no proxy":        {[]time.Duration{time.Millisecond}, true},

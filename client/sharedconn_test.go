@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// If a connection ends before a line is sent, the error reports the line as unsent. The queue for a slow server is bounded.
+// If a shared connection closes before a queued request is sent, the error reports it as unsent. The queue for a slow server is
+// bounded.
 func TestShared_UnsentLines(t *testing.T) {
 	c := newClient(t, nil, "node")
 	s := c.newSharedConn(&c.sharing, "node")

@@ -18,7 +18,8 @@ import (
 	"cairn/client/internal/clienttest"
 )
 
-// readingNode is a node that has an empty page for each GET, and calls line for each line of POST /v1/reads after the probe.
+// readingNode is a fake node that returns an empty page for each GET. It calls line for each read multiplexed on POST /v1/reads,
+// except the initial probe.
 func readingNode(line func(w http.ResponseWriter) (goOn bool)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {

@@ -85,7 +85,7 @@ func TestReactionID(t *testing.T) {
 		t.Errorf("got %s, want %s: these ids must never change", id, want)
 	}
 	moved := *e
-	moved.Position = 12 // in another log
+	moved.Position = 12 // the same event after an import into another log
 	if ReactionID(&moved, "confirm", 0) != id {
 		t.Error("the id depends on the position")
 	}

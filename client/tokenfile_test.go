@@ -54,7 +54,7 @@ func TestTokenFile_WaitsForTheNextJWT(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		write("")
-		if got, err := source(); got != first { // an earlier rewrite must not use up the time of the next one
+		if got, err := source(); got != first { // this empty read must not shorten the wait during the next rewrite
 			t.Errorf("before it has expired: %q, %v", got, err)
 		}
 		time.Sleep(time.Minute)

@@ -39,7 +39,7 @@ def fulfil(p):
 Cairn(sys.argv[1]).process("fulfil", fulfil, key="order", begins="OrderPlaced", hears="Paid", parallel=5)
 `
 
-// Go and Python workers resume each other's processes. Each step succeeds in only one of them.
+// Go and Python workers resume each other's workflows. Each step succeeds in only one of them.
 func TestWorkersInTwoLanguages(t *testing.T) {
 	python, err := exec.LookPath("python3")
 	if err != nil {
@@ -93,7 +93,7 @@ func TestWorkersInTwoLanguages(t *testing.T) {
 		if err := <-done; !errors.Is(err, context.Canceled) {
 			t.Error(err)
 		}
-		_ = worker.Wait() // it was killed
+		_ = worker.Wait() // the error only reports the kill
 	})
 
 	add("OrderPlaced")

@@ -53,7 +53,8 @@ func TestQueue_DelaysNext(t *testing.T) {
 	}
 }
 
-// The queue backs off exponentially from delays that collect no proposals, and resets the backoff when a delay succeeds.
+// The queue delays a batch to collect more proposals. If a delay collects none, the queue backs off exponentially from delaying,
+// until a delay is useful again.
 func TestQueue_UselessDelays(t *testing.T) {
 	q := afterEntry(t, 0)
 	var between []int
@@ -81,7 +82,7 @@ func TestQueue_UselessDelays(t *testing.T) {
 	}
 }
 
-// Clients that append in a loop end up sharing entries, although the first append was sent alone.
+// Clients that append in a loop are eventually batched into the same Raft entries, although the first append was proposed alone.
 func TestProposer_DelaysNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newFakeRaft()
@@ -104,7 +105,7 @@ func TestProposer_DelaysNext(t *testing.T) {
 			left -= f.accept(t)
 		}
 		running.Wait()
-		// If the callers were split into two halves, there would be 20 entries.
+		// If the callers stayed split into two alternating batches, there would be 20 entries.
 		if entries > rounds*3/2 {
 			t.Errorf("%d appends of each of %d callers took %d entries", rounds, callers, entries)
 		}

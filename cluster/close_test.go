@@ -124,7 +124,7 @@ func (l *hangingLog) StoreLogs(logs []*raft.Log) error {
 	return l.Log.StoreLogs(logs)
 }
 
-// A leader that stops while its disk hangs still leaves the network.
+// A leader that shuts down while its disk hangs still closes its network connections.
 func TestClose_DiskHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logs := make([]*hangingLog, 3)
@@ -237,8 +237,8 @@ func TestFailover_KilledLeader(t *testing.T) {
 	})
 }
 
-// A leader that is only cut off refuses no connections, so the followers wait for the normal
-// timeout.
+// Followers elect early only if the leader's address refuses connections. A partitioned leader is merely silent, so they wait for
+// the normal timeout.
 func TestFailover_CutOffLeaderIsNotDead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3, nil)

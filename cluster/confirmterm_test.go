@@ -22,7 +22,7 @@ func TestConfirmTerm_AsksFew(t *testing.T) {
 		defer c.closeAll()
 		l := c.leader()
 		n := c.nodes[l]
-		time.Sleep(5 * askAllEvery) // the nodes read once after their start
+		time.Sleep(5 * askAllEvery) // wait out the read that each node makes at startup
 		synctest.Wait()
 		real, term := n.peers, n.leadership.load().term
 		defer func() { n.peers = real }()

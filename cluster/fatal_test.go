@@ -28,7 +28,7 @@ func TestFatal(t *testing.T) {
 	}
 }
 
-// recorded is a fatal that keeps the errors that it gets.
+// recorded is a fatal error handler that records the errors for the test.
 type recorded struct {
 	*fatal
 	mu   sync.Mutex

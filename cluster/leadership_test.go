@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Batches that were sent to a leader that hangs are given up once another node leads. They are not
-// given up earlier, because until then the old leader may still decide them.
+// A follower stops waiting for batches forwarded to a hung leader once another node leads. It must not stop earlier, because the
+// old leader may still commit them.
 func TestLeaderTracker_AbandonsFormerLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hangs := func(ctx context.Context, _ string, _ []byte) ([]byte, error) {

@@ -43,8 +43,8 @@ func gathered(t *testing.T, c prometheus.Collector) map[string]float64 {
 	return got
 }
 
-// A node that lost its disk was another server before, and Raft's list may still have that server.
-// The metrics show one member.
+// A node that lost its disk rejoins with a new Raft server ID, while the configuration may still contain the old one. The metrics
+// show the node once.
 func TestMemberCollector(t *testing.T) {
 	members := &watchedMembers{}
 	collector := memberCollector{members, health.NewMonitor(health.Config{})}

@@ -59,8 +59,7 @@ func (t *memTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress
 	return err
 }
 
-// silence drops a node's answers to Raft's entries from now on, but not those to heartbeats; "" =
-// no node's.
+// silence drops a node's responses to AppendEntries, except for heartbeats. An empty ID turns this off.
 func (h *memHub) silence(addr string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

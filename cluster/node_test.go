@@ -26,7 +26,7 @@ func TestNode_ProposeAndReadAnywhere(t *testing.T) {
 		}
 	}
 	for i, n := range c.nodes {
-		eventually.True(t, nodeID(i)+" to be ready", func() bool { return n.Ready() == nil }) // a background task finds that out
+		eventually.True(t, nodeID(i)+" to be ready", func() bool { return n.Ready() == nil }) // readiness is updated in the background
 	}
 	if got := c.machines[0].births; got != 1 {
 		t.Errorf("the log was born %d times", got)

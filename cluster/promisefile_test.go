@@ -12,7 +12,7 @@ import (
 	"cairn/internal/crashfs"
 )
 
-// A saved promise survives a crash right after Save, and so does its removal.
+// A node's saved promise to bootstrap with a coordinator survives a crash right after Save, and so does its removal.
 func TestPromiseFile(t *testing.T) {
 	mem := crashfs.New()
 	if err := mem.MkdirAll("raft", 0o700); err != nil {

@@ -16,8 +16,8 @@ import (
 	"cairn/event"
 )
 
-// The leader checks conditions against what it has applied, also for appends that came through
-// another node. The command says up to which position the leader checked.
+// The leader checks append conditions against its applied state before it proposes, also for forwarded appends. The command
+// records the position up to which it checked.
 func TestPropose_Precheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3, nil)
@@ -48,7 +48,7 @@ func TestPropose_Precheck(t *testing.T) {
 			if err != nil || out.Code != event.ConditionFailed || out.Conflict.Position != 7 {
 				t.Errorf("refused through %s: %+v, %v", nodeID(i), out, err)
 			}
-			// A caller on another node learns up to which position it must read to see the reason.
+			// A rejection through a follower includes the position up to which the caller must read to see the conflicting event.
 			out, err = n.Propose(context.Background(), one("outrun"))
 			if _, at := c.machines[l].Applied(); err != nil || i != l && out.Conflict.Position != at {
 				t.Errorf("outrun through %s: %+v, %v, want position %d", nodeID(i), out.Conflict, err, at)
@@ -176,7 +176,7 @@ func TestProposeAll_KeepsOrder(t *testing.T) {
 		for i, n := range c.nodes {
 			var appends []*event.Append
 			for k := range 50 {
-				appends = append(appends, bigAppend(fmt.Sprintf("%d-%d", i, k), 20<<10)) // two entries
+				appends = append(appends, bigAppend(fmt.Sprintf("%d-%d", i, k), 20<<10)) // large enough to need two Raft entries in total
 			}
 			appends[7].Events[0].ID = "refused"
 			c.machines[l].precheck = func(a *event.Append) (uint64, *event.Outcome, error) {

@@ -113,7 +113,7 @@ func TestProposer_Errors(t *testing.T) {
 		name     string
 		err      error
 		response any
-		written  bool // it may have been written
+		written  bool // the append may have been written
 	}{
 		{"not leader", raft.ErrNotLeader, nil, false},
 		{"transfer", raft.ErrLeadershipTransferInProgress, nil, false},
@@ -215,8 +215,7 @@ func TestProposer_KeepsOrder(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range 100 {
 		g := groupOf(fmt.Sprintf("%03da", i), fmt.Sprintf("%03db", i), fmt.Sprintf("%03dc", i))
-		// The next group is added only when this one is in the queue. Sending and waiting happen
-		// concurrently.
+		// Add the next group of proposals only after this one is queued, to fix their order. Sending and waiting are concurrent.
 		send := p.queue.put(g)
 		wg.Go(func() {
 			if send {

@@ -26,7 +26,7 @@ func groupOf(c ...string) *group {
 	return g
 }
 
-// refusal returns the error with which a queue refused a group, nil if it accepted the group.
+// refusal returns the error with which the queue rejected a group of proposals, or nil if it accepted them.
 func refusal(g *group) error {
 	select {
 	case <-g.done:
@@ -43,8 +43,7 @@ func commandsOf(batch []*proposal) (s []string) {
 	return s
 }
 
-// While the maximum number of batches is in flight, new groups are collected in the next batch, in
-// their order.
+// While the maximum number of batches is in flight, new proposals are collected in the next batch, in their order.
 func TestQueue_Coalesces(t *testing.T) {
 	q := newQueue(100, 1000, 1, 10)
 	if !q.put(groupOf("a1")) {
@@ -73,7 +72,7 @@ func TestQueue_Coalesces(t *testing.T) {
 	}
 }
 
-// A group that fits into one batch is not split, so that it is written completely or not at all.
+// A group of proposals that fits into one batch is not split, so that it is written completely or not at all.
 func TestQueue_KeepsGroupsTogether(t *testing.T) {
 	q := newQueue(100, 1000, 1, 10)
 	for _, commands := range [][]string{{"sixsix"}, {"abc", "def"}, {"ghi", "j"}, {"k"}} {
@@ -142,8 +141,7 @@ func TestQueue_Abandon(t *testing.T) {
 	}
 }
 
-// A queue that is shut reports waiting groups as not written. It does not change groups that were
-// sent.
+// Shutting the queue fails waiting proposals as not written. Proposals that were already sent are unaffected.
 func TestQueue_Shut(t *testing.T) {
 	q := newQueue(100, 1000, 1, 4)
 	sent, waits := groupOf("1234"), groupOf("5678")

@@ -178,7 +178,7 @@ func TestLastCommand(t *testing.T) {
 		conf = raft.LogConfiguration
 	)
 	store := raft.NewInmemStore()
-	types := []raft.LogType{conf, noop, cmd, cmd, noop, bar, conf, cmd, bar, bar} // from index 1
+	types := []raft.LogType{conf, noop, cmd, cmd, noop, bar, conf, cmd, bar, bar} // entry types, starting at index 1
 	for i, typ := range types {
 		if err := store.StoreLog(&raft.Log{Index: uint64(i + 1), Type: typ}); err != nil {
 			t.Fatal(err)
@@ -197,7 +197,7 @@ func TestLastCommand(t *testing.T) {
 	check(8, 8)
 	check(10, 8)
 	check(6, 4)
-	// After compaction: entries that are no longer there have been applied.
+	// Entries that were compacted away count as applied.
 	if err := store.DeleteRange(1, 8); err != nil {
 		t.Fatal(err)
 	}

@@ -21,8 +21,7 @@ import (
 // patience is how long a test waits for an expected change.
 const patience = time.Minute
 
-// nodeMemory stores what the membership keeps on a node's disk. It knows every run ID, since these
-// tests roll no disk back.
+// nodeMemory stores what the membership keeps on a node's disk. It never reports a disk rollback, because these tests cause none.
 type nodeMemory struct {
 	membership.Memory // nil; provides the methods that these tests never call
 	mu                sync.Mutex

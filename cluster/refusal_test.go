@@ -48,7 +48,7 @@ func forwardTo(t *testing.T, n *Node, ids ...string) []result {
 // deposeUnnoticed returns a node that believes it leads, while the others have elected another one and
 // committed the deletion. The node stays cut off.
 func deposeUnnoticed(t *testing.T) (c *memCluster, old int) {
-	const slow = 0 // its lease is long, as if its process were stopped
+	const slow = 0 // this node has a long leader lease, as if its process were paused
 	c = newMemCluster(t, 3, func(i int, cfg *Config) {
 		if i == slow {
 			cfg.HeartbeatTimeout, cfg.LeaseTimeout = 5*time.Second, 5*time.Second
@@ -105,7 +105,8 @@ func TestRefusal_DeposedLeader(t *testing.T) {
 	})
 }
 
-// A follower may apply a deletion, and show it to a client, before the leader does.
+// A follower may apply a deletion, and show it to a client, before the leader does. The leader must not then reject an append
+// because of a deleted event.
 func TestRefusal_LeaderHasNotApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3, nil)
@@ -143,7 +144,8 @@ func TestRefusal_LeaderHasNotApplied(t *testing.T) {
 	})
 }
 
-// The other appends of a follower's batch are committed while a refusal is confirmed, and not after it.
+// Before it rejects an append, the leader confirms that its state is current. The other appends of a forwarded batch do not wait
+// for that.
 func TestRefusal_DelaysNoOtherAppend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3, nil)
@@ -169,14 +171,14 @@ func TestRefusal_DelaysNoOtherAppend(t *testing.T) {
 	})
 }
 
-// Only a rejection by Precheck needs a ReadIndex round. Outcomes decided by Apply need none.
+// Only an append that the leader rejects before proposing it (Precheck) needs a ReadIndex round. Outcomes from Apply need none.
 func TestRefusal_ReadRounds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3, nil)
 		defer c.closeAll()
 		refuseUntilDeletion(c)
 		l := c.leader()
-		time.Sleep(time.Second) // each node makes a round when it starts
+		time.Sleep(time.Second) // wait out the ReadIndex round that each node makes at startup
 		counted := prometheus.NewRegistry()
 		counted.MustRegister(c.nodes[l].stats.readRounds)
 		rounds := func() float64 {

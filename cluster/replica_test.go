@@ -70,7 +70,7 @@ type wrapped struct{ io.ReadCloser }
 
 func (w wrapped) WrappedReadCloser() io.ReadCloser { return w.ReadCloser }
 
-// The same snapshot may come again, because answers get lost, but not forever.
+// A node may be sent the same snapshot again if its response was lost. Too many repeats in a row are a fatal error.
 func TestReplica_SameSnapshotAgain(t *testing.T) {
 	r, _, f := newTestReplica()
 	snaps := &storage.RaftSnapshots{SnapshotStore: raft.NewInmemSnapshotStore(), Stable: &storage.Stable{Under: raft.NewInmemStore(), Fatal: f.fatal}}
@@ -111,7 +111,7 @@ func TestReplica_SameSnapshotAgain(t *testing.T) {
 	}
 }
 
-// What a node had applied before it stopped is applied again before Raft starts.
+// At startup, a node replays the entries that it had applied before it stopped, and only then starts Raft.
 func TestReplay(t *testing.T) {
 	r, m, f := newTestReplica()
 	log := storage.NewLog(raft.NewInmemStore(), f.fatal, time.Minute, func(int, int64, time.Duration) {})

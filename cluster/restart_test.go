@@ -26,7 +26,7 @@ func TestStart_NeedsExpectOrJoin(t *testing.T) {
 	}
 }
 
-// If some files are missing and others are there, the missing ones are never created again.
+// A node with only some of its Raft files refuses to start, instead of recreating the missing ones.
 func TestStart_MissingParts(t *testing.T) {
 	dir := t.TempDir()
 	c := &testCluster{t: t, dir: dir, nodes: make([]*Node, 1), machines: []*memMachine{newMachine()},

@@ -18,8 +18,7 @@ import (
 	"cairn/snapshot"
 )
 
-// preparer answers offers with its list of answers, one after the other, and then repeats the last
-// one.
+// preparer is a fake receiver of snapshot offers. It returns its responses in order, and then repeats the last one.
 type preparer struct {
 	mu      sync.Mutex
 	answers []Preparation
@@ -48,8 +47,7 @@ func (p *preparer) got() []Offer {
 	return p.offers
 }
 
-// offering has the transports of a leader and of the node that gets its snapshot, without their
-// Rafts.
+// offering holds the transports of a leader and of a node to which it offers a snapshot. Neither runs Raft.
 type offering struct {
 	t        *testing.T
 	leader   *Node
@@ -80,7 +78,7 @@ func newOfferNetwork(t *testing.T, change func(*wire.Options)) wire.Network {
 	return n
 }
 
-// newOffering returns an offering to a node whose calls service answers.
+// newOffering connects a leader's transport to a node whose peer RPCs are handled by service.
 func newOffering(t *testing.T, service wire.Service) *offering {
 	t.Helper()
 	follower := newOfferNetwork(t, nil)
@@ -118,7 +116,7 @@ func newOffering(t *testing.T, service wire.Service) *offering {
 	return o
 }
 
-// answering returns the service of a node with this preparer.
+// answering returns a peer RPC service that passes snapshot offers to the preparer.
 func answering(p Preparer) wire.Service { return answeringAs("me", p) }
 
 func answeringAs(id string, p Preparer) wire.Service {
@@ -175,7 +173,7 @@ func (o *offering) send(data io.Reader, size int64) error {
 	return err
 }
 
-// came checks what the other node's Raft has received; nil = nothing.
+// came checks the snapshot bytes that reached the receiver's Raft. Nil expects none.
 func (o *offering) came(want []byte) {
 	o.t.Helper()
 	select {
@@ -190,7 +188,8 @@ func (o *offering) came(want []byte) {
 	}
 }
 
-// A server that has fetched the files already gets only the manifest.
+// The leader offers a snapshot before sending it. A receiver that then fetches the files itself gets only the manifest through
+// Raft.
 func TestOffer_Prepared(t *testing.T) {
 	t.Parallel()
 	p := &preparer{answers: []Preparation{{}, {Known: true, Fetched: 5, Total: 9}, {}, {Ready: true, Total: 9}}}
@@ -209,7 +208,7 @@ func TestOffer_Prepared(t *testing.T) {
 		t.Errorf("%d offers", len(offers))
 	}
 	for i, got := range offers {
-		if i == 2 { // the server knew the manifest and has forgotten it
+		if i == 2 { // this offer omits the manifest, which the receiver should already have
 			manifest = nil
 		} else {
 			manifest = offers[0].Manifest
@@ -237,8 +236,8 @@ func TestOffer_RetriesFailedCall(t *testing.T) {
 	}
 }
 
-// The whole snapshot is sent to a server that asks for it, to one that does not know offers, and if
-// the manifest is too large for an offer.
+// The whole snapshot is sent to a server that asks for it, to one that does not support snapshot offers, and if the manifest is
+// too large for an offer.
 func TestOffer_Stream(t *testing.T) {
 	t.Parallel()
 	_, small := snapshotStream(t, 3, "files")
@@ -277,8 +276,7 @@ func TestOffer_Stream(t *testing.T) {
 	})
 }
 
-// If the offer fails, nothing is sent to the other node's Raft. The next attempt makes the offer
-// again.
+// If offering a snapshot fails, nothing reaches the receiver's Raft. The next attempt repeats the offer.
 func TestOffer_Fails(t *testing.T) {
 	t.Parallel()
 	_, stream := snapshotStream(t, 3, "files")
@@ -324,8 +322,7 @@ func TestOffer_Fails(t *testing.T) {
 	})
 }
 
-// A leader that loses leadership or stops gives up the offer. The server may need hours to fetch
-// the files.
+// A leader that is deposed or stops abandons its snapshot offer, because the receiver may need hours to fetch the files.
 func TestOffer_GivesUp(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -360,7 +357,7 @@ func TestOffer_GivesUp(t *testing.T) {
 	}
 }
 
-// An offer that can't be read is refused and has no effect.
+// A malformed snapshot offer is rejected and has no effect.
 func TestOffer_ServesOnlyOffers(t *testing.T) {
 	p := &preparer{answers: []Preparation{{Ready: true}}}
 	for _, body := range []string{"", "{", "[]", `{"leader":7}`} {

@@ -83,9 +83,8 @@ func TestCompact_ByBytes(t *testing.T) {
 	})
 }
 
-// A follower that is behind gets entries, not a snapshot, as long as the entries that it lacks are
-// within the bound. Some entries here are small, and some are larger than the steps in which Sizes
-// counts.
+// A lagging follower receives entries instead of a snapshot, as long as those that it lacks fit in TrailingBytes. This also holds
+// for entries larger than the granularity at which log sizes are tracked.
 func TestCompact_KeepsWhatAFollowerLacks(t *testing.T) {
 	for _, size := range []int{16 << 10, 300 << 10} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) { keepsWhatAFollowerLacks(t, size) })

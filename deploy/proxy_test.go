@@ -31,7 +31,7 @@ func TestProxies_ClientsWork(t *testing.T) {
 			url := l.url(t, p)
 			node, _ := l.startNode(t, "-advertise-http", url)
 			l.startProxy(t, p, url, node)
-			t.Run("go", func(t *testing.T) { l.testGo(t, url, p.shares) }) // alone, because it counts the node's requests
+			t.Run("go", func(t *testing.T) { l.testGo(t, url, p.shares) }) // not concurrent, because it counts the node's requests
 			var all sync.WaitGroup
 			for name, test := range map[string]func(*testing.T){
 				"commands":   func(t *testing.T) { l.testCommands(t, url) },
@@ -39,7 +39,7 @@ func TestProxies_ClientsWork(t *testing.T) {
 				"python":     func(t *testing.T) { output(t, l.command(t, url, "python3", "testdata/client.py")) },
 				"typescript": func(t *testing.T) { output(t, l.command(t, url, "node", "testdata/client.mjs")) },
 			} {
-				all.Go(func() { t.Run(name, test) }) // they mostly wait
+				all.Go(func() { t.Run(name, test) }) // concurrent, because these tests mostly wait
 			}
 			all.Wait()
 		})
@@ -128,7 +128,7 @@ func (l *lab) testCommands(t *testing.T, url string) {
 		cmd.Stdin = strings.NewReader(stdin)
 		return output(t, cmd)
 	}
-	const lines = 1500 // more than an import sends ahead, and more bytes than nginx takes by default
+	const lines = 1500 // exceeds both the import's pipeline window and nginx's default body limit
 	var file strings.Builder
 	for i := range lines {
 		fmt.Fprintf(&file, `{"stream":"file-%d","id":"%d","type":"Imported","data":"%s"}`+"\n", i%3, i, strings.Repeat("x", 1500))
@@ -165,7 +165,7 @@ func (l *lab) testCommands(t *testing.T, url string) {
 	output(t, l.command(t, url, l.file("cairn"), "check", backup))
 }
 
-// The node is killed while responses are under way that are much longer than all buffers.
+// The node is killed in the middle of responses that exceed all buffers. No proxy may make a truncated response look complete.
 func TestProxies_CutResponseNeverLooksWhole(t *testing.T) {
 	l := newLab(t)
 	node, running := l.startNode(t)
@@ -186,7 +186,7 @@ func TestProxies_CutResponseNeverLooksWhole(t *testing.T) {
 		check(t, err)
 		req.Header.Set("Accept", "application/x-ndjson")
 		via := l.http
-		if strings.Contains(p.config, "alpn h2,") { // over HTTP/2, HAProxy 2.6 hides the cut from programs such as curl: README.md
+		if strings.Contains(p.config, "alpn h2,") { // over HTTP/2, HAProxy 2.6 hides the truncation from clients such as curl; see README.md
 			via = l.http1
 		}
 		resp, err := via.Do(req)
@@ -205,7 +205,8 @@ func TestProxies_CutResponseNeverLooksWhole(t *testing.T) {
 	}
 }
 
-// Go reads HTTP_PROXY once for a process, so this needs the real program. The name of the node goes only to the proxy.
+// Go reads HTTP_PROXY once per process, so this test runs the real binary. The node's host name is only passed to the proxy, and
+// never resolved.
 func TestProxies_ErrorNamesHTTPProxy(t *testing.T) {
 	l := newLab(t)
 	refusing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "denied", http.StatusForbidden) }))

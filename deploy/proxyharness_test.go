@@ -26,7 +26,7 @@ const patience = 2 * time.Minute
 // directory with its certificate. A proxy without TLS has no certificate.
 type proxy struct {
 	name, program, config string
-	shares                bool // appends of the Go client share a connection through it
+	shares                bool // the Go client can multiplex appends on one request through this proxy
 }
 
 func nginx(name, listen, settings string) proxy {
@@ -36,7 +36,7 @@ func nginx(name, listen, settings string) proxy {
 	return proxy{name: "nginx " + name, program: "nginx", config: fmt.Sprintf("server { listen FRONT %s; %s location / { proxy_pass http://NODE; } }", listen, settings)}
 }
 
-// haproxy has the timeouts of Debian's package.
+// haproxy is an HAProxy configuration with the timeouts of Debian's package.
 func haproxy(name, bind, settings string) proxy {
 	return proxy{name: "haproxy " + name, program: "haproxy", config: fmt.Sprintf(
 		"defaults\n mode http\n timeout connect 5s\n timeout client 50s\n timeout server 50s\nlisten cairn\n bind FRONT %s\n %s\n server node NODE\n", bind, settings)}
@@ -63,7 +63,7 @@ func proxies(t *testing.T) []proxy {
 		nginx("by default", "", ""),
 		nginx("with HTTP2", "ssl http2", ""),
 		nginx("without buffers", "ssl http2", "proxy_http_version 1.1; proxy_buffering off; proxy_request_buffering off;"),
-		shipped(t, "nginx", "nginx.conf", false), // it has HTTP/1.1 and buffers
+		shipped(t, "nginx", "nginx.conf", false), // nginx forwards with HTTP/1.1 and buffers
 		haproxy("by default", "", ""),
 		haproxy("with HTTP2", h2, ""),
 		haproxy("with buffers", h2, "option http-buffer-request"),
@@ -71,9 +71,9 @@ func proxies(t *testing.T) []proxy {
 	}
 }
 
-// lab has what the tests of all proxies share.
+// lab holds the resources that all proxy tests share.
 type lab struct {
-	dir   string // with the programs and certificates
+	dir   string // contains the binaries and certificates
 	ca    []byte
 	ports *launch.Ports
 	http  *http.Client // offers HTTP/2 and HTTP/1.1, as curl does
@@ -120,7 +120,7 @@ func (l *lab) url(t *testing.T, p proxy) string {
 	return "http://" + address
 }
 
-// startNode starts a node alone, and returns its address.
+// startNode starts a single-node cluster and returns its address.
 func (l *lab) startNode(t *testing.T, args ...string) (string, *launch.Process) {
 	node, err := l.ports.Node("node", t.TempDir())
 	check(t, err)
@@ -154,7 +154,7 @@ func (l *lab) startProxy(t *testing.T, p proxy, url, node string) {
 	}, start(t, cmd)))
 }
 
-// start starts a program that is killed at the end of the test. If that has failed, its messages are shown.
+// start starts a program that is killed when the test ends. Its output is shown if the test fails.
 func start(t *testing.T, cmd *exec.Cmd) *launch.Process {
 	var messages bytes.Buffer
 	cmd.Stderr = &messages

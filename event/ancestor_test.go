@@ -47,8 +47,8 @@ func (f *family) common(a, b int) (n uint64) {
 	return n
 }
 
-// After any sequence of restores, a log's ancestors include its source and every log named in its events. The log shares
-// events with each ancestor exactly up to the reported position.
+// A log's ancestors are the logs from which it was restored, directly or not. They include its source and every log named in its
+// events, and each shares its events exactly up to the reported position.
 func TestAncestors(t *testing.T) {
 	chains := 0
 	rapid.Check(t, func(t *rapid.T) {
@@ -104,7 +104,8 @@ func TestAncestors(t *testing.T) {
 	}
 }
 
-// A recovery continues from a position before the recovery event. The events in between may be missing from the previous log.
+// A log that was recovered from one surviving node may contain events that the old cluster never committed. Its shared prefix
+// with the old log can therefore end well before the recovery event.
 func TestAncestors_Recovered(t *testing.T) {
 	f := &family{logs: [][]Event{nil}}
 	f.add(0, TypeLogCreated, LogCreated{LogID: "a"})

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Earlier releases have no code for NotNow, so it must keep the encoding that they use.
+// Earlier releases have no wire code for the outcome NotNow, so it must be encoded in a way that they understand.
 func TestOutcome_NotNowWireFormat(t *testing.T) {
 	o := Outcome{Code: NotNow, Reason: "busy"}
 	want := []byte("\x05\x0ftry again: busy")

@@ -39,7 +39,8 @@ func script() ([]*raft.Log, *model) {
 	return rafted(entries), mod
 }
 
-// runScript applies the script, waits for each savepoint, and passes each durable index to promise. It stops at the first error.
+// runScript applies the script and waits for each durable checkpoint (savepoint). It passes each durable Raft index to the
+// callback promise, and stops at the first error.
 func runScript(fs vfs.FS, logs []*raft.Log, promise func(index uint64)) error {
 	m, err := TryOpen(fs, func(o *fsm.Options) { o.SavepointEvents, o.OnFatal = 7, func(error) {} })
 	if err != nil {

@@ -55,7 +55,7 @@ func TestMachine_Access(t *testing.T) {
 	system(event.ByOperator, event.StreamAccess, event.TypeTokenRevoked, event.TokenRevoked{Number: 3})
 	write(0, "z")
 	system(0, event.StreamProjections, event.TypeProjectionDeleted, event.ProjectionDeleted{Name: "p"})
-	system(0, event.StreamMembers, event.TypeClusterSize, event.ClusterSize{Size: 5}) // the cluster itself; position 7
+	system(0, event.StreamMembers, event.TypeClusterSize, event.ClusterSize{Size: 5}) // position 7, appended by the cluster without a token
 
 	got := Outcomes(t, m, logs)[1:]
 	want := []event.OutcomeCode{

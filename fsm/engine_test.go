@@ -11,8 +11,8 @@ import (
 	"cairn/fsm/projection/expr"
 )
 
-// A definition keeps its expression engine across cluster upgrades and replays. Applying it again after an upgrade switches
-// it permanently to the newer engine.
+// A projection keeps the version of the expression engine with which it was defined, across cluster upgrades and replays.
+// Applying its definition again after an upgrade switches it permanently to the newer engine.
 func TestDefinition_UpgradesToDecimals(t *testing.T) {
 	fs := vfs.NewMem()
 	m := OpenMachine(t, fs, nil)

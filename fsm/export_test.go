@@ -65,7 +65,7 @@ func (m *Machine) TreeRoot() []byte {
 	return root
 }
 
-// LoadedCatalog returns the catalog that a restart would load from the log.
+// LoadedCatalog returns the projection and schema definitions that a restart would load from the log.
 func (m *Machine) LoadedCatalog() (*projection.Catalog, error) {
 	st := state{position: m.decider.state.position}
 	err := st.load(m.image.index, m.image.log, removed.Checkpoint{})
@@ -110,7 +110,7 @@ func (m *Machine) Waiters() int {
 	return len(m.published.indexes) + len(m.published.positions)
 }
 
-// Savepoints.
+// These methods let tests control durable checkpoints (savepoints).
 
 func (m *Machine) BeginSavepoint()      { m.savepoint.freeze(false) }
 func (m *Machine) LastSavepoint() error { return m.savepoint.last() }
@@ -124,7 +124,7 @@ func (m *Machine) StateToSave() index.Savepoint {
 	return index.Savepoint{Index: m.decider.state.index, Position: m.decider.state.position, Extra: m.decider.state.encode()}
 }
 
-// The loop that folds projections.
+// StartFolds starts the background loop that updates projections.
 
 func (m *Machine) StartFolds() {
 	m.folds = startFolds(&m.core, m.saveThrough)
@@ -147,31 +147,31 @@ func (f *Folds) ResetTurns()                        { f.schedule.taken = 0 }
 
 func (f *Folds) Reached(generation uint64) uint64 { return f.reached(generation) }
 
-// Cache returns the row cache that a generation's last batch used.
+// Cache returns the row cache that the last batch of a projection build used.
 func (f *Folds) Cache(generation uint64) *fold.Cache { return f.caches[generation].Cache }
 
-// Await waits until a generation, which need not be live, has reached position.
+// Await waits until a projection build, active or not, has reached position.
 func (f *Folds) Await(ctx context.Context, generation, position uint64) error {
 	return f.await(ctx, generation, position, nil)
 }
 
-// ReportElsewhere records progress for another image.
+// ReportElsewhere records progress for a state other than the machine's current one, as after a snapshot install.
 func (f *Folds) ReportElsewhere(position uint64, g *projection.Generation) {
 	f.report(&image{}, position, g)
 }
 
-// IsAwaited reports whether a reader waits for any generation.
+// IsAwaited reports whether a reader is waiting for any projection to catch up.
 func (f *Folds) IsAwaited() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.waits) > 0
 }
 
-// Notes returns the number of per-generation entries that the loop holds.
+// Notes returns the number of bookkeeping entries that the loop holds for projection builds, to detect leaks.
 func (f *Folds) Notes() int { return len(f.gone) + len(f.taken) + len(f.progress) + len(f.readers) }
 
-// StopFolds stops the background folds. The returned function runs them until they are idle, in the state that the loop has if
-// it takes its first view of an empty log and reads the catalog only after projections were defined.
+// StopFolds stops the loop that updates projections. The returned function runs it until it is idle, and reproduces a race: the
+// loop's first batch sees an empty log, but also the projections that were defined later.
 func (m *Machine) StopFolds() (resume func() error) {
 	f := m.Folds()
 	f.stop()

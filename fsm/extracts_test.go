@@ -15,7 +15,8 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// After an erasure, no read returns the erased event's extract. Other extracts are unaffected.
+// An extract holds the fields of a deleted event that projections still need. After the event is erased, no read returns its
+// extract, and other extracts are unaffected.
 func TestExtracts_Erased(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()

@@ -38,7 +38,7 @@ func startBuilding(t Failer, l *Ledger, m *Node, name, definition string) {
 	}
 }
 
-// An event whose key cannot be computed arrives while a new definition is being built. The definition's guards would reject
+// An event whose row key cannot be computed arrives while a new definition is being built. The definition's guards would reject
 // every append, so it is not activated.
 func TestBlocked_OldDefinitionStaysActive(t *testing.T) {
 	for name, test := range map[string]struct {
@@ -100,12 +100,13 @@ func TestBlocked_OldDefinitionStaysActive(t *testing.T) {
 	}
 }
 
-// waitBuilt returns when a generation is folded up to a position.
+// waitBuilt waits until a projection build has reached a position.
 func waitBuilt(t *testing.T, m *Node, generation, position uint64) error {
 	return m.Folds().Await(t.Context(), generation, position)
 }
 
-// A schema waits for a blocked projection. The other projections, which Apply had taken over, continue building and fold each event once.
+// A new schema stays pending because one projection cannot be activated. The other projections, which Apply had begun to update
+// for the activation, resume building in the background and apply each event once.
 func TestBlocked_ASchemaWaits(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -148,7 +149,7 @@ func TestBlocked_ASchemaWaits(t *testing.T) {
 	ExpectState(t, m, "b", "ann", rows.Moment{}, `{"n":4}`)
 }
 
-// A schema does not wait for a projection whose first definition is blocked. That projection continues building with the
+// A schema does not wait for a projection whose first definition cannot be activated. That projection continues building with the
 // schema, and is activated once it is fixed. Up to cluster version 3, the schema waits for all projections.
 func TestBlocked_ASchemaDoesNotWaitForAFirstDefinition(t *testing.T) {
 	for version, want := range map[uint32]bool{event.ClusterVersionLater - 1: false, event.ClusterVersionLater: true} {
@@ -199,7 +200,8 @@ func TestBlocked_ASchemaDoesNotWaitForAFirstDefinition(t *testing.T) {
 	}
 }
 
-// A blocked definition may replace one that already rejects every append, because a schema or an erasure may be waiting for it.
+// A definition whose guards would reject every append is normally not activated. It may replace one with the same fault, because
+// a schema or an erasure may be waiting for it.
 func TestBlocked_MayReplaceBlockedDefinition(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -215,8 +217,8 @@ func TestBlocked_MayReplaceBlockedDefinition(t *testing.T) {
 	Define(t, l, m, "p", byOwner[:len(byOwner)-1]+`,"init":{"n":0}}`)
 }
 
-// A node's redefinition must not revert a concurrent change or deletion. Up to cluster version 3, the event does not record
-// which definition it replaces.
+// Nodes rebuild a projection by storing its definition again. That must not revert a user's concurrent change or deletion. Up to
+// cluster version 3, the event does not record which definition it replaces.
 func TestRedefine_NeverUndoesAChange(t *testing.T) {
 	for version, want := range map[uint32]bool{event.ClusterVersionReplaces - 1: true, event.ClusterVersionReplaces: false} {
 		m := OpenMachine(t, vfs.NewMem(), nil)

@@ -9,7 +9,7 @@ import (
 	"cairn/fsm/index"
 )
 
-// cacheAfter appends and folds an event, and returns the row cache of the projection "total".
+// cacheAfter appends an event, waits for the projection "total" to apply it, and returns that projection's row cache.
 func cacheAfter(t *testing.T, m *Node, l *Ledger, typ string) *fold.Cache {
 	t.Helper()
 	Decided(t, m, l.Add(Appended(Amount("c", typ, "1"))))

@@ -64,7 +64,7 @@ func TestFolds_ReadersGoFirst(t *testing.T) {
 			}
 		}
 		if len(order) == 1 {
-			if err := <-answer; err != nil { // the read completes before any other projection is folded
+			if err := <-answer; err != nil { // the read completes before any other projection is updated
 				t.Fatal(err)
 			}
 			order = append(order, "the answer")
@@ -111,10 +111,10 @@ func TestFolds_IdleAreNotScheduled(t *testing.T) {
 	}
 }
 
-// guardedTotal is TotalDefinition with a guard.
+// guardedTotal is TotalDefinition plus an invariant (guard) that is checked on each append.
 var guardedTotal = strings.Replace(TotalDefinition, `"when"`, `"guards":{"*":[{"rule":"state.n < 100","message":"enough"}]},"when"`, 1)
 
-// stalled returns a machine whose active projection "total" has stopped folding at the returned position.
+// stalled returns a machine whose active projection "total" has stopped applying events at the returned position.
 func stalled(t *testing.T) (m *Node, l *Ledger, position uint64) {
 	t.Helper()
 	m = OpenMachine(t, vfs.NewMem(), nil)
@@ -129,7 +129,7 @@ func stalled(t *testing.T) (m *Node, l *Ledger, position uint64) {
 	return m, l, position
 }
 
-// awaitReader waits until a reader is using or waiting for the generation's rows.
+// awaitReader waits until a reader is using or waiting for the rows of a projection build.
 func awaitReader(t *testing.T, m *Node, generation uint64) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); !m.Folds().IsRead(generation); time.Sleep(time.Millisecond) {
@@ -139,7 +139,7 @@ func awaitReader(t *testing.T, m *Node, generation uint64) {
 	}
 }
 
-// If a generation ends while a read waits for it, the read uses its successor or reports that there is none.
+// If a projection is replaced or deleted while a read waits for it, the read uses the new build or reports that there is none.
 func TestRow_GenerationEndsMeanwhile(t *testing.T) {
 	for name, test := range map[string]struct {
 		end  func(m *Node, l *Ledger)
@@ -219,7 +219,7 @@ func TestRow_FinalIsFolded(t *testing.T) {
 	}
 }
 
-// A generation's records are deleted once its end is durable and it has no readers.
+// The records of an obsolete projection build are deleted once its replacement or deletion is durable and it has no readers.
 func TestFolds_SweepSparesReaders(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), func(o *fsm.Options) { o.SavepointEvents = 4 })
 	defer m.Close()
@@ -300,7 +300,8 @@ func TestTakeOver_StopsWhenMachineFails(t *testing.T) {
 	}
 }
 
-// A lagging node may fold for hours inside Apply. It can be stopped in the middle of that entry, and resumes after a restart.
+// To activate a projection with guards, a lagging node must finish building it inside Apply, which may take hours. The node can
+// be stopped in the middle of that entry, and resumes after a restart.
 func TestTakeOver_InterruptedByShutdown(t *testing.T) {
 	fs := vfs.NewMem()
 	sound := func(o *fsm.Options) {
@@ -310,7 +311,7 @@ func TestTakeOver_InterruptedByShutdown(t *testing.T) {
 	m.Folds().Stop()
 	l := NewLedger(t)
 	Outcomes(t, m, l.Logs)
-	const deposits = 5000 // many batches
+	const deposits = 5000 // enough for many batches
 	for range deposits / 100 {
 		var a event.Append
 		for range 100 {
@@ -360,7 +361,7 @@ func TestTakeOver_InterruptedByShutdown(t *testing.T) {
 	}
 }
 
-// Apply waits only for a batch of the generation that it takes over.
+// When Apply takes over a projection from the background loop, it waits only for that projection's running batch.
 func TestFolds_TakeOverWaitsForItsOwnBatch(t *testing.T) {
 	m, _, _ := stalled(t)
 	f := m.Folds()

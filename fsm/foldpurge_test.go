@@ -12,15 +12,15 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// A projection's record of a failed event survives the truncation of that event. If a later deletion removes the record,
-// recomputing the erased rows does not find its key, although the sstables still contain its value. The purge must
-// therefore cover all rows, even if the truncation has been purged already.
+// A projection stores a record about an event that it failed to apply, and keeps it when the event is deleted. If a later
+// deletion removes that record, an erasure of the event cannot find its key, although the sstables still contain its value.
+// PurgeRows must therefore compact all rows, even if the first deletion was already purged.
 func TestPurgeRows_AllIfErasedEventWasDeleted(t *testing.T) {
 	l, m := NewLedgerAt(t, event.ClusterVersionNewest), OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
 	Outcomes(t, m, l.Logs)
 	deposit := func(stream string) uint64 {
-		amount := fmt.Sprintf(`1,"text":"%0300d"`, 0) // only a payload that is larger than its extract is released
+		amount := fmt.Sprintf(`1,"text":"%0300d"`, 0) // padded, because a deleted payload is removed only if it exceeds the fields retained from it
 		return Decided(t, m, l.Add(Appended(Amount(stream, "Deposited", amount)))).First
 	}
 	Define(t, l, m, "total", TotalDefinition)
@@ -41,7 +41,8 @@ func TestPurgeRows_AllIfErasedEventWasDeleted(t *testing.T) {
 	}
 }
 
-// The deleted index entries of a row's earlier states may be in any table, and a refold does not know their keys.
+// If a projection has secondary indexes, PurgeRows compacts all rows. Index entries for a row's earlier states may be in any
+// sstable, and recomputing the row does not reveal their keys.
 func TestPurgeRows_AllIfProjectionHasIndexes(t *testing.T) {
 	for indexes, wantAll := range map[string]bool{`{}`: false, `{"a":["balance"]}`: true} {
 		l, m := NewLedger(t), OpenMachine(t, vfs.NewMem(), nil)

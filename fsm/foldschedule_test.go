@@ -6,7 +6,7 @@ import (
 	"cairn/fsm/projection"
 )
 
-// Urgent generations run first, in round-robin order, without starving the others.
+// Urgent projection builds run first, in round-robin order, without starving the others.
 func TestSchedule_Priorities(t *testing.T) {
 	urgencies := map[string]urgency{"a": building, "b": building, "c": live, "d": live, "e": awaited, "f": upToDate}
 	var all schedule
@@ -22,7 +22,7 @@ func TestSchedule_Priorities(t *testing.T) {
 		return got
 	}
 	for _, step := range []struct {
-		done string // has no work left
+		done string // the projection that has no work left
 		want string
 	}{{"", "eeeeeeeaeeeeeeeb"}, {"e", "cdcdcdcadcdcdcdb"}, {"c", "dddddddadddddddb"}, {"d", "abababababababab"}, {"a", "bbbbbbbbbbbbbbbb"}, {"b", ""}} {
 		urgencies[step.done] = upToDate

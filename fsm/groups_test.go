@@ -17,8 +17,8 @@ import (
 	"cairn/internal/sample"
 )
 
-// Under random worker and leader actions, every event is settled exactly once, in order within its key. Restarts, crashes,
-// rebuilds and snapshot installs produce the same records.
+// Under random worker and leader actions, every event gets exactly one final result, in order within its ordering key. Restarts,
+// crashes, rebuilds and snapshot installs produce the same records.
 func TestGroups_SettleOnceInOrder(t *testing.T) {
 	sample.Checks(t, 25)
 	handed := 0
@@ -73,15 +73,15 @@ func follow(t *rapid.T, w *Workshop) {
 
 var _ group.Reader = (*index.Index)(nil)
 
-// A seek is accepted only during the pause in which its caller saw no leases. Otherwise two workers could hold the same
-// event. The pause expires by itself, because the caller may have crashed.
+// Moving a consumer group's position is accepted only during the pause in which its caller saw no leases. Otherwise two workers
+// could hold the same event. The pause expires by itself, because the caller may have crashed.
 func TestGroups_MovedOnlyWhilePaused(t *testing.T) {
 	w := NewWorkshop(t, SeededRand())
 	defer w.M.Close()
 	w.Apply(Appended(One("k-1", "T")))
 	refuse := func(why string, paused uint64) {
 		t.Helper()
-		// If this outcome were retryable, the older of two requests would win.
+		// The rejection must be final. If it were retried, the older of two concurrent moves would override the newer.
 		if o := moved(w, 0, paused); o.Code != event.Refused {
 			t.Errorf("%s: %+v", why, o)
 		}
@@ -93,7 +93,7 @@ func TestGroups_MovedOnlyWhilePaused(t *testing.T) {
 	if o := moved(w, 0, newer); !o.OK() {
 		t.Errorf("the newer request: %+v", o)
 	}
-	job := Hand(w) // the pause ended with the move
+	job := Hand(w) // delivery works again, because the move ended the pause
 	refuse("it is not paused", newer)
 	abandoned := pause(w, time.Minute)
 	w.Now += time.Minute
@@ -104,7 +104,7 @@ func TestGroups_MovedOnlyWhilePaused(t *testing.T) {
 		t.Errorf("the worker's answer: %+v", o)
 	}
 	w.Apply(Appended(One("k-1", "T")))
-	Hand(w) // the abandoned pause is over
+	Hand(w) // delivery works again, because the pause has expired
 
 	lasting := pause(w, 0)
 	if also := pause(w, time.Minute); also != lasting {

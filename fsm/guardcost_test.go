@@ -10,7 +10,8 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// An outcome includes the guard cost only if it is high and the cluster version supports the field.
+// An append's outcome reports the work spent on checking invariants (guards) only if it is high and the cluster version supports
+// the field.
 func TestApply_GuardCost(t *testing.T) {
 	for _, c := range []struct {
 		version uint32

@@ -35,8 +35,8 @@ func asRead(t Failer, m *Node, first, last uint64) event.Append {
 	return a
 }
 
-// An ID derived from the position is deduplicated without being indexed: resending the event is a duplicate, and no other
-// event in its stream can use the ID.
+// A server-generated event ID encodes the event's position, so it is deduplicated without being indexed: resending the event is a
+// duplicate, and no other event in its stream can use the ID.
 func TestMachine_PositionIDs(t *testing.T) {
 	fs := vfs.NewMem()
 	m := OpenMachine(t, fs, nil)
@@ -66,7 +66,7 @@ func TestMachine_PositionIDs(t *testing.T) {
 	moved.Events[0].Stream = "c"
 	conditional := asRead(t, m, 3, 3)
 	conditional.Conditions = []event.Condition{{Kind: event.StreamMissing, Stream: "a"}}
-	for round := range 2 { // the second round reads from a savepoint
+	for round := range 2 { // the second round reads the state from disk
 		for name, test := range map[string]struct {
 			a     event.Append
 			code  event.OutcomeCode

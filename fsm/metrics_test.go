@@ -39,7 +39,7 @@ func TestMachine_Collectors(t *testing.T) {
 		}
 	}
 	Decided(t, m, l.Add(Appended(One("a-1", "T"))))
-	if _, err := StateOf(t, m, "broken", "a-1", rows.Moment{}); err != nil { // waits until it is folded
+	if _, err := StateOf(t, m, "broken", "a-1", rows.Moment{}); err != nil { // waits until the projection has caught up
 		t.Fatal(err)
 	}
 	if o := Register(t, l, m, "T", 1, `{"schema":{},"upcast":"data","examples":[{"old":{},"new":{}}]}`); !o.OK() {

@@ -132,7 +132,7 @@ func (m *model) retry(a *event.Append) (event.Outcome, bool) {
 	for i := 0; same && i < len(a.Events); i++ {
 		s, e := earlier[i], a.Events[i]
 		if !s.IDChosen {
-			s.ID, e.ID = "", "" // generated again for each attempt
+			s.ID, e.ID = "", "" // server-generated IDs differ between attempts
 		}
 		if m.newest { // tag order is ignored
 			s.Tags, e.Tags = slices.Sorted(slices.Values(s.Tags)), slices.Sorted(slices.Values(e.Tags))
@@ -160,7 +160,7 @@ func anyAppend(t *rapid.T) event.Append {
 			Stream: rapid.SampledFrom([]string{"a", "a-1", "b-1", "b-2"}).Draw(t, "stream"),
 			Type:   rapid.SampledFrom([]string{"T", "U"}).Draw(t, "type"),
 			Tags:   rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"x", "y", "z"}), 0, 2, rapid.ID).Draw(t, "tags"),
-			Data:   fmt.Appendf(nil, `{"n":%d,"pad":"%0200d"}`, rapid.IntRange(0, 3).Draw(t, "n"), 0), // a few fill a segment
+			Data:   fmt.Appendf(nil, `{"n":%d,"pad":"%0200d"}`, rapid.IntRange(0, 3).Draw(t, "n"), 0), // padded, so that a few events fill a segment
 		}
 		if len(e.Tags) == 0 {
 			e.Tags = nil

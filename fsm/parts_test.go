@@ -16,7 +16,8 @@ func lines(typ string, all ...string) event.Append {
 	return One("order-1", typ, func(e *event.Event) { e.Data = []byte(`{"lines":[` + strings.Join(all, ",") + `]}`) })
 }
 
-// Each part's guard sees the state left by the previous parts. If any guard fails, nothing is appended.
+// A projection can split an event into parts, each of which updates a row. Each part's guard sees the state left by the previous
+// parts, and if any guard fails, nothing is appended.
 func TestParts_GuardsSeeEarlierParts(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()
@@ -50,7 +51,8 @@ func TestParts_GuardsSeeEarlierParts(t *testing.T) {
 	}
 }
 
-// Without guards, a failing part stops only its own row, in its state before the event.
+// If one part of an event fails in a projection without guards, only that part's row stops updating. It keeps its state from
+// before the event.
 func TestParts_StopTheirOwnRow(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()
@@ -70,7 +72,7 @@ func TestParts_StopTheirOwnRow(t *testing.T) {
 	}
 }
 
-// The rows changed by the parts of one event share the same size limit as those of several events.
+// The limit on the row bytes that one append may write also applies if a single event changes many rows.
 func TestParts_GuardsLimitWhatOneEventWrites(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()

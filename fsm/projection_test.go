@@ -26,7 +26,7 @@ func TestGuard_RejectsViolations(t *testing.T) {
 	if g := o.Guard; o.Code != event.GuardFailed || g.Projection != "account" || g.Message != "insufficient funds" || g.StatePosition != 2 || g.Key != "a-1" {
 		t.Errorf("a withdrawal of more than there is: %+v, %+v", o, o.Guard)
 	}
-	// Within one append, the second event sees the state after the first.
+	// Within one append, the guard checks the second event against the state after the first.
 	both := Amount("a-1", "Withdrawn", "6")
 	both.Events = append(both.Events, Amount("a-1", "Withdrawn", "6").Events...)
 	if o := Decided(t, m, l.Add(Appended(both))); o.Code != event.GuardFailed || o.Guard.Event != 1 {
@@ -35,7 +35,7 @@ func TestGuard_RejectsViolations(t *testing.T) {
 	if o := Decided(t, m, l.Add(Appended(Amount("a-1", "Deposited", `"ten"`)))); o.Code != event.FoldFailed || o.Guard.Message == "" {
 		t.Errorf("a deposit of a text: %+v", o)
 	}
-	// The same applies to two commands in one entry.
+	// Likewise, the second command in one Raft entry is checked against the state after the first.
 	two := Outcomes(t, m, []*raft.Log{l.Add(Appended(Amount("a-1", "Withdrawn", "6")), Appended(Amount("a-1", "Withdrawn", "6")))})
 	if two[0].Code != event.Accepted || two[1].Code != event.GuardFailed || two[1].Guard.StatePosition != two[0].First {
 		t.Errorf("two withdrawals in one entry: %+v", two)

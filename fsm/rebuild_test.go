@@ -76,7 +76,7 @@ func TestFold_MatchesApply(t *testing.T) {
 	sample.Checks(t, 25)
 	sample.CheckUntil(t, func(t *rapid.T) {
 		entries := anyEntries(t)
-		for i := range rapid.IntRange(0, 3).Draw(t, "big") { // enough for whole subtrees
+		for i := range rapid.IntRange(0, 3).Draw(t, "big") { // enough events to complete Merkle subtrees
 			var a event.Append
 			for j := range 200 {
 				a.Events = append(a.Events, event.Event{Stream: fmt.Sprintf("big-%d", j%7), Type: "B", ID: fmt.Sprintf("big %d %d", i, j), IDChosen: true})
@@ -122,7 +122,7 @@ func TestFold_MatchesApply(t *testing.T) {
 			t.Fatalf("fold again: %+v, %v", again, err)
 		}
 
-		// A second machine gets a copy of the log and the folded state.
+		// A second machine gets a copy of the log and the rebuilt state.
 		other := vfs.NewMem()
 		twin := OpenMachine(t, other, small)
 		if err := twin.Close(); err != nil {
@@ -291,8 +291,7 @@ func writeLog(t *testing.T, fs vfs.FS, e event.Event) uint64 {
 	return 2
 }
 
-// appendTo cuts and creates an empty log, appends events, one entry each, and
-// closes it.
+// appendTo initializes an empty log, appends each event in its own entry, and closes the log.
 func appendTo(t *testing.T, l *eventlog.Log, index, position uint64, events ...event.Event) {
 	t.Helper()
 	id, err := fsm.ToLogID(LogID)

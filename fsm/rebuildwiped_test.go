@@ -6,7 +6,7 @@ import (
 	"cairn/event"
 )
 
-// A rebuild fails if a payload was wiped but the log contains no erasure for it yet.
+// A rebuild fails if a payload was overwritten but the log contains no erasure for it yet.
 func TestFold_DetectsPrematureWipe(t *testing.T) {
 	f := stateFold{options: &FoldOptions{}, state: newState(), missing: []uint64{3}}
 	if err := f.complete(); err == nil {

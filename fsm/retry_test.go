@@ -27,8 +27,8 @@ func proposed(t *testing.T, m *Node, l *Ledger, a event.Append) event.Outcome {
 	return Decided(t, m, l.Add(c))
 }
 
-// A failed condition takes precedence over a known ID, unless the append is a retry. Appends with different idempotency keys
-// are not retries. If a client rereads the stream and appends the same event, that is a duplicate.
+// A failed condition takes precedence over a duplicate event ID, unless the append is a retry. Appends with different idempotency
+// keys are not retries. If a client rereads the stream and appends the same event, that is a duplicate.
 func TestRetry_ConditionsFirst(t *testing.T) {
 	issued := func(seen uint64, data, key string, query bool) event.Append {
 		a := One("i", "Issued", WithID("1"), func(e *event.Event) { e.Data, e.Tags = []byte(data), []string{"i"} })

@@ -6,8 +6,8 @@ import (
 	"cairn/fsm/index"
 )
 
-// Nodes with the same rows have the same checksum, even across a restart. A node that missed the start of a window has no
-// checksum until the next window.
+// Nodes checksum their row changes over windows of positions. Equal changes give equal checksums, even across a restart. A node
+// that missed the start of a window has no checksum until the next one.
 func TestRowSum(t *testing.T) {
 	pair := func(s string) []index.Pair { return []index.Pair{{Key: []byte("k"), Value: []byte(s)}} }
 	at := func(s *rowSums, position uint64) any {
@@ -31,7 +31,7 @@ func TestRowSum(t *testing.T) {
 	if at(&ones, 4) != at(&others, 4) || at(&ones, 5) != at(&others, 9) || at(&ones, 4) == at(&ones, 5) {
 		t.Error("nodes that fold alike differ")
 	}
-	others.begin(other) // a restart
+	others.begin(other) // simulates a restart
 	late.At = 7
 	lates.begin(late)
 	for i, value := range []string{"b", "c"} {

@@ -15,7 +15,7 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// A snapshot requested during a savepoint runs next, even under continuous load.
+// A snapshot that is requested while a local checkpoint (savepoint) is being written runs next, even under continuous load.
 func TestSnapshot_NotStarvedBySavepoints(t *testing.T) {
 	written := make(chan struct{})
 	m := OpenMachine(t, vfs.NewMem(), func(o *fsm.Options) {

@@ -82,7 +82,8 @@ func TestCheck_SetsSchemaVersionAndValidates(t *testing.T) {
 	}
 }
 
-// A schema with an upcast waits for the projections that fold its type, and is activated atomically with their new generations.
+// A schema with an upcast stays pending until the projections that use its type are rebuilt. The schema and the new builds are
+// then activated atomically.
 func TestSchema_GoesLiveWithItsProjections(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -139,7 +140,7 @@ func TestSchema_GoesLiveWithItsProjections(t *testing.T) {
 		t.Errorf("an event of schema 1 beyond the guard: %+v", o)
 	}
 	ExpectState(t, m, "sum", "all", rows.Moment{}, `{"sum":1050}`)
-	// A restart loads the same catalog from the log.
+	// A restart loads the same projections and schemas from the log.
 	if c, err := m.LoadedCatalog(); err != nil || c.Types().Newest("Paid") != 2 || len(c.Guarding()) != 1 {
 		t.Errorf("catalog loaded anew: %v", err)
 	}
@@ -169,8 +170,8 @@ func TestPrecheck_CompensatesAnEventOfItsStream(t *testing.T) {
 	}
 }
 
-// IDs generated under an older cluster version require a scan. If the stream is too long to scan, the event must not be
-// reported as missing.
+// An event can name an earlier one that it compensates. Finding an ID generated under an older cluster version requires a scan,
+// and if the stream is too long for that, the event must not be reported as missing.
 func TestPrecheck_CompensatesInALongStream(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -284,7 +285,8 @@ func TestStale_KeepsTheOrderOfAStream(t *testing.T) {
 	}
 }
 
-// A type with rules cannot be renamed to one without rules, because that would silently disable its guards.
+// An event type for which a projection has rules cannot be renamed to one without rules, because that would silently disable the
+// projection's guards.
 func TestSchema_RenameKeepsRules(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -364,8 +366,8 @@ func TestGuard_BoundsTheUpcastsOfAnAppend(t *testing.T) {
 	ExpectState(t, m, "sum", "b-1", rows.Moment{}, `{"n":1}`)
 }
 
-// An old event that cannot be upcast stops its row, like one that cannot be folded. The guard then rejects appends, because
-// the row's state is unknown.
+// If an old event cannot be upcast, the projection stops updating its row. The guard then rejects appends to that row, because
+// its state is unknown.
 func TestGuard_RejectsAfterAnEventThatCantBeUpcast(t *testing.T) {
 	const deposits = `"Deposited":"{'cents': state.cents + event.data.cents}"`
 	const withdrawals = `"Withdrawn":"{'cents': state.cents - event.data.cents}"`
@@ -477,8 +479,8 @@ func TestGuard_RejectsAfterEventWithoutKey(t *testing.T) {
 	}
 }
 
-// An older generation keeps its original handling of failed upcasts. Applying the definition again creates a generation with
-// the current rules.
+// A projection built under an older cluster version keeps that version's handling of failed upcasts. Applying the definition
+// again rebuilds it with the current rules.
 func TestGeneration_KeepsRulesOfItsClusterVersion(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -542,7 +544,7 @@ func TestCheck_BeforeSchemas(t *testing.T) {
 	}
 }
 
-// Older nodes cannot decode such an append, so it is rejected until the cluster version advances.
+// Older nodes cannot decode an append with BeforeSchemas, so it is rejected until the cluster version advances.
 func TestCheck_BeforeSchemasNeedsTheVersion(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()

@@ -56,7 +56,7 @@ func TestSchema_DataThatFitsBoth(t *testing.T) {
 	ExpectState(t, m, "sum", "all", rows.Moment{}, `{"cents":6750}`)
 }
 
-// through validates an append on node by, which may lag, and applies it on m.
+// through validates an append on one node, which may lag, and applies it on m.
 func through(t Failer, l *Ledger, m, by *Node, a *event.Append) event.Outcome {
 	t.Helper()
 	for {
@@ -91,8 +91,8 @@ func TestSchema_ThroughANodeThatIsBehind(t *testing.T) {
 	}
 }
 
-// From the second schema on, events that predate the first schema are treated as its version. Older generations leave them
-// unchanged, even after an upgrade, so incremental folds and rebuilds produce the same rows.
+// Once a type has a second schema, events from before its first schema are upcast as version 1. Projections built under an older
+// cluster version leave them unchanged, even after an upgrade, so that rebuilding the state gives the same rows.
 func TestGuard_EventsFromBeforeTheFirstSchema(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -111,7 +111,7 @@ func TestGuard_EventsFromBeforeTheFirstSchema(t *testing.T) {
 	PutSchema(t, l, m, "Paid", 2, late(paidCents))
 	Define(t, l, m, "sum", paidSum)
 	pay(`{"amount":7}`, 1)
-	ExpectState(t, m, "sum", "all", rows.Moment{}, `{"cents":705}`) // the first one is not upcast
+	ExpectState(t, m, "sum", "all", rows.Moment{}, `{"cents":705}`) // the first event is not upcast
 	upgrade, err := event.SystemCommand(event.StreamLog, event.TypeClusterVersion, event.ClusterVersion{Version: event.ClusterVersionForms})
 	if err != nil {
 		t.Fatal(err)
@@ -129,7 +129,7 @@ func TestGuard_EventsFromBeforeTheFirstSchema(t *testing.T) {
 
 	other := OpenMachine(t, vfs.NewMem(), nil)
 	defer other.Close()
-	for _, entry := range l.Logs { // one by one
+	for _, entry := range l.Logs {
 		Outcomes(t, other, []*raft.Log{entry})
 	}
 	built := OpenMachine(t, vfs.NewMem(), nil)
@@ -157,7 +157,7 @@ func TestSchema_NeedsTheVersion(t *testing.T) {
 	if o := Register(t, l, m, "Paid", 2, paidCents); o.Code != event.Refused || !strings.Contains(o.Reason, "cluster version 4") {
 		t.Errorf("%+v", o)
 	}
-	// The rules for choosing a schema version are also unchanged.
+	// The older cluster version also keeps its rules for choosing an event's schema version.
 	if o := Register(t, l, m, "Paid", 2, strings.Replace(paidCents, `"unnamed":1,`, "", 1)); !o.OK() {
 		t.Fatalf("%+v", o)
 	}

@@ -11,7 +11,7 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// Projections without events of a schema's type are not rebuilt for it, and use it for later events.
+// A new schema does not rebuild projections that have seen no event of its type. They use it for later events.
 func TestSchema_KeepsRowsWithoutItsType(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -63,10 +63,10 @@ func TestSchema_KeepsRowsWithoutItsType(t *testing.T) {
 		}
 		Decided(t, m, l.Add(c))
 	}
-	enforce(event.Refused, "plain", "guarded", "late", "counting") // "paid" has an event of the type
+	enforce(event.Refused, "plain", "guarded", "late", "counting") // the projection "paid" has seen an event of this type
 	again("paid")
 	pay("b-1", `{"amount":1}`, 1)
-	enforce(event.Refused, "plain", "guarded", "late", "counting") // "late" has one now
+	enforce(event.Refused, "plain", "guarded", "late", "counting") // the projection "late" has now seen one too
 	again("late")
 	before := m.Catalog()
 	enforce(event.Accepted, "plain", "guarded", "counting")

@@ -23,7 +23,7 @@ func TestMachine_InstallsSnapshotOfAnother(t *testing.T) {
 	m1.AwaitSavepoint()
 	Take(t, m1, s1)
 
-	before := m2.View(0) // stays readable while the generation under it is replaced
+	before := m2.View(0) // must stay readable while a snapshot replaces its files
 	Restore(t, s1, s2, m2)
 	expectEvents(t, m2, mod.events[:1+2*17])
 	if e, err := before.Event(3); err != nil || e.Position != 3 {

@@ -70,7 +70,7 @@ func crashAtEachWrite(t *testing.T, logs []*raft.Log, mod *model, run func(fs vf
 		t.Errorf("only %d writes", last.at)
 	}
 	for _, c := range all {
-		if !sample.InPart(c.at / 4) { // four consecutive writes use all four percentages
+		if !sample.InPart(c.at / 4) { // groups of four writes cover all four shares of surviving unsynced data
 			continue
 		}
 		if err := startAgain(t, c.fs, logs, c.promised, mod); err != nil {
@@ -86,7 +86,8 @@ type crash struct {
 	promised    uint64 // the last index that was reported as durable
 }
 
-// crashes runs a node once, and returns the distinct crash states before each write, for each percentage. With -short, it returns a sample.
+// crashes runs a node once, and returns the distinct crash states before each write, for each share of surviving unsynced data.
+// With -short, it returns a sample.
 func crashes(t *testing.T, run func(fs vfs.FS, promise func(index uint64)) error, percents func(at int) []int) (all []crash) {
 	t.Helper()
 	step := 1

@@ -45,7 +45,7 @@ func applyAll(t Failer, logs []*raft.Log, edit func(*fsm.Options)) (*vfs.MemFS, 
 	return fs, &snapshot.Manifest{Version: 1, LogID: LogID, Index: index, Position: position}
 }
 
-// ahead copies another machine's log to m, and folds it up to the manifest's position.
+// ahead copies another machine's log to m, and has m compute the state up to the manifest's position.
 func ahead(t Failer, m *Node, from vfs.FS, man *snapshot.Manifest) (bool, error) {
 	t.Helper()
 	fs := m.FS
@@ -56,7 +56,8 @@ func ahead(t Failer, m *Node, from vfs.FS, man *snapshot.Manifest) (bool, error)
 	return m.FoldToSnapshot(context.Background(), man, "incoming/log", "incoming/state")
 }
 
-// Folds the missing suffix of a random log while the machine is idle or applying entries, and opens another machine on the result.
+// A lagging machine computes a snapshot's state from the fetched log, while it is idle or applying entries. A machine opened on
+// the result must match one that applied every entry.
 func TestFoldToSnapshot_MatchesApply(t *testing.T) {
 	sample.Checks(t, 25)
 	folds, refusals, beside := 0, 0, 0
@@ -96,7 +97,7 @@ func TestFoldToSnapshot_MatchesApply(t *testing.T) {
 			beside++
 		}
 
-		// A second machine gets the fetched log and the folded state.
+		// A second machine gets the fetched log and the state computed from it.
 		other := vfs.NewMem()
 		if err := OpenMachine(t, other, small).Close(); err != nil {
 			t.Fatalf("close: %v", err)
@@ -150,7 +151,7 @@ func TestFoldToSnapshot_Rejects(t *testing.T) {
 		refused(t, behind(t, logs), &snapshot.Manifest{Version: 1, LogID: LogID, Index: man.Index - 1, Position: man.Position - 2})
 	})
 	t.Run("another history", func(t *testing.T) {
-		again, _ := script() // with other ids
+		again, _ := script() // the same script with other event IDs
 		refused(t, behind(t, append(slices.Clone(logs[:20]), again[20])), man)
 	})
 	t.Run("damage", func(t *testing.T) {
@@ -174,7 +175,7 @@ func TestFoldToSnapshot_Rejects(t *testing.T) {
 		if folded, err := ahead(t, m, fs, man); folded || err == nil {
 			t.Errorf("FoldToSnapshot = %v, %v", folded, err)
 		}
-		// The fold succeeds once the log is correct.
+		// Computing the state succeeds once the log is correct.
 		if folded, err := ahead(t, m, full, man); !folded || err != nil {
 			t.Errorf("FoldToSnapshot = %v, %v", folded, err)
 		}

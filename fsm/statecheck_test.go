@@ -65,7 +65,7 @@ func TestStateCheck_FindsDifferences(t *testing.T) {
 	}
 }
 
-// The index lacks a posting for an event that its savepoint covers.
+// The check finds an event that is missing from a posting list of the stored index.
 func TestStateCheck_FindsMissingPostings(t *testing.T) {
 	logs, _ := script()
 	fs := vfs.NewMem()
@@ -74,7 +74,7 @@ func TestStateCheck_FindsMissingPostings(t *testing.T) {
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
-	// Another state, in which one event has another tag.
+	// Build a second index in which one event has a different tag.
 	x, _, err := index.Open(index.Options{FS: fs, Dir: "other"})
 	if err != nil {
 		t.Fatal(err)
@@ -146,10 +146,10 @@ func TestStateCheck_FindsWrongRows(t *testing.T) {
 				Decided(t, m, l.Add(Appended(a)))
 			}
 			_, position := m.Applied()
-			if _, err := m.Row(context.Background(), "total", "Deposited", rows.Moment{}, position); err != nil { // waits until the row is folded
+			if _, err := m.Row(context.Background(), "total", "Deposited", rows.Moment{}, position); err != nil { // waits until the projection has caught up
 				t.Fatal(err)
 			}
-			m.BeginSavepoint() // otherwise the overlay would hide the direct writes
+			m.BeginSavepoint() // flush, or in-memory changes would hide the direct writes
 			m.AwaitSavepoint()
 			account, _ := m.Catalog().Find("account")
 			total, _ := m.Catalog().Find("total")

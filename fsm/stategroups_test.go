@@ -11,7 +11,7 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// rebuild closes the machine, folds its log into a new state, and compares the stored state with the log.
+// rebuild closes the machine, computes a new state from its log, and checks the stored state against the log.
 func rebuild(w *Workshop) (differences []string, err error) {
 	w.T.Helper()
 	if err := w.M.Close(); err != nil {
@@ -30,7 +30,7 @@ func rebuild(w *Workshop) (differences []string, err error) {
 	return s.CompareRows(context.Background(), "logs/main/gen-000001/log", "scratch", func(string, uint64, uint64) {})
 }
 
-// move seeks the group to a position.
+// move moves the consumer group to a position.
 func move(w *Workshop, after uint64) {
 	w.T.Helper()
 	if o := moved(w, after, pause(w, time.Minute)); !o.OK() {
@@ -48,7 +48,7 @@ func pause(w *Workshop, last time.Duration) uint64 {
 	return o.First
 }
 
-// moved applies a seek that refers to the pause at position paused, and returns its outcome.
+// moved tries to move the consumer group during the pause that began at position paused, and returns the outcome.
 func moved(w *Workshop, after, paused uint64) event.Outcome {
 	w.T.Helper()
 	return w.Apply(SystemCommand(w.T, event.StreamGroups, event.TypeGroupMoved, event.GroupMoved{Name: "mailer", After: after, Paused: paused}))
@@ -82,8 +82,8 @@ func TestFold_WorkOfFormerGroups(t *testing.T) {
 	}
 }
 
-// A rebuild fails if a stored group or timer event no longer applies. Otherwise the new state would silently differ from
-// that of the other nodes.
+// A rebuild fails if it rejects a stored consumer group or timer event. Otherwise the new state would silently differ from that
+// of the other nodes.
 func TestFold_WorkThatDoesNotApply(t *testing.T) {
 	for name, accepted := range map[string]func(*Workshop) event.Command{
 		"handed out": func(w *Workshop) event.Command {

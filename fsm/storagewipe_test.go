@@ -15,8 +15,8 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// Files that arrive between Wipe and NoteWiped may bring the payloads back. They must not count as wiped, because nothing
-// would look at them again.
+// Wipe overwrites removed payloads, and NoteWiped records that it is done. Files that arrive in between may contain the payloads
+// again. They must not count as wiped, because they would never be rechecked.
 func TestWipe_FilesReplacedMeanwhile(t *testing.T) {
 	const secret = "Secretia"
 	removals := map[string]func(*testing.T, *Ledger, *Node){

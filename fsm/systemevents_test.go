@@ -12,8 +12,8 @@ import (
 	"cairn/event"
 )
 
-// Followers forward system events on behalf of clients and workers, but not those that only the leader may propose. Only
-// removals may use the disk reserve.
+// Followers forward system events on behalf of clients and workers, but not those that only the leader may propose. Only removals
+// may use the disk space that is reserved for a full disk.
 func TestSystemTypes_ForwardingAndReserve(t *testing.T) {
 	for _, test := range []struct {
 		stream, typ        string

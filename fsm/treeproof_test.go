@@ -136,7 +136,8 @@ func TestView_ProofsOutOfRange(t *testing.T) {
 	}
 }
 
-// An event that was changed together with all checksums of its file differs from the root that Apply has stored.
+// An event that was modified together with all checksums of its file is detected, because it no longer matches the Merkle hash
+// that Apply stored.
 func TestMachine_BlockChanged(t *testing.T) {
 	var disks []vfs.FS
 	history := manyEvents(999)
@@ -196,7 +197,7 @@ func BenchmarkView(b *testing.B) {
 	}
 }
 
-// The first root after a start covers the whole log, so the view must not keep a node for every stored subtree.
+// The first Merkle root computed after startup covers the whole log, so the view must not cache a node for every stored subtree.
 func TestView_RootKeepsNoIntermediateNodes(t *testing.T) {
 	const events = 8 << fsm.SubtreeLevel
 	m := OpenMachine(t, vfs.NewMem(), nil)

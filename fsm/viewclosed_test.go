@@ -10,7 +10,7 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// A request that was interrupted by shutdown may still open a view.
+// Opening a view after Close must be safe, because a request may still be running during shutdown.
 func TestView_AfterClose(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	Outcomes(t, m, l.Logs)

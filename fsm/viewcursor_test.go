@@ -46,7 +46,7 @@ type slowReads struct {
 func (f *slowReads) ReadAt(p []byte, off int64) (int, error) {
 	if f.fs.slow.Load() {
 		f.fs.reads.Add(1)
-		for begun := time.Now(); time.Since(begun) < 100*time.Microsecond; { // a sleep takes a millisecond
+		for begun := time.Now(); time.Since(begun) < 100*time.Microsecond; { // busy-wait, because a sleep takes at least a millisecond
 		}
 	}
 	return f.File.ReadAt(p, off)

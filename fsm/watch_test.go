@@ -72,7 +72,8 @@ func TestWatch_EndsOnlyForItsTopic(t *testing.T) {
 	}
 }
 
-// Every change to a consumer group's leases triggers its watch. A seek relies on this to wait until no event is leased.
+// Every change to a consumer group's leases notifies its watchers. Moving the group relies on this to wait until no event is
+// leased.
 func TestWatch_Group(t *testing.T) {
 	w := NewWorkshop(t, rand.New(rand.NewPCG(sample.Seed(t), 0)))
 	defer w.M.Close()

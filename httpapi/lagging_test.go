@@ -21,7 +21,7 @@ type behind struct {
 	rounds atomic.Int64 // calls of ReadIndex
 }
 
-// behindNode is the cluster of such a server.
+// behindNode is the fake cluster of a lagging server (see behind).
 type behindNode struct {
 	*apitest.Node
 	of *behind
@@ -129,7 +129,7 @@ func TestBehind_PermissionForRenamedType(t *testing.T) {
 	b.Post(orderEvents, `{"type":"Ordered"}`, shop).Check(t, 201)
 }
 
-// The id of an event is known to the client before this node has the event.
+// A client asks a lagging node for an event by its ID. A local read misses it, but a linearizable read catches up and finds it.
 func TestBehind_EventByID(t *testing.T) {
 	store := apitest.NewNode()
 	b := serveBehind(t, store)
@@ -193,7 +193,7 @@ func TestBehind_Processes(t *testing.T) {
 	})
 }
 
-// A request that passes the read barrier detects that its token was revoked, even if it appends nothing.
+// A lagging node that catches up for a request then detects that its token was revoked, even if the request appends nothing.
 func TestBehind_RevokedToken(t *testing.T) {
 	b := serveBehind(t, apitest.NewNode())
 	b.Post(orderEvents, `{"type":"Placed"}`).Check(t, 201)
@@ -223,8 +223,8 @@ func TestBehind_RevokedToken(t *testing.T) {
 	}
 }
 
-// If a rejection might be stale and there is no leader, the node reports that instead. Checks that pass, or that fail
-// regardless of the log, need no ReadIndex.
+// A lagging node catches up before it rejects a request, and reports the missing leader if it cannot. Checks that pass, or that
+// fail regardless of the log, need no ReadIndex.
 func TestBehind_WithoutLeader(t *testing.T) {
 	store := apitest.NewNode()
 	b := serveBehind(t, store)

@@ -69,7 +69,7 @@ func (w interrupted) Write(b []byte) (int, error) {
 	return w.ResponseRecorder.Write(b)
 }
 
-// An erasure changes the size of lines after Content-Length has been computed.
+// If an erasure changes the size of events after Content-Length was computed, the response is aborted.
 func TestHTTP10_ErasureMeanwhileCutsResponse(t *testing.T) {
 	for _, last := range []string{"1", `"` + strings.Repeat("x", 100) + `"`} {
 		ts := apitest.Serve(t, withLongStream(200, last))

@@ -88,7 +88,7 @@ func testSlowTooLong(t *testing.T) {
 	}
 }
 
-// Trickling single bytes does not extend a line's timeout.
+// Trickling single bytes does not extend the timeout for one NDJSON line.
 func TestSlow_Line(t *testing.T) { synctest.Test(t, testSlowLine) }
 
 func testSlowLine(t *testing.T) {
@@ -127,7 +127,7 @@ func testSlowNeverReads(t *testing.T) {
 	for range 40 {
 		store.AddEvents(event.Event{Stream: "a", Type: "T", Data: []byte(`"` + strings.Repeat("x", 1<<20-2) + `"`)})
 	}
-	var log sync.Map // messages
+	var log sync.Map // the logged messages
 	ts := apitest.ServeInBubble(t, store, func(o *httpapi.Options) { o.StallTimeout, o.Logger = 200*time.Millisecond, slog.New(noting{&log}) })
 	for _, path := range []string{"/v1/events?follow=true", "/v1/events", "/v1/events?limit=1000"} {
 		accept := ""

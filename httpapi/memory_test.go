@@ -37,7 +37,7 @@ type largeStore struct {
 	*apitest.Server
 	admin   string              // Authorization header
 	targets map[string][]string // URLs by route, for the routes that need a variable or have expensive options
-	report  string              // common fields of a report for a workflow that has all large events as its backlog
+	report  string              // common JSON fields of a worker's report, for a workflow with all large events pending
 }
 
 func serveLargeStore(t *testing.T) *largeStore {
@@ -246,7 +246,8 @@ func TestMemory_EveryRead(t *testing.T) {
 		t.Skip("the race detector changes memory use")
 	}
 	sample.Scenario(t, 1)
-	// A concurrent collection counts the garbage that is allocated while it runs as live. Only a new process can turn that off.
+	// A concurrent garbage collection counts objects allocated meanwhile as live. Stop-the-world collection avoids that, but can
+	// be enabled only at process start.
 	const exact = "gcstoptheworld=1"
 	if os.Getenv("GODEBUG") != exact {
 		child := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")

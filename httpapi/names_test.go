@@ -10,7 +10,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// Every route that accepts names rejects those that can never match.
+// Every route that accepts stream or category names rejects those that no stream can ever match.
 func TestNames_Rejected(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	const never = "can never match"
@@ -42,8 +42,8 @@ func TestNames_Rejected(t *testing.T) {
 	}
 }
 
-// Such names from an earlier release stay active, and their definitions can be reapplied with a warning. Any change must
-// also fix the names.
+// Definitions from an earlier release may contain names that can never match. They stay active and can be reapplied with a
+// warning, but any change must also fix the names.
 func TestNames_Stored(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	store := func(stream, typ string, body any) {

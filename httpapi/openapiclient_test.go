@@ -38,7 +38,7 @@ func TestOpenAPI_NamesDiffer(t *testing.T) {
 	}
 }
 
-// TypeScript generators treat a field with a default as required, even in requests.
+// No field declares a default, because TypeScript generators would treat it as required, even in requests.
 func TestOpenAPI_MembersHaveNoDefault(t *testing.T) {
 	var walk func(at string, v any)
 	walk = func(at string, v any) {

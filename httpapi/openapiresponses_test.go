@@ -104,7 +104,7 @@ func checkProcesses(t *testing.T, ts *apitest.Server, check func(method, path, t
 		check("GET", path+"/cancellations", at+"/cancellations", "")
 		check("GET", path+"/finished", at+"/finished", "")
 	}
-	ts.Do("POST", "/v1/streams/fulfil-2/events", `[{"type":"fulfil.Begun","tags":["order:2"]}]`, apitest.IsJSON).Check(t, 201) // no event will wake it
+	ts.Do("POST", "/v1/streams/fulfil-2/events", `[{"type":"fulfil.Begun","tags":["order:2"]}]`, apitest.IsJSON).Check(t, 201) // no event will resume this workflow
 	check("POST", path+"/retry", at+"/retry", `{"process":"order:2"}`, apitest.IsJSON)
 }
 

@@ -12,7 +12,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// A page must not reach the MCP tools through DNS rebinding.
+// A web page must not reach the MCP tools through DNS rebinding.
 func TestOrigin_Tools(t *testing.T) {
 	s := apitest.NewHandler(t, apitest.NewNode(), func(o *httpapi.Options) {
 		o.Hosts, o.Origins = []string{"cairn.example.com"}, []string{"https://app.example"}

@@ -9,7 +9,8 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// A panic during a proposal fails only its lines. They are not reported as appended, no line overtakes them, and their memory is released.
+// A panic while NDJSON appends are proposed fails only those appends. They are not reported as stored, no later append overtakes
+// them, and their memory is released.
 func TestPanic_InLineProposal(t *testing.T) {
 	for _, path := range []string{"/v1/append?on_error=continue", "/v1/append?on_error=continue&duplex=true"} {
 		store := apitest.NewNode()

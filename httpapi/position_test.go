@@ -69,8 +69,8 @@ func placed(position, version int) map[string]asking {
 	}
 }
 
-// In any request, a position up to the point where two logs diverge is valid in both. A later one is rejected with the last
-// common position.
+// A restore starts a new log that shares a prefix with the old one. Every request accepts an old position within that prefix, and
+// rejects a later one with the last common position.
 func TestPositions_FromAncestorLog(t *testing.T) {
 	ts := apitest.ServeProjections(t)
 	ts.Store.Set(func() { ts.Store.Parents = restored().Parents })
@@ -112,7 +112,7 @@ func TestPositions_WithLogSuffix(t *testing.T) {
 		{"/v1/events/31%40father", 409, `"common_position":30`},
 		{"/v1/events/31@" + apitest.LogID, 200, `"position":31`},
 		{"/v1/events?after=31@" + apitest.LogID + "&min_position=13@grandfather", 409, `"common_position":12`},
-		// A position with a log ID also determines the log of the request's other positions.
+		// If one position in a request has a log ID, the request's other positions refer to that log too.
 		{"/v1/events?after=40&min_position=40&at_position=50@" + apitest.LogID, 200, `"head":50`},
 		{"/v1/events?after=31&at_position=50@" + apitest.LogID, 200, `"head":50`},
 		{"/v1/streams/a-1/events?from=8&at_position=50@" + apitest.LogID, 200, `"version":10`},
@@ -173,7 +173,7 @@ func TestPositions_CheckedPerLine(t *testing.T) {
 	}
 }
 
-// An uncommitted position is distinguished from one that this node has not applied yet.
+// A position beyond the end of the cluster's log gets a different response than one that this node has merely not applied yet.
 func TestPositions_BeyondTheEnd(t *testing.T) {
 	store := restored()
 	ts := apitest.Serve(t, store)

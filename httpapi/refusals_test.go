@@ -42,7 +42,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// The reason why an event can't be folded may quote its data.
+// The list of rejections must not leak event data through a projection's error message, which may quote it.
 func TestRefusals_FoldFailed(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Do("PUT", "/v1/projections/born", `{"match":{"category":"person"},"key":"event.stream","when":{"Born":"{'at': timestamp(event.data.at)}"},"guards":{"Born":[{"rule":"true","message":"no"}]}}`, apitest.IsJSON).Check(t, 202, `"live"`)

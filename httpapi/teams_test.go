@@ -15,10 +15,10 @@ import (
 	"cairn/internal/eventually"
 )
 
-// teams is a server that two teams share. Everything that billing must not see contains the word SECRET.
+// teams is a server that two teams share. Everything that the billing team must not see contains the word SECRET.
 type teams struct {
 	*apitest.Server
-	billing, shop, admin string // headers with their tokens
+	billing, shop, admin string // Authorization headers
 }
 
 func serveTeams(t *testing.T, options ...func(*httpapi.Options)) *teams {
@@ -51,13 +51,13 @@ func (ts *teams) must(who, request, body string) apitest.Answer {
 
 func lacking(right string) string { return fmt.Sprintf(`"right":%q`, right) }
 
-// The access that the define permission grants to a route.
+// These values classify what a team's token, which has the "define" permission, may do on a route.
 const (
-	forNobody        = iota + 1 // none: the request is rejected
-	forAll                      // not needed: any token may call it
-	forAllButMetrics            // not needed: any token except a metrics-only one may call it
+	forNobody        = iota + 1 // the request is rejected
+	forAll                      // any token may call the route
+	forAllButMetrics            // any token except a metrics-only one may call the route
 	forDefiners                 // allowed, but returns only the caller's own items
-	forOwn                      // allowed for the caller's own names
+	forOwn                      // allowed for names that the token may define
 )
 
 var verdicts = map[int]string{
@@ -190,7 +190,8 @@ func TestTeams_Definitions(t *testing.T) {
 	}
 }
 
-// A team's definitions belong to any token with matching name patterns and permissions.
+// A team's definitions are not tied to the token that created them. Any token with matching name patterns and permissions can
+// manage them.
 func TestTeams_OutlivesItsAuthor(t *testing.T) {
 	ts := serveTeams(t)
 	ts.must(ts.billing, "PUT /v1/projections/billing-a", `{"match":{"category":"billing"},`+refusing+`}`)
@@ -212,7 +213,8 @@ func TestTeams_ShareOfProjections(t *testing.T) {
 	ts.must(ts.shop, "PUT /v1/projections/shop-0", definition)
 }
 
-// An administrator stores a wider definition under a team's name after the node has authorized the team's request.
+// After the node has authorized a team's request, an administrator changes the definition to cover streams that the team may not
+// read.
 func TestTeams_WidenedMeanwhile(t *testing.T) {
 	for _, path := range []string{"/v1/projections/billing-x/rows", "/v1/projections/billing-x", "/v1/groups/billing-x"} {
 		ts := serveTeams(t)
@@ -231,7 +233,7 @@ func TestTeams_WidenedMeanwhile(t *testing.T) {
 	}
 }
 
-// A group whose filter was narrowed may still hold other teams' events.
+// A consumer group whose filter was narrowed to one team's streams may still have pending events of other teams.
 func TestTeams_GroupWasWider(t *testing.T) {
 	ts := serveTeams(t)
 	ts.must(ts.admin, "PUT /v1/groups/billing-x", `{}`)
@@ -267,13 +269,14 @@ func TestTeams_Process(t *testing.T) {
 	ts.as(ts.billing, "GET /v1/streams/billing_p-1/events", "").Check(t, 200, "billing_p.Waiting")
 	ts.as(ts.billing, "GET /v1/projections/billing_p/rows", "").Check(t, 200, "billing_p-1")
 	ts.as(ts.billing, "POST /v1/query", `{"query":{"items":[{"types":["Paid"]}]}}`).Check(t, 403)
-	ts.must(ts.shop, "DELETE /v1/streams/shop-1", "") // no process needs it
+	ts.must(ts.shop, "DELETE /v1/streams/shop-1", "") // no workflow depends on this stream
 
 	worker := ts.Token(t, "worker", event.Rights{Work: []string{"billing_p"}})
 	ts.as(worker, "POST /v1/query", `{"query":{"items":[{"types":["Paid"]}]}}`).Check(t, 403)
 }
 
-// An administrator's projection contains events of both teams. A team's schema can neither reveal its data nor stop its rows.
+// An administrator's projection contains events of both teams. A team's schema can neither reveal its data nor make its rows
+// fail.
 func TestTeams_SchemaAndForeignGuards(t *testing.T) {
 	ts := serveTeams(t)
 	ts.must(ts.admin, "PUT /v1/projections/all", `{"key":"'SECRET'","when":{"billing.Paid":"{'n': event.data.n}"},"guards":{"*":[{"rule":"true"}]}}`)
@@ -350,7 +353,8 @@ func (ts *teams) propose(t *testing.T, c event.Command) {
 	}
 }
 
-// A blocked first definition does not delay a schema, so the schema is accepted. With a blocked change, it is rejected.
+// A new projection that cannot be activated does not delay a schema, so the team's schema is accepted. If a change to an active
+// projection is stuck, the schema is rejected.
 func TestTeams_SchemaWithOwnBlockedDefinition(t *testing.T) {
 	ts := serveTeams(t)
 	ts.must(ts.billing, "POST /v1/streams/billing-1/events", `{"type":"billing.Paid","data":{}}`)

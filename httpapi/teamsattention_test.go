@@ -10,7 +10,8 @@ import (
 	"cairn/internal/eventually"
 )
 
-// Another node narrows a projection to one team's streams, while this node has cached a failure of the wider definition.
+// Another node narrows a projection to one team's streams. This node must not show that team a cached failure of the earlier,
+// wider definition.
 func TestTeams_AttentionOfAWiderProjection(t *testing.T) {
 	ts := serveTeams(t)
 	ts.must(ts.shop, "POST /v1/streams/shop-SECRET/events", `{"type":"T","data":{}}`)

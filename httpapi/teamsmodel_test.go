@@ -50,7 +50,7 @@ func (d dice) schema(typ string) (request, body string) {
 	return "PUT /v1/types/" + typ + "/schemas/" + number + d.of("", "?dry_run=true", "?stop_rows=true"), body
 }
 
-// billing returns an arbitrary request for billing's own names or the shop's.
+// billing returns a random request by the billing team, for its own resources or those of the shop team.
 func (d dice) billing(last uint64) (request, body string) {
 	name := d.of("billing_a", "billing_b", "billing_wide", "shop_a")
 	switch d.IntN(12) {
@@ -76,7 +76,7 @@ func (d dice) billing(last uint64) (request, body string) {
 		"/v1/projections/"+name+"/rows/Common/history?preview=99", "/v1/groups/"+name+"/parked", "/v1/events/"+at+"/changes", "/v1/events/"+at+"/groups"), ""
 }
 
-// shop returns an ordinary request of the shop.
+// shop returns a random legitimate request by the shop team.
 func (d dice) shop() (request, body string) {
 	switch d.IntN(8) {
 	case 0:
@@ -126,7 +126,7 @@ func TestTeams_Model(t *testing.T) {
 				var got []string
 				for _, ts := range []*teams{shared, alone} {
 					a := ts.as(ts.shop, request, body)
-					if ts.Store.Enforce(); a.Status == 202 { // whether it was activated before the response depends on timing
+					if ts.Store.Enforce(); a.Status == 202 { // activation may finish before or after the response
 						a = ts.as(ts.shop, request, body)
 					}
 					if a.Status < 300 && strings.HasPrefix(request, "PUT /v1/types") && !strings.Contains(request, "dry_run") {

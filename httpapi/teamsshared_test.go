@@ -16,7 +16,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// A token that leaks subscriptions gets most slots, but not the last ones.
+// One token can use most of a node's limit on long-running requests, but the last slots are kept for other tokens.
 func TestTeams_ShareOfSlots(t *testing.T) {
 	ts := serveTeams(t, func(o *httpapi.Options) { o.MaxStreams = 18 })
 	ts.must(ts.billing, "PUT /v1/groups/billing-g", `{"match":{"category":"billing"}}`)
@@ -60,7 +60,7 @@ func TestTeams_ShareOfDefinitionBytes(t *testing.T) {
 	ts.as(ts.billing, "PUT /v1/projections/billing-0", sized(56)).Check(t, 403, "their share")
 	ts.must(ts.shop, "PUT /v1/projections/shop-0", sized(51))
 	ts.must(ts.admin, "PUT /v1/projections/billing-more", sized(51))
-	ts.must(ts.billing, "PUT /v1/projections/billing-0", sized(50)) // a team above its share can still shrink
+	ts.must(ts.billing, "PUT /v1/projections/billing-0", sized(50)) // a team above its quota can still shrink a definition
 }
 
 func (ts *teams) setTimer(who, key, stream string) apitest.Answer {

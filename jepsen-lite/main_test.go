@@ -93,7 +93,7 @@ func TestExitCode(t *testing.T) {
 	}
 }
 
-// A saved history can be checked again, and then a lost event is found.
+// A saved history can be checked again offline, and that check detects a lost event.
 func TestRun_ChecksAgain(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		dir := t.TempDir()

@@ -39,7 +39,7 @@ func TestWork_Others(t *testing.T) {
 		"8/stat": "8 (cairn) 7) S 7 7 7 0 -1 0 0 0 0 0 5 5 0 0 20 0\n",
 		"9/stat": "9 (compile) R 1 7 7 0 -1 0 0 0 0 0 50 0 0 0 20 0\n",
 	})
-	// 200 ticks: 40 idle, 10 of the harness, 20 of a node that has ended, 30 of one that runs.
+	// Of 200 CPU ticks, 40 are idle, 10 belong to the harness, 20 to an exited node and 30 to a running node.
 	after := read(map[string]string{
 		"stat":   "cpu  200 20 20 130 10 0 0 20 50 0\n",
 		"7/stat": "7 (jepsen lite) S 1 7 7 0 -1 0 0 0 0 0 10 10 15 5 20 0\n",
@@ -81,7 +81,7 @@ func TestOthers_Patience(t *testing.T) {
 			t.Errorf("with a fifth of the machine it lasts %v", got)
 		}
 		o.add(history.Busy{At: 30 * time.Second, Others: 0.5})
-		now := time.Since(o.begun) - 20*time.Second // the record began 20 s after the measurements
+		now := time.Since(o.begun) - 20*time.Second // the run started 20 s after measuring began
 		if got := o.of(now); len(got) != 1 || got[0] != (history.Busy{At: 10 * time.Second, Others: 0.5}) {
 			t.Errorf("the record has %+v", got)
 		}

@@ -51,7 +51,7 @@ func (f *testFrame) appendNext(b *testing.B, l *Log, frame *FrameBuilder) {
 	}
 }
 
-// The reported cost per operation is that of one event.
+// One benchmark operation appends one event.
 func BenchmarkAppend(b *testing.B) {
 	for _, n := range []int{1, 100} {
 		b.Run(fmt.Sprintf("frame=%d", n), func(b *testing.B) {
@@ -105,7 +105,7 @@ func BenchmarkRead(b *testing.B) {
 	}
 }
 
-// One operation is the opening of a log with 10,000 sealed segments.
+// One benchmark operation opens a log with 10,000 sealed segments.
 func BenchmarkOpen(b *testing.B) {
 	o := Options{FS: vfs.Default, Dir: b.TempDir() + "/log", Flush: -1}
 	l, err := Open(o)

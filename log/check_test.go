@@ -23,7 +23,7 @@ func checkAll(t *testing.T, all map[string][]byte, through uint64) (found []stri
 	return found, whole
 }
 
-// Check detects a flipped bit anywhere up to the savepoint, and ignores the bytes after it.
+// Check detects a flipped bit anywhere up to the last durable checkpoint (savepoint), and ignores the bytes after it.
 func TestCheck_EveryBit(t *testing.T) {
 	sampled := sample.OneIn(t, 4)
 	frames := testScript(5, 16, 3)

@@ -7,7 +7,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// WipeCopy removes the selected payload without changing the copy's hash. It is idempotent, and rejects a corrupt copy.
+// WipeCopy overwrites the selected payload in a copy of a segment, without changing the segment's hash. It is idempotent, and
+// rejects a corrupt copy.
 func TestWipeCopy(t *testing.T) {
 	fs := vfs.NewMem()
 	l := createTest(t, fs, 4096, testScript(3, 60, 4))

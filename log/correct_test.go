@@ -57,7 +57,7 @@ func TestCorrect_EveryBit(t *testing.T) {
 	}
 }
 
-// A payload whose CRC points at the wrong bit is rejected by its digest.
+// If the CRC suggests correcting the wrong bit, the payload's SHA-256 digest rejects the correction.
 func TestCorrect_MisleadingCRC(t *testing.T) {
 	name, _, b := packedSegment(t, codecLarge)
 	record := b[segmentHeaderSize+frameHeaderSize:]

@@ -17,7 +17,7 @@ import (
 
 var seed = flag.Uint64("seed", 1, "of the scripts and of what survives a crash")
 
-// crashSegmentSize is small enough to make a story roll over to new segments often.
+// crashSegmentSize is small enough that the crash tests often start new segments.
 const crashSegmentSize = 4096
 
 // story is a scenario that opens, writes, syncs and closes a log several times. Its model is the list of events in its frames.
@@ -50,7 +50,8 @@ func newStory(t testing.TB) *story {
 
 func (s *story) savepoint() uint64 { return s.savepoints[len(s.savepoints)-1] }
 
-// run plays the story on fs. It opens the log four times, each time at the last savepoint, and stops at the first error.
+// run executes the scenario on fs. It opens the log four times, each time at the last synced position, and stops at the first
+// error.
 func (s *story) run(fs vfs.FS) error {
 	s.savepoints = []uint64{0}
 	for life, until := range []int{25, 40, 41, len(s.frames)} {
@@ -61,7 +62,7 @@ func (s *story) run(fs vfs.FS) error {
 	return nil
 }
 
-// live opens the log, appends frames up to until and syncs after every few.
+// live opens the log and appends frames up to the index until, syncing after every few.
 func (s *story) live(fs vfs.FS, until, every int) (err error) {
 	l, err := Open(Options{FS: fs, Dir: "a/log", Through: s.savepoint(), Flush: -1})
 	if err != nil {
@@ -126,8 +127,8 @@ func poisoned(l *Log, err error) error {
 	return err
 }
 
-// check opens the log left by a crash or error at the savepoint through, and compares it with the model. It then appends the
-// remaining frames.
+// check opens the log that a crash or error left, at the durable position through, and compares it with the model. It then
+// appends the remaining frames.
 func (s *story) check(fs vfs.FS, through uint64) error {
 	l, err := Open(Options{FS: fs, Dir: "a/log", Through: through, Flush: -1})
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"cairn/internal/sample"
 )
 
-// promised returns how many bytes of a file belong to positions up to through.
+// promised returns how many bytes of a file hold events up to the position through.
 func promised(t *testing.T, all map[string][]byte, name string, through uint64) int {
 	t.Helper()
 	base, _ := parseSegmentName(name)
@@ -39,7 +39,8 @@ func promised(t *testing.T, all map[string][]byte, name string, through uint64) 
 	return int(k.off)
 }
 
-// Each bit is flipped in turn. Up to the savepoint, reads return an error or the original event. Later bytes are truncated.
+// Each bit is flipped in turn. Up to the last durable position, reads return an error or the original event. Later bytes are
+// truncated.
 func TestDamage_EveryBit(t *testing.T) {
 	sampled := sample.OneIn(t, 8)
 	frames := testScript(4, 6, 2)

@@ -10,8 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Overlapping excerpts join to the segment's bytes, and a whole-segment excerpt equals the file. The same events have the same
-// hash in both forms.
+// An excerpt is a range of a segment's frames. Overlapping excerpts can be joined into the original segment, and an excerpt of
+// the whole segment equals the file. The same events have the same hash in both forms.
 func TestExcerpt_JoinsToTheSegment(t *testing.T) {
 	fs := vfs.NewMem()
 	frames := testScript(3, 200, 4)
@@ -43,7 +43,7 @@ func TestExcerpt_JoinsToTheSegment(t *testing.T) {
 				t.Fatal(err)
 			}
 			if parts = append(parts, part); r.IntN(2) == 0 {
-				first = next + 1 // else the next part has these events, too
+				first = next + 1 // otherwise the next excerpt overlaps this one
 			}
 			last = next
 		}

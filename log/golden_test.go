@@ -243,7 +243,7 @@ func TestFormat_PackedWithDictionary(t *testing.T) {
 		01000000000000001faf90a9636169726e656e64`))
 }
 
-// wantPacked checks a packed file that has one event with repetitive data.
+// wantPacked checks a compressed segment that has one event with repetitive data.
 func wantPacked(t *testing.T, packed []byte) {
 	t.Helper()
 	var frames []testFrame

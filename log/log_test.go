@@ -15,7 +15,7 @@ import (
 
 var testID = LogID{0xca, 0x1e, 0x4d, 15: 7}
 
-// testFrame is one frame of a script: what a state machine would append.
+// testFrame holds the events that one Raft entry adds to the log.
 type testFrame struct {
 	index, term uint64
 	events      []event.Event
@@ -81,7 +81,7 @@ func appendFrames(t testing.TB, l *Log, frames []testFrame) {
 	}
 }
 
-// openTest opens and cuts a log.
+// openTest opens a log and calls Cut, which truncates it and makes it writable.
 func openTest(t testing.TB, fs vfs.FS, through uint64) *Log {
 	t.Helper()
 	l, err := Open(Options{FS: fs, Dir: "log", Through: through, Flush: -1})
@@ -248,7 +248,7 @@ func TestLog_OnDisk(t *testing.T) {
 			if err := l.Append(&b); err != nil {
 				t.Fatal(err)
 			}
-			if i == until-10 { // the rest is cut and appended again
+			if i == until-10 { // the frames after this point are truncated and appended again
 				through = l.Last()
 				if err := l.Sync(through); err != nil {
 					t.Fatal(err)

@@ -67,7 +67,7 @@ func isPackedFile(t testing.TB, fs vfs.FS, name string) bool {
 	return ok
 }
 
-// newErasedLog is a durable log whose payloads to be erased are hidden.
+// newErasedLog returns a synced log in which some payloads are hidden from reads, but not yet overwritten.
 func newErasedLog(t testing.TB, fs vfs.FS) (*erasure, *Log) {
 	t.Helper()
 	e := newErasure()
@@ -79,7 +79,7 @@ func newErasedLog(t testing.TB, fs vfs.FS) (*erasure, *Log) {
 	return e, l
 }
 
-// A random log with random wiped payloads reads as the same bytes whether it is compressed before the wipe, after it, or never.
+// A random log reads as the same bytes whether it is compressed before random payloads are overwritten, after that, or never.
 func TestPack_SameBytes(t *testing.T) {
 	for round := range uint64(15) {
 		if !sample.InPart(int(round)) {
@@ -196,7 +196,7 @@ func TestPack_SameEvents(t *testing.T) {
 	}
 	check(l)
 	stored := allEvents(e.frames)
-	s := l.ScanStored(1) // includes payloads that are hidden but not yet wiped
+	s := l.ScanStored(1) // includes erased payloads that are not yet overwritten
 	for _, want := range stored {
 		if !s.Next() || !bytes.Equal(s.Event().Data, want.Data) {
 			t.Fatalf("position %d: got %+v, %v", want.Position, s.Event(), s.Err())
@@ -209,7 +209,7 @@ func TestPack_SameEvents(t *testing.T) {
 	check(l)
 	closeTest(t, l)
 	l = openTest(t, fs, uint64(len(e.events)))
-	check(l) // without Hide, zeroed payloads identify erased events
+	check(l) // even without Hide, events with zeroed payloads read as erased
 	sealed := l.Sealed(l.Last())
 	closeTest(t, l)
 	packed := 0
@@ -458,8 +458,8 @@ func TestCrash_Pack(t *testing.T) {
 	t.Logf("%d operations, %d crashes, %d old segments, %d packed", n, crashes, old, packed)
 }
 
-// Each operation fails once while segments are packed and wiped. Nothing is lost, and the next try or the
-// next start succeeds.
+// Each file operation fails once while segments are compressed and payloads are overwritten. Nothing is lost, and a retry or a
+// restart succeeds.
 func TestError_Pack(t *testing.T) {
 	sample.Scenario(t, 0)
 	run := func(at int32) (failed, poisoned bool, operations int) {
@@ -507,7 +507,7 @@ func TestError_Pack(t *testing.T) {
 	t.Logf("of %d operations %d failed, %d of them poisoned the log", operations, failures, poisons)
 }
 
-// packedSegment returns a packed file with some blocks, and the segment in it.
+// packedSegment returns a compressed segment file with several blocks, and its uncompressed contents.
 func packedSegment(t testing.TB, c codec) (name string, packed, unpacked []byte) {
 	t.Helper()
 	fs := vfs.NewMem()
@@ -615,7 +615,7 @@ func TestPack_DamagedBlock(t *testing.T) {
 	}
 }
 
-// A savepoint may be in a packed segment, after 'cairn recover' for example. Then Cut unpacks it.
+// Cut decompresses a segment if it must truncate the log inside it, as can happen after 'cairn recover'.
 func TestPack_Cut(t *testing.T) {
 	fs := vfs.NewMem()
 	e, l := newErasedLog(t, fs)

@@ -60,8 +60,9 @@ func (w *writer) kinds() map[string]func() string {
 	}
 }
 
-// BenchmarkPacked reads the same events from segments that are not packed, packed in large blocks, and in small ones. A scan of small blocks
-// should have at least 0.8 of the speed of large ones, and a single read should take about as long as without packing.
+// BenchmarkPacked reads the same events from segments that are uncompressed, compressed in large blocks, and compressed in small
+// blocks. Scanning small blocks should reach at least 80% of the speed of large ones, and a single read should take about as long
+// as without compression.
 func BenchmarkPacked(b *testing.B) {
 	for _, kind := range slices.Sorted(maps.Keys(newWriter().kinds())) {
 		for _, form := range []string{"plain", "large", "small", "lz4"} {

@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// packedLog is a log with packed segments, and the same log with plain ones.
+// packedLog provides the same log with compressed and with uncompressed segments.
 func packedLog(t *testing.T) (fs vfs.FS, l *Log, plain map[string][]byte) {
 	t.Helper()
 	fs = vfs.NewMem()

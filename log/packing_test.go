@@ -28,7 +28,7 @@ func writtenLog(t testing.TB, fs vfs.FS, data func() string, size int64, sealed 
 		frame.Reset(next, 1, next, int64(next))
 		for i := range uint64(10) {
 			var salt [16]byte
-			_, _ = random.Read(salt[:]) // it never fails
+			_, _ = random.Read(salt[:]) // this Read never fails
 			frame.Add(&event.Event{
 				Position: next + i, Version: 1, Time: int64(next), Stream: fmt.Sprint("cart-", random.Uint64()%10_000), Type: "ItemAdded",
 				ID: fmt.Sprintf("018bcfe5-6800-7000-8000-%012x", random.Uint64()>>16), Data: []byte(data()),
@@ -44,7 +44,7 @@ func writtenLog(t testing.TB, fs vfs.FS, data func() string, size int64, sealed 
 	return l
 }
 
-// storedDictionary returns the dictionary of a file, nil if it has none.
+// storedDictionary returns a segment's compression dictionary, or nil if it has none.
 func storedDictionary(fs vfs.FS, path string) ([]byte, error) {
 	f, err := Unpacked(fs).Open(path)
 	if err != nil {
@@ -85,7 +85,7 @@ func dictionaryIsOfSegment(fs vfs.FS, path string) error {
 	return nil
 }
 
-// packFirst packs the first segment, and returns the header and the size of its file.
+// packFirst compresses the first segment, and returns the header and size of its file.
 func packFirst(t testing.TB, l *Log, small bool) (packedHeader, int64) {
 	t.Helper()
 	allowSmall(l, small)
@@ -105,7 +105,7 @@ func TestPacking_Size(t *testing.T) {
 	w := newWriter()
 	kinds := w.kinds()
 	document := w.text(1000)
-	kinds["versions of a document"] = func() string { // much in common with their neighbours, and little with the dictionary
+	kinds["versions of a document"] = func() string { // these events resemble their neighbours, but not the compression dictionary
 		document = document[40:] + w.text(20)[:40]
 		return document
 	}
@@ -153,8 +153,8 @@ func TestPacking_Outdated(t *testing.T) {
 	closeTest(t, l)
 }
 
-// Wiping a payload also removes it from the dictionary. Wiping one that is not in the dictionary recompresses only its own
-// blocks.
+// Overwriting an erased payload also removes it from the compression dictionary. If the dictionary does not contain it, only its
+// own blocks are recompressed.
 func TestDictionary_Erased(t *testing.T) {
 	fs := vfs.NewMem()
 	w, n := newWriter(), 0
@@ -283,7 +283,7 @@ func TestPacked_Prefetch(t *testing.T) {
 	fs := &askedFS{FS: mem, asked: make(map[askedAt]int64)}
 	l = openTest(t, fs, l.Last())
 	defer closeTest(t, l)
-	if _, err := l.Read(1); err != nil { // header and dictionary
+	if _, err := l.Read(1); err != nil { // loads the header and the compression dictionary
 		t.Fatal(err)
 	}
 	fs.surprise = 0
@@ -362,7 +362,8 @@ func TestPacking_Damage(t *testing.T) {
 	}
 }
 
-// Small records get LZ4 once it is allowed. A segment that already has small blocks is neither outdated nor converted.
+// Segments with small records are compressed with LZ4 once that is enabled. A segment that already has small blocks is not
+// recompressed.
 func TestPacking_LZ4(t *testing.T) {
 	l := writtenLog(t, vfs.NewMem(), newWriter().kinds()["item"], 1<<20, 2)
 	defer closeTest(t, l)

@@ -14,7 +14,7 @@ import (
 type askedFS struct {
 	vfs.FS
 	mu       sync.Mutex
-	asked    map[askedAt]int64 // bytes
+	asked    map[askedAt]int64 // length of each hint, in bytes
 	surprise int
 }
 

@@ -72,7 +72,7 @@ func TestReader_ReadRecord(t *testing.T) {
 	}
 }
 
-// spoilChunk overwrites memory that was released.
+// spoilChunk overwrites a released buffer, to expose any later use of it.
 func spoilChunk() {
 	c := chunks.Get().(*[chunkSize]byte)
 	clear(c[:])

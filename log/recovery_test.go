@@ -101,7 +101,7 @@ func TestRecovery_CutAnywhere(t *testing.T) {
 	}
 }
 
-// Open finds the frames after the savepoint, up to the first missing or torn one.
+// Open finds the frames after the last durable position, up to the first missing or torn one.
 func TestRecovery_Tail(t *testing.T) {
 	frames := testScript(2, 40, 3)
 	whole := testFiles(t, 1500, frames)
@@ -266,7 +266,7 @@ func TestRecovery_SavepointInsideFrame(t *testing.T) {
 // scene is a log of several segments and how it was damaged.
 type scene struct {
 	all    map[string][]byte
-	names  []string // of the segments, ascending
+	names  []string // segment names, ascending
 	frames []testFrame
 }
 
@@ -396,7 +396,7 @@ func TestRecovery_Damage(t *testing.T) {
 	}
 }
 
-// goOn truncates the log, appends the frames after through, and compares the files.
+// goOn truncates the log at the position through, appends the later frames again, and compares the files.
 func goOn(t *testing.T, l *Log, fs vfs.FS, frames []testFrame, through uint64, want map[string][]byte) {
 	t.Helper()
 	if err := l.Cut(); err != nil {
@@ -415,7 +415,7 @@ func goOn(t *testing.T, l *Log, fs vfs.FS, frames []testFrame, through uint64, w
 	}
 }
 
-// TailIndex covers every intact frame after the savepoint, even beyond a gap, because the Raft log must contain its entry.
+// TailIndex reports the Raft index of the last intact frame, even one beyond a gap, because the Raft log must contain that entry.
 func TestRecovery_TailIndex(t *testing.T) {
 	s := newScene(t)
 	last := s.frames[len(s.frames)-1].index
@@ -480,7 +480,7 @@ func TestRecovery_TailIndex(t *testing.T) {
 
 func TestRecovery_FormatFromTheFuture(t *testing.T) {
 	s := newScene(t)
-	for _, i := range []int{0, 2, 4} { // before, with and after the savepoint
+	for _, i := range []int{0, 2, 4} { // segments before, at and after the durable position
 		all := maps.Clone(s.all)
 		b := bytes.Clone(all[s.names[i]])
 		b[8] = 2

@@ -19,10 +19,10 @@ import (
 type damagedLog struct {
 	*Log
 	fs   vfs.FS
-	name string // of the damaged segment
-	base uint64 // position of an event in it
+	name string // name of the corrupt segment
+	base uint64 // position of an event in that segment
 	good []byte // the intact contents
-	at   int64  // of the wrong byte
+	at   int64  // offset of the corrupt byte
 }
 
 func newDamagedLog(t *testing.T, fs vfs.FS, frames []testFrame) *damagedLog {
@@ -155,7 +155,7 @@ func TestReplace_DuringScan(t *testing.T) {
 	}
 }
 
-// afterOpen calls then once, when a file of this name was opened.
+// afterOpen is a file system that runs a callback once, after the named file is opened.
 type afterOpen struct {
 	vfs.FS
 	name string

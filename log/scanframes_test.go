@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A scan by frames may begin at each frame, and nowhere else.
+// A frame holds the events of one Raft entry. A scan by frames can start only at a frame's first event.
 func TestScanner_Frames(t *testing.T) {
 	frames := testScript(8, 60, 4)
 	frames[20].events[0].Data = bytes.Repeat([]byte{'x'}, chunkSize+17)
@@ -45,7 +45,7 @@ func TestScanner_Frames(t *testing.T) {
 	}
 }
 
-// A client may choose data that look like the header of a frame.
+// Event data that looks like a frame header must not be mistaken for one.
 func TestScanner_FramesAreNotForged(t *testing.T) {
 	frames := testScript(3, 2, 1)
 	f := &frames[1]

@@ -51,7 +51,7 @@ func succeeded(t testing.TB, r event.LogRestored) (vfs.FS, []event.Event) {
 	return fs, slices.Concat(allEvents(frames[:20]), allEvents(after))
 }
 
-// A log keeps its segments when its ID changes, and reports the new ID. The LogRestored event must name both IDs.
+// A restore gives a log a new ID, but keeps its segments. The LogRestored event must name both the old and the new ID.
 func TestSucceed(t *testing.T) {
 	said := event.LogRestored{LogID: uuid.UUID(nextID).String(), From: uuid.UUID(testID).String(), Position: 9, Recovered: true}
 	fs, events := succeeded(t, said)
@@ -103,14 +103,14 @@ func TestRelabel(t *testing.T) {
 	damaged := files(t, fs)[names[1]]
 	damaged[len(damaged)/2] ^= 1
 	writeFile(t, fs, "log/"+names[1], damaged)
-	for _, name := range names[1:] { // the last one is not sealed
+	for _, name := range names[1:] { // includes the last segment, which is not sealed
 		if err := Relabel(fs, "log/"+name, "copy", nextID); (err == nil) != (name != names[1] && name != names[len(names)-1]) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
 
-// OpenApplied reads past the savepoint, up to the first missing or torn data.
+// OpenApplied reads past the last durable checkpoint, up to the first missing or torn data.
 func TestOpenApplied(t *testing.T) {
 	s := newScene(t)
 	last := s.frames[len(s.frames)-1].last()

@@ -350,7 +350,7 @@ func TestSync_OnlyWhatIsNew(t *testing.T) {
 	}
 	for _, test := range []struct {
 		through uint64
-		want    int // files, and the directory once
+		want    int // expected syncs: one per file, and one for the directory
 	}{{infos[1].Last, 3}, {infos[1].Last, 0}, {infos[2].Base, 1}, {l.Last(), len(infos) + 1 - 3}, {l.Last(), 0}} {
 		syncs = 0
 		if err := l.Sync(test.through); err != nil {
@@ -363,7 +363,7 @@ func TestSync_OnlyWhatIsNew(t *testing.T) {
 	if l.Unsynced() != 0 {
 		t.Errorf("Unsynced() = %d in the end", l.Unsynced())
 	}
-	for i, f := range testScript(31, 60, 3)[40:] { // the segment is synced in parts
+	for i, f := range testScript(31, 60, 3)[40:] { // syncs one segment several times as it grows
 		before := l.Stats().Bytes
 		appendFrames(t, l, []testFrame{f})
 		if got, want := l.Unsynced(), l.Stats().Bytes-before; got != want {

@@ -18,7 +18,7 @@ import (
 
 const log = "0192f0c1-0000-7000-8000-000000000001"
 
-// signedBy returns the head of a log with one event, and the key that has signed it.
+// signedBy returns the Merkle tree head of a log with one event, and the key that has signed it.
 func signedBy(t *testing.T, seed byte, header []byte) (signed []byte, key string, h Head) {
 	t.Helper()
 	tree := NewTree(log)
@@ -88,7 +88,8 @@ func recordOf(t *testing.T, data []byte) api.Record {
 	return api.Record{Header: r.Header, Salt: r.Salt[:], Payload: r.Payload}
 }
 
-// ParseReceipt reads receipts of events of every size. The C2SP library reads those of small events.
+// ParseReceipt reads inclusion proofs (receipts) for events of any size. The independent C2SP library reads those of small
+// events.
 func TestReceipt(t *testing.T) {
 	for _, size := range []int{0, 100, 1 << 20} {
 		record := recordOf(t, make([]byte, size))

@@ -97,7 +97,7 @@ func TestCertificate_Renewed(t *testing.T) {
 // A node logs a warning when it presents a certificate that has expired.
 func TestCertificate_Expires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		crt, key := pair(t, 1) // for an hour
+		crt, key := pair(t, 1) // valid for an hour
 		var said strings.Builder
 		c := defaultConfig()
 		c.TLSCert = put(t, filepath.Join(t.TempDir(), "pem"), append(crt, key...))
@@ -127,7 +127,7 @@ func TestSocket(t *testing.T) {
 	if _, err := listenSocket(path); !errors.Is(err, syscall.EADDRINUSE) {
 		t.Errorf("beside a living one: %v", err)
 	}
-	l.(*net.UnixListener).SetUnlinkOnClose(false) // as if killed
+	l.(*net.UnixListener).SetUnlinkOnClose(false) // leaves the socket file behind, as a killed process does
 	_ = l.Close()
 	if l, err = listenSocket(path); err != nil {
 		t.Fatalf("after a dead one: %v", err)

@@ -62,7 +62,7 @@ func TestConfig_Precedence(t *testing.T) {
 	}
 }
 
-// Every setting must be reachable from each of the three sources.
+// Every setting can be set by a flag, an environment variable and the config file.
 func TestConfig_EverySettingFromEverySource(t *testing.T) {
 	example := map[string]string{
 		"data": "/d", "http": "127.0.0.1:9001", "raft": "127.0.0.1:9002", "gossip": "127.0.0.1:9003", "expect": "3", "join": "h:1", "id": "n1",
@@ -123,7 +123,7 @@ func TestConfig_EverySettingFromEverySource(t *testing.T) {
 }
 
 func equalConfig(a, b Config) bool {
-	same := slices.Equal(a.Cluster.Join, b.Cluster.Join) // nil or empty
+	same := slices.Equal(a.Cluster.Join, b.Cluster.Join) // treats nil and empty as equal
 	a.Cluster.Join, b.Cluster.Join = nil, nil
 	return same && reflect.DeepEqual(a, b)
 }
@@ -134,7 +134,7 @@ func TestConfig_Faults(t *testing.T) {
 		args []string
 		env  []string
 		file string
-		want []string // parts of the message, all of them
+		want []string // substrings that the message must contain
 	}{
 		{"unknown flag", []string{"-dtaa", "x"}, nil, "", []string{"there is no flag -dtaa (did you mean -data?); see", "cairn-node -help"}},
 		{"unknown flag, nothing near", []string{"-frobnicate=1"}, nil, "", []string{"there is no flag -frobnicate; see"}},

@@ -31,7 +31,7 @@ func TestExitCode(t *testing.T) {
 		{membership.ErrRemoved, true, exitForGood},
 		{&datadir.VanishedError{Dir: "/d"}, true, exitForGood},
 		{damaged, false, exitForGood},
-		{damaged, true, exitFailed}, // the next run gets the segment from another node
+		{damaged, true, exitFailed}, // a restart fetches the segment from a peer
 		{errors.Join(damaged, syscall.EIO), false, exitFailed},
 		{syscall.EADDRINUSE, false, exitFailed},
 		{errors.New("anything else"), true, exitFailed},
@@ -42,8 +42,8 @@ func TestExitCode(t *testing.T) {
 	}
 }
 
-// A node whose data directory can't be renamed moves the contents, while other parts of it still
-// replace files there.
+// If the data directory cannot be renamed, the node moves its contents aside instead. That must work while other goroutines still
+// replace files in it.
 func TestMoveWithin_FilesAreReplaced(t *testing.T) {
 	dir := t.TempDir()
 	replace := func(name string) error {
@@ -61,7 +61,7 @@ func TestMoveWithin_FilesAreReplaced(t *testing.T) {
 		go func() {
 			defer close(replaced)
 			for i := range 50 {
-				if _ = replace("met.json"); i == 0 { // it fails when its temporary file is moved
+				if _ = replace("met.json"); i == 0 { // may fail if its temporary file is moved away
 					close(begun)
 				}
 			}

@@ -10,9 +10,10 @@ import (
 	"testing"
 )
 
-// Every logged warning and error has a hint, either in the hints table or in the call.
+// Every logged warning and error has advice for the operator, either in the hints table or in the logging call.
 func TestMessages(t *testing.T) {
-	// Most messages are literals in the call. Others are assigned to text, passed to warn, or paired with a level.
+	// The pattern finds messages that are literals in a logging call, assigned to a variable named text, passed to warn, or
+	// paired with a level.
 	said := regexp.MustCompile(`(?:(?:[lL]ogger|log)\.(?:Warn|Error)\(|\.Log\(ctx, level, )"([^"]+)"|(?:\btext :?= |\.warn\(.*, )"([^"]{2,})"|"([^"]+)", slog\.Level(?:Warn|Error)`)
 	chosenHasHint := regexp.MustCompile(`\.(?:Warn|Error|Log)\(.*\b(?:text|message), .*"hint"`)
 	unknown, messages := regexp.MustCompile(`[lL]ogger\.(?:Warn|Error)\((?:[^"t]|t[^e])`), 0

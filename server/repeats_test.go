@@ -23,7 +23,7 @@ func TestRepeats(t *testing.T) {
 				got = nil
 			}
 			for i, line := range got {
-				_, got[i], _ = strings.Cut(line, " ") // without its time
+				_, got[i], _ = strings.Cut(line, " ") // drops the timestamp
 			}
 			if fmt.Sprint(got) != fmt.Sprint(want) {
 				t.Errorf("got %q, want %q", got, want)

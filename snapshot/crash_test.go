@@ -120,7 +120,7 @@ func reopen(t *testing.T, crashed *crashfs.MemFS, percent int, seed uint64, at s
 	})
 }
 
-// oldNode is a durable node with an image and a snapshot of it.
+// oldNode returns a synced node with an image (a directory with the log and state) and a snapshot of it.
 func oldNode(t testing.TB) (*crashfs.MemFS, *model) {
 	t.Helper()
 	mem, old := crashfs.New(), smallModel(10)
@@ -151,7 +151,7 @@ func TestCrash_Local(t *testing.T) {
 		closed = true
 	}, func(crashed *crashfs.MemFS, percent int, at string) {
 		reopen(t, crashed, percent, seed, at, func(n *node) error {
-			// The image's own files are those of old: only the snapshot changes.
+			// Taking a snapshot must leave the node's live files unchanged.
 			err := n.check(t, "gen-000001", old, false, next)
 			if err != nil && !closed {
 				if oldErr := n.check(t, "gen-000001", old, false, old); oldErr != nil {

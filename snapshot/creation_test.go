@@ -11,7 +11,7 @@ import (
 	"cairn/internal/crashfs"
 )
 
-// A crash while the first image is created leaves either no CURRENT file or an image that opens.
+// A crash while the first image (gen-N directory) is created leaves either no CURRENT file or an image that opens.
 func TestCreateImages_Crash(t *testing.T) {
 	named := 0
 	for at := 1; ; at++ {

@@ -25,11 +25,11 @@ const (
 	sealMark  = "|sealed"
 )
 
-// model describes the expected contents of an image.
+// model describes the expected contents of an image, the directory with a node's log and state.
 type model struct {
 	index, position uint64
 	segments        []blob
-	active          blob // as on disk
+	active          blob // the unsealed segment, as stored on disk
 	activeSize      int64
 	state           []blob
 }
@@ -77,7 +77,7 @@ func hashOf(b []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// draft is what the state machine would write in Persist.
+// draft returns the snapshot description that the state machine would write in Persist.
 func (m *model) draft(image string) *Manifest {
 	d := &Manifest{LogID: "log-1", Image: image, Index: m.index, Position: m.position, State: StateName(m.index)}
 	base := uint64(1)
@@ -102,7 +102,7 @@ func (m *model) manifest(image string) *Manifest {
 	return d
 }
 
-// stream is the full stream that a node with this model in image sends.
+// stream returns the full snapshot stream that a node sends if the given image has this model's files.
 func (m *model) stream(image string) []byte {
 	b, err := appendStreamHead(nil, kindFull, encodeManifest(m.manifest(image)))
 	if err != nil {
@@ -164,7 +164,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// node is a store with its images over one file system.
+// node combines a snapshot store and the log and state directories (images) on one file system.
 type node struct {
 	fs     vfs.FS
 	gens   *Images
@@ -192,7 +192,7 @@ func mustOpen(t testing.TB, fs vfs.FS) *node {
 	return n
 }
 
-// newNode makes a durable first image with the files of m.
+// newNode creates a node whose first image (gen-N directory) has the files of m, synced to disk.
 func newNode(t testing.TB, fs vfs.FS, m *model) *node {
 	t.Helper()
 	must(t, MakeDir(fs, testLogs, 0o755))
@@ -256,7 +256,7 @@ func (n *node) snapshot(m *model) error {
 	return raw.Close()
 }
 
-// receive installs a stream up to, not including, Restore.
+// receive writes a snapshot stream to the store, as Raft does before it calls Restore.
 func (n *node) receive(m *model, stream []byte, chunk int) error {
 	s, err := n.store.Create(1, m.index+2, 7, testServers, 3, nil)
 	if err != nil {
@@ -403,8 +403,7 @@ func (n *node) check(t testing.TB, image string, m *model, installed bool, snap 
 	return nil
 }
 
-// removeOld removes every image before the current one, as a state machine
-// does that has none of them open.
+// removeOld removes the gen-N directories before the current one, as the state machine does once it has closed them.
 func removeOld(g *Images) error {
 	names, err := list(g.fs, g.dir)
 	if err != nil {

@@ -257,7 +257,7 @@ func FuzzDecodeManifest(f *testing.F) {
 	})
 }
 
-// fuzzJSON passes valid JSON through and makes the rest null.
+// fuzzJSON returns valid JSON unchanged, and null for any other input.
 func fuzzJSON(b []byte) any {
 	var out bytes.Buffer
 	if json.Compact(&out, b) != nil {

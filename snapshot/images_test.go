@@ -49,7 +49,7 @@ func TestImages_Reconcile(t *testing.T) {
 	gen2 := testLogs + "/gen-000002/"
 	for name, c := range map[string]struct {
 		prepare func(t *testing.T, n *node)
-		want    string // the image, or part of the error
+		want    string // name of the active image, or part of the error
 	}{
 		"nothing staged": {func(*testing.T, *node) {}, "gen-000001"},
 		"staged without manifest": {func(t *testing.T, n *node) {

@@ -16,7 +16,7 @@ import (
 	"cairn/internal/crashfs"
 )
 
-// bigModel has the two segments of smallModel, two more, and another state.
+// bigModel has the two segments of smallModel, two more segments, and different state files.
 func bigModel(index uint64) *model {
 	return newModel(index, []int{6000, 700, 9000, 50}, 4800, 4799,
 		map[string]int{"000011.sst": 8200, "000012.blob": 10, "MANIFEST-000013": 4097, "000014.log": 0, "marker.manifest.000001.MANIFEST-000013": 0})
@@ -65,8 +65,8 @@ func TestInstall_RoundTrip(t *testing.T) {
 	})
 }
 
-// Segments that the receiver has are linked, once each; one that is damaged or
-// differs there is taken from the stream.
+// The receiver of a snapshot hard-links each segment that it already has. If its copy is corrupt or differs, it takes the segment
+// from the stream.
 func TestInstall_LinksWhatItHas(t *testing.T) {
 	for name, c := range map[string]struct {
 		spoil func(n *node)
@@ -261,7 +261,7 @@ func TestInstall_LeavesCheckpointAlone(t *testing.T) {
 	m := smallModel(10)
 	n := newNode(t, vfs.NewMem(), m)
 	n.checkpoint(t, m)
-	s := n.create(t, m) // holds the staging, so that the next one is refused
+	s := n.create(t, m) // occupies the staging directory, so that the next installation is rejected
 	_, err := s.Write(m.stream("gen-000001"))
 	must(t, err)
 	if err := n.receive(m, m.stream("gen-000001"), 100); err == nil {
@@ -272,7 +272,7 @@ func TestInstall_LeavesCheckpointAlone(t *testing.T) {
 	must(t, n.check(t, "gen-000001", m, false, m))
 }
 
-// An installation that Restore never promoted is superseded by the next one.
+// A received snapshot that Restore never activated is superseded by the next one.
 func TestInstall_Twice(t *testing.T) {
 	n := newNode(t, vfs.NewMem(), smallModel(10))
 	first, second := smallModel(30), bigModel(40)
@@ -282,8 +282,8 @@ func TestInstall_Twice(t *testing.T) {
 	must(t, n.check(t, "gen-000003", second, true, second))
 }
 
-// A reader whose image an install removes fails, and never yields a byte of
-// the new one.
+// If an installation removes the files of a snapshot that is being sent, the reader fails and never returns bytes of the new
+// files.
 func TestInstall_RemovesWhatIsBeingSent(t *testing.T) {
 	own, sent := smallModel(10), bigModel(30)
 	n := newNode(t, vfs.NewMem(), own)

@@ -213,7 +213,7 @@ func TestPrepare_Resumes(t *testing.T) {
 	src := newSender(sent)
 	broken := errors.New("broken")
 	src.spoil = func(name string, _ int, b []byte) ([]byte, error) {
-		if name == segmentName(31) { // the last sealed one
+		if name == segmentName(31) { // the last sealed segment
 			return b[:len(b)/6], broken
 		}
 		return b, nil
@@ -293,7 +293,7 @@ func TestPrepare_TornPart(t *testing.T) {
 	}
 }
 
-// stuck is a source that begins each file and then sends nothing.
+// stuck is a source whose downloads start and then hang.
 type stuck struct {
 	*sender
 	begun chan string
@@ -325,7 +325,7 @@ func TestPrepare_Cancelled(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)
 	go func() { ended <- n.store.Prepare(ctx, offered(sent), src, &Progress{}) }()
-	for range 3 { // two segments and the active one, all at once
+	for range 3 { // two sealed segments and the active one are fetched concurrently
 		<-src.begun
 	}
 	cancel()
@@ -375,7 +375,7 @@ func TestPrepare_Refused(t *testing.T) {
 	}
 	_, err := n.prepare(sent, src)
 	must(t, err)
-	// A manifest from another image does not match, even if it lists the same files.
+	// A manifest that names another gen-N directory does not match, even if it lists the same files.
 	b, err := EncodePrepared(encodeManifest(sent.manifest("gen-000008")))
 	must(t, err)
 	if err := n.receive(sent, b, 1000); !errors.Is(err, ErrNotPrepared) {
@@ -442,7 +442,7 @@ func TestPrepare_Fold(t *testing.T) {
 					t.Error("the state's folder is there")
 				}
 				must(t, n.fs.MkdirAll(stateDir, 0o755))
-				for _, b := range folded.state { // not synced
+				for _, b := range folded.state { // written without a sync
 					f, err := n.fs.Create(n.fs.PathJoin(stateDir, b.name), vfs.WriteCategoryUnspecified)
 					must(t, err)
 					_, err = f.Write(bytes.Clone(b.data))

@@ -18,7 +18,8 @@ func (n *node) prepareAndInstall(m *model) error {
 	return n.installPrepared(m)
 }
 
-// TestCrash_Install covers crashes during startup, which does not touch prepared files.
+// Crashes at each write while a snapshot is fetched and installed. Crashes during the following startup are left to
+// TestCrash_Install, because startup does not touch fetched files.
 func TestCrash_Prepare(t *testing.T) {
 	seed := sample.Seed(t)
 	mem, old := oldNode(t)

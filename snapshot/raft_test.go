@@ -21,7 +21,7 @@ type machine struct {
 	node *node
 
 	mu    sync.Mutex
-	index uint64 // of the last command
+	index uint64 // Raft index of the last command
 }
 
 func (m *machine) Apply(l *raft.Log) any {
@@ -249,7 +249,7 @@ func TestStore_Concurrent(t *testing.T) {
 				}
 				meta, r, err := n.store.Open(metas[0].ID)
 				if err != nil {
-					continue // superseded between the two calls
+					continue // a newer snapshot replaced it between List and Open
 				}
 				b, err := io.ReadAll(r)
 				if want := smallModel(meta.Index - 2).stream("gen-000001"); err != nil || !bytes.Equal(b, want) {

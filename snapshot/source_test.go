@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// sender is a Source that gives the files of a model.
+// sender is a Source that serves the files of a model.
 type sender struct {
 	files   map[string][]byte // by name
 	growing string            // the file that is not sealed
@@ -37,7 +37,8 @@ func newSender(m *model) *sender {
 	return s
 }
 
-// Segment would send a packed file if the segment was asked for as a sealed one.
+// Segment fails unless exactly the sealed segments are requested with a hash. A real node may send a compressed file for such a
+// request.
 func (s *sender) Segment(ctx context.Context, segment Segment, offset int64, attempt int) (io.ReadCloser, error) {
 	if (segment.Hash == "") != (segment.Name == s.growing) {
 		return nil, fmt.Errorf("%s was asked for with the hash %q", segment.Name, segment.Hash)
@@ -75,10 +76,10 @@ type errReader struct{ err error }
 
 func (r errReader) Read([]byte) (int, error) { return 0, r.err }
 
-// offered is the manifest that the sender of a model offers.
+// offered returns the encoded manifest that a leader with this model's files would offer.
 func offered(m *model) []byte { return encodeManifest(m.manifest("gen-000007")) }
 
-// sealed is StoreOptions.Sealed: what the current image has.
+// sealed implements StoreOptions.Sealed: it reports the sealed segments that the node already has.
 func (n *node) sealed() []Segment {
 	names, err := list(n.fs, n.gens.LogDir())
 	if err != nil {

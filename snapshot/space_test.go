@@ -55,7 +55,7 @@ func TestPrepare_InsufficientSpace(t *testing.T) {
 			whole += int64(len(b))
 		}
 	}
-	src.stored = whole / 2 // the sender has packed segments
+	src.stored = whole / 2 // the sender's segments are compressed
 	packed := (needed-state)*src.stored/whole + state
 	setFree(mem, packed-1)
 	_, err = n.prepare(sent, src)

@@ -32,7 +32,7 @@ func TestStore_LocalSnapshot(t *testing.T) {
 	n.checkpoint(t, m)
 	must(t, n.snapshot(m))
 	must(t, n.check(t, "gen-000001", m, false, m))
-	// The active segment grows and is sealed: the snapshot keeps its prefix.
+	// The active segment grows and is sealed. The snapshot still contains only its original prefix.
 	m.active.data = append(m.active.data, noise(5, 900)...)
 	n.fill(t, m)
 	must(t, n.check(t, "gen-000001", m, false, m))
@@ -90,8 +90,8 @@ func mustID(t testing.TB, n *node) string {
 	return metas[0].ID
 }
 
-// An interrupted removal can leave two snapshots on disk. Startup keeps the newer, and an installed snapshot is newer than any of
-// an earlier image.
+// An interrupted removal can leave two snapshots on disk. Startup keeps the newer, and an installed snapshot is newer than any
+// taken before its installation.
 func TestStore_TwoOnDisk(t *testing.T) {
 	order := []*folder{}
 	for _, o := range []struct {
@@ -111,7 +111,7 @@ func TestStore_TwoOnDisk(t *testing.T) {
 	n := newNode(t, fs, first)
 	n.checkpoint(t, first)
 	must(t, n.snapshot(first))
-	_, r, err := n.store.Open(mustID(t, n)) // keeps the first one on disk
+	_, r, err := n.store.Open(mustID(t, n)) // an open reader keeps the first snapshot on disk
 	must(t, err)
 	defer r.Close()
 	n.checkpoint(t, second)
@@ -218,7 +218,7 @@ func TestStore_LocalSnapshotIsIncremental(t *testing.T) {
 		t.Errorf("the first snapshot opened %v, want 4 files", opened)
 	}
 	m.index, opened = 20, nil
-	m.state = slices.Insert(m.state, 2, blob{"000009.sst", noise(3, 77)}) // in the order of names
+	m.state = slices.Insert(m.state, 2, blob{"000009.sst", noise(3, 77)}) // keeps the files sorted by name
 	n.fill(t, m)
 	n.checkpoint(t, m)
 	opened = nil

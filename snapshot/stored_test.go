@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// packedSource is a node that has sealed and packed everything.
+// packedSource is a node whose segments are all sealed and compressed.
 type packedSource struct{}
 
 func (packedSource) Segment(context.Context, string, int64, int64) (io.ReadCloser, error) {

@@ -19,7 +19,7 @@ func TestAged(t *testing.T) {
 		t.Logf("without Postgres, because %v", err)
 		stores = "cairn"
 	}
-	dir, err := os.MkdirTemp("", "bench-peers") // the user of Postgres can't reach t.TempDir
+	dir, err := os.MkdirTemp("", "bench-peers") // the user that runs Postgres cannot access t.TempDir
 	if err != nil {
 		t.Fatal(err)
 	}

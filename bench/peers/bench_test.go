@@ -72,7 +72,7 @@ func TestEvents(t *testing.T) {
 	}
 }
 
-// Uses two stores whose figures are easy to verify.
+// The report is built from made-up results of two stores, chosen so that its figures are easy to verify.
 func TestReport(t *testing.T) {
 	r := newReport(&settings{stores: []*contender{{name: "Peer, fast"}, {name: "Ours"}}})
 	var took measure.Histogram

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// benchmarks returns the page with the output of the benchmarks.
+// benchmarks returns bench/README.md, which contains the benchmark results.
 func benchmarks(t *testing.T) string {
 	t.Helper()
 	text, err := os.ReadFile("../README.md")

@@ -12,7 +12,7 @@ import (
 	"cairn/internal/built"
 )
 
-// Measures every figure on a short log.
+// Runs every measurement of the benchmark on a short event log.
 func TestRun(t *testing.T) {
 	dir := t.TempDir()
 	binary, data := filepath.Join(dir, "cairn-node"), filepath.Join(dir, "data")

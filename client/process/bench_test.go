@@ -13,7 +13,7 @@ import (
 	"cairn/event"
 )
 
-// BenchmarkSteps has 100 processes at once do ten steps each, in the cluster that CAIRN_NODES names:
+// BenchmarkSteps runs 100 concurrent workflows of ten steps each, in the cluster that CAIRN_NODES names:
 //
 //	go test ./client/process -run '^$' -bench Steps -benchtime 1000x
 func BenchmarkSteps(b *testing.B) {

@@ -74,7 +74,7 @@ func after(first func(*diary, *Process), then func(*diary, *Process) error) func
 	return func(d *diary, p *Process) error { first(d, p); return then(d, p) }
 }
 
-// A loop runs for 70 days, is changed, and runs for 60 more.
+// A looping workflow runs for 70 days, a deploy changes its code, and it runs for 60 more days.
 func TestDeploy_Loop(t *testing.T) {
 	const before = "C@0 C@30 C@60 "
 	for _, test := range []struct {
@@ -118,7 +118,7 @@ func TestDeploy_RemovedStep(t *testing.T) {
 	d.want(t, "C@0 Old@0 C@30 Old@30 C@60 Bonus@60 C@90 Bonus@90")
 }
 
-// An operator approves a step that was parked as a probable mistake.
+// After a deploy, a workflow is parked (suspended) at a step that looks like a mistake. An operator can approve the step.
 func TestDeploy_OperatorApprovesStep(t *testing.T) {
 	d := newDiary(t, every(30, "C"))
 	d.deploy(after(func(d *diary, p *Process) { d.do(p, "C") }, every(30, "C")))
@@ -155,7 +155,8 @@ func TestNow(t *testing.T) {
 	}
 }
 
-// If a new version fails before the end of the recorded history, it would leave a charge without its refund.
+// A new workflow version fails before it has replayed all recorded steps. Treating that as an ordinary failure would leave a
+// recorded charge without its refund.
 func TestDeploy_EarlierFailure(t *testing.T) {
 	shop := func(d *diary, p *Process) error {
 		d.do(p, "Charged")
@@ -192,7 +193,7 @@ func TestDeploy_DuringCompensation(t *testing.T) {
 	clienttest.ErrorContains(t, test.Retry(), "has done Refunded to undo a step")
 }
 
-// A wait does not inherit the timeout of a removed wait.
+// If a deploy removes a wait from a workflow, another wait does not inherit its timeout.
 func TestDeploy_RemovedWait(t *testing.T) {
 	for _, invoices := range []bool{false, true} {
 		shop := func(twice bool) func(*diary, *Process) error {
@@ -316,7 +317,7 @@ func TestProcess_Goroutines(t *testing.T) {
 	want(t, test, "Begun Flight")
 }
 
-// An event that a wait has already consumed does not cause another run.
+// The delivery of an event that a wait has already consumed does not replay the workflow function again.
 func TestProcess_ManyEvents(t *testing.T) {
 	runs := 0
 	test := newTest(t, func(p *Process) error {

@@ -214,7 +214,7 @@ func note(text string) func(context.Context, *Step) (string, error) {
 	return func(context.Context, *Step) (string, error) { return text, nil }
 }
 
-// A restart forgets the steps, and keeps the events that no wait has returned.
+// A workflow that restarts itself discards its recorded steps, but keeps the events that no wait has consumed.
 func TestProcess_Restart(t *testing.T) {
 	test := newTest(t, func(p *Process) error {
 		var n int
@@ -290,7 +290,7 @@ func TestDoOnce(t *testing.T) {
 		t.Errorf("booked %d times, told %s", booked, all[3].Data)
 	}
 
-	// In this case the booking does not exist.
+	// This time, the operator finds that the booking does not exist.
 	fails = []error{errors.New("no answer")}
 	test = newTest(t, run)
 	clienttest.ErrorContains(t, test.Append(clienttest.OrderEvent("OrderPlaced")), "nobody knows whether Booked has happened: no answer")
@@ -316,7 +316,7 @@ func TestOnFailure_Fails(t *testing.T) {
 	want(t, test, "Begun Started Refunded Released Ended")
 }
 
-// Two application versions share workflows. Recorded steps are matched by type.
+// Two application versions run the same workflow instances. On replay, recorded steps are matched by their type.
 func TestProcess_ChangedProgram(t *testing.T) {
 	test := newTest(t, func(p *Process) error {
 		_, _ = Do(p, "Reserved", note("old"))
@@ -367,7 +367,7 @@ func TestProcess_ChangedLimit(t *testing.T) {
 	test := newTest(t, unlimited)
 	clienttest.NoError(t, test.Append(clienttest.OrderEvent("OrderPlaced")))
 	test.replace(limited)
-	clienttest.NoError(t, test.Append(clienttest.OrderEvent("OrderCancelled"))) // so that the process wakes
+	clienttest.NoError(t, test.Append(clienttest.OrderEvent("OrderCancelled"))) // triggers a replay of the workflow
 	want(t, test, "Begun Waiting Waiting")
 	clienttest.NoError(t, test.Advance(time.Hour))
 	want(t, test, "Begun Waiting Waiting Waited Ended")
@@ -465,7 +465,7 @@ func TestProcess_Mistakes(t *testing.T) {
 	}
 }
 
-// A replay that diverges from the previous run is detected, wherever that run ended.
+// A replay that takes different steps than the previous run of the same code is detected, wherever that run stopped.
 func TestProcess_DetectsNondeterminism(t *testing.T) {
 	for _, test := range []struct {
 		name string
@@ -501,12 +501,12 @@ func TestProcess_DetectsNondeterminism(t *testing.T) {
 				clienttest.ErrorContains(t, orders.Retry(), test.want)
 			}
 			before = true
-			orders.replace(func(p *Process) error { return nil }) // a deploy may change the path
+			orders.replace(func(p *Process) error { return nil }) // after a deploy, different steps are allowed
 			clienttest.NoError(t, orders.Retry())
 		})
 	}
 
-	// Without its cached path, a worker still detects a different wait.
+	// A worker that has forgotten the steps of the previous run still detects that the workflow waits for another event type.
 	typ := "PaymentReceived"
 	orders := newTest(t, func(p *Process) error { p.Wait(typ); return nil })
 	clienttest.NoError(t, orders.Append(clienttest.OrderEvent("OrderPlaced")))
@@ -515,7 +515,7 @@ func TestProcess_DetectsNondeterminism(t *testing.T) {
 	clienttest.ErrorContains(t, orders.Append(clienttest.OrderEvent("OrderCancelled")), `doesn't come to the wait for ["PaymentReceived"] again`)
 }
 
-// After a restore, steps that the log has lost may have other results.
+// After a restore, steps whose records were lost run again, and may return different results.
 func TestProcess_Restored(t *testing.T) {
 	bank := &bank{}
 	orders := newTest(t, func(p *Process) error {
@@ -551,7 +551,7 @@ func TestPathCache_IsBounded(t *testing.T) {
 	}
 }
 
-// A workflow whose data was erased or deleted is parked.
+// A workflow whose data was erased or deleted cannot be replayed, so it is parked for an operator.
 func TestProcess_ErasedAndDeleted(t *testing.T) {
 	run := func(p *Process) error {
 		_, _ = Do(p, "Asked", note("Ann"))

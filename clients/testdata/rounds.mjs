@@ -1,4 +1,4 @@
-// Runs a round of balancer_test.go for each line of input, which has the number of callers.
+// Runs one round of balancer_test.go for each input line, which gives the number of concurrent callers.
 import { createInterface } from "node:readline";
 import { Cairn } from "../typescript/dist/index.js";
 

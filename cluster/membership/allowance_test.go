@@ -21,7 +21,8 @@ func TestSpareBytes(t *testing.T) {
 	}
 }
 
-// Appends that are in flight during a poll count against the renewed allowance.
+// The leader accepts only as many bytes as the voters reported free at its last poll (the allowance). Appends in flight during a
+// poll count against the new allowance.
 func TestAllowance(t *testing.T) {
 	var a allowance
 	for i, step := range []struct {

@@ -103,8 +103,8 @@ func TestForm_OnceUnderRestarts(t *testing.T) {
 	})
 }
 
-// The first command needs a time stamp, and the stamp needs the other nodes' clocks. The
-// coordinator must have read them before: this test runs no regular polls.
+// The first command's timestamp depends on the other nodes' clocks. The node that bootstraps the cluster must read them itself,
+// because periodic polling is off in this test.
 func TestForm_FirstEventHasTimestamp(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
@@ -162,14 +162,14 @@ func TestForm_TooFew(t *testing.T) {
 	}
 }
 
-// Nodes that only join don't count. If there are more nodes than expected, all agree on which three
-// of four form the cluster.
+// Nodes that are configured only to join do not count towards the expected cluster size. If four nodes expect three, all agree on
+// which three bootstrap the cluster.
 func TestForm_ExactlyAsManyAsExpected(t *testing.T) {
 	for _, test := range []struct {
 		name    string
-		expects []int // what the other nodes expect; -1 = the node has a log
+		expects []int // cluster size that each other node expects; -1 if it already has a log
 		own     int
-		want    string // part of the error; "" = there is a list
+		want    string // part of the error; "" if bootstrapping can proceed
 	}{
 		{"three", []int{3, 3}, 3, ""},
 		{"one of a cluster beside them", []int{3, 3, -1}, 3, "there is a cluster"},
@@ -227,8 +227,7 @@ func TestForm_ElectsImmediately(t *testing.T) {
 	}
 }
 
-// A node that expects only itself, but has a seed, wants to join. It must not form a second
-// cluster.
+// A node that expects a cluster of one but has a seed address must join the seed's cluster, and not bootstrap its own.
 func TestForm_AloneWithSeedJoins(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
@@ -262,7 +261,8 @@ func TestForm_NeverWithState(t *testing.T) {
 	if a.rf.LastIndex() != 0 || b.bootstrap.promised() != nil {
 		t.Error("a has an entry or b a promise")
 	}
-	// The promise phase also rejects a node with Raft state, independently of the probe.
+	// Bootstrapping first probes the nodes and then collects their promises. The second phase also rejects a node with Raft
+	// state.
 	list, err := a.bootstrapList()
 	if err != nil {
 		t.Fatal(err)
@@ -272,7 +272,7 @@ func TestForm_NeverWithState(t *testing.T) {
 	if err := a.deps.Peers.Ask(t.Context(), c.raftAddr, "pledge", bootstrapCall{Promise: p, To: "c"}, &reply); err != nil || reply.OK {
 		t.Errorf("c made a promise: %v %v", reply, err)
 	}
-	// A list with a changed address is a different list.
+	// The nodes must agree on the servers' addresses, not only on their IDs.
 	other := slices.Clone(list)
 	other[2].Addr = "elsewhere"
 	if err := a.probeAll(t.Context(), other); err == nil || !strings.Contains(err.Error(), "b sees other members") {
@@ -288,8 +288,8 @@ func TestForm_NeverWithState(t *testing.T) {
 	}
 }
 
-// A crash between the two writes of BootstrapCluster leaves a node that Raft never bootstraps.
-// Another node must take over as the coordinator, although all nodes are bound to the first one.
+// A crash between the two writes of BootstrapCluster leaves a node that Raft never bootstraps. Another node must take over as the
+// coordinator, although all nodes have promised to bootstrap with the first one.
 func TestForm_TornCoordinator(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
@@ -297,8 +297,7 @@ func TestForm_TornCoordinator(t *testing.T) {
 	if err := half.stable.SetUint64([]byte("CurrentTerm"), 1); err != nil {
 		t.Fatal(err)
 	}
-	// No node answers before all see each other and two of them are bound to the crashed
-	// coordinator.
+	// No node responds until all see each other and two have promised to bootstrap with the crashed coordinator.
 	var nodes []*member
 	var join []string
 	for _, id := range []string{"a", "b", "c"} {
@@ -333,7 +332,7 @@ func TestForm_TornCoordinator(t *testing.T) {
 	})
 }
 
-// A node that is bound to a dead coordinator forms no other cluster.
+// A node that has promised to bootstrap with a coordinator forms no other cluster, even if that coordinator is dead.
 func TestForm_PromisedToDeadCoordinator(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
@@ -362,8 +361,8 @@ func TestForm_PromisedToDeadCoordinator(t *testing.T) {
 	eventually.True(t, "the fourth is taken in", func() bool { return zero.role("0") == "nonvoter" })
 }
 
-// A node agreed to an attempt and was away while others formed a cluster with another log. It is
-// free again when most members of that attempt belong to the other cluster.
+// A node promised to take part in a bootstrap attempt, and was down while others formed a different cluster. Its promise lapses
+// once a majority of that attempt's members belong to the other cluster.
 func TestForm_PromisedToAbandonedAttempt(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()

@@ -78,7 +78,7 @@ func TestAwaitChange_ConfirmedTooEarly(t *testing.T) {
 					t.Error(err)
 				}
 			}
-			time.Sleep(time.Minute) // their last messages time out
+			time.Sleep(time.Minute) // lets pending Raft messages time out
 		}()
 		first := []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b"}, {ID: "dead", Address: "dead"}}
 		if err := nodes[0].BootstrapCluster(raft.Configuration{Servers: first}).Error(); err != nil {

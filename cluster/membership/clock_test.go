@@ -44,8 +44,8 @@ func TestClock_Stamp(t *testing.T) {
 		name   string
 		voters []string
 		off    map[string]int64 // difference of the others' clocks to ours; other nodes don't answer
-		want   int64            // stamp minus our clock
-		none   bool             // the stamp is 0
+		want   int64            // expected timestamp, relative to the local clock
+		none   bool             // no timestamp is expected
 	}{
 		{"alone", []string{"a"}, nil, 0, false},
 		{"all agree", []string{"a", "b", "c"}, map[string]int64{"b": 0, "c": 0}, 0, false},
@@ -91,13 +91,14 @@ func answersAt(now time.Time, off map[string]int64) map[string]answer {
 	return answers
 }
 
-// While the newest event's time is ahead of all clocks, log time advances at half speed, across leader changes.
+// If the newest event's timestamp is ahead of all clocks, new timestamps advance at half speed so that the clocks catch up. This
+// continues across leader changes.
 func TestClock_LogAhead(t *testing.T) {
 	base := &wallAndMono{start: time.Now()}
 	c := newClock(base.now)
 	c.update([]string{"a"}, "a", nil)
 	year := base.now().AddDate(1, 0, 0).UnixNano()
-	last, want := year, year+1 // it is not known yet when that event was appended
+	last, want := year, year+1 // the first timestamp adds only 1 ns, because the elapsed time is unknown
 	for range 3 {
 		got := c.stamp(last)
 		if got != want {
@@ -132,7 +133,8 @@ func TestClock_HalfTheRoundTrip(t *testing.T) {
 	}
 }
 
-// The bound moves forward with the monotonic time, even if our own wall clock is changed.
+// Timestamps are capped by the peers' clocks. Between polls, the cap advances with monotonic time, even if the local wall clock
+// is stepped.
 func TestClock_AdvancesBetweenPolls(t *testing.T) {
 	base := &wallAndMono{start: time.Now()}
 	c := newClock(base.now)
@@ -143,8 +145,8 @@ func TestClock_AdvancesBetweenPolls(t *testing.T) {
 	if got := c.stamp(0) - first; got != 10*second {
 		t.Errorf("stamp went on by %v in 10s", time.Duration(got))
 	}
-	// No node answers for a long time. Samples older than a minute don't count any more, and the
-	// last bound stays.
+	// No peer responds for a long time. Clock samples older than a minute are discarded, but the last cap on timestamps still
+	// applies.
 	base.mono += 2 * time.Minute
 	c.update(voters, "a", nil)
 	if got := c.stamp(0) - first; got != 130*second {
@@ -168,7 +170,7 @@ func TestClock_TooFarAhead(t *testing.T) {
 		off  int64
 		want bool
 	}{
-		{-2 * second, false}, {-2 * second, false}, {0, false}, // not in a row
+		{-2 * second, false}, {-2 * second, false}, {0, false}, // a good sample interrupts the series of bad ones
 		{-2 * second, false}, {-2 * second, false}, {-2 * second, true},
 		{-2 * second, false}, {-2 * second, false}, {-2 * second, true}, // the count starts again
 		{-second, false}, {-second, false}, {-second, false}, {-second, false}, // just within the limit
@@ -196,7 +198,7 @@ func TestClock_HandsOver(t *testing.T) {
 	}
 }
 
-// A node whose clock is also wrong would be no better leader.
+// A leader with a wrong clock transfers leadership only to a node whose clock is correct.
 func TestClock_HandsOverToCorrectClock(t *testing.T) {
 	m := bareMembership(t, &memberSM{}, &Config{NodeID: "a"})
 	var not []string

@@ -23,7 +23,7 @@ func TestClusterVersion_Next(t *testing.T) {
 		from  uint32
 		forms map[string][2]uint32 // oldest and newest version that each node ever seen knows
 		dead  string
-		news  map[string]upgradeReport // of the nodes that answer
+		news  map[string]upgradeReport // reports of the nodes that respond
 		want  rise
 	}{
 		{"no log yet", 0, nil, "", nil, rise{}},

@@ -9,8 +9,8 @@ import (
 	"cairn/internal/eventually"
 )
 
-// Peers reject the handshake of a node that uses a copy of a running node's data directory, even if it knows the previous run ID
-// and has not appeared in gossip. The reply contains the original's address.
+// Peers reject the handshake of a node that uses a copy of a running node's data directory, even if it knows the ID of the
+// directory's previous start and has not appeared in gossip. The reply contains the original's address.
 func TestCopies_HandshakeRejected(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()

@@ -9,7 +9,7 @@ import (
 func TestEstablished(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		list  string // as in TestPlan: capitals vote
+		list  string // one letter per server; capital letters are voters
 		size  int
 		alive string // the servers that respond
 		aware string // the servers whose configuration lists x as a voter

@@ -49,7 +49,7 @@ func TestGossip_Addresses(t *testing.T) {
 	m := bareMembership(t, &memberSM{}, &Config{NodeID: "a"})
 	for _, test := range []struct {
 		addr string
-		want string // "" = an error
+		want string // "" if an error is expected
 	}{
 		{"127.0.0.1:7012", "127.0.0.1:7012"},
 		{"[::1]:0", "[::1]:0"},
@@ -59,7 +59,7 @@ func TestGossip_Addresses(t *testing.T) {
 	} {
 		got, err := m.lookup(t.Context(), test.addr, netip.IPv4Unspecified())
 		if got.Addr() == netip.IPv6Loopback() && test.addr == "localhost:7" {
-			continue // either is fine
+			continue // localhost may resolve to either IP version
 		}
 		if (err != nil) != (test.want == "") || err == nil && got.String() != test.want {
 			t.Errorf("%s is %s, %v, want %q", test.addr, got, err, test.want)
@@ -74,7 +74,7 @@ func TestGossip_CannotStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	n := startMember(t, newSwitchboard(), memberOptions{id: "a"}) // this test uses its Raft
+	n := startMember(t, newSwitchboard(), memberOptions{id: "a"}) // only this node's Raft instance is used
 	for _, gossip := range []wire.Endpoint{
 		{Bind: taken.Addr().String()}, {Bind: "nonsense"}, {Bind: "[::]:0"}, {Bind: "127.0.0.1:0", Advertise: "nowhere.invalid:1"},
 	} {
@@ -233,7 +233,7 @@ func TestRoster_Ignores(t *testing.T) {
 	if changes == 0 {
 		t.Error("nobody was told")
 	}
-	// If a node turns out to belong to another log, it is forgotten completely.
+	// A node that turns out to belong to another cluster (another log ID) is removed from the roster.
 	moved := profile{ID: "c", Raft: "rc", LogID: "theirs"}
 	r.seen("c#1", "gc", moved.encode())
 	if _, ok := r.get("c"); ok {
@@ -255,12 +255,12 @@ func TestRoster_DuplicateIDs(t *testing.T) {
 	if now() != "r2" || len(r.duplicates()["b"]) != 2 {
 		t.Errorf("%s counts, rivals %v", now(), r.duplicates())
 	}
-	rivals := r.duplicates()["b"] // the rivals' gossip names
+	rivals := r.duplicates()["b"] // gossip names of the nodes with this ID
 	r.choose(rivals[0])
 	if now() != "r1" {
 		t.Errorf("%s counts after the choice", now())
 	}
-	// The node that was not chosen does not come back by itself.
+	// When the chosen node leaves, the other node with its ID does not automatically replace it.
 	r.gone("b#1")
 	if i, _ := r.get("b"); i.alive || i.Raft != "r1" || len(r.duplicates()["b"]) != 1 {
 		t.Errorf("%+v counts after the winner is gone, rivals %v", i, r.duplicates())

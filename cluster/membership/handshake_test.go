@@ -12,7 +12,7 @@ import (
 	"cairn/internal/nodeid"
 )
 
-// diskMemory knows some run IDs.
+// diskMemory is a Memory with a fixed list of run IDs. A run ID identifies one start of the node.
 type diskMemory struct {
 	forgetful
 	runs    []string
@@ -33,8 +33,8 @@ func (d *diskMemory) Renew(server string) error {
 	return nil
 }
 
-// If a disk lacks a run ID that other nodes know, it was rolled back. The node becomes another
-// server, which has no vote.
+// Each start of a node stores a new run ID. If peers know one that the disk lacks, the disk was rolled back, and the node takes a
+// new Raft identity without a vote.
 func TestHandshake_DetectsRollback(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
@@ -76,8 +76,8 @@ func TestHandshake_DetectsRollback(t *testing.T) {
 	}
 }
 
-// After one handshake both servers give each other their votes. The first election of a new cluster
-// would otherwise fail: nodes without a configuration begin no handshakes.
+// One handshake allows both servers to vote for each other. Otherwise the first election of a new cluster would fail, because
+// nodes without a Raft configuration start no handshakes.
 func TestHandshake_BothMayVote(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
@@ -90,7 +90,8 @@ func TestHandshake_BothMayVote(t *testing.T) {
 	}
 }
 
-// A run ID is replaced only by that of a later run on the same disk.
+// A node remembers the ID of each peer's latest start (run ID) to detect disk rollbacks. It replaces that ID only if the peer
+// proves that its disk still has it.
 func TestHandshake_KeepsEvidenceOfRollback(t *testing.T) {
 	t.Parallel()
 	n := startMember(t, newSwitchboard(), memberOptions{id: "a", expect: 1})
@@ -112,8 +113,8 @@ func TestHandshake_KeepsEvidenceOfRollback(t *testing.T) {
 	}
 	hear("5-a", "", 40, nodeid.Meeting{Run: "5-a", Reached: 40})
 	hear("5-a", "5-a", 30, nodeid.Meeting{Run: "5-a", Reached: 40}) // an answer that arrives too late
-	hear("4-b", "", 50, nodeid.Meeting{Run: "5-a", Reached: 40})    // rolled back, but does not know it yet
-	hear("6-c", "", 41, nodeid.Meeting{Run: "5-a", Reached: 40})    // may be rolled back or not
+	hear("4-b", "", 50, nodeid.Meeting{Run: "5-a", Reached: 40})    // an older run: b was rolled back without noticing
+	hear("6-c", "", 41, nodeid.Meeting{Run: "5-a", Reached: 40})    // a newer run, but without proof that b knows 5-a
 	hear("6-c", "5-a", 41, nodeid.Meeting{Run: "6-c", Reached: 41})
 }
 
@@ -135,7 +136,7 @@ func TestHandshake_CopiedDirectory(t *testing.T) {
 	}
 }
 
-// A node without a log joins the first log whose node connects to it, and never another one.
+// An empty node adopts the log ID of the first cluster that connects to it, and never joins another cluster.
 func TestBind_IsPermanent(t *testing.T) {
 	t.Parallel()
 	n := startMember(t, newSwitchboard(), memberOptions{id: "a", expect: 3})
@@ -156,7 +157,7 @@ func TestBind_IsPermanent(t *testing.T) {
 		t.Error("a promise does not bind to its log")
 	}
 	stray := startMember(t, newSwitchboard(), memberOptions{id: "d", expect: 3})
-	for _, log := range []string{"right", "wrong"} { // gossip knows one node of each log
+	for _, log := range []string{"right", "wrong"} { // gossip reports one node of each cluster
 		stray.roster.seen(log+"#", log+":1", (&profile{ID: log, Raft: log, LogID: log}).encode())
 	}
 	stray.mu.Lock()
@@ -185,7 +186,7 @@ func lateJoiner(t *testing.T) (n *member, tried func()) {
 	return n, tried
 }
 
-// A node does not bind to the log of an incoming connection until it has tried its -join addresses.
+// An empty node does not adopt the cluster of an incoming connection until it has tried its -join addresses.
 func TestBind_BeforeJoinIsTried(t *testing.T) {
 	t.Parallel()
 	n, tried := lateJoiner(t)
@@ -248,7 +249,8 @@ func TestHandshake_OtherServerAtAddress(t *testing.T) {
 	}
 }
 
-// An incoming handshake also counts once the peer knows this run, because only one of the two servers repeats handshakes.
+// A handshake that the peer started also counts, once the peer knows the ID of this node's current start. Only one of the two
+// servers repeats handshakes.
 func TestHandshake_StartedByPeer(t *testing.T) {
 	t.Parallel()
 	n := startMember(t, newSwitchboard(), memberOptions{id: "a", expect: 1, tune: func(tune *tuning) { tune.handshakeTick = time.Hour }})

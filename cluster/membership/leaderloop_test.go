@@ -153,9 +153,8 @@ func TestReconcile_Resize(t *testing.T) {
 	}
 }
 
-// When a node comes back at another address, the leader changes its address in Raft's list. Gossip
-// still believes that the node's last run is alive. With an hour between probes it would believe so
-// for the whole test.
+// When a node restarts at another address, the leader updates the Raft configuration, even though gossip still reports the old
+// process as alive. Probes are an hour apart, so gossip never corrects that during the test.
 func TestReconcile_RestartElsewhere(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
@@ -186,8 +185,7 @@ func TestReconcile_RestartElsewhere(t *testing.T) {
 			t.Errorf("%s does not know the last run any more: the test shows nothing", n.id)
 		}
 	}
-	// When the new run is gone too, the old one must not get its place back: only gossip believes
-	// that it is alive.
+	// When the new process stops too, the roster must not fall back to the old one, which gossip wrongly reports as alive.
 	back.stop(t, true)
 	for _, n := range rest {
 		eventually.True(t, n.id+" sees it gone", func() bool { i, _ := n.roster.get(back.id); return !i.alive })
@@ -198,7 +196,7 @@ func TestReconcile_RestartElsewhere(t *testing.T) {
 	}
 }
 
-// If two live nodes have one id, the one on Raft's list keeps it.
+// If two live nodes have the same ID, the one in the Raft configuration keeps it.
 func TestReconcile_TwoNodesOneID(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
@@ -226,7 +224,7 @@ func TestReconcile_TwoNodesOneID(t *testing.T) {
 			t.Errorf("%s said so %d times", n.id, got)
 		}
 	}
-	// A node that saw the copy first uses Raft's list to correct itself.
+	// A node that saw the duplicate first corrects its roster from the Raft configuration.
 	last := nodes[2]
 	for _, i := range last.roster.duplicates()["b"] {
 		if i.Raft == "copy" {
@@ -239,8 +237,7 @@ func TestReconcile_TwoNodesOneID(t *testing.T) {
 	}
 }
 
-// A node that lost its disk is another server at the same address. It soon replaces the old server
-// as a voter.
+// A node that lost its disk returns at the same address with a new Raft server ID, which soon replaces the old one as a voter.
 func TestReconcile_LostDisk(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
@@ -255,7 +252,7 @@ func TestReconcile_LostDisk(t *testing.T) {
 	})
 }
 
-// A change is refused if another leader has changed the list since it was planned.
+// A membership change is rejected if another leader has changed the Raft configuration since it was planned.
 func TestReconcile_StaleChange(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()

@@ -90,7 +90,6 @@ func (s *switchboard) mute(addr string, silent bool) {
 	s.silent[addr] = silent
 }
 
-// Call implements the method of Network.
 func (s *switchboard) Call(ctx context.Context, addr, name string, body []byte) ([]byte, error) {
 	s.mu.Lock()
 	server, silent := s.servers[addr], s.silent[addr]
@@ -116,7 +115,7 @@ func (s *switchboard) Transport() wire.Transport { return nil }
 func (s *switchboard) Serve(wire.Service)        {}
 func (s *switchboard) Close() error              { return nil }
 
-// memberSM keeps the log's id, the cluster version, the size and the removed nodes.
+// memberSM is a state machine that stores only the log ID, cluster version, cluster size and removed nodes.
 type memberSM struct {
 	mu       sync.Mutex
 	logID    string
@@ -229,7 +228,7 @@ func (s *memberSM) setLogID(id string) {
 	s.logID = id
 }
 
-// Ancestors returns a fixed ancestor, so that tests can check where it is reported.
+// Ancestors pretends that the log was restored from a fixed earlier log, so that tests can check where that is reported.
 func (s *memberSM) Ancestors() []event.Ancestor {
 	return []event.Ancestor{{Log: "before", Position: 7}}
 }
@@ -301,7 +300,7 @@ type member struct {
 	lines        *memberLines
 	fatals       chan error
 	expelled     sync.Once
-	elections    atomic.Int32               // that the membership has called
+	elections    atomic.Int32               // number of elections that the membership has triggered
 	room         atomic.Pointer[space.Room] // free space on its disk; nil = unlimited
 
 	mu     sync.Mutex
@@ -312,11 +311,11 @@ type member struct {
 // memberOptions are the settings that differ between the nodes of a test.
 type memberOptions struct {
 	id       string
-	raftAddr string // "" = id
+	raftAddr string // defaults to id
 	expect   int
 	join     []string
-	disk     *disk  // nil = an empty one
-	memory   Memory // nil = none
+	disk     *disk  // nil for an empty disk
+	memory   Memory // optional persistent state
 	secret   string
 	read     func() ([]byte, error) // Config.ReadSecret
 	gossip   string                 // "" = a free port of 127.0.0.1
@@ -326,8 +325,8 @@ type memberOptions struct {
 	upgrade  time.Duration          // Config.UpgradeAfter
 	born     uint32                 // cluster version of a log that this node creates; 0 = the newest
 	tune     func(*tuning)
-	names    *names            // nil = the system's
-	change   func(*Membership) // before it starts; nil = nothing
+	names    *names            // DNS resolver; nil for the system's
+	change   func(*Membership) // optional; called before the node starts
 }
 
 // names resolves the host names of a test.
@@ -598,14 +597,14 @@ func awaitSilence(t *testing.T, nodes []*member, id string) {
 	}
 }
 
-// formed reports whether this node wrote the first list of servers in this run.
+// formed reports whether this node has bootstrapped the cluster since it started.
 func (n *member) formed() bool {
 	n.bootstrap.mu.Lock()
 	defer n.bootstrap.mu.Unlock()
 	return n.bootstrap.done
 }
 
-// role returns a node's role in Raft's list as n knows it, "" if it is not on the list.
+// role returns a node's role in n's Raft configuration, or "" if it is not a member.
 func (n *member) role(id string) string {
 	s, ok := FindServer(Servers(n.rf), id)
 	if !ok {

@@ -23,7 +23,7 @@ func (f *forgetful) LogID() string {
 	return f.logID
 }
 
-// SetLogID refuses a second log.
+// SetLogID fails if another log ID is already set.
 func (f *forgetful) SetLogID(id string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -43,7 +43,7 @@ func (f *forgetful) ForgetLogID() error {
 
 func (f *forgetful) Former() (logID, file string) { return "", "" }
 
-// Knows reports every run ID as known.
+// Knows claims to know every earlier start of the node, so that it never appears rolled back.
 func (f *forgetful) Knows(string) bool { return true }
 
 func (f *forgetful) Met(server string) nodeid.Meeting {
@@ -75,5 +75,5 @@ func (f *forgetful) SetUpgrade(b []byte) error {
 	return nil
 }
 
-// Renew fails: there is no next start.
+// Renew always fails, because there is no disk on which to store a new server ID.
 func (f *forgetful) Renew(string) error { return errors.New("the node has no disk") }

@@ -38,7 +38,7 @@ func TestPlan(t *testing.T) {
 		lags        string                   // non-voters that have not caught up
 		ghosts      string                   // dead servers that gossip still reports as alive
 		moved       map[string]string        // servers that are alive at another address
-		joins       map[string]string        // servers that are not on the list, with their addresses
+		joins       map[string]string        // addresses of servers that are not yet in the Raft configuration
 		gone        string                   // recorded as removed in the log
 		standbys    string
 		failed      []change
@@ -297,7 +297,7 @@ func TestPlan_Model(t *testing.T) {
 		}
 		all := voters(w.o.list)
 		if slices.ContainsFunc(all, func(id string) bool { return w.gone[id] }) {
-			return // the others still need its vote
+			return // the quorum still needs a removed server's vote
 		}
 		nodes := slices.DeleteFunc(w.live(w.known()), func(id string) bool { return w.gone[id] })
 		want := min(len(nodes), w.o.wantedVoters())

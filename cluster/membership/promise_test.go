@@ -136,7 +136,7 @@ type world struct {
 	stores   map[string]*memoryPromise
 	state    map[string]bool     // has Raft state
 	attempts map[string]*attempt // attempts of the coordinators, by node
-	written  map[string]*promise // by coordinator
+	written  map[string]*promise // bootstrap configurations that were written, by coordinator
 	late     map[string][]func() // answers in flight, by receiver
 }
 
@@ -145,8 +145,8 @@ type attempt struct {
 	oks map[string]bool // nodes that have promised, as far as the coordinator knows
 }
 
-// If two lists share a member, at most one of them can ever have a majority of its servers. This
-// holds for all views, network errors and restarts.
+// If two bootstrap configurations share a member, at most one of them can ever reach a quorum, whatever the nodes' views, network
+// errors and restarts.
 func TestPromise_ListsNeverCompete(t *testing.T) {
 	t.Parallel()
 	rng := memberSeed(t)
@@ -182,8 +182,8 @@ func TestPromise_ListsNeverCompete(t *testing.T) {
 	}
 }
 
-// compete reports whether two lists could both get a majority. A server that is bound to neither
-// can join either.
+// compete reports whether two bootstrap configurations could both reach a quorum. A server that has promised neither can join
+// either.
 func (w *world) compete(p, q *promise) bool {
 	needs := func(one, other *promise) (missing int, undecided int) {
 		missing = len(one.Servers)/2 + 1
@@ -232,11 +232,11 @@ func (w *world) step(nonce string) {
 			arrive()
 		}
 		w.late[id] = nil
-	case 12, 13, 14: // the coordinator does not answer, and the nodes bound to it agree on another list
+	case 12, 13, 14: // the coordinator is silent, so the nodes that promised it agree on another configuration
 		w.overcome(id, nonce)
 	case 11: // a restart: the node loses what is not on disk, and the answers in flight
 		w.formers[id] = &bootstrapState{store: w.stores[id]}
-		_ = w.formers[id].load() // from memory
+		_ = w.formers[id].load() // the in-memory store cannot fail
 		delete(w.attempts, id)
 		delete(w.late, id)
 	}
@@ -257,7 +257,7 @@ func (w *world) begin(id, nonce string) {
 	}
 }
 
-// overcome does the same as Membership.overcome.
+// overcome models Membership.overcome: the nodes that promised a silent coordinator try to bootstrap without it.
 func (w *world) overcome(id, nonce string) {
 	bound := w.formers[id].promised()
 	if bound == nil || w.state[id] {

@@ -19,7 +19,7 @@ func without(nodes []*member, gone *member) []*member {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n *member) bool { return n == gone })
 }
 
-// offList reports whether a node is on no node's list.
+// offList reports whether a node is absent from every node's Raft configuration.
 func offList(nodes []*member, id string) bool {
 	return !slices.ContainsFunc(nodes, func(n *member) bool { return n.role(id) != "" || !n.state.Removed(id) })
 }
@@ -158,8 +158,8 @@ func TestRemove_Refused(t *testing.T) {
 	}
 }
 
-// If one server of a node is dead and another one is alive, the node's id refers to the dead one.
-// If both are alive, the id is ambiguous.
+// A node can have two Raft server IDs, for example after a disk replacement. Removing it by node ID removes the dead server, and
+// is ambiguous if both are alive.
 func TestRemove_TheDeadServerOfANode(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()
@@ -220,8 +220,8 @@ func TestRemove_CompletedByNextLeader(t *testing.T) {
 	eventually.True(t, "it is taken off the list", func() bool { return offList(rest, victim.id) })
 }
 
-// If a leader gets the request and does not answer, the removal may have been decided. If the
-// request can't be sent, it was not.
+// If the leader receives a removal request and does not respond, the outcome is unknown. If the request cannot be sent, the node
+// was certainly not removed.
 func TestRemove_NoAnswer(t *testing.T) {
 	t.Parallel()
 	board := newSwitchboard()

@@ -12,8 +12,8 @@ import (
 	"cairn/internal/eventually"
 )
 
-// A new log has the newest cluster version that all founders know. It records their number if that
-// is not the usual one.
+// A new cluster starts at the newest cluster version that all bootstrapping nodes support. Its log records the number of those
+// nodes unless it is the default.
 func TestSize_Founding(t *testing.T) {
 	const newest = newestClusterVersion
 	for _, test := range []struct {
@@ -44,7 +44,7 @@ func TestSize_Founding(t *testing.T) {
 				t.Fatal(err)
 			}
 			m.deps.Raft = func() *Raft { return r }
-			m.bootstrap.promise = &promise{LogID: "promised"} // to which the node is not bound yet
+			m.bootstrap.promise = &promise{LogID: "promised"} // the node has promised this log ID but not yet stored it
 			if log, version, size := m.Founding(); log != "promised" || version != test.version || size != test.size {
 				t.Errorf("log %q, version %d, size %d, want %d, %d", log, version, size, test.version, test.size)
 			}

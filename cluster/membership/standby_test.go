@@ -52,7 +52,7 @@ func TestStandby_NeverVotes(t *testing.T) {
 	eventually.True(t, "it votes as an ordinary node", func() bool { return oneCluster(nodes) })
 }
 
-// Leaders of the first release make every node a voter.
+// A standby (permanent non-voter) refuses to run at a cluster version of the first release, whose leaders would promote it.
 func TestStandby_FirstRelease(t *testing.T) {
 	cfg := withoutDisk(&Config{NodeID: "a", Standby: true})
 	if _, err := New(cfg, Deps{Log: &memberSM{version: standbyVersion - 1}}); err == nil {

@@ -74,7 +74,7 @@ func TestStatus_Cluster(t *testing.T) {
 	}
 }
 
-// How much of Raft's log is kept depends on the slowest follower among those heard of recently.
+// Slowest, which determines how much of the Raft log is kept, considers only followers that have responded recently.
 func TestMembership_Slowest(t *testing.T) {
 	t.Parallel()
 	nodes := formThree(t, newSwitchboard())
@@ -91,7 +91,7 @@ func TestMembership_Slowest(t *testing.T) {
 		ago  time.Duration // time since the slower follower was last heard
 		want uint64
 	}{{0, 6}, {2 * slowAge, 10}} {
-		// The leader's own polls may come in between.
+		// Retry, because the leader's own polls may overwrite the injected reports.
 		eventually.True(t, "the slowest to be known", func() bool {
 			hear(5, c.ago, others[0])
 			hear(9, 0, others[1])
@@ -122,8 +122,7 @@ func TestStatus_BeforeTheCluster(t *testing.T) {
 	})
 }
 
-// A program outside the cluster that asks a node for its status learns which earlier logs this log
-// continues.
+// The status that a node gives to a non-member lists the logs from which its log was restored or recovered.
 func TestStatus_Ancestors(t *testing.T) {
 	t.Parallel()
 	a := startMember(t, newSwitchboard(), memberOptions{id: "a", expect: 1})

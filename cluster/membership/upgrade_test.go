@@ -87,8 +87,8 @@ func startedRaft(t *testing.T, term uint64) *Raft {
 	return durable(r)
 }
 
-// The cluster version advances on request or after a delay, unless it is held. Any node accepts the request, and a hold survives
-// leader changes.
+// The cluster version advances on request or after a delay, unless an operator has put the upgrade on hold. Any node accepts the
+// request, and a hold survives leader changes.
 func TestUpgrade_HeldAndDone(t *testing.T) {
 	t.Parallel()
 	const after = time.Second
@@ -133,7 +133,7 @@ func TestUpgrade_HeldAndDone(t *testing.T) {
 	}
 	leader := awaitLeader(t, nodes)
 	eventually.True(t, "the leader to hear from all nodes", func() bool { return len(leader.nextRise(leader.pollAll(t.Context())).lacks) == 0 })
-	busy := without(nodes, leader)[0] // it does not answer in time, and is asked again
+	busy := without(nodes, leader)[0] // this node responds too late, so the leader asks again
 	waitsForBusy(t, board, busy, func() error { return leader.Upgrade(t.Context(), false) })
 	eventually.True(t, "all are at the newest", func() bool {
 		for _, n := range nodes {

@@ -19,7 +19,7 @@ func TestLogCache_Model(t *testing.T) {
 		store := clustertest.NewLog()
 		c := NewCache(store, limit)
 		model := map[uint64][]byte{}
-		first, last := uint64(0), uint64(0) // entries of the model; 0 = empty
+		first, last := uint64(0), uint64(0) // index range of the model's entries; zero if empty
 		next := uint64(1)
 		remove := func(from, to uint64) {
 			if err := c.DeleteRange(from, to); err != nil {
@@ -100,7 +100,7 @@ func TestLogCache_Model(t *testing.T) {
 	})
 }
 
-// The newest entries come from memory.
+// The newest entries are served from the cache, without reading the store.
 func TestLogCache_ServesTheNewest(t *testing.T) {
 	store := clustertest.NewLog()
 	c := NewCache(store, 1000)
@@ -109,7 +109,7 @@ func TestLogCache_ServesTheNewest(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := store.InmemStore.DeleteRange(1, 20); err != nil { // the cache does not notice this
+	if err := store.InmemStore.DeleteRange(1, 20); err != nil { // bypasses the cache
 		t.Fatal(err)
 	}
 	for i := uint64(1); i <= 20; i++ {

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A log accepts entries only if the entries before them are the same as the leader's, even where
-// Raft can't see a difference.
+// Each entry's checksum covers its predecessors, so a log rejects entries if its history differs from the leader's, even where
+// indexes and terms match.
 func TestLogStore_ChainedChecksums(t *testing.T) {
 	open := func(chained bool) (*Log, *endings) {
 		s, f := newTestLogStore(&faultyStore{InmemStore: raft.NewInmemStore()})

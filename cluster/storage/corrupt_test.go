@@ -100,7 +100,8 @@ func optionsIn(t *testing.T, dir string) Options {
 	return o
 }
 
-// bbolt would open the previous transaction, which has term 6 or lists entry 1.
+// With a corrupt meta page, bbolt would silently fall back to its previous transaction, which has an outdated term (6) or an
+// outdated first entry (1).
 func TestOpen_FlippedBitInMetaPage(t *testing.T) {
 	o := optionsIn(t, t.TempDir())
 	s, err := Open(o)

@@ -70,7 +70,7 @@ func (f *fullFile) WriteAt(b []byte, off int64) (int, error) {
 	return int(fits), &os.PathError{Op: "write", Path: f.Name(), Err: f.disk.err}
 }
 
-// fullLog is Raft's log on such a disk.
+// fullLog is a Raft log on a fullFS.
 func fullLog(t *testing.T, disk *fullFS, dir string, meta *memMeta, r *diskSpace) (*Log, *endings) {
 	t.Helper()
 	wal, err := OpenWAL(dir, patientFS{disk, r}, patientMeta{meta, r}, 4096, slog.New(slog.DiscardHandler))

@@ -264,7 +264,7 @@ func TestLogSizes(t *testing.T) {
 	}
 }
 
-// A quarter of the limit is always kept. More is kept if a follower lacks it, but never more than
+// Compaction always keeps a quarter of the size limit for trailing Raft entries. It keeps more if a follower needs them, up to
 // the limit.
 func TestLogSizes_KeepsWhatAFollowerNeeds(t *testing.T) {
 	for _, c := range []struct {

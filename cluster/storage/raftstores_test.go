@@ -15,7 +15,7 @@ import (
 func TestRaftLogs_DeleteRange(t *testing.T) {
 	for name, c := range map[string]struct {
 		term        uint64 // term of the snapshot, which ends with entry 15
-		servers     uint64 // index of the entry that changes the servers
+		servers     uint64 // index of the configuration change
 		from, to    uint64 // range that is removed
 		first, last uint64 // entries that are left
 	}{
@@ -75,7 +75,7 @@ func TestRaftLogs_EndOfTheSnapshot(t *testing.T) {
 	}
 }
 
-// At its start Raft sees one snapshot that ends with what was applied. Later it sees the real
+// The first List, which Raft calls at startup, reports a synthetic snapshot at the applied index. Later calls report the real
 // snapshots.
 func TestRaftSnapshots_FirstList(t *testing.T) {
 	snaps := &RaftSnapshots{SnapshotStore: raft.NewInmemSnapshotStore()}
@@ -158,8 +158,8 @@ func TestRaftSnapshots_AbortOnShutdown(t *testing.T) {
 	}
 }
 
-// After an install, Raft empties the log from the first entry that it had seen. Entries that were
-// compacted meanwhile are no sign of another history.
+// After installing a snapshot, Raft deletes its log from the first index that it last saw. If entries were compacted meanwhile,
+// that must not be mistaken for truncating applied entries.
 func TestRaftLogs_DroppedWhileInstalling(t *testing.T) {
 	store, e := clustertest.NewLog(), &endings{}
 	snaps := raft.NewInmemSnapshotStore()

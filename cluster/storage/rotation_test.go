@@ -28,7 +28,7 @@ func store(t *testing.T, wal *WAL, from, to uint64) {
 	}
 }
 
-// A file that is far from full is removed with its entries once there is a newer file.
+// After a forced rotation, even a nearly empty WAL file is deleted when its entries are compacted.
 func TestWAL_Rotate(t *testing.T) {
 	dir, meta := t.TempDir(), &memMeta{}
 	wal := openWithRotate(t, dir, meta)

@@ -20,7 +20,7 @@ import (
 type diskState struct {
 	term     uint64
 	first    uint64   // index of the first entry
-	terms    []uint64 // of the entries
+	terms    []uint64 // Raft term of each entry
 	snapshot uint64   // index of the snapshot; 0 = none
 	snapTerm uint64
 	durable  uint64
@@ -94,7 +94,7 @@ func TestPrepare(t *testing.T) {
 		refuse   string // part of the error; "" = the node may start
 		restored bool
 		emptied  bool
-		applied  uint64 // index up to which Raft need not pass on entries
+		applied  uint64 // index up to which entries count as already applied
 	}{
 		{name: "fresh", disk: diskState{}},
 		{name: "log only", disk: diskState{term: 2, first: 1, terms: ok}},
@@ -161,7 +161,7 @@ func TestPrepare(t *testing.T) {
 	}
 }
 
-// Raft gets the list of servers as of the last entry that the state machine has applied.
+// At startup, Raft gets the configuration as of the last entry that the state machine has applied.
 func TestPrepare_AppliedServers(t *testing.T) {
 	s, m, snaps := diskState{term: 1, durable: 5, tail: 7}.build(t)
 	servers := func(index uint64) raft.Configuration {
@@ -246,7 +246,7 @@ func (m *diskMachine) Restore(source io.ReadCloser) error {
 	return err
 }
 
-// What was applied before a start is kept, even if it has not been applied again yet.
+// Entries that were applied before a restart are protected from truncation, even before they have been replayed.
 func TestPrepare_KeepsWhatWasApplied(t *testing.T) {
 	s, m, snaps := diskState{term: 1, first: 1, terms: terms(1, 10, 1), durable: 5, tail: 7}.build(t)
 	fatal := &endings{}

@@ -140,7 +140,7 @@ func (n *testNode) onDefine(intercept func(w http.ResponseWriter, count int32) b
 	})
 }
 
-// Whichever step fails, a second run produces the same log as an uninterrupted release.
+// Whichever step of 'cairn apply' fails, a second run produces the same log as an uninterrupted one.
 func TestApply_Resumes(t *testing.T) {
 	t.Parallel()
 	dir, want := shopFolder(t), ""

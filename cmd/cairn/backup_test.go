@@ -24,14 +24,14 @@ import (
 	eventlog "cairn/log"
 )
 
-// endPosition is where the log of nodeData ends.
+// endPosition is the last position of the log that nodeData creates.
 const endPosition = 31
 
 // logFiles serves the segments of nodeData as if they were the node's own.
 type logFiles struct {
 	*testNode
 	dir     string
-	backups int  // reported to the node
+	backups int  // number of backups reported to the node
 	lacking bool // imitate an older node without the backup route
 }
 
@@ -253,7 +253,7 @@ func TestRepair(t *testing.T) {
 	t.Parallel()
 	data, segment := nodeData(t)
 	f := serveFiles(t, filepath.Join(t.TempDir(), "log"))
-	f.cluster.leaderless.Store(true) // it may be the only node still running
+	f.cluster.leaderless.Store(true) // a repair must work without a quorum
 	if err := os.CopyFS(f.dir, os.DirFS(filepath.Dir(segment))); err != nil {
 		t.Fatal(err)
 	}
@@ -289,7 +289,7 @@ func TestRepair(t *testing.T) {
 	}
 }
 
-// The operating system would treat a network location as a relative path.
+// A backup to a network location is rejected, because the operating system would treat it as a relative path.
 func TestBackup_RejectsRemoteLocation(t *testing.T) {
 	data, _ := nodeData(t)
 	t.Chdir(t.TempDir())

@@ -137,7 +137,7 @@ func TestRun_HTTPS(t *testing.T) {
 		{s.URL, filepath.Join(dir, "ca.key"), "contains no certificate; use a file like ca.crt"},
 		{s.URL, filepath.Join(dir, "none.crt"), "no such file"},
 	} {
-		args := []string{"cluster", "status", "--node", tt.node, "--timeout", "10m"} // it must not wait that long
+		args := []string{"cluster", "status", "--node", tt.node, "--timeout", "10m"} // the command must fail long before this timeout
 		if tt.ca != "" {
 			args = append(args, "--ca", tt.ca)
 		}

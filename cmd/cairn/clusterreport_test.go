@@ -22,7 +22,7 @@ import (
 	"cairn/internal/freeport"
 )
 
-// reportedCluster has the members that a test gives it.
+// reportedCluster is a fake cluster that reports a preset list of members.
 type reportedCluster struct {
 	*memnode.Node
 	members []membership.Member
@@ -60,7 +60,7 @@ func unzipped(t *testing.T, file string) map[string]string {
 	return files
 }
 
-// Everything that must not be in a report has the word MARKED.
+// All private test data contains the word MARKED, which must not appear in the diagnostic report.
 func TestClusterReport(t *testing.T) {
 	t.Parallel()
 	nodes := &reportedCluster{}

@@ -37,7 +37,7 @@ func TestDelete(t *testing.T) {
 	if code, _, errs := f.run(t, "", "delete", "session-7", "--yes"); code != 0 || !strings.Contains(errs, "nothing left to delete") {
 		t.Errorf("again: %d %s", code, errs)
 	}
-	// The projection has counted the deleted events, but a changed definition could not.
+	// A changed definition is rebuilt without the deleted events that the old one had counted, so the commands warn about them.
 	const changed = `{"name":"types","key":"event.type","when":{"Said":"{'n': 1}"}}`
 	for i, command := range []string{"try", "apply", "apply"} {
 		code, _, errs := f.run(t, changed, "projection", command, "-f", "-", "-o", "text")

@@ -20,7 +20,8 @@ import (
 	"cairn/jepsen-lite/drill"
 )
 
-// drillThrough runs a drill through a proxy until that has seen enough appends, and then interrupts it as Ctrl-C does.
+// drillThrough runs the fault-injection test 'cairn cluster drill' through a proxy. After enough appends, it interrupts the
+// command as Ctrl-C does.
 func drillThrough(t *testing.T, proxy http.HandlerFunc) (code int, r drill.Result) {
 	t.Helper()
 	ctx, interrupt := context.WithCancel(t.Context())
@@ -66,7 +67,8 @@ func broke(r drill.Result, promise string) bool {
 	return slices.ContainsFunc(r.Promises, func(p drill.Promise) bool { return p.Verdict == drill.Broken && strings.Contains(p.Text, promise) })
 }
 
-// A drill passes twice in a row, alongside another client and behind a proxy that drops responses. Only the other client's stream remains.
+// The fault-injection test (drill) passes twice in a row, alongside another client and behind a proxy that drops responses. Only
+// the other client's stream remains.
 func TestDrill_Passes(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)

@@ -100,7 +100,7 @@ func TestGroup_Delayed(t *testing.T) {
 	}
 }
 
-// The printed undo command can be pasted into a shell. The group then resumes at its first unacknowledged event.
+// Deleting a consumer group prints a shell command that recreates it. The group then resumes at its first unacknowledged event.
 func TestGroup_DeletedByMistake(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)

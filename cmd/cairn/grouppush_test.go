@@ -18,7 +18,7 @@ import (
 	"cairn/event"
 )
 
-// received is an event as a receiver got it.
+// received is an event as the webhook endpoint received it.
 type received struct{ ID, Source, Type string }
 
 // A webhook receives a stream's events in order, with retries. Events that it rejects permanently are parked.
@@ -93,7 +93,7 @@ func TestGroupPush(t *testing.T) {
 	}
 }
 
-// A receiver can request a long pause. The command reports its end time, and an operator can end it early.
+// A webhook endpoint can request a long pause. The command reports its end time, and an operator can end it early.
 func TestGroupPush_LongPause(t *testing.T) {
 	n := newTestNode(t)
 	n.Now = func() int64 { return time.Now().UnixNano() }

@@ -124,7 +124,7 @@ func TestImport_StopsAtError(t *testing.T) {
 // cutWriter breaks the connection after some lines of a response.
 type cutWriter struct {
 	http.ResponseWriter
-	left int // lines
+	left int // response lines until the connection breaks
 }
 
 func (w *cutWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
@@ -255,8 +255,8 @@ func TestImport_IntoSourceAddsNothing(t *testing.T) {
 	}
 }
 
-// The cluster deduplicates its own IDs from ClusterVersionPlaceIDs on. The importer looks an event up first only if the log
-// may contain older IDs.
+// From ClusterVersionPlaceIDs on, the cluster also deduplicates events with server-generated IDs. The importer checks for
+// duplicates itself only if the log may contain older IDs.
 func TestImport_LooksOnlyForOldIDs(t *testing.T) {
 	t.Parallel()
 	for version, want := range map[uint32]int{event.ClusterVersionPlaceIDs - 1: 2, event.ClusterVersionPlaceIDs: 0} {
@@ -292,7 +292,7 @@ func TestImport_PartOfAnAppend(t *testing.T) {
 	}
 }
 
-// unanswered checks that a request has at most one line without a response.
+// unanswered checks that an NDJSON request never has more than one append without a response.
 type unanswered struct {
 	http.ResponseWriter
 	io.ReadCloser

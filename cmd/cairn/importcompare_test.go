@@ -38,7 +38,7 @@ cairn: 7 events up to line 8: 2 new, 2 in the log already, 1 erased (--erased-an
 		}
 	}
 	f := newTestNode(t)
-	streams := writeFile(t, "streams.csv", "No,Total\nä,10\nö,10\n") // their first bytes are equal
+	streams := writeFile(t, "streams.csv", "No,Total\nä,10\nö,10\n") // ä and ö have the same first byte in UTF-8
 	if code, _, errs := f.run(t, "", "import", "--dry-run", streams, "--type", "T", "--map", "stream={No}"); code != 0 || !strings.Contains(errs, "2 new") {
 		t.Errorf("exit %d, %s", code, errs)
 	}

@@ -244,7 +244,8 @@ func TestImport_QuotedEmpty(t *testing.T) {
 	}
 }
 
-// The flags that the warning suggests restore the original data.
+// If a table has a column with whole event data, the import warns about it, and the flags that it suggests restore the original
+// data.
 func TestImport_DataColumn(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)

@@ -92,7 +92,7 @@ func trickyJSON(r *rand.Rand, depth int) string {
 	return trickyObject(r, depth-1)
 }
 
-// trickyObject returns an object with names that also mean something in a file of events.
+// trickyObject returns an object whose field names collide with those of the event file format.
 func trickyObject(r *rand.Rand, depth int) string {
 	names := []string{"time", "position", "origin", "events", "data", "erased", "", "a.b"}
 	var members []string
@@ -102,7 +102,7 @@ func trickyObject(r *rand.Rand, depth int) string {
 	return "{" + strings.Join(members, ",") + "}"
 }
 
-// trickyEvent returns the nth event of a log.
+// trickyEvent returns the nth event of a test log whose data is hard to round-trip.
 func trickyEvent(r *rand.Rand, n int) event.Event {
 	oneOf := func(all ...string) string { return all[r.IntN(len(all))] }
 	e := event.Event{

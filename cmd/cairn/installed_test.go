@@ -60,7 +60,7 @@ func TestInstalledNode(t *testing.T) {
 	}
 }
 
-// The drill opens its own connections, which must also go to the node's listen address.
+// 'cairn cluster drill' opens its own connections, which must also go to the node's listen address.
 func TestInstalledNode_Redirect(t *testing.T) {
 	n := newTestNode(t)
 	ctx, interrupt := context.WithCancel(t.Context())

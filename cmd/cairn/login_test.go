@@ -71,7 +71,7 @@ func TestLogin(t *testing.T) {
 	if code, _, errs := try(t, "login", "--consent", "--device"); code != cli.ExitUsage {
 		t.Errorf("--consent with --device: got exit code %d, want a usage error: %s", code, errs)
 	}
-	// whoAmI sends a request when renewal is due, and reports whether the session was renewed.
+	// whoAmI sends a request when the sign-in session is due for renewal, and reports whether it was renewed.
 	whoAmI := func(change func(*cli.SavedLogin)) (renewed bool, said string) {
 		t.Helper()
 		before := ""
@@ -173,7 +173,7 @@ func TestLogin_RenewedButNotSaved(t *testing.T) {
 	}
 }
 
-// A context rereads its JWT file, and a paused user gets an error instead of waiting.
+// A saved CLI context rereads its JWT file. A user whose access is paused gets an error instead of waiting.
 func TestContext_FileOfAJWT(t *testing.T) {
 	home := t.TempDir()
 	t.Setenv("XDG_CONFIG_HOME", home)

@@ -54,7 +54,7 @@ func TestMembers_WrongAdvertisedAddress(t *testing.T) {
 		}
 		return s
 	}
-	if code, _, errs := runAt(t, other, "", "append", "orders", "--type", "Placed"); code != 0 { // so that its log exists
+	if code, _, errs := runAt(t, other, "", "append", "orders", "--type", "Placed"); code != 0 { // ensures that the other cluster has created its log
 		t.Fatal(errs)
 	}
 	for name, advertised := range map[string]string{"another cluster": other, "nobody": "http://" + freeport.Loopback(t)} {

@@ -26,7 +26,7 @@ func TestMigrationGuides(t *testing.T) {
 	flags := map[string][]string{}
 	for _, m := range command.FindAllStringSubmatch(page, -1) {
 		if strings.HasPrefix(m[2], "--from ") {
-			continue // TestImport_Postgres runs these
+			continue // TestImport_Postgres covers these commands
 		}
 		for _, arg := range regexp.MustCompile(`'[^']*'|\S+`).FindAllString(m[2], -1) {
 			flags[m[1]] = append(flags[m[1]], strings.Trim(arg, "'"))

@@ -29,7 +29,7 @@ func run(ctx context.Context, args []string, in io.Reader, stdout, stderr io.Wri
 // testNode is a node that commands run against: the real HTTP API over a log in memory.
 type testNode struct {
 	*memserver.Server
-	url     string // where commands find it
+	url     string // the address that commands connect to
 	cluster *twoMembers
 }
 
@@ -84,7 +84,7 @@ func (n *testNode) run(t *testing.T, stdin string, args ...string) (code int, st
 	return runAt(t, n.url, stdin, args...)
 }
 
-// runAt executes a command line against the node at url, which is NODE in stderr.
+// runAt executes a command line against the node at url. In stderr, it replaces the address with NODE.
 func runAt(t *testing.T, url, stdin string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -100,7 +100,7 @@ var stallNotice = regexp.MustCompile(`(?m)^cairn: no response yet from .* sent n
 // withoutStalls removes the progress line that a command prints when a busy machine delays its first request.
 func withoutStalls(stderr string) string { return stallNotice.ReplaceAllString(stderr, "") }
 
-// unusedNode is what commands that need no node say about the flag that runAt adds.
+// unusedNode is the note that offline commands print about the --node flag that runAt adds.
 var unusedNode = regexp.MustCompile(`cairn: --node had no effect on .*\n`)
 
 // ok runs a command that must succeed without output on stderr.
@@ -121,7 +121,7 @@ func (n *testNode) append(events ...event.Event) {
 	}
 }
 
-// events returns the events after log-created.
+// events returns all events except the log's creation event.
 func (n *testNode) events() []event.Event { return n.All()[1:] }
 
 // hang makes all mutating requests block without a response.
@@ -162,7 +162,7 @@ func (n *testNode) bornAs(version uint32) {
 	})
 }
 
-// fail responds with a problem. members is added to it unchanged.
+// fail responds with a problem document. members contains additional JSON fields.
 func fail(w http.ResponseWriter, status int, code, detail, members string) {
 	w.WriteHeader(status)
 	fmt.Fprintf(w, `{"type":"urn:cairn:error:%s","status":%d,"detail":%q%s}`, code, status, detail, members)

@@ -13,7 +13,7 @@ import (
 func TestPositions_AfterRestore(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)
-	n.ok(t, "", "group", "put", "mailer", "--type", "OrderPlaced", "--lease", "1s") // a stopped worker may still be leased an event
+	n.ok(t, "", "group", "put", "mailer", "--type", "OrderPlaced", "--lease", "1s") // the server may still lease an event to a stopped worker
 	for _, id := range []string{"a", "b", "c"} {
 		n.append(event.Event{Stream: "order-" + id, Type: "OrderPlaced", ID: id})
 	}

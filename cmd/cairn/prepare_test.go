@@ -49,7 +49,7 @@ func preparedFiles(t *testing.T) map[string]string {
 	return files
 }
 
-// rewritten returns the files that were there before, and differ now.
+// rewritten returns the files that existed before and have changed.
 func rewritten(before, after map[string]string) string {
 	return strings.Join(slices.DeleteFunc(slices.Sorted(maps.Keys(before)), func(name string) bool { return before[name] == after[name] }), " ")
 }

@@ -144,7 +144,8 @@ func TestProcess(t *testing.T) {
 	}
 }
 
-// During a deploy, events wait for a newer worker. They are not listed as workflows if theirs has ended or never started.
+// During a deploy, events that old workers do not know wait for a newer worker. The list omits those whose workflow has ended or
+// never started.
 func TestProcessList_Deploy(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)

@@ -36,7 +36,7 @@ func TestProcessTell_BeforeAnyWorker(t *testing.T) {
 	n.expect(n.says("read fulfil"), "late", "#customer:7")
 }
 
-// A command takes effect without waiting for the workflow's next attempt.
+// An operator's command to a workflow takes effect without waiting for the next retry of a failing step.
 func TestProcessTell_WhileRetrying(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)
@@ -75,7 +75,8 @@ func TestProcess_DroppedEvent(t *testing.T) {
 	n.soon("read fulfil-7", "Shipped")
 }
 
-// While no worker runs, one row condition holds briefly, and another holds only after its timeout. A third condition is misspelled.
+// Three workflows wait for conditions on projection rows while no worker runs. One condition holds briefly, one holds only after
+// its timeout, and one is misspelled.
 func TestProcess_RowsFollowTheLog(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)
@@ -109,7 +110,7 @@ func TestProcess_RowsFollowTheLog(t *testing.T) {
 	n.soon("read fulfil-8", "fulfil.Ended", "saw []")
 }
 
-// Nodes up to release 0.4 have no routes for commands.
+// Nodes up to release 0.4 lack the routes for operator commands to workflows.
 func TestProcessTell_EarlierNode(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)
@@ -139,7 +140,8 @@ func TestProcessTell_EarlierNode(t *testing.T) {
 	eventually.True(t, "the routes were tried first", func() bool { return refused.Load() == 3 })
 }
 
-// One workflow is paid, one is parked and one is sleeping when their group seeks to the end. The group then loses a type, and is deleted.
+// One workflow is paid, one is parked and one is sleeping when their consumer group is moved to the end of the log. An event type
+// is then removed from the group, and the group is deleted.
 func TestProcess_GroupChanges(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)
@@ -195,7 +197,8 @@ func TestProcessList_Cancelled(t *testing.T) {
 	n.expect(n.ok(t, "", "process", "list", "fulfil"), `"cancelled":{"process":"order:7","state":"sleeping","reason":"late7"`)
 }
 
-// The only sign of a worker from before release 0.4 is a wait that it stored for another workflow.
+// Workers from before release 0.4 ignore cancellations. The command warns about that, even if the only sign of such a worker is
+// an event that it stored for another workflow instance.
 func TestProcessTell_EarlierWorker(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)
@@ -208,8 +211,8 @@ func TestProcessTell_EarlierWorker(t *testing.T) {
 	n.expect(n.says("process cancel fulfil order:7 --reason late"), "take no notice")
 }
 
-// The workers of two workflows crash, possibly during a step. The group loses that information when an operator retries or
-// drops the parked events.
+// The workers of two workflows crash, possibly during a step. That must not be forgotten when an operator retries or drops the
+// parked events, although the consumer group then discards its record of the expired leases.
 func TestProcess_ExpiredLeasesAreNotForgotten(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)

@@ -20,7 +20,7 @@ type processNode struct {
 	*testNode
 	t      *testing.T
 	client *client.Client
-	broken atomic.Bool // the step Shipped parks its process
+	broken atomic.Bool // if set, the step Shipped parks its workflow
 }
 
 func newProcessNode(t *testing.T) *processNode {
@@ -34,14 +34,14 @@ func newProcessNode(t *testing.T) *processNode {
 	return n
 }
 
-// work runs processes until stop is called, or the test ends.
+// work runs a workflow worker until stop is called or the test ends.
 func (n *processNode) work(d process.Definition) (stop func()) {
 	if err := d.Define(n.t.Context(), n.client); err != nil {
 		n.t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(n.t.Context())
 	var worker sync.WaitGroup
-	worker.Go(func() { _ = d.Work(ctx, n.client, client.WorkOptions{}) }) // it ends with the error of ctx
+	worker.Go(func() { _ = d.Work(ctx, n.client, client.WorkOptions{}) }) // Work only returns the error of ctx
 	stop = func() { cancel(); worker.Wait() }
 	n.t.Cleanup(stop)
 	return stop
@@ -128,13 +128,13 @@ func (n *processNode) soon(line string, parts ...string) {
 	n.t.Helper()
 	text := ""
 	eventually.TrueOr(n.t, func() bool {
-		_, out, errs := n.run(n.t, "", append(strings.Fields(line), "-o", "text")...) // a projection may be rebuilt
+		_, out, errs := n.run(n.t, "", append(strings.Fields(line), "-o", "text")...) // may fail while a projection is rebuilt
 		text = out + errs
 		return hasLine(out, parts...)
 	}, func() string { return fmt.Sprintf("%s prints no line with %q:\n%s", line, parts, text) })
 }
 
-// timer returns the id of the timer that wakes an order.
+// timer returns the ID of the scheduled append that times out an order's wait.
 func (n *processNode) timer(tag string) string {
 	n.t.Helper()
 	for timer, err := range n.client.Timers(n.t.Context()) {
@@ -160,7 +160,7 @@ func TestProcessCancel(t *testing.T) {
 	n.expect(n.says("process cancel fulfil order:7 --reason", "Ann has called"), "order:7 is cancelled: it fails, and its steps are undone")
 	n.soon("read fulfil-7", "fulfil.Ended", `{"failure":"Ann has called"}`)
 	n.expect(n.says("read fulfil-7"), "Released")
-	n.expect(n.says("read fulfil"), "Ann has called", "#customer:7") // an erasure of the customer finds the reason
+	n.expect(n.says("read fulfil"), "Ann has called", "#customer:7") // the reason is tagged, so erasing the customer removes it
 
 	n.broken.Store(true)
 	n.place(8)
@@ -261,7 +261,7 @@ func TestResume_Processes(t *testing.T) {
 	n.expectNo(n.says("cluster status"), "resume")
 }
 
-// A removal first lists the workflows that need the data, and they are reported afterwards.
+// An erasure or deletion first lists the workflows that need the data. Afterwards, 'cairn process list' reports them.
 func TestRemovals_Processes(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)
@@ -279,13 +279,13 @@ func TestRemovals_Processes(t *testing.T) {
 	n.soon("process list", "order:1", "needs intervention", "was deleted")
 
 	n.expect(n.says("erase --tag order:2 --dry-run"), "fulfil order:2 loses events, and the timer of its wait")
-	n.says("erase --tag order:2 --reason asked --yes") // also removes its row
+	n.says("erase --tag order:2 --reason asked --yes") // also removes the workflow's projection row
 	n.soon("process list fulfil", "order:2", "needs intervention", "were erased")
 
 	n.expect(n.says("erase --stream order-3 --reason asked --yes"), "fulfil order:3 loses events\n")
 	n.soon("process list fulfil", "order:3", "needs intervention", "were erased")
 
-	// The timers of waits append to this stream.
+	// Timeouts are scheduled appends to the stream fulfil, so erasing that stream removes them.
 	n.expectNo(n.says("process list"), "order:4")
 	n.expect(n.says("erase --stream fulfil --reason asked --yes"), "fulfil order:4 loses the timer of its wait")
 	n.soon("process list", "order:4", "needs intervention: it waits for Paid until", "its timer was erased")
@@ -309,7 +309,7 @@ func TestTimerCancel_WakesProcess(t *testing.T) {
 	cancel(n.timer("order:7"))
 	n.soon("read fulfil-7", "fulfil.Ended", "not paid")
 
-	// When the wait is over, nothing wakes the process.
+	// Record the end of the wait and cancel its timer, so that nothing is left to resume the workflow.
 	stop()
 	n.says("process end fulfil order:8")
 	timer := n.timer("order:9")

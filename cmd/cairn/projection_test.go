@@ -228,7 +228,7 @@ func indented(t *testing.T, text string) string {
 	return b.String()
 }
 
-// slowProjection adds a projection that is being built. A log in memory is folded too fast to show one.
+// slowProjection fakes a projection that is still being built, because a real build in memory finishes too fast to observe.
 func slowProjection(f *testNode) {
 	f.Replace("GET /v1/projections/slow", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, `{"name":"slow","generation":2,"state":"building","guarding":true,"position":9,"head":12,"progress":0.43,"definition":{}}`)
@@ -238,7 +238,7 @@ func slowProjection(f *testNode) {
 	})
 }
 
-// accountRows is the definition of the projection that accounts has.
+// accountRows is the projection definition that the function accounts applies.
 const accountRows = `
 name: account
 match: {category: account}
@@ -249,12 +249,12 @@ when:
   "*": "{}"
 `
 
-// stopped is why the row of account-9 stopped.
+// stopped is the error after which the projection no longer updates the row of account-9.
 const stopped = "when.FundsDeposited: column 27: '+' does not take a double and a string: state.balance is a double, event.data.amount is a string"
 
 // accounts is a node with two accounts and a projection of them.
 func accounts(t *testing.T) *testNode {
-	f := account(t) // account-42: deposited 100 at 2, withdrawn 30 at 4
+	f := account(t) // account-42 has a deposit of 100 at position 2 and a withdrawal of 30 at position 4
 	f.Add(event.Event{Stream: "account-42", Type: "Renamed", ID: "r", Data: []byte(`{"owner":{"name":"Ann","a/b":1}}`)},
 		event.Event{Stream: "account-42", Type: "Opened", ID: "o"},
 		event.Event{Stream: "account-9", Type: "FundsDeposited", ID: "x", Data: []byte(`{"amount":1.50}`)},

@@ -56,7 +56,7 @@ func TestProjectionTest_Cases(t *testing.T) {
 	}
 }
 
-// Random payments fill more than one page of rows, whose sums must match a map.
+// Random payments fill more than one page of rows, whose sums must match those that the test computes itself.
 func TestProjectionTest_Model(t *testing.T) {
 	t.Parallel()
 	random, sums := rand.New(rand.NewPCG(sample.Seed(t), 0)), map[int]int{}

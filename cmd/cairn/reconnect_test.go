@@ -52,7 +52,7 @@ func TestCommands_RetryBrokenConnections(t *testing.T) {
 	}
 }
 
-// The reason is printed once, long before --timeout expires.
+// A command that cannot connect prints the reason once, long before --timeout expires.
 func TestConnect_ReportsWhyItWaits(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)

@@ -20,7 +20,7 @@ var writeReference = flag.Bool("write-reference", false, "regenerate the generat
 // docs/reference.md lists every command, flag and limit. `make generate` writes it.
 func TestReference(t *testing.T) { checkGenerated(t, "../../docs/reference.md", reference(t)) }
 
-// checkGenerated compares a page with what it should be. With -write-reference it writes the page first.
+// checkGenerated compares a documentation page with its generated text. With -write-reference, it writes the page first.
 func checkGenerated(t *testing.T, file, want string) {
 	if *writeReference {
 		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {

@@ -215,7 +215,7 @@ func TestRun_NodeOfEnvironment(t *testing.T) {
 	}
 }
 
-// account fills a node with what the tests read.
+// account returns a node with the sample account events that the tests read.
 func account(t *testing.T) *testNode {
 	f := newTestNode(t)
 	f.Add(event.Event{Stream: "account-42", Type: "FundsDeposited", ID: "d", Data: []byte(`{"amount":100}`), Tags: []string{"customer:9"}},
@@ -283,8 +283,8 @@ func TestAppend(t *testing.T) {
 	}
 	tests := []struct {
 		name, stdin, args string
-		want              string // of stdout
-		event             string // the last one, as read
+		want              string // expected in stdout
+		event             string // the last event, as a read returns it
 	}{
 		{"text", "", `append a --type T --data {"n":1} --id one --tag x:1 --tag y --correlation-id c --causation-id d --meta {"m":1} -o text`,
 			"a is at version 1: 1 event at position 2\n",
@@ -510,8 +510,8 @@ func TestRun_NoLeader(t *testing.T) {
 	}
 }
 
-// If nodes lack a route, the error asks for an upgrade, even if other nodes are down. One upgraded node is enough to hold a
-// cluster upgrade.
+// If nodes lack a route, the error asks for an upgrade, even if other nodes are down. One upgraded node is enough to put a
+// cluster version upgrade on hold.
 func TestCluster_OldNodes(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)

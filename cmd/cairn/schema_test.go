@@ -50,7 +50,7 @@ func files(t *testing.T, contents ...string) (names []string) {
 	return names
 }
 
-// While projections are being rebuilt for a schema, put without waiting and list both report it as pending.
+// While projections are rebuilt for a new schema, 'schema list' and a non-waiting 'schema put' both report it as pending.
 func TestSchema_PutPending(t *testing.T) {
 	f := newTestNode(t)
 	file := files(t, itemFile1, itemFile2)
@@ -152,7 +152,8 @@ func TestSchema_Check(t *testing.T) {
 	}
 }
 
-// Clients that specify no schema version would read events in another format. Both commands show a stored event as an example.
+// A new schema changes what clients read if they specify no schema version. Both 'schema check' and 'schema put' show that with a
+// stored event.
 func TestSchema_ShowsUnnamedReads(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)
@@ -186,7 +187,8 @@ func TestSchema_ShowsUnnamedReads(t *testing.T) {
 	}
 }
 
-// Every event matches the schema, but a guarded projection could not fold it. put rejects the schema, and check predicts that.
+// Every event matches the schema, but a projection that enforces invariants (guards) could not process it. 'schema put' rejects
+// the schema, and 'schema check' predicts that.
 func TestSchema_CheckAgreesWithPut(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)

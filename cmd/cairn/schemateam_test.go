@@ -8,7 +8,8 @@ import (
 	"cairn/fsm/access"
 )
 
-// A team checks each readable stream once, and learns whether it may register the schema. Some of its streams do not exist.
+// With a token that is limited to one team's streams, 'schema check' reads each stream once, and reports whether the team may
+// register the schema. Some of the streams do not exist.
 func TestSchema_CheckOfATeam(t *testing.T) {
 	n := newTestNode(t)
 	for _, stream := range []string{"billing", "billing-1", "billing-", "news", "billing_SECRET"} {

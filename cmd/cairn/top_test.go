@@ -13,7 +13,7 @@ func TestTop(t *testing.T) {
 	n := newTestNode(t)
 	n.ok(t, `{"name":"plain"}`, "projection", "apply", "-f", "-")
 	n.ok(t, `{"name":"guarded","guards":{"*":[{"rule":"true"}]}}`, "projection", "apply", "-f", "-")
-	for range 2 { // the time of a batch is added after its rows can be read
+	for range 2 { // twice, because a batch's duration is recorded only after its rows are readable
 		n.ok(t, "", "append", "a-1", "--type", "Paid")
 		n.ok(t, "", "projection", "rows", "plain")
 	}

@@ -27,9 +27,9 @@ type treeNode struct {
 	name   string
 	key    ed25519.PrivateKey
 	events []string
-	others []*treeNode // the cluster
-	spare  bool        // only it knows its key
-	mute   bool        // it signs nothing
+	others []*treeNode // the other nodes of the cluster
+	spare  bool        // the other nodes do not list this node's key
+	mute   bool        // this node signs no tree heads
 }
 
 const treeLog = "0192f0c1-0000-7000-8000-000000000001"

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// An ended row is not listed, but its history is readable.
+// A row that its projection has removed (ended) is not listed, but its history is readable.
 func TestWhy_EndedRow(t *testing.T) {
 	t.Parallel()
 	f := newTestNode(t)

@@ -80,7 +80,7 @@ func TestProcess_Auth(t *testing.T) {
 		return strings.Contains(c.nodes[0].with(made.Token, "GET", "/v1/projections/sums", "").String(), `"state":"live"`)
 	})
 
-	// The schema makes the nodes redefine the projection automatically.
+	// Registering a schema makes the nodes rebuild the projection, which they must be able to do without a token.
 	if a := c.nodes[2].asOperator(operator, "PUT", "/v1/types/T/schemas/1", `{"schema":{"type":"string"},"upcast":"data","examples":[{"old":"x","new":"x"}]}`); a.status >= 300 {
 		t.Fatalf("register a schema: %s", a)
 	}

@@ -60,8 +60,8 @@ func (d openAPI) describes(path string, a answer) error {
 	return compiled.Validate(v)
 }
 
-// Every GET response matches the OpenAPI document, even with rows that stopped at their first event, names with quotes, non-JSON
-// data and failing upcasts.
+// Every GET response matches the OpenAPI document, even with projection rows that failed at their first event, names with quotes,
+// non-JSON data and failing upcasts.
 func TestResponses_MatchOpenAPI(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

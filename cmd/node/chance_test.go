@@ -18,7 +18,7 @@ import (
 func TestDiverged_WrongProgram(t *testing.T) {
 	sample.Scenario(t, 3)
 	t.Parallel()
-	overlay, err := mistakes.Overlay(t.TempDir()) // so this test also checks that all mistakes compile
+	overlay, err := mistakes.Overlay(t.TempDir()) // building with it also checks that every injectable bug compiles
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func TestDiverged_WrongProgram(t *testing.T) {
 	p.stop()
 	p.wrap = []string{"env", mistakes.Variable + "=apply-clock", "sh", "-c", `shift; exec "$0" "$@"`, wrong}
 	p.start()
-	eventually.TrueOr(t, func() bool { // its own clock is always later than the stamp of an entry
+	eventually.TrueOr(t, func() bool { // the injected bug uses the local clock, so any append makes the node diverge
 		appendUntil(t, c.nodes[:2], "s", event.NewID())
 		return !p.running()
 	}, func() string { return "it goes on:\n" + tail(p.out()) })

@@ -79,7 +79,7 @@ func TestCopies_DeletedErasedPacked(t *testing.T) {
 		for i, c := range []struct {
 			at   []string
 			says string
-			has  int // events of session-0
+			has  int // expected number of events in session-0
 		}{{nil, "", 0}, {[]string{"--at-position", fmt.Sprint(before)}, `"deleted_streams":1`, 0}} {
 			restored := filepath.Join(t.TempDir(), fmt.Sprint("restored-", i))
 			do(c.says, append([]string{"restore", from, "--data", restored}, c.at...)...)
@@ -107,7 +107,7 @@ func TestCopies_DeletedErasedPacked(t *testing.T) {
 	must(t, os.Remove(segments[0]))
 	info, err := os.Stat(segments[2])
 	must(t, err)
-	flip(t, segments[2], info.Size()/2) // it may be short, because it is packed
+	flip(t, segments[2], info.Size()/2) // the segment may be short, because it is compressed
 	do("", "repair", "--data", away.dir, "--from", first.http)
 	do("", "check", "--data", away.dir)
 	if hasText(t, filepath.Join(away.dir, "logs"), "confidential") {

@@ -62,7 +62,8 @@ sees() {
 set -v
 `
 
-// afterPage runs after the page's commands. It includes replacing db2's certificate with one that expired in 2000.
+// afterPage is a script that runs after the commands of docs/deploy.md. It includes replacing db2's certificate with one that
+// expired in 2000.
 const afterPage = `
 sees '3 of 3 voters alive: the cluster survives 1 failure' cairn cluster status -o text
 sees '"by":"admin"' cairn read account-42 --node https://db4:7070 --pin --context prod

@@ -130,7 +130,7 @@ func TestProcess_DisksFull(t *testing.T) {
 		followers = append(followers, p.follow(0), p.follow(resumed))
 	}
 
-	// The removal is an event, which every subscriber must receive.
+	// Removing a member appends an event, which every subscriber must receive.
 	gone := c.nodes[3]
 	var removal answer
 	eventually.TrueOr(t, func() bool { // rejected while a quorum is too busy to respond
@@ -151,7 +151,7 @@ func TestProcess_DisksFull(t *testing.T) {
 		p.stop()
 		p.start()
 		p.waitReady()
-		p.mustGet("/v1/events?limit=1") // linearizable
+		p.mustGet("/v1/events?limit=1") // a linearizable read still works
 		p.follow(uint64(i)).await(head)
 	}
 	for _, p := range c.nodes {
@@ -189,8 +189,8 @@ func (p *process) wantRestored(dir, stream string) {
 	}
 }
 
-// Without a reserve, and with another process taking all free space, nodes still restart and serve linearizable reads. They lose
-// no acknowledged append, and accept more once there is space.
+// Without reserved disk space, and with another process taking all free space, nodes still restart and serve linearizable reads.
+// They lose no acknowledged append, and accept more once there is space.
 func TestProcess_NoReserve(t *testing.T) {
 	sample.Scenario(t, 1)
 	t.Parallel()
@@ -225,7 +225,7 @@ func TestProcess_NoReserve(t *testing.T) {
 			p.start()
 			p.waitReady()
 			disks[i].fill()
-			p.mustGet("/v1/events?limit=1") // linearizable
+			p.mustGet("/v1/events?limit=1") // a linearizable read still works
 		}
 	}
 	for _, d := range disks {
@@ -241,7 +241,7 @@ func TestProcess_NoReserve(t *testing.T) {
 func TestProcess_NoSpaceToJoin(t *testing.T) {
 	sample.Scenario(t, 3)
 	t.Parallel()
-	disk := newSmallDisk(t, "100m") // of which the node itself takes more than half
+	disk := newSmallDisk(t, "100m") // an empty node needs more than half of this
 	c := newCluster(t, 1, append([]string{"-trailing-bytes", "4KiB"}, small...)...)
 	c.up()
 	first := c.nodes[0]

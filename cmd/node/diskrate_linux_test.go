@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Even at the maximum rate, appends stop at the disk reserve, and reads continue.
+// Even at the maximum rate, appends are rejected before they use the reserved disk space, and reads continue.
 func TestProcess_ReserveHolds(t *testing.T) {
 	t.Parallel()
 	disk := newSmallDisk(t, "160m")
@@ -29,7 +29,7 @@ func TestProcess_ReserveHolds(t *testing.T) {
 		})
 	}
 	writers.Wait()
-	p.mustGet("/v1/events?limit=1") // linearizable
+	p.mustGet("/v1/events?limit=1") // a linearizable read still works
 	if out := p.out(); strings.Contains(out, "no space left on the disk") {
 		t.Errorf("a write has found the disk full:\n%s", tail(out))
 	}

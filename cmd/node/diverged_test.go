@@ -22,8 +22,8 @@ import (
 )
 
 // An event is modified on a stopped node, with all checksums fixed. The node detects this, logs the position, and replaces its
-// data from its peers. Comparing tree heads finds a recent event, and the scrubber finds an old one, in a sealed or the active
-// segment. The old data moves to a sibling directory, or to a subdirectory if the data directory cannot be renamed.
+// data from its peers. Comparing Merkle roots finds a recent event, and the background scrubber finds an old one, in a sealed or
+// the active segment. The old data moves to a sibling directory, or to a subdirectory if the data directory cannot be renamed.
 func TestDiverged_RepairedFromOthers(t *testing.T) {
 	sample.Scenario(t, 1)
 	t.Parallel()
@@ -118,8 +118,8 @@ func TestDiverged_Founder(t *testing.T) {
 	}
 }
 
-// startedAgain waits until a node has logged said, restarted and become ready. Readiness alone is not enough, because the old
-// instance may respond until its data is moved.
+// startedAgain waits until a node has logged the given text, restarted and become ready. Readiness alone is not enough, because
+// the old instance may respond until its data is moved.
 func startedAgain(t *testing.T, p *process, said string) {
 	t.Helper()
 	eventually.TrueOr(t, func() bool { _, since, _ := strings.Cut(p.out(), said); return strings.Contains(since, "node is up") },
@@ -127,7 +127,7 @@ func startedAgain(t *testing.T, p *process, said string) {
 	p.waitReady()
 }
 
-// The tree stores one hash per 256 events, and computes partial ranges from the records. If a record was modified and the
+// The Merkle tree stores one hash per 256 events, and computes partial ranges from the records. If a record was modified and the
 // scrubber has not found it yet, the node must refuse to sign a head computed from it, which would contradict an earlier
 // signature.
 func TestDiverged_SignsNoChangedRecords(t *testing.T) {
@@ -161,8 +161,8 @@ func TestDiverged_SignsNoChangedRecords(t *testing.T) {
 	}
 }
 
-// A guarded row is modified on a stopped node, while its events stay intact. The node detects this at the next append to that
-// row, logs the position, and replaces its data from its peers.
+// A projection row that validates appends is modified on a stopped node, while its events stay intact. The node detects this at
+// the next append to that row, logs the position, and replaces its data from its peers.
 func TestDiverged_Rows(t *testing.T) {
 	sample.Scenario(t, 2)
 	t.Parallel()

@@ -133,7 +133,7 @@ type page struct {
 	name  string
 	lines strings.Builder
 	files map[string]string
-	// refused is the number of commands that must fail, and said is the output that the page quotes.
+	// refused is the number of commands that must fail. The field said holds the output that the page quotes.
 	refused int
 	said    []string
 }
@@ -187,13 +187,13 @@ func readPage(t *testing.T, name, text string) *page {
 
 // runsElsewhere returns the test or script that covers a block, or "" if this test runs it.
 func runsElsewhere(t *testing.T, name, text, block string) string {
-	if name == "deploy.md" { // its lines are for several machines
+	if name == "deploy.md" { // its commands need several machines
 		return "TestDeploy, and in part scripts/systemd.sh"
 	}
 	if name == "web-app.md" { // its commands need the running example
 		return "scripts/booking.sh"
 	}
-	if name == "recovery.md" { // its lines are for broken clusters
+	if name == "recovery.md" { // its commands need a broken cluster
 		heading := text[:strings.Index(text, block)]
 		heading = heading[strings.LastIndex(heading, "\n## ")+4:]
 		heading, _, _ = strings.Cut(heading, "\n")
@@ -238,7 +238,7 @@ func (p *page) run(t *testing.T, c *group) {
 	)
 	script = places.Replace(script)
 	work := dir
-	if p.name == "start.md" { // its reader saves the files in a new directory
+	if p.name == "start.md" { // the page tells the reader to use a new directory
 		work, script = filepath.Join(dir, "bank"), strings.Replace(script, "mkdir bank", "mkdir -p bank", 1)
 		must(t, os.Mkdir(work, 0o700))
 	}

@@ -12,7 +12,7 @@ import (
 	eventlog "cairn/log"
 )
 
-// logDir returns the event log directory of the node's current image.
+// logDir returns the event log directory inside the node's active gen-N directory.
 func (p *process) logDir() string {
 	p.t.Helper()
 	current, err := os.ReadFile(filepath.Join(p.dir, "logs", "main", "CURRENT"))

@@ -47,7 +47,7 @@ func testMain(m *testing.M) int {
 	return m.Run()
 }
 
-// small makes nodes roll segments, write savepoints and take snapshots frequently.
+// small holds flags that make nodes roll segments, write local checkpoints (savepoints) and take snapshots frequently.
 var small = []string{"-segment-size", "16KiB", "-savepoint-bytes", "64KiB", "-snapshot-bytes", "512KiB"}
 
 // group is a cluster of node processes on loopback ports.
@@ -145,7 +145,6 @@ func (p *process) exec(args ...string) {
 	p.last.Store(r)
 }
 
-// signal sends a signal to the process, if it runs.
 func (p *process) signal(s syscall.Signal) { p.last.Load().Signal(s) }
 
 func (p *process) running() bool { return p.last.Load().Running() }
@@ -183,7 +182,7 @@ func (p *process) waitExit() int {
 // out is what the last run printed.
 func (p *process) out() string { return p.last.Load().output.String() }
 
-// waitReady waits for a green /readyz.
+// waitReady waits until /readyz succeeds.
 func (p *process) waitReady() {
 	p.t.Helper()
 	if err := p.last.Load().AwaitReady(p.t.Context(), eventually.Limit, p.http); err != nil {
@@ -252,7 +251,8 @@ func (p *process) waitLine(text string) {
 		func() string { return fmt.Sprintf("%s does not say %q:\n%s", p.name, text, tail(p.out())) })
 }
 
-// copyData copies a stopped node's data directory, except for the 128 MiB of ballast, which a node creates again.
+// copyData copies a stopped node's data directory, except for the 128 MiB of files that only reserve disk space, which a node
+// creates again.
 func copyData(to, from string) error { return os.CopyFS(to, withoutBallast{os.DirFS(from)}) }
 
 type withoutBallast struct{ fs.FS }

@@ -25,7 +25,7 @@ func TestProcess_DeduplicatesAssignedIDs(t *testing.T) {
 			t.Fatal(a)
 		}
 	}
-	base := c.nodes[0].head() - 2 // position of the first one
+	base := c.nodes[0].head() - 2 // position of the first of these events
 	var page struct{ Events []struct{ ID string } }
 	if err := json.Unmarshal(c.nodes[1].mustGet(events).body, &page); err != nil || len(page.Events) != 3 {
 		t.Fatalf("%+v, %v", page, err)

@@ -25,7 +25,7 @@ type load struct {
 	writers []*writer
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
-	acked   atomic.Uint64 // appends, of all writers
+	acked   atomic.Uint64 // acknowledged appends of all writers
 }
 
 // writer is one client. Its goroutine owns the fields until the load stops.

@@ -166,7 +166,7 @@ func TestProcess_RemovedNodeStaysOut(t *testing.T) {
 	// The node may already have exited.
 	removed.kill()
 	removed.start("-log-level", "debug")
-	for i := range 20 { // two seconds of appends while it tries
+	for i := range 20 { // two seconds of appends while the removed node tries to rejoin
 		appendUntil(t, stays, "removed", fmt.Sprintf("after-%d", i))
 		if !out() {
 			t.Fatal("the removed node is a member again")

@@ -113,7 +113,7 @@ func TestOperator_DiskRolledBack(t *testing.T) {
 	pair[1].stop()
 	old = pair[0].copyDisk()
 	appendUntil(t, []*process{third}, "s", "lost")
-	if got := third.ids("s", third.head()); !slices.Contains(got, "lost") { // it may not lead any more
+	if got := third.ids("s", third.head()); !slices.Contains(got, "lost") { // this node may no longer be the leader
 		t.Fatalf("it has %v", got)
 	}
 	pair[0].kill()

@@ -23,7 +23,7 @@ func (p *process) remove(id string) (answer, error) {
 	return p.request(ctx, http.MethodDelete, "/v1/cluster/members/"+id, "")
 }
 
-// departure is a cluster of two that one node is to leave.
+// departure is a two-node cluster from which one node will be removed.
 type departure struct {
 	*group
 	goes, stays, asked *process

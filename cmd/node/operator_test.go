@@ -103,7 +103,7 @@ func aside(p *process) string {
 func (o *operator) run(p *process, line, answer string) (screen string, ok bool) {
 	o.t.Helper()
 	cmd := exec.CommandContext(o.t.Context(), "sh", "-c", o.here(p, line))
-	cmd.Env = append(slices.Clone(o.env), "CAIRN_NODE="+p.http, "CAIRN_ID="+p.name) // node.env has the name
+	cmd.Env = append(slices.Clone(o.env), "CAIRN_NODE="+p.http, "CAIRN_ID="+p.name) // on a real host, node.env sets CAIRN_ID
 	screen, err := onTerminal(o.t, cmd, answer)
 	o.reads(p, screen)
 	return screen, err == nil
@@ -138,7 +138,7 @@ func (o *operator) sees(p *process, line, want string) {
 // example matches the numbers and IDs in a quote, which vary between runs.
 var example = regexp.MustCompile(`[0-9a-f]*[0-9][0-9a-f]*`)
 
-// reads marks the quotes that occur in text as seen.
+// reads marks each output quoted in the manual as seen if it occurs in text.
 func (o *operator) reads(p *process, text string) {
 	o.quotes = slices.DeleteFunc(o.quotes, func(quote string) bool {
 		pattern := example.ReplaceAllString(regexp.QuoteMeta(o.here(p, quote)), "[0-9a-f]+")
@@ -146,7 +146,7 @@ func (o *operator) reads(p *process, text string) {
 	})
 }
 
-// hears waits until the node logs the quote that starts with begin.
+// hears waits until the node logs the message from the manual that starts with begin.
 func (o *operator) hears(p *process, begin string) {
 	o.t.Helper()
 	quoted := func(quote string) bool { return strings.HasPrefix(quote, begin) }
@@ -159,7 +159,7 @@ func (o *operator) hears(p *process, begin string) {
 	}, func() string { return fmt.Sprintf("%s does not say %q:\n%s", p.name, o.quotes, tail(p.out())) })
 }
 
-// done checks that all commands were run and all quotes were seen.
+// done checks that all of the manual's commands were run and all of its quoted output appeared.
 func (o *operator) done() {
 	o.t.Helper()
 	if len(o.lines) > 0 || len(o.quotes) > 0 {

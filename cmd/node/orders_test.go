@@ -91,7 +91,7 @@ func TestOrders_SurviveKills(t *testing.T) {
 	}()
 
 	const kills, each = 6, 10
-	const paid, paidLater, notPaid = 0, 1, 2 // by the number of the order
+	const paid, paidLater, notPaid = 0, 1, 2 // an order's number selects its scenario
 	add := func(order int, types ...string) {
 		var events []event.Event
 		for _, typ := range types {

@@ -89,7 +89,7 @@ func TestRecover_LostMajority(t *testing.T) {
 	lost[0].mustGet("/v1/streams/a-1/events")
 	lost[0].stop()
 
-	emptyWAL(t, aside(lost[1])) // of a node that was killed
+	emptyWAL(t, aside(lost[1])) // this directory belongs to a node that was killed
 	o.fails(lost[1], strings.ReplaceAll(typed, "/var/lib/cairn", aside(lost[1])), "", "entries are missing: the event log has events of entry")
 	o.done()
 }

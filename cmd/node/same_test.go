@@ -32,7 +32,7 @@ func TestServe_IsCairnNode(t *testing.T) {
 	}
 	c := newCluster(t, 1)
 	p := c.nodes[0]
-	p.wrap = []string{"sh", "-c", "exec " + binary + ` serve "$@"`} // what follows is $0 and the flags
+	p.wrap = []string{"sh", "-c", "exec " + binary + ` serve "$@"`} // the cairn-node path becomes $0, so only the flags are passed on
 	p.start()
 	p.waitReady()
 	p.stop()

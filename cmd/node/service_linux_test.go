@@ -61,8 +61,8 @@ func TestProcess_NotifiesSystemd(t *testing.T) {
 	hears(`STATUS=-expect: "three" is not a number`)
 }
 
-// A node that has re-executed itself for a repair is already supervised, so it must show that it is alive. The test holds
-// up the repair by making its note a named pipe.
+// A node that has re-executed itself for a repair is already supervised, so it must show that it is alive. The test holds up the
+// repair by making the marker file raft/DAMAGED a named pipe.
 func TestProcess_LongRepairSatisfiesSupervisors(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -91,5 +91,5 @@ func TestProcess_LongRepairSatisfiesSupervisors(t *testing.T) {
 	p.waitReady()
 	p.waitLine("repaired corrupt data")
 	p.mustGet("/v1/streams/a-1/events")
-	p.stop() // although the service manager no longer reads its socket
+	p.stop() // must work although nothing reads the notification socket
 }

@@ -10,7 +10,8 @@ import (
 	"cairn/internal/sample"
 )
 
-// The only voter is lost with an event that the standby lacks. The standby is recovered, and the old voter later returns.
+// The only voter is lost with an event that the standby (a permanent non-voter) lacks. The standby is recovered, and the old
+// voter later returns.
 func TestStandby_LostRegion(t *testing.T) {
 	sample.Scenario(t, 0)
 	t.Parallel()

@@ -77,7 +77,7 @@ func TestProcess_StartMessages(t *testing.T) {
 		{"damaged log", func(t *testing.T, p *process) []string {
 			names := segments(t, p.logDir())
 			flip(t, filepath.Join(p.logDir(), names[len(names)-1]), 200)
-			flip(t, filepath.Join(p.logDir(), names[len(names)-1]), 201) // a single bit would be corrected
+			flip(t, filepath.Join(p.logDir(), names[len(names)-1]), 201) // the node would correct a single flipped bit by itself
 			return nil
 		}, 10, []string{`damaged`, `\.seg`, `offset`}},
 		{"log missing", func(t *testing.T, p *process) []string {

@@ -26,7 +26,7 @@ func TestUndoDeletion(t *testing.T) {
 	types("append", "session-7", "--type", "TakenBack", "--compensates", "hello", "--data", `"sorry"`)
 	moment := time.Now().UTC().Format(time.RFC3339Nano)
 	types("delete", "session-7", "--yes")
-	p.stop() // so the archive has everything
+	p.stop() // a graceful stop uploads all events to the archive
 	p.start()
 	p.waitReady()
 

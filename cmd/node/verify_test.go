@@ -197,7 +197,7 @@ func TestVerify_Dirs(t *testing.T) {
 	data := c.nodes[0].dir
 	a.wants(0, "the last 5 events are newer than the newest signed head", "verify", "--data", data)
 
-	// A recovered log is verified against the heads of its ancestor.
+	// A recovered log is verified against the signed tree heads of the log from before the recovery.
 	a.wants(0, `"common_position"`, "recover", "--data", data, "--yes")
 	a.wants(0, `"goes_on_from":[27]`, "verify", "--data", data)
 	c.nodes[0].start("-expect", "1", "-join", "")

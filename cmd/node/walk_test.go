@@ -19,7 +19,7 @@ func TestWalk(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, walk, _ := strings.Cut(string(page), "## One append, from top to bottom")
-	walk, _, _ = strings.Cut(walk, "\n## Add an option") // includes the walk of a read
+	walk, _, _ = strings.Cut(walk, "\n## Add an option") // includes the section on reads
 	directories := map[string]string{
 		"appends": "httpapi/appends", "reads": "httpapi/reads", "cluster": "cluster", "storage": "cluster/storage", "fsm": "fsm", "eventlog": "log",
 		"request": "httpapi/request", "subscription": "feature/subscription",

@@ -86,7 +86,7 @@ func checkDashboard(t *testing.T, there series) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Grafana's types refuse what they don't know. Without a fault their error is an empty list.
+	// Strict decoding rejects unknown fields. On success, it returns a non-nil error with an empty message.
 	cog.NewRuntime().RegisterDataqueryVariant(dataquery.VariantConfig())
 	//lint:ignore SA1019 every Grafana imports this form, and only new ones the next
 	if err := new(dashboard.Dashboard).UnmarshalJSONStrict(file); err != nil && err.Error() != "" {

@@ -100,8 +100,8 @@ func checkSettings(t *testing.T, file, root string) {
 	}
 }
 
-// checkNeedrestart reads the file for needrestart as that program does, and asks whether it would
-// restart a node.
+// checkNeedrestart evaluates the package's configuration for Debian's needrestart, and checks whether that tool would restart a
+// node.
 func checkNeedrestart(t *testing.T, file string) {
 	if _, err := exec.LookPath("perl"); err != nil {
 		t.Skip("SKIPPED: no perl, in which needrestart is written")
@@ -133,7 +133,7 @@ func checkLinks(t *testing.T, docs string) {
 	}
 }
 
-// checkUnit has systemd read a unit of an unpacked package, which runs a program.
+// checkUnit has systemd verify the unit that runs program in an unpacked package.
 func checkUnit(t *testing.T, root, name, program string) {
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
 		t.Skip("SKIPPED: no systemd-analyze to check the unit with")
@@ -143,7 +143,7 @@ func checkUnit(t *testing.T, root, name, program string) {
 		t.Fatal(err)
 	}
 	unit := filepath.Join(t.TempDir(), strings.Replace(name, "@", "@one", 1))
-	text := strings.ReplaceAll(string(b), "/usr/bin/"+program, filepath.Join(root, "usr/bin", program)) // it is not installed here
+	text := strings.ReplaceAll(string(b), "/usr/bin/"+program, filepath.Join(root, "usr/bin", program)) // the package is only unpacked, not installed
 	if err := os.WriteFile(unit, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}

@@ -76,7 +76,8 @@ func TestDecode_ErrorNamesAttribute(t *testing.T) {
 	}
 }
 
-// A retry in binary mode is normalized to the event stored in structured mode, unless its attributes differ.
+// A CloudEvent that is retried in binary content mode is normalized to match the one stored in structured mode, unless its
+// attributes differ.
 func TestSpellAs_OtherMode(t *testing.T) {
 	stored := decode(t, `,"subject":"a b","time":"2026-01-31T10:30:00+01:00","tries":3,"data":{"n":1}`)
 	for _, test := range []struct {

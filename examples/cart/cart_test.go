@@ -38,7 +38,8 @@ func TestCart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	// This guard checks every event, so each schema must wait until the guard has been rebuilt for it.
+	// This projection validates every append (a guard), so each new schema becomes active only after the projection is rebuilt
+	// for it.
 	guard := []byte(`{"name":"watch","guards":{"*":[{"rule":"event.stream != 'forbidden'"}]}}`)
 	if err := define.Apply(ctx, c, guard); err != nil {
 		t.Fatal(err)
@@ -49,7 +50,7 @@ func TestCart(t *testing.T) {
 			t.Fatalf("%v\ngot\n%s\nwant\n%s", err, out.String(), wanted)
 		}
 	}
-	// An old release that still runs names its schema, and its events are accepted.
+	// An old application release specifies its schema version, so its events are still accepted.
 	old := event.Event{Type: "ItemAdded", Schema: 1, Data: []byte(`{"item":"tea","price":4}`)}
 	if _, err := c.Append(ctx, "cart-2", []event.Event{old}); err != nil {
 		t.Fatal(err)
@@ -68,7 +69,7 @@ func TestCart(t *testing.T) {
 	if _, err := c.Append(ctx, "cart-2", []event.Event{none}); !errors.As(err, &p) || p.Code != client.CodeSchemaViolation || p.Schema != 3 {
 		t.Errorf("got %v", err)
 	}
-	// The state as of an earlier event is the same as it was then.
+	// Reading the row as of an earlier event returns the state that it had then.
 	row, err = c.Row(ctx, "cart", "cart-1", client.StateOptions{AtVersion: 2})
 	if want := `{"items":{"tea":{"cents":{"EUR":700},"quantity":2}}}`; err != nil || string(row.State) != want {
 		t.Errorf("got %s, %v; want %s", row.State, err, want)

@@ -120,7 +120,7 @@ func testUsername(ctx context.Context, t *testing.T, c *client.Client) {
 
 func testInvoice(ctx context.Context, t *testing.T, c *client.Client) {
 	const invoices = 12
-	numbers := make([]uint64, 2*invoices) // each is requested twice
+	numbers := make([]uint64, 2*invoices) // each invoice is requested twice
 	want(t, count(len(numbers), func(i int) (err error) {
 		numbers[i], err = IssueInvoice(ctx, c, fmt.Sprint(i%invoices), 100)
 		return err
@@ -179,7 +179,7 @@ func testPrice(ctx context.Context, t *testing.T, c *client.Client) {
 		{[]Line{{"tea", 350}, {"cake", 550}}, ""},
 		{[]Line{{"tea", 300}, {"cake", 550}}, ""},
 		{[]Line{{"tea", 310}}, "tea"},
-		{[]Line{{"tea", 350}, {"jam", 350}}, "jam"}, // it had no earlier price
+		{[]Line{{"tea", 350}, {"jam", 350}}, "jam"}, // jam never had this price
 		{[]Line{{"tea", 300}, {"cake", 500}}, "cake"},
 		{[]Line{{"soap", 100}}, "soap"},
 	} {

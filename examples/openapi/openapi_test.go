@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	_ "github.com/oapi-codegen/runtime" // the generated client imports it, and the next one for projections in YAML
+	_ "github.com/oapi-codegen/runtime" // the generated client needs this import, and the next one for YAML bodies
 	_ "go.yaml.in/yaml/v3"
 
 	"cairn/internal/testnode"

@@ -136,7 +136,7 @@ func TestModel_OtherWriter(t *testing.T) {
 	}
 	b := client.Batch{Events: []event.Event{
 		{Stream: "account-1", Type: "FundsDeposited", Data: []byte(`{"amount":5}`)},
-		{Stream: "account-2", Type: "FundsDeposited", Data: []byte("null"), Erased: true}, // skipped
+		{Stream: "account-2", Type: "FundsDeposited", Data: []byte("null"), Erased: true}, // the read model skips erased events
 	},
 		Checkpoint: client.Checkpoint{Log: "L", Position: 2}}
 	if err := models[0].Take(t.Context(), b); err != nil {

@@ -12,7 +12,7 @@ import (
 	"cairn/event"
 )
 
-// These tests need no node, and no time passes.
+// These workflow tests run in memory and in virtual time.
 func TestFulfil(t *testing.T) {
 	paid, cancelled := about("PaymentReceived", "{}"), about("OrderCancelled", "{}")
 	for _, test := range []struct {

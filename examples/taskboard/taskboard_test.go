@@ -14,7 +14,7 @@ import (
 	"cairn/internal/testnode"
 )
 
-// Several agents share the board. One has crashed in the middle of a task. Each task is completed once.
+// Several agents take tasks from one board, and one has crashed in the middle of a task. Each task is completed once.
 func TestTaskboard(t *testing.T) {
 	const tasks = 20
 	node := testnode.Start(t)

@@ -118,7 +118,6 @@ func vectors(t *testing.T) map[string][]byte {
 // storage has the hashes of a tree in the form of golang.org/x/mod/sumdb/tlog.
 type storage []tlog.Hash
 
-// ReadHashes implements tlog.HashReader.
 func (s *storage) ReadHashes(indexes []int64) (found []tlog.Hash, err error) {
 	for _, i := range indexes {
 		found = append(found, (*s)[i])
@@ -173,7 +172,7 @@ func TestPython(t *testing.T) {
 	receipt, err := os.ReadFile(filepath.Join("vectors", "receipt.tlog-proof"))
 	must(t, err)
 	lines := strings.SplitAfter(string(receipt), "\n")
-	for _, i := range []int{1, 2, 3, 15, len(lines) - 2} { // record, index, a hash, size, signature
+	for _, i := range []int{1, 2, 3, 15, len(lines) - 2} { // the receipt's lines with the record, index, a hash, tree size and signature
 		changed := append([]string(nil), lines...)
 		at := len(changed[i]) / 2
 		other := "A"

@@ -42,7 +42,7 @@ func TestServe_CancelledCall(t *testing.T) {
 		say(`{"jsonrpc":"2.0","id":%s,"method":"tools/call","params":{"name":"find_events","arguments":{"stream":"a","after":"1","wait":25}}}`, id)
 		say(`{"jsonrpc":"2.0","method":"notifications/cancelled","params":{"requestId":%s}}`, id)
 	}
-	say(`{"jsonrpc":"2.0","method":"notifications/cancelled","params":{"requestId":1}}`) // too late
+	say(`{"jsonrpc":"2.0","method":"notifications/cancelled","params":{"requestId":1}}`) // this cancellation arrives after the response
 	for i := range 20 {                                                                  // gives any responses to the cancelled calls time to arrive
 		id := fmt.Sprint(10 + i)
 		say(`{"jsonrpc":"2.0","id":%s,"method":"tools/call","params":{"name":"find_events","arguments":{"stream":"a"}}}`, id)

@@ -10,7 +10,7 @@ import (
 	"cairn/httpapi/memserver"
 )
 
-// find_events shows checkpoints as readable messages, and can select them by correlation ID.
+// find_events shows an agent framework's checkpoint events as readable messages, and can select them by correlation ID.
 func TestFind_Conversation(t *testing.T) {
 	each(t, func(t *testing.T, n *memserver.Server, a *agent) {
 		n.Add(
@@ -89,7 +89,7 @@ func TestDescribe_RareTypes(t *testing.T) {
 	})
 }
 
-// Agents cannot take or settle events of a workflow's consumer group, because that would stall the workflow.
+// Agents cannot lease or acknowledge events of a workflow's consumer group, because that would stall the workflow.
 func TestWork_RejectsWorkflowGroups(t *testing.T) {
 	each(t, func(t *testing.T, n *memserver.Server, a *agent) {
 		board(t, n, "task-1")

@@ -8,7 +8,7 @@ import (
 	"cairn/client"
 )
 
-// A lease is extended automatically for an hour, and each call to again restarts that hour.
+// A lease is extended automatically for an hour. Each call of the method "again" restarts that hour.
 func TestLeases_Again(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLeases(nil)

@@ -24,7 +24,7 @@ func TestTrip(t *testing.T) {
 	start := func() (*agent, *exec.Cmd) {
 		program := exec.Command(cairn, "mcp", "--node", n.URL, "--append", "trip", "--append", "room-*", "--append", "task-*")
 		a := connect(t, &mcp.CommandTransport{Command: program})
-		t.Cleanup(func() { _ = a.Close() }) // one of them is killed
+		t.Cleanup(func() { _ = a.Close() }) // Close fails for the agent that is killed
 		return a, program
 	}
 	ada, _ := start()
@@ -53,7 +53,7 @@ func TestTrip(t *testing.T) {
 	// Two agents book the same room. The loser sees the conflict and books another.
 	var both sync.WaitGroup
 	refusals := make(chan string, 2)
-	seen := value(t, alan.ask("find_events", arguments{"stream": "room-*"}), "looked_at") // Grace looks at the same moment
+	seen := value(t, alan.ask("find_events", arguments{"stream": "room-*"}), "looked_at") // Grace uses the same read position
 	for name, a := range map[string]*agent{"Alan": alan, "Grace": grace} {
 		both.Go(func() {
 			answer := tell(a, name, seen, trip, happened("room-sea", "RoomBooked"))

@@ -31,8 +31,8 @@ func board(t *testing.T, n *memserver.Server, tasks ...string) *memserver.Server
 	return n
 }
 
-// A model may take longer than the lease duration, so the stdio server extends its leases. Unsettled events are redelivered when
-// the server exits.
+// A language model may take longer than the lease duration, so the stdio server extends its leases. Unsettled events are
+// redelivered when the server exits.
 func TestWork_ExtendsLeasesUntilExit(t *testing.T) {
 	var now atomic.Int64
 	now.Store(time.Now().UnixNano())
@@ -91,8 +91,8 @@ func awaitLonger(t *testing.T, n *memserver.Server, at int64, deliveries int) {
 	}
 }
 
-// Over HTTP, the node cannot detect that an agent has exited, so the lease lasts the full hour. An agent that settles too late is
-// told which agent has the event now.
+// Over HTTP, the node cannot detect that an agent has exited, so the lease lasts the full hour. An agent that reports its result
+// too late is told which agent has the event now.
 func TestWork_OverHTTP(t *testing.T) {
 	var now atomic.Int64
 	now.Store(time.Now().UnixNano())

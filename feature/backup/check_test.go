@@ -13,7 +13,7 @@ import (
 
 // Check names each corrupt file, and reports nothing for an intact backup.
 func TestCheck(t *testing.T) {
-	mem := crashfs.New() // which can be cloned
+	mem := crashfs.New() // this file system can be cloned
 	n, _ := backedUpNode(t, mem)
 	m, err := Read(mem, testDir)
 	must(t, err)

@@ -18,7 +18,7 @@ import (
 	"cairn/internal/sample"
 )
 
-// shopDefinitions has two per-stream projections, one with a guard, and a total across streams.
+// shopDefinitions has two per-stream projections, one of which validates appends, and a total across streams.
 var shopDefinitions = map[string]string{
 	"account": `{"match":{"category":"account"},"init":{"balance":0},"when":{"Paid":"{'balance': state.balance + event.data.amount}","Spent":"{'balance': state.balance - event.data.amount}"},
 		"guards":{"Spent":[{"rule":"state.balance >= event.data.amount"}]}}`,
@@ -35,7 +35,7 @@ type shop struct {
 	seed    uint64
 	random  *rand.Rand
 	entries int
-	then    map[uint64]map[string]string // by position
+	then    map[uint64]map[string]string // the rows at each position
 	changed uint64                       // position of the last definition
 }
 
@@ -156,7 +156,7 @@ func TestRestore_RowsAtRestorePoint(t *testing.T) {
 	counts := map[string]int{}
 	for seed := range uint64(40) {
 		random := rand.New(rand.NewPCG(seed, 1))
-		erases := seed%2 == 0 // other seeds change definitions, so the cluster cannot report the earlier rows
+		erases := seed%2 == 0 // the other seeds change definitions instead, after which the cluster cannot report earlier rows
 		s := &shop{source: newSourceAt(t, testLogID, event.ClusterVersionNewest), t: t, seed: seed, random: random, then: map[uint64]map[string]string{}}
 		for _, name := range slices.Sorted(maps.Keys(shopDefinitions)) {
 			s.define(name, shopDefinitions[name])

@@ -47,7 +47,7 @@ func must(t testing.TB, err error) {
 // testNow is the fixed clock for backups and restores.
 func testNow() time.Time { return time.Date(2026, 6, 7, 8, 9, 10, 0, time.UTC) }
 
-// entryTime is when the i-th entry of a source was appended.
+// entryTime returns the timestamp of the i-th entry that fill applies.
 func entryTime(i int) time.Time { return time.Date(2026, 1, 1, 0, 0, i, 0, time.UTC) }
 
 // source is an in-memory state machine without Raft. It serves its files as a real node does.
@@ -64,7 +64,7 @@ type source struct {
 	lie   func(*api.LogFiles)
 
 	mu     sync.Mutex
-	bytes  int64    // sent
+	bytes  int64    // total bytes sent
 	pieces []string // requests, as name@offset
 }
 
@@ -93,7 +93,7 @@ func newSourceAt(t testing.TB, logID string, version uint32) *source {
 
 // openData opens a restored data directory. The caller must close the result.
 func openData(fs vfs.FS, dir string) (*source, error) {
-	fs = eventlog.Unpacked(fs) // as nodes do
+	fs = eventlog.Unpacked(fs) // reads compressed segments transparently, as nodes do
 	d, err := datadir.Open(fs, dir, datadir.Options{Version: fsm.SupportedVersion})
 	if err != nil {
 		return nil, err

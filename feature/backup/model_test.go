@@ -38,7 +38,7 @@ type model struct {
 // era is the period during which one log served production.
 type era struct {
 	*site
-	all []event.Event // its events, as of its end
+	all []event.Event // the log's events when it was retired
 }
 
 // In random operator histories, a restore returns exactly the events up to its restore point, or fails for a valid reason. A

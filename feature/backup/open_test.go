@@ -90,7 +90,7 @@ func TestOpen_RenamedCopy(t *testing.T) {
 	}
 }
 
-// The newest events can be restored without the file BACKUP, too.
+// An archive's newest events can be restored even if its manifest file BACKUP is missing.
 func TestOpen_ArchiveWithoutMark(t *testing.T) {
 	n := newSource(t, testLogID)
 	n.fill(t, 1, 100)
@@ -185,7 +185,7 @@ func TestOpen_SeveralLogs(t *testing.T) {
 	}
 }
 
-// After a restore or recovery, the archive has two logs, and Open selects the successor. If the ancestor has later events, the
+// After a restore or recovery, the archive has two logs, and Open selects the newer one. If the older one has later events, the
 // error lists both logs with their times so that the operator can choose.
 func TestOpen_NewestLog(t *testing.T) {
 	n := newSource(t, testLogID)
@@ -203,7 +203,7 @@ func TestOpen_NewestLog(t *testing.T) {
 	must(t, err)
 	must(t, next.close())
 	mark := filepath.Join(place, r.Log, "BACKUP")
-	for _, text := range []string{string(readFile(t, vfs.Default, mark)), `{"format":3,"log":"` + r.Log + `"}`} { // earlier versions didn't note the ancestors
+	for _, text := range []string{string(readFile(t, vfs.Default, mark)), `{"format":3,"log":"` + r.Log + `"}`} { // earlier releases omitted the list of earlier logs
 		must(t, os.WriteFile(mark, []byte(text), 0o600))
 		if c := openAndCheck(t, place); c.Log != r.Log {
 			t.Errorf("of %s and %s it takes %s, with %s", testLogID, r.Log, c.Log, text)

@@ -106,7 +106,8 @@ func TestPlace_BackupAndArchive(t *testing.T) {
 	})
 }
 
-// An erasure in a restored copy does not modify the files of production or its ancestor, and does not apply to their restores.
+// An erasure in a restored test copy does not modify the archived files of production or of production's earlier log, and does
+// not apply to their restores.
 func TestPlace_ACopyErases(t *testing.T) {
 	inWorld(t, func(w *world, old *site) {
 		old.append(20)
@@ -129,8 +130,8 @@ func TestPlace_ACopyErases(t *testing.T) {
 	})
 }
 
-// Erasures and revocations in a successor log apply to a restore of its ancestor. If the successor's directory is missing, the
-// restore fails.
+// Erasures and token revocations made after a restore also apply when the original log is restored again. If the later log's
+// archive directory is missing, that restore fails.
 func TestPlace_LaterLogErasesAndRevokes(t *testing.T) {
 	inWorld(t, func(w *world, old *site) {
 		old.requireTokens()
@@ -148,13 +149,13 @@ func TestPlace_LaterLogErasesAndRevokes(t *testing.T) {
 			s.kill()
 			must(t, checkDir(s.fs, testData))
 		}
-		valid(w.expect(RestoreOptions{Time: moment}, "", old, 24), kept, there) // reuses the segments
+		valid(w.expect(RestoreOptions{Time: moment}, "", old, 24), kept, there) // this restore reuses the segment files
 		real := w.expect(RestoreOptions{}, "", old, 25)
 		real.revoke(there)
 		if left := real.erase(10); left != nil || len(w.having(id)) > 0 {
 			t.Errorf("%q still have it: %v", w.having(id), left)
 		}
-		s := w.expect(RestoreOptions{Time: moment}, "", old, 24) // rewrites the events
+		s := w.expect(RestoreOptions{Time: moment}, "", old, 24) // this restore rewrites the events
 		if !s.machine.Erasures().Erased(10) {
 			t.Error("the event is not erased")
 		}
@@ -190,13 +191,13 @@ func TestPlace_LaterUsersStayRevoked(t *testing.T) {
 		old.revoke(old.addUser("back"))
 		old.addUser("back")
 		old.stop()
-		banned(w.expect(RestoreOptions{Time: moment}, "", old, last), "left") // reuses the segments
+		banned(w.expect(RestoreOptions{Time: moment}, "", old, last), "left") // this restore reuses the segment files
 		real := w.expect(RestoreOptions{}, "", old, old.stored)
 		real.revoke(real.addUser("elsewhere"))
 		erased := real.addUser("erased")
 		real.revoke(erased)
 		must(t, errors.Join(real.erase(erased), real.erase(10)))
-		banned(w.expect(RestoreOptions{Time: moment}, "", old, last), "left", "elsewhere") // rewrites the events
+		banned(w.expect(RestoreOptions{Time: moment}, "", old, last), "left", "elsewhere") // this restore rewrites the events
 	})
 }
 
@@ -243,8 +244,8 @@ func TestPlace_ErasedUserNamesAreNotRestored(t *testing.T) {
 	}
 }
 
-// The second log revokes a user, and the third erases that user but has not yet cleaned the second's files. A restore of the
-// first log must not contain the name.
+// Two restores produce three successive logs. The second revokes a user, and the third erases that user but has not yet cleaned
+// the second's files. A restore of the first log must not contain the name.
 func TestPlace_UserErasedInThirdLogIsNotRestored(t *testing.T) {
 	inWorld(t, func(w *world, old *site) {
 		old.requireTokens()
@@ -323,8 +324,8 @@ func TestPlace_BrokenDownloads(t *testing.T) {
 	})
 }
 
-// A restore reports when the archive may end before the requested point. A heartbeat proves that an idle log was complete at that
-// time.
+// A restore reports when the archive may end before the requested point. A heartbeat file in the archive proves that an idle log
+// was complete at that time.
 func TestPlace_EndsEarly(t *testing.T) {
 	inWorld(t, func(w *world, old *site) {
 		old.append(5)
@@ -365,8 +366,8 @@ func TestPlace_EndsEarly(t *testing.T) {
 	})
 }
 
-// An inherited segment is corrupt, so the event that started the log is unreachable. The restore position suggested by the error
-// works, and the check reports only that file.
+// A segment that a restored log took over from the original is corrupt, so the event that started the log is unreachable. The
+// restore position suggested by the error works, and the check reports only that file.
 func TestPlace_InheritedDamage(t *testing.T) {
 	inWorld(t, func(w *world, old *site) {
 		old.append(30)
@@ -402,7 +403,8 @@ func TestPlace_InheritedDamage(t *testing.T) {
 	})
 }
 
-// Corruption in a borrowed segment is reported with its path in the ancestor log's directory.
+// A restored log's archive refers to segments in the original log's directory. Corruption in such a segment is reported with its
+// actual path.
 func TestPlace_BorrowedDamage(t *testing.T) {
 	inWorld(t, func(w *world, old *site) {
 		old.append(100)
@@ -458,7 +460,8 @@ func TestPlace_BackupNamedAfterALog(t *testing.T) {
 	})
 }
 
-// A manual backup records its ancestors only in its events. If those events are lost, the earlier ones can still be restored.
+// A manual backup records earlier restores only as events. If those events are lost, the events before them can still be
+// restored.
 func TestRestore_HistoryLost(t *testing.T) {
 	inWorld(t, func(w *world, old *site) {
 		old.append(30)

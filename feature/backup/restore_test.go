@@ -252,7 +252,7 @@ func TestRestore_DamagedBackup(t *testing.T) {
 		}, "the backup is damaged: "},
 		{"a newer segment", func(fs vfs.FS, log string) {
 			b := readFile(t, fs, log+files.Segments[0].Name)
-			b[8]++ // the version in its header
+			b[8]++ // the format version in the file's header
 			binary.LittleEndian.PutUint32(b[60:], crc32.Checksum(b[:60], crc32.MakeTable(crc32.Castagnoli)))
 			must(t, writeFile(fs, log+files.Segments[0].Name, b))
 		}, eventlog.ErrFormat.Error()},
@@ -392,7 +392,7 @@ func TestRestore_DamagedManifest(t *testing.T) {
 	}
 }
 
-// After an interrupted run, a restore uses the previous backup.
+// After an interrupted backup, a restore uses the previous complete one.
 func TestRestore_AfterInterruptedRun(t *testing.T) {
 	fs := vfs.NewMem()
 	n, records := backedUpNode(t, fs)
@@ -440,8 +440,8 @@ func TestRestore_OfARestoredLog(t *testing.T) {
 	}
 }
 
-// A recovered log may contain events that its ancestor never committed. A restore to one of them records the correct shared
-// position for each ancestor.
+// A log that was recovered from one node may contain events that the old cluster never committed. A restore to such an event
+// still records correctly how far the new log matches each earlier one.
 func TestRestore_BeforeARecovery(t *testing.T) {
 	fs, n := vfs.NewMem(), newSource(t, testLogID)
 	version, err := event.SystemCommand(event.StreamLog, event.TypeClusterVersion, event.ClusterVersion{Version: event.ClusterVersionNewest})

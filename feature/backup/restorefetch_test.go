@@ -17,7 +17,7 @@ import (
 	"cairn/snapshot/datadir"
 )
 
-// newestBackup makes a backup of a log with the newest cluster version, whose files a restore keeps.
+// newestBackup backs up a log at the newest cluster version, so that a restore reuses its segment files.
 func newestBackup(t *testing.T, fs vfs.FS, n *source) (*Manifest, []record) {
 	t.Helper()
 	_, err := runBackup(fs, n)
@@ -34,7 +34,7 @@ func TestRestore_Resumes(t *testing.T) {
 	mem, n := crashfs.New(), newSourceAt(t, testLogID, event.ClusterVersionNewest)
 	n.fill(t, 1, 120)
 	m, records := newestBackup(t, mem, n)
-	if len(m.Segments) < maxFilesAtOnce+2 { // the last one begins only when two others are done
+	if len(m.Segments) < maxFilesAtOnce+2 { // the last download must start only after two others have finished
 		t.Fatalf("%d segments are too few", len(m.Segments))
 	}
 	var mu sync.Mutex
@@ -130,7 +130,7 @@ func TestRestore_TruncatesSegments(t *testing.T) {
 		}
 		checkRestored(t, fs, data, records, r)
 	}
-	end := m.Segments[0].Last // entries have an append of three events, and one of one
+	end := m.Segments[0].Last // each entry has one append of three events and one of a single event
 	for position, want := range map[uint64]uint64{1: 1, 4: 4, end - 1: end - 1, end: end, end + 1: end, end + 3: end + 3, end + 4: end + 4, m.Position - 1: m.Position - 1} {
 		check(RestoreOptions{Position: position}, want)
 	}

@@ -104,7 +104,7 @@ func TestRestore_FilesWithRemovedData(t *testing.T) {
 	must(t, err)
 	m, err := Read(mem, testDir)
 	must(t, err)
-	first := m.Segments[0].Name // the backup has wiped this segment, so put the original back
+	first := m.Segments[0].Name // the backup has removed payloads from this segment, so put the original back
 	must(t, writeFile(mem, mem.PathJoin(testDir, logName, first), readFile(t, n.fs, n.fs.PathJoin(n.gens.LogDir(), first))))
 
 	_, err = restoreTo(mem, testData, RestoreOptions{})

@@ -137,7 +137,7 @@ func TestRun_Refuses(t *testing.T) {
 	}
 }
 
-// After an interrupted run, the next run fetches only the missing bytes.
+// After an interrupted backup, the next one fetches only the missing bytes.
 func TestRun_ResumesAfterInterruption(t *testing.T) {
 	fs, n := vfs.NewMem(), newSource(t, testLogID)
 	n.fill(t, 1, 40)
@@ -176,7 +176,7 @@ func TestRun_ResumesAfterInterruption(t *testing.T) {
 	}
 }
 
-// A run does not reuse leftover files of another log, even if their sizes and positions match.
+// A backup does not reuse leftover files of another log, even if their sizes and positions match.
 func TestRun_LeftoversOfAnotherLog(t *testing.T) {
 	for _, at := range []string{"arriving", "in place"} {
 		fs, n, other := vfs.NewMem(), newSource(t, testLogID), newSource(t, otherLog)
@@ -205,7 +205,7 @@ func TestRun_LeftoversOfAnotherLog(t *testing.T) {
 	}
 }
 
-// If one node sends corrupt or truncated data, the run fetches it from another node.
+// If one node sends corrupt or truncated data, the backup fetches it from another node.
 func TestRun_FallsBackToAnotherNode(t *testing.T) {
 	for name, alter := range map[string]func(string, int64, []byte) ([]byte, error){
 		"damaged": func(_ string, _ int64, b []byte) ([]byte, error) {
@@ -292,7 +292,7 @@ func TestRun_CantLock(t *testing.T) {
 	}
 }
 
-// A run fetches any missing or corrupt segment again, even without new events.
+// A backup fetches any missing or corrupt segment again, even without new events.
 func TestRun_RefetchesCorruptSegment(t *testing.T) {
 	mem, n := crashfs.New(), newSource(t, testLogID)
 	n.fill(t, 1, 30)
@@ -320,8 +320,8 @@ func TestRun_RefetchesCorruptSegment(t *testing.T) {
 	}
 }
 
-// After a disk rollback, a cluster reuses positions for different events. A run must not overwrite the backup of the original
-// events, however long the new history is.
+// After a disk rollback, a cluster reuses positions for different events. A new backup must not overwrite the copy of the
+// original events, however long the new history is.
 func TestRun_AnotherHistory(t *testing.T) {
 	mem, n := crashfs.New(), newSource(t, testLogID)
 	n.fill(t, 1, 30)
@@ -345,7 +345,7 @@ func TestRun_AnotherHistory(t *testing.T) {
 				fs, other := clone(mem), newSource(t, testLogID)
 				other.fill(t, 1, tt.parted)
 				c := order(tt.parted)
-				c.Append.Events[1].Data[5] ^= 1 // a digit
+				c.Append.Events[1].Data[5] ^= 1 // changes a digit, so the JSON stays valid
 				other.apply(t, entryTime(tt.parted), c, visit(tt.parted))
 				other.fill(t, tt.parted+1, tt.last)
 				if old {
@@ -498,7 +498,7 @@ func TestRun_RecoveredLog(t *testing.T) {
 	must(t, err)
 }
 
-// A run does not delete unrelated files.
+// A backup does not delete unrelated files.
 func TestRun_KeepsUnrelatedFiles(t *testing.T) {
 	fs := vfs.NewMem()
 	photo := testDir + "/incoming/photo"
@@ -512,7 +512,7 @@ func TestRun_KeepsUnrelatedFiles(t *testing.T) {
 	}
 }
 
-// A node's log directory resembles a backup, but a run must not write to it.
+// A node's log directory resembles a backup directory, but is rejected as a destination.
 func TestRun_RefusesANodesLog(t *testing.T) {
 	n, mem := newSource(t, testLogID), vfs.NewMem()
 	n.fill(t, 1, 5)

@@ -52,7 +52,7 @@ func (s *source) delete(t *testing.T, streams ...string) {
 	}
 }
 
-// say appends an event with the secret to a stream.
+// say appends an event with the marker text that tests later search the files for.
 func (s *source) say(t *testing.T, stream string) (position uint64) {
 	t.Helper()
 	c := visit(int(s.index) + 5000)
@@ -75,8 +75,8 @@ func packed(t *testing.T, fs vfs.FS) (count int, size int64) {
 	return count, size
 }
 
-// From cluster version 5, a run compresses the backup's segments and removes erased and deleted payloads. Before that version, it
-// keeps the format that older releases can read.
+// From cluster version 5, a backup compresses its segments and removes erased and deleted payloads. Before that version, it keeps
+// the format that older releases can read.
 func TestRun_Packs(t *testing.T) {
 	fs, n := vfs.NewMem(), newSource(t, testLogID)
 	n.fill(t, 1, 40)
@@ -164,14 +164,13 @@ func (s *source) pack(t *testing.T) error {
 	}
 }
 
-// hasSecretUnpacked also looks into packed segments.
+// hasSecretUnpacked reports whether the backup contains the marker text, also inside compressed segments.
 func hasSecretUnpacked(t *testing.T, fs vfs.FS) bool {
 	t.Helper()
 	return hasSecret(t, eventlog.Unpacked(fs), testDir)
 }
 
-// A crash during a run that removes deleted data and packs segments leaves a backup that can be read. The next run removes
-// what is left.
+// A crash while a backup removes deleted data and compresses segments leaves it readable. The next backup finishes the removal.
 func TestCrash_Tidy(t *testing.T) {
 	mem, n := crashfs.New(), newSource(t, testLogID)
 	must(t, snapshot.MakeDir(mem, "/mnt", 0o755))

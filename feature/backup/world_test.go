@@ -106,7 +106,7 @@ func (s *site) upload() {
 	var err error
 	s.stored, err = s.archiver.Upload(s.w.t.Context())
 	must(s.w.t, err)
-	for !s.archiver.Restorable() { // the other old segments stay borrowed
+	for !s.archiver.Restorable() { // the remaining old segments stay in the earlier log's directory
 		_, err = s.archiver.StoreOld(s.w.t.Context(), time.Time{})
 		must(s.w.t, err)
 	}
@@ -174,7 +174,7 @@ func (s *site) revoke(number uint64) {
 	s.upload()
 }
 
-// remove wipes the payloads that the given system stream has removed, on the node and in its archive.
+// remove overwrites erased or deleted payloads, on the node and in its archive. The system stream selects which of the two.
 func (s *site) remove(stream string) archive.Removal {
 	t := s.w.t
 	through, _ := s.machine.Storage().Removable()

@@ -9,11 +9,11 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// A range that is suspected of modification stays suspect while it cannot be read.
+// A range of events that may have been modified stays marked for verification while it cannot be read.
 func TestComparer_KeepsSuspect(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nil)
-	w.Parts().Packer.Close() // it would replace the file that is overwritten below
+	w.Parts().Packer.Close() // compression would replace the file that is overwritten below
 	w.Append(300)
 	w.Compact()
 	name := w.Durable()

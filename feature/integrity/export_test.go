@@ -28,7 +28,7 @@ func (s *signed) Note() []byte           { return s.note }
 func (h *Heads) Signer() *signer  { return h.signer }
 func (h *Heads) ForgetWitnesses() { clear(h.witnesses.signed) }
 
-// NewComparer returns a comparer without a loop, and without other nodes.
+// NewComparer returns a comparer of Merkle roots that has no background loop and no peers.
 func NewComparer(m *fsm.Machine, logger *slog.Logger) *Comparer {
 	return &Comparer{Heads: &Heads{machine: m, logger: logger}}
 }

@@ -7,7 +7,8 @@ import (
 	"golang.org/x/mod/sumdb/note"
 )
 
-// All witnesses are contacted, including those that do not count towards the quorum.
+// Witnesses are external services that cosign tree heads. All are contacted, including those that do not count towards the
+// quorum.
 func TestNewWitnesses_Quorum(t *testing.T) {
 	policy := ""
 	for _, name := range []string{"one", "two", "three"} {

@@ -121,7 +121,7 @@ func (f *brokenFS) Open(name string, o ...vfs.OpenOption) (vfs.File, error) {
 	return file, err
 }
 
-// Rename completes the download of the replacement.
+// Rename makes the file readable again, because a repair renames its replacement into place.
 func (f *brokenFS) Rename(from, to string) error {
 	f.path.Store(nil)
 	return f.FS.Rename(from, to)

@@ -51,7 +51,7 @@ func TestScrub_Rate(t *testing.T) {
 				if err := read(f, make([]byte, size)); err != nil {
 					t.Fatal(err)
 				}
-				// The first piece is the limiter's initial burst.
+				// The first chunk is not delayed, because it fits the rate limiter's initial burst.
 				if took := time.Since(begun); took < 4990*time.Millisecond || took > 5010*time.Millisecond || s.bytes.Load() != size {
 					t.Errorf("%d bytes took %s, want 5s", s.bytes.Load(), took)
 				}
@@ -78,7 +78,7 @@ func TestScrub_YieldsToAppends(t *testing.T) {
 	})
 }
 
-// A disabled scrubber reads nothing. It would panic otherwise, because it has no machine.
+// A disabled scrubber reads nothing. Any read would panic, because this one has no state machine.
 func TestScrub_Off(t *testing.T) {
 	synctest.Test(t, func(*testing.T) {
 		tasks := task.NewRunner(slog.New(slog.DiscardHandler))

@@ -113,7 +113,7 @@ func TestWitness(t *testing.T) {
 	for i := range 3 {
 		w.Append(300)
 		if i == 2 {
-			w.Parts().Heads.ForgetWitnesses() // a restart
+			w.Parts().Heads.ForgetWitnesses() // simulates a restart
 		}
 		head, err := w.Parts().Heads.Head(t.Context(), 0)
 		if err != nil {

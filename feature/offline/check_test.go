@@ -83,13 +83,13 @@ func TestCheck_NewNode(t *testing.T) {
 	}})
 	must(t, err)
 	must(t, d.Close())
-	if c := checkNode(t, fs); len(c.Findings) > 0 { // never started
+	if c := checkNode(t, fs); len(c.Findings) > 0 { // a node that has never started
 		t.Errorf("found %+v", c.Findings)
 	}
 	n, err := startNode(fs, 10)
 	must(t, err)
 	must(t, n.stop())
-	if c := checkNode(t, fs); len(c.Findings) > 0 { // started, without a log yet
+	if c := checkNode(t, fs); len(c.Findings) > 0 { // a node that has started but has not yet created its log
 		t.Errorf("found %+v", c.Findings)
 	}
 }
@@ -276,7 +276,8 @@ func changeRows(t testing.TB, fs vfs.FS, from, to string) {
 	must(t, x.Close())
 }
 
-// A node may stop after it has overwritten a payload, and before it has replaced the snapshot that covers it.
+// Check accepts a node that stopped in the middle of an erasure: it has overwritten a payload, but has not yet replaced the
+// snapshot that covers it.
 func TestCheck_DuringErasure(t *testing.T) {
 	fs := vfs.NewMem()
 	madeNode(t, fs)

@@ -14,8 +14,8 @@ import (
 	"cairn/snapshot"
 )
 
-// majority simulates the nodes that outlived the survivor. On a copy of its directory, it applies the first known entries of its
-// Raft log, and then more new ones.
+// majority simulates the nodes that kept running after the surviving node stopped, and were then lost. On a copy of its
+// directory, it applies the given number of entries from its Raft log, and then new ones.
 func (s *survivor) majority(t *testing.T, known, more int) (fs vfs.FS, all []event.Event) {
 	t.Helper()
 	fs = clone(s.base, 100, 1)
@@ -71,7 +71,7 @@ func archived(t *testing.T, fs vfs.FS) Archived {
 	return a
 }
 
-// extend recovers a survivor with the help of archives, and returns the events of the new log without its last one.
+// extend recovers the surviving node with the help of archives. It returns the events of the new log, except the last one.
 func (s *survivor) extend(t *testing.T, archives ...Archived) (r *Recovery, events []event.Event, extended error) {
 	t.Helper()
 	fs := clone(s.base, 100, 1)
@@ -107,7 +107,7 @@ func (s *survivor) extend(t *testing.T, archives ...Archived) (r *Recovery, even
 	return r, events[:len(events)-1], extended
 }
 
-// A recovery takes the events that only the lost majority had from the archive.
+// If only the lost nodes had some events, a recovery fetches them from the archive.
 func TestRecover_WithArchive(t *testing.T) {
 	for _, version := range []uint32{0, event.ClusterVersionRecovery} {
 		s := newSurvivor(t, version)
@@ -159,7 +159,7 @@ func TestRecover_ArchiveDiverged(t *testing.T) {
 			t.Errorf("%v, want %d", err, common)
 		}
 	}
-	known := len(s.logs) - 8 // after the last event that the node had applied
+	known := len(s.logs) - 8 // the histories diverge after the node's last applied event
 	fs, _ := s.majority(t, known, 1)
 	_, same := s.majority(t, known, 0)
 	check(fs, uint64(len(same)))
@@ -189,13 +189,13 @@ func TestRecover_ArchivesOfCopies(t *testing.T) {
 	}
 }
 
-// After its last event the node has entries that the others never committed.
+// The node's Raft log ends with unapplied entries that the other nodes never committed, so they differ from the archive's events.
 func TestRecover_ArchiveWithOtherEntries(t *testing.T) {
 	s := newSurvivor(t, event.ClusterVersionRecovery)
 	fs, all := s.majority(t, len(s.logs), 60)
 	for range 70 {
 		last := s.logs[len(s.logs)-1]
-		s.logs = append(s.logs, &raft.Log{Index: last.Index + 1, Term: 6, Data: entry(3).Data}) // retries, which add nothing
+		s.logs = append(s.logs, &raft.Log{Index: last.Index + 1, Term: 6, Data: entry(3).Data}) // retried appends, which add no events
 	}
 	_, events, err := s.extend(t, archived(t, fs))
 	if err != nil || !reflect.DeepEqual(events, all) {
@@ -203,7 +203,7 @@ func TestRecover_ArchiveWithOtherEntries(t *testing.T) {
 	}
 }
 
-// An archive without its first file still has what the node lacks.
+// A recovery can use an archive whose first file is missing, because it needs only the later events.
 func TestRecover_ArchiveWithoutItsBeginning(t *testing.T) {
 	s := newSurvivor(t, event.ClusterVersionRecovery)
 	fs, all := s.majority(t, len(s.logs), 60)

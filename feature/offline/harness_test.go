@@ -170,8 +170,8 @@ func birth() *raft.Log {
 	return &raft.Log{Index: 2, Term: 1, Data: event.EncodeEntry(nil, 1, [][]byte{event.EncodeCommand(nil, &c)})}
 }
 
-// entry returns the i-th entry after birth. It has an append with client-supplied IDs, tags and a correlation ID, an append
-// without them, and a retry of an earlier append.
+// entry returns the i-th entry after the log's creation. It has an append with client-supplied IDs, tags and a correlation ID, an
+// append without them, and a retry of an earlier append.
 func entry(i int) *raft.Log {
 	chosen := func(i int) event.Append {
 		return event.Append{Events: []event.Event{

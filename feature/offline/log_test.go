@@ -79,7 +79,7 @@ func TestOpenLog(t *testing.T) {
 }
 
 // The events before a corrupt one are readable, and later erasures and deletions still apply to them. This holds even if the
-// corrupt event is a deletion that a later event releases.
+// corrupt event is a deletion whose payloads a later event permits to be overwritten.
 func TestOpenLog_RemovalsAfterDamage(t *testing.T) {
 	fs := vfs.NewMem()
 	must(t, snapshot.MakeDir(fs, "/srv", 0o755))
@@ -127,7 +127,7 @@ func TestOpenLog_RemovalsAfterDamage(t *testing.T) {
 	l, err := OpenLog(fs, testDir)
 	must(t, err)
 	defer func() { must(t, l.Close()) }()
-	var whole []string // streams with an event that has its data
+	var whole []string // streams in which some event still has its payload
 	var damage error
 	for e, err := range l.Events(event.Filter{Category: "order"}) {
 		if damage = err; err == nil && !e.Erased {

@@ -94,7 +94,7 @@ func TestRebuild_GivesTheSameAnswers(t *testing.T) {
 	}
 }
 
-// A rebuild stops at the savepoint, and leaves later events to node startup.
+// A rebuild stops at the last durable checkpoint (savepoint). Node startup handles the later events.
 func TestRebuild_LeavesTheTail(t *testing.T) {
 	mem := crashfs.New()
 	madeNode(t, mem)
@@ -102,7 +102,7 @@ func TestRebuild_LeavesTheTail(t *testing.T) {
 	must(t, err)
 	_, err = n.apply(entries(testEntries, testEntries+5))
 	must(t, err)
-	fs := clone(mem, 100, 3) // the process died: no savepoint covers them
+	fs := clone(mem, 100, 3) // a process crash, so no savepoint covers the latest events
 	r, err := rebuild(fs)
 	must(t, err)
 	if r.Index != 5+testEntries-1 {

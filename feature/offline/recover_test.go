@@ -27,8 +27,8 @@ import (
 	"cairn/snapshot/datadir"
 )
 
-// A survivor had applied testApplied entries when it died, five of them after its
-// last savepoint, and had testStored in Raft's log.
+// When the surviving node stopped, its Raft log had testStored entries. It had applied testApplied of them, five after its last
+// durable checkpoint.
 const (
 	testApplied = testEntries + 5
 	testStored  = testEntries + 9
@@ -37,7 +37,7 @@ const (
 // memoryRaft is a survivor's Raft storage, with the entries in memory and the term in a file.
 type memoryRaft struct {
 	fs   vfs.FS
-	logs []*raft.Log // without a gap
+	logs []*raft.Log // consecutive entries
 }
 
 func (r *memoryRaft) FirstIndex() (uint64, error) { return r.logs[0].Index, nil }

@@ -38,7 +38,7 @@ type testPeer struct {
 	asked []string
 }
 
-// newPeer returns a node that has applied the first entriesOf test entries.
+// newPeer returns a node that has applied the given number of test entries.
 func newPeer(t testing.TB, entriesOf int) *testPeer {
 	t.Helper()
 	fs := eventlog.Unpacked(vfs.NewMem())
@@ -304,8 +304,8 @@ func TestRepair_LaterFrame(t *testing.T) {
 	madeNode(t, fs)
 	names, _ := stored(t, fs)
 	b := readFile(t, fs, testSegments+names[1])
-	frame := b[64:112] // the first one's header
-	frame[44] = 2      // its version
+	frame := b[64:112] // the header of the first frame
+	frame[44] = 2      // the frame's format version
 	table := crc32.MakeTable(crc32.Castagnoli)
 	binary.LittleEndian.PutUint32(frame[4:], crc32.Update(crc32.Checksum(frame[:4], table), table, frame[8:]))
 	must(t, writeFile(fs, testSegments+names[1], string(b)))
@@ -368,7 +368,7 @@ func TestRepair_CannotHelp(t *testing.T) {
 	if _, err := repairNode(mem, peer); !errors.Is(err, eventlog.ErrFormat) || !bytes.Equal(readFile(t, mem, path), newer) {
 		t.Errorf("of a newer format: %v, want ErrFormat and an unchanged file", err)
 	}
-	// With the old checksum, the same version number is corruption.
+	// If the header's checksum does not match, the newer version number counts as corruption.
 	copy(newer[60:64], intact[60:])
 	must(t, writeFile(mem, path, string(newer)))
 	if _, err := repairNode(mem, peer); err != nil || !bytes.Equal(readFile(t, mem, path), intact) {

@@ -34,7 +34,7 @@ func inState(t *testing.T, state string) *world {
 	return w
 }
 
-// Checks the response and the immediate effects of each command in each workflow state.
+// Checks the response and the immediate effects of each operator command in each workflow state.
 func TestTell(t *testing.T) {
 	const (
 		all     = "Charged Shipped Mailed"
@@ -109,7 +109,7 @@ func TestTell_EndWhileFirstStepRetries(t *testing.T) {
 	w.want("", "{}")
 }
 
-// A retried wake command must not also end the next wait.
+// If an operator's command to end a workflow's wait is retried, it must not also end the next wait.
 func TestTell_Repeated(t *testing.T) {
 	w := newWorld(t, func(p calls) { sleep(p, day); p.do("Charged", nil); sleep(p, day); p.do("Charged", nil) })
 	w.work(0)
@@ -153,7 +153,8 @@ func TestTell_Invalid(t *testing.T) {
 	}
 }
 
-// A worker leases the workflow while the node is evaluating the command.
+// An operator cancels or ends a workflow, and a worker starts running it before the node has stored the command. The response
+// must warn that a step that has already begun will still finish.
 func TestTell_RacesWithLease(t *testing.T) {
 	for _, to := range []string{api.CommandCancel, api.CommandEnd} {
 		w := newWorld(t, shop)
@@ -168,7 +169,8 @@ func TestTell_RacesWithLease(t *testing.T) {
 	}
 }
 
-// Two application versions each leave a step without an outcome. The operator's result applies to the step named in the parking reason.
+// Two application versions each start a step without recording its outcome, so the workflow is parked. The result that the
+// operator supplies applies to the step named in the parking reason.
 func TestTell_TwoStepsWithUnknownOutcome(t *testing.T) {
 	w := newWorld(t, nil)
 	w.afterEffect = func(_, _ string) { panic(crash) }
@@ -202,7 +204,8 @@ func TestTell_CancelBeforeTheFirstEvent(t *testing.T) {
 	w.want("Charged Shipped Mailed", "{}") // only the first order has effects
 }
 
-// The response to a wake command reports an event or cancellation that takes precedence.
+// An operator ends a workflow's wait, but the awaited event or a cancellation has already arrived. That takes precedence, and the
+// response reports it.
 func TestTell_WakeAfterEventOrCancel(t *testing.T) {
 	for want, before := range map[string]func(*world){
 		"goes on with Paid":    func(w *world) { w.add("Paid", "1") },

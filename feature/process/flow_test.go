@@ -11,7 +11,7 @@ import (
 
 const cancelled = `{"failure":"cancelled"}`
 
-// shop charges, waits a day to be paid, and ships.
+// shop is a workflow that charges a customer, waits up to a day for the payment, and ships.
 func shop(p calls) {
 	p.do("Charged", nil)
 	p.wait(api.ProcessWait{For: []string{"Paid"}, Limit: "24h"})
@@ -66,7 +66,8 @@ func TestCancel_InStep(t *testing.T) {
 	}
 }
 
-// An operator must supply the outcome: repeating the step could cause its effect, and skipping it could omit its compensation.
+// A workflow is cancelled after its worker crashed in a step. An operator must supply the step's outcome, because repeating it
+// could cause its effect, and skipping it could omit its compensation.
 func TestCancel_AfterCrash(t *testing.T) {
 	for want, says := range map[string]api.ProcessCommand{"Charged UnCharged": {Result: []byte("1")}, "Charged": {NotDone: true}} {
 		w := newWorld(t, shop)
@@ -105,7 +106,8 @@ func TestCancel_InsertedStep(t *testing.T) {
 	w.want("Charged Greeted UnCharged UnGreeted", cancelled)
 }
 
-// A deploy inserts an operation before the call from which the workflow computes all its dates.
+// A deploy inserts an operation before the point at which the workflow reads the time. The replay must read the same time,
+// because all its dates derive from it.
 func TestInserted_PreservesWorkflowTime(t *testing.T) {
 	monthly := func(p calls) {
 		start := p.now()
@@ -132,7 +134,7 @@ func TestInserted_PreservesWorkflowTime(t *testing.T) {
 	}
 }
 
-// A sleep that follows an inserted step lasts its full duration, although the step does not advance workflow time.
+// A step that a deploy has inserted does not advance the workflow's clock. A sleep after it must still last its full duration.
 func TestInserted_SleepAfterStep(t *testing.T) {
 	rest := func(p calls) { p.do("Opened", nil); p.wait(api.ProcessWait{For: []string{"Paid"}}) }
 	w := newWorld(t, rest)
@@ -159,7 +161,7 @@ func TestRow_WaitFollowsLogOrder(t *testing.T) {
 			w := newWorld(t, func(p calls) {
 				p.do("Saw", p.wait(api.ProcessWait{Row: &api.ProcessRow{Projection: "invoices", Key: "7"}, Limit: "1h"}))
 			})
-			set(w, []byte("0")) // before the wait
+			set(w, []byte("0")) // the row changes before the wait begins
 			set(w, nil)
 			w.work(0)
 			test.away(w)
@@ -204,7 +206,7 @@ func TestNamedSleeps(t *testing.T) {
 	}
 }
 
-// An inserted wait does not consume the event of a wait with another name.
+// A wait that a deploy has inserted does not take the event recorded for a wait with another name.
 func TestNamedWaits(t *testing.T) {
 	paid := func(p calls, name string) { p.do(name, p.wait(api.ProcessWait{For: []string{"Paid"}, Name: name})) }
 	rest := func(p calls) { paid(p, "Price"); p.wait(api.ProcessWait{For: []string{"Signed"}}) }
@@ -218,7 +220,7 @@ func TestNamedWaits(t *testing.T) {
 	w.want("Price(90) Fee(5)", "{}")
 }
 
-// A seek of the consumer group does not wake a workflow whose awaited event has not arrived.
+// Moving the consumer group's position does not wake a workflow whose awaited event has not arrived.
 func TestSeek_DoesNotWakeIdleWorkflow(t *testing.T) {
 	w := newWorld(t, shop)
 	w.work(0)
@@ -229,8 +231,8 @@ func TestSeek_DoesNotWakeIdleWorkflow(t *testing.T) {
 	}
 }
 
-// When an operator retries an event that was parked after worker crashes, the group resets its attempts. The step's outcome
-// must remain unknown.
+// An event is parked (dead-lettered) because workers kept crashing in a step. An operator's retry resets its attempt count, but
+// the step's outcome must still count as unknown.
 func TestCancel_AfterLastAttempt(t *testing.T) {
 	w := newWorld(t, shop)
 	w.afterEffect = at("Charged", func() { panic(crash) })
@@ -243,7 +245,8 @@ func TestCancel_AfterLastAttempt(t *testing.T) {
 	}
 }
 
-// A worker crashes during compensation. The next worker has a new step, which an operator can skip.
+// A worker crashes while compensating a cancelled workflow, and a deploy then adds a step. An operator supplies that step's
+// result, so that compensation can finish without running it.
 func TestCancel_InsertedStepAfterCompensation(t *testing.T) {
 	w := newWorld(t, func(p calls) { p.do("Opened", nil); shop(p) })
 	w.work(0)
@@ -258,7 +261,8 @@ func TestCancel_InsertedStepAfterCompensation(t *testing.T) {
 	w.want("Opened Charged UnCharged UnChecked UnOpened", cancelled)
 }
 
-// A row condition cannot be evaluated, and the wait times out before an operator repairs the row.
+// A workflow waits for a condition on a projection row that cannot be evaluated. The wait times out before an operator repairs
+// the row.
 func TestRow_RepairedAfterTimeout(t *testing.T) {
 	w := newWorld(t, func(p calls) {
 		p.do("Saw", p.wait(api.ProcessWait{Row: &api.ProcessRow{Projection: "invoices", Key: "7"}, Limit: "1h"}))

@@ -80,7 +80,7 @@ func randomProgram(rng *rand.Rand, names *int, depth int) program {
 	}
 }
 
-// fate specifies when an awaited event or row arrives.
+// fate specifies when the event or row state that a workflow waits for arrives.
 type fate int
 
 const (
@@ -93,7 +93,7 @@ const (
 type truth struct {
 	begun   time.Time
 	fates   []fate              // one for each blocking wait for an event or row
-	slept   int                 // number of fates consumed
+	slept   int                 // number of elements of fates used so far
 	late    map[string][]string // events that no wait has returned, by type
 	effects []string
 	failure string
@@ -135,12 +135,12 @@ type model struct {
 	rng   *rand.Rand
 	lines program
 	truth truth
-	met   map[string]bool // IDs of the waits whose fate has been applied
+	met   map[string]bool // IDs of the waits that meetFate has handled
 
 	stopsAt   int               // the opportunity at which the operator cancels or ends the workflow
 	stopped   string            // the command that was accepted
 	answer    api.ProcessAnswer // the response to that command
-	begunThen string            // the key of the step that was running at that time
+	begunThen string            // idempotency key of the step that was running when the command arrived
 	fault     string
 }
 
@@ -238,7 +238,7 @@ func (m *model) disturb() {
 	}
 }
 
-// meetFate applies the fate of the wait that has just begun. No worker runs meanwhile.
+// meetFate ends the wait that has just begun in the same way as in the reference run. No worker runs meanwhile.
 func (m *model) meetFate() {
 	var wait struct {
 		ID    string
@@ -278,7 +278,7 @@ func (m *model) meetFate() {
 
 // help acts as the operator who determines whether a step took effect.
 func (m *model) help() {
-	if m.stopped != "" && m.deploys > 0 && strings.Contains(m.backlog().Why, "Nothing was undone") { // the inserted wait precedes the registration of the compensations
+	if m.stopped != "" && m.deploys > 0 && strings.Contains(m.backlog().Why, "Nothing was undone") { // cancelled before any compensation was registered
 		m.answer, m.stopped = m.mustTell(api.CommandEnd, api.ProcessCommand{Reason: "told"}), api.CommandEnd
 		return
 	}

@@ -48,7 +48,8 @@ func TestSleep_AfterRemovedStep(t *testing.T) {
 	}
 }
 
-// An inserted wait must preserve workflow time, or the replay could take another branch than the recorded one.
+// A wait that a deploy has inserted must not advance the workflow's clock, or the replay could take another branch than the
+// recorded one.
 func TestWait_InsertedPreservesTime(t *testing.T) {
 	w := newWorld(t, func(p calls) { p.do("Discount", nil); panic(crash) })
 	w.turn(w.Clock)
@@ -117,7 +118,8 @@ func TestSleep_MixedVersions(t *testing.T) {
 	}
 }
 
-// The payment arrives on day 3, and a worker with an inserted wait for it returns on day 5.
+// The payment arrives on day 3 while no worker runs. On day 5, a worker starts with a new workflow version that adds a wait for
+// that payment.
 func TestSleep_WorkerReturnsAfterEvent(t *testing.T) {
 	for name, c := range map[string]struct {
 		delay func(p calls, start time.Time)

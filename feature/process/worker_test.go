@@ -55,11 +55,11 @@ type world struct {
 	beforeEffect, afterEffect func(key, typ string)
 	// meanwhile is called once, after the node has read the workflow and before its next append.
 	meanwhile func()
-	// beforeOutcome becomes meanwhile for each report that may store an outcome.
+	// beforeOutcome is installed as the hook meanwhile whenever the worker reports something that may store a step's outcome.
 	beforeOutcome func()
 }
 
-// Row fails for the state "broken".
+// Row looks up a projection row, and simulates an evaluation error if its state is "broken".
 func (w *world) Row(ctx context.Context, row *api.ProcessRow, from, through uint64) ([]byte, error) {
 	state, err := w.Cluster.Row(ctx, row, from, through)
 	if string(state) == `"broken"` {
@@ -77,7 +77,7 @@ func (w *world) Append(ctx context.Context, a *event.Append) (event.Outcome, err
 	return w.Cluster.Append(ctx, a)
 }
 
-// seek moves the group to the end of the log, and wakes the process as nodes do.
+// seek moves the consumer group to the end of the log, and then resumes the workflow as a node would.
 func (w *world) seek() {
 	w.Seek()
 	needs := process.NewNeeds(func(_ context.Context, f event.Filter, visit func(*event.Event) bool) error {
@@ -94,7 +94,7 @@ func (w *world) seek() {
 	}
 }
 
-// eraseWoken erases the data of the stream that has commands and timers.
+// eraseWoken erases the payloads in the stream fulfil, which holds operator commands and timeouts.
 func (w *world) eraseWoken() {
 	for i := range w.Log {
 		if e := &w.Log[i]; e.Stream == "fulfil" {
@@ -168,7 +168,7 @@ func (w *world) last() (e event.Event) {
 	return e
 }
 
-// ending returns the data of Ended, or "".
+// ending returns the data of the workflow's Ended event, or "" if it has not ended.
 func (w *world) ending() string {
 	if e := w.last(); e.Type == "fulfil.Ended" {
 		return string(e.Data)
@@ -212,7 +212,7 @@ func until(f func()) (l leaving) {
 	return l
 }
 
-// run is one call of the function. It follows the protocol of DESIGN.md.
+// run is one execution of the workflow function. It follows the worker protocol in DESIGN.md.
 type run struct {
 	*world
 	report api.ProcessReport
@@ -316,7 +316,7 @@ func (r *run) step(s api.ProcessStep, effect string) *api.ProcessOutcome {
 	switch {
 	case strings.HasPrefix(s.Type, "Bad"):
 		s.Failure = &s.Type
-	case !r.keys[key] || s.Once: // a Once step is not deduplicated by its key
+	case !r.keys[key] || s.Once: // an at-most-once step has no idempotency, so each execution has an effect
 		r.keys[key], r.effects = true, append(r.effects, effect)
 	}
 	r.afterEffect(key, s.Type)

@@ -274,7 +274,7 @@ func TestDelete_RejectsStalePlan(t *testing.T) {
 			t.Errorf("%+v, want %d", o, want)
 		}
 	}
-	again(both) // it names events that are deleted by now
+	again(both) // this plan lists events that are already deleted
 	both = Deleting(t, m, removal.DeleteTarget{Stream: "s-1"}, removal.DeleteTarget{Stream: "s-2"})[0]
 	for _, want := range []event.OutcomeCode{event.Accepted, event.Duplicate} {
 		if o := Decided(t, m, l.Add(both)); o.Code != want {
@@ -340,7 +340,7 @@ func TestDelete_Groups(t *testing.T) {
 		if !got {
 			t.Errorf("seed %d: the event after the deletion was not handed out: %q", seed, Records(t, w.M, w.Group()))
 		}
-		if left := Records(t, w.M, w.Group()); len(left) != 1 { // the cursor
+		if left := Records(t, w.M, w.Group()); len(left) != 1 { // only the group's cursor remains
 			t.Errorf("seed %d: left behind: %q", seed, left)
 		}
 		if err := w.M.Close(); err != nil {
@@ -439,8 +439,8 @@ func TestDelete_WhileReading(t *testing.T) {
 	}
 }
 
-// A search that runs out of time finishes its current deletion and returns where to resume, so a slow deletion does not starve
-// the others.
+// FindUnreleased looks for deletions whose payloads can be overwritten. If it runs out of time, it finishes the current deletion
+// and returns where to resume, so a slow one does not starve the others.
 func TestDelete_ReleaseInParts(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	Outcomes(t, m, l.Logs)
@@ -463,8 +463,8 @@ func TestDelete_ReleaseInParts(t *testing.T) {
 	}
 }
 
-// Deleted payloads can be released once no projection needs them. They then read as erased, also after a restart or rebuild. The
-// stream's row no longer exists, and reading its past states fails.
+// Deleted payloads can be released for overwriting once no projection needs them. They then read as erased, also after a restart
+// or rebuild. The stream's row no longer exists, and reading its past states fails.
 func TestDelete_Release(t *testing.T) {
 	fs := vfs.NewMem()
 	m, l := OpenMachine(t, fs, nil), NewLedger(t)

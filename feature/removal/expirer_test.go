@@ -77,7 +77,7 @@ func TestExpirer_WrongClock(t *testing.T) {
 	n.Propose("session-1", "Said", 1)
 	expire(n, "session", 30*24*time.Hour)
 	eventually.True(t, "its clock in the log", func() bool { return !n.Machine().Expiry().MustNote(time.Now().UnixNano(), 0) })
-	for range 2 { // the second start finds events with the wrong time
+	for range 2 { // at the second start, the log already has events with the wrong time
 		n.Stop()
 		off.Store(int64(365 * 24 * time.Hour))
 		n.Log.Clear()

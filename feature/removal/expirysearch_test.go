@@ -82,7 +82,7 @@ func (w *clockwork) next() removal.ExpiryStep {
 	return step
 }
 
-// commit deletes streams for the rule of k, and returns the last outcome.
+// commit deletes streams under the expiry rule of category k, and returns the last outcome.
 func (w *clockwork) commit(targets []removal.DeleteTarget) (o event.Outcome) {
 	w.t.Helper()
 	plan, err := removal.PlanDeletion(context.Background(), w.m.Machine, targets...)
@@ -161,7 +161,7 @@ func TestExpiry(t *testing.T) {
 		t.Fatalf("a stream with a new event: %+v", o)
 	}
 	w.expect("k-1 k-2 kk-1 other-1")
-	w.search = nil // another leader
+	w.search = nil // simulates a leader change
 	w.now = 50*aDay + time.Second
 	w.expect("k-1 kk-1 other-1")
 	w.now = 61 * aDay
@@ -187,7 +187,7 @@ func TestExpiry_RuleChanges(t *testing.T) {
 	if step := w.next(); len(step.Free) != 2 {
 		t.Fatalf("%+v", step)
 	}
-	w.rule("k", "30d") // between the search and the deletion
+	w.rule("k", "30d") // the rule changes between the search and the deletion
 	if o := w.commit([]removal.DeleteTarget{{Stream: "k-2"}}); o.OK() {
 		t.Errorf("a deletion of the rule before: %+v", o)
 	}
@@ -206,7 +206,7 @@ func TestExpiry_RuleChanges(t *testing.T) {
 	w.expect("")
 }
 
-// A stream does not expire while a consumer group has unsettled events in it, or a pending timer targets it.
+// A stream does not expire while a consumer group has unacknowledged events in it, or a scheduled append targets it.
 func TestExpiry_Waits(t *testing.T) {
 	w := newClockwork(t)
 	w.rule("k", "30d")
@@ -227,7 +227,7 @@ func TestExpiry_Waits(t *testing.T) {
 	timer := timed("k-3", 60*aDay)
 	w.now = 31 * aDay
 	w.next()
-	timed("k-4", 60*aDay) // after the leader's search
+	timed("k-4", 60*aDay) // scheduled after the leader has found the stream expired
 	left, waits := w.expire()
 	if want := map[string]int{"mailer": 1, removal.ReasonTimer: 2}; left != "k-2 k-3 k-4" || !maps.Equal(waits, want) {
 		t.Fatalf("left %s, waits %v", left, waits)
@@ -248,7 +248,8 @@ func TestExpiry_Waits(t *testing.T) {
 	w.expect("k-4")
 }
 
-// A point-in-time restore pauses expiry until work is resumed, even if there are no consumer groups or timers.
+// A point-in-time restore pauses expiry until an operator resumes background work, even if there are no consumer groups or
+// scheduled appends.
 func TestExpiry_PausedAfterRestore(t *testing.T) {
 	w := newClockwork(t)
 	w.say("k-1")
@@ -378,7 +379,7 @@ func TestExpiry_SparesProcesses(t *testing.T) {
 			t.Fatalf("%+v", o)
 		}
 	}
-	// The consumer group starts after these events, so it has none of them to settle.
+	// The consumer group starts after these events, so no unacknowledged event keeps their streams from expiring.
 	w.apply(SystemCommand(t, event.StreamGroups, event.TypeGroupDefined, event.GroupDefined{
 		Name: "k", Definition: []byte(`{"match":{"types":["OrderPlaced","Paid","k.Woken"]},"key":"tag:order"}`),
 	}))
@@ -395,7 +396,8 @@ func TestExpiry_SparesProcesses(t *testing.T) {
 	w.expect("")
 }
 
-// The leaders' clock readings survive restarts, and are kept only while an expiry rule exists.
+// Leaders record their clocks in the log, so that expiry can detect clock jumps. These records survive restarts, and are kept
+// only while an expiry rule exists.
 func TestSteadyTime_InTheLog(t *testing.T) {
 	w := newClockwork(t)
 	note := func(ran time.Duration) event.Outcome {

@@ -13,7 +13,7 @@ const ReleaseShare = releaseShare
 // NewEraser returns an eraser without a background loop, so that a test can call Step.
 var NewEraser = newEraser
 
-// ByHand is NewEraser for the node of r.
+// ByHand returns an eraser for the same node as r, without a background loop.
 func (r *Eraser) ByHand() *Eraser {
 	manual := newEraser(EraserOptions{Machine: r.machine, Cluster: r.cluster, Snapshots: r.store, Dir: r.dir, Saves: r.saves, Server: r.id, Peers: r.peers, Logger: r.logger})
 	manual.Loop = r.Loop // for progress reports
@@ -28,7 +28,7 @@ func (lockedArchive) Erased(uint64, string) error { return task.Waiting("the arc
 func (r *Eraser) LockArchive()           { r.archive = lockedArchive{} }
 func (r *Eraser) RemovedLocally() uint64 { return r.cleaned() }
 
-// WillPause reports whether deletions will pause after the removal in progress.
+// WillPause reports whether the eraser will wait before it overwrites the next batch of deleted payloads.
 func (r *Eraser) WillPause() bool { return !r.releaser.removes.IsZero() }
 
 func (r *Eraser) Step(ctx context.Context) error                     { return r.step(ctx) }

@@ -22,13 +22,13 @@ import (
 	"cairn/internal/sample"
 )
 
-// simpleRow is a row in the reference model, which has the payloads of all events.
+// simpleRow is a projection row in the reference model, which never loses a payload.
 type simpleRow struct {
 	state  []byte
 	failed bool
 }
 
-// simpleFold folds all events of a row up to a position.
+// simpleFold is the reference model: it computes a row by applying all its events up to a position.
 func simpleFold(t Failer, g *projection.Generation, key string, events []event.Event, through uint64, erased func(position uint64) bool) (row simpleRow) {
 	t.Helper()
 	for i := range events {
@@ -119,13 +119,13 @@ func expectSimple(t Failer, what string, m *Node, all []event.Event) (gone int) 
 }
 
 // Rows count each deleted event exactly once after its payload is removed, across restarts, crashes, rebuilds, snapshots,
-// erasures and new generations.
+// erasures and projection rebuilds.
 func TestExtracts_EqualTheSimpleFold(t *testing.T) {
 	sample.Checks(t, 25)
 	releases, wipes, again, gone := 0, 0, 0, 0
 	check := func(t *rapid.T) {
 		l := NewLedger(t)
-		steady := OpenMachine(t, vfs.NewMem(), nil) // its payloads are never removed
+		steady := OpenMachine(t, vfs.NewMem(), nil) // this machine never removes payloads
 		defer func() { _ = steady.Close() }()
 		Outcomes(t, steady, l.Logs)
 		definitions := map[string]string{
@@ -240,7 +240,8 @@ func TestExtracts_EqualTheSimpleFold(t *testing.T) {
 	}
 }
 
-// The extract of an event with a renamed type uses the new name, which is the one that the projection matches.
+// The fields that the log retains from a deleted event (its extract) are stored under the new name of a renamed type, because the
+// projection matches that name.
 func TestExtracts_RenamedType(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()

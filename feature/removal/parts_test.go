@@ -38,7 +38,8 @@ func TestDeletePlan_Parts(t *testing.T) {
 	}
 }
 
-// Events that caused whole streams to be selected are erased together in the last part.
+// A large erasure is committed in parts. The events through which whole streams were selected come last, so that an interrupted
+// erasure can still find those streams.
 func TestErasePlan_Parts(t *testing.T) {
 	p := ErasePlan{found: []uint64{1, 2}}
 	for position := range uint64(event.MaxErased + 1) {

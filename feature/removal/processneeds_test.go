@@ -10,7 +10,8 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// A workflow needs the events since its last start or restart, and those that the restart carried over.
+// A running workflow depends on the events since it last started or restarted itself, and on unconsumed events from before the
+// restart.
 func TestNeedingProcesses(t *testing.T) {
 	w := newClockwork(t)
 	w.apply(SystemCommand(t, event.StreamGroups, event.TypeGroupDefined, event.GroupDefined{

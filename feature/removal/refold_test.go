@@ -52,7 +52,7 @@ func (w *twins) apply(commands ...event.Command) {
 	Outcomes(w.t, w.m, []*raft.Log{w.l.Add(commands...)})
 }
 
-// redefine does what the leader does after an erasure, and returns the number of generations that refold.
+// redefine updates the projections as the leader does after an erasure. It returns how many recompute only the affected rows.
 func (w *twins) redefine() (refolds int) {
 	for _, g := range w.m.Catalog().Erasing() {
 		refold, err := rows.EraseCommand(context.Background(), w.m.Machine, w.m.Catalog(), g)
@@ -68,7 +68,7 @@ func (w *twins) redefine() (refolds int) {
 	return refolds
 }
 
-// activate makes all generations live, in one entry that begins with the given commands.
+// activate activates all pending projection builds, in one entry that begins with the given commands.
 func (w *twins) activate(commands ...event.Command) {
 	for _, g := range w.m.Catalog().Generations() {
 		if g.Live == 0 {
@@ -80,7 +80,8 @@ func (w *twins) activate(commands ...event.Command) {
 	}
 }
 
-// expectRebuilt checks that both histories have the same outcomes, and that the nodes have the records of the rebuilds.
+// expectRebuilt checks that both histories have the same outcomes, and that the nodes store the same records as after full
+// rebuilds.
 func (w *twins) expectRebuilt(nodes ...*Node) {
 	rebuilt, refolded := OpenMachine(w.t, vfs.NewMem(), nil), OpenMachine(w.t, vfs.NewMem(), nil)
 	defer func() { _ = errors.Join(rebuilt.Close(), refolded.Close()) }()
@@ -105,9 +106,9 @@ func (w *twins) expectRebuilt(nodes ...*Node) {
 	}
 }
 
-// isDeletedBirth reports whether a key of liveRecords is the birth record of a guarded row, at the first event that a
-// deletion of its whole stream removed. A node that rebuilds its state after any payload was wiped stores one even if
-// the row never existed (fold.Append.EndGuardedRows).
+// isDeletedBirth reports whether a key from liveRecords marks the creation of a row whose whole stream was deleted, in a
+// projection with guards. Such records may differ between nodes: one that rebuilds its state after payloads were overwritten
+// stores the record even if the row never existed (fold.Append.EndGuardedRows).
 func isDeletedBirth(t Failer, m *Node, key string) bool {
 	name, record, _ := strings.Cut(key, " ")
 	g := m.Catalog().Newest(name)
@@ -131,7 +132,8 @@ func isDeletedBirth(t Failer, m *Node, key string) bool {
 	return false
 }
 
-// liveRecords waits for the live generations, and returns their records without those that track progress.
+// liveRecords waits until the active projections have caught up, and returns their stored records, except those that track
+// progress.
 func liveRecords(t Failer, m *Node) map[string]string {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -146,7 +148,7 @@ func liveRecords(t Failer, m *Node) map[string]string {
 			t.Fatalf("%s: %v", g.Name, err)
 		}
 		ignored := "cg"
-		if g.ByStream() && m.Deletions().AnyGone() { // even between rebuilds, the past of a deleted stream depends on the timing
+		if g.ByStream() && m.Deletions().AnyGone() { // a deleted stream's row history depends on timing, even with full rebuilds
 			ignored += "bkx"
 		}
 		for _, p := range pairs {
@@ -309,7 +311,7 @@ func TestRefold_WithoutPayloads(t *testing.T) {
 	w.expectRebuilt()
 }
 
-// Erased events do not count towards the limit, so a selection that is too large can be erased in parts.
+// Already erased events do not count towards an erasure's size limit, so a selection that is too large can be erased in parts.
 func TestPlanErasure_Limit(t *testing.T) {
 	w := newTwins(t, event.ClusterVersionNewest)
 	defer w.m.Close()

@@ -44,7 +44,7 @@ func (w *twins) save() {
 	Take(w.t, w.m, OpenStore(w.t, w.m.FS, w.m))
 }
 
-// purge removes the released payloads from the state.
+// purge removes erased data from the files of the state store.
 func (w *twins) purge(t *testing.T) {
 	w.save()
 	through, _ := w.m.Storage().Removable()
@@ -53,7 +53,8 @@ func (w *twins) purge(t *testing.T) {
 	}
 }
 
-// PurgeRows finds the records that an erasure has changed, or else rewrites all of them.
+// After PurgeRows, no file contains erased data. It compacts the records that the erasure has changed, or all records if it
+// cannot identify them.
 func TestRefold_LeavesNoBytes(t *testing.T) {
 	const (
 		secret = "Zq8#Wv3!Kx"
@@ -73,7 +74,7 @@ func TestRefold_LeavesNoBytes(t *testing.T) {
 			w := newTwins(t, event.ClusterVersionNewest)
 			defer func() { _ = w.m.Close() }()
 			Define(t, w.l, w.m, "list", `{"key":"event.type",`+rules+test.more+`}`)
-			amount := fmt.Sprintf(`%q,"text":"%0300d"`, secret, 0) // only a payload that is larger than its extract is released
+			amount := fmt.Sprintf(`%q,"text":"%0300d"`, secret, 0) // padded, because a deleted payload is removed only if it exceeds the fields retained from it
 			position := Decided(t, w.m, w.l.Add(Appended(Amount("a-1", "Deposited", amount)))).First
 			w.deposits("a-2", 1)
 			if w.save(); test.deleted {
@@ -85,7 +86,7 @@ func TestRefold_LeavesNoBytes(t *testing.T) {
 				t.Fatal("there is nothing to refold")
 			}
 			w.activate()
-			for released := uint64(0); released == 0; released, _ = w.m.Erasures().Released() { // extracts are erased first
+			for released := uint64(0); released == 0; released, _ = w.m.Erasures().Released() { // fields retained from deleted events are erased first
 				Outcomes(t, w.m, ReleaseErased(t, w.l, w.m, Unneeded(w.m)))
 			}
 			if w.save(); test.restart {

@@ -155,8 +155,8 @@ func TestDelete_StoppedNode(t *testing.T) {
 	w.ExpectRows("person-4", "person-1", "person-2")
 }
 
-// While a projection is still behind a deletion, which can take hours, other nodes can fetch the newest snapshot. Its hash is that
-// of the unsealed segment without the payloads.
+// While a projection has not yet caught up with a deletion, which can take hours, other nodes can fetch the newest snapshot. Its
+// hash is that of the unsealed segment without the payloads.
 func TestDelete_SnapshotWhileProjectionIsBehind(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nodetest.OnFiles)
@@ -198,8 +198,8 @@ func TestDelete_SnapshotWhileProjectionIsBehind(t *testing.T) {
 	})
 }
 
-// Without a leader, the search for deletions to release fails after a timeout. That wait must not count as work when the pause
-// before the next search is computed.
+// Without a leader, the search for deleted payloads to overwrite fails after a timeout. That wait must not count as work when the
+// pause before the next search is computed.
 func TestReleaser_WithoutLeader(t *testing.T) {
 	t.Parallel()
 	n, err := memnode.Open(vfs.NewMem())
@@ -272,7 +272,8 @@ func TestReleaser_FollowerLagsBehindErasures(t *testing.T) {
 	})
 }
 
-// A locked archive keeps a deletion incomplete for a long time. Erasures during that time must not delay later deletions.
+// An archive that forbids removing files keeps a deletion incomplete for a long time. Erasures during that time must not delay
+// later deletions.
 func TestReleaser_LockedArchive(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nodetest.OnFiles)

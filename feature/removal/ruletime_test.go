@@ -15,7 +15,7 @@ type steadyLog struct {
 	t      *testing.T
 	expiry *removed.Expiry
 	leader ruleTime
-	other  ruleTime      // the follower's
+	other  ruleTime      // the follower's expiry clock
 	ahead  time.Duration // the offset of the leader's clock
 	late   time.Duration // how far the latest expiry time lagged behind the true time
 	warned int
@@ -38,7 +38,7 @@ func (l *steadyLog) note(c event.Command) (err error) {
 	return err
 }
 
-// run has the leader compute the expiry time every ten minutes.
+// run advances time, and has the leader compute the time used for expiry every ten minutes.
 func (l *steadyLog) run(length time.Duration) {
 	l.t.Helper()
 	for end := time.Now().Add(length); ; time.Sleep(10 * time.Minute) {
@@ -103,7 +103,7 @@ func TestRuleTime(t *testing.T) {
 		l.restart(30 * day)
 		l.run(0)
 		expect("after all nodes were off", 30*day, 30*day+time.Hour, 3)
-		for range 4 { // eight hours a day
+		for range 4 { // the node runs for only eight hours a day
 			l.run(8 * time.Hour)
 			l.restart(16 * time.Hour)
 		}

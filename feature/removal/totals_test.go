@@ -82,7 +82,7 @@ func TestDelete_KeepsTotals(t *testing.T) {
 	now, _ := nodetest.Restore(t, "n5", from)
 	expectCounts(now, 7, map[string]int{"Anna": 6, "Ben": 1})
 	deletion, _ := first.Machine().Deletions().Next(1)
-	between, _ := nodetest.RestoreTo(t, "n7", from, deletion) // before the release, but the backup no longer has the payloads
+	between, _ := nodetest.RestoreTo(t, "n7", from, deletion) // the payloads still existed at this position, but the backup no longer has them
 	expectCounts(between, 6, map[string]int{"Anna": 5, "Ben": 1})
 
 	// An erasure subtracts only the erased events from the totals, even if they were already deleted.

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// An unreachable voter does not block activation while a majority responds. The slowest responding voter determines the build position.
+// A projection is activated once the voters have built it. The slowest responding voter determines the progress, and an
+// unreachable one is ignored while a majority responds.
 func TestLeastOf(t *testing.T) {
 	answers := func(built uint64) *voter { return &voter{id: "b", alive: true, built: built} }
 	mute := func() *voter { return &voter{id: "m", alive: true, err: errors.New("refused")} }
@@ -34,7 +35,7 @@ func TestLeastOf(t *testing.T) {
 	}
 }
 
-// A stalled activation is reported once. A build in progress is not reported.
+// A projection that is built but cannot be activated is reported once. One that is still being built is not reported.
 func TestDelays_ReportsStallOnce(t *testing.T) {
 	h := delays{}
 	start := time.Unix(0, 0)

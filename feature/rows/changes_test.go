@@ -164,7 +164,8 @@ func changing(t *rapid.T) event.Event {
 	return e
 }
 
-// A subscriber that missed most of a long log must compare all rows. Otherwise the node scans for the changes since its position.
+// A subscriber to row changes that has missed most of a long log is told to reload all rows. After a shorter absence, the node
+// finds the changes since its position.
 func TestRowChanges_LongAbsence(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()

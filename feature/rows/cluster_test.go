@@ -96,8 +96,8 @@ func balance(w *nodetest.Node, other *nodetest.Node, account string) int {
 	return row.Balance
 }
 
-// A lagging node receives rows in a snapshot or folds them itself. Guarded projections are ready before it applies the first
-// append, and the others catch up later.
+// A lagging node receives projection rows in a snapshot or computes them itself. Projections that validate appends (guards) are
+// ready before it applies the first append, and the others catch up later.
 func TestProjection_RowsAfterSnapshotInstall(t *testing.T) {
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nil)

@@ -92,7 +92,7 @@ func TestRead_ConsistentUnderAppends(t *testing.T) {
 				}
 				want += "g"
 
-				// A future position is clamped to the position of the view.
+				// A position beyond the end of the log is clamped to the position at which the reader was opened.
 				s, err = later(rows.Moment{Position: position + 100}).Row(t.Context(), "account-1")
 				if err != nil || s.Final || s.AsOf != position || string(s.Row.State) != state(want) {
 					t.Errorf("row as of what is to come: %s, %+v, %v; want %s as of %d", s.Row.State, s, err, want, position)

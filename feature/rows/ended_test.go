@@ -17,9 +17,9 @@ import (
 	"cairn/internal/sample"
 )
 
-// Random histories combine multi-part events, rows that end, restart or stop, schemas, erasures, restarts, rebuilds and
-// snapshot installs. At every position, lists, rows and histories must match a reference fold without the erased events,
-// both before and after the next generation is activated.
+// Random histories combine events that change several rows, rows that are removed, recreated or fail, schemas, erasures,
+// restarts, rebuilds and snapshot installs. At every position, lists, rows and histories must match a reference model without the
+// erased events, both before and after the rebuilt projection is activated.
 func TestEndedRows_MatchReferenceFold(t *testing.T) {
 	sample.Checks(t, 15)
 	rapid.Check(t, func(t *rapid.T) {
@@ -28,7 +28,7 @@ func TestEndedRows_MatchReferenceFold(t *testing.T) {
 		defer func() { _ = steady.Close() }()
 		Outcomes(t, steady, l.Logs)
 		names := map[string]string{"open": OpenDefinition, "purse": PurseDefinition, "lines": LinesDefinition}
-		stops := rapid.Bool().Draw(t, "rows stop") // if so, no guard rejects the events that stop rows
+		stops := rapid.Bool().Draw(t, "rows stop") // if set, events that make a row fail are not rejected
 		if !stops {
 			names["stock"] = StockDefinition
 		}
@@ -67,7 +67,7 @@ func TestEndedRows_MatchReferenceFold(t *testing.T) {
 	})
 }
 
-// anyEnding appends events that begin, change, end and stop rows, or erases some.
+// anyEnding appends random events that create, change, remove or break projection rows, or erases some events.
 func anyEnding(t *rapid.T, l *Ledger, m *Node, stops bool) {
 	kind := rapid.IntRange(0, 10).Draw(t, "kind")
 	if stops && kind == 1 {
@@ -110,7 +110,7 @@ func anyEnding(t *rapid.T, l *Ledger, m *Node, stops bool) {
 	Decided(t, m, l.Add(Stamped(t, m, a)))
 }
 
-// Below the required cluster version, definitions with ends or parts are rejected both before the proposal and by Apply.
+// Below the required cluster version, definitions that use "ends" or "parts" are rejected both before the proposal and by Apply.
 func TestDefinition_RequiresClusterVersion(t *testing.T) {
 	needsVersion(t, "ends", PurseDefinition, event.ClusterVersionEnds)
 	needsVersion(t, "parts", `{"parts":{"*":"event.data.lines"}}`, event.ClusterVersionParts)

@@ -150,7 +150,7 @@ func anySchemaStep(t *rapid.T, l *Ledger, m *Node) {
 	}
 }
 
-// compareWithFold compares the machines with a reference fold over the first one's log.
+// compareWithFold compares the machines' rows with a reference model computed from the first machine's log.
 func compareWithFold(t *rapid.T, machines ...*Node) {
 	a := machines[0]
 	v := a.View(0).WithDeleted()
@@ -204,8 +204,8 @@ func compareWithFold(t *rapid.T, machines ...*Node) {
 	}
 }
 
-// upcasted converts an event to the schema version that g folds, and reports whether that is possible. Each schema from
-// anySchemaStep adds one to the amount.
+// upcasted converts an event to the schema version that the projection build g expects, and reports whether that is possible.
+// Each schema from anySchemaStep adds one to the amount.
 func upcasted(t *rapid.T, g *projection.Generation, e event.Event) (event.Event, bool) {
 	more := int(g.Schemas[e.Type]) - int(e.Schema)
 	if more <= 0 {
@@ -235,7 +235,7 @@ func plainFold(t *rapid.T, g *projection.Generation, rows map[string]PlainRow, s
 	for more := true; more; more = in.NextPart() {
 		key, ok, err := g.Key(in)
 		if err != nil && g.Parted() {
-			continue // this part has no row
+			continue // this part of the event belongs to no row
 		}
 		if err != nil { // no other key depends on the data
 			t.Fatalf("key: %v", err)
@@ -246,7 +246,7 @@ func plainFold(t *rapid.T, g *projection.Generation, rows map[string]PlainRow, s
 		}
 		next, changed, _, err := g.Step(row.State, in, false)
 		switch {
-		case err != nil || !there: // the row stops as it was before the event
+		case err != nil || !there: // a failed row keeps its state from before the event
 			rows[key] = PlainRow{State: before[key].State, Failed: true, History: before[key].History}
 			delete(changes, key)
 		case changed:
@@ -264,7 +264,7 @@ func plainFold(t *rapid.T, g *projection.Generation, rows map[string]PlainRow, s
 	}
 }
 
-// compareVersion reads the row of a stream as of its event e.
+// compareVersion checks a stream's row when it is read at the stream version of e.
 func compareVersion(t *rapid.T, m *Node, name string, e *event.Event, then ThenRows) {
 	got, err := StateOf(t, m, name, e.Stream, rows.Moment{Version: e.Version})
 	want := then.Rows[e.Stream]

@@ -84,7 +84,8 @@ func TestStreamState(t *testing.T) {
 	}
 }
 
-// A read at an early position visits only the rows that existed then. Cluster versions without birth records return the same result.
+// A read at an early position visits only the rows that existed then. Cluster versions that do not index when rows were created
+// return the same result.
 func TestRows_EarlyPositionSkipsLaterRows(t *testing.T) {
 	for version, visited := range map[uint32]int{event.ClusterVersionBirths: 2, event.ClusterVersionBirths - 1: 101} {
 		m := OpenMachine(t, vfs.NewMem(), nil)

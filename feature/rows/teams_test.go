@@ -10,7 +10,8 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// A team's projection change is blocked. The schema that waits for it is still activated, so that it does not block the next schema.
+// A team's changed projection cannot be activated. A schema that waits for that projection is activated anyway, so that it does
+// not block the next schema.
 func TestSchema_ActivatesDespiteBlockedTeamChange(t *testing.T) {
 	t.Parallel()
 	const guarded = `{"match":{"category":"person"},"key":"%s","when":{"Named":"{'name': event.data.name}"},"guards":{"Named":[{"rule":"event.data.name != ''"}]}}`

@@ -29,8 +29,8 @@ func TestErase_CompletesDespiteBlockedDefinition(t *testing.T) {
 			if out, err := w.Cluster().Propose(t.Context(), &company); err != nil || !out.OK() {
 				t.Fatalf("%+v, %v", out, err)
 			}
-			// Bypass the API, whose trial run would reject the definition. In production, only events that arrive during the
-			// build can block it.
+			// Bypass the API, whose dry run would reject the definition. In production, only events that arrive during the build
+			// can block it.
 			c, err := rows.DefineCommand(w.Machine(), "blocked", fmt.Appendf(nil, guarded, category, "event.data.nowhere"))
 			if err != nil {
 				t.Fatal(err)

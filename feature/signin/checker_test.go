@@ -28,7 +28,7 @@ type memoryLog struct {
 	catchUp func() error // applies the events that the node has missed; nil if it is up to date
 
 	mu    sync.Mutex
-	types []string // of the events, under mu
+	types []string // types of the appended events; guarded by mu
 }
 
 func (l *memoryLog) Access() *access.Registry { return l.known }
@@ -77,10 +77,11 @@ type company struct {
 	log      *memoryLog
 	checker  *signin.Checker
 	slowness time.Duration   // the delay of each request for the provider's keys
-	warnings strings.Builder // of the Checker
+	warnings strings.Builder // the Checker's log output
 }
 
-// inCompany runs a test in virtual time. The provider listens outside of it, so that no time passes while it answers.
+// inCompany runs a test in virtual time. The identity provider runs outside the synctest bubble, so that no time passes while it
+// responds.
 func inCompany(t *testing.T, test func(t *testing.T, c *company)) {
 	p := signintest.Start(t, time.Now)
 	synctest.Test(t, func(t *testing.T) {

@@ -60,7 +60,7 @@ func TestClaims_NameUser(t *testing.T) {
 		c.check(mail("3", true), letIn, "<co:ann@example.com~")
 		c.revoke("co:ann@example.com")
 		c.check(mail("4", true), letIn, "<co:ann@example.com~")
-		c.check(mail("1", true), letIn, "<co:1 staff boss>") // a user keeps the first name
+		c.check(mail("1", true), letIn, "<co:1 staff boss>") // a user keeps the name from their first sign-in
 		c.check(c.staff("taken"), letIn, "<co:taken~")
 		c.check(c.staff(strings.Repeat("long", 50)), letIn, "<co:")
 

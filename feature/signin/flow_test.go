@@ -133,7 +133,7 @@ func TestFlow_Device(t *testing.T) {
 		}
 		_, err := f.Device(t.Context(), show)
 		checkFailure(t, err, "access_denied", true)
-		time.Sleep(time.Minute) // package oauth2 does not close the response with the code, so a goroutine waits for its timeout
+		time.Sleep(time.Minute) // package oauth2 leaves the device code response open, so wait for its timeout
 	})
 }
 

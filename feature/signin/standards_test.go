@@ -43,7 +43,7 @@ func TestChecker_Recipient(t *testing.T) {
 			}
 		}
 		c.check(c.JWT("ann", claims{"groups": "staff", "azp": "mailer", "typ": "Bearer"}), letIn, "staff")
-		c.set(event.Provider{ClientID: "cairn", Audiences: []string{"cairn"}}) // as the refusal advises
+		c.set(event.Provider{ClientID: "cairn", Audiences: []string{"cairn"}}) // the setting that the rejection suggests
 		c.check(c.JWT("ann", claims{"groups": "staff", "azp": "mailer"}), letIn, "staff")
 	})
 }
@@ -90,7 +90,7 @@ func TestFlow_NoImplicitConsent(t *testing.T) {
 func TestFlow_DevicePolls(t *testing.T) {
 	jwt := signintest.Start(t, time.Now).JWT("ann", nil)
 	for _, test := range []struct {
-		responses string // the last one repeats
+		responses string // the provider's responses; the last one repeats
 		seconds   float64
 		want      string
 	}{
@@ -127,7 +127,7 @@ func TestFlow_DevicePolls(t *testing.T) {
 			if got := time.Since(begun).Seconds(); got != test.seconds {
 				t.Errorf("%s: took %v s of virtual time, want %v", test.responses, got, test.seconds)
 			}
-			time.Sleep(time.Minute) // see TestFlow_Device
+			time.Sleep(time.Minute) // package oauth2 leaves a response open, so wait for its timeout
 		})
 	}
 }

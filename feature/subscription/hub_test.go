@@ -16,14 +16,14 @@ import (
 
 var wakeUps = prometheus.NewCounter(prometheus.CounterOpts{Name: "wake_ups"})
 
-// testHub starts a hub, which is idle until the first subscription.
+// testHub starts a Hub, which fans out new events to subscribers. It is idle until the first subscription.
 func testHub(t *testing.T, store *testNode) *Hub {
 	return testHubErased(t, store, func() uint64 { return 0 })
 }
 
 func testHubErased(t *testing.T, store *testNode, erased func() uint64) *Hub {
 	h := StartHub(store.reads(), discard, wakeUps)
-	h.erased = erased // the hub is idle until the first subscription
+	h.erased = erased // no data race: the hub is idle until the first subscription
 	t.Cleanup(h.Close)
 	return h
 }
@@ -153,7 +153,7 @@ func TestHub_KeysFindWhatFiltersMatch(t *testing.T) {
 	}
 }
 
-// An event wakes a subscriber only if it matches the whole filter, not just the wake key.
+// Subscribers are indexed by one part of their filter, but an event wakes them only if it matches the whole filter.
 func TestHub_WakesOnlyForAMatch(t *testing.T) {
 	store := filled(t, 1)
 	h := testHub(t, store)
@@ -224,7 +224,7 @@ func TestHub_SchemaAmongEvents(t *testing.T) {
 	of := func(stream string) event.Command {
 		return event.Command{Kind: event.KindAppend, Seed: event.NewSeed(), Append: event.Append{Events: []event.Event{{Stream: stream, Type: "T", Data: []byte("1")}}}}
 	}
-	if _, err := store.Apply(int64(1_800_000_000_000_000_000), of("a"), of("b"), schema, of("a")); err != nil { // one entry
+	if _, err := store.Apply(int64(1_800_000_000_000_000_000), of("a"), of("b"), schema, of("a")); err != nil { // all in one Raft entry
 		t.Fatal(err)
 	}
 	h.showsAll(t, store)

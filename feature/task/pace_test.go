@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// The packer and the eraser block each other while changing segments. The pause must be capped, or each task's pause would keep
-// lengthening the other's.
+// Background tasks pause in proportion to how long they worked. Compression and erasure block each other, so without a cap each
+// one's pause would keep lengthening the other's.
 func TestYieldToAppends_LongWait(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

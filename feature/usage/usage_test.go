@@ -15,7 +15,7 @@ import (
 	"cairn/fsm/access"
 )
 
-// world is a Book with a token registry.
+// world is a Book, which meters usage per token, together with a token registry.
 type world struct {
 	*Book
 	t      *testing.T
@@ -158,7 +158,7 @@ func TestReport(t *testing.T) {
 	}
 }
 
-// A user can't get more than its rate by using other sets of its roles.
+// A user cannot exceed their rate limit by signing in with different subsets of their roles.
 func TestAccount_RateIsSharedAcrossRoles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -186,7 +186,7 @@ func TestAccount_RateIsSharedAcrossRoles(t *testing.T) {
 // Revoking a token removes its limit, but must not resume its paused streaming responses.
 func TestAccount_RevokedWaits(t *testing.T) {
 	w := newWorld(t)
-	w.apply(event.TypeAuthRequired, event.AuthRequired{}) // skips position 1, which is reserved as the operator's number
+	w.apply(event.TypeAuthRequired, event.AuthRequired{}) // tokens are numbered by position, and 1 is reserved for the operator
 	number := w.create(event.TokenCreated{Name: "leaked", Limit: event.Limit{Paused: true}})
 	a := w.Account(number)
 	w.apply(event.TypeTokenRevoked, event.TokenRevoked{Number: number})

@@ -12,8 +12,8 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// After clocks that were a year ahead are corrected, leases expire after one to two lease durations. Later events of the key
-// are delivered, and timers fire on time.
+// After clocks that were a year ahead are corrected, leases expire after one to two lease durations. Later events with the same
+// ordering key are delivered, and timers fire on time.
 func TestClock_WorkContinuesAfterCorrection(t *testing.T) {
 	t.Parallel()
 	var off atomic.Int64

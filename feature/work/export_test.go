@@ -1,6 +1,6 @@
 package work
 
-// Waiting returns the groups for which exactly one request waits, after the leader had nothing for it.
+// Waiting returns the consumer groups with exactly one waiting lease request, for which the leader has found no event.
 func (q *LeaseQueue) Waiting() (names []string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -12,5 +12,5 @@ func (q *LeaseQueue) Waiting() (names []string) {
 	return names
 }
 
-// Steps returns how many steps the loop has begun.
+// Steps returns how many iterations the queue's loop has started.
 func (q *LeaseQueue) Steps() int64 { return q.steps.Load() }

@@ -26,7 +26,7 @@ import (
 // another node if its node stops.
 type team struct {
 	t     *testing.T
-	nodes []atomic.Pointer[string] // their URLs
+	nodes []atomic.Pointer[string] // the nodes' URLs
 	ctx   context.Context
 	all   sync.WaitGroup
 }
@@ -234,7 +234,7 @@ func TestLeaseQueue_IdleWaits(t *testing.T) {
 		return n
 	}
 	eventually.True(t, "all to wait", func() bool { return waiting() == groups })
-	eventually.True(t, "a second in which it looks once at most", func() bool { // each search looks further ahead
+	eventually.True(t, "a second in which it looks once at most", func() bool { // each search postpones the next one further
 		looks := w.Parts().Leases.Steps()
 		time.Sleep(time.Second)
 		return w.Parts().Leases.Steps()-looks <= 1

@@ -10,7 +10,7 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// Timers fire in order and never early. Their conditions are evaluated when they fire.
+// Scheduled appends (timers) fire in order and never early. Their append conditions are evaluated when they fire.
 func TestTimers_Fire(t *testing.T) {
 	t.Parallel()
 	leader := nodetest.Start(t, "n1", nil)
@@ -44,7 +44,7 @@ func TestTimers_Fire(t *testing.T) {
 		t.Errorf("a timer whose condition doesn't hold: %+v", got)
 	}
 	const warning = "a timer's append was refused"
-	warned := func() int { return leader.Log.Count(warning) + w.Log.Count(warning) } // either may lead
+	warned := func() int { return leader.Log.Count(warning) + w.Log.Count(warning) } // either node may be the leader
 	if warned() > 0 {
 		t.Error("it warns of a condition")
 	}

@@ -87,7 +87,7 @@ func TestTimers(t *testing.T) {
 	}
 }
 
-// An erasure includes the events stored in timers, whether or not they have fired.
+// An erasure also covers the events inside scheduled appends (timers), whether or not they have fired.
 func TestTimers_Erased(t *testing.T) {
 	w := NewWorkshop(t, SeededRand())
 	defer w.M.Close()
@@ -118,7 +118,8 @@ func TestTimers_Erased(t *testing.T) {
 	}
 }
 
-// A request that is retried after its type gained a schema returns the original timer, whose append keeps its schema version.
+// If scheduling an append is retried after the event type gained a schema, the original timer is returned and keeps its schema
+// version.
 func TestTimers_RepeatedAfterASchema(t *testing.T) {
 	w := NewWorkshop(t, SeededRand())
 	defer w.M.Close()
@@ -158,7 +159,7 @@ func TestTimers_FastClock(t *testing.T) {
 	}
 }
 
-// A rejected append does not acknowledge its delivery.
+// An append can acknowledge a delivered event. If the append is rejected, the event stays unacknowledged.
 func TestSettle_IDReused(t *testing.T) {
 	w := NewWorkshop(t, SeededRand())
 	defer w.M.Close()
@@ -175,7 +176,8 @@ func TestSettle_IDReused(t *testing.T) {
 	}
 }
 
-// A caller that can read a timer may lack permission to read the conflicting event.
+// The stored rejection of a scheduled append omits the position of the conflicting event, because a caller that can read the
+// timer may not be allowed to read that event.
 func TestFinalRefusal_OmitsPosition(t *testing.T) {
 	o := event.Outcome{Code: event.ConditionFailed, Conflict: &event.Conflict{Kind: event.NoMatch, Position: 812}}
 	if reason, again := work.FinalRefusal(&o); reason != "the query matches an event" || again {

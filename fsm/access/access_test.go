@@ -13,10 +13,10 @@ import (
 func TestCaller_Streams(t *testing.T) {
 	for _, test := range []struct {
 		pattern   string
-		yes, no   []string // streams
+		yes, no   []string // streams that are readable, and streams that are not
 		under     string   // a prefix whose streams are all readable
 		notUnder  string
-		categorys bool // the whole category order is readable
+		categorys bool // all streams of the category "order" are readable
 	}{
 		{"order-7", []string{"order-7"}, []string{"order-77", "order-", "order", "Order-7"}, "", "order-7", false},
 		{"order-*", []string{"order-7", "order-", "order"}, []string{"orders", "orde", "border-7", "$order-7"}, "order-e", "order", true},
@@ -67,7 +67,7 @@ func TestCaller_MayAppendType(t *testing.T) {
 	shop := &Caller{Rights: event.Rights{Append: []string{"order-*:OrderPlaced", "order-*:a:b", "*:Note", "order-1:x", "cart-*"}}}
 	for _, test := range []struct {
 		stream, typ string
-		missing     string // "" = allowed
+		missing     string // the missing permission; "" if allowed
 	}{
 		{"order-7", "OrderPlaced", ""},
 		{"order", "OrderPlaced", ""},

@@ -56,7 +56,7 @@ func TestSignIn_NoSecrets(t *testing.T) {
 	}
 }
 
-// A node's proposal can be based on state that has since changed.
+// A node may propose a sign-in event based on state that has since changed, so the registry must validate it again.
 func TestSignIn_StaleProposals(t *testing.T) {
 	h, role, user, _ := signedIn(t)
 	read := event.ProviderRead{Name: "co", Replaces: h.Provider("co").Position}
@@ -112,7 +112,7 @@ func TestSignIn_Restored(t *testing.T) {
 	}
 }
 
-// A new permission must be added to addRights.
+// This test fails if a new kind of permission is missing from addRights.
 func TestAddRights_All(t *testing.T) {
 	var all, got event.Rights
 	for _, field := range reflect.ValueOf(&all).Elem().Fields() {

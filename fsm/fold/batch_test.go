@@ -130,7 +130,8 @@ func TestBatch_BoundsFailuresWithoutRow(t *testing.T) {
 	}
 }
 
-// A batch may split an append while its rows are not yet readable. It ends early if a reader waits for another projection.
+// While a projection is not yet readable, a batch may end in the middle of an append. It ends early if a reader waits for another
+// projection.
 func TestBatch_YieldsToReaders(t *testing.T) {
 	const n = 2 * BatchEvents
 	m := many(n, `{}`)

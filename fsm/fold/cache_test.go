@@ -11,7 +11,7 @@ import (
 	"cairn/fsm/projection"
 )
 
-// A build stores the same rows with and without the cache.
+// Building a projection stores the same rows with and without the cache.
 func TestCache_SameRows(t *testing.T) {
 	g := generation(t, `{"match":{"stream_prefix":"b"},"key":"event.data.row","init":{"n":0},"when":{"Added":"{'n': state.n + 1}"},"ends":{"Ended":"true"}}`)
 	rapid.Check(t, func(t *rapid.T) {
@@ -30,7 +30,7 @@ func TestCache_SameRows(t *testing.T) {
 				cache = NewCache(cached, from == 0)
 			}
 			var store Store = cache
-			if rapid.IntRange(0, 5).Draw(t, "by") == 0 { // after a restart, or by Apply
+			if rapid.IntRange(0, 5).Draw(t, "by") == 0 { // bypass the cache, as after a restart or inside Apply
 				store, cache = cached, nil
 			} else {
 				cache.Bound(rapid.SampledFrom([]int{0, 300, 1 << 20}).Draw(t, "limit"))

@@ -76,7 +76,7 @@ func (n *node) mustDecide(typ string, body any) {
 	}
 }
 
-// apply evaluates an event with the rules and stores their changes. A rejected event must cause no changes.
+// apply evaluates a consumer group's system event and stores the resulting changes. A rejected event must cause no changes.
 func (n *node) apply(judge func(r *Rules) (accepted bool, err error)) bool {
 	n.t.Helper()
 	var r Rules
@@ -103,7 +103,7 @@ func (n *node) cursor() uint64 {
 	return position
 }
 
-// lease applies a proposal. If it is accepted, n.position is its fencing token.
+// lease applies a proposed lease. If it is accepted, n.position is its fencing token.
 func (n *node) lease(l event.Leased) bool {
 	n.t.Helper()
 	return n.apply(func(r *Rules) (bool, error) { return r.Lease(n.group(), &l, n.position, n.now) })
@@ -124,7 +124,7 @@ func (n *node) handOut(k event.KeyLeased) uint64 {
 	return n.position
 }
 
-// settle applies a result and checks its status.
+// settle applies a worker's result for a leased event, and checks the status.
 func (n *node) settle(want event.SettleStatus, result event.Result) {
 	n.t.Helper()
 	n.apply(func(r *Rules) (bool, error) {

@@ -18,13 +18,14 @@ const (
 
 var modelKeys = []string{"a", "b", "c"}
 
-// queue models one key. The rules store only where its unacknowledged events begin, but the model lists them all.
+// queue models the events with one ordering key. The real code stores only where the unacknowledged events begin, but the model
+// lists them all.
 type queue struct {
-	open           []uint64 // up to the cursor
+	open           []uint64 // positions of the unacknowledged events, up to the group's cursor
 	held           int      // number of open events that are leased
 	fence          uint64
 	due            int64
-	attempts, lost uint32 // for the first open event
+	attempts, lost uint32 // counters of the first unacknowledged event
 	parked         bool
 }
 
@@ -34,11 +35,11 @@ type model struct {
 	random *rand.Rand
 	keys   []string // event keys by position
 	queues map[string]*queue
-	at     uint64         // the cursor
+	at     uint64         // the group's cursor
 	seen   map[string]int // number of occurrences of each outcome
 }
 
-// Each key has one worker at a time, its events are settled in order, and no event is forgotten.
+// Events with the same ordering key are leased to one worker at a time and finished in order, and no event is lost.
 func TestRules_Model(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range uint64(40) {
@@ -122,7 +123,7 @@ func (m *model) propose(key string) {
 	q.held, q.fence, q.due, q.attempts = count, m.position, m.now+modelLease, k.Attempt
 }
 
-// answer sends a result for an event of a key, usually for the first open event and with the correct fencing token.
+// answer sends a result for an event of a key, usually for the first unacknowledged event and with the correct fencing token.
 func (m *model) answer(key string) {
 	q := m.queues[key]
 	results := []string{event.ResultDone, event.ResultRetry, event.ResultRetry, event.ResultPark, event.ResultExtend, event.ResultExpired, event.ResultRedo, event.ResultDrop}
@@ -190,9 +191,9 @@ func (q *queue) fromPerson(r *event.Result, now int64) event.SettleStatus {
 	return event.SettleOK
 }
 
-// next settles the first open event.
+// next removes the first unacknowledged event from the queue.
 func (q *queue) next(now int64) {
-	if q.held > 1 { // the worker has the next one, too
+	if q.held > 1 { // the worker has also leased the next event
 		*q = queue{open: q.open[1:], held: q.held - 1, fence: q.fence, due: q.due, attempts: 1}
 	} else {
 		*q = queue{open: q.open[1:], fence: q.fence, due: now}

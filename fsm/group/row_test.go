@@ -9,7 +9,7 @@ import (
 	"cairn/event"
 )
 
-// Pins the stored bytes of both row formats.
+// Pins both stored encodings of a consumer group's per-key record.
 func TestRow_Format(t *testing.T) {
 	row := Row{Open: []uint64{300, 302}, More: true, At: 5, Fence: 310, Attempts: 4, Lost: 2, Begun: 301}
 	for _, test := range []struct {

@@ -14,7 +14,8 @@ func first(positions ...uint64) event.KeyLeased {
 	return event.KeyLeased{Key: "a", Positions: positions, Attempt: 1}
 }
 
-// With on_failure "skip", a parked event does not block its key. If an operator retries it, it is delivered separately.
+// With on_failure "skip", a parked (dead-lettered) event does not block later events with its key. If an operator retries it, it
+// is delivered separately.
 func TestRules_Skip(t *testing.T) {
 	n := newNode(t, `{"on_failure":"skip"}`)
 	fence := n.handOut(first(2, 3))
@@ -55,7 +56,7 @@ func TestRules_Deleted(t *testing.T) {
 	}
 }
 
-// The row records the last event that an earlier worker may have started, so that the next worker can be warned.
+// The group records, per key, the last event that an earlier worker may have started, so that the next worker can be warned.
 func TestRules_Begun(t *testing.T) {
 	for name, test := range map[string]struct {
 		result *event.Result // nil means that the lease expires
@@ -79,7 +80,8 @@ func TestRules_Begun(t *testing.T) {
 	}
 }
 
-// A proposal is rejected if the group has changed since the leader's search. A new proposal is accepted unless the group is stopped.
+// A proposed lease is rejected if the consumer group has changed since the leader chose the events. A new proposal is accepted
+// unless the group is stopped.
 func TestRules_GroupChangedMeanwhile(t *testing.T) {
 	for name, test := range map[string]struct {
 		change  func(n *node)
@@ -107,7 +109,8 @@ func TestRules_GroupChangedMeanwhile(t *testing.T) {
 	}
 }
 
-// A seek is accepted only during the pause that was started for it, because otherwise workers may hold leases.
+// Moving a consumer group's position is accepted only during the pause that was started for that move, because otherwise workers
+// may hold leases.
 func TestRegistry_MoveNeedsItsPause(t *testing.T) {
 	n := newNode(t, `{}`)
 	n.mustDecide(event.TypeGroupPaused, event.GroupPaused{Name: "g", Paused: true, For: second})

@@ -25,7 +25,7 @@ func (n *node) endTimer(want event.SettleStatus, position uint64, fires bool) {
 	})
 }
 
-// A timer ends once. It can be cancelled at any time, but doesn't fire early.
+// A scheduled append (timer) either fires or is cancelled, exactly once. It can be cancelled at any time, but never fires early.
 func TestTimer_EndsOnce(t *testing.T) {
 	n := newNode(t, `{}`)
 	n.setTimer(2, n.now+1)

@@ -22,7 +22,7 @@ func TestCheckpoint_BeforePebbleWritesItsManifest(t *testing.T) {
 	if err := x.Commit(want); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // the first one moves the commit from the WAL to a table
+	for range 2 { // the first reopening flushes the commit from the WAL to an sstable
 		if err := x.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -38,7 +38,7 @@ func TestCheckpoint_BeforePebbleWritesItsManifest(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range names {
-		if strings.HasSuffix(name, ".log") || name == syncedFile { // the watermark would report the WAL as lost
+		if strings.HasSuffix(name, ".log") || name == syncedFile { // syncedFile must go too, or Open would report the WAL as lost
 			if err := fs.Remove("state/" + name); err != nil {
 				t.Fatal(err)
 			}

@@ -43,7 +43,7 @@ func TestCommit_Positions(t *testing.T) {
 	}
 	mustPanic(t, "a gap", func() { x.Add(&event.Event{Position: 5, Version: 1, Stream: "g"}) })
 	mustPanic(t, "a position again", func() { x.Add(&event.Event{Position: 3, Version: 1, Stream: "g"}) })
-	x.Freeze() // freezes an empty overlay
+	x.Freeze() // there are no in-memory changes to freeze
 	if err := x.Commit(Savepoint{Index: 9, Position: 3}); err != nil {
 		t.Errorf("a savepoint of commands that added no event: %v", err)
 	}
@@ -90,10 +90,11 @@ func TestCommit_AllRecordKinds(t *testing.T) {
 	}
 }
 
-// A gap in a stream's versions is corruption. Commit detects it if it reads the stream's head. Otherwise the next reader does.
+// A gap in a stream's versions is corruption. Commit detects it if it reads the stream's stored index record. Otherwise the next
+// reader does.
 func TestCommit_GapInVersions(t *testing.T) {
 	lim := defaultLimits
-	lim.spill = 2 // the head is read at every second version
+	lim.spill = 2 // makes Commit read the stream's stored record at every second version
 	x := build(t, lim, tagged(3, func(int) string { return "t" }), 1)
 	x.Add(&event.Event{Position: 4, Version: 4, Stream: "s-0", Type: "T"})
 	x.Freeze()
@@ -142,7 +143,7 @@ func TestStore_FatalEndsTheCall(t *testing.T) {
 	if err := x.Close(); err == nil {
 		t.Error("Close says nothing of the failure")
 	}
-	eventually.True(t, "OnError", func() bool { return told.Load() > 0 }) // it runs after guard is released
+	eventually.True(t, "OnError", func() bool { return told.Load() > 0 }) // OnError may run after the failed call has returned
 	if n := told.Load(); n != 1 {
 		t.Errorf("OnError was called %d times", n)
 	}
@@ -197,7 +198,7 @@ func TestCheckpoint_IsTheLastCommit(t *testing.T) {
 	if err := x.Checkpoint("gen/checkpoint-1"); err == nil {
 		t.Error("a checkpoint over another one")
 	}
-	after := crashClone(fs, 0, 0) // it must be on disk by now
+	after := crashClone(fs, 0, 0) // keeps only synced data
 	if err := x.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -268,7 +269,7 @@ func TestOpen_RejectsUnknownFormats(t *testing.T) {
 	isCorrupt("Open", err)
 }
 
-// OverlayBytes triggers savepoints, so it must be close to the actual heap usage.
+// OverlayBytes estimates the size of the unflushed changes and triggers flushes, so it must be close to the actual heap usage.
 func TestOverlay_SizeMatchesHeap(t *testing.T) {
 	for _, c := range []struct {
 		what string
@@ -323,7 +324,7 @@ func heapInUse() uint64 {
 	return m.HeapAlloc
 }
 
-// An event's strings point into a Raft entry, which the overlay must not retain.
+// An event's strings point into a Raft entry. The in-memory index must copy them, or it would keep the whole entry alive.
 func TestOverlay_CopiesStrings(t *testing.T) {
 	text := strings.Clone("account-1 Opened customer:1 id-1")
 	x, _, err := Open(Options{FS: vfs.NewMem(), Dir: "state"})

@@ -55,7 +55,7 @@ func TestCompactions(t *testing.T) {
 	runs(2, "when nothing waits")
 	tries(true, "when none runs")
 
-	// A compaction that is requested during a poll is denied, so the scheduler must poll again.
+	// A compaction that is requested while the scheduler polls for work is denied, so the scheduler must poll again.
 	s.asked = func() {
 		s.asked = nil
 		s.waiting++

@@ -11,7 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// One goroutine adds and freezes, one commits, and several read. Each view must match the model at its position for its whole lifetime.
+// One goroutine adds events and freezes them in batches, one commits the batches to disk, and several read. Each view must match
+// the model at its position for its whole lifetime.
 func TestView_WhileAddingAndCommitting(t *testing.T) {
 	const seed, events, batch, readers = 11, 800, 7, 3
 	rng := rand.New(rand.NewPCG(seed, 1))
@@ -27,7 +28,7 @@ func TestView_WhileAddingAndCommitting(t *testing.T) {
 	var done atomic.Bool
 	var wg sync.WaitGroup
 	freezes, committed := make(chan uint64), make(chan struct{}, 1)
-	wg.Go(func() { // Apply
+	wg.Go(func() { // adds events, as Apply does
 		defer close(freezes)
 		defer done.Store(true)
 		frozen := uint64(0)
@@ -41,7 +42,7 @@ func TestView_WhileAddingAndCommitting(t *testing.T) {
 			if x.Frozen() && last <= frozen+100 {
 				continue
 			}
-			if frozen > 0 { // at the latest when the second overlay is full
+			if frozen > 0 { // the previous batch must be committed before the next freeze
 				<-committed
 			}
 			v := x.View(rng.Uint64N(last + 1))
@@ -57,7 +58,7 @@ func TestView_WhileAddingAndCommitting(t *testing.T) {
 			v.Close()
 		}
 	})
-	wg.Go(func() { // savepoints
+	wg.Go(func() { // commits frozen batches to disk
 		for position := range freezes {
 			if err := x.Commit(Savepoint{Index: position, Position: position}); err != nil {
 				t.Errorf("seed %d: %v", seed, err)
@@ -90,7 +91,7 @@ func TestView_WhileAddingAndCommitting(t *testing.T) {
 	}
 }
 
-// checkSlowly reads a stream before and after the rest is checked.
+// checkSlowly checks a view, and reads one stream both before and after the other checks.
 func (m *model) checkSlowly(t reporter, v *View, rng *rand.Rand) {
 	var s seen
 	it := v.Stream("a-1", 0, false)

@@ -25,7 +25,7 @@ type script struct {
 	limits limits
 	rounds [][]event.Event
 	all    *model
-	extras []map[string]string // by number of commits
+	extras []map[string]string // expected extra keys after each number of commits
 	seen   samefiles.Seen      // disk states that verify has already checked
 }
 
@@ -70,7 +70,8 @@ func (s *script) pairs(round int) []Pair {
 // writesPerRound is the number of writes in each call of writeRows.
 const writesPerRound = 3
 
-// writeRows bypasses the overlay. Each write sets the same two rows to a sequence number. It also writes rows that DropRows removes again.
+// writeRows writes directly to Pebble, bypassing the in-memory layer. Each write sets the same two rows to a sequence number. It
+// also writes rows that DropRows removes again.
 func (s *script) writeRows(x *Index, round int) error {
 	for i := range writesPerRound {
 		n := fmt.Append(nil, writesPerRound*round+i+1)
@@ -157,7 +158,7 @@ func (s *script) run(o Options, committed func(certain, possible int)) (x *Index
 	return x, nil
 }
 
-// verify opens the index after a crash and checks that it matches exactly one savepoint.
+// verify opens the index after a crash and checks that it matches exactly one commit.
 func (s *script) verify(t *testing.T, fs vfs.FS, certain, possible int, what string) {
 	t.Helper()
 	if s.seen.Again(t, fs, certain, possible) {
@@ -196,7 +197,7 @@ func (s *script) verify(t *testing.T, fs vfs.FS, certain, possible int, what str
 	}
 }
 
-// checkEverything compares all terms, streams and ids.
+// checkEverything compares all index terms, streams and event IDs with the model.
 func (m *model) checkEverything(t *testing.T, v *View) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(1, 1))
@@ -316,7 +317,8 @@ func crashClone(mem *crashfs.MemFS, percent int, seed uint64) *crashfs.MemFS {
 	return mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(seed, uint64(percent)))})
 }
 
-// The committed sstables overlap rows from writeRows. While those rows are in a memtable, only the WAL references the sstables.
+// Crashes at each operation of a commit. The ingested sstables overlap rows from writeRows, so while those rows are in a
+// memtable, only the WAL references the sstables.
 func TestCrash_Commit(t *testing.T) {
 	for _, memTable := range []uint64{smallLimits.memTable, 1 << 20} {
 		what := fmt.Sprintf("memtables of %d bytes", memTable)
@@ -414,7 +416,7 @@ func TestError_Commit(t *testing.T) {
 		if x != nil {
 			_ = x.Close()
 		}
-		if left.Load() >= 0 { // not reached: the script has fewer operations
+		if left.Load() >= 0 { // no fault was injected, because the script has fewer operations
 			break
 		}
 		failures++

@@ -15,7 +15,7 @@ import (
 	"cairn/internal/sample"
 )
 
-// digestOf is the digest of events and of the records put by digestIndex.
+// digestOf returns the digest that an index built by digestIndex from these events must have.
 func digestOf(events []event.Event) *Digest {
 	d := NewDigest()
 	for i := range events {

@@ -9,7 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// In MemFS, an unsynced removal never survives a crash, so the crash tests cannot verify this order.
+// The directory must be synced before Pebble creates or removes a marker file. The crash tests cannot verify that, because in
+// MemFS an unsynced removal never survives a crash.
 func TestGuardedFS_SyncsBeforeMarkersMove(t *testing.T) {
 	const dir = "gen/state"
 	var mu sync.Mutex
@@ -36,7 +37,7 @@ func TestGuardedFS_SyncsBeforeMarkersMove(t *testing.T) {
 		}
 		return nil
 	}))
-	for range 2 { // a new MANIFEST each time
+	for range 2 { // each Open writes a new MANIFEST
 		x, _, err := Open(Options{FS: fs, Dir: "gen//state/"})
 		if err != nil {
 			t.Fatal(err)

@@ -15,7 +15,7 @@ import (
 	"cairn/internal/sample"
 )
 
-// smallLimits make postings spill and blocks merge and fill up all the time.
+// smallLimits are so low that a few events make posting lists overflow into blocks, and make those blocks merge and fill up.
 var smallLimits = limits{spill: 4, block: 10, readNew: 8, readShare: 8, memTable: 8 << 10, versionSets: 8}
 
 // machine is an index and its model, driven by random steps.
@@ -25,10 +25,10 @@ type machine struct {
 	dir    string
 	x      *Index
 	model  *model
-	frozen uint64            // position of the uncommitted freeze, if x.Frozen()
-	held   map[string]string // extra keys at that freeze
+	frozen uint64            // last position of the batch that awaits its commit, if x.Frozen()
+	held   map[string]string // extra keys as of that batch
 	saved  Savepoint
-	extra  map[string]string // extra keys at the savepoint
+	extra  map[string]string // extra keys as of the last commit
 }
 
 func (m *machine) open() {
@@ -73,8 +73,8 @@ type tally struct {
 	blocks, merged, unread, reopened uint64
 }
 
-// run drives a new index and its model through steps, each 0 to 9, and
-// compares them after each.
+// run applies steps to a new index and its model, and compares them after each. A step is a number from 0 to 9 that selects an
+// operation.
 func run(t reporter, steps []int, seed uint64, n *tally) {
 	m := &machine{t: t, fs: vfs.NewMem(), dir: "state", model: newModel()}
 	m.open()
@@ -136,8 +136,8 @@ func TestIndex_CoversEveryPath(t *testing.T) {
 	}
 }
 
-// checkBlocks scans the store. In each posting list, all blocks but the last must be full, their ordinals must be
-// consecutive, and the head must match them.
+// checkBlocks scans the store. In each posting list, all blocks but the last must be full, their ordinals must be consecutive,
+// and the list's head record must match them.
 func checkBlocks(t reporter, x *Index) {
 	it, err := snapshotOf(x.committed).NewIter(&pebble.IterOptions{LowerBound: []byte{prefixHead}, UpperBound: []byte{prefixHead + 1}})
 	if err != nil {
@@ -147,7 +147,8 @@ func checkBlocks(t reporter, x *Index) {
 	for valid := it.First(); valid; valid = it.Next() {
 		term := it.Key()[1:]
 		h, err := decodeHead(it.Key(), it.Value(), nil)
-		// Only streams have a strict bound on their tails. For other terms, the bound is probabilistic.
+		// The number of postings that are not yet in a block is strictly bounded only for streams. For other index terms, the
+		// bound is probabilistic.
 		if err != nil || kind(term[0]) == kindStream && uint64(len(h.tail)) >= 2*smallLimits.spill {
 			t.Fatalf("head of %q: %v, a tail of %d", term, err, len(h.tail))
 		}
@@ -204,7 +205,6 @@ func (m *machine) checkAll(t reporter, rng *rand.Rand, s *seen) {
 	}
 }
 
-// Get reads a single key.
 func (v *View) Get(key []byte) ([]byte, error) {
 	values, err := v.GetAll([][]byte{key})
 	if err != nil {

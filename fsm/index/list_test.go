@@ -12,7 +12,7 @@ import (
 	"cairn/event"
 )
 
-// build opens an index and commits the events in the given number of savepoints.
+// build opens an index, and adds the events in the given number of commits.
 func build(t *testing.T, lim limits, events []event.Event, savepoints int) *Index {
 	t.Helper()
 	x, _, err := open(Options{FS: vfs.NewMem(), Dir: "state"}, lim)
@@ -149,7 +149,7 @@ func TestStream_VersionThroughBlockOrdinals(t *testing.T) {
 	}
 }
 
-// If using the index for part of a filter would cost more than it saves, the reader checks that part.
+// If using the index for part of a filter would cost more than it saves, Select leaves that part for the caller to check.
 func TestSelect_SkipsUnselectiveTerms(t *testing.T) {
 	events := tagged(20_000, func(i int) string { return map[bool]string{true: "rare", false: "common"}[i == 7 || i == 19_990] })
 	x := build(t, limits{spill: 8, block: 64, readNew: 8, readShare: 8, memTable: 1 << 20, versionSets: 8}, events, 2)
@@ -169,7 +169,7 @@ func TestSelect_SkipsUnselectiveTerms(t *testing.T) {
 	f = &event.Filter{Query: event.Query{Items: []event.QueryItem{{Tags: []string{"common"}}}}, Stream: "s-7"}
 	it, _, _ = v.Select(f, 0, 0, false)
 	defer it.Close()
-	for i := range 19 { // s-7 has 20, the first of them rare
+	for i := range 19 { // s-7 has 20 events, and the first lacks the tag "common"
 		if got, ok := it.Next(); !ok || got%1000 != 8 {
 			t.Fatalf("item %d of s-7: %d, %t", i, got, ok)
 		}
@@ -179,7 +179,7 @@ func TestSelect_SkipsUnselectiveTerms(t *testing.T) {
 	}
 }
 
-// An overlay's streams are sorted incrementally, but every page must still be complete.
+// Stream names that are still in memory are sorted incrementally, but every page of a listing must be complete.
 func TestStreams_ManyInTheOverlay(t *testing.T) {
 	x := build(t, defaultLimits, tagged(1000, func(int) string { return "t" }), 1)
 	rng := rand.New(rand.NewPCG(5, 5))
@@ -226,7 +226,7 @@ func TestStreams_ManyInTheOverlay(t *testing.T) {
 	if len(x.active.names.sorted) == 0 {
 		t.Error("the overlay's names were never sorted")
 	}
-	old := x.View(1000) // sees none of them
+	old := x.View(1000) // this view predates the streams
 	defer old.Close()
 	if page, err := old.Streams("n-", "", 10); err != nil || len(page) > 0 {
 		t.Errorf("a view from before lists %v, %v", page, err)

@@ -148,7 +148,7 @@ func TestMerger_OrderOfMergingDoesNotMatter(t *testing.T) {
 	}
 }
 
-// Inconsistent or corrupt records produce an error instead of a head.
+// Merging inconsistent or corrupt records returns an error.
 func TestMerger_RejectsCorruption(t *testing.T) {
 	short := (&head{count: 2, first: 5, tail: []uint64{5, 9}}).encode(nil)
 	later := (&head{count: 1, first: 20, tail: []uint64{20}}).encode(nil)
@@ -285,7 +285,8 @@ func TestMerge_IndependentOfCommitBoundaries(t *testing.T) {
 	}
 }
 
-// Tails stay short for terms that gain one posting per commit, although commits do not track their length.
+// A commit appends postings to a term's head record without reading it. The record must still stay short if the term gains one
+// posting per commit.
 func TestMerge_TailsStayShort(t *testing.T) {
 	const n = 3000
 	lim := limits{spill: 32, block: 128, readNew: 8, readShare: 8, memTable: 1 << 20, versionSets: 8}

@@ -18,7 +18,7 @@ type model struct {
 
 func newModel() *model { return &model{extra: map[string]string{}} }
 
-// cut rolls the model back to a savepoint.
+// cut rolls the model back to a committed position.
 func (m *model) cut(position uint64, extra map[string]string) {
 	m.events = m.events[:position:position]
 	m.extra = map[string]string{}
@@ -88,7 +88,7 @@ func pick(rng *rand.Rand, words []string) string { return words[rng.IntN(len(wor
 func (m *model) add(rng *rand.Rand) *event.Event {
 	stream := pick(rng, streamWords)
 	if rng.IntN(2) == 0 {
-		stream = "a-1" // one that is long enough for many blocks
+		stream = "a-1" // makes one stream long enough for many blocks
 	}
 	e := event.Event{
 		Position:      m.last() + 1,
@@ -255,11 +255,11 @@ func (m *model) checkNames(t reporter, v *View, rng *rand.Rand) {
 		got, err := list.names(prefix, after, limit)
 		var want []Name
 		for _, text := range slices.Sorted(maps.Keys(all)) {
-			if len(got) < limit || text <= got[len(got)-1].Text { // else it is on the next page
+			if len(got) < limit || text <= got[len(got)-1].Text { // later names belong to the next page
 				want = append(want, all[text])
 			}
 		}
-		there := slices.DeleteFunc(slices.Clone(got), func(n Name) bool { return n.Events == 0 }) // its events come later
+		there := slices.DeleteFunc(slices.Clone(got), func(n Name) bool { return n.Events == 0 }) // drops names whose events all follow the view's position
 		if err != nil || len(got) > limit || !slices.Equal(there, want) {
 			t.Fatalf("at %d: %s(%q, %q, %d) = %v, %v, want %v", at, what, prefix, after, limit, got, err, want)
 		}

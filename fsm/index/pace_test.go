@@ -120,7 +120,7 @@ func TestClose_AbortsCompaction(t *testing.T) {
 	}
 }
 
-// A caller that only writes rows can also stall until a compaction runs.
+// WriteRows must allow compactions to start, because a caller that never commits can also stall until one runs.
 func TestWriteRows_LetsCompactionsBegin(t *testing.T) {
 	lim := defaultLimits
 	lim.memTable = 64 << 10

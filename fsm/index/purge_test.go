@@ -41,7 +41,7 @@ func filesWith(t *testing.T, fs vfs.FS, dir, text string) (found []string) {
 	return found
 }
 
-// purged opens a store with rows named Secretia, for a test to drop and purge.
+// purged opens a store whose rows contain the marker "Secretia", for a test to drop and purge.
 func purged(t *testing.T, fs vfs.FS) (x *Index, commit func()) {
 	t.Helper()
 	x, _, err := Open(Options{FS: fs, Dir: "state"})
@@ -184,7 +184,7 @@ func TestPurge_IgnoresHiddenFiles(t *testing.T) {
 	}
 }
 
-// A compaction that runs before the next commit carries an old value into the last level.
+// Purge also removes an overwritten value that a compaction had moved to the last level before the next commit.
 func TestPurge_OverwrittenInLastLevel(t *testing.T) {
 	const secret = "Zq8#Wv3!Kx"
 	key := []byte("new/1")

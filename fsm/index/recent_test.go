@@ -8,7 +8,8 @@ import (
 	"cairn/event"
 )
 
-// Streams compete for few slots, and some of them start before the first client-supplied ID.
+// recentIDs must never report a stored event ID as absent, even if streams evict each other from its few slots or began before
+// the first client-supplied ID.
 func TestRecentIDs_NeverRuleOutAStoredID(t *testing.T) {
 	ruledOut := 0
 	for seed := range uint64(50) {

@@ -121,7 +121,7 @@ func (m *rowModel) check(t reporter, x *Index, rng *rand.Rand) {
 	}
 }
 
-// runRows drives an index and its model through steps, each 0 to 11.
+// runRows applies steps to an index and its model. A step is a number from 0 to 11 that selects an operation.
 func runRows(t reporter, steps []int, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 5))
 	o := Options{FS: vfs.NewMem(), Dir: "state", CacheBytes: 1 << 20}
@@ -179,7 +179,7 @@ func TestRows_MatchModel(t *testing.T) {
 	})
 }
 
-// An overlay's rows are sorted incrementally. Every page must still be complete, and exclude other prefixes.
+// Rows that are still in memory are sorted incrementally. Every page must still be complete, and exclude other prefixes.
 func TestRows_ManyInTheOverlay(t *testing.T) {
 	x, _, err := open(Options{FS: vfs.NewMem(), Dir: "state"}, defaultLimits)
 	if err != nil {
@@ -223,7 +223,7 @@ func TestRows_ManyInTheOverlay(t *testing.T) {
 	}
 }
 
-// Each append and each WriteRows call sets two rows to the same number. While overlays are frozen and committed, readers
+// Each append and each WriteRows call sets two rows to the same number. While in-memory changes are committed to disk, readers
 // must see equal numbers that are consistent with their position.
 func TestRows_ReadsAreAtomic(t *testing.T) {
 	const seed, least, most = 3, 2000, 1_000_000
@@ -235,7 +235,7 @@ func TestRows_ReadsAreAtomic(t *testing.T) {
 	var done atomic.Bool
 	var reads, written atomic.Uint64
 	freezes := make(chan uint64, 1)
-	wg.Go(func() { // Apply
+	wg.Go(func() { // adds events, as Apply does
 		defer close(freezes)
 		defer done.Store(true)
 		for n := uint64(1); (n <= least || reads.Load() < 200 || written.Load() < 50 || x.counts.commits.Load() < 5) && n < most && !t.Failed(); n++ {
@@ -251,14 +251,14 @@ func TestRows_ReadsAreAtomic(t *testing.T) {
 			}
 		}
 	})
-	wg.Go(func() { // savepoints
+	wg.Go(func() { // commits frozen batches to disk
 		for position := range freezes {
 			if err := x.Commit(Savepoint{Index: position, Position: position}); err != nil {
 				t.Error(err)
 			}
 		}
 	})
-	wg.Go(func() { // a fold
+	wg.Go(func() { // writes rows directly, as a background projection does
 		for n := uint64(1); !done.Load() && !t.Failed(); n++ {
 			value := fmt.Append(nil, n)
 			if err := x.WriteRows([]Pair{{[]byte("out/a"), value}, {[]byte("out/b"), value}}); err != nil {
@@ -356,7 +356,7 @@ func BenchmarkRow(b *testing.B) {
 	}
 }
 
-// Frozen reports whether there is a frozen overlay that is not yet committed.
+// Frozen reports whether a batch of in-memory changes awaits its commit.
 func (x *Index) Frozen() bool {
 	x.mu.RLock()
 	defer x.mu.RUnlock()

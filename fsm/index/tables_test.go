@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// layered creates a store whose stream heads are spread over several levels and the unflushed WAL.
+// layered creates a store whose per-stream records are spread over several levels and the unflushed WAL.
 func layered(t *testing.T, fs vfs.FS, streams int) history {
 	t.Helper()
 	lim := defaultLimits
@@ -60,7 +60,7 @@ func TestLoadVersions_OfEveryLevel(t *testing.T) {
 			t.Fatalf("%s is at %d, %v; want %d", stream, v, ok, h.versions[stream])
 		}
 	}
-	// If only some versions fit, the cached ones are correct, including those loaded just before the cache filled.
+	// If the cache can hold only some streams' versions, those are correct, including the ones loaded just before it filled.
 	tables, err := x.store.streamTables()
 	if err != nil {
 		t.Fatal(err)
@@ -90,7 +90,7 @@ func TestLoadVersions_OfEveryLevel(t *testing.T) {
 	}
 }
 
-// An unreadable table yields no versions rather than wrong ones.
+// An unreadable sstable yields no stream versions rather than wrong ones.
 func TestLoadVersions_CorruptTable(t *testing.T) {
 	fs := vfs.NewMem()
 	layered(t, fs, 2000)

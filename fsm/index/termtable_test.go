@@ -2,7 +2,7 @@ package index
 
 import "testing"
 
-// One hash in four billion is 0, which also marks a free slot.
+// A term whose hash is 0 must work, although 0 also marks a free slot.
 func TestTermTable_HashOfZero(t *testing.T) {
 	table := newTermTable()
 	postings := []posting{{tag: 0}, {tag: 1}}

@@ -32,7 +32,7 @@ func TestVersionCache_NeverStale(t *testing.T) {
 	}
 }
 
-// Versions may be loaded in any order. The cache returns the highest one or a miss.
+// A stream's versions may be loaded in any order. The cache returns the highest one or a miss.
 func TestVersionCache_Raise(t *testing.T) {
 	for _, most := range []uint64{1, 8, 64, 1 << 10} {
 		c := newVersionCache(most)
@@ -72,12 +72,12 @@ func TestVersionCache_Grows(t *testing.T) {
 			t.Fatalf("s-%d is at %d", i, v)
 		}
 	}
-	if lost > 0 { // single sets fill before the table does, but their entries overflow
+	if lost > 0 { // a full set must overflow instead of evicting while the table can grow
 		t.Errorf("%d of %d versions are lost in %d sets", lost, streams, c.sets)
 	}
 }
 
-// A full set evicts the least recently appended stream.
+// The cache is set-associative. A full set evicts the stream that was least recently appended to.
 func TestVersionCache_KeepsTheNewest(t *testing.T) {
 	c := newVersionCache(1)
 	for i := range versionWays {
@@ -92,7 +92,7 @@ func TestVersionCache_KeepsTheNewest(t *testing.T) {
 	}
 }
 
-// A version that is too large for a slot is read from the store.
+// A stream version that is too large for a cache slot is read from the store.
 func TestVersionCache_HighVersions(t *testing.T) {
 	c := newVersionCache(1)
 	c.put("s", math.MaxUint32-2)

@@ -28,7 +28,7 @@ func (h *history) add(x *Index, from, to int) {
 	}
 }
 
-// Prefetched versions match individual lookups, for streams in the store, in an overlay, in both and in neither.
+// Prefetched stream versions match individual lookups, for streams on disk, in memory, in both and in neither.
 func TestWarmVersions_MatchLookups(t *testing.T) {
 	fs := vfs.NewMem()
 	var h history
@@ -73,7 +73,7 @@ func TestWarmVersions_MatchLookups(t *testing.T) {
 // Preloaded versions match individual lookups, despite concurrent appends and commits.
 func TestOpen_LoadVersions(t *testing.T) {
 	const streams = 3000
-	for _, sets := range []uint64{maxVersionSets, 64} { // with room for all, and for some
+	for _, sets := range []uint64{maxVersionSets, 64} { // a cache that fits all streams, and one that does not
 		fs := vfs.NewMem()
 		h := layered(t, fs, streams)
 		lim := defaultLimits

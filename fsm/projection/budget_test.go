@@ -10,7 +10,7 @@ import (
 	"cairn/fsm/projection/schema"
 )
 
-// Folding an append exhausts the work budget at a deterministic event.
+// Applying an append to a projection has a work budget, which must run out at the same event on every node.
 func TestBudget(t *testing.T) {
 	loop := mustCompile(t, `{"key":"event.data.k","when":{"*":"event.data.l.all(x, x < 5) ? {'n': 1} : null"},"guards":{"*":[{"rule":"event.data.l.exists(x, x == 2)"}]}}`)
 	rows := mustCompile(t, `{"when":{"*":"{'n': event.version}"}}`)
@@ -63,7 +63,7 @@ func TestBudget(t *testing.T) {
 	}
 }
 
-// Upcasting an append exhausts the work budget at a deterministic event.
+// Upcasting an append has a work budget, which must run out at the same event on every node.
 func TestBudget_Upcasts(t *testing.T) {
 	for _, c := range []struct {
 		name, upcast, data string

@@ -11,8 +11,8 @@ import (
 	"cairn/event"
 )
 
-// A rule gives the same result for an extract as for the whole event, however it reads a member. Rules that may read any member get no
-// extract.
+// An extract keeps only the event fields that a projection's rules read. A rule must give the same result for the extract as for
+// the whole event. There is no extract if a rule may read any field.
 func TestReads_SameResults(t *testing.T) {
 	rules := []struct {
 		rule string
@@ -85,7 +85,8 @@ func expectSameStep(t interface {
 	}
 }
 
-// Extracts also preserve results for random combinations of rules and data. That includes error texts, because they are stored.
+// For random rules and data, an event reduced to the fields that the rules read gives the same result as the whole event. That
+// includes error texts, because they are stored.
 func TestReads_AnyData(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		value := rapid.SampledFrom([]string{`1`, `1.50`, `-0`, `"x"`, `null`, `true`, `[1, 2]`, `{"c":1}`, `{"c":"\u00e9"}`})

@@ -40,7 +40,7 @@ func TestStep_Account(t *testing.T) {
 	var state []byte
 	for _, c := range []struct {
 		typ, data string
-		next      string // "" if rejected
+		next      string // the next state; "" if the event is rejected
 		violation string
 		failure   string
 	}{
@@ -71,7 +71,7 @@ func TestStep_Account(t *testing.T) {
 			state = next
 		}
 	}
-	// With guards disabled, the fold applies an event that they would reject.
+	// With guards disabled, Step applies an event that they would reject.
 	next, _, v, err := p.Step(state, NewInput(&event.Event{Stream: "account-1", Type: "FundsWithdrawn", Data: []byte(`{"amount":101}`)}), false)
 	if string(next) != `{"balance":-1}` || v != nil || err != nil {
 		t.Error(string(next), v, err)
@@ -183,7 +183,7 @@ const cartDefinition = `{"init":{"lines":{},"total":0,"count":0},
          "*":"{'count': state.count + 1}"},
  "guards":{"Removed":[{"rule":"event.data.sku in state.lines","message":"not in the cart"}]}}`
 
-// Folds random events with Step and with the reference implementation.
+// Applies random events with Step and with the reference implementation, and compares the states.
 func TestStep_Model(t *testing.T) {
 	p := mustCompile(t, cartDefinition)
 	rapid.Check(t, func(rt *rapid.T) {
@@ -258,7 +258,7 @@ func BenchmarkStep(b *testing.B) {
 	}
 }
 
-// The ends rule sees the row's state after the event. The next event starts again from init.
+// The "ends" rule, which removes a row, sees the state after the event. The next event starts a new row from "init".
 func TestStep_Ends(t *testing.T) {
 	p := mustCompile(t, `{"init":{"open":0},"when":{"Ordered":"{'open': state.open + event.data.n}","Shipped":"{'open': state.open - event.data.n}"},
 		"ends":{"Shipped":"state.open == 0","Cancelled":true,"Checked":"state.none"},"guards":{"Shipped":[{"rule":"state.open >= event.data.n"}]}}`)

@@ -116,7 +116,7 @@ func TestDecide_KeepsPreviouslyAcceptedDefinitions(t *testing.T) {
 	if err := h.rename("Other", "Another", 1); err != nil {
 		t.Errorf("another schema: %v", err)
 	}
-	// Start the generation that the pending schema needs.
+	// Rebuild the projection, which the pending schema is waiting for.
 	if err := h.define(definition); err != nil {
 		t.Errorf("the same definition for a schema that is pending: %v", err)
 	}

@@ -42,7 +42,7 @@ func registryOf(t *testing.T) *schema.Registry {
 
 // deposit is a deposit that can be encoded in any schema version.
 type deposit struct {
-	quarters int // of a euro
+	quarters int // the amount, in quarters of a euro
 	who      string
 	position uint64
 }
@@ -68,7 +68,8 @@ func (d deposit) as(form int) *event.Event {
 	return e
 }
 
-// Folding upcast events gives the same keys, rows and guard results as folding events written in the newest version.
+// A projection computes the same keys, rows and guard results from upcast events as from events written in the newest schema
+// version.
 func TestStep_AfterUpcast(t *testing.T) {
 	g := registryOf(t)
 	p := mustCompile(t, `{"key":"event.data.who","init":{"balance":0},

@@ -13,7 +13,8 @@ type mapLog map[uint64]event.Event
 
 func (l mapLog) Read(position uint64) (event.Event, error) { return l[position], nil }
 
-// Deletion d covers the positions that equal d modulo 20. From none to all of the deletions are released.
+// Deletion d covers the positions that equal d modulo 20. The test varies how many deletions have had their payloads released for
+// overwriting, from none to all.
 func TestDeletions_Replayed(t *testing.T) {
 	const deletions, events = 20, 10_000
 	for count := range deletions + 1 {

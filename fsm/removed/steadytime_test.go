@@ -7,7 +7,7 @@ import (
 	"cairn/event"
 )
 
-// Only the last day's clock records are used, so older ones are dropped.
+// Expiry uses only the leaders' clock readings from the last day, so older ones are dropped.
 func TestExpiry_RetainsOneDayOfClockRecords(t *testing.T) {
 	var x *Expiry
 	with := func(typ string, body any) {

@@ -48,7 +48,8 @@ func TestAttention(t *testing.T) {
 	ts.Get("/v1/events/4/groups", mailer).Check(t, 403)
 }
 
-// The next request reflects an operator's action, and actions do not wait for a running count.
+// The list of items that need an operator is cached. It must reflect an operator's action immediately, and actions must not wait
+// while it is recomputed.
 func TestAttention_Decisions(t *testing.T) {
 	w := apitest.ServeWork(t, `{}`)
 	w.AddEvents("a", "b")

@@ -8,7 +8,8 @@ import (
 	"cairn/cluster/membership"
 )
 
-// The previous archiver's clock was an hour ahead. The status comes from the node with the highest position, regardless of timestamps.
+// The node that previously uploaded the archive had a clock an hour ahead. The archive's status comes from the node with the
+// highest position, regardless of timestamps.
 func TestArchiveOf_HighestPosition(t *testing.T) {
 	now := time.Now()
 	former := membership.Member{ID: "n1", Alive: true, Archive: &membership.Archive{Active: true, Position: 7, Moment: now.Add(time.Hour).UnixNano()}}
@@ -20,8 +21,8 @@ func TestArchiveOf_HighestPosition(t *testing.T) {
 	}
 }
 
-// The archive has lost files, and the active archiver is uploading them again. Reports from former archivers no longer prove
-// a restore point.
+// The archive has lost files, and the current uploader is replacing them. Reports from nodes that uploaded earlier no longer
+// prove how far a restore can go.
 func TestArchiveOf_IgnoresFormerArchivers(t *testing.T) {
 	keeper := &membership.Archive{Active: true}
 	s := cluster.Status{Members: []membership.Member{

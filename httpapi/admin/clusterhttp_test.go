@@ -103,7 +103,7 @@ func TestCluster_Routes(t *testing.T) {
 	}
 	ts.Get("/healthz").Check(t, 200, `"ok"`)
 	ts.Get("/readyz").Check(t, 503, "loading its stream versions")
-	ts.Get("/v1/events?consistency=local").Check(t, 200) // reads don't need them
+	ts.Get("/v1/events?consistency=local").Check(t, 200) // reads work while stream versions are loading
 	store.Set(func() { store.Loading = false })
 	ts.Get("/readyz").Check(t, 200, `"ready"`)
 	ts.Do("HEAD", "/readyz", "").Check(t, 200)

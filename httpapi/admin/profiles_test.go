@@ -20,8 +20,8 @@ type unnoticed struct{ context.Context }
 
 func (unnoticed) Done() <-chan struct{} { return nil }
 
-// A revocation cancels both the request's context and its Ending, and a profile may observe either first. This test forces
-// Ending, which is also cancelled at shutdown.
+// Revoking a user cancels both the request's context and its Ending context, and a running CPU profile may notice either first.
+// This test forces Ending. The error must report the revocation, although shutdown also cancels Ending.
 func TestProfile_RevokedUser(t *testing.T) {
 	node := apitest.Serve(t, apitest.NewNode()).RequestNode()
 	x, _ := node.Begin(httptest.NewRecorder(), httptest.NewRequest("GET", "/debug/pprof/profile", nil), false)

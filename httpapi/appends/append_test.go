@@ -152,7 +152,7 @@ func TestAppend_OnCorruptOnce(t *testing.T) {
 	}
 }
 
-// The header's quotes are not part of the key (RFC 8941).
+// Quotes around the Idempotency-Key header's value are not part of the key (RFC 8941).
 func TestAppend_QuotedKey(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	for i, key := range []string{`"k"`, `k`, `"k"`} {

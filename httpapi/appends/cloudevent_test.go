@@ -100,8 +100,7 @@ func TestCloudEvent_Stored(t *testing.T) {
 	ts.Get("/v1/events/3").Check(t, 200, `"data":null`, `"meta":{"cloudevent":{"id":"8","source":"/shop","data":false}}`)
 }
 
-// Binary mode gives the same event as structured mode: one is a retry of the
-// other.
+// CloudEvents' binary and structured content modes give the same event, so one is deduplicated against the other.
 func TestCloudEvent_Binary(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	headers := []string{"ce-specversion: 1.0", "ce-id: 7", "CE-Source: /shop", "ce-type: OrderPlaced", "ce-subject: Euro%20%E2%82%AC%20%f0%9f%98%80", "ce-time: 2026-01-31T09:30:00Z",

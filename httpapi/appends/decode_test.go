@@ -32,7 +32,7 @@ func ofForm(err error) bool {
 // tooDeep is nested deeper than any body may be.
 var tooDeep = strings.Repeat("[", event.MaxDepth+1) + strings.Repeat("]", event.MaxDepth+1)
 
-// No input panics, and accepted input is strict JSON, although the scanner only looks for value boundaries.
+// The decoder never panics and accepts only strict JSON, although its scanner looks only for value boundaries.
 func FuzzDecodeEvents(f *testing.F) {
 	for _, seed := range []string{`{"type":"T"}`, `[{"type":"T","data":[1,2,{"a":"]}\"\\"}]},{"type":"U"}]`, "{\"type\":\"T\"}\n{\"type\":\"U\"}", `[]`, `[{},]`, `[1`, `[{"type":"T"}]]`, `["\\"`, `[{"type":"\"}`, tooDeep} {
 		f.Add([]byte(seed), false)

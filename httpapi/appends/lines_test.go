@@ -16,7 +16,7 @@ import (
 	"cairn/httpapi/request"
 )
 
-// An endless request tracks only a bounded number of lines without an outcome.
+// A streaming append request remembers only a bounded number of appends that were neither accepted nor rejected.
 func TestNDJSON_BoundsUndecidedLines(t *testing.T) {
 	l := &lineAppends{link: event.KindAppend, newest: map[string]*pending{}}
 	undecided := func(stream string) (after []*pending) {
@@ -43,8 +43,8 @@ func TestNDJSON_BoundsUndecidedLines(t *testing.T) {
 	}
 }
 
-// A token becomes invalid while one line waits for another. The client can still read the responses, and none reports that
-// line as appended.
+// A token is revoked while one append of an NDJSON request waits for an earlier one. The client can still read the responses, and
+// none reports the waiting append as stored.
 func TestLines_TokenRevokedWhileLineWaits(t *testing.T) {
 	ctx, end := context.WithCancel(t.Context())
 	end()

@@ -114,8 +114,8 @@ func TestNDJSON_ContinuesAfterAFailure(t *testing.T) {
 	}
 }
 
-// In ordered or stop-on-error mode, lines are batched but applied in request order across all streams. Older cluster
-// versions batch only the lines of one stream.
+// In ordered or stop-on-error mode, the appends (lines) of an NDJSON request are batched but applied in request order across all
+// streams. Older cluster versions batch only the lines of one stream.
 func TestNDJSON_Ordered(t *testing.T) { synctest.Test(t, testNDJSONOrdered) }
 
 func testNDJSONOrdered(t *testing.T) {
@@ -164,7 +164,7 @@ func testNDJSONOrdered(t *testing.T) {
 	}
 }
 
-// In ordered mode, no line of any stream overtakes a line without an outcome.
+// In ordered mode, once an append of an NDJSON request is neither accepted nor rejected, no later append to any stream is stored.
 func TestNDJSON_OrderedAfterAnUndecidedLine(t *testing.T) {
 	store := apitest.NewNode()
 	store.Hook = func(_ context.Context, a *event.Append) error {
@@ -182,7 +182,8 @@ func TestNDJSON_OrderedAfterAnUndecidedLine(t *testing.T) {
 	}
 }
 
-// A line without an outcome may be retried, so later lines of its stream must not overtake it. Other streams continue.
+// The client may retry an append that was neither accepted nor rejected, so later appends to its stream in the same NDJSON
+// request must not overtake it. Other streams continue.
 func TestNDJSON_NothingOvertakesAnUndecidedLine(t *testing.T) {
 	for _, undecided := range []error{cluster.ErrNoLeader, cluster.ErrOverloaded, apitest.ErrUnknown} {
 		store := apitest.NewNode()
@@ -199,7 +200,7 @@ func TestNDJSON_NothingOvertakesAnUndecidedLine(t *testing.T) {
 		ts := apitest.Serve(t, store)
 		body := strings.Join([]string{apitest.One("a"), apitest.One("b"), apitest.One("a"), apitest.One("a"), apitest.One("b")}, "\n")
 		got := strings.Split(strings.TrimSpace(ts.Do("POST", "/v1/append?on_error=continue", body, apitest.IsLines).Body), "\n")
-		// A line in the same proposal as the first fails with it.
+		// An append that was batched into the same Raft proposal as the first one fails with it.
 		want := []string{`"status":50`, `{"status":201,`, `"status":(50|42)`, `"status":(50|42)`, `{"status":201,`}
 		if len(got) != len(want) {
 			t.Fatalf("%d answers: %q", len(got), got)
@@ -212,7 +213,7 @@ func TestNDJSON_NothingOvertakesAnUndecidedLine(t *testing.T) {
 	}
 }
 
-// A long request discards its state for old lines, but must remember those without an outcome.
+// A long NDJSON request discards its state for old appends, but must remember those that were neither accepted nor rejected.
 func TestNDJSON_RemembersUndecidedLines(t *testing.T) {
 	store := apitest.NewNode()
 	store.Set(func() {
@@ -239,7 +240,8 @@ func TestNDJSON_RemembersUndecidedLines(t *testing.T) {
 	}
 }
 
-// Pipelined lines run concurrently, but lines of one stream and lines with a query condition are applied in request order.
+// The appends of an NDJSON request run concurrently, but those to one stream and those with a query condition are applied in
+// request order.
 func TestNDJSON_PipelineKeepsOrder(t *testing.T) { synctest.Test(t, testNDJSONPipelineKeepsOrder) }
 
 func testNDJSONPipelineKeepsOrder(t *testing.T) {
@@ -298,7 +300,7 @@ func testNDJSONPipelineKeepsOrder(t *testing.T) {
 	}
 }
 
-// Lines of one stream are proposed together and in order, so that an import does not need a round trip per line.
+// NDJSON appends to one stream are proposed together and in order, so that an import does not need a Raft round trip for each.
 func TestNDJSON_BatchesLinesOfOneStream(t *testing.T) {
 	synctest.Test(t, testNDJSONOneStreamTravelsTogether)
 }

@@ -17,7 +17,8 @@ func named(request, stream string) string {
 	return `{"request":` + request + `,` + apitest.One(stream)[1:]
 }
 
-// A line with a request ID gets its response as soon as it has an outcome, even if earlier lines of its stream are pending.
+// An NDJSON append with a request ID gets its response as soon as it has an outcome, even if earlier appends to its stream are
+// pending.
 func TestNamedLines_SlowLineBlocksNoOther(t *testing.T) {
 	testSlowOnesHoldUpNobody(t, "/v1/append?on_error=continue")
 }
@@ -50,7 +51,7 @@ func testSlowOnesHoldUpNobody(t *testing.T, path string) {
 	}
 }
 
-// Lines that arrive together are proposed together. Each gets exactly one response, whether or not it is valid.
+// NDJSON appends that arrive together are proposed together. Each gets exactly one response, whether or not it is valid.
 func TestNamedLines_Batched(t *testing.T) {
 	store := apitest.NewNode()
 	ts := apitest.Serve(t, store)
@@ -94,7 +95,7 @@ func TestNamedLines_Batched(t *testing.T) {
 	}
 }
 
-// In ordered modes, the request ID is only echoed.
+// In the ordered modes, a request ID is echoed, but does not allow responses out of order.
 func TestNamedLines_InOrder(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	body := named(`7`, "a") + "\n" + named(`"x\n\u00e9"`, "a") + "\n" + apitest.One("a")
@@ -139,8 +140,8 @@ func TestNamedLines_ReportNewLeader(t *testing.T) {
 	}
 }
 
-// A line's idempotency key works as in a single append. It generates missing event IDs, and distinguishes a retry from
-// another client's append with the same IDs.
+// An idempotency key works in an NDJSON line as in a separate request. It generates missing event IDs, and distinguishes a retry
+// from another client's append with the same IDs.
 func TestLines_IdempotencyKey(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	line := func(key, id string) string {

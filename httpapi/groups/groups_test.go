@@ -18,7 +18,7 @@ import (
 	"cairn/internal/eventually"
 )
 
-// Checks which settings a new definition may change, and the errors for the others.
+// Checks which settings of an existing consumer group can be changed, and the errors for the others.
 func TestGroup_Define(t *testing.T) {
 	w := apitest.ServeWork(t, `{"match":{"types":["B","A"]},"key":"correlation_id"}`)
 	put := func(status int, body, want string) {
@@ -115,7 +115,7 @@ func TestGroup_NewMatch(t *testing.T) {
 	}
 }
 
-// A change to a group specifies which definition it replaces.
+// A change to a consumer group can specify the definition that it replaces, for optimistic concurrency.
 func TestGroup_Replaces(t *testing.T) {
 	w := apitest.ServeWork(t, "")
 	put := func(status int, types, replaces string) {
@@ -124,7 +124,7 @@ func TestGroup_Replaces(t *testing.T) {
 	}
 	put(409, `"A"`, "7")
 	put(201, `"A"`, "0")
-	put(200, `"A"`, "0") // the first response was lost
+	put(200, `"A"`, "0") // a retry, as if the first response was lost
 	put(409, `"A","B"`, "0")
 	first := fmt.Sprint(w.Group().Defined)
 	put(200, `"A","B"`, first)
@@ -169,7 +169,7 @@ func TestGroup_OlderCluster(t *testing.T) {
 	}
 }
 
-// A seek completes once the workers have settled their leases.
+// Moving a consumer group's position (a seek) completes once the workers have finished their leased events.
 func TestGroup_Seek(t *testing.T) {
 	w := apitest.ServeWork(t, `{"lease":"10m"}`)
 	w.AddEvents("a", "b", "c")
@@ -206,7 +206,7 @@ func TestGroup_Seek(t *testing.T) {
 	w.Want(503, w.Post("/v1/groups/mailer/seek", `{"time":"`+at+`"}`)) // there may be events that this node lacks
 }
 
-// No manual repair is needed if the node fails during a seek, or if an operator pauses the group meanwhile.
+// No manual repair is needed if the node fails while it moves a consumer group, or if an operator pauses the group meanwhile.
 func TestGroup_SeekAbandoned(t *testing.T) {
 	w := apitest.ServeWork(t, `{"lease":"10m"}`)
 	w.AddEvents("a", "b")
@@ -302,7 +302,7 @@ func TestGroup_Permissions(t *testing.T) {
 	}
 }
 
-// A permission that is limited to an event type also applies to acknowledging appends and to timers.
+// A permission that is limited to one event type also applies to appends that acknowledge a delivery, and to scheduled appends.
 func TestGroup_TypePermissions(t *testing.T) {
 	w := apitest.ServeWork(t, `{}`)
 	w.AddEvents("order-1")

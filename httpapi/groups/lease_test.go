@@ -18,7 +18,8 @@ import (
 	"cairn/internal/eventually"
 )
 
-// Two workers share a group. Each key's events are delivered sequentially, and each result is applied once.
+// Two workers share a consumer group. Events with the same ordering key are delivered sequentially, and each result is applied
+// once.
 func TestGroup_Work(t *testing.T) {
 	w := apitest.ServeWork(t, `{"match":{"category":"order"}}`)
 	w.AddEvents("order-1", "order-2", "order-1", "invoice-1")
@@ -73,14 +74,14 @@ func TestGroup_Work(t *testing.T) {
 	}
 }
 
-// A retry with the same key returns the same deliveries, until another worker leases them.
+// A lease request that is retried with the same idempotency key returns the same events, until another worker leases them.
 func TestGroup_IdempotencyKey(t *testing.T) {
 	w := apitest.ServeWork(t, `{}`)
 	w.AddEvents("a", "b", "c")
 	first := w.Lease(`{"max":2}`, "Idempotency-Key: k")
 	again := w.Lease(`{"max":2}`, `Idempotency-Key: "k"`)
 	for i := range again {
-		again[i].Redelivered = false // see TestGroup_Redelivered
+		again[i].Redelivered = false // ignored here; TestGroup_Redelivered covers it
 	}
 	if len(first) != 2 || fmt.Sprint(first) != fmt.Sprint(again) {
 		t.Fatalf("%+v, then %+v", first, again)
@@ -271,7 +272,7 @@ func TestGroup_WorkerDisconnects(t *testing.T) {
 	}
 }
 
-// watchedLeases closes waits when the one request with a wait has reached the queue.
+// watchedLeases closes the channel waits when a long-polling lease request reaches the queue.
 type watchedLeases struct {
 	httpapi.LeaseQueue
 	waits chan struct{}
@@ -284,8 +285,8 @@ func (q watchedLeases) Lease(ctx context.Context, name string, want dispatch.Req
 	return q.LeaseQueue.Lease(ctx, name, want, wait)
 }
 
-// A stopping worker resends its last idempotency key. Its original request then leases nothing, even before the node notices
-// the disconnect.
+// A stopping worker withdraws its pending lease request by resending its idempotency key. The original request then leases
+// nothing, even before the node notices the disconnect.
 func TestGroup_Withdrawn(t *testing.T) {
 	const waits = `{"wait":"1m"}`
 	t.Run("the request waits", func(t *testing.T) {

@@ -15,7 +15,8 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// After its last attempt, an event is parked for an operator. Later events of its key wait or continue, depending on on_failure.
+// After its last attempt, an event is parked (dead-lettered). Later events with its ordering key wait or continue, depending on
+// on_failure.
 func TestGroup_Parked(t *testing.T) {
 	for _, onFailure := range []string{"hold", "skip"} {
 		w := apitest.ServeWork(t, `{"attempts":1,"on_failure":"`+onFailure+`"}`)
@@ -88,7 +89,7 @@ func TestGroup_ParkedAfterLeaseExpiry(t *testing.T) {
 	}
 }
 
-// A reason can be erased, alone or with the event that it is about.
+// The reason why an event was parked can be erased, alone or together with that event.
 func TestGroup_ErasedReason(t *testing.T) {
 	w := apitest.ServeWork(t, `{}`)
 	w.AddEvents("a", "b", "c")
@@ -237,8 +238,8 @@ func TestGroup_PoisonEventIsParkedAlone(t *testing.T) {
 	}
 }
 
-// Before the upgrade, nothing is written that older nodes cannot read. Afterwards, events in old rows are conservatively
-// marked as redelivered.
+// Before the cluster version advances, nothing is written that older nodes cannot read. Afterwards, events leased under the old
+// version are conservatively marked as redelivered.
 func TestGroup_Upgrade(t *testing.T) {
 	n := apitest.NewNodeAt(event.ClusterVersionRedelivered - 1)
 	w := &apitest.WorkServer{Server: apitest.Serve(t, n)}
@@ -255,7 +256,7 @@ func TestGroup_Upgrade(t *testing.T) {
 	}
 	w.Settled(got[0], `"result":"retry","begun":false`)
 	w.Settled(got[2], `"result":"retry","in":"1h"`)
-	w.Want(200, w.Post("/v1/groups/mailer/parked/retry", `{}`)) // it needs the new version, and changes nothing
+	w.Want(200, w.Post("/v1/groups/mailer/parked/retry", `{}`)) // retrying early has no effect before the upgrade
 	for _, e := range w.Store.All() {
 		if strings.Contains(string(e.Data), "begun") {
 			t.Errorf("older nodes get %s", e.Data)

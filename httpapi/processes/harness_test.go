@@ -42,7 +42,7 @@ func (s shop) add(typ string, order int) {
 type run struct {
 	shop
 	apitest.Delivered
-	last uint64 // from the last response
+	last uint64 // echoed from the node's previous reply
 }
 
 // lease takes the next delivery, and waits for it if necessary.
@@ -84,7 +84,7 @@ func (s shop) sleeps(order int, wait string) {
 	s.lease().report(`"waits":`+wait).Check(s.t, 200, `"how":"settled"`)
 }
 
-// tell sends a command for the process of order 1. more are other fields, each after a comma.
+// tell sends an operator command to the workflow of order 1. more holds further JSON fields, each preceded by a comma.
 func (s shop) tell(command, more string) apitest.Answer {
 	s.t.Helper()
 	return s.Post(fulfil+"/"+command, `{"process":"order:1"`+more+`}`)

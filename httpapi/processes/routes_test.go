@@ -9,7 +9,8 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// A definition creates the group and the projection. Later definitions only add types, because older workers may still run.
+// Defining a workflow creates its consumer group and its projection. Later definitions only add event types, because older
+// workers may still run.
 func TestDefine(t *testing.T) {
 	s := serveShop(t)
 	s.Get("/v1/groups/fulfil").Check(t, 200, `"key":"tag:order"`, `"Placed"`, `"Paid"`, `"fulfil.Woken"`)
@@ -121,7 +122,7 @@ func TestReport(t *testing.T) {
 	s.Get("/v1/streams/fulfil-1/events?order=desc&limit=1").Check(t, 200, "fulfil.Ended")
 }
 
-// The node wakes a workflow when its row satisfies the condition, even if only briefly.
+// A workflow that waits for a condition on a projection row is resumed even if the condition held only briefly.
 func TestReport_WaitForRow(t *testing.T) {
 	t.Parallel()
 	s := serveShop(t)
@@ -175,7 +176,7 @@ func TestCommand_Retry(t *testing.T) {
 	s.lease().report(`"opens":true`).Check(t, 200, `"step":"Charged"`, `"data":"r-1"`)
 }
 
-// After its parked event is dropped, nothing else would resume the workflow.
+// When an operator drops a workflow's parked event, the node wakes the workflow, because nothing else would resume it.
 func TestDrop_WakesTheProcess(t *testing.T) {
 	t.Parallel()
 	s := serveShop(t)

@@ -52,7 +52,8 @@ func BenchmarkIdleWaiters(b *testing.B) {
 	}
 }
 
-// startRowWaits makes n workflows wait for a row each. It returns once another one, which comes last, has been woken.
+// startRowWaits makes n workflows wait for a projection row each. To know that all waits are registered, it starts one more
+// workflow and waits until that is woken.
 func startRowWaits(b *testing.B, s *apitest.Server, n int) {
 	for i := range n {
 		key := fmt.Sprint("stock-", i)

@@ -30,7 +30,8 @@ import (
 	"cairn/internal/sample"
 )
 
-// waitersModel runs the waker and long polls on a follower. The model reads all rows of the leader after every change.
+// waitersModel runs long polls and the task that wakes waiting workflows on a follower. As a reference, it reads all of the
+// leader's rows after every change.
 type waitersModel struct {
 	t                *testing.T
 	rng              *rand.Rand
@@ -66,7 +67,7 @@ func newWaitersModel(t *testing.T, rng *rand.Rand) *waitersModel {
 		m.leader.Close()
 		m.follower.Close()
 	})
-	time.Sleep(time.Millisecond) // the test acts between the rounds of the waker
+	time.Sleep(time.Millisecond) // offsets the test from the waker's periodic checks
 	return m
 }
 
@@ -130,7 +131,7 @@ func (m *waitersModel) step() {
 	case n < 80:
 		m.wait(m.rng.IntN(30), m.anyKey(), m.rng.IntN(7))
 		return
-	case n == 80: // more events than the waker examines, and then one for another row
+	case n == 80: // more events than the waker inspects individually, then one for another row
 		for range 70 {
 			m.add("a-9", "a-9")
 		}
@@ -221,8 +222,8 @@ func (m *waitersModel) follow(wait time.Duration) *atomic.Pointer[map[string]str
 	return copied
 }
 
-// No row wait and no long poll misses a change, whether it comes from an append, a definition, an erasure, a deletion
-// or a snapshot.
+// Workflows and long polls that wait for projection rows miss no change, whether it comes from an append, a definition, an
+// erasure, a deletion or a snapshot.
 func TestWaiters_Model(t *testing.T) {
 	seed, woken := sample.Seed(t), 0
 	for history := range sample.Size(1, 30) {
@@ -230,7 +231,7 @@ func TestWaiters_Model(t *testing.T) {
 			m := newWaitersModel(t, rand.New(rand.NewPCG(seed, uint64(history))))
 			from, to := fsmtest.OpenStore(t, m.leader.FS, m.leader), fsmtest.OpenStore(t, m.follower.FS, m.follower)
 			long, short := m.follow(time.Hour), m.follow(300*time.Millisecond)
-			for range 150 { // enough rounds for the waker to tidy up
+			for range 150 { // enough rounds for the waker's periodic cleanup
 				for range 1 + m.rng.IntN(5) {
 					m.step()
 				}
@@ -257,7 +258,8 @@ func TestWaiters_Model(t *testing.T) {
 	}
 }
 
-// A row keyed by event data keeps the effect of a deleted event, although its history no longer shows that event.
+// An event satisfies a workflow's row condition, and is deleted before the node checks it. A row keyed by event data keeps the
+// event's effect, although its history no longer shows the event.
 func TestWaiters_EventDeletedBeforeTheCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newWaitersModel(t, nil)
@@ -273,7 +275,8 @@ func TestWaiters_EventDeletedBeforeTheCheck(t *testing.T) {
 	})
 }
 
-// An event causes no check of the waits for other rows. An idle long poll still returns a current checkpoint.
+// An event does not make the node recheck workflows that wait for other rows. An idle long poll still returns a current
+// checkpoint.
 func TestWaiters_Idle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newWaitersModel(t, nil)
@@ -328,7 +331,7 @@ func (m *waitersModel) overwrite(text, with string) {
 	}
 }
 
-// A projection that lags, here because it needs a corrupt event, delays only its own waits.
+// A projection that lags, here because it needs a corrupt event, delays only the workflows that wait for its rows.
 func TestWaiters_LaggingProjection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newWaitersModel(t, nil)

@@ -20,14 +20,14 @@ func TestRowChanges(t *testing.T) {
 	ts.Store.AddEvents(event.Event{Stream: "a-1", Type: "T"}, event.Event{Stream: "new", Type: "T"}, event.Event{Stream: "a-1", Type: "T"})
 	ts.Get(changesPath+"?after=63@"+apitest.LogID).Check(t, http.StatusOK,
 		`{"rows":[{"key":"a-1","state":{"n":14},"events":14,"position":66},{"key":"new","state":{"n":1},"events":1,"position":65}],"ended":[],"checkpoint":"66@`+apitest.LogID+`","as_of":66,"generation":62}`)
-	ts.Get(changesPath+"?limit=1&after=63@"+apitest.LogID).Check(t, http.StatusOK, // a-1 is returned with its later event
+	ts.Get(changesPath+"?limit=1&after=63@"+apitest.LogID).Check(t, http.StatusOK, // empty, because a-1 is reported at its later change
 		`{"rows":[],"ended":[],"more":true,"checkpoint":"64@`+apitest.LogID+`","as_of":66,"generation":62}`)
 	ts.Get(changesPath+"?after=64").Check(t, http.StatusOK, `"position":66`, `"key":"new"`)
 	ts.Get(changesPath+"?after=63&at_position=65").Check(t, http.StatusOK,
 		`{"rows":[{"key":"a-1","state":{"n":13},"events":13,"position":64},{"key":"new","state":{"n":1},"events":1,"position":65}],"ended":[],"checkpoint":"65@`+apitest.LogID+`","as_of":65,"generation":62}`)
 }
 
-// If a checkpoint cannot be resumed, the response tells the client to compare all rows.
+// If the changes since a checkpoint are unavailable, the response tells the client to resynchronize all rows.
 func TestRowChanges_Compare(t *testing.T) {
 	ts := apitest.ServeProjections(t)
 	for _, after := range []string{"63@another", "64", "64@" + apitest.LogID} {

@@ -32,7 +32,7 @@ func TestEffects(t *testing.T) {
 		`{"projection":"keyless","key":"7","after":{}},{"projection":"payers","key":"ben","after":{"last":3}}]}`)
 	ts.Get(broken).Check(t, 200, `{"projection":"balance","key":"account-1","before":{"left":12},"after":{"left":12},"failed":"`,
 		`{"projection":"keyless","failed":"`, `{"projection":"payers","key":"ann","before":{"last":2},"after":{"last":4}}`)
-	// The row has stopped, so nothing changes it any more.
+	// An event has failed for this row, so later events no longer change it.
 	ts.Get(pay("account-1", `{"amount":5,"by":"cy"}`)).Check(t, 200, `{"changes":[{"projection":"payers","key":"cy",`)
 	ts.Get(second+"?projection=balance").Check(t, 200, `{"changes":[{"projection":"balance","key":"account-1","before":{"left":5},"after":{"left":12}}]}`)
 	ts.Get("/v1/events/1/changes").Check(t, 200, `{"changes":[]}`)
@@ -46,7 +46,7 @@ func TestEffects(t *testing.T) {
 	ts.Get(second, other).Check(t, 403, "forbidden")
 }
 
-// An event can end a row, and the next event restarts it. Earlier events contribute no values to the new row.
+// An event can remove a projection row, and the next event recreates it without any earlier values.
 func TestEffects_EndedRow(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	for _, typ := range []string{"Placed", "Shipped", "Placed"} {
@@ -58,7 +58,7 @@ func TestEffects_EndedRow(t *testing.T) {
 	ts.Get("/v1/projections/open/rows/order-1?origins=true").Check(t, 200, `"origins":{"events":[{"position":4,`, `"set":["/by"]}],"looked_at":1,"complete":true}}`)
 }
 
-// A multi-part event lists its change to each row.
+// If one event changes several rows of a projection, each change is listed.
 func TestEffects_Parts(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Store.AddEvents(event.Event{Stream: "order-1", Type: "Placed", Data: []byte(`{"lines":[{"sku":"mug","n":1},{"sku":"tea","n":2},{"sku":"mug","n":3}]}`)})

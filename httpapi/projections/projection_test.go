@@ -66,7 +66,7 @@ func TestProjection_Row(t *testing.T) {
 	ts.Get("/v1/projections/types/rows/T0?at_version=1").Check(t, http.StatusBadRequest, `the rows of this projection are not streams`)
 }
 
-// Both a stopped row and its projection's status report the reason.
+// If a projection fails to apply an event to a row, both the row and the projection's status report the reason.
 func TestProjection_FailedRow(t *testing.T) {
 	store := apitest.NewNode()
 	store.AddEvents(event.Event{Stream: "a", Type: "T", Data: []byte(`{"n":1}`)}, event.Event{Stream: "a", Type: "T", Data: []byte(`{}`)})
@@ -76,14 +76,14 @@ func TestProjection_FailedRow(t *testing.T) {
 		`"trial":{"tried":2,"failed":1,"failures":[{"key":"a","position":3,"reason":"when.*`)
 	ts.Get(path+"/rows/a").Check(t, http.StatusOK, `"state":{"n":1},"events":1,"position":2,"failed":{"position":3,"reason":"when.*`)
 	ts.Get(path).Check(t, http.StatusOK, `"rows":{"failed":1},"failures":[{"key":"a","position":3,"reason":"when.*`)
-	// Finding failures is expensive, so clients can omit them.
+	// Finding a projection's failed rows is expensive, so clients can omit them from the status.
 	if got := ts.Get(path + "?failures=false&consistency=local"); got.Status != http.StatusOK || strings.Contains(got.Body, "fail") {
 		t.Errorf("%d %s", got.Status, got.Body)
 	}
 	ts.Get(path+"?failures=0").Check(t, http.StatusBadRequest, "failures: must be")
 }
 
-// An event whose key cannot be computed is not counted as a stopped row.
+// An event whose row key cannot be computed does not count as a failed row.
 func TestProjection_FailedWithoutRow(t *testing.T) {
 	store := apitest.NewNode()
 	for _, data := range []string{`{"owner":"x","n":1}`, `{"owner":"x"}`, `{"n":1}`, `{"n":2}`} {
@@ -94,7 +94,7 @@ func TestProjection_FailedWithoutRow(t *testing.T) {
 	ts.Get("/v1/projections/owners").Check(t, http.StatusOK, `"rows":{"failed":3,"unkeyed":2},"failures":[{"key":"x","position":3,`)
 }
 
-// Historical reads use the current definition, so they still need the read barrier.
+// A read at a past position uses the current projection definition, so the node must still catch up first.
 func TestProjection_OldPositionNewDefinition(t *testing.T) {
 	ts := apitest.ServeProjections(t)
 	ts.Store.Set(func() { ts.Store.Indexed = cluster.ErrNoLeader })
@@ -105,7 +105,8 @@ func TestProjection_OldPositionNewDefinition(t *testing.T) {
 	ts.Get("/v1/projections/counts/rows/a-1?at_position=99&consistency=local&timeout=20ms").Check(t, http.StatusServiceUnavailable, `within 20ms`)
 }
 
-// A projection is unreadable until its first generation is live. During a rebuild it stays readable, and its status shows both generations.
+// A projection is unreadable until its first build (generation) is active. During a rebuild it stays readable, and its status
+// shows both builds.
 func TestProjection_Building(t *testing.T) {
 	ts := apitest.ServeProjections(t)
 	ts.Store.Paused.Store(true)
@@ -259,7 +260,7 @@ func TestProjection_SlowerThanTimeout(t *testing.T) {
 		store := apitest.Filled(60)
 		ts := apitest.ServeInBubble(t, store)
 		ts.Do("PUT", "/v1/projections/counts", apitest.Counting, apitest.IsJSON).Check(t, http.StatusAccepted)
-		store.Segments.Delay.Store(int64(10 * time.Second)) // delays the folding of the following events
+		store.Segments.Delay.Store(int64(10 * time.Second)) // slows down the projection's reads of the following events
 		store.AddEvents(event.Event{Stream: "a-1", Type: "T"})
 		begin := time.Now()
 		ts.Get("/v1/projections/counts/rows?timeout=30ms").Check(t, http.StatusServiceUnavailable, "timeout")
@@ -293,7 +294,7 @@ func TestTrial_Definition(t *testing.T) {
 	ts.Do("PUT", path+"?force=true", lost, apitest.IsJSON).Check(t, 202, `"failed":1`)
 }
 
-// A schema that would stop rows of guarded projections is rejected unless forced.
+// A schema that would make rows fail in a projection with guards is rejected unless forced.
 func TestTrial_Schema(t *testing.T) {
 	store := apitest.NewNode()
 	for i := range 9 {

@@ -119,7 +119,7 @@ func line(f *apitest.Tail) string {
 	return f.Lines.Text()
 }
 
-// readOld reads the events of old through every read route.
+// readOld reads the events that the function old created, through every read route.
 func readOld(ts *apitest.Server, raw string) map[string]string {
 	got := map[string]string{}
 	for name, path := range map[string]string{"page": "/v1/events?after=1", "stream": "/v1/streams/s/events?from=1"} {

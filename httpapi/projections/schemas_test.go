@@ -12,7 +12,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// Payments in euros, then in cents.
+// Schema 1 has payments in euros, and schema 2 in cents.
 const (
 	euros = `{"schema":{"type":"object","required":["amount"],"properties":{"amount":{"type":"number"}}}}`
 	cents = `{"schema":{"type":"object","required":["amount"],"properties":{"amount":{"type":"integer"}}},"unnamed":1,
@@ -107,7 +107,7 @@ func TestSchemas_UnconvertibleLiveEvent(t *testing.T) {
 	}
 }
 
-// Subscribers that share a history read each receive their own schema version.
+// Subscribers that share one read of past events each receive them in their own schema version.
 func TestSchemas_Subscribers(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Registers(t, "Paid", euros, strings.Replace(cents, `"unnamed":1,`, "", 1))
@@ -159,7 +159,7 @@ func TestSchemas_NewName(t *testing.T) {
 		t.Errorf("as stored: %s", got)
 	}
 	ts.Get("/v1/events?schema=Paid:2").Check(t, 200, `"type":"Received"`, `{"sum":5}`, `{"sum":7}`, `{"sum":6}`)
-	// Conditions match the same events as reads.
+	// After the rename, append conditions match the same events as reads.
 	ts.Post("/v1/append", `{"events":[{"stream":"order-2","type":"Paid","data":{"amount":1}}],"conditions":[{"query":{"items":[{"types":["Received"]}]},"after":5}]}`).Check(t, 409, "condition-failed")
 	ts.Get("/v1/types").Check(t, 200, `"renamed":"Received"`, `"unnamed":1`)
 }
@@ -207,7 +207,7 @@ func TestSchemas_UnconvertibleEventLateInResponse(t *testing.T) {
 	}
 }
 
-// A type is renamed between the leader's precheck of a condition and Apply.
+// An event type is renamed after the leader has checked an append's condition, but before the append is applied.
 func TestSchemas_NewNameAfterPrecheck(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Registers(t, "Paid", euros)

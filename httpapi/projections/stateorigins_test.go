@@ -9,16 +9,16 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// A state reports which event set each of its values.
+// A read of a stream's merged state can report which event set each value.
 func TestOrigins(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	add := func(stream, typ, data string) uint64 {
 		return ts.Store.AddEvents(event.Event{Stream: stream, Type: typ, Data: []byte(data)})
 	}
-	add("order-1", "Placed", `{"total":5,"to":{"city":"Oslo","street":"A"},"lines":[1],"note":{"a":1},"gone":1}`) // 2
-	add("order-1", "Moved", `{"to":{"street":"B"}}`)                                                              // 3
-	add("order-1", "Changed", `{"lines":[1,2],"note":{"a":null},"gone":null}`)                                    // 4
-	add("order-1", "Paid", `{"paid":true,"total":5}`)                                                             // 5
+	add("order-1", "Placed", `{"total":5,"to":{"city":"Oslo","street":"A"},"lines":[1],"note":{"a":1},"gone":1}`) // position 2
+	add("order-1", "Moved", `{"to":{"street":"B"}}`)                                                              // position 3
+	add("order-1", "Changed", `{"lines":[1,2],"note":{"a":null},"gone":null}`)                                    // position 4
+	add("order-1", "Paid", `{"paid":true,"total":5}`)                                                             // position 5
 	const path = "/v1/streams/order-1/state?origins=true"
 	ts.Get(path).Check(t, 200, `"as_of":5,"origins":{"events":[`+
 		`{"position":5,"version":4,"type":"Paid","stream":"order-1","time":"2023-11-14T22:13:25.000000000Z","set":["/paid","/total"]},`+
@@ -26,7 +26,7 @@ func TestOrigins(t *testing.T) {
 		`{"position":3,"version":2,"type":"Moved",`, `"set":["/to/street"]},{"position":2,`, `"set":["/to/city"]}],"looked_at":4,"complete":true}}`)
 	ts.Get(path+"&at_version=2").Check(t, 200, `{"events":[{"position":3,`, `"set":["/gone","/lines","/note/a","/to/city","/total"]}],"looked_at":2,"complete":true}}`)
 
-	// In a row, a value originates from the event that changed it, or otherwise from the definition.
+	// In a projection row, each value is attributed to the event that changed it, or else to the definition's initial state.
 	definition := `{"match":{"category":"order"},"init":{"currency":"EUR","n":0},"when":{"*":"{'n': state.n + 1, 'type': event.type, 'total': has(event.data.total) ? event.data.total : null}"}}`
 	ts.Do("PUT", "/v1/projections/orders", definition, apitest.IsJSON).Check(t, 202, `"live"`)
 	ts.Get("/v1/projections/orders/rows/order-1?origins=true").Check(t, 200, `"state":{"currency":"EUR","n":4,"total":5,"type":"Paid"}`,
@@ -52,7 +52,7 @@ func TestOrigins_OfDeletedEvents(t *testing.T) {
 	}
 }
 
-// Only the latest events are examined, and the response reports that.
+// In a long history, values are attributed only to the latest events, and the response reports that.
 func TestOrigins_OfManyEvents(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Store.AddEvents(event.Event{Stream: "a-1", Type: "First", Data: []byte(`{"first":1,"n":0}`)})

@@ -42,7 +42,7 @@ func TestTryProjection(t *testing.T) {
 	ts.Post(path, `{"name":"No Name"}`).Check(t, 422, "bad-definition", "name")
 	ts.Post(path+"?timeout=1h", `{}`).Check(t, 400, "timeout")
 	ts.Post(path+"?after=99", `{}`).Check(t, 409, "beyond-end")
-	ts.Do("PUT", path, `{}`, apitest.IsJSON).Check(t, 202, `"live"`) // a projection may have this name
+	ts.Do("PUT", path, `{}`, apitest.IsJSON).Check(t, 202, `"live"`) // "try" is also a valid projection name
 	ts.Get(path).Check(t, 200, `{"name":"try"`)
 	ts.Do("PATCH", path, `{}`, apitest.IsJSON).Check(t, 405)
 	ts.Do("DELETE", path, "").Check(t, 204)

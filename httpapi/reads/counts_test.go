@@ -61,7 +61,8 @@ func TestCounts(t *testing.T) {
 	ts.Get("/v1/counts?parts=1&stream_prefix=a-1", some).Check(t, 200, `"events":12}`)
 }
 
-// The names with the most events are found and counted exactly, wherever they sort alphabetically.
+// A listing by size finds the streams or other names with the most events and counts them exactly, wherever they sort
+// alphabetically.
 func TestNames_Largest(t *testing.T) {
 	store := apitest.NewNode()
 	store.AddEvents(event.Event{Stream: "y-1", Type: "Y"})

@@ -24,8 +24,8 @@ type laggingNode struct {
 	*testNode
 	t      *testing.T
 	serve  http.HandlerFunc
-	leader atomic.Value // string
-	lag    atomic.Int64 // time.Duration
+	leader atomic.Value // the leader's ID, as a string
+	lag    atomic.Int64 // the delay, as a time.Duration
 	rounds atomic.Int64 // calls of ReadIndex
 	open   sync.WaitGroup
 
@@ -61,7 +61,7 @@ func (l *laggingNode) Superseded() error {
 	return nil
 }
 
-// ReadIndex gives up after 10 seconds, as that of a cluster does.
+// ReadIndex times out after 10 seconds, as in a real cluster.
 func (l *laggingNode) ReadIndex(ctx context.Context) error {
 	l.rounds.Add(1)
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
@@ -69,7 +69,7 @@ func (l *laggingNode) ReadIndex(ctx context.Context) error {
 	return sleep.For(ctx, time.Duration(l.lag.Load()))
 }
 
-// follow subscribes. The result returns the response if it has ended, and otherwise "".
+// follow subscribes. The returned function gives the response once the subscription has closed, and "" before that.
 func (l *laggingNode) follow(params string) (ended func() string) {
 	w, done := httptest.NewRecorder(), make(chan struct{})
 	l.open.Go(func() {
@@ -120,7 +120,7 @@ func TestFollow_Behind(t *testing.T) {
 
 func TestFollow_NotBehind(t *testing.T) {
 	for _, c := range []struct {
-		name, leader, next   string // next leads after 7 seconds
+		name, leader, next   string // next becomes the leader after 7 seconds
 		patience, lag, lasts time.Duration
 	}{
 		{"busy follower", otherServer, otherServer, 5 * time.Second, 4 * time.Second, time.Minute},

@@ -90,7 +90,7 @@ func (c *readConn) ends() {
 	}
 }
 
-// A line gets the same response as a GET, including errors, and the connection stays open.
+// A read that is multiplexed on POST /v1/reads gets the same response as a GET, including errors, and the connection stays open.
 func TestReadLines_LikeGet(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	for _, stream := range []string{"a/1", "a/1", "a/1", "secret"} {
@@ -140,7 +140,7 @@ func TestReadLines_InvalidLines(t *testing.T) {
 	ts.Do("POST", "/v1/reads", good, apitest.IsJSON).Check(t, 415)
 }
 
-// Each line passes its own read barrier.
+// Each multiplexed read is linearizable by itself, however long its connection has been open.
 func TestReadLines_AreLinearizable(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Store.AddEvents(event.Event{Stream: "a", Type: "T"})
@@ -152,7 +152,8 @@ func TestReadLines_AreLinearizable(t *testing.T) {
 	}
 }
 
-// Long pages are redirected, and waiting reads do not delay other lines.
+// Multiplexed reads do not delay each other: a large page is redirected to a separate request, and a waiting read blocks no
+// other.
 func TestReadLines_NoneDelaysAnother(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	many := make([]event.Event, 257)

@@ -39,7 +39,7 @@ func serveTwins(t testing.TB, store *apitest.Node) twins {
 	return w
 }
 
-// compare sends a read to both servers in both formats, as a GET or as a line.
+// compare sends a read to both servers in both formats, as a GET or through POST /v1/reads.
 func (w twins) compare(target, token string, asLine bool) {
 	w.T.Helper()
 	ask := func(s *httpapi.Server, accept string) apitest.Answer {
@@ -69,7 +69,7 @@ func (w twins) compare(target, token string, asLine bool) {
 	}
 }
 
-// cacheHistory changes a leader at random. Its follower receives the changes in snapshots.
+// cacheHistory makes random changes to a leader's log. A follower receives them in snapshots.
 type cacheHistory struct {
 	t                *testing.T
 	random           *rand.Rand
@@ -177,7 +177,7 @@ func TestLoad_CachedEqualsUncached(t *testing.T) {
 	}
 }
 
-// A restored log reuses positions and versions for other events.
+// The stream cache must not serve old events after a restore, which reuses their positions and versions.
 func TestLoad_AfterRestore(t *testing.T) {
 	const path, otherLog = "/v1/streams/b/events", "0192f0c1-0000-7000-8000-000000000002"
 	before := serveTwins(t, apitest.Filled(60))

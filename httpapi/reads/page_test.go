@@ -7,7 +7,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// page is a page as a client decodes it.
+// page is a decoded page of events.
 type page struct {
 	Events []struct {
 		Position uint64 `json:"position"`

@@ -19,7 +19,8 @@ import (
 	"cairn/httpapi/request"
 )
 
-// Despite concurrent appends, every kind of paging returns the events as of the first page. Only the last page has a head.
+// Despite concurrent appends, every kind of paging returns the events as of the first page. Only the last page has the field
+// "head", the position up to which the read is complete.
 func TestPages_AreStable(t *testing.T) {
 	for _, c := range []struct {
 		path, body string
@@ -94,7 +95,7 @@ func TestPages_NextIncludesLogID(t *testing.T) {
 	ts.Get(next).Check(t, 409, "urn:cairn:error:log-changed", `"log":"another"`)
 }
 
-// A node that lags behind the one that served the previous page waits.
+// A node that is asked for the next page waits until it has reached the position of the previous page.
 func TestPages_NextWaitsForItsPosition(t *testing.T) {
 	store := apitest.Filled(20)
 	ts := apitest.Serve(t, store)
@@ -158,7 +159,7 @@ func TestRead_Filters(t *testing.T) {
 	}
 }
 
-// A read that skips events gets no head, because it has not seen everything up to that position.
+// The field "head" promises that a read has seen every matching event up to that position, so a read that skips events omits it.
 func TestPages_NoHeadBehindAGap(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(10))
 	if p := pageOf(t, ts.Get("/v1/events?order=desc&before=5")); p.Head != nil || len(p.Events) != 4 || p.Next != "" {

@@ -19,7 +19,7 @@ func TestRewritten(t *testing.T) {
 		}
 		return position
 	}
-	other := "c" // a stream that shares its entry in the table of deletions with b
+	other := "c" // a stream whose name hashes to the same slot as b in the table of deletions
 	for i := 0; uint16(crc32.ChecksumIEEE([]byte(other))) != uint16(crc32.ChecksumIEEE([]byte("b"))); i++ {
 		other = "c" + strconv.Itoa(i)
 	}

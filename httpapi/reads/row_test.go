@@ -104,7 +104,7 @@ func TestRead_RowOmitsRemovedEvents(t *testing.T) {
 	ts.Require()
 	for rights, want := range map[*event.Rights]int{
 		{Projections: []string{"sku"}}:                            http.StatusForbidden,
-		{Read: []string{"*"}}:                                     http.StatusOK, // it may read all projections
+		{Read: []string{"*"}}:                                     http.StatusOK, // this token may read all projections
 		{Read: []string{"order-*"}, Projections: []string{"sku"}}: http.StatusForbidden,
 	} {
 		ts.Get(path, ts.Token(t, fmt.Sprint(*rights), *rights)).Check(t, want)

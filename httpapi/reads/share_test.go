@@ -9,7 +9,7 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// Subscribers share the encoding of a live event only if they read it in the same form.
+// Subscribers share the encoded bytes of a new event only if they request the same representation.
 func TestFollow_SharesEncodingsByForm(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	const increment = `{"schema":{},"upcast":"{'n': data.n + 1}","examples":[{"old":{"n":1},"new":{"n":2}}]}`

@@ -9,7 +9,7 @@ import (
 	"cairn/fsm"
 )
 
-// A span returns each matching event once, regardless of window and chunk boundaries.
+// A span reads a range of the log in steps. It returns each matching event once, wherever the steps and chunks end.
 func TestSpan_StepsGiveEachEventOnce(t *testing.T) {
 	store := filled(t, 40)
 	for _, filter := range []event.Filter{{}, {Category: "b"}, {Query: event.Query{Items: []event.QueryItem{{Types: []string{"T1"}}}}}} {
@@ -52,8 +52,8 @@ func TestSpan_StepsGiveEachEventOnce(t *testing.T) {
 	}
 }
 
-// Fast steps enlarge the window, unless they stopped at the end of the span. Otherwise the window of a subscriber near the
-// head would grow without bound.
+// The range that one read step scans (the window) grows after a fast step, unless that step reached the end. Otherwise it would
+// grow without bound for a subscriber that is nearly caught up.
 func TestSpan_WindowGrows(t *testing.T) {
 	store := filled(t, 40)
 	all := func(*event.Event) stepAction { return goOn }
@@ -95,7 +95,7 @@ func TestDelete_DuringRead(t *testing.T) {
 			step := func() (bool, error) {
 				return sp.step(ts.store.reads(), func(e *event.Event) stepAction { got = append(got, e.Version); return stopAfter })
 			}
-			for _, before := range []string{"4", "5", "8"} { // the first two leave no gap
+			for _, before := range []string{"4", "5", "8"} { // the first two deletions remove only events that were already read
 				if _, err := step(); err != nil {
 					t.Fatal(err)
 				}

@@ -13,7 +13,7 @@ import (
 	"cairn/feature/subscription"
 )
 
-// Subscribers with different filters never share chunks.
+// Subscribers share chunks of past events under a key, which must differ for different filters.
 func TestSubscriber_SubjectIsUnique(t *testing.T) {
 	subject := func(types ...string) string {
 		f := &subscriber{span: span{filter: event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: types}}}}}}
@@ -24,7 +24,7 @@ func TestSubscriber_SubjectIsUnique(t *testing.T) {
 	}
 }
 
-// A subscriber picks up a rename that happens while it is reading history.
+// A subscriber notices if an event type is renamed while it is reading past events.
 func TestSchemas_NewNameBetweenChunks(t *testing.T) {
 	ts := serve(t, newNode(t))
 	ts.do("PUT", "/v1/types/Paid/schemas/1", `{"schema":{"type":"object"}}`, 201)
@@ -98,7 +98,7 @@ func TestFollow_SharesHistory(t *testing.T) {
 	}
 }
 
-// An event that was deleted after the hub had woken a subscriber for it is not sent.
+// An event that is deleted between notifying a subscriber and sending the event is omitted.
 func TestHub_Deleted(t *testing.T) {
 	ts := serve(t, newNode(t))
 	sub := ts.hub.Subscribe(event.Filter{Category: "thread"}, 0, ts.store.last())

@@ -63,7 +63,7 @@ func TestFollow_Resume(t *testing.T) {
 			t.Errorf("%s: got %v", id, got)
 		}
 	}
-	// A future start version still applies after the subscription resumes.
+	// A subscription that starts at a stream version that does not exist yet still skips earlier versions after it reconnects.
 	f := ts.Follow(ts.HTTP1, "/v1/streams/a-2/events?from=6", apitest.AsEventStream, "Last-Event-ID: 15")
 	if got, _ := f.History(); len(got) != 0 {
 		t.Errorf("got %v", got)
@@ -129,7 +129,7 @@ func testFollowLines(t *testing.T) {
 	}
 }
 
-// Heartbeats advance the position of a sparse subscription, so that it does not rescan after reconnecting.
+// Heartbeats advance the position of a subscription that matches few events, so that it does not rescan after reconnecting.
 func TestFollow_HeartbeatsAdvancePosition(t *testing.T) {
 	store := apitest.Filled(3)
 	ts := apitest.Serve(t, store, func(o *httpapi.Options) { o.Heartbeat = 10 * time.Millisecond })
@@ -145,7 +145,7 @@ func TestFollow_HeartbeatsAdvancePosition(t *testing.T) {
 	t.Errorf("no sign of life at %s", want)
 }
 
-// caught_up refers to the cluster's commit position, not this node's.
+// The caught_up message is sent only when the subscriber has reached the cluster's commit position, even if this node lags.
 func TestFollow_CaughtUpWaitsForTheCluster(t *testing.T) {
 	synctest.Test(t, testFollowCaughtUpWaitsForTheCluster)
 }
@@ -292,7 +292,7 @@ func TestFollow_EachEventOnce(t *testing.T) {
 			time.Sleep(time.Millisecond) // lets the hub deliver some events individually
 		}
 	}
-	// Each subscriber stops at the one of these events that it matches.
+	// These end markers stop the subscribers. Each filter matches one of them.
 	store.AddEvents(event.Event{ID: "end", Stream: "a-3", Type: "T1"},
 		event.Event{ID: "end", Stream: "b", Type: "T2", Tags: []string{"mod:3"}, CorrelationID: "c1", CausationID: "c2", Compensates: "c3"},
 		event.Event{ID: "end", Stream: "a-4", Type: "T0"})

@@ -40,7 +40,7 @@ func TestDelete_Stream(t *testing.T) {
 	ts.Get("/v1/events/3").Check(t, 404, "it was deleted")
 	ts.Get(path+"/state?at_version=2").Check(t, 404, "version 2 of stream", "was deleted")
 	ts.Get(path+"/state?at_position=3").Check(t, 404, "up to then were deleted: its first event is now version 3")
-	// Proofs remain valid, including those of other events.
+	// Merkle proofs remain valid after the deletion, including those of other events.
 	ts.Get("/v1/events/3/record").Check(t, 200, `"payload":""`)
 	ts.Get("/v1/receipts/3").Check(t, 200)
 	ts.Get("/v1/tree/tile/entries/000.p/5").Check(t, 200)
@@ -55,11 +55,11 @@ func TestDelete_Stream(t *testing.T) {
 
 	ts.Post(events, `{"type":"Said","id":"9"}`, "If-None-Match: *").Check(t, 201, `"version":6`)
 	ts.Get(events).Check(t, 200, `"version":6,`)
-	ts.Get(events+"?from=6").Check(t, 410, `"first_version":6`) // this request implies that the client has the earlier versions
+	ts.Get(events+"?from=6").Check(t, 410, `"first_version":6`) // reading from 6 implies a cached state of versions that are now deleted
 	ts.Get(events+"?from=7").Check(t, 200, `"events":[]`)
 }
 
-// A historical listing omits the rows of streams that were deleted since, and reports only their keys.
+// A listing of rows at a past position omits the rows of streams that were deleted since, and reports only their keys.
 func TestDelete_EarlierRows(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	ts.Store.AddEvents(said("note-1", 1)...)

@@ -18,7 +18,8 @@ func agedNode() (*apitest.Node, *atomic.Int64) {
 	return n, now
 }
 
-// A dry run of a rule reports how many streams would expire immediately. Once the rule is set, its status reports what blocks them.
+// A dry run of an expiry rule reports how many streams would expire immediately. Once the rule is set, its status reports what
+// blocks them.
 func TestExpiry(t *testing.T) {
 	node, now := agedNode()
 	ts := apitest.Serve(t, node)
@@ -52,7 +53,7 @@ func TestExpiry_Rejected(t *testing.T) {
 	}
 }
 
-// Only administrators can read and set rules. The delete permission is not enough.
+// Only administrators can read and set expiry rules. The delete permission is not enough.
 func TestAccess_Expiry(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	cleaner := ts.Token(t, "cleaner", event.Rights{Delete: []string{"*"}, Read: []string{"*"}})

@@ -16,7 +16,7 @@ func TestReadScheduler_RoundRobin(t *testing.T) {
 		var order []string
 		stuck := make(chan struct{})
 		nothing := func() error { return nil }
-		go func() { // holds the first turn until all others ask for theirs
+		go func() { // occupies the scheduler until all other reads are queued
 			_ = all.Run(t.Context(), func() error { time.Sleep(time.Second); return nil }, func() error { <-stuck; return nil })
 		}()
 		synctest.Wait()
@@ -56,7 +56,7 @@ func TestReadScheduler_Pause(t *testing.T) {
 		want    time.Duration
 	}{
 		{0, 1, 0, 0},
-		{1, 1, 0, 0}, // too little work so far
+		{1, 1, 0, 0}, // the read has done too little work to pause
 		{0, 1, 0, pauseFactor * 2 * 600 * time.Microsecond},
 		{1, 0, 0, 0}, // no other read is waiting
 		{1, 1, 0, 0},

@@ -88,7 +88,7 @@ func TestLimit_Requests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts, wild := limitedServer(t, apitest.NewNode(), 10)
 		other := ts.Token(t, "other", everything)
-		ts.Post("/v1/streams/a/events", batchOf(50), wild).Check(t, 201) // more than the rate
+		ts.Post("/v1/streams/a/events", batchOf(50), wild).Check(t, 201) // one batch may exceed the rate limit
 		before := ts.Store.Count()
 		a := ts.Post("/v1/streams/a/events", batchOf(1), wild)
 		a.Check(t, 429, "urn:cairn:error:rate-limited", `"retry_after":4`)
@@ -114,7 +114,8 @@ func TestLimit_Requests(t *testing.T) {
 	})
 }
 
-// Guards block all appends while they run, so their cost is charged to the token, even if they reject its append.
+// Checking invariants (guards) blocks all other appends, so its cost counts against the token's rate limit, even if the append is
+// rejected.
 func TestLimit_Guards(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts, wild := limitedServer(t, apitest.NewNode(), 10)
@@ -182,7 +183,7 @@ func TestLimit_SharedConnection(t *testing.T) {
 	})
 }
 
-// Lines stay in order under a rate limit, with a line that exceeds the rate, and across a pause.
+// NDJSON appends stay in order under a rate limit, even if one exceeds the limit by itself or the token is paused meanwhile.
 func TestLimit_LinesInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts, wild := limitedServer(t, apitest.NewNode(), 5)
@@ -242,11 +243,11 @@ func TestLimit_Subscription(t *testing.T) {
 			return got.Load()
 		}
 		n := expect(3*time.Second, 3, 8)
-		ts.pauseWild(true) // while catching up
+		ts.pauseWild(true) // pause the token while the subscription catches up
 		expect(time.Minute, n, n)
 		ts.pauseWild(false)
 		expect(time.Minute, 20, 20)
-		ts.pauseWild(true) // while live
+		ts.pauseWild(true) // pause the token after it has caught up
 		add(3)
 		expect(time.Minute, 20, 20)
 		if open := ts.totals(ts.Operator())["wild"]; open.Subscriptions != 1 || !open.Paused || open.Total.Read != 20 {
@@ -257,7 +258,7 @@ func TestLimit_Subscription(t *testing.T) {
 	})
 }
 
-// One request for the whole log is slowed, too.
+// The rate limit also throttles a single request that reads the whole log.
 func TestLimit_LongRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts, wild := limitedServer(t, apitest.NewNode(), 10)
@@ -364,7 +365,7 @@ func TestLog_SlowRequestsAndAudit(t *testing.T) {
 		ts.Get("/v1/events", wild)
 		text := logged.take()
 		lines, leftOut := strings.Count(text, "\n"), 0
-		for _, count := range strings.Split(text, "left_out=")[1:] { // any of the lines may have one
+		for _, count := range strings.Split(text, "left_out=")[1:] { // any log line may report a count of suppressed lines
 			n, _ := strconv.Atoi(strings.Fields(count)[0])
 			leftOut += n
 		}

@@ -11,7 +11,8 @@ import (
 	"cairn/httpapi/apitest"
 )
 
-// A paused worker receives no new events, even through a pending request. It can still settle its leases.
+// A worker whose token is paused receives no new events, even through a pending request. It can still report results for its
+// leased events.
 func TestLimit_Worker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts, wild := limitedServer(t, apitest.NewNode(), 0)

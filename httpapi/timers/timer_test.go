@@ -12,8 +12,8 @@ import (
 	"cairn/httpapi/timers"
 )
 
-// A retry returns the original timer, even after the type has gained a schema. A different append with the same key is
-// rejected, so that its client does not assume that it was scheduled.
+// Retrying a scheduled append returns the original timer, even after the type has gained a schema. A different append with the
+// same key is rejected, so that its client does not assume that it was scheduled.
 func TestSetTimer_Repeated(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	set := func(in, data string, status int) (id string) {
@@ -36,7 +36,8 @@ func TestSetTimer_Repeated(t *testing.T) {
 	}
 }
 
-// An ended timer never fires again, so a request with its key is rejected unless it specifies the time that has already passed.
+// A scheduled append that has fired or was cancelled never fires again. A request that reuses its idempotency key is therefore
+// rejected, unless it specifies the time that has already passed.
 func TestSetTimer_Ended(t *testing.T) {
 	n := apitest.NewNode()
 	clock, later := n.Now, time.Duration(0)
@@ -65,7 +66,7 @@ func TestSetTimer_Ended(t *testing.T) {
 	}
 	set("at", `"at":"2001-01-01T00:00:00Z"`, 202)
 	set("at", `"at":"2001-01-01T01:00:00+01:00"`, 202)
-	set("in", `"in":"0s"`, 202) // its response may have been lost
+	set("in", `"in":"0s"`, 202) // accepted as a retry after a lost response
 	later = timers.RepeatTime
 	set("in", `"in":"0s"`, 409, `it was fired`)
 }

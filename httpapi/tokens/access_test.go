@@ -178,8 +178,8 @@ func TestAccess_BlindCondition(t *testing.T) {
 	}
 }
 
-// Any writer may require that nothing was erased since its read. Such failures are not listed as rejections, because clients
-// simply reread and retry.
+// Any writer may make an append conditional on no erasure having happened since its read. Failures of this condition are omitted
+// from the list of rejections, because clients simply reread and retry.
 func TestAccess_ErasuresAsCondition(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(5))
 	agent := ts.Token(t, "agent", event.Rights{Append: []string{"a"}})
@@ -195,7 +195,7 @@ func TestAccess_ErasuresAsCondition(t *testing.T) {
 	ts.Get("/v1/refusals", agent).Check(t, 200, `"refusals":[]`)
 }
 
-// Each line on a shared connection is authorized separately, even if lines are proposed together.
+// Each append of an NDJSON request is authorized separately, even if several are proposed together.
 func TestAccess_Lines(t *testing.T) {
 	ts := apitest.Serve(t, apitest.NewNode())
 	mine := ts.Token(t, "mine", event.Rights{Append: []string{"a"}})
@@ -280,7 +280,7 @@ func TestAccess_Tokens(t *testing.T) {
 	}
 }
 
-// A request may use a token that the receiving node has not applied yet.
+// A token that was just created works on a node that has not yet applied its creation.
 func TestAccess_NewToken(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(5))
 	ts.Require()
@@ -371,7 +371,7 @@ func TestAccess_RequiredDuringDownload(t *testing.T) {
 	}
 	defer resp.Body.Close()
 	ts.Require()
-	for range 20 { // run the periodic check now
+	for range 20 { // recheck the tokens of open requests now
 		ts.RequestNode().CheckCallers()
 	}
 	if b, err := io.ReadAll(resp.Body); err == nil {

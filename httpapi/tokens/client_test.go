@@ -132,7 +132,7 @@ func TestClient_TokensSwitchedOn(t *testing.T) {
 	place()
 	ts.Require()
 	place()
-	ts.RequestNode().CheckCallers() // run the periodic check now
+	ts.RequestNode().CheckCallers() // recheck the tokens of open requests now
 	place()
 	place()
 }

@@ -115,7 +115,7 @@ func TestQuery_FollowsNamedStreams(t *testing.T) {
 	}
 }
 
-// Older nodes could not read such a condition in the log.
+// An append condition that lists streams needs a newer cluster version, because older nodes could not decode it.
 func TestCondition_NamedStreamsNeedVersion(t *testing.T) {
 	for version, want := range map[uint32]int{event.ClusterVersionNamedStreams - 1: 400, event.ClusterVersionNamedStreams: 201} {
 		ts := apitest.Serve(t, apitest.NewNodeAt(version))

@@ -208,7 +208,7 @@ func TestSignIn_LongRequests(t *testing.T) {
 		return resp.Body
 	}
 	ann := follow("ann")
-	for i := range 30 { // some are revoked before they have begun to wait
+	for i := range 30 { // some requests are revoked before they start waiting
 		name := "bob" + strconv.Itoa(i)
 		bob := follow(name)
 		c.Do("DELETE", "/v1/tokens/co:"+name, "", c.Operator()).Check(t, 204)
@@ -285,7 +285,7 @@ func TestRevoke_ListsCreatedTokens(t *testing.T) {
 	c.clock.Add(int64(time.Minute))
 	revoke("middle", "deep by middle")
 	create("middle", c.Operator(), "")
-	revoke("middle", "deep by middle") // created by the earlier token with that name
+	revoke("middle", "deep by middle") // "deep" was created by the earlier token named "middle"
 	revoke("co:ann", "deep by middle")
 	revoke("admins", "deep by middle, bobs by co:bob")
 	revoke("other", "")

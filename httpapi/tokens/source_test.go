@@ -58,7 +58,7 @@ func TestClient_TokenSource(t *testing.T) {
 	replace := func(name string) {
 		token.Store(strings.TrimPrefix(ts.Token(t, name, event.Rights{Read: []string{"*"}, Append: []string{"*"}}), "Authorization: Bearer "))
 	}
-	var stale atomic.Value // returned only once
+	var stale atomic.Value // an outdated token, which the source returns once
 	missing := errors.New("there is no file")
 	c, err := client.New(client.Config{Nodes: []string{ts.URL}, Fixed: true, TokenSource: func() (string, error) {
 		if old, _ := stale.Swap("").(string); old != "" {
@@ -103,7 +103,7 @@ func TestClient_TokenSource(t *testing.T) {
 		}
 		replace("t" + strconv.Itoa(len(by)))
 		ts.Do("DELETE", "/v1/tokens/"+e.By, "", ts.Operator()).Check(t, 204)
-		ts.RequestNode().CheckCallers() // run the periodic check now
+		ts.RequestNode().CheckCallers() // recheck the tokens of open requests now
 	}
 	if got := strings.Join(by, " "); got != "t0 t1 t2" {
 		t.Errorf("got events by %s, want t0 t1 t2", got)

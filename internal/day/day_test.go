@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"testing"
 	"time"
-	_ "time/tzdata" // the machine may have none
+	_ "time/tzdata" // the host may lack a time zone database
 )
 
 //go:embed cases.json

@@ -5,7 +5,7 @@ import "testing"
 func TestUnquote(t *testing.T) {
 	for value, want := range map[string]string{
 		`k`: `k`, `"k"`: `k`, `""`: ``, `"a\"b\\c"`: `a"b\c`,
-		`"`: `"`, `"k`: `"k`, `k"`: `k"`, `"a"b"`: `"a"b"`, `"a\b"`: `"a\b"`, // not in the standard's form
+		`"`: `"`, `"k`: `"k`, `k"`: `k"`, `"a"b"`: `"a"b"`, `"a\b"`: `"a\b"`, // not valid RFC 8941 strings, so they stay unchanged
 	} {
 		if got := Unquote(value); got != want {
 			t.Errorf("%s: got %s, want %s", value, got, want)

@@ -14,7 +14,7 @@ func address(t *testing.T, p *Ports) string {
 	return address
 }
 
-// No address is allocated twice, by one Ports or by several.
+// No address is allocated twice, even by different Ports values.
 func TestPorts_GivenOnce(t *testing.T) {
 	given := map[string]bool{}
 	for _, p := range []*Ports{ManyPorts(), ManyPorts(), SinglePorts(), SinglePorts()} {

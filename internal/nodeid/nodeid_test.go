@@ -9,7 +9,7 @@ func TestServer(t *testing.T) {
 			t.Errorf("two servers of node %q are both %s", id, one)
 		}
 		if id == "" {
-			id = one // without a node ID, the server ID serves as one
+			id = one // the node ID defaults to the server ID
 		}
 		if Of(one) != id || !Valid(Of(one)) {
 			t.Errorf("server %s is node %q, want %q", one, Of(one), id)

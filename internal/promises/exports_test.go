@@ -19,7 +19,8 @@ import (
 func TestClients(t *testing.T) {
 	onlyAdded(t, "python.txt", python(t), func(now, then string) bool { return keeps(now, then, true) })
 	onlyAdded(t, "typescript.txt", typescript(t), func(now, then string) bool {
-		// The Failure document was never importable, so an error class could take its name. Only the class has methods.
+		// The JSON type Failure was never importable, so reusing its name for an error class is compatible. Only the class has
+		// methods.
 		if strings.HasPrefix(then, "Failure.") && !strings.Contains(then, "(") {
 			then = "api." + then
 		}
@@ -57,8 +58,8 @@ func TestKeeps(t *testing.T) {
 	}
 }
 
-// keeps reports whether code written against the signature then also works with now. If named is set, any argument may be passed
-// by name.
+// keeps reports whether calls written for the old signature (then) also work with the new one (now). If named is set, any
+// argument may be passed by name.
 func keeps(now, then string, named bool) bool {
 	if now == then || now+"?" == then {
 		return true
@@ -80,7 +81,7 @@ func keeps(now, then string, named bool) bool {
 		if p.optional && !after[j].optional {
 			return false
 		}
-		after[j].optional = true // it is passed, or was optional
+		after[j].optional = true // existing callers satisfy this parameter
 	}
 	return !slices.ContainsFunc(after, func(q parameter) bool { return !q.optional })
 }

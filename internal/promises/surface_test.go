@@ -18,8 +18,8 @@ func TestSurface(t *testing.T) {
 	onlyAdded(t, "surface.txt", now, func(now, then string) bool { return now == then })
 }
 
-// onlyAdded checks that each line recorded for a release has a compatible line in now, according to keeps. With -new, it first
-// records now.
+// onlyAdded checks that each API line recorded for a release has a compatible current line, according to the function keeps. With
+// -new, it first records the current lines.
 func onlyAdded(t *testing.T, name string, now []string, keeps func(now, then string) bool) {
 	t.Helper()
 	if *newRelease != "" {
@@ -151,7 +151,7 @@ func routes(t *testing.T) []string {
 		for method, raw := range item {
 			var operation struct{ Parameters json.RawMessage }
 			if json.Unmarshal(raw, &operation) != nil {
-				continue // a description
+				continue // this key is a description, not an operation
 			}
 			route := strings.ToUpper(method) + " " + path
 			all = append(all, route)

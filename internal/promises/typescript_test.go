@@ -113,7 +113,7 @@ func exportsOf(name string, files map[string]string, own map[string]declarations
 	return all
 }
 
-// addParts adds the types of requests and responses that others refer to.
+// addParts adds the request and response types that exported types refer to.
 func addParts(exports, everything, api declarations) {
 	var names []string
 	for _, d := range exports {
@@ -130,7 +130,7 @@ func addParts(exports, everything, api declarations) {
 		}
 		delete(api, names[i])
 		names = append(names, word.FindAllString(d.body, -1)...)
-		if exports[names[i]].kind == "class" { // an error class has the same name as this document
+		if exports[names[i]].kind == "class" { // an error class has the same name as this JSON type
 			names[i] = "api." + names[i]
 		}
 		exports[names[i]] = d

@@ -68,7 +68,8 @@ func open(t *testing.T, free int64) (*Disk, limited, *vfs.MemFS) {
 	return Open(Options{FS: fs, Dir: "data", Reserve: 512 * mib, Logger: slog.New(slog.DiscardHandler)}), fs, mem
 }
 
-// A disk is checked often only if it may be full soon. A write that finds no space has it checked at once.
+// Free space is polled frequently only if the disk is nearly full. A write that fails for lack of space triggers an immediate
+// check.
 func TestDisk_CheckInterval(t *testing.T) {
 	const gib = 1 << 30
 	for _, test := range []struct {
@@ -85,7 +86,7 @@ func TestDisk_CheckInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
 		mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 90 * gib, TotalBytes: 100 * gib})
-		// The reserve is small, because a file in memory grows byte by byte.
+		// The reserved space is small, because in-memory files are slow to grow.
 		d := Open(Options{FS: mem, Dir: "data", Reserve: gib / 8, Logger: slog.New(slog.DiscardHandler)})
 		d.Watch()
 		defer d.Close()
@@ -98,8 +99,8 @@ func TestDisk_CheckInterval(t *testing.T) {
 	})
 }
 
-// On a full disk, a write first releases the ballast piece by piece and then waits. Once there is space, it completes without
-// duplicating bytes.
+// On a full disk, a write first deletes the files that reserve space (ballast) one by one, and then waits. Once there is space,
+// it completes without duplicating bytes.
 func TestDisk_WritesWaitForSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, fs, mem := open(t, 300*mib)
@@ -186,7 +187,7 @@ func TestCanRepeat(t *testing.T) {
 	}
 }
 
-// The low-space warning starts before the reserve is reached, and repeats once a minute or when the state worsens.
+// The low-space warning starts before only the reserved space is left, and repeats once a minute or when the state worsens.
 func TestDisk_Warns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, _, mem := open(t, 300*mib)
@@ -212,7 +213,8 @@ func TestDisk_Warns(t *testing.T) {
 	})
 }
 
-// An exhausted quota shows only as failing writes. These override the reported free space until the ballast can be recreated.
+// An exhausted quota shows only as failing writes. These override the reported free space until the files that reserve space can
+// be recreated.
 func TestDisk_Quota(t *testing.T) {
 	for _, reserve := range []int64{512 * mib, 0} {
 		synctest.Test(t, func(t *testing.T) {
@@ -261,7 +263,7 @@ func TestDisk_Quota(t *testing.T) {
 	}
 }
 
-// Near the reserve, Room doesn't wait for the next check.
+// When the disk is nearly full, Room measures the free space instead of returning the last polled value.
 func TestRoom_Current(t *testing.T) {
 	d, _, mem := open(t, 300*mib)
 	d.check()

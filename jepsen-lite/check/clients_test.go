@@ -173,7 +173,7 @@ func TestMeaning(t *testing.T) {
 	}
 }
 
-// A run must exercise erasure only if its cluster version supports it, from the start or after an upgrade.
+// A fault-injection run must exercise erasure only if its cluster version supports it, from the start or after an upgrade.
 func TestMeaning_Erasures(t *testing.T) {
 	raised := history.Event{Stream: "$log", Type: "cluster-version", ID: "raised", Data: []byte(`{"version":3}`)}
 	for name, tt := range map[string]struct {
@@ -248,7 +248,7 @@ func TestLinearizable(t *testing.T) {
 
 func TestLinearizable_SeveralTriesOfUnknownOutcome(t *testing.T) {
 	h := good()
-	for i := range 3 { // any of them may have written the events
+	for i := range 3 { // any of these attempts may have written the events
 		try := h.Ops[4]
 		try.ID, try.Start = 14+i, time.Duration(400-i)*ms
 		h.Ops = append(h.Ops, try)

@@ -93,8 +93,8 @@ func canonicalOf(name, text string) json.RawMessage {
 	return d.Canonical()
 }
 
-// folded returns a history with a guarding projection, of which schema 2 of a type
-// makes a second generation.
+// folded returns a history with a projection that validates appends. The projection is rebuilt
+// when an event type gets schema 2.
 //
 //	position  1  2        3     4   5   6         7   8         9        10     11  12
 //	          -  defined  live  d1  w1  schema 1  m1  schema 2  defined  live   m2  m3
@@ -126,8 +126,8 @@ func folded() *history.History {
 	}
 	s.op(history.Op{Read: &history.Read{Stream: "m", Position: 12, Version: 3, Events: newest}})         // op 9
 	s.op(history.Op{Read: &history.Read{Stream: "m", Position: 12, Version: 3, Events: raw, Raw: true}}) // op 10
-	s.refuse(codeSchemaViolation, history.Refusal{Schema: 2}, sentEvent("m", "M", "m4", 0, `{"c":1}`))   // 11
-	s.refuse(codeSchemaViolation, history.Refusal{Schema: 3}, sentEvent("m", "M", "m5", 3, `{"c":1}`))   // 12
+	s.refuse(codeSchemaViolation, history.Refusal{Schema: 2}, sentEvent("m", "M", "m4", 0, `{"c":1}`))   // op 11
+	s.refuse(codeSchemaViolation, history.Refusal{Schema: 3}, sentEvent("m", "M", "m5", 3, `{"c":1}`))   // op 12
 	a := history.Row{Key: "bank-a", State: `{"balance":20}`, Events: 2, Position: 5}
 	was := history.Row{Key: "bank-a", State: `{"balance":50}`, Events: 1, Position: 4}
 	s.op(history.Op{State: &history.StateRead{Projection: "bank", Key: "bank-a", AsOf: 12, Generation: 9, Rows: []history.Row{a}}}) // op 13
@@ -180,7 +180,7 @@ func TestAll_FoldedHistory(t *testing.T) {
 	}
 }
 
-// testFolded applies each corruption to the history from folded, and requires the checker to report it.
+// testFolded applies each corruption to the history that the function folded returns, and requires the checker to report it.
 func testFolded(t *testing.T, check func(*history.History) Verdict, tests []bad) {
 	t.Helper()
 	for _, tt := range tests {

@@ -33,7 +33,7 @@ type cluster struct {
 	log   []history.Event
 	heads map[string]uint64
 	known map[string]*history.Append // by the id of the first event
-	taken map[string]bool            // tags
+	taken map[string]bool            // tags that are already in use
 	later []func()                   // pending appends with an unknown outcome
 }
 
@@ -79,7 +79,7 @@ func generate(r *rand.Rand, ops, streams, nodes int) *history.History {
 			c.append(&op, a)
 		}
 	}
-	for _, f := range c.later[:len(c.later)/2] { // the others never happen
+	for _, f := range c.later[:len(c.later)/2] { // the remaining appends never take effect
 		f()
 	}
 	c.end(nodes, time.Duration(ops)*pace)

@@ -7,7 +7,7 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// degraded returns an episode in which the leader n1 fails, and n2 replaces it in time.
+// degraded returns the record of a fault in which the leader n1 fails, and n2 replaces it in time.
 func degraded() history.Episode {
 	const s = time.Second
 	return history.Episode{

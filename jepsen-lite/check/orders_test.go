@@ -15,7 +15,7 @@ func TestOrders(t *testing.T) {
 	paid := history.Event{Stream: "order-7", Type: "Paid"}
 	for _, test := range []struct {
 		name, want string
-		heard      []history.Event // start at position 3, one per second
+		heard      []history.Event // events that the workflow receives, one per second from position 3
 		story      string
 		data       string // data of the Waited event
 	}{
@@ -55,8 +55,8 @@ func TestOrders(t *testing.T) {
 	}
 }
 
-// orderLog returns a log with one order, in which each event's time in seconds equals its position. A word in story can
-// specify a defect of its event after a colon.
+// orderLog returns a log with one order, in which each event's time in seconds equals its position. Each word of the argument
+// story describes an event, optionally followed by a colon and a defect to inject.
 func orderLog(t *testing.T, heard []history.Event, story, waited string) []history.Event {
 	l := &workLog{t: t}
 	l.add(event.StreamGroups, event.TypeGroupDefined, event.GroupDefined{Name: "fulfil", Definition: []byte(`{}`)})

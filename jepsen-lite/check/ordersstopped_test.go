@@ -8,7 +8,8 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// A command returns at time 10. In each story, * marks the command's event.
+// An operator's command to stop an order's workflow returns at time 10. In each event sequence, * marks the event that records
+// the command.
 func TestOrders_Stopped(t *testing.T) {
 	step := func(typ string, run int, worker time.Duration) history.Op {
 		return history.Op{Start: 20, Outcome: history.OK, Process: &history.Process{Tag: "order:7", Step: typ, Run: run, Worker: worker}}

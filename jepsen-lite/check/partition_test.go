@@ -52,8 +52,8 @@ func TestLinearizable_AcrossPartitions(t *testing.T) {
 	}
 }
 
-// A stream's history cannot be partitioned if its operations always overlap. An operation that starts exactly when another
-// ends counts as concurrent with it.
+// The linearizability checker splits a history where no operation is running, which is impossible if operations always overlap.
+// An operation that starts exactly when another ends counts as concurrent with it.
 func TestLinearizable_NeverIdle(t *testing.T) {
 	h := oneAfterTheOther(2 * partitionSize)
 	for i := range h.Ops {

@@ -9,7 +9,7 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// workLog makes a final log, one event a second.
+// workLog builds the log that a run ends with, with one event per second.
 type workLog struct {
 	t      *testing.T
 	events []history.Event

@@ -99,7 +99,7 @@ func open(t *testing.T, path string, flag int) *os.File {
 	return f
 }
 
-// write creates a file. With sync its content is durable, but not its name.
+// write creates a file. If sync is set, it syncs the file but not its directory.
 func write(t *testing.T, path, content string, sync bool) {
 	t.Helper()
 	f := open(t, path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC)

@@ -126,7 +126,7 @@ func openBolt(dir string) (engine, error) {
 			})
 			return v
 		},
-	}, errors.Join(err, syncPath(dir)) // the engine does not sync the names of its files
+	}, errors.Join(err, syncPath(dir)) // the engine does not sync its directory
 }
 
 type quiet struct{}
@@ -184,6 +184,6 @@ func openWAL(dir string) (engine, error) {
 			}
 			return l.Data
 		},
-		// The log does not sync the names of its directory and of its meta.db.
+		// raft-wal does not sync the directory entries of its own directory and its meta.db.
 	}, errors.Join(syncPath(dir), syncPath(at))
 }

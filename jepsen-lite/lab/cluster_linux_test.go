@@ -122,7 +122,7 @@ func appendOne(n *Node) error {
 	return nil
 }
 
-// leader returns the number of the leader according to n.
+// leader returns the number of the node that n reports as the leader.
 func leader(n *Node) (int, error) {
 	answer, err := newClient(hang).Get(n.URL() + "/v1/cluster")
 	if err != nil {

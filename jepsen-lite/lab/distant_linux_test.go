@@ -38,7 +38,7 @@ func TestCluster_Distant(t *testing.T) {
 	}
 }
 
-// stays measures each kind of client, and reports whether the leader stayed the same.
+// stays measures latency for each kind of client, and reports whether the leader stayed the same.
 func stays(t *testing.T, l *Lab, trip time.Duration) bool {
 	first, nodes := 0, []int{1, 2, 3}
 	eventually.Succeeds(t, func() (err error) { first, err = leader(l.Node(1)); return err })

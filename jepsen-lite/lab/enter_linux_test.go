@@ -26,7 +26,8 @@ func TestEnter_FirstProcessAlone(t *testing.T) {
 	onlyLoopback(t)
 }
 
-// outside starts this binary as a fake that has not entered a lab yet, so that a test can observe Enter from both sides.
+// outside starts this test binary as a helper process that has not yet entered the lab's namespaces, so that a test can observe
+// Enter from outside.
 func outside(t *testing.T, name string) (*exec.Cmd, *bufio.Reader) {
 	t.Helper()
 	inside(t)
@@ -71,7 +72,7 @@ func TestEnter_ForwardsSignals(t *testing.T) {
 	}
 }
 
-// The child process keeps the pipe open until it exits.
+// The child process must die with its parent. It keeps a pipe open, so EOF shows that it has exited.
 func TestEnter_ChildDiesWithParent(t *testing.T) {
 	cmd, out := outside(t, "wait")
 	if line, _ := out.ReadString('\n'); line != "inside\n" {

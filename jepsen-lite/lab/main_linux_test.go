@@ -166,7 +166,7 @@ func newLab(t *testing.T, nodes int) *Lab {
 	return l
 }
 
-// fake makes the next start of n one of the fakes.
+// fake makes n run a fake main function at its next start.
 func fake(n *Node, name string) {
 	n.Change(func(c *Command) { c.Env = []string{fakeVariable + "=" + name} })
 }

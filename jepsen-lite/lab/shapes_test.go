@@ -26,7 +26,7 @@ func TestRing_EachSeesAnotherMajority(t *testing.T) {
 	for n := 3; n <= 9; n++ {
 		nodes := make([]int, n)
 		for i := range nodes {
-			nodes[i] = n - i // any order
+			nodes[i] = n - i // the order must not matter
 		}
 		cut := map[Link]bool{}
 		for _, l := range Ring(nodes) {

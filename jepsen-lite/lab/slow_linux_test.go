@@ -17,7 +17,7 @@ import (
 	"cairn/internal/sample"
 )
 
-// What a node fetches over a slow link, and how fast. By hand, with two gigabytes:
+// These flags set how much a node fetches, and the link's speed. To run the test with two gigabytes:
 //
 //	go test ./jepsen-lite/lab -run SlowLink -v -timeout 2h -slow-bytes 2000000000 -slow-rate 1000000
 var (

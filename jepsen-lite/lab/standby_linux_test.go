@@ -15,7 +15,8 @@ import (
 //	go test ./jepsen-lite/lab -run Standby -v -standby-turns 5 -distant-rounds 200
 var standbyTurns = flag.Int("standby-turns", 0, "how often the cluster is measured with its standby cut off, near and far")
 
-// The standby shares the processors and the disk with the voters. A near one shows what that costs, and a far one what the distance adds.
+// Measures how a standby (a permanent non-voter) affects appends. It shares the CPUs and disk with the voters, so a run without
+// link delay isolates that cost from the cost of distance.
 func TestCluster_StandbyFigures(t *testing.T) {
 	if *standbyTurns == 0 {
 		t.Skip("no -standby-turns")
@@ -45,7 +46,7 @@ func TestCluster_StandbyFigures(t *testing.T) {
 	for range *standbyTurns {
 		for i := range places {
 			l.HealAll()
-			eventually.Succeeds(t, func() error { return finish(http.Get(standby.URL() + "/v1/events?limit=1")) }) // it has caught up
+			eventually.Succeeds(t, func() error { return finish(http.Get(standby.URL() + "/v1/events?limit=1")) }) // waits until the standby has caught up
 			p, c := &places[i], &distant{url: l.Node(first).URL()}
 			p.move()
 			p.alone, p.crowds = append(p.alone, c.median(t, c.append)), append(p.crowds, c.rate())

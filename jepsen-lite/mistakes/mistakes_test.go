@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// Every patch matches exactly one place in the source. TestDiverged_WrongProgram in cmd/node compiles the result.
+// Every patch that injects a bug matches exactly one place in the source. TestDiverged_WrongProgram in cmd/node compiles the
+// result.
 func TestOverlay_AllPatchesFit(t *testing.T) {
 	if _, err := Overlay(t.TempDir()); err != nil {
 		t.Fatal(err)

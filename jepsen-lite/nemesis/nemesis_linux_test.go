@@ -43,7 +43,7 @@ func TestShow(t *testing.T) {
 func TestAwaitInstall(t *testing.T) {
 	const late = -1
 	for name, tt := range map[string]struct {
-		answers []int64 // the last one is repeated
+		answers []int64 // the node's successive responses; the last one repeats
 		want    int64
 		find    bool
 	}{
@@ -72,7 +72,8 @@ func TestAwaitInstall(t *testing.T) {
 	}
 }
 
-// A fault is not injected while another of its family is active. This world has no nodes, so an injection would fail.
+// A fault is skipped while a related one, such as another network fault, is active. The test has no nodes, so an attempt to
+// inject it would fail.
 func TestStrike_OneOfAFamily(t *testing.T) {
 	for _, pair := range [][2]string{{"install", "install"}, {"partition", "slow"}, {"slow", "usurp"}} {
 		w := &World{active: map[string]bool{family(pair[0]): true}}
@@ -82,7 +83,7 @@ func TestStrike_OneOfAFamily(t *testing.T) {
 	}
 }
 
-// runs is a node that writes into its directory until it is killed.
+// runs is a fake node that writes to its directory until it is killed.
 type runs struct {
 	data   string
 	killed error

@@ -32,7 +32,7 @@ func TestDisk_StoresSurvive(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			taken := uint64(0) // counts both entries and terms
+			taken := uint64(0) // counts the stored entries and terms
 			for i := uint64(1); i <= 300 && crashed == nil; i++ {
 				if err := stores.Log.StoreLog(&raft.Log{Index: i, Data: fmt.Appendf(nil, "%300d", i)}); err != nil {
 					t.Fatal(err)
@@ -92,7 +92,7 @@ func TestDisk_CompactionSurvives(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			taken, dropped, dropping := uint64(0), uint64(0), uint64(0) // the highest index in each state
+			taken, dropped, dropping := uint64(0), uint64(0), uint64(0) // highest index that is stored, compacted, and being compacted
 			for i := uint64(1); i <= 120 && crashed == nil; i++ {
 				if err := stores.Log.StoreLog(&raft.Log{Index: i, Data: []byte(data(i))}); err != nil {
 					t.Fatal(err)

@@ -50,7 +50,8 @@ func TestLiveness(t *testing.T) {
 	named, seeds := slices.DeleteFunc(partial.Names(), func(name string) bool { return name == partial.Random }), chosenSeeds(t)
 	var runs []Options
 	for _, seed := range seeds[:(len(seeds)+1)/2] {
-		// The seed's remainders select the cluster size and the load, so the fault must not depend on them.
+		// The seed modulo small numbers selects the cluster size and the load. Draw the fault from a generator, so that it is
+		// independent of both.
 		fault, rng := partial.Random, rand.New(rand.NewPCG(seed, 0))
 		if rng.IntN(3) > 0 {
 			fault = named[rng.IntN(len(named))]

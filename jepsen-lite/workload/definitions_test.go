@@ -11,7 +11,7 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// fold folds events by a definition into one row.
+// fold applies events to one row of the given projection definition.
 func fold(t *testing.T, name, definition string, events ...event.Event) (state string, refused *projection.Violation, failed error) {
 	t.Helper()
 	d, err := projection.ParseDefinition(name, []byte(definition))

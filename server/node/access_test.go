@@ -50,7 +50,7 @@ func TestAccess_TypesThroughAFollower(t *testing.T) {
 	t.Parallel()
 	secret := func(o *node.Options) { o.API.Auth, o.Cluster.Secret = true, []byte("a secret for tests alone") }
 	leader := nodetest.Start(t, "n1", secret)
-	leader.AwaitIdle() // housekeeping enables authentication
+	leader.AwaitIdle() // a background task enables authentication
 	w := nodetest.Start(t, "n2", secret, leader.Gossip)
 	eventually.True(t, "the second node", func() bool { return w.Cluster().Ready() == nil && w.Machine().Access().Required() })
 	operator, err := leader.Operator()
@@ -87,7 +87,7 @@ func TestAccess_TypesThroughAFollower(t *testing.T) {
 			t.Errorf("%s of another type: %s", test.name, a)
 		}
 		a := send("POST", test.path, strings.ReplaceAll(test.body, "TYPE", "OrderChanged"))
-		// The other node may have become the leader meanwhile. Then this one gets the event later.
+		// Leadership may have moved meanwhile, in which case this node applies the event slightly later.
 		var n uint64
 		eventually.TrueOr(t, func() bool { n = version("order-1") + version("order-2"); return n >= uint64(i)+2 },
 			func() string { return fmt.Sprintf("%s of its type: %s; there are %d events", test.name, a, n) })

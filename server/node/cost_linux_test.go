@@ -26,7 +26,7 @@ var appendCost = cost{allocations: 110, allocated: 9750, written: 801}
 type cost struct {
 	allocations float64
 	allocated   float64 // bytes
-	written     float64 // bytes, to files
+	written     float64 // bytes written to files
 }
 
 func (c cost) without(other cost, times float64) cost {

@@ -31,7 +31,7 @@ func (n *Node) GiveUpFetchesAtOnce() {
 	n.catchUp.patience = 0
 }
 
-// StoredBy asks the leader how much space the log takes there, as a node does that catches up.
+// StoredBy asks the leader for the size of its log on disk, as a node does before catching up.
 func (n *Node) StoredBy(ctx context.Context, leader string) (int64, error) {
 	return (&source{n.catchUp, cluster.Offer{Leader: leader}}).Stored(ctx)
 }

@@ -59,7 +59,7 @@ func fixtures(t *testing.T, suffix string) []string {
 	}
 	var chosen []string
 	for i, name := range all {
-		if sample.InPart(i) || i == len(all)-1 { // the newest fixture is in every part
+		if sample.InPart(i) || i == len(all)-1 { // every test shard includes the newest fixture
 			chosen = append(chosen, name)
 		}
 	}
@@ -97,13 +97,13 @@ func TestFixture_New(t *testing.T) {
 			shareInFixture(t, n)
 		case 29:
 			returnInFixture(t, n)
-		case 26, 36: // before the snapshot, and after it
+		case 26, 36: // once before the snapshot and once after it
 			teamInFixture(t, n, fmt.Sprint("team", i))
 		case 33:
 			deleteInFixture(t, n)
 		case 35:
 			eraseInFixture(t, n, "order-20")
-		case 37: // refolds a projection with guards
+		case 37: // makes a projection with guards recompute some rows
 			eraseInFixture(t, n, "account-6")
 		case 24:
 			indexInFixture(t, n)
@@ -284,8 +284,8 @@ func eraseInFixture(t *testing.T, n *node.Node, stream string) {
 	eventually.True(t, "the payloads to be gone", func() bool { return nodetest.Ask(t, n, "GET", "/v1/erasures/"+e.ID, "", &e) == 200 && e.Gone })
 }
 
-// deleteInFixture deletes streams and a stream prefix, and sets an expiry rule. A total depends on one deleted event, which
-// therefore needs an extract.
+// deleteInFixture deletes streams and a stream prefix, and sets an expiry rule. A total depends on one deleted event, so the log
+// must retain some of its fields.
 func deleteInFixture(t *testing.T, n *node.Node) {
 	t.Helper()
 	long := event.Append{Events: []event.Event{{Stream: "order-long", Type: "Placed", ID: event.NewID(), Data: fmt.Appendf(nil, `{"n":41,"number":41,"text":"%0400d"}`, 0)}}}
@@ -308,7 +308,7 @@ func deleteInFixture(t *testing.T, n *node.Node) {
 	})
 }
 
-// startFixture starts a node whose segments and savepoints are small.
+// startFixture starts a node with small segments and frequent durable checkpoints.
 func startFixture(t *testing.T, dir string) *node.Node {
 	t.Helper()
 	o := options(t, dir)
@@ -488,7 +488,7 @@ func TestFixture_RestoresArchive(t *testing.T) {
 		if made.State == 0 || made.State >= made.Position || made.StateUnused != "" || len(made.Damaged) > 0 {
 			t.Errorf("%s: restored %+v, want a state and later events", saved, made)
 		}
-		if nodetest.StoredRows(t, dir, "sum") == 0 { // a computed state has only the rows of guards
+		if nodetest.StoredRows(t, dir, "sum") == 0 { // a state rebuilt from the log would have rows only for projections with guards
 			t.Errorf("%s: the state lacks the rows of projection orders", saved)
 		}
 		openFixture(t, dir, golden, rows)
@@ -505,7 +505,7 @@ func TestFixture_LostRaftState(t *testing.T) {
 				return err
 			}
 			last, err := wal.LastIndex()
-			return errors.Join(err, wal.DeleteRange(last-3, last), wal.Close()) // the last two added no events
+			return errors.Join(err, wal.DeleteRange(last-3, last), wal.Close()) // the last two entries added no events
 		},
 		"it has term 0, but Raft's log or snapshot has term": func(raftDir string) error {
 			stable, err := raftboltdb.NewBoltStore(filepath.Join(raftDir, "stable.db"))
@@ -571,7 +571,8 @@ func TestFixture_UpgradeCanBeRolledBack(t *testing.T) {
 	var at time.Time
 	run(func(n *node.Node) {
 		eventually.True(t, "it says when the version rises", func() bool {
-			// The next poll after the election stores the time. A restart before that starts the hour again.
+			// The first poll after the election stores when the upgrade delay began. Wait for that, because an earlier restart
+			// would reset the delay.
 			var stored struct {
 				Knows uint64 `json:"knows"`
 				Term  uint64 `json:"term"`
@@ -607,7 +608,7 @@ func TestFixture_UpgradeCanBeRolledBack(t *testing.T) {
 	}
 }
 
-// openFixture starts a node on a fixture, compares, appends to it and stops it.
+// openFixture starts a node on a fixture, compares its events and rows with the recorded ones, appends to it and stops it.
 func openFixture(t *testing.T, dir string, golden, rows []byte) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -624,7 +625,7 @@ func openFixture(t *testing.T, dir string, golden, rows []byte) {
 	if got := readRows(t, n); !bytes.Equal(got, rows) {
 		t.Errorf("rows\n%s, want\n%s", got, rows)
 	}
-	if len(n.Machine().Ancestors()) == 0 { // a restore voids tokens
+	if len(n.Machine().Ancestors()) == 0 { // skipped for a restored log, because a restore invalidates tokens
 		wantTeams(t, n, golden)
 	}
 	v := n.Machine().View(0)
@@ -666,7 +667,7 @@ func openFixture(t *testing.T, dir string, golden, rows []byte) {
 	}
 }
 
-// pack writes a folder to a compressed archive, without the lock.
+// pack writes a directory to a compressed tar file, omitting the lock file.
 func pack(dir, archive string) (err error) {
 	f, err := os.Create(archive)
 	if err != nil {

@@ -59,7 +59,7 @@ func teamInFixture(t *testing.T, n *node.Node, team string) {
 	})
 }
 
-// wantTeams checks that a node knows the teams that are among the events of its fixture.
+// wantTeams checks that a node has loaded the access settings that teamInFixture stored, if the fixture has them.
 func wantTeams(t *testing.T, n *node.Node, golden []byte) {
 	t.Helper()
 	known := n.Machine().Access()

@@ -20,7 +20,8 @@ import (
 	"cairn/snapshot"
 )
 
-// If the leader's URL stays unknown, the node requests a full stream after a timeout. A closed catchUp starts nothing.
+// A node that cannot find the leader's URL to fetch files asks for the whole snapshot through Raft after a timeout. A closed
+// catchUp starts no fetch.
 func TestCatchUp_UnknownLeader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -42,8 +43,9 @@ func TestCatchUp_UnknownLeader(t *testing.T) {
 	})
 }
 
-// A repeated offer returns the progress, and a different offer cancels the fetch. A failure is reported once, and the next offer
-// retries. After three consecutive failures, the node requests a full stream and resets the count.
+// The leader offers a snapshot, and the node fetches its files. Repeating the offer returns the progress, and a different offer
+// cancels the fetch. A failure is reported once, and the next offer retries. After three consecutive failures, the node asks for
+// the whole snapshot through Raft and resets the count.
 func TestCatchUp_Offers(t *testing.T) {
 	t.Parallel()
 	asked, hang := make(chan string, 100), make(chan struct{})
@@ -102,7 +104,7 @@ func TestCatchUp_Offers(t *testing.T) {
 			t.Fatalf("after %d failures: Offered = %+v", maxFailed, p)
 		}
 	}
-	// Lack of disk space does not cause a fallback, because the stream would not fit either.
+	// If disk space is lacking, the node does not ask for the snapshot through Raft, because that would not fit either.
 	mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1, TotalBytes: 1 << 40})
 	for i := range 2 * maxFailed {
 		var p cluster.Preparation
@@ -113,7 +115,7 @@ func TestCatchUp_Offers(t *testing.T) {
 	}
 }
 
-// If the leader stops repeating its offer, the fetch is cancelled and its files are deleted.
+// If the leader stops repeating its snapshot offer, the node cancels the download and deletes its files.
 func TestCatchUp_Abandoned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()

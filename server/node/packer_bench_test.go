@@ -16,8 +16,8 @@ import (
 	"cairn/internal/eventually"
 )
 
-// BenchmarkPacker appends to a node that packs segments, and to the same node while it doesn't, in turns of two seconds. One operation is
-// both. Packing should take 3 % of the appends at most:
+// BenchmarkPacker appends to a node for two seconds with segment compression and two seconds without, per operation. Compression
+// should cost at most 3% of the append throughput:
 //
 //	go test ./server/node -run '^$' -bench Packer -benchtime 20x
 func BenchmarkPacker(b *testing.B) {
@@ -26,7 +26,7 @@ func BenchmarkPacker(b *testing.B) {
 		Dir: filepath.Join(b.TempDir(), "data"), ID: "n1", Version: "test", Logger: slog.New(slog.DiscardHandler),
 		Cluster: cluster.Config{Members: cluster.Members{
 			HTTP: "http://n1", Raft: cluster.Endpoint{Bind: "127.0.0.1:0"}, Gossip: cluster.Endpoint{Bind: "127.0.0.1:0"}, Expect: 1,
-		}, SegmentSize: 1 << 20}, // so that some are packed in each turn
+		}, SegmentSize: 1 << 20}, // small enough that segments are compressed in each round
 		OnFatal: func(err error) { b.Errorf("fatal: %v", err) },
 	})
 	if err != nil {
@@ -74,9 +74,9 @@ func BenchmarkPacker(b *testing.B) {
 		}
 		return size >= filled || err != nil || b.Failed()
 	})
-	var events [2]int64 // without packing, and with it
+	var events [2]int64 // without compression, and with it
 	before, _ := n.Machine().Storage().Packed()
-	for first := 0; b.Loop(); first = 1 - first { // each comes first as often as the other
+	for first := 0; b.Loop(); first = 1 - first { // alternates which mode runs first
 		for _, packing := range []int{first, 1 - first} {
 			if packing == 1 {
 				startPacker(n.tasks, n.packer)

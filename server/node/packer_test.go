@@ -62,7 +62,7 @@ func TestPacker(t *testing.T) {
 	}
 }
 
-// A new node fetches packed segments as they are.
+// A new node fetches compressed segments without decompressing them.
 func TestPacker_NewNode(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nil)

@@ -27,7 +27,7 @@ func TestOffline_DamagedRaftFiles(t *testing.T) {
 	source.Stop()
 	const list, votes, transactionID = "raft/wal/wal-meta.db", "raft/stable.db", 64
 	first, second := transactionID, os.Getpagesize()+transactionID
-	var counters []int // bbolt keeps the previous list too
+	var counters []int // offsets of NextSegmentID; bbolt also keeps its previous value
 	for b, key := usedBytes(t, filepath.Join(source.Options.Dir, list)), []byte(`"NextSegmentID":`); bytes.Contains(b, key); {
 		b = b[:bytes.LastIndex(b, key)]
 		counters = append(counters, len(b)+len(key))

@@ -147,7 +147,7 @@ func (v *victim) revive() (rejoined bool, err error) {
 			if fatal.Load() == nil {
 				return rejoined, nil
 			}
-			_ = v.Node.Node.Stop() // it repeats the fatal error
+			_ = v.Node.Node.Stop() // Stop only returns the same fatal error
 			v.Node.Node = nil
 		}
 		if first := fatal.Load(); first != nil {
@@ -181,7 +181,7 @@ func (v *victim) awaitIntact() {
 	})
 }
 
-// kinds groups the files that have contents by their paths, with N for each number.
+// kinds groups the non-empty files by path pattern, in which N replaces each number.
 func (v *victim) kinds() map[string][]string {
 	kinds, number := map[string][]string{}, regexp.MustCompile(`[0-9][-0-9a-f]*`)
 	noError(v.T, fs.WalkDir(os.DirFS(v.Options.Dir), ".", func(name string, d fs.DirEntry, err error) error {
@@ -238,7 +238,7 @@ func TestRepair_CorrectionsAreReported(t *testing.T) {
 	}
 }
 
-// Without the scrubber, a reader must find a damaged table and trigger a rebuild.
+// With background scrubbing off, a read that finds a corrupt sstable must trigger a rebuild of the state.
 func TestRepair_NewStateTable(t *testing.T) {
 	t.Parallel()
 	v := newVictim(t, 1, func(o *node.Options) { o.ScrubRate = -1 })
@@ -253,8 +253,8 @@ func TestRepair_NewStateTable(t *testing.T) {
 	v.awaitWiped()
 }
 
-// The first segment has the system events that startup reads. A single node corrects a bit, and one with peers survives
-// more than that.
+// Corrupts the first segment, whose system events are read at startup. A single node can correct one flipped bit, and a node with
+// peers survives worse corruption.
 func TestRepair_PartsOfASegment(t *testing.T) {
 	t.Parallel()
 	for nodes, mask := range map[int]byte{1: 0x10, 3: 0xff} {
@@ -275,7 +275,8 @@ func TestRepair_PartsOfASegment(t *testing.T) {
 	}
 }
 
-// Without the scrubber, a request and a projection each trigger a repair. Until then, a client reads from another node.
+// With background scrubbing off, a request or a projection that reads a corrupt segment triggers its repair. Until then, a client
+// reads from another node.
 func TestRepair_OnDemand(t *testing.T) {
 	t.Parallel()
 	var paused atomic.Bool
@@ -318,7 +319,8 @@ func TestRepair_OnDemand(t *testing.T) {
 	v.awaitIntact()
 }
 
-// The copy in the archive still has a payload that the node has overwritten.
+// A missing segment is fetched from the archive, whose copy still contains an erased payload. The repair must not bring that
+// payload back.
 func TestRepair_FromArchive(t *testing.T) {
 	t.Parallel()
 	archive, name := t.TempDir(), eventlog.SegmentName(1)
@@ -339,7 +341,8 @@ func TestRepair_FromArchive(t *testing.T) {
 	v.awaitWiped()
 }
 
-// Apply must compare a retried append with the stored event. If it cannot read that, the node stops instead of deciding.
+// Apply must compare a retried append with the stored event. If that event is unreadable, the node stops instead of guessing the
+// outcome.
 func TestRepair_Apply(t *testing.T) {
 	t.Parallel()
 	fatal := make(chan error, 16)
@@ -361,7 +364,7 @@ func TestRepair_Apply(t *testing.T) {
 	if err := <-fatal; !errors.As(err, new(*node.RestartError)) {
 		t.Fatalf("got %v, want a restart", err)
 	}
-	_ = w.Node.Stop() // it repeats the fatal error
+	_ = w.Node.Stop() // Stop only returns the same fatal error
 	w.Start()
 	w.Append(10)
 	if _, body := w.Get("/v1/streams/a/events", ""); strings.Count(body, "marker") != 1 {
@@ -386,7 +389,8 @@ func TestRepair_RaftLog(t *testing.T) {
 	v.awaitWiped()
 }
 
-// No reader on this node finds a flipped bit in the unsealed segment, but it would keep other nodes from joining.
+// A flipped bit in the active segment must be repaired even if no local read finds it, because it would keep other nodes from
+// joining.
 func TestRepair_UnsealedSegment(t *testing.T) {
 	t.Parallel()
 	corrupted := make(chan struct{})

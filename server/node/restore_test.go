@@ -25,7 +25,7 @@ import (
 )
 
 // A restored node starts alone, even at a different address, and an empty node can join it. A client that read beyond the restore
-// point gets log-changed.
+// point gets the error log-changed.
 func TestRestore_StartsServesAndIsJoined(t *testing.T) {
 	t.Parallel()
 	old := nodetest.Start(t, "n1", nil)
@@ -61,7 +61,8 @@ func TestRestore_StartsServesAndIsJoined(t *testing.T) {
 	first.Stop()
 	first.Start()
 	first.Await(second)
-	// The first node loads the ancestors from its savepoint, and the second from an installed snapshot.
+	// Both nodes know which log this one was restored from: the first from its own disk, and the second from an installed
+	// snapshot.
 	for _, w := range []*nodetest.Node{first, second} {
 		if status, body := w.Get("/v1/cluster", ""); status != 200 || !strings.Contains(body, fmt.Sprintf(`"ancestors":[{"log":%q,"position":%d}]`, saved.Log, position)) {
 			t.Errorf("%s: %d %s", w.Options.ID, status, body)
@@ -87,7 +88,7 @@ func withoutID(w *nodetest.Node) event.Event {
 	return e
 }
 
-// moving sends requests to whichever node has the address now.
+// moving forwards requests to the current node, so that successive nodes can share one address.
 type moving struct{ to atomic.Pointer[nodetest.Node] }
 
 func (m *moving) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -216,7 +217,7 @@ func TestNode_DirectoryVanishes(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Error("it runs on")
 	}
-	if err := os.Rename(dir+".old", dir); err != nil { // so that it can stop
+	if err := os.Rename(dir+".old", dir); err != nil { // move the directory back, so that the node can shut down
 		t.Fatal(err)
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// Every task that a node registers is reported while it fails: in its log and metrics, and in the status at other nodes.
+// A failing background task is reported in the node's log and metrics, and in the cluster status at other nodes.
 func TestTasks_EachFailureIsReported(t *testing.T) {
 	t.Parallel()
 	var names []string
@@ -65,7 +65,7 @@ func TestTasks_EachFailureIsReported(t *testing.T) {
 	}
 	sick.Expect("background task keeps failing", len(names))
 	fixed.Store(true)
-	// Ask the node itself first: the status at another node also has no failing tasks if this one responds too late.
+	// Ask the node itself first, because other nodes also report no failing tasks if it responds too late.
 	eventually.True(t, "all tasks recover", func() bool {
 		_, metrics := sick.Get("/metrics", "")
 		return !slices.ContainsFunc(names, func(name string) bool {

@@ -15,8 +15,8 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// A node of release 0.2 is upgraded and gets an archive. That can be restored before the cluster
-// version rises, and after it.
+// A node of release 0.2 is upgraded and starts archiving. The archive can be restored both before and after the cluster version
+// advances.
 func TestArchive_Upgrade(t *testing.T) {
 	t.Parallel()
 	const fixture = "testdata/fixture-5"

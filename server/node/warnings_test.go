@@ -8,7 +8,7 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// At startup, a node logs the warnings of stored definitions.
+// At startup, a node logs warnings about problems in its stored definitions.
 func TestWarnings_Logged(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", func(o *node.Options) { o.Cluster.HeartbeatTimeout, o.Cluster.LeaseTimeout = 100*time.Millisecond, 0 })

@@ -55,7 +55,8 @@ func TestChecksum_EveryBit(t *testing.T) {
 	}
 }
 
-// After a rollback, release 0.5 decodes met.json into a map, changes a peer and writes all members back.
+// After a downgrade, release 0.5 decodes met.json into a map, adds a peer and writes it back without computing a checksum. That
+// must not count as corruption.
 func TestChecksum_RewrittenByEarlierRelease(t *testing.T) {
 	fs := vfs.NewMem()
 	d := openMem(t, fs, "/data")

@@ -28,7 +28,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// fakeBuild makes plain files in the place of Raft's.
+// fakeBuild creates placeholder files instead of Raft's stores.
 func fakeBuild(fs vfs.FS) func(string) error {
 	return func(dir string) error {
 		return errors.Join(

@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A node that starts with an emptied directory can find out which log it held.
+// A node whose data directory was emptied can find the ID of its former log, which is recorded beside the directory.
 func TestFormer(t *testing.T) {
 	fs := vfs.NewMem()
 	d := openMem(t, fs, "/data")

@@ -9,8 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// 'cairn recover' finds the archive of a node that has stopped, also if the node was last started
-// without one.
+// The data directory remembers the archive's location for 'cairn recover', even if the node was last started without an archive.
 func TestDir_Archive(t *testing.T) {
 	fs := vfs.NewMem()
 	d, err := Open(fs, "/data", fake(fs))
@@ -40,7 +39,8 @@ func TestDir_Archive(t *testing.T) {
 	must(t, d.Close())
 }
 
-// If an unreadable file counted as missing, the node would replace its signing key or forget a held upgrade.
+// An unreadable file must be an error. If it counted as missing, the node would replace its signing key or forget that an upgrade
+// is on hold.
 func TestDir_UnreadableNote(t *testing.T) {
 	mem := vfs.NewMem()
 	d := openMem(t, mem, "/data")

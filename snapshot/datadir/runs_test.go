@@ -20,7 +20,7 @@ func openMem(t *testing.T, fs vfs.FS, path string) *Dir {
 	return d
 }
 
-// A copy of a directory does not know the runs that started after it was made.
+// A directory records each start of its node (a run). A copy lacks the later runs, which lets peers detect a rollback.
 func TestRuns_DetectRollback(t *testing.T) {
 	fs := vfs.NewMem()
 	d := openMem(t, fs, "/data")
@@ -62,7 +62,7 @@ func TestRuns_DetectRollback(t *testing.T) {
 	}
 }
 
-// The list of runs is bounded, and runs older than the list are assumed to be known.
+// The list of recorded node starts is bounded. Starts older than the list are assumed to be known.
 func TestRuns_Bounded(t *testing.T) {
 	fs := vfs.NewMem()
 	d := openMem(t, fs, "/data")
@@ -106,7 +106,7 @@ func TestMet_Survives(t *testing.T) {
 	}
 }
 
-// A corrupt runs file is treated as empty, so the peers' records take precedence.
+// A corrupt record of the node's starts is treated as empty, so the peers' records take precedence.
 func TestRuns_Damaged(t *testing.T) {
 	fs := vfs.NewMem()
 	d := openMem(t, fs, "/data")

@@ -17,7 +17,7 @@ import (
 	"cairn/httpapi/memserver"
 )
 
-// transcripts returns an aggregate for transcribe, and its number of folded events.
+// transcripts returns an aggregate that applies events with transcribe, and a counter of the events applied.
 func transcripts(entries int) (*client.Aggregate[[]string], *int) {
 	folded := new(int)
 	return client.NewAggregate(client.AggregateConfig[[]string]{Entries: entries, Clone: slices.Clone[[]string],

@@ -18,7 +18,8 @@ import (
 	"cairn/httpapi/memserver"
 )
 
-// busy is a client in a synctest bubble. One of its decisions has had a conflict, and blocks the decision queue until free is called.
+// busy is a client in a synctest bubble. One of its Decide calls has had a conflict, and keeps conflicting calls queued until
+// free is called.
 type busy struct {
 	t    *testing.T
 	node *memserver.Server
@@ -87,7 +88,7 @@ func (b *busy) hasAmounts(want ...string) {
 	}
 }
 
-// Queued decisions append in arrival order without conflicts. A cancelled one leaves the queue.
+// Decide calls that the client has queued append in arrival order, without conflicts. A cancelled call leaves the queue.
 func TestContention_InOrder(t *testing.T) {
 	for _, byQuery := range []bool{false, true} {
 		inBusyBubble(t, byQuery, func(t *testing.T, b *busy) {
@@ -110,7 +111,7 @@ func TestContention_InOrder(t *testing.T) {
 	}
 }
 
-// A decision is queued only if it would conflict with those in the queue, and may be retried.
+// The client queues a Decide call only if it would conflict with the queued calls and its settings allow retries.
 func TestContention_QueuesOnlyConflictingDecisions(t *testing.T) {
 	inBusyBubble(t, false, func(t *testing.T, b *busy) {
 		nothing, elsewhere, once := deposit(false, 0, nil), deposit(false, 0, nil), deposit(false, 2, nil)
@@ -130,7 +131,7 @@ func TestContention_QueuesOnlyConflictingDecisions(t *testing.T) {
 func TestContention_SlowFunction(t *testing.T) {
 	inBusyBubble(t, false, func(t *testing.T, b *busy) {
 		made := b.start(t.Context(), deposit(false, 2, nil), nil)
-		time.Sleep(time.Second) // MaxBackoff
+		time.Sleep(time.Second) // the client's MaxBackoff
 		synctest.Wait()
 		if b.hasAmounts("0", "2"); made.Tries != 1 {
 			t.Errorf("%d tries", made.Tries)

@@ -117,7 +117,7 @@ func TestDecide_Contention(t *testing.T) {
 func TestDecide_ReadsOnlyNewEvents(t *testing.T) {
 	f := newNode(t)
 	var reads []string
-	short := func(w http.ResponseWriter, r *http.Request) { // pages have two events
+	short := func(w http.ResponseWriter, r *http.Request) { // limits each page to two events
 		body, _ := io.ReadAll(r.Body)
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		var query struct{ After uint64 }
@@ -149,9 +149,9 @@ func TestDecide_ReadsOnlyNewEvents(t *testing.T) {
 		Decide: func(s *funds) ([]event.Event, error) {
 			switch tries++; tries {
 			case 1:
-				f.Add(tagged("b", 7), moved("d", "Deposited", 99)) // the query
+				f.Add(tagged("b", 7), moved("d", "Deposited", 99)) // the first event matches the decider's query
 			case 2:
-				f.Add(moved("c", "Deposited", 8), tagged("a", 9)) // both
+				f.Add(moved("c", "Deposited", 8), tagged("a", 9)) // changes both the decider's streams and its query
 			case 3:
 				f.Add(moved("missing", "Deposited", 10))
 			}
@@ -178,8 +178,8 @@ func TestDecide_ReadsOnlyNewEvents(t *testing.T) {
 	}
 }
 
-// Events that are appended while Decide reads its sources are folded in the next try. So no event is
-// folded before an earlier one.
+// Decide reads all its streams and queries as of one position. Events appended meanwhile are applied in the next attempt, so the
+// state sees all events in log order.
 func TestDecide_SamePosition(t *testing.T) {
 	f := newNode(t)
 	f.Add(moved("a", "Deposited", 1), moved("b", "Deposited", 2))
@@ -241,7 +241,8 @@ func TestDecide_UnknownOutcome(t *testing.T) {
 	}
 }
 
-// If the repeated append is refused, but the first attempt could still succeed, Decide tries again.
+// If an append has an unknown outcome and its retry is rejected, the first attempt may still succeed. Decide therefore tries
+// again.
 func TestDecide_UnknownThenRejected(t *testing.T) {
 	for code, status := range map[string]int{client.CodeNoLeader: 503, client.CodeGuardFailed: 409} {
 		f := newNode(t)
@@ -320,7 +321,7 @@ func TestDecide_TerminalOutcomes(t *testing.T) {
 	}
 }
 
-// Decide does not continue in another log that lacks the events it has read.
+// Decide fails if the cluster's log is replaced with one that lacks events that Decide has already read.
 func TestDecide_LogChanged(t *testing.T) {
 	f := newNode(t)
 	f.Add(moved("a", "Deposited", 10))

@@ -21,7 +21,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// transcribe is a fold whose state reveals every event as it was read.
+// transcribe applies an event by recording it in the state, so that tests can see exactly what was read.
 func transcribe(s *[]string, e *event.Event) error {
 	*s = append(*s, string(e.Data))
 	return nil
@@ -60,8 +60,8 @@ func lagging(t *testing.T) (*memserver.Server, *client.Client) {
 	return leader, readingLocally(t, leader)
 }
 
-// readingLocally returns a client whose decisions start with a local read. A client does that only after a first read has
-// shown that the cluster can detect stale reads at the append.
+// readingLocally returns a client whose Decide calls start with a local (possibly stale) read. A client does that only after a
+// first read has shown that the cluster can reject appends based on stale reads.
 func readingLocally(t *testing.T, f *memserver.Server) *client.Client {
 	c := newClient(t, nil, f.URL)
 	load(t, c, client.Decider[[]string]{Streams: []string{"missing"}})
@@ -144,7 +144,8 @@ func TestDecide_LocalReadFollowsEarlierResponses(t *testing.T) {
 	}
 }
 
-// The append validates all pages of a local read, so no linearizable read is needed.
+// Decide needs no linearizable read even if its local read spans several pages, because the append is rejected if any of them was
+// stale.
 func TestDecide_LocalReadOfSeveralPages(t *testing.T) {
 	f := newNode(t)
 	c := readingLocally(t, f)

@@ -89,7 +89,7 @@ func TestFaults_ResponsesOfProxies(t *testing.T) {
 	}
 }
 
-// A decision whose outcome stays unknown ends with that error, long before its context ends.
+// If the outcome of its append stays unknown, Decide returns that error long before its context expires.
 func TestFaults_DecideEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := memserver.Open(t, nil)
@@ -128,7 +128,7 @@ func TestFaults_AnotherCluster(t *testing.T) {
 	for _, nodes := range [][]string{{address, ours.URL}, {address}} {
 		astray.Store(false)
 		c := newClient(t, func(c *client.Config) {
-			if len(nodes) == 1 { // with two nodes it must succeed, however slow the first attempt is
+			if len(nodes) == 1 { // with two nodes, the call must succeed however slow the first attempt is
 				c.RetryFor = 100 * time.Millisecond
 			}
 		}, nodes...)
@@ -143,8 +143,8 @@ func TestFaults_AnotherCluster(t *testing.T) {
 	}
 }
 
-// The responses to two lines of a stream are lost. The first failed its version condition, and the second was accepted. The
-// first line's condition would now hold, but it must not be appended after the second.
+// AppendStream loses the responses to two appends to one stream. The first failed its version condition, and the second was
+// accepted. The first one's condition would now hold, but resending it must not store it after the second.
 func TestFaults_OrderOfAStreamAfterAReconnect(t *testing.T) {
 	for _, test := range []struct{ inOrder, noResponse bool }{{}, {inOrder: true}, {noResponse: true}} {
 		f := newNode(t)
@@ -169,7 +169,7 @@ func TestFaults_OrderOfAStreamAfterAReconnect(t *testing.T) {
 		if streaming := *testhook.Of(c).Streaming; test.noResponse { // the response headers are also lost
 			*testhook.Of(c).Streaming = clienttest.RoundTripper(func(r *http.Request) (*http.Response, error) {
 				*testhook.Of(c).Streaming = streaming
-				testhook.ReleaseLines(r.Body) // send the lines before the response starts, as a short request does
+				testhook.ReleaseLines(r.Body) // send the appends without waiting for the response headers
 				resp, err := streaming.RoundTrip(r)
 				if err == nil {
 					_, err = io.Copy(io.Discard, resp.Body)
@@ -192,7 +192,8 @@ func TestFaults_OrderOfAStreamAfterAReconnect(t *testing.T) {
 	}
 }
 
-// If a proxy duplicates a line's response, the client must not acknowledge a line that never arrived.
+// If a proxy duplicates the response to one append of a streaming request, the client must not take it as the acknowledgement of
+// an append that never arrived.
 func TestFaults_RepeatedLineResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := memserver.Open(t, nil)

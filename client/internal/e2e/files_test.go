@@ -98,8 +98,7 @@ func TestFiles_Log(t *testing.T) {
 	}
 }
 
-// A refusal is a *Problem, also if a proxy sends it. A response that does not match the request is an
-// error.
+// A rejected download returns a *Problem, even if a proxy rejected it. A response that does not match the request is an error.
 func TestFiles_Rejected(t *testing.T) {
 	node := newNode(t)
 	f := newFiles(t, node.URL)

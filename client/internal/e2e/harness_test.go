@@ -54,7 +54,7 @@ func newClient(t *testing.T, change func(*client.Config), nodes ...string) *clie
 	return c
 }
 
-// otherLog is the log that continues that of a node after [memserver.Server.Restore].
+// otherLog is the ID that a node's log gets when a test calls [memserver.Server.Restore].
 const otherLog = "0192f0c1-0000-7000-8000-000000000002"
 
 func newNode(t testing.TB) *memserver.Server { return memserver.New(t, nil) }
@@ -85,7 +85,7 @@ func send(w http.ResponseWriter, answer *httptest.ResponseRecorder) {
 	_, _ = w.Write(answer.Body.Bytes())
 }
 
-// Values that replace the response to a line.
+// The callback of meddle returns one of these values to inject a fault instead of responding.
 const (
 	breaks = ""  // the connection breaks
 	silent = "-" // no response is sent

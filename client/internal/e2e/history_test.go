@@ -48,7 +48,7 @@ func asOld(f *memserver.Server) http.HandlerFunc {
 			answer.Body.WriteString(body)
 			answer.Header().Del("Content-Length")
 		}
-		if strings.Contains(answer.Body.String(), client.CodeBeyondEnd) { // which the first release does not know
+		if strings.Contains(answer.Body.String(), client.CodeBeyondEnd) { // the first release lacks this error code
 			answer.Body.Reset()
 			_, at := f.Machine.Applied()
 			fmt.Fprintf(answer, `{"events":[],"head":%d}`, at)
@@ -77,8 +77,8 @@ func changedAt(t *testing.T, err error, common uint64) {
 	}
 }
 
-// Positions that both logs have are valid in the new log. Later positions of the old log are refused,
-// however often they are used. Positions of the new log are valid.
+// A restore starts a new log that shares a prefix with the old one. Positions in that prefix and positions of the new log are
+// valid. Later positions of the old log are rejected, however often they are used.
 func TestHistory_Restored(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		t.Run(fmt.Sprintf("old server %v", old), func(t *testing.T) {
@@ -117,7 +117,7 @@ func TestHistory_Restored(t *testing.T) {
 	}
 }
 
-// A client that may read only its own streams also continues in the new log.
+// A client whose token may read only some streams also keeps working after the cluster is restored from a backup.
 func TestHistory_NarrowToken(t *testing.T) {
 	f := newNode(t)
 	f.Replace("GET /v1/streams/$log/", func(w http.ResponseWriter, _ *http.Request) { clienttest.Problem(w, 403, client.CodeForbidden, "") })
@@ -159,8 +159,8 @@ func TestHistory_CompetingRecoveries(t *testing.T) {
 	}
 }
 
-// A client that has seen a newer log does not use nodes that come back with the old one, and still
-// finds the right nodes.
+// After a client has seen the restored log, it avoids nodes that return with the log from before the restore, and still finds the
+// restored nodes.
 func TestHistory_NeverReturnsToOlderLog(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		t.Run(fmt.Sprintf("old server %v", old), func(t *testing.T) {
@@ -189,7 +189,7 @@ func TestHistory_NeverReturnsToOlderLog(t *testing.T) {
 				t.Fatal(at, log, err)
 			}
 			away.Store(false)
-			testhook.Of(c).MarkHealthy(returned.URL) // the client tries it first
+			testhook.Of(c).MarkHealthy(returned.URL) // makes the client try this node first
 			if at, log, err := whole(t, c); err != nil || log != otherLog || at != 16 {
 				t.Errorf("at %d of %s, %v", at, log, err)
 			}
@@ -211,8 +211,8 @@ func TestHistory_NeverReturnsToOlderLog(t *testing.T) {
 	}
 }
 
-// A restarted program that names the log of its position is not misled by a node with an older log,
-// even if it asks that node first.
+// A restarted application that passes the log ID with its saved position is not misled by a node with the log from before a
+// restore, even if it asks that node first.
 func TestHistory_Restarted(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		t.Run(fmt.Sprintf("old server %v", old), func(t *testing.T) {
@@ -226,7 +226,7 @@ func TestHistory_Restarted(t *testing.T) {
 			addMany(now, 5)
 			restarted := func() *client.Client {
 				c := newClient(t, nil, before.URL, now.URL)
-				testhook.Of(c).MarkHealthy(before.URL) // the client tries it first
+				testhook.Of(c).MarkHealthy(before.URL) // makes the client try this node first
 				return c
 			}
 			got, err := clienttest.Collect(t, restarted(), client.FollowOptions{Log: otherLog, After: 11}, 16)
@@ -240,7 +240,7 @@ func TestHistory_Restarted(t *testing.T) {
 	}
 }
 
-// A version that was read in the old log is not valid if the new log has another event with this
+// An expected stream version that was read before a restore is rejected if the restored log has a different event at that
 // version.
 func TestHistory_ExpectVersion(t *testing.T) {
 	f := newNode(t)
@@ -263,8 +263,8 @@ func TestHistory_ExpectVersion(t *testing.T) {
 	}
 }
 
-// A subscriber continues in the new log if that has everything it has processed. Its checkpoints then
-// name the new log.
+// A subscriber continues after a restore if the restored log has every event that it has processed. Its later checkpoints contain
+// the new log ID.
 func TestHistory_Subscribe(t *testing.T) {
 	f := newNode(t)
 	addMany(f, 9)
@@ -286,14 +286,14 @@ func TestHistory_Subscribe(t *testing.T) {
 			t.Errorf("got %v", behind.got)
 		}
 	}
-	// From the beginning, it gets all events of the new log.
+	// A subscriber without a checkpoint receives all events of the restored log.
 	again := &ledger{}
 	if err := again.subscribe(t, c, client.SubscribeOptions{}, 11); !errors.Is(err, context.Canceled) || !slices.Equal(again.got, clienttest.Positions(1, 11)) {
 		t.Errorf("got %v, %v", again.got, err)
 	}
 }
 
-// A decision continues in the new log if that has all events on which it is based.
+// Decide continues after a restore if the restored log has every event that Decide has read.
 func TestHistory_Decide(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		f := newNode(t)
@@ -318,7 +318,8 @@ func TestHistory_Decide(t *testing.T) {
 	}
 }
 
-// A response that a stream does not exist also has a position and a log.
+// Decide also handles a restore if the first stream that it reads does not exist, because that response also carries a position
+// and a log ID.
 func TestHistory_DecideWithoutAStream(t *testing.T) {
 	f := newNode(t)
 	f.Add(moved("a", "Deposited", 10))
@@ -341,8 +342,7 @@ func TestHistory_DecideWithoutAStream(t *testing.T) {
 	}
 }
 
-// AppendStream names the old log in the request for lines that were decided in it, and the new log for
-// later lines.
+// After a restore, AppendStream first connects with the log ID that the client knew, and then reconnects with the new one.
 func TestHistory_AppendStream(t *testing.T) {
 	f := newNode(t)
 	f.Restore(otherLog, 1)

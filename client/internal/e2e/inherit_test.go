@@ -31,7 +31,8 @@ func TestWork_InheritTags(t *testing.T) {
 	}
 }
 
-// An erasure by tag must reach a timer that a handler has set together with its result.
+// A scheduled append (timer) that a handler sets with its result inherits the delivered event's tags, so that an erasure by tag
+// also finds it.
 func TestWork_TimersInheritTags(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`)})
 	s.Add(event.Event{Stream: "order-1", Type: "OrderPlaced", Tags: []string{"customer:1"}, Data: []byte("{}")})

@@ -131,7 +131,7 @@ func TestPatterns_DecideFailsOnErased(t *testing.T) {
 	if got, ok := errors.AsType[*client.ErasedError](err); !ok || *got != (client.ErasedError{Stream: "account-7", Version: 2, Position: 3}) {
 		t.Errorf("the money was withdrawn again: %v", err)
 	}
-	var erased []bool // without the option, Fold decides
+	var erased []bool // without FailOnErased, Fold receives the erased event
 	_, err = client.Decide(t.Context(), c, client.Decider[int]{
 		Streams: []string{"account-7"},
 		Fold:    func(_ *int, e *event.Event) error { erased = append(erased, e.Erased); return nil },

@@ -26,8 +26,8 @@ import (
 	"cairn/internal/sample"
 )
 
-// checkAll sends n lines, and checks that each is acknowledged and stored once, in order. It returns the number of lines
-// that were resent after being stored.
+// checkAll sends n appends with AppendStream, and checks that each is acknowledged and stored once, in order. It returns how many
+// were resent after being stored.
 func checkAll(t *testing.T, c *client.Client, f *memserver.Server, n int, o client.PipelineOptions) (again int) {
 	t.Helper()
 	next := 0
@@ -75,7 +75,8 @@ func TestAppendStream(t *testing.T) {
 	}
 }
 
-// The first release rejects the ordered parameter, so the client sends each line only after the previous responses.
+// Nodes of the first release reject the parameter "ordered", so the client keeps the order by sending each append only after the
+// previous responses.
 func TestAppendStream_InOrderWithAnOldNode(t *testing.T) {
 	f := newNode(t)
 	f.Replace("POST /v1/append", func(w http.ResponseWriter, r *http.Request) {
@@ -104,7 +105,7 @@ func TestAppendStream_InOrderWithAnOldNode(t *testing.T) {
 	}
 }
 
-// oneLineAhead is the body of a request, which may have at most one line that is not in the log yet.
+// oneLineAhead wraps an NDJSON request body, and checks that at most one of the appends read from it is not yet stored.
 type oneLineAhead struct {
 	io.ReadCloser
 	t     *testing.T
@@ -124,7 +125,7 @@ func (b *oneLineAhead) Read(to []byte) (int, error) {
 // takenThree is a different event with the ID of input line 3. Storing it first makes the node reject that line.
 var takenThree = event.Event{Stream: "a", Type: "Other", ID: "3", IDChosen: true}
 
-// With OneByOne, nothing is attempted after the first refusal, even if the connection breaks.
+// With OneByOne, no further append is sent after the first rejection, even if the connection breaks.
 func TestAppendStream_OneByOneEndsAtARefusal(t *testing.T) {
 	f := newNode(t)
 	f.Add(takenThree)
@@ -140,8 +141,8 @@ func TestAppendStream_OneByOneEndsAtARefusal(t *testing.T) {
 	}
 }
 
-// A proxy that supports only HTTP/1.1 responds when a request has ended. So the client sends the lines
-// in short requests.
+// A proxy that supports only HTTP/1.1 responds only after the request has ended. The client therefore sends its appends in
+// several finite requests instead of one streaming request.
 func TestAppendStream_HTTP1Only(t *testing.T) {
 	t.Run("without TLS", func(t *testing.T) { testOldHTTP(t, nil) })
 	t.Run("with TLS", func(t *testing.T) { testOldHTTP(t, &tls.Config{NextProtos: []string{"http/1.1"}}) })
@@ -184,8 +185,8 @@ func testOldHTTP(t *testing.T, secure *tls.Config) {
 	}
 }
 
-// A proxy refuses requests above a size. The client sends smaller ones, and only a line that is larger
-// by itself is refused.
+// If a proxy rejects requests above a size limit, the client sends fewer appends per request. Only an append that exceeds the
+// limit by itself fails.
 func TestAppendStream_ProxyWithLimit(t *testing.T) {
 	const limit = 1 << 20
 	f := newNode(t)
@@ -224,8 +225,8 @@ func TestAppendStream_NoLines(t *testing.T) {
 	}
 }
 
-// Connections break before or after a line is in the log, leaders change, and nodes are overloaded.
-// Still each line is in the log once, and in order.
+// Connections break before or after an append is stored, leaders change, and nodes are overloaded. AppendStream still stores each
+// append once, in order.
 func TestAppendStream_Faults(t *testing.T) {
 	random := rand.New(rand.NewPCG(sample.Seed(t), 0))
 	faults := []string{"break", "break-after",
@@ -235,7 +236,7 @@ func TestAppendStream_Faults(t *testing.T) {
 	var mu sync.Mutex
 	seen, decided := map[string]int{}, map[string]bool{}
 	next, sent := 0, 0
-	failing := "" // a node that can't serve a line does not serve later ones either
+	failing := "" // after one append fails, a node also fails the later ones
 	f := newNode(t)
 	meddle(f, func(id string, decide func() string) string {
 		mu.Lock()
@@ -279,7 +280,7 @@ func TestAppendStream_RejectedLines(t *testing.T) {
 		for i := range 8 {
 			e := event.Event{Stream: "a", Type: "T", ID: fmt.Sprint(i)}
 			if i == 0 || i == 5 || i == 7 {
-				e.Type = "\xff" // it can't be encoded
+				e.Type = "\xff" // invalid UTF-8 cannot be encoded
 			}
 			if !yield(event.Append{Events: []event.Event{e}}) {
 				return
@@ -305,7 +306,8 @@ func TestAppendStream_RejectedLines(t *testing.T) {
 	}
 }
 
-// A line that cannot be encoded is queued while the client waits for a response. That response must not be attributed to this line.
+// An append that cannot be encoded is queued while the client waits for a response. That response must not be attributed to it,
+// because it was never sent.
 func TestAppendStream_UnsendableMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		answered := make(chan struct{})

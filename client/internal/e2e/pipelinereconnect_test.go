@@ -17,8 +17,8 @@ import (
 	"cairn/httpapi/memserver"
 )
 
-// The connection breaks after three lines are sent. Their outcomes vary, but none was rejected, so AppendStream must not
-// report a rejection.
+// The connection breaks after three appends (NDJSON lines) are sent. Their outcomes vary, but none was rejected, so AppendStream
+// must not report a rejection.
 func TestAppendStream_NotRejected(t *testing.T) {
 	line := func(stream string, id int) event.Event {
 		return event.Event{Stream: stream, Type: "T", ID: fmt.Sprint(id), IDChosen: true}
@@ -103,7 +103,7 @@ func TestAppendStream_NotRejectedWithoutResponse(t *testing.T) {
 		streaming := *testhook.Of(c).Streaming
 		*testhook.Of(c).Streaming = clienttest.RoundTripper(func(r *http.Request) (*http.Response, error) {
 			*testhook.Of(c).Streaming = streaming
-			testhook.ReleaseLines(r.Body) // send the lines before the response starts, as a short request does
+			testhook.ReleaseLines(r.Body) // send the appends without waiting for the response headers
 			defer r.Body.Close()
 			for sent := bufio.NewReader(r.Body); ; {
 				if line, err := sent.ReadString('\n'); err == nil && !strings.Contains(line, `"id":"1"`) {

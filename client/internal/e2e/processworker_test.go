@@ -90,7 +90,7 @@ func readProcess(t *testing.T, c *client.Client, order int) (all []event.Event) 
 	return all
 }
 
-// awaitProcess waits until the workflow's event types equal to.
+// awaitProcess waits until the types of the workflow's events match the argument to.
 func awaitProcess(t *testing.T, c *client.Client, order int, to string) {
 	t.Helper()
 	got := ""
@@ -99,7 +99,7 @@ func awaitProcess(t *testing.T, c *client.Client, order int, to string) {
 	})
 }
 
-// However often workers crash, each order gets each effect once.
+// However often workers crash, each side effect of an order's workflow happens once.
 func TestWork(t *testing.T) {
 	s, c := newProcessNode(t)
 	ctx := t.Context()
@@ -159,7 +159,7 @@ func TestWork(t *testing.T) {
 	}
 }
 
-// A worker adds missing types to the group and changes no other setting.
+// A workflow worker adds the event types that it needs to its consumer group, and changes no other setting.
 func TestWork_Group(t *testing.T) {
 	_, c := newProcessNode(t)
 	ctx := t.Context()
@@ -174,7 +174,8 @@ func TestWork_Group(t *testing.T) {
 	if g, err := c.Group(ctx, "fulfil"); err != nil || g.Lease != "7s" || !strings.Contains(string(g.Match), "It's old") {
 		t.Errorf("%+v, %v", g, err)
 	}
-	// A group that filters by more than event types would miss wake-ups.
+	// The worker rejects a consumer group that filters by more than event types, because it would miss the events that resume
+	// workflows.
 	g, err := c.DefineGroup(ctx, "all", client.GroupDefinition{Key: "tag:order", Lease: "7s", Match: []byte(`{"category":"order"}`)})
 	if err != nil {
 		t.Fatal(err)
@@ -245,7 +246,7 @@ func TestWork_TwoVersionsAtOnce(t *testing.T) {
 	}
 }
 
-// During a deploy, an old worker releases the events that only the new version subscribes to.
+// During a deploy, an old worker returns events that only the new version subscribes to, so that they are redelivered.
 func TestWork_Deploy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := memserver.Open(t, nil)
@@ -269,7 +270,7 @@ func TestWork_Deploy(t *testing.T) {
 	})
 }
 
-// Waits time out by the cluster's clock, even if the worker's clock is behind.
+// A workflow's waits time out by the cluster's clock, even if the worker's clock is behind.
 func TestWork_SlowClock(t *testing.T) {
 	s, c := newProcessNode(t)
 	ahead := func() time.Time { return time.Now().Add(20 * time.Minute) }
@@ -350,7 +351,7 @@ func TestWork_StepRemovesStartEvent(t *testing.T) {
 	}
 }
 
-// A report reveals nothing about an event that the group has not delivered.
+// A worker cannot learn about an event that its consumer group has not delivered by sending a workflow report for it.
 func TestReport_UndeliveredEvent(t *testing.T) {
 	_, c := newProcessNode(t)
 	appendOrderEvent(t, c, 1, "OrderPlaced")

@@ -16,7 +16,7 @@ import (
 	"cairn/httpapi/memserver"
 )
 
-// sums adds up the member n of the events of each stream.
+// sums is a projection that adds up the field n of each stream's events.
 const sums = `{"init":{"n":0},"when":{"*":"{'n': state.n + event.data.n}"}}`
 
 // define defines projection p, waits until it is live, and returns its generation.
@@ -112,7 +112,7 @@ func TestProjection_Status(t *testing.T) {
 	})
 }
 
-// WaitLive finds the new generation, whether or not an older one is live.
+// WaitLive waits for the new build (generation) of a projection, whether or not an older build is serving reads.
 func TestProjection_WaitLive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, beside := range []bool{true, false} {
@@ -265,7 +265,7 @@ func TestRows_Index(t *testing.T) {
 		if err != nil || row.Key != fmt.Sprint("s-", want) {
 			t.Fatalf("got %+v, %v; want row %d", row, err, want)
 		}
-		if want--; want == 500 { // the iteration continues in a new generation
+		if want--; want == 500 { // the iteration must continue after the projection is rebuilt
 			define(t, c, `{"indexes":{"m":["m"],"n":["n"]}}`)
 		}
 	}
@@ -301,7 +301,7 @@ func TestRowHistory(t *testing.T) {
 	}
 }
 
-// Rows and RowHistory don't mix two generations.
+// Rows and RowHistory never mix pages from before and after a change of the projection's definition.
 func TestRows_NewDefinition(t *testing.T) {
 	f := fill(t, 600)
 	addNumbers(f, "a/b", slices.Repeat([]string{`{"n":1}`}, 600)...)
@@ -327,7 +327,7 @@ func TestRows_NewDefinition(t *testing.T) {
 	}
 }
 
-// Unlike a missing leader, a projection that is still building is not retried.
+// The client does not retry a read of a projection that is still being built, although it retries while there is no leader.
 func TestRow_Building(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := memserver.Open(t, nil)
@@ -344,8 +344,8 @@ func TestRow_Building(t *testing.T) {
 	})
 }
 
-// An append that a guard refuses was not written, unless an earlier attempt may still arrive: the
-// guard may accept that one.
+// If a projection's invariant (guard) rejects an append, nothing was written. The exception is an earlier attempt with an unknown
+// outcome, which the guard may still accept.
 func TestAppend_Guarded(t *testing.T) {
 	f := newNode(t)
 	c := newClient(t, nil, f.URL)

@@ -37,7 +37,7 @@ func TestReactionID_DeduplicatesReactions(t *testing.T) {
 					Fold:    func(n *int, _ *event.Event) error { *n++; return nil },
 					Decide: func(n *int) ([]event.Event, error) {
 						if *n > 1 {
-							return nil, nil // it was cancelled
+							return nil, nil // the order was cancelled
 						}
 						return []event.Event{{Stream: "mail-" + placed.Stream, Type: "ConfirmationRequested", ID: client.ReactionID(placed, "confirm", 0)}}, nil
 					},

@@ -17,7 +17,7 @@ import (
 	"cairn/httpapi/memserver"
 )
 
-// fill returns a node with n events, which follow log-created. Each has a stream of its own.
+// fill returns a node with n events after the log's creation event, each in its own stream.
 func fill(t testing.TB, n int) *memserver.Server {
 	f := newNode(t)
 	for i := range n {
@@ -92,7 +92,7 @@ func TestRead_Iterate(t *testing.T) {
 		}
 	}
 	for range c.AllOfStream(clienttest.Context(t), "s-00001", client.ReadOptions{}) {
-		break // must not panic
+		break // leaving the iterator early must not panic
 	}
 }
 

@@ -9,7 +9,8 @@ import (
 	"cairn/event"
 )
 
-// A row subscriber starts with all rows, continues with changes, and compares all rows after a restore.
+// A subscriber to a projection's rows first receives all rows, and then only changes. After a restore, it must compare all rows
+// again.
 func TestRowChanges(t *testing.T) {
 	f := newNode(t)
 	c := newClient(t, nil, f.URL)

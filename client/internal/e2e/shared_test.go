@@ -138,7 +138,7 @@ func TestShared_Breaks(t *testing.T) {
 	}
 }
 
-// Errors are the same as for a separate request.
+// An append that is rejected on the shared connection returns the same error as one sent in a separate request.
 func TestShared_Rejected(t *testing.T) {
 	f := newNode(t)
 	for range 9 {
@@ -163,7 +163,8 @@ func TestShared_Rejected(t *testing.T) {
 	}
 }
 
-// Old nodes receive no line with a field that they would reject. A buffering proxy receives no lines at all.
+// The client does not multiplex appends on a shared connection if an old node would reject one of their fields, or if a proxy
+// buffers the request.
 func TestShared_Unsupported(t *testing.T) {
 	for _, old := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -190,7 +191,7 @@ func TestShared_Unsupported(t *testing.T) {
 	}
 }
 
-// The client does not use a silent connection again, and closes an idle one.
+// The client abandons a shared connection that stops responding, and closes one that is idle.
 func TestShared_StallsAndEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := memserver.Open(t, nil)
@@ -199,7 +200,7 @@ func TestShared_StallsAndEnds(t *testing.T) {
 		if _, err := c.Append(t.Context(), "a", idOf("before")); err != nil || alone(f) != 0 {
 			t.Fatal(err)
 		}
-		link.Freeze() // new connections work
+		link.Freeze() // stalls only the existing connections
 		begun := time.Now()
 		for i := range 20 {
 			if _, err := c.Append(t.Context(), "a", idOf(fmt.Sprint(i))); err != nil {
@@ -222,7 +223,7 @@ func TestShared_StallsAndEnds(t *testing.T) {
 	})
 }
 
-// Newlines in event data cannot start another append.
+// Appends on a shared connection are separated by newlines, so a newline in event data must not start another append.
 func TestShared_DataOfSeveralLines(t *testing.T) {
 	f := newNode(t)
 	c := newClient(t, nil, f.URL)
@@ -242,7 +243,8 @@ func TestShared_DataOfSeveralLines(t *testing.T) {
 	}
 }
 
-// An append uses a separate request if the server would handle it differently as a line.
+// Appends normally share one streaming request. The client falls back to a separate request if the idempotency key is empty,
+// padded or too long, or if the node rejects the append as invalid, so that the result does not depend on the transport.
 func TestShared_UnsuitableAppends(t *testing.T) {
 	f := newNode(t)
 	meddle(f, func(id string, decide func() string) string {
@@ -324,8 +326,9 @@ func TestShared_ContextDone(t *testing.T) {
 	}
 }
 
-// An append without a response is retried as a separate request. The client then replaces the connection, because a load
-// balancer may have a healthier node. Only the append that triggers the new connection is also sent separately.
+// An append that gets no response on the shared connection is retried as a separate request. The client then replaces the
+// connection, because a load balancer may have a healthier node. Only the append that triggers the new connection is also sent
+// separately.
 func TestShared_OneUnanswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := memserver.Open(t, nil)
@@ -399,7 +402,7 @@ func TestShared_ShortDeadlines(t *testing.T) {
 		if _, err := c.Append(t.Context(), "a", idOf("before")); err != nil {
 			t.Fatal(err)
 		}
-		link.Freeze() // new connections work
+		link.Freeze() // stalls only the existing connections
 		begun := time.Now()
 		for err := error(io.EOF); err != nil; {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)

@@ -74,7 +74,7 @@ func TestExactlyOnce(t *testing.T) {
 	}
 }
 
-// until is a Subscriber that ends with an error when it has stored a position.
+// until is a Subscriber that stops with an error once its checkpoint reaches a given position.
 type until struct {
 	client.Subscriber
 	position uint64

@@ -84,7 +84,7 @@ func TestSubscribe_ExactlyOnceInEffect(t *testing.T) {
 		} else if !errors.Is(err, context.Canceled) {
 			t.Fatal(err)
 		}
-		if len(l.got) == 30 && target == 30 { // once, because it may crash before the next event
+		if len(l.got) == 30 && target == 30 { // add events only once, even if the subscriber crashes here again
 			addMany(f, 10)
 			target = 40
 		}
@@ -97,7 +97,7 @@ func TestSubscribe_ExactlyOnceInEffect(t *testing.T) {
 	}
 }
 
-// Without transactions, the batch of the crash is delivered again, and no event is missing.
+// Without transactions, the batch that was being processed at the crash is redelivered, and no event is missing.
 func TestSubscribe_AtLeastOnce(t *testing.T) {
 	f := newNode(t)
 	addMany(f, 10)
@@ -179,8 +179,8 @@ func TestFollow_Query(t *testing.T) {
 	}
 }
 
-// After the log was replaced, its positions are never taken for positions of the new log, and the
-// error says what has happened.
+// If the cluster's log is replaced, a subscriber does not apply its old checkpoint to the new log. It fails with an error that
+// explains why.
 func TestSubscribe_LogChanged(t *testing.T) {
 	f := newNode(t)
 	addMany(f, 3)

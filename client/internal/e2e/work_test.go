@@ -54,7 +54,7 @@ type shift struct {
 	done chan error
 }
 
-// startWork starts a worker with its own client. It ends with the test.
+// startWork starts a worker with its own client. The worker stops when the test ends.
 func startWork(t *testing.T, c *client.Client, handle func(context.Context, *client.Delivery) error, o client.WorkOptions) *shift {
 	ctx, cancel := context.WithCancel(clienttest.Context(t))
 	w := &shift{stop: cancel, done: make(chan error, 1)}
@@ -77,7 +77,7 @@ func (w *shift) end(t *testing.T) {
 	}
 }
 
-// waitGroup waits until a group is in a state.
+// waitGroup waits until a consumer group's status satisfies a condition.
 func waitGroup(t *testing.T, c *client.Client, what string, is func(*client.Group) bool) {
 	t.Helper()
 	ctx := clienttest.Context(t)
@@ -161,7 +161,8 @@ func answer(ctx context.Context, c *client.Client, d *client.Delivery) error {
 	return err
 }
 
-// A handler's return value determines what happens to its event and to later events of the key.
+// A handler's return value determines whether its event is acknowledged, retried or parked (dead-lettered), and whether later
+// events with the same ordering key wait.
 func TestWork_HandlerResults(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`), Attempts: 2})
 	c := newClient(t, nil, s.URL)
@@ -227,7 +228,7 @@ func TestWork_Stops(t *testing.T) {
 	begun, finish := make(chan string), make(chan bool)
 	quick := make(chan bool, 5)
 	for range cap(quick) {
-		quick <- true // so that the worker asks for several events at once
+		quick <- true // a fast handler makes the worker lease several events per request
 	}
 	w := startWork(t, c, func(ctx context.Context, d *client.Delivery) error {
 		select {
@@ -343,7 +344,7 @@ func TestWork_StopsDuringLease(t *testing.T) {
 	waitGroup(t, c, "all is done", isIdle)
 }
 
-// A handler that takes longer than the lease keeps its event.
+// The worker extends the lease while a slow handler runs, so the event is not redelivered.
 func TestWork_Extends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := withGroup(t, memserver.Open(t, nil), client.GroupDefinition{Match: []byte(`{"category":"order"}`), Lease: "4s"})
@@ -353,7 +354,7 @@ func TestWork_Extends(t *testing.T) {
 		for range 2 {
 			startWork(t, c, func(ctx context.Context, d *client.Delivery) error {
 				attempts <- d.Attempt
-				for before := len(s.Requests("/settle")); len(s.Requests("/settle")) < before+4; { // each after a third of the lease
+				for before := len(s.Requests("/settle")); len(s.Requests("/settle")) < before+4; { // the worker extends the lease after each third of its duration
 					time.Sleep(5 * time.Millisecond)
 					if err := context.Cause(ctx); err != nil {
 						return err
@@ -412,7 +413,7 @@ func TestWork_LeaseLost(t *testing.T) {
 	})
 }
 
-// After a restore, deliveries are held. Once they resume, the worker continues, and again receives the events that it
+// After a restore, the cluster pauses deliveries. Once they resume, the worker continues, and again receives the events that it
 // acknowledged after the backup.
 func TestWork_Restored(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`)})
@@ -473,7 +474,7 @@ func TestWork_Reconnects(t *testing.T) {
 	}
 }
 
-// Work ends if the cluster refuses it.
+// Work returns an error if the cluster rejects its requests.
 func TestWork_Rejected(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{})
 	c := newClient(t, nil, s.URL)
@@ -510,7 +511,8 @@ func TestSettles_Restored(t *testing.T) {
 	}
 }
 
-// A seek is not retried, because events delivered since the first attempt would be processed twice.
+// The client does not retry moving a consumer group's position (a seek), because events delivered since the first attempt would
+// be processed twice.
 func TestSeek_LostResponse(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`)})
 	var asked atomic.Int32
@@ -594,7 +596,7 @@ func TestWork_ReleasesUnstartedEvents(t *testing.T) {
 	waitGroup(t, c, "both wait", func(g *client.Group) bool { return g.Waiting == 2 && g.UnderWay == 0 })
 }
 
-// Events with a client-supplied ID may already be stored without a causation ID.
+// A worker's result may repeat an event with a client-supplied ID that is already stored without a causation ID.
 func TestSettles_KnownIDs(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`)})
 	addOrders(s, 2, 1)
@@ -618,7 +620,7 @@ func TestSettles_KnownIDs(t *testing.T) {
 	}
 }
 
-// A rejected result does not affect the other results in its request.
+// The client batches the results of several handlers into one request. If one is rejected, the others are unaffected.
 func TestWork_ResultsAreIndependent(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`), Attempts: 1})
 	s.Replace("POST /v1/groups/mailer/settle", func(w http.ResponseWriter, r *http.Request) {

@@ -22,7 +22,7 @@ import (
 	"cairn/event"
 )
 
-// TestCases runs the cases with the Go client.
+// TestCases runs the conformance cases that all client libraries share against the Go client.
 func TestCases(t *testing.T) {
 	files, err := filepath.Glob("../*.json")
 	if err != nil || len(files) == 0 {

@@ -13,7 +13,7 @@ import (
 	"cairn/event"
 )
 
-// processes defines the workflow of a case.
+// processes describes the workflow that a conformance case runs.
 type processes struct {
 	Name, Key, Begins string
 	Hears             []string
@@ -56,7 +56,7 @@ type done struct {
 	Attempt int    `json:"attempt"`
 }
 
-// function runs the processes of a case.
+// function is the workflow function that interprets a conformance case.
 type function struct {
 	*processes
 	mu    sync.Mutex
@@ -64,7 +64,7 @@ type function struct {
 	came  map[string]bool // points that the workflow has already reached
 }
 
-// processes runs a worker until the concurrent steps in meanwhile finish.
+// processes runs a workflow worker until the steps in the case's "meanwhile" list have finished.
 func (p *program) processes(ctx context.Context, a *processes, meanwhile []step) (any, error) {
 	working, stop := context.WithCancelCause(ctx)
 	var beside sync.WaitGroup

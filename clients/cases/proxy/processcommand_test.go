@@ -8,7 +8,7 @@ import (
 	"cairn/client/api"
 )
 
-// processCommand has the arguments of tell_process.
+// processCommand holds the arguments of the call tell_process in a conformance case.
 type processCommand struct {
 	Name, Tag, To, Reason string
 	Result                json.RawMessage

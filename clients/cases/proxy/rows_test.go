@@ -9,13 +9,13 @@ import (
 	"cairn/client"
 )
 
-// projection has the arguments of define_projection.
+// projection holds the arguments of the call define_projection in a conformance case.
 type projection struct {
 	Name       string
 	Definition json.RawMessage
 }
 
-// rowArguments has the arguments of rows and follow_rows.
+// rowArguments holds the arguments of the calls rows and follow_rows in a conformance case.
 type rowArguments struct {
 	Projection, Prefix, After, Where, Checkpoint string
 	Limit, Take                                  int

@@ -54,7 +54,7 @@ class Aggregates(unittest.TestCase):
     def check_lagging(self, stream: str, expected: State, change: Callable[[str], object], if_stale: Callable[[], list[Event]] | None = None) -> int:
         """Decide with a local read that misses a change, and return the number of requests."""
         with Cairn(self.url, token="") as cairn:
-            cairn.decide(stream, begin=State, fold=fold, decide=lambda _: [])  # learns that the node returns a basis
+            cairn.decide(stream, begin=State, fold=fold, decide=lambda _: [])  # the client learns that the node can detect stale reads
             position = cairn.append(stream, [Event("T", 1), Event("T", 2)])["last_position"]
             do = cairn._client._caller.do
             stale = run(do(Request(f"/v1/streams/{stream}/events?consistency=local")))

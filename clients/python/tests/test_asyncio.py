@@ -15,7 +15,7 @@ from cairn_events._shared import Batches
 
 from tests.proxy import Proxy
 
-# Seconds after which a test gives up. What hangs in these tests hangs for much longer.
+# Timeout in seconds. A real hang in these tests lasts much longer.
 PATIENCE = 60
 
 
@@ -94,7 +94,7 @@ class Cancelling(WithNode):
             await client.append("a-1", Event("A"))
         for (name, call), steps in itertools.product(calls.items(), range(16)):
             with self.subTest(name, steps=steps):
-                async with AsyncCairn(**options) as client:  # it has to connect
+                async with AsyncCairn(**options) as client:  # a new client, so that it must open a connection
                     task = asyncio.ensure_future(call(client))
                     for _ in range(steps):
                         await asyncio.sleep(0)
@@ -238,7 +238,7 @@ class BehindProxy(WithNode):
                 self.assertTrue(str(raised.exception).endswith("no route" + end), raised.exception)
 
 
-logging.getLogger("asyncio").setLevel(logging.ERROR)  # in tests it warns of each slow step
+logging.getLogger("asyncio").setLevel(logging.ERROR)  # in debug mode, asyncio warns about each slow callback
 
 if __name__ == "__main__":
     unittest.main()

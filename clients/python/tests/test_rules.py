@@ -105,7 +105,7 @@ class Rules(unittest.TestCase):
 
     def test_random_appends(self) -> None:
         chance = random.Random(os.environ.get("TEST_SEED", "1"))
-        names = sorted(VALUES.keys() - {"stream"})  # the kit would not know the IDs that earlier rounds left in a shared stream
+        names = sorted(VALUES.keys() - {"stream"})  # the in-memory test kit would not know IDs from earlier rounds in a shared stream
         for _ in range(150):
             self.compare(*({name: chance.choice(VALUES[name]) for name in chance.sample(names, chance.randrange(3))} for _ in range(chance.randint(1, 3))))
         self.assertEqual(2, len(self.accepted))

@@ -1,4 +1,4 @@
-// Local reads, the aggregate cache, row decisions and shared reads, against real nodes.
+// Tests local reads, the aggregate cache, decisions based on projection rows, and multiplexed reads against real nodes.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { Agent, createServer, request } from "node:http";
@@ -29,7 +29,10 @@ async function upcast(cairn: Cairn, version: number) {
   await cairn.registerSchema("T", version, { schema: {}, upcast: "data + 100", examples: [{ old: 1, new: 101 }] });
 }
 
-/** Returns a client behind a proxy that can replay a stale local read, or remove the basis as older nodes do. */
+/**
+ * Returns a client behind a proxy that can replay a stale read, or omit `basis` (the read position) like an old
+ * node.
+ */
 async function proxied(t: TestContext, direct: Cairn) {
   const node = (await direct.cluster()).members[0]?.http ?? "";
   const proxy = { reads: [] as string[], old: false, stale: undefined as Response | undefined };
@@ -74,7 +77,8 @@ test("a decision reflects changes that its first read missed", async (t) => {
   for (const [i, [expected, change, ifStale]] of cases.entries()) {
     const { cairn, proxy, node } = await proxied(t, direct);
     const { last_position } = await cairn.append(`s-${i}`, numbered(1, 2));
-    // A first basis enables local reads. The node may have appended a system event since last_position.
+    // The first read shows the client that the node can detect stale reads, which enables local reads. The node may
+    // have appended a system event since last_position.
     const { position } = await cairn.load(transcripts().cached, { streams: ["other"] });
     assert.ok(position >= last_position);
     proxy.reads.length = 0;

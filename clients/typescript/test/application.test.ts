@@ -1,4 +1,4 @@
-// Released definitions, a worker and erasures together, against a real node.
+// Tests deployed definitions, a worker and erasures together, against a real node.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";

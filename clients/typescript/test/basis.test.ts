@@ -1,4 +1,4 @@
-// Decisions during removals. These tests also pass with a CAIRN_BIN of release 0.6, which exercises the fallback.
+// Tests `decide` while events are erased or deleted. Setting CAIRN_BIN to release 0.6 tests the fallback for old nodes.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { type AnyEvent, aggregate, Cairn, ConditionFailed, type Recorded } from "cairn-events";

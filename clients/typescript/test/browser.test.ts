@@ -40,7 +40,7 @@ function countStreams(): () => number {
   return () => open;
 }
 
-/** Runs in the page. */
+/** Waits until a condition holds. Runs in the browser page. */
 async function until(holds: () => boolean): Promise<void> {
   while (!holds()) await new Promise((resolve) => setTimeout(resolve, 5));
 }
@@ -201,6 +201,6 @@ async function browse(run: typeof inPage): Promise<string> {
     server.close();
     server.closeAllConnections();
     faulty.stop();
-    await rm(folder, { recursive: true, force: true, maxRetries: 20 }); // its processes may still write
+    await rm(folder, { recursive: true, force: true, maxRetries: 20 }); // the browser's child processes may still be writing
   }
 }

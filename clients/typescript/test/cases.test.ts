@@ -54,7 +54,9 @@ function optionsOf(given: Arguments, ...except: string[]): Arguments {
   return Object.fromEntries(entries.map(([name, value]) => [name.replace(/_(.)/g, (_, c) => c.toUpperCase()), value]));
 }
 
-/** Returns the fold of the cases. It modifies the state in place, and `Reset` replaces it with `begin()`. */
+/**
+ * Returns the event reducer of the shared cases. It modifies the state in place; `Reset` replaces it with `begin()`.
+ */
 function summing(begin: () => { n: number }) {
   return (state: { n: number }, event: Recorded) => {
     if (event.type === "Reset") return begin();
@@ -63,7 +65,7 @@ function summing(begin: () => { n: number }) {
   };
 }
 
-/** Runs the steps of a case. */
+/** Runs the steps of one conformance case that all client libraries share. */
 class Program {
   readonly #cairn: Cairn;
   readonly #nodes: FaultyNodes;
@@ -270,7 +272,7 @@ class Program {
   }
 }
 
-/** Returns the process function of a case, and an array that records the steps that it runs. */
+/** Returns the workflow function of a conformance case, and an array that records the steps that it runs. */
 function functionOf({ crash, run }: Arguments): [(p: Process) => Promise<void>, object[]] {
   const steps: object[] = [];
   const came = new Set<string>();

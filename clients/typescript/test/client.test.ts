@@ -129,7 +129,7 @@ test("a handler is not aborted during the grace period", { timeout: 120_000 }, a
 test("after a restore, a delivery can be acknowledged only if the log still contains it", {
   timeout: 120_000,
 }, async () => {
-  // The event has position 3, and its delivery 4.
+  // The event is at position 3 and its lease at 4. The result is accepted only if the restore keeps the lease.
   for (const [restored, want] of [
     [3, "log-changed"],
     [4, "appended"],
@@ -206,7 +206,7 @@ test("a handler may return one event, or yield events", { timeout: 120_000 }, as
   const stop = new AbortController();
   const handlers: Record<string, () => unknown> = {
     A: () => ({ type: "One", data: 1 }),
-    B: () => ({ type: "charge", amount: 5 }), // some other call's result
+    B: () => ({ type: "charge", amount: 5 }), // not an event, although it has a type
     C: async function* () {
       yield { type: "Two" };
       yield { type: "Three" };
@@ -272,7 +272,7 @@ test("a worker survives cyclic errors and rejected promises in a result", { time
     const error = new Error("no mail");
     error.cause = error;
     if (type === "A") throw error;
-    // The second fails first.
+    // The second promise rejects while the first is still pending.
     return [new Promise((resolve) => setTimeout(resolve, 50)), Promise.reject(new Error("no card"))] as never;
   };
   await cairn.work("mailer", handle, { signal: stop.signal }).catch(() => undefined);

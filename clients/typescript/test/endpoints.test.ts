@@ -1,4 +1,4 @@
-// The management methods, against a real node.
+// Tests the client's management methods against a real node.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { BadDefinition, Cairn, ConditionFailed, NotFound, Park } from "cairn-events";

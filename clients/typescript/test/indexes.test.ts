@@ -1,4 +1,4 @@
-// List pages from an index, against a real node.
+// Tests paging through projection rows by a secondary index, against a real node.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startCairn } from "cairn-events/testing";

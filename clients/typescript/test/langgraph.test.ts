@@ -53,7 +53,7 @@ function echo(saver: CairnSaver, answer: (words: string[]) => string | Promise<s
     .compile({ checkpointer: saver });
 }
 
-/** Returns a barrier for this number of runs. */
+/** Returns a barrier that resolves once this many concurrent runs have reached it. */
 function meeting(runs: number): () => Promise<void> {
   let [missing, open] = [runs, () => {}];
   const all = new Promise<void>((resolve) => {

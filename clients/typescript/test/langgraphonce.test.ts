@@ -1,4 +1,4 @@
-// LangGraph runs inside process steps, with worker crashes.
+// Tests LangGraph graphs that run inside workflow steps while workers crash.
 import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
 import { AIMessage, type BaseMessage } from "@langchain/core/messages";
@@ -167,7 +167,7 @@ test("the documented process asks and pays once, although each step runs twice",
     begun: { id: "t", data: { text: "It is broken." } },
     wait: async () => ({ data: { answer: "yes" } }),
     do: async (type: string, step: (step: object) => Promise<unknown>) => {
-      await step({ key: type }); // this result is lost
+      await step({ key: type }); // simulates a crash before the step's result is stored
       return step({ key: type });
     },
   };

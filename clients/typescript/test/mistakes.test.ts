@@ -1,4 +1,4 @@
-// Mistakes of applications that must not lose data or go unnoticed.
+// Tests that common application mistakes neither lose data nor go unnoticed.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
@@ -126,7 +126,7 @@ test("a subscription saves its start before the first event, in case the applica
     const saved: string[] = [];
     const events = cairn.follow({ after, checkpoint: { load: () => undefined, save: (at) => void saved.push(at) } });
     const first = events.next();
-    await setImmediate(); // too short for a response
+    await setImmediate(); // yields, but not long enough for a response to arrive
     const beforeResponse = [...saved];
     await first;
     const beforeEvent = [...saved];

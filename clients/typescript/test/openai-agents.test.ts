@@ -308,7 +308,7 @@ test("a retried step duplicates no messages", { timeout: 60_000 }, async () => {
     [[assistantMessage("Which day?")]],
     [call],
   ].entries()) {
-    await run(`key ${i}`, ...first).catch((error) => assert.equal(first.length, 1, error)); // the last script fails midway
+    await run(`key ${i}`, ...first).catch((error) => assert.equal(first.length, 1, error)); // the last scripted model fails midway
     const again = await run(`key ${i}`, [assistantMessage(`answer ${i}`)]);
     assert.equal(again.finalOutput, `answer ${i}`);
     const items = await new CairnSession("7", cairn).getItems();
@@ -351,7 +351,7 @@ test("a call that is approved twice has one result", { timeout: 120_000 }, async
     assert.deepEqual(refusals, [true]);
     assert.deepEqual(await kinds(id), booked);
   }
-  // The model may use the id of a call again.
+  // The language model may reuse a tool call ID.
   await careful(new CairnSession("in turn", cairn), `${(await careful(new CairnSession("in turn", cairn))).state}`);
   assert.deepEqual(await kinds("in turn"), [...booked, ...booked]);
 });

@@ -18,7 +18,7 @@ type Heard = { type: "PaymentReceived"; data: { amount: number } } | { type: "Or
 const order = { key: "order", begins: "OrderPlaced", hears: ["PaymentReceived", "OrderCancelled"] } as const;
 const about = (type: string, data: unknown = null) => ({ type, data, tags: ["order:7"] });
 
-/** Returns the process of examples/shop. `ask` sends an idempotent request to a bank. */
+/** Returns the workflow of examples/shop. `ask` sends an idempotent request to a bank. */
 function shop(ask: (what: string, step: Step) => Promise<string>) {
   return async (p: Process<Placed, Heard>) => {
     const { total } = p.begun.data;

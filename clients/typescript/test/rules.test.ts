@@ -1,4 +1,4 @@
-// The test kit must accept exactly the decisions that a real node accepts.
+// The in-memory test kit must accept exactly the events that a real node accepts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";

@@ -1,4 +1,4 @@
-// Neither the form of `begin` nor the cache may change a decision.
+// A decision must not depend on how its initial state (`begin`) is given, or on whether the state is cached.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { runInNewContext } from "node:vm";

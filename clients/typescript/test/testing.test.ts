@@ -49,7 +49,7 @@ test("startCairn ignores CAIRN_NODE, stops its node, and explains a missing bina
   assert.equal((await cairn.append("a-1", { type: "A" })).version, 1);
   await cairn.stop();
   await assert.rejects(new Cairn({ nodes: cairn.url, retryFor: 0 }).position(), Unavailable);
-  process.env["CAIRN_BIN"] = environment["CAIRN_BIN"]?.replace(/\/cairn$/, ""); // the directory works too
+  process.env["CAIRN_BIN"] = environment["CAIRN_BIN"]?.replace(/\/cairn$/, ""); // CAIRN_BIN may also be a directory
   await (await startCairn()).stop();
   process.env["CAIRN_BIN"] = "./missing";
   await assert.rejects(startCairn(), /CAIRN_BIN/);

@@ -15,7 +15,7 @@ type Chosen = { streams: string[] } | { query: { tags: string[] }[] };
 const counting = { begin: 0, fold: (n: number) => n + 1 };
 const event = (type: string) => ({ stream: "a", type, tags: ["x"] });
 
-/** Runs a decision that conflicts once, and then calls `meanwhile` during its turn. */
+/** Runs a decision that conflicts once. Its retry calls `meanwhile`, while competing decisions must queue. */
 async function inTurn(chosen: Chosen, meanwhile: (cairn: Cairn) => Promise<void>): Promise<Cairn> {
   const cairn = new Cairn(await faulty.begin("{}"));
   const decide = async (n: number) => {
@@ -43,7 +43,7 @@ const types = async (cairn: Cairn) => (await cairn.read("a").toArray()).map(({ t
 
 for (const chosen of [{ streams: ["b", "a"] }, { query: [{ tags: ["x"] }] }]) {
   test(`decisions take turns in order, on ${Object.keys(chosen)}`, { timeout: 120_000 }, async (t) => {
-    const timer = setTimeout; // raises the turn limit for slow machines
+    const timer = setTimeout; // the mock below extends the queue's one-second timeout for slow machines
     t.mock.method(globalThis, "setTimeout", (run: () => void, ms: number) => timer(run, ms === 1_000 ? 60_000 : ms));
     const calls: Promise<number>[] = [];
     const cairn = await inTurn(chosen, async (cairn) => {
@@ -52,7 +52,7 @@ for (const chosen of [{ streams: ["b", "a"] }, { query: [{ tags: ["x"] }] }]) {
       for (const type of "ABC") calls.push((await start(cairn, chosen, type)).calls);
       stop.abort(new Error("enough"));
       await assert.rejects(stopped.calls, /enough/);
-      await cairn.decide({ ...chosen, ...counting, decide: () => [] }); // an empty decision is not queued
+      await cairn.decide({ ...chosen, ...counting, decide: () => [] }); // a decision without events is not queued
     });
     assert.deepEqual(await Promise.all(calls), [2, 2, 2]);
     assert.deepEqual(await types(cairn), ["Other", "First", "A", "B", "C"]);
@@ -80,7 +80,7 @@ test("an empty queue is removed", async () => {
 });
 
 test("decisions that need several turns do not deadlock", async (t) => {
-  t.mock.timers.enable({ apis: ["setTimeout"] }); // disables the turn limit
+  t.mock.timers.enable({ apis: ["setTimeout"] }); // the queue's timeout never fires
   const turns: Turns = new Map();
   const [first, second] = [new QueuePlace(turns), new QueuePlace(turns)];
   const queued = () => ["a", "b"].map((key) => turns.get(key)?.waiters.length);

@@ -1,4 +1,4 @@
-// Failure classes, process definitions, worker callbacks and inherited tags.
+// Tests failure classes, workflow definitions, worker callbacks and inherited tags.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { Cairn, Failure, type Process, ProcessTest } from "cairn-events";
@@ -15,7 +15,7 @@ class CardDeclined extends PaymentFailure {
   }
 }
 
-/** Returns the error that the process catches in each replay. */
+/** Returns the error that the workflow catches in each replay. */
 async function caught(failure: Failure): Promise<unknown[]> {
   const all: unknown[] = [];
   const run = async (p: Process) => {

@@ -15,7 +15,7 @@ import (
 	eventlog "cairn/log"
 )
 
-// Each error is reported on one line, with the next step.
+// Each error is reported on one line, with advice on what to do next.
 func TestReport(t *testing.T) {
 	problem := func(code string, status int) *client.Problem {
 		return &client.Problem{Code: code, Status: status, Detail: "details", Node: "node-1"}

@@ -23,7 +23,7 @@ func TestProgressLine(t *testing.T) {
 		{lines(12345, 0), ProgressState{}, "12,345 lines, 6,172/s"},
 		{lines(100, 0.25), ProgressState{}, "█████░░░░░░░░░░░░░░░  25 %  100 lines, 50/s, 6s left"},
 		{lines(100, 1.1), ProgressState{}, "████████████████████ 100 %  100 lines, 50/s, 0s left"},
-		{folding(3 << 20), folding(2 << 20), "███████████████░░░░░  75 %  folding: 3.0 MiB, 512.0 KiB/s, 2s left"}, // the stage resumed from the second state
+		{folding(3 << 20), folding(2 << 20), "███████████████░░░░░  75 %  folding: 3.0 MiB, 512.0 KiB/s, 2s left"}, // resumed at 2 MiB, so the rate counts only 1 MiB
 		{folding(2 << 20), folding(2 << 20), "██████████░░░░░░░░░░  50 %  folding: 2.0 MiB"},
 		{ProgressState{Progress: offline.Progress{Stage: "opening the state"}}, ProgressState{}, "opening the state"},
 	} {

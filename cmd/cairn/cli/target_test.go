@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Only probable typos cause a warning, because Kubernetes also sets CAIRN_ variables.
+// An unknown CAIRN_ environment variable causes a warning only if it is a probable typo, because Kubernetes also sets such
+// variables.
 func TestWarnOfVariables(t *testing.T) {
 	var errs bytes.Buffer
 	(&App{Stderr: &errs}).warnOfVariables([]string{"CAIRN_NODES=x", "CAIRN_NODE=y", "CAIRN_PORT=tcp://10.0.0.1:7070", "CAIRN_SERVICE_HOST=z", "CAIRN_DATA=d", "NODE=n"})

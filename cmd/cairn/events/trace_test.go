@@ -12,7 +12,7 @@ import (
 	"cairn/event"
 )
 
-// A time from a table is exact, so it can be passed to --at.
+// A time that the CLI prints in a table is exact, so it can be passed to --at.
 func TestTimesOfTables(t *testing.T) {
 	e := event.Event{Stream: "a", Position: 7, Version: 1, Time: 1767323042123456789, Type: "T", Data: []byte("1")}
 	var out bytes.Buffer
@@ -33,7 +33,7 @@ func TestTimesOfTables(t *testing.T) {
 	}
 }
 
-// A chain of any length is drawn in lines of bounded width.
+// A chain of causes and effects of any length is drawn with a bounded line width.
 func TestTrace_Deep(t *testing.T) {
 	var events []event.Event
 	for i := range 20_000 {

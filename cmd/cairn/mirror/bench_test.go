@@ -9,8 +9,8 @@ import (
 	"cairn/event"
 )
 
-// BenchmarkMirror writes the rows that as many events have changed: into a new table, and into one that is up to
-// date but for them.
+// BenchmarkMirror measures copying the rows changed by b.N events into a new table, and into a table that lacks only those
+// changes.
 //
 //	go test ./cmd/cairn/mirror -run '^$' -bench Mirror -benchtime 90000x
 func BenchmarkMirror(b *testing.B) {

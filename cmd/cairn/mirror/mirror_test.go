@@ -315,7 +315,7 @@ func TestMirror_Killed(t *testing.T) {
 			for range random.IntN(40) {
 				member := []string{"total", "paid", "name", "lines", fmt.Sprint("m", random.IntN(round+1))}[random.IntN(5)]
 				value := []string{"1", "2.5", "true", `"x"`, `[1,{"a":"b"}]`, "null", `"2026-01-31T09:30:00Z"`, `"2026-01-31"`}[random.IntN(8)]
-				if round%20 < 15 { // most values are of the same kind
+				if round%20 < 15 { // in most rounds, values keep their JSON type
 					value = map[string]string{"total": fmt.Sprint(random.IntN(100)), "paid": "true", "name": `"Ann"`}[member]
 					if value == "" {
 						value = "[1]"
@@ -378,7 +378,7 @@ func marshal(t *testing.T, v any) string {
 	return string(b)
 }
 
-// Fields become columns. Fields that cannot have a column are stored in "more".
+// A row's fields become table columns. Fields that cannot have their own column are stored in the column "more".
 func TestMirror_Columns(t *testing.T) {
 	eachStore(t, func(t *testing.T, db *store) {
 		s := openShop(t)
@@ -407,8 +407,8 @@ func TestMirror_Columns(t *testing.T) {
 	})
 }
 
-// A user-created table keeps its columns, types, indexes and views, even during a full comparison. A value that its column cannot
-// store stops the mirror.
+// A user-created table keeps its columns, types, indexes and views, even when the mirror resynchronizes all rows. A value that
+// its column cannot store stops the mirror.
 func TestMirror_KeepsTable(t *testing.T) {
 	eachStore(t, func(t *testing.T, db *store) {
 		s := openShop(t)

@@ -10,7 +10,7 @@ import (
 	"cairn/event"
 )
 
-// expectMisfit mirrors, and expects an error that has these texts.
+// expectMisfit runs the mirror, and expects an error that contains all the given texts.
 func (s *shop) expectMisfit(db *store, want ...string) {
 	s.t.Helper()
 	err := s.mirrorOnce(db)
@@ -27,7 +27,7 @@ func TestMirror_NamesValue(t *testing.T) {
 	db := openStore(t, p.url(), nil)
 	for _, test := range []struct {
 		columns string // the columns of a user-created table
-		bad     string // data of one order of many
+		bad     string // data of the one order that cannot be stored
 		want    []string
 	}{
 		{"", `{"name":"a\u0000b"}`, []string{`has "a\u0000b" in "name"`, "0x00", `replace('\u0000'`}},
@@ -47,7 +47,7 @@ func TestMirror_NamesValue(t *testing.T) {
 				if test.columns != "" {
 					db.exec(`CREATE TABLE orders ("key" TEXT PRIMARY KEY, ` + test.columns + ")")
 				}
-				if !first { // the row comes with changes, not with the first copy of all rows
+				if !first { // the bad row arrives after the initial copy
 					s.add("order-0", `{"total":1,"name":"first","note":"x"}`)
 					s.mustMirror(db)
 				}
@@ -93,7 +93,7 @@ func TestMirror_BlamesOnlyInvalidRow(t *testing.T) {
 			{`{"total":2,"name":"a\u0000b"}`, `row "order-2" has "a\u0000b" in "name"`},
 		} {
 			if _, isSQLite := db.dialect.(sqlite); isSQLite && strings.Contains(test.bad, `\u0000`) {
-				continue // it stores the character
+				continue // this database can store the character
 			}
 			for _, compared := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s compared=%v", test.bad, compared), func(t *testing.T) {
@@ -126,7 +126,7 @@ func incompressible(n int) string {
 	return string(b)
 }
 
-// Each of two columns that need another type is named with its own value.
+// If views prevent changing the types of two columns, the error names each column with the value that does not fit.
 func TestMirror_TwoColumnsInViews(t *testing.T) {
 	p := startPostgres(t)
 	db, s := openStore(t, p.url(), nil), openShop(t)

@@ -53,7 +53,7 @@ func startPooler(p *postgresServer, settings ...string) string {
 		_ = pooler.Wait()
 	})
 	eventually.TrueOr(p.t, func() bool {
-		conn, err := net.Dial("unix", filepath.Join(dir, ".s.PGSQL.5432")) // the file is there before it listens
+		conn, err := net.Dial("unix", filepath.Join(dir, ".s.PGSQL.5432")) // the socket file exists before PgBouncer listens
 		return err == nil && conn.Close() == nil
 	}, func() string { return "PgBouncer does not start: " + said.String() })
 	return "postgres://shop@/postgres?host=" + dir

@@ -135,7 +135,7 @@ func TestRunAll_Once(t *testing.T) {
 	})
 }
 
-// changeSchema registers a schema after which the total of an order is in cents.
+// changeSchema registers a schema version that converts order totals to cents.
 func (s *shop) changeSchema() {
 	s.t.Helper()
 	for n, body := range []string{`{"schema":{"type":"object"}}`,
@@ -146,8 +146,8 @@ func (s *shop) changeSchema() {
 	}
 }
 
-// Rows stopped by a schema change keep their last values, and the mirror reports them. A later erasure still removes those
-// values.
+// If a projection can no longer update some rows after a schema change, the table keeps their last values, and the mirror reports
+// them. A later erasure still removes those values.
 func TestMirror_StoppedRows(t *testing.T) {
 	eachStore(t, func(t *testing.T, db *store) {
 		s := openShop(t)
@@ -305,7 +305,7 @@ func TestMirror_MixedTypesInNewColumn(t *testing.T) {
 	}
 }
 
-// A field with a reserved or overlong name is still stored, in "more" if necessary.
+// A field with a reserved or overlong name is still stored, in the catch-all column "more" if necessary.
 func TestMirror_ReservedNames(t *testing.T) {
 	eachStore(t, func(t *testing.T, db *store) {
 		for _, name := range []string{"rowid", "ROWID", "oid", "_rowid_", "ctid", "xmin", "tableoid", "KEY", "More", keepColumn, strings.Repeat("x", maxName+1)} {
@@ -322,7 +322,7 @@ func TestMirror_ReservedNames(t *testing.T) {
 	})
 }
 
-// hasMember reports whether a field is stored, either in its own column or in "more".
+// hasMember reports whether a field is stored, either in its own column or in the catch-all column "more".
 func (s *shop) hasMember(db *store, name string) bool {
 	s.t.Helper()
 	columns, err := db.dialect.columns(s.t.Context(), db, "orders")

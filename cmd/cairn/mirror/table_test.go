@@ -8,7 +8,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// meanwhile is a dialect that runs callbacks around its first listing of the columns of orders.
+// meanwhile wraps an SQL dialect, and runs callbacks before and after it first lists the columns of the table orders.
 type meanwhile struct {
 	dialect
 	before, after func()

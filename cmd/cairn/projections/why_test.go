@@ -115,7 +115,7 @@ func TestWhy_Interrupted(t *testing.T) {
 	}
 }
 
-// BenchmarkMergeData merges events that add a member each to a state with many.
+// BenchmarkMergeData merges events into a large state. Each event adds one field.
 func BenchmarkMergeData(b *testing.B) {
 	state := map[string]any{}
 	add := func(i int) {

@@ -432,7 +432,7 @@ func TestAsk_NarrowToken(t *testing.T) {
 	s.expectOf(ask("select customer from open_orders"), "Ann;")
 	s.refused(ask("select customer from orders"), "there is no table orders, only events, open_orders")
 	then := ask("select count(*) from open_orders")
-	for second, want := range map[int]string{int(order): "1;", int(order) - 1: "0;"} { // there is an event before the first row
+	for second, want := range map[int]string{int(order): "1;", int(order) - 1: "0;"} { // one second earlier, the log has an event but no row
 		then.At = time.Date(2026, 1, 2, 3, 4, second, 0, time.UTC)
 		s.expectOf(then, want)
 	}
@@ -440,7 +440,7 @@ func TestAsk_NarrowToken(t *testing.T) {
 	nobody := ask("select count(*) from open_orders where by is null")
 	s.expectOf(nobody, "0;")
 	s.add("order-1", "Left", "{}")
-	for range 2 { // a column stays if the definition writes it
+	for range 2 { // the column remains without values, because the definition assigns it
 		s.expectOf(nobody, "1;")
 	}
 	s.refused(ask("select * from events"), "choose a category")

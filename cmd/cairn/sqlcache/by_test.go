@@ -10,7 +10,7 @@ import (
 	"cairn/event"
 )
 
-// Cached tables from earlier releases gain the "by" column, and an erased name is removed from it.
+// Cached tables from earlier releases gain the author column "by", and an erased author's name is removed from it.
 func TestAsk_By(t *testing.T) {
 	s, ctx := openShop(t), t.Context()
 	check := func(err error) {

@@ -17,10 +17,10 @@ var (
 
 // expression is a random calculation on the single row of table "one", with its exact result under the package's division rule.
 type expression struct {
-	forms    []string // ways to write it, with %s for each part
+	forms    []string // equivalent SQL templates, with %s for each operand
 	parts    []*expression
 	value    *big.Rat
-	fraction bool // its divisions keep their fraction
+	fraction bool // its divisions are not truncated to integers
 	cuts     bool // contains an integer division
 }
 

@@ -96,7 +96,7 @@ func TestWebhook_Down(t *testing.T) {
 	}
 }
 
-// When an operator ends a pause, the other waiting events also continue.
+// When an operator ends a pause that the webhook endpoint requested, the other waiting events are also delivered.
 func TestWebhook_PauseEnded(t *testing.T) {
 	h := newWebhook(t.Context(), "", nil, 1, func(_ context.Context, position uint64) bool { return position == 7 })
 	h.pollInterval, h.until, h.asked = time.Millisecond, time.Now().Add(time.Hour), 7

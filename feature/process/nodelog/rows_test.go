@@ -6,7 +6,8 @@ import (
 	"cairn/client/api"
 )
 
-// A workflow has been waiting since position 10, and its row has been checked up to position 50.
+// CheckedRows remembers how far a waiting workflow's row condition has been evaluated. Here the wait began at position 10, and
+// was checked up to 50.
 func TestCheckedRows(t *testing.T) {
 	row := api.ProcessRow{Projection: "stock", Key: "tea", Where: "state.left > 0"}
 	var c CheckedRows

@@ -6,7 +6,7 @@ import (
 	"cairn/event"
 )
 
-// In a long log, the trial applies the newest events to the existing rows, because rules may depend on a row's earlier state.
+// In a long log, a dry run applies the newest events to the existing rows, because rules may depend on a row's earlier state.
 func TestTrial_ComparesNewestEvents(t *testing.T) {
 	m := newNode(t)
 	m.register("Paid", 1, inEuros)

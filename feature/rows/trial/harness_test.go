@@ -77,7 +77,7 @@ func amount(stream, typ, amount string) event.Append {
 	return event.Append{Events: []event.Event{{Stream: stream, Type: typ, ID: event.NewID(), Data: []byte(`{"amount":` + amount + `}`)}}}
 }
 
-// accountDefinition has a guard, and a row for each account.
+// accountDefinition is a projection with one row per account and an invariant (guard) on appends.
 const accountDefinition = `{"match":{"category":"a"},"init":{"balance":0},
 	"when":{"Deposited":"{'balance': state.balance + event.data.amount}","Withdrawn":"{'balance': state.balance - event.data.amount}"},
 	"guards":{"Withdrawn":[{"rule":"state.balance >= event.data.amount","message":"insufficient funds"}]}}`

@@ -129,7 +129,7 @@ func TestPreviewSchema_ComparesProjections(t *testing.T) {
 	}
 }
 
-// Deleted events keep the schema version in which they were folded, so a total would add euros to cents.
+// Deleted events cannot be upcast, but still count in totals. The preview must report that a total would add euros to cents.
 func TestPreviewSchema_DeletedEvents(t *testing.T) {
 	m := newNode(t)
 	m.register("Paid", 1, inEuros)

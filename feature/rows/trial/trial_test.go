@@ -62,11 +62,11 @@ func TestTryDefinition(t *testing.T) {
 	}
 }
 
-// A trial on the tail of a long log lacks the rows' earlier state, so a missing state field is not a failure.
+// A dry run on the tail of a long log lacks the rows' earlier state, so a missing state field is not a failure.
 func TestTrial_IgnoresMissingEarlierState(t *testing.T) {
 	m := trialMachine(t)
 	for definition, want := range map[string][2]int{
-		`{"match":{"category":"a"},"when":{"*":"{'n': state.opened + 1}"}}`:               {3, 3}, // from a-2 and a-3, whose first events are in the tail
+		`{"match":{"category":"a"},"when":{"*":"{'n': state.opened + 1}"}}`:               {3, 3}, // only a-2 and a-3 fail, because the dry run sees their whole history
 		`{"match":{"category":"a"},"when":{"*":"{'n': event.data.amuont}"}}`:              {4, 4},
 		`{"match":{"category":"a"},"key":"event.type","when":{"*":"{'n': state.n + 1}"}}`: {0, 0},
 	} {
@@ -153,8 +153,8 @@ func TestTryDefinition_KeepsRulesOfTheOldName(t *testing.T) {
 	}
 }
 
-// If an event's key cannot be computed, guards would reject every append that they check. The trial reports this before the
-// definition is stored.
+// If a projection cannot compute the row key of an existing event, its guards would reject every append that they check. The dry
+// run reports this before the definition is stored.
 func TestDefinition_ReportsEventWithoutKey(t *testing.T) {
 	const definition = `{"key":"event.data.owner","init":{"cents":0},
 		"when":{"Deposited":"{'cents': state.cents + event.data.cents}","Withdrawn":"{'cents': state.cents - event.data.cents}"},

@@ -8,7 +8,7 @@ import (
 	"cairn/feature/work/dispatch"
 )
 
-// A group lacks a worker only if events are deliverable and no worker leases them.
+// A consumer group is reported as lacking a worker only if events are deliverable and no worker leases them.
 func TestAttendance(t *testing.T) {
 	w := newWorkshop(t)
 	missing := func(when string, want bool) {

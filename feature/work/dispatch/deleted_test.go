@@ -10,7 +10,7 @@ import (
 	"cairn/feature/work/dispatch"
 )
 
-// An event's next attempt is delayed by an hour. That delay must not apply to later events of its key if its stream is
+// An event's next attempt is delayed by an hour. That delay must not apply to later events with its ordering key if its stream is
 // deleted, or if the group no longer matches it.
 func TestFind_BackoffOfRemovedEvent(t *testing.T) {
 	typed := func(stream, typ string) event.Append {

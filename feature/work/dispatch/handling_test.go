@@ -75,7 +75,7 @@ func TestHandling(t *testing.T) {
 		t.Errorf("the answer is at %d, not %d", h.Answer, at)
 	}
 
-	// After a seek the group redelivers all events, but earlier acknowledgements are still reported.
+	// After the group is rewound, it redelivers all events, but earlier acknowledgements are still reported.
 	for i := range 300 {
 		w.now += time.Second
 		w.apply(appended(one("k-2")))
@@ -90,7 +90,7 @@ func TestHandling(t *testing.T) {
 	}
 }
 
-// Hundreds of parked events are grouped into a few causes.
+// Hundreds of parked (dead-lettered) events are summarized by a few distinct reasons.
 func TestCauses(t *testing.T) {
 	w := newWorkshop(t)
 	park := func(stream, reason string) {
@@ -134,7 +134,7 @@ func TestCauses(t *testing.T) {
 	}
 }
 
-// A node counts parked events repeatedly while the web UI is open.
+// The cost matters because a node counts parked events repeatedly while the web UI is open.
 func BenchmarkCauses(b *testing.B) {
 	const events = 20_000
 	w := newWorkshop(b)

@@ -15,7 +15,7 @@ import (
 func TestSkipIdle(t *testing.T) {
 	w := newWorkshop(t)
 	w.define("other", `{"match":{"category":"o"}}`)
-	groups := w.m.Groups().All() // mailer, other
+	groups := w.m.Groups().All() // the groups "mailer" and "other"
 	answer := one("answers")
 	for _, test := range []struct {
 		name          string
@@ -58,7 +58,7 @@ func TestSkipIdle(t *testing.T) {
 	}
 }
 
-// An idle group is not searched again until an event arrives or a deadline passes.
+// A consumer group with nothing to deliver is not searched again until an event arrives or a deadline passes.
 func TestHasWork(t *testing.T) {
 	w := newWorkshop(t)
 	ask := func(want bool) (next int64) {
@@ -71,7 +71,7 @@ func TestHasWork(t *testing.T) {
 		return next
 	}
 	last := int64(0)
-	for range 10 { // each search looks further ahead
+	for range 10 { // each search postpones the next one further
 		next := ask(false)
 		if next <= last || ask(false) != next {
 			t.Fatalf("next at %d, after %d", next, last)

@@ -25,8 +25,8 @@ func (i *interrupted) Err() error {
 	return nil
 }
 
-// During a search, a worker acknowledges the event that blocks its key. The search has already skipped the key's next event,
-// so it must not deliver a later one.
+// Events with the same key are delivered in order. While the leader searches for deliverable events, a worker acknowledges the
+// one that blocked a key. The search has already skipped that key's next event, so it must not deliver a later one.
 func TestFind_SettledMeanwhile(t *testing.T) {
 	w := newWorkshop(t)
 	add := func(stream string) { w.apply(appended(one(stream))) }
@@ -83,7 +83,7 @@ func TestFind_BeyondSearchWindow(t *testing.T) {
 	}
 }
 
-// Any number of busy keys must not delay another key.
+// However many ordering keys are blocked by leased events, an event with another key is delivered without delay.
 func TestFind_ManyBusyKeys(t *testing.T) {
 	w := newWorkshop(t)
 	busy := event.Append{}
@@ -103,7 +103,7 @@ func TestFind_ManyBusyKeys(t *testing.T) {
 	lease("2", 1)
 }
 
-// Events that were acknowledged since the last savepoint do not slow down later searches.
+// Acknowledged events do not slow down the search for deliverable ones, even before their records are flushed to disk.
 func TestFind_SettledEventsAddNoCost(t *testing.T) {
 	w := newWorkshop(t)
 	search := func() {
@@ -137,8 +137,8 @@ func TestFind_SettledEventsAddNoCost(t *testing.T) {
 	}
 }
 
-// The group's filter changes between a search and its proposal, which would skip events that now match. A search with the
-// old filter must not mark the group as idle.
+// The group's filter changes after the leader has searched for events, but before it proposes the lease, which would skip events
+// that now match. The outdated search must not mark the group as idle either.
 func TestFind_ConcurrentFilterChange(t *testing.T) {
 	w := newWorkshop(t)
 	w.apply(appended(one("other-1")))

@@ -16,7 +16,7 @@ import (
 	"cairn/fsm/group"
 )
 
-// An erasure lists the groups that may still process an event.
+// GroupsWith lists the consumer groups that may still process an event, so that an erasure can report them.
 func TestGroupsWith(t *testing.T) {
 	w := newWorkshop(t)
 	has := func(p uint64) bool {
@@ -91,7 +91,7 @@ func TestCollector(t *testing.T) {
 	}
 }
 
-// A backlog that is counted in the index equals the one that the group's filter selects from the events.
+// A consumer group's backlog, counted from the index, equals the number of events that its filter matches.
 func TestStateOf_CountsMatchingEvents(t *testing.T) {
 	w := newWorkshop(t)
 	for i := range 1 << 6 {
@@ -132,7 +132,7 @@ func (r beforeIdle) Idle(g *group.Group) fsm.Idle {
 	return r.Reader.Idle(g)
 }
 
-// An event that is leased during the count must not vanish, or a busy group would look drained.
+// An event that is leased while the backlog is counted must still be included, or a busy group would look drained.
 func TestStateOf_LeasedMeanwhile(t *testing.T) {
 	w := newWorkshop(t)
 	position := w.apply(appended(one("k-1"))).First

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// BenchmarkEngines compares the engines on typical account expressions, and on numbers too large for the short representation.
+// BenchmarkEngines compares the versions of the expression engine on typical account expressions, and on numbers too large for
+// the short representation.
 func BenchmarkEngines(b *testing.B) {
 	const state = `{"balance":1234.56,"amount":99.95,"count":41,"long":0.3333333333333333333333333333333333,"big":12345678901234567890}`
 	for _, source := range []string{

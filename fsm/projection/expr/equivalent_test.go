@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Expressions are equivalent exactly if they are in the same class.
+// Each class lists expressions that are equivalent to each other, and to none in another class.
 func TestEquivalent(t *testing.T) {
 	classes := [][]string{
 		{"{'a':x.b}", "{ \"a\": x . b, // why\n}\n"}, {"{?'a':x.b}"}, {"{'a':x.?b}"}, {"{'a':x.c}"}, {"{'a ':x.b}"}, {"{'a':y.b}"},

@@ -137,7 +137,7 @@ func checkCanonical(t interface{ Fatalf(string, ...any) }, b []byte) {
 
 func TestMerge_TooLarge(t *testing.T) {
 	inner := MapOf([]string{"a", "b"}, []Value{{}, {}})
-	for range 30 { // two to the thirtieth members in a few nodes
+	for range 30 { // sharing subtrees yields 2^30 fields in little memory
 		inner = MapOf([]string{"a", "b"}, []Value{inner, inner})
 	}
 	if _, _, err := Merge(MapOf(nil, nil), inner); err == nil {

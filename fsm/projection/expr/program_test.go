@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// run evaluates source over a state.
+// run evaluates the expression source with the given row state.
 func run(t testing.TB, source, state string) (string, error) {
 	t.Helper()
 	p, err := Compile(Newest, source, "state")
@@ -260,7 +260,7 @@ func FuzzCompile(f *testing.F) {
 	})
 }
 
-// Eval is EvalWithin without a limit of its own.
+// Eval calls EvalWithin without an additional work limit.
 func (p *Program) Eval(values ...Value) (Value, error) {
 	v, _, err := p.EvalWithin(maxWork, values...)
 	return v, err

@@ -10,7 +10,7 @@ import (
 	"cairn/event"
 )
 
-// A payment in euros, then in cents: data of schema 2 fits schema 1 too.
+// Schema 1 has payments in euros, and schema 2 in cents. Data of schema 2 is also valid under schema 1.
 const (
 	paid1 = `Paid 1 {"schema":{"type":"object","required":["amount"],"properties":{"amount":{"type":"number"}}}}`
 	paid2 = `Paid 2 {"schema":{"type":"object","required":["amount"],"properties":{"amount":{"type":"integer"}}},"upcast":"{'amount': data.amount * 100}",
@@ -19,7 +19,7 @@ const (
 		"examples":[{"old":{"amount":5},"new":{"amount":5,"method":"card"}}]}`
 )
 
-// continued registers a rename whose new name has no earlier events.
+// continued registers a schema that renames an event type to a name without earlier events.
 func continued(t *testing.T, g *Registry, text string) *Registry {
 	t.Helper()
 	r, err := parsed(text)
@@ -94,7 +94,8 @@ func expectForm(t *testing.T, r *Reader, stored event.Event, want string) {
 	}
 }
 
-// A new name without earlier events acts as a later schema version, so readers of the old name also receive its events.
+// If a type is renamed to an unused name, that name acts as a later schema version, so readers of the old name also receive its
+// events.
 func TestReader_NewName(t *testing.T) {
 	const renamed = `Paid 2 {"schema":{},"renamed":"Received","upcast":"{'sum': data.amount}","examples":[{"old":{"amount":5},"new":{"sum":5}}]}`
 	const down = `Paid 2 {"schema":{},"renamed":"Received","upcast":"{'sum': data.amount}","downcast":"{'amount': data.sum}","unnamed":1,"examples":[{"old":{"amount":5},"new":{"sum":5}}]}`
@@ -166,7 +167,7 @@ func TestFrom(t *testing.T) {
 		{stored("Paid", 1, `{"amount":5.5}`), 0, `Paid 3 {"amount":5.5}`},
 		{stored("Paid", 1, `{"amount":5.5}`), 2, `Paid 2 {"sum":5}`}, // as read by a projection built with schema 2
 		{stored("Paid", 2, `{"sum":5}`), 0, `Paid 3 {"amount":5}`},
-		{stored("Paid", 0, `{"amount":5.5}`), 0, `Paid 3 {"amount":5.5}`}, // fits the first schema
+		{stored("Paid", 0, `{"amount":5.5}`), 0, `Paid 3 {"amount":5.5}`}, // unversioned data that is valid under schema 1
 		{stored("Paid", 0, `"5.5"`), 0, `Paid 3 {"amount":5.5}`},
 		{stored("Paid", 0, `"5.5"`), 2, `Paid 0 "5.5"`},
 	} {
@@ -182,7 +183,7 @@ func TestFrom(t *testing.T) {
 	expectForm(t, old, stored("Paid", 3, `{"amount":5.5}`), `Paid 1 {"amount":5.5}`)
 }
 
-// Under the rules of an older cluster version, data from before the first schema stays as it is.
+// At an older cluster version, events that predate their type's first schema are not upcast.
 func TestUpcast_OlderClusterVersion(t *testing.T) {
 	r1, _ := parsed(paid1)
 	r2, _ := parsed(strings.Replace(paid3, "Paid 3", "Paid 2", 1))

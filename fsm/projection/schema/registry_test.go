@@ -10,7 +10,7 @@ import (
 	"cairn/event"
 )
 
-// registered returns the registry of registrations, each "Type number body".
+// registered returns a registry with the given schemas, each written as "Type version body".
 func registered(t testing.TB, registrations ...string) *Registry {
 	t.Helper()
 	g := Empty()
@@ -216,7 +216,7 @@ func TestRegistry_Lists(t *testing.T) {
 	}
 }
 
-// One registry serves all requests of a node.
+// A registry must be safe for concurrent use, because all requests of a node share it.
 func TestRegistry_Concurrent(t *testing.T) {
 	g := registered(t, item1, item2, put1, item3, put2)
 	var all sync.WaitGroup

@@ -23,7 +23,7 @@ func TestUpcast(t *testing.T) {
 		name  string
 		event event.Event
 		to    uint32
-		want  string // type schema data
+		want  string // type, schema version and data, separated by spaces
 	}{
 		{"to the newest", stored("ItemAdded", 1, `{"sku":"a","amount":3}`), 0,
 			`ItemPut 2 {"at":"2023-11-14T22:13:20.500000000Z","count":1,"price":{"amount":3,"currency":"EUR"},"sku":"a"}`},

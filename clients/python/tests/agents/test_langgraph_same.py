@@ -30,7 +30,7 @@ from pydantic import BaseModel
 from tests.agents.test_langgraph import T, WithNode, asking, chat, large, say
 
 SEED = int(os.environ.get("AGENTS_SEED", "1"))
-logging.getLogger("langgraph.checkpoint.serde.jsonplus").setLevel(logging.ERROR)  # it warns of each class of ours
+logging.getLogger("langgraph.checkpoint.serde.jsonplus").setLevel(logging.ERROR)  # it warns about each class that the tests define
 
 
 class Cart(BaseModel):
@@ -125,7 +125,7 @@ def walk(saver: Any, config: Any, channel: str) -> dict[str, Any]:
 class Same(WithNode):
     def setUp(self) -> None:
         super().setUp()
-        warnings.filterwarnings("ignore", "Pydantic serializer warnings")  # of the messages that were edited
+        warnings.filterwarnings("ignore", "Pydantic serializer warnings")  # caused by messages that the tests modify
 
     def test_values(self) -> None:
         chance = random.Random(SEED)

@@ -84,7 +84,7 @@ async def run(planner: Agent[Any], text: str, session: Any, streamed: bool = Fal
 class Same(WithNode):
     async def asyncSetUp(self) -> None:
         await super().asyncSetUp()
-        asyncio.get_running_loop().set_debug(False)  # it takes most of the time
+        asyncio.get_running_loop().set_debug(False)  # debug mode would dominate the run time
 
     def model(self) -> SQLiteSession:
         model = SQLiteSession("7")
@@ -183,7 +183,7 @@ class Same(WithNode):
     async def test_a_compaction_drops_nothing_that_it_does_not_know(self) -> None:
         async def other() -> None:
             await self.session().add_items([user("from elsewhere")])
-            await session.get_items()  # later versions of the wrapper read again
+            await session.get_items()  # newer SDK versions reread the session during compaction
 
         for streamed in (False, True):
             session = self.session()

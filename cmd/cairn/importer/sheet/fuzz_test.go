@@ -48,7 +48,7 @@ func FuzzCSVRows(f *testing.F) {
 		for i := range want {
 			want[i] = trimmed(want[i])
 		}
-		isEmpty := func(cells []string) bool { return countFilled(cells) == 0 } // Table leaves these out
+		isEmpty := func(cells []string) bool { return countFilled(cells) == 0 } // Table skips empty rows
 		got, want = slices.DeleteFunc(got, isEmpty), slices.DeleteFunc(want, isEmpty)
 		if !isRight || !slices.EqualFunc(got, want, slices.Equal) {
 			t.Errorf("%q\ngot  %q\nwant %q", text, got, want)

@@ -96,10 +96,10 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// Fill-down never carries a value past an invalid row.
+// Filling empty cells from the row above never carries a value past an invalid row.
 func TestTable_FillDownBelowError(t *testing.T) {
 	for file, want := range map[string]string{
-		"No,Who,Total\n7,a,1\n8,b,x\n,c,1\n":               "7 - 8",                                         // the number is wrong
+		"No,Who,Total\n7,a,1\n8,b,x\n,c,1\n":               "7 - 8",                                         // x is not a number
 		"No,Who,Total\n7,a,1\n8,b\n,c,1\n9,d,1\n,e,1\n":    "7 - correct line 3 first 9 9",                  // the missing cell could be in any column
 		"No,Who,Total\n7,a,1\n8,b,1\nTotal,,5\n,c,1\n":     "7 8 - correct line 4 first",                    // the sum is wrong, but the line is probably not data
 		"No,Who,Total\n7,a,1\n,,5\n,c,1\n,Total,9\n,d,1\n": "7 7 7 - 7",                                     // these lines do not start a new group
@@ -138,7 +138,7 @@ func TestTable_NarrowColumn(t *testing.T) {
 	}
 }
 
-// Guesses are always reported. An unambiguous format is reported only with Tell.
+// A guessed separator, header or number format is always reported. An unambiguous one is reported only if Options.Tell is set.
 func TestTable_Guesses(t *testing.T) {
 	for _, test := range []struct {
 		file, want string

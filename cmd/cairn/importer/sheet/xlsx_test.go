@@ -90,7 +90,7 @@ a&#13;b_x000D_</t></is></c><c r="C4" t="str"><v>_x005F_x000D_ _xD83D__xDE00_ _x0
 	}
 }
 
-// shown reads a spreadsheet and renders it in the format of rows.
+// shown reads a spreadsheet and renders it as the function rows does.
 func shown(file *bytes.Reader, o Options) string {
 	var b strings.Builder
 	o.Values, o.LeftOut = new(Values), func(line int, _ string) { fmt.Fprintf(&b, "(%d)", line) }
@@ -162,7 +162,8 @@ func TestOpenXLSX_Parts(t *testing.T) {
 	}
 }
 
-// A formatted code is read as displayed, including below a merged cell. A numeric column gets the underlying number.
+// A number formatted as a code, such as with leading zeros, is read as displayed, including below a merged cell. A numeric column
+// gets the underlying number.
 func TestOpenXLSX_Codes(t *testing.T) {
 	rows := ordersHeader + `<row r="4"><c r="A4" s="6"><v>301234</v></c><c r="C4" s="7"><v>0.19</v></c><c r="D4" s="6"><v>12</v></c></row><row r="5"><c r="D5"><v>2</v></c></row>`
 	var notes string
