@@ -141,6 +141,7 @@ func awaitReader(t *testing.T, m *Node, generation uint64) {
 
 // If a projection is replaced or deleted while a read waits for it, the read uses the new build or reports that there is none.
 func TestRow_GenerationEndsMeanwhile(t *testing.T) {
+	gone := errors.New("the disk is gone")
 	for name, test := range map[string]struct {
 		end  func(m *Node, l *Ledger)
 		want func(s rows.State, err error) bool
@@ -159,10 +160,8 @@ func TestRow_GenerationEndsMeanwhile(t *testing.T) {
 			},
 		},
 		"failed": {
-			func(m *Node, _ *Ledger) { _ = m.Fail(errors.New("the disk is gone")) },
-			func(_ rows.State, err error) bool {
-				return err != nil && strings.Contains(err.Error(), "the disk is gone")
-			},
+			func(m *Node, _ *Ledger) { _ = m.Fail(gone) },
+			func(_ rows.State, err error) bool { return errors.Is(err, gone) },
 		},
 		"closed": {
 			func(m *Node, _ *Ledger) { _ = m.Close() },

@@ -339,8 +339,9 @@ func TestWaitFor_UnresponsiveCommand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
-		ended <- errors.New("done")
-		if err := waitFor(ctx, new(cli.App), func() {}, ended); err == nil || err.Error() != "done" {
+		done, saved := errors.New("done"), errors.New("saved its state")
+		ended <- done
+		if err := waitFor(ctx, new(cli.App), func() {}, ended); !errors.Is(err, done) {
 			t.Errorf("got %v", err)
 		}
 		cancel()
@@ -350,8 +351,8 @@ func TestWaitFor_UnresponsiveCommand(t *testing.T) {
 		}
 		node := new(cli.App)
 		node.SlowShutdown.Store(true)
-		time.AfterFunc(10*shutdownGrace, func() { ended <- errors.New("saved its state") })
-		if err := waitFor(ctx, node, func() {}, ended); err == nil || err.Error() != "saved its state" {
+		time.AfterFunc(10*shutdownGrace, func() { ended <- saved })
+		if err := waitFor(ctx, node, func() {}, ended); !errors.Is(err, saved) {
 			t.Errorf("a node that stops is given up: %v", err)
 		}
 	})

@@ -85,7 +85,7 @@ func TestOpen_RenamedCopy(t *testing.T) {
 	if c := openAndCheck(t, copied); len(c.Findings) > 0 || c.Position != n.last() {
 		t.Errorf("%+v", c)
 	}
-	if _, err := Run(t.Context(), Options{FS: vfs.Default, Dir: copied, Nodes: []Node{n}, Now: testNow}); err == nil || !strings.Contains(err.Error(), "an archive") {
+	if _, err := Run(t.Context(), Options{FS: vfs.Default, Dir: copied, Nodes: []Node{n}, Now: testNow}); !errors.Is(err, errArchive) {
 		t.Errorf("a backup into it: %v", err)
 	}
 }

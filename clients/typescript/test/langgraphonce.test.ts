@@ -152,7 +152,7 @@ test("a step cannot be retried after another run has modified its thread", async
   const saver = new CairnSaver(cairn);
   await desk(saver).invoke(...(await saver.once(hello(), thread("t"), "key")));
   await desk(new CairnSaver(cairn)).invoke(hello(), thread("t"));
-  await assert.rejects(saver.once(hello(), thread("t"), "key"), /another run has modified thread t since/);
+  await assert.rejects(saver.once(hello(), thread("t"), "key"), { code: "thread-shared" });
 });
 
 test("the documented process asks and pays once, although each step runs twice", async () => {

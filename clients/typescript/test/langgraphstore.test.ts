@@ -156,7 +156,7 @@ test("an erasure between the read and the append is detected", async () => {
     await erase();
     return append(...(given as Parameters<Cairn["append"]>));
   };
-  await assert.rejects(store.put(ann, "again", { name: "Ann" }), /were erased/);
+  await assert.rejects(store.put(ann, "again", { name: "Ann" }), { code: "namespace-erased" });
   assert.deepEqual(await store.search(ann), []);
 });
 
