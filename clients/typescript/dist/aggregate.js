@@ -18,7 +18,7 @@ export class Aggregate {
     #guard;
     #entries;
     #maxAge;
-    /** Least recently used first. */
+    /** The cached states, least recently used first. */
     #states = new Map();
     constructor(options) {
         checkStrictly("aggregate", options, ["begin", "fold", "clone", "cache"]);

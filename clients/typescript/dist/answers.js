@@ -7,7 +7,7 @@ const members = new Set([
 /** Extracts the events from a handler's result. If the result is a generator, this runs it. */
 export async function eventsIn(value) {
     if (!Array.isArray(value) && !isGenerator(value)) {
-        // A handler may accidentally return the result of another call, which can also have a `type`.
+        // Reject unknown fields, because a handler may accidentally return another call's result that also has a `type`.
         const alone = isEvent(value) && Object.keys(value).every((name) => members.has(name));
         return alone ? { events: [value], other: undefined } : { events: [], other: value ?? undefined };
     }
@@ -40,7 +40,7 @@ const wrong = [
     ...["invalid-request", "invalid-event", "too-large", "forbidden", "id-reused", "guard-failed", "fold-failed"],
     ...["schema-unknown", "schema-violation"],
 ];
-/** Permanent errors of appends that would have acknowledged a delivery. */
+/** Errors with which nodes permanently rejected the events that a consumer group handler produced. */
 const refused = new WeakSet();
 /** Records the error of an append that acknowledges a delivery, if it is permanent. */
 export function noteRefused(error) {

@@ -41,8 +41,7 @@ export class Appends {
      */
     async append(append, context) {
         const { settles = [], signal } = context;
-        // A permanent rejection parks (dead-letters) the delivered event and ends its lease, so a delayed attempt cannot
-        // commit.
+        // After a permanent rejection the worker parks the event and gives up its lease, so no earlier attempt can still commit.
         const { isConclusive = (problem) => isRefused(problem) || !mayHoldLater(problem) } = context;
         let unknown;
         for (let wait = 20;; wait = Math.min(2 * wait, 1_000)) {
@@ -66,7 +65,7 @@ export class Appends {
         signal?.throwIfAborted();
         const body = stringifyEvents(append);
         const ids = append.events.flatMap((event) => event.id ?? []);
-        // The header carries the trace context until the client knows that nodes accept it in events.
+        // Also send the trace context as a header, because events omit it until the cluster is known to support that field.
         const headers = { ...currentTrace(), ...(key !== undefined && { "idempotency-key": key }) };
         const call = {
             method: "POST",
@@ -107,7 +106,7 @@ export class Appends {
             this.#leave();
         }
     }
-    /** Waits for a free slot. */
+    /** Waits until the number of appends in flight is below the limit. */
     async #turn(signal) {
         if (this.#open < this.#most) {
             this.#open++;
@@ -130,7 +129,7 @@ export class Appends {
     get #most() {
         return this.#lines?.usable ? mostLines : mostRequests;
     }
-    /** Releases a slot, and starts queued appends. */
+    /** Records that an append has finished, and starts queued ones. */
     #leave() {
         this.#open--;
         for (const next of this.#waiting) {

@@ -5,17 +5,17 @@ export declare function createState<S>(owner: {
     begin: StateFactory<S>;
 }): S;
 /**
- * Call it before a callback runs, and call its result afterwards. `awaited` means that other code has run in between, and
- * may have made the modification.
+ * Detects whether a callback modifies a shared initial state. Call it before the callback, and call its result afterwards. `awaited`
+ * means that other code has run in between, and may have made the modification.
  */
 export type Guard = () => (awaited: boolean) => void;
 /**
- * Rejects modifications of the objects that the results of a factory share, as with `begin: () => initial`. With
- * `allowServices`, nested class instances only cause a warning.
+ * Returns a check that throws if a callback modifies an object that `create` reuses between calls, as `begin: () => initial` does.
+ * With `allowServices`, modifying a nested class instance only causes a warning.
  */
 export declare function guardShared(create: () => unknown, allowServices: boolean): Guard;
 /**
- * Warns if another decision has modified a class instance in a `begin` that is a value. That is not an error, because the
- * application may have reset the instance, or may continue from an earlier state on purpose.
+ * Returns a check that warns if another `decide` call has modified a class instance in the shared initial state `begin`. It does not
+ * throw, because the application may have reset the instance, or may reuse the state on purpose.
  */
 export declare function guardValue(begin: unknown): Guard;

@@ -12,15 +12,15 @@ function isClass(begin) {
     const prototype = Object.getOwnPropertyDescriptor(begin, "prototype");
     if (!prototype?.value || [Number, String, Boolean].includes(begin))
         return false;
-    // A class that was compiled to ES5 differs from a function only by its methods.
+    // A native class has a read-only `prototype`. A class compiled to ES5 can be recognized only by having methods.
     return !prototype.writable || Reflect.ownKeys(prototype.value).length > 1;
 }
 /** Objects of an initial state that a callback has modified. Later decisions must not start from them. */
 const corrupted = new WeakSet();
 const reused = "an object that every call of begin returns was modified: create that object inside begin, or keep it out of the state";
 /**
- * Rejects modifications of the objects that the results of a factory share, as with `begin: () => initial`. With
- * `allowServices`, nested class instances only cause a warning.
+ * Returns a check that throws if a callback modifies an object that `create` reuses between calls, as `begin: () => initial` does.
+ * With `allowServices`, modifying a nested class instance only causes a warning.
  */
 export function guardShared(create, allowServices) {
     const state = create();
@@ -42,11 +42,11 @@ export function guardShared(create, allowServices) {
         };
     };
 }
-/** The guard of the decision that last modified each object. */
+/** For each object in a shared initial state, identifies the `decide` call that last modified it. */
 const modifiers = new WeakMap();
 /**
- * Warns if another decision has modified a class instance in a `begin` that is a value. That is not an error, because the
- * application may have reset the instance, or may continue from an earlier state on purpose.
+ * Returns a check that warns if another `decide` call has modified a class instance in the shared initial state `begin`. It does not
+ * throw, because the application may have reset the instance, or may reuse the state on purpose.
  */
 export function guardValue(begin) {
     const restored = reachable(begin, isPlain);

@@ -62,7 +62,7 @@ export class Client extends GroupEndpoints {
         if (version !== undefined || exists !== undefined) {
             if (stream === undefined)
                 throw new TypeError("version and exists need a stream; use conditions for several");
-            // The API also accepts a string such as 3@log.
+            // The cast is safe, because the API also accepts a version with a log ID, such as "3@<log id>".
             if (version !== undefined)
                 all.push({ stream, version: version });
             if (exists !== undefined)
@@ -74,7 +74,7 @@ export class Client extends GroupEndpoints {
         const place = latest(this.#cluster.history, { position: Math.max(0, ...positions), log: "" }, settles);
         const listed = [events].flat();
         const addressed = stream === undefined ? listed : listed.map((event) => addressedTo(stream, event));
-        // With a key, the node derives the event IDs from it.
+        // If the append has an idempotency key, the node derives the event IDs from it.
         const answers = (key === undefined ? answering : tagged)(settles, addressed);
         const completed = complete(this.#cluster, answers, stream, key === undefined);
         const append = { events: completed, ...(all.length > 0 && { conditions: all }), ...settling(settles) };

@@ -9,7 +9,7 @@ export interface Call {
     readonly path: string;
     readonly headers?: Readonly<Record<string, string>>;
     readonly body?: string | undefined;
-    /** The highest position in the request. */
+    /** The highest log position that the request refers to. It is used to detect that a restore has lost that position. */
     readonly place?: Parted;
     /** A write prefers the leader, and a failed attempt can leave its outcome unknown. */
     readonly write?: boolean;
@@ -25,7 +25,7 @@ export interface Call {
     readonly shares?: "start" | "tail" | undefined;
     /** A 404 response is returned instead of thrown, because the caller needs its headers. */
     readonly mayBeMissing?: boolean;
-    /** Reports whether a rejection also rules out earlier attempts. By default, `mayHoldLater` determines that. */
+    /** Reports whether a rejection proves that no earlier attempt can still commit. Default: the opposite of `mayHoldLater`. */
     readonly isConclusive?: ((problem: Problem) => boolean) | undefined;
     readonly signal?: AbortSignal | undefined;
 }

@@ -14,9 +14,9 @@ export declare class Cluster {
     readonly transport: Transport;
     readonly turns: Turns;
     readonly reads: SharedReads;
-    /** Distinguishes clients in the cache of an aggregate. */
+    /** A random ID for cache keys, so that clients that share an `Aggregate` do not get each other's states. */
     readonly id: string;
-    /** The projections that decisions have used, by name and log. */
+    /** Caches the definitions of the projections whose rows `decide` has read, by name and log ID. */
     readonly projections: Map<string, api.Projection>;
     /**
      * Whether the last read of a decision returned a basis, the token with which an append checks that the read is still
@@ -31,10 +31,7 @@ export declare class Cluster {
     }): Promise<Answer>;
     /** Sends a request to one node, and checks the log ID of its response. */
     attempt(node: string, call: Call, log: string): Promise<Answer>;
-    /**
-     * Checks that a response's log continues the known one. `written` means that the node has performed a write in that
-     * log.
-     */
+    /** Throws unless a response's log ID is the known one or a successor. `written` means that the request has changed that log. */
     meet(node: string, log: string | undefined, named: string, written?: boolean): Promise<void>;
     /** Sends a request, and returns once the response headers arrive. The caller must check the log ID. */
     open(node: string, request: Request): Promise<Response>;

@@ -17,9 +17,9 @@ export class Cluster {
     transport;
     turns = new Map();
     reads = new SharedReads(this);
-    /** Distinguishes clients in the cache of an aggregate. */
+    /** A random ID for cache keys, so that clients that share an `Aggregate` do not get each other's states. */
     id = crypto.getRandomValues(new Uint32Array(3)).join();
-    /** The projections that decisions have used, by name and log. */
+    /** Caches the definitions of the projections whose rows `decide` has read, by name and log ID. */
     projections = new Map();
     /**
      * Whether the last read of a decision returned a basis, the token with which an append checks that the read is still
@@ -63,10 +63,7 @@ export class Cluster {
         this.nodes.answered(node, answer.leader);
         return answer;
     }
-    /**
-     * Checks that a response's log continues the known one. `written` means that the node has performed a write in that
-     * log.
-     */
+    /** Throws unless a response's log ID is the known one or a successor. `written` means that the request has changed that log. */
     async meet(node, log, named, written = false) {
         try {
             await this.history.meet(node, log, named);

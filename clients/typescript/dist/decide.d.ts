@@ -9,7 +9,7 @@ export declare function load<E extends AnyEvent, S>(cluster: Cluster, aggregate:
     position: number;
 }>;
 /**
- * Reads, decides and appends, and starts again after a conflict. Only the conditions of an append validate a local read,
- * so any outcome for which the cluster has not evaluated them is confirmed by a linearizable read.
+ * Reads, decides and appends, and starts again after a conflict. The first read may be local and therefore stale, which the append's
+ * conditions detect. If they are not evaluated, as when there are no events, a linearizable read confirms the result.
  */
 export declare function decide<E extends AnyEvent, S>(cluster: Cluster, appends: Appends, decider: AnyDecider<E, S>): Promise<Decision<S>>;

@@ -55,12 +55,12 @@ async function outcomeOf(decider, source) {
         return { events: [], refusal };
     }
     finally {
-        source.modified = !Object.is(source.held.state, folded) || isModified(); // modifying a part of begin yields a copy
+        source.modified = !Object.is(source.held.state, folded) || isModified(); // the state is replaced by a copy if `decide` modifies a shared object
     }
 }
 /**
- * Reads, decides and appends, and starts again after a conflict. Only the conditions of an append validate a local read,
- * so any outcome for which the cluster has not evaluated them is confirmed by a linearizable read.
+ * Reads, decides and appends, and starts again after a conflict. The first read may be local and therefore stale, which the append's
+ * conditions detect. If they are not evaluated, as when there are no events, a linearizable read confirms the result.
  */
 export async function decide(cluster, appends, decider) {
     const source = sourceOf(cluster, decider);
@@ -81,7 +81,7 @@ export async function decide(cluster, appends, decider) {
             const { state } = source.held;
             const decided = outcome.events;
             const ownIds = decided.every((event) => event.id !== undefined);
-            // Events with the caller's ids may duplicate an earlier append, which succeeds regardless of the conditions.
+            // Reread linearizably if no condition may catch a stale read: without events, or if the IDs may mark a duplicate append.
             if (model.local && (decided.length === 0 || ownIds)) {
                 model.local = false;
                 continue;
@@ -92,7 +92,7 @@ export async function decide(cluster, appends, decider) {
                 return { state, appended: undefined, position: model.place.position };
             const contested = queued.hasQueued || !mayTryAgain() ? undefined : model.contested(decided);
             if (contested !== undefined) {
-                await queued.takeTurn(contested, signal); // do not overtake queued decisions
+                await queued.takeTurn(contested, signal); // wait behind this client's other `decide` calls for the same events
                 continue;
             }
             // With explicit IDs, another caller may append identical events. The key distinguishes its append from a retry.

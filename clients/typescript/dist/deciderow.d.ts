@@ -3,7 +3,7 @@ import type { Cluster } from "./cluster.js";
 import type { RowKey } from "./decider.js";
 import type { StateSource } from "./folded.js";
 import { Model } from "./model.js";
-/** A state that is read from a row. */
+/** Supplies the state for `decide` from a projection row on the server, instead of computing it from events. */
 export declare class RowSource<S> implements StateSource<S> {
     #private;
     readonly held: {

@@ -3,7 +3,7 @@ import { NotFound, RowStopped } from "./errors.js";
 import { readCall } from "./events.js";
 import { parse } from "./json.js";
 import { Model } from "./model.js";
-/** A state that is read from a row. */
+/** Supplies the state for `decide` from a projection row on the server, instead of computing it from events. */
 export class RowSource {
     held = { state: undefined };
     modified = false;
@@ -62,7 +62,7 @@ export class RowSource {
         // A query condition does not detect the deletion of the stream.
         return [unchanged, ...(this.#exists ? [{ stream: key, exists: true }] : []), ...system];
     }
-    /** Returns the cached projection if it has this generation, and otherwise fetches the live one. */
+    /** Returns the projection's definition, from the cache if that has the given build (generation), and otherwise from a node. */
     async #projection(generation) {
         const key = `${this.#row.projection}@${this.model.place.log}`;
         let found = this.#cluster.projections.get(key);
@@ -77,7 +77,7 @@ export class RowSource {
         return this.#cluster.request(readCall(this.#cluster, path, { signal: this.model.signal }, {}));
     }
 }
-/** Reports whether a projection folds a stream into a row of the same name. */
+/** Reports whether a projection applies a stream's events to a row whose key is the stream's name. */
 function covers({ key, match = {} }, stream) {
     const { category, stream_prefix = "", streams = [stream], within = ["*"] } = match;
     return (key?.trim() === "event.stream" &&

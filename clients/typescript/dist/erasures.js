@@ -1,7 +1,7 @@
 import { ConditionFailed, Forbidden } from "./errors.js";
 /** The system stream that records erasures. */
 const erasures = "$erasures";
-/** By client, the version of that stream in the latest conflict. */
+/** The latest version of `$erasures` that each client has learned from a failed append condition. */
 const met = new WeakMap();
 /**
  * Prevents a running agent from storing data again that was erased after the agent read it. After any erasure, the
@@ -9,7 +9,7 @@ const met = new WeakMap();
  */
 export class SinceRead {
     #cairn;
-    /** Erasures up to this version are known to be irrelevant. It is undefined if the token may not use the condition. */
+    /** The version of `$erasures` up to which the agent is unaffected. Undefined if the token may not check that stream. */
     #version;
     constructor(cairn) {
         this.#cairn = cairn;
@@ -17,7 +17,7 @@ export class SinceRead {
     }
     /** Returns an append function that calls `check` after each new erasure. `check` must throw if the agent is affected. */
     unlessErased(check) {
-        let version = this.#version; // another append may learn of a later erasure, but does not check for this one
+        let version = this.#version; // a copy, because a concurrent append may advance the field without calling this `check`
         return async (stream, events, options) => {
             for (;;) {
                 const none = version === undefined ? [] : [{ stream: erasures, version }];
@@ -27,7 +27,7 @@ export class SinceRead {
                 }
                 catch (error) {
                     if (error instanceof Forbidden && error.document.right?.endsWith(erasures)) {
-                        version = this.#version = undefined; // nodes before 0.4 require a permission for it
+                        version = this.#version = undefined; // nodes before 0.4 require a permission for this condition, so omit it
                         continue;
                     }
                     if (!(error instanceof ConditionFailed) || error.document.stream !== erasures)

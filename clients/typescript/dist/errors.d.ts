@@ -37,7 +37,7 @@ export declare class RowStopped extends CairnError {
         reason: string;
     });
 }
-/** The origin of a response. */
+/** The node, log and position from which a response came. */
 export interface Source {
     node: string;
     log: string;

@@ -70,7 +70,7 @@ export interface ReadOptions {
 }
 export declare const filterNames: readonly ["category", "streamPrefix", "type", "tag", "correlationId", "causationId"];
 export declare const readOptionNames: readonly ["limit", "descending", "atPosition", "minPosition", "local", "raw", "signal"];
-/** Whether a response shows its selection as it was at the position of the read. Clusters before version 9 set neither field. */
+/** `basis` is a token for checking later that a read is still valid; `stale` means that it is not. Both need cluster version 9. */
 export type Validity = {
     basis?: string;
     stale?: boolean;
@@ -93,7 +93,7 @@ export declare function rowOf({ projection, row }: OfRow): object;
 export declare function queryOf(given: readonly api.QueryItem[] | api.Query): api.Query;
 /** Removes the fields that nodes add to an event, so that it can be appended again. */
 export declare function withoutRecordedFields(event: NewEvent): NewEvent;
-/** Prepares an event for `append(stream, …)`. One that was read becomes a copy for that stream. */
+/** Prepares an event for `append(stream, …)`. An event that was read from the store is copied to `stream`. */
 export declare function addressedTo(stream: string, event: NewEvent): NewEvent;
 export declare function streamPath(stream: string): string;
 export declare function eventPages(cluster: Cluster, first: Call): AsyncGenerator<Page<EventPage>, void, void>;

@@ -51,7 +51,7 @@ export function withoutRecordedFields(event) {
     const { position, version, time, by, settles, upcast_error, ...sent } = event;
     return sent;
 }
-/** Prepares an event for `append(stream, …)`. One that was read becomes a copy for that stream. */
+/** Prepares an event for `append(stream, …)`. An event that was read from the store is copied to `stream`. */
 export function addressedTo(stream, event) {
     if (event.stream === undefined)
         return event;

@@ -7,8 +7,8 @@ export interface Source {
     body?: object;
 }
 /**
- * Returns conditions that fail after any further erasure, deletion or schema change, or undefined if one has affected the
- * sources since `place`. The versions are fetched before the sources are checked, so that no change escapes both. There are
- * no such conditions with nodes before release 0.6, or if the token may not read the first source.
+ * Returns append conditions that fail after any further erasure, deletion or schema change, or undefined if one has already affected
+ * the sources since `place`. It fetches the system streams' versions first, so that a concurrent change is not missed. The list is
+ * empty with nodes before release 0.6, or if the token may not read the first source.
  */
 export declare function systemConditions(cluster: Cluster, sources: readonly Source[], place: Parted, signal: AbortSignal | undefined): Promise<api.Condition[] | undefined>;

@@ -10,19 +10,19 @@ export declare class Fold<E extends AnyEvent, S> {
     /** The state after the last call of `apply`, if it belongs to an aggregate and can be cached. */
     snapshot: Snapshot<S> | undefined;
     readonly aggregate: Aggregate<E, S> | undefined;
-    /** `begin`, if it is a value rather than a factory. Other decisions may use the same objects. */
+    /** The initial state, if the application passed a value rather than a factory. Other `decide` calls may share its objects. */
     readonly shared: S | undefined;
-    /** Reports whether a class instance in `shared` was modified, which makes a restart impossible. */
+    /** Reports whether a callback has modified a class instance in the initial state, which then cannot be used for a retry. */
     readonly beginIsLost: () => boolean;
     readonly guard: Guard;
     constructor(model: AnyModel<E, S>);
-    /** Reports whether a restart is possible whatever the callbacks modify. */
+    /** Whether the initial state can always be recovered for a retry, because it shares no class instances. */
     get restartable(): boolean;
     /** Starts or restarts from a cached state, or from the initial one. */
     start(cached?: Snapshot<S>): void;
     apply(events: readonly Recorded[]): Promise<void>;
 }
-/** Returns the state after `decide`, which may have modified it, and the new events. It leaves `shared` unchanged. */
+/** Calls `decide`, and returns the possibly modified state and the new events. It undoes changes to the shared initial state. */
 export declare function runCommand<E extends AnyEvent, S>(decide: Decider<E, S>["decide"], { state, shared, guard }: {
     state: S;
     shared?: S | undefined;

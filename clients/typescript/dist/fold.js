@@ -10,9 +10,9 @@ export class Fold {
     /** The state after the last call of `apply`, if it belongs to an aggregate and can be cached. */
     snapshot;
     aggregate;
-    /** `begin`, if it is a value rather than a factory. Other decisions may use the same objects. */
+    /** The initial state, if the application passed a value rather than a factory. Other `decide` calls may share its objects. */
     shared;
-    /** Reports whether a class instance in `shared` was modified, which makes a restart impossible. */
+    /** Reports whether a callback has modified a class instance in the initial state, which then cannot be used for a retry. */
     beginIsLost;
     guard;
     #create;
@@ -33,7 +33,7 @@ export class Fold {
         this.#reducer = reducer;
         this.#failOnErased = model.failOnErased ?? false;
     }
-    /** Reports whether a restart is possible whatever the callbacks modify. */
+    /** Whether the initial state can always be recovered for a retry, because it shares no class instances. */
     get restartable() {
         return [...reachable(this.shared, isObject).keys()].every(isPlain);
     }
@@ -69,7 +69,7 @@ export class Fold {
             for (const event of events) {
                 if (this.#failOnErased && event.erased)
                     throw new Erased(event);
-                // Every event needs the protection, because a fold may return `begin` to reset the state.
+                // Protect the shared initial state at every event, not just the first, because `fold` may return it to reset the state.
                 const next = preserving(this.shared, () => this.#reducer.fold(state, event));
                 state = next instanceof Promise ? await next : next;
             }
@@ -80,7 +80,7 @@ export class Fold {
         return state;
     }
 }
-/** Returns the state after `decide`, which may have modified it, and the new events. It leaves `shared` unchanged. */
+/** Calls `decide`, and returns the possibly modified state and the new events. It undoes changes to the shared initial state. */
 export async function runCommand(decide, { state, shared, guard }) {
     const withState = (events) => {
         if (!Array.isArray(events))
@@ -98,7 +98,7 @@ export async function runCommand(decide, { state, shared, guard }) {
         });
         if (!(result instanceof Promise))
             return result;
-        result.catch(() => undefined); // the check may throw before the result is awaited
+        result.catch(() => undefined); // avoids an unhandled rejection if `check` throws before the await
         check?.(false);
         awaited = true;
         return await result;

@@ -10,14 +10,14 @@ export interface StateSource<S> {
         state: S;
         shared?: S | undefined;
     };
-    /** `decide` has modified the state, so it is no longer the fold of the events. */
+    /** True if the `decide` callback has modified the state, which must then be rebuilt from the events before a retry. */
     modified: boolean;
     readonly model: Model;
-    /** Brings the state up to date, and reports whether it changed. `needed` means that `decide` runs in any case. */
+    /** Brings the state up to date, and reports whether it changed. `needed` means that the caller uses it even if it did not. */
     refresh(needed: boolean): Promise<boolean>;
     conditions(): api.Condition[];
 }
-/** A state that the client folds from events. */
+/** Supplies the state for `decide` by reading events and applying the application's `fold` function to them. */
 export declare class Folded<E extends AnyEvent, S> implements StateSource<S> {
     #private;
     readonly held: Fold<E, S>;

@@ -2,7 +2,7 @@ import { Unavailable } from "./errors.js";
 import { queryOf } from "./events.js";
 import { Fold } from "./fold.js";
 import { Model, Stale } from "./model.js";
-/** A state that the client folds from events. */
+/** Supplies the state for `decide` by reading events and applying the application's `fold` function to them. */
 export class Folded {
     held;
     modified = false;
@@ -28,8 +28,8 @@ export class Folded {
     }
     async refresh(needed) {
         const { model, held } = this;
-        // Without a basis (see model.ts), nodes cannot confirm that earlier events are unchanged, so all are read again. That
-        // is impossible if the fold has modified a class instance in `begin`, because the initial state is then lost.
+        // Before cluster version 9, nodes cannot confirm that the events read earlier are unchanged, so a retry reads them all again. That is
+        // impossible if `fold` has modified a class instance in `begin`, because the initial state is then lost.
         const rereads = model.place.position > 0 && !model.basis && !held.beginIsLost();
         if (rereads)
             this.#start();
@@ -51,7 +51,7 @@ export class Folded {
                 if (error instanceof Unavailable || model.signal?.aborted)
                     throw error;
                 held.aggregate?.drop(this.#key);
-                // A cached or local state may also have caused any other error. The next read is complete and linearizable.
+                // An outdated cached state or local read may have caused the error, so retry with a full, linearizable read.
                 if (error instanceof Stale)
                     model.countRestart();
                 else if (!model.provisional)

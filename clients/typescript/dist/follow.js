@@ -37,10 +37,10 @@ export async function* follow(cluster, options, store) {
         await progress?.save(subscription.reached);
         for (;;) {
             const { events, position } = await subscription.next();
-            await progress?.save(subscription.reached); // a start without a log id can be saved only now
+            await progress?.save(subscription.reached); // a checkpoint needs the log ID, which may be unknown before the first response
             for (const event of events) {
                 yield event;
-                subscription.reach(event.position); // the loop has asked for the next event
+                subscription.reach(event.position); // the consumer has asked for the next event, so this one is processed
                 await progress?.reach(subscription.reached);
             }
             subscription.reach(position);
@@ -66,7 +66,7 @@ class Subscription {
     #connection;
     #attempt;
     #followers;
-    /** The connection was released because the subscription had caught up. */
+    /** True if the subscription has caught up and closed its connection, to leave it to others in the same web page. */
     #waits = false;
     constructor(cluster, options, from) {
         this.#cluster = cluster;

@@ -59,7 +59,7 @@ export class Followers {
         else
             closed.addEventListener("abort", this.#next);
     }
-    /** Passes a slot to the next subscription. */
+    /** Hands a freed connection slot to the next waiting subscription. */
     #next = () => {
         const next = this.#waiting.shift();
         if (next)

@@ -7,7 +7,7 @@ import { checkOptions } from "./options.js";
 import { Outage } from "./outage.js";
 import { withQuery } from "./reading.js";
 import { rowPages } from "./rows.js";
-/** In milliseconds. */
+/** How long a node waits for row changes before it responds, in milliseconds. */
 const longPoll = 10_000;
 const retryPause = 250;
 /** Yields the batches that keep a copy of a projection up to date, and retries through outages. */
@@ -44,9 +44,9 @@ class RowFeed {
     #projection;
     #options;
     #store;
-    /** Undefined if the application needs a full copy. */
+    /** The checkpoint after which to request changes, or undefined if the application needs all rows. */
     #after;
-    /** The position that an incomplete series of batches leads to. It is fixed, so that a growing log cannot outrun the reader. */
+    /** The log position at which the current catch-up ends. It is fixed, so that the reader finishes even if the log keeps growing. */
     #target;
     constructor(cluster, projection, options, store, after) {
         this.#store = store;
@@ -69,8 +69,8 @@ class RowFeed {
         const target = this.#target;
         const parameters = { after: this.#after, limit, ...(target ? { at_position: target } : { wait: `${longPoll}ms` }) };
         const path = withQuery(apiPath("projections", this.#projection, "changes"), parameters);
-        // The call omits `place`, which would reject a checkpoint from before a restore. The node accepts any checkpoint, and
-        // sets `compare` if the client must fetch all rows again.
+        // Skip the client's own check of the position (`place`), which would reject a checkpoint from before a restore. The node accepts any
+        // checkpoint, and sets `compare` if the client must fetch all rows again.
         const { text } = await this.#cluster.request({
             path,
             signal,

@@ -1,14 +1,14 @@
 import type * as api from "./api.js";
 /** A position, optionally with the ID of its log: `812@<log id>`. */
 export type Place = number | string;
-/** A parsed {@link Place}. */
+/** A position and its log ID, parsed from a {@link Place} such as `812@<log id>`. */
 export interface Parted {
     position: number;
-    /** If empty, the log in which this client saw the position is assumed. */
+    /** The log ID. If it is empty, the position refers to the log in which this client saw it. */
     log: string;
 }
 export declare function part(place: Place | undefined): Parted;
-/** Returns the place of a request that contains these positions. */
+/** Returns the highest of the positions, or 0, without a log ID. */
 export declare function highest(positions?: readonly number[]): Parted;
 export type Ancestors = api.Cluster["ancestors"];
 /**
@@ -30,7 +30,7 @@ export declare class History {
     see(log: string | undefined, position: number): void;
     /** Records the position at which a request was rejected, for example because a stream did not exist. */
     seeRejection({ log, position }: Parted): void;
-    /** The position of the newest log that a read must reach to reflect all earlier responses. */
+    /** The lowest position that a node must have applied for a read to reflect everything that this client has seen. */
     get floor(): number;
     /**
      * Returns the Cairn-Log header for a request whose highest position is `position` of `log`. A write always names the
@@ -38,7 +38,7 @@ export declare class History {
      * position.
      */
     logFor({ log, position }: Parted, write: boolean): string;
-    /** Switches to the log of a response if it continues the known one, and otherwise throws {@link LogChanged}. */
+    /** Adopts a response's log ID if that log was restored or recovered from the known one. Throws {@link LogChanged} for others. */
     meet(node: string, log: string | undefined, named?: string): Promise<void>;
     /** Throws {@link LogChanged} unless the node's `log` contains `place`, which may be from an earlier log. */
     check(node: string, log: string, place: Parted): Promise<void>;

@@ -6,7 +6,7 @@ export function part(place) {
         throw new TypeError(`${place} is not a position`);
     return { position: number, log: log ?? "" };
 }
-/** Returns the place of a request that contains these positions. */
+/** Returns the highest of the positions, or 0, without a log ID. */
 export function highest(positions = []) {
     return { position: positions.reduce((a, b) => Math.max(a, b), 0), log: "" };
 }
@@ -21,9 +21,9 @@ export function highest(positions = []) {
 export class History {
     /** The ID of the newest log, or "" before the first response. */
     newest = "";
-    /** By log, the highest position that the application has seen. */
+    /** The highest position that the application has seen, by log ID. */
     #seen = new Map();
-    /** By log, its ancestors, which never change. */
+    /** Caches, by log ID, the earlier logs from which that log was restored or recovered. */
     #ancestors = new Map();
     /** The highest position of the newest log at which a request was rejected. */
     #rejected = 0;
@@ -40,7 +40,7 @@ export class History {
         if (log === this.newest)
             this.#rejected = Math.max(this.#rejected, position);
     }
-    /** The position of the newest log that a read must reach to reflect all earlier responses. */
+    /** The lowest position that a node must have applied for a read to reflect everything that this client has seen. */
     get floor() {
         return Math.max(this.#seen.get(this.newest) ?? 0, this.#rejected);
     }
@@ -60,7 +60,7 @@ export class History {
             throw changed(this.newest, from, ancestor.position);
         return log && !(ancestor && write) ? log : this.newest;
     }
-    /** Switches to the log of a response if it continues the known one, and otherwise throws {@link LogChanged}. */
+    /** Adopts a response's log ID if that log was restored or recovered from the known one. Throws {@link LogChanged} for others. */
     async meet(node, log, named = "") {
         while (log && log !== this.newest) {
             const known = this.newest;

@@ -17,8 +17,8 @@ type Unwritten = undefined | void | symbol | ((...given: never) => unknown);
 type IfWritten<T, K> = unknown extends T ? K : [T] extends [undefined] ? K : [T] extends [Unwritten] ? never : K;
 type Member<T> = unknown extends T ? T : T extends Unwritten ? undefined : Json<T>;
 /**
- * `Then` if a round trip through JSON may change the type `T`. Otherwise, and for void and type parameters, no argument
- * matches. The compiler then selects the next overload, so generic functions keep their types.
+ * Selects an overload: it resolves to `Then` if a round trip through JSON may change the type `T`, as for a `Date`. Otherwise, and for
+ * void and type parameters, it matches no argument, so the compiler uses the next overload, which preserves `T`.
  */
 export type IfJsonChanges<T, Then> = unknown extends T ? Then : [T] extends [Unwritten] ? never : [Json<T>] extends [T] ? never : Then;
 export {};

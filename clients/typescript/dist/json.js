@@ -5,7 +5,7 @@ const texts = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 /** Matches every integer that may be unsafe, but rarely digits inside a string such as an ID. */
 const longNumber = /(?:^|[:,[])\s*-?\d{16}/;
 const marked = new RegExp(`"${mark}(-?\\d+)"`, "g");
-/** Searches each window from its end, which skips most characters, unlike a regular expression. */
+/** Reports whether the text has 16 consecutive digits. It skips ahead after each non-digit, so it beats a regular expression. */
 function hasSixteenDigits(text) {
     for (let end = 15, at = end; end < text.length;) {
         const code = text.charCodeAt(at);

@@ -117,7 +117,7 @@ export class CairnSaver extends BaseCheckpointSaver {
     async #save(thread, config, checkpoint, metadata, newVersions) {
         const { checkpoint_ns: namespace = "", checkpoint_id: parent } = config.configurable ?? {};
         const { id, channel_versions: versions } = checkpoint;
-        // During a run the parent is cached, so nothing is awaited before the snapshot.
+        // A run has its parent checkpoint cached, so no await lets the graph modify the values before they are serialized.
         const last = parent === undefined
             ? undefined
             : (thread.known.get(tagOf("checkpoint", parent, namespace)) ?? (await this.#find(thread, namespace, parent)));
@@ -142,7 +142,7 @@ export class CairnSaver extends BaseCheckpointSaver {
         const correlation_id = caseOf(thread, config);
         const time = Date.parse(checkpoint.ts);
         const took = last?.time !== undefined && run !== event ? time - last.time : undefined;
-        // Changes to a delta channel are only in the writes, some of which may be from an earlier run.
+        // LangGraph checkpoints omit delta channels, so find their messages in the pending writes, including those of earlier runs.
         const writes = parent && last?.hasWrites ? await writesFor(thread.stream, namespace, parent) : (turn?.writes ?? []);
         const unsaved = writes.filter(([name]) => Object.hasOwn(newVersions, name) && !Object.hasOwn(values, name));
         const { heard } = thread;
@@ -190,12 +190,12 @@ export class CairnSaver extends BaseCheckpointSaver {
         ]);
         const snapshot = stream.snapshot({ task, path, writes: all });
         await settledAround(thread, config, namespace);
-        // Writes need a stored checkpoint, so that neither a rejected run nor a deleted thread leaves any.
+        // Require the checkpoint to be stored first, so that a rejected run or a deleted thread leaves no orphaned writes.
         await settle(thread, { [namespace]: id });
         const checkpoint = await this.#find(thread, namespace, id);
         if (!checkpoint)
             throw overtaken(stream.thread);
-        const news = heard.questions(writes, task); // the next checkpoint records the other messages
+        const news = heard.questions(writes, task); // only interrupts and their answers; the next checkpoint records other messages
         const event = {
             type: written,
             ...((heard.any || news.said.length > 0) && { meta: saidIn(news.said) }),

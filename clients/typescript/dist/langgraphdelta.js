@@ -7,7 +7,7 @@ import { load, pending } from "./langgraphtuple.js";
 export async function historyOf(thread, namespace, id, channels) {
     const found = new Map(channels.map((channel) => [channel, []]));
     const seeds = new Map();
-    const later = []; // writes and their parts, in the order of the log
+    const later = []; // pending-write events and the chunks of oversized values, in log order
     let next = id && tagOf("checkpoint", id, namespace);
     let isTarget = true;
     for await (const event of thread.stream.backwards(namespace)) {

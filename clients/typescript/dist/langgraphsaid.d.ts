@@ -10,14 +10,14 @@ export declare class Heard {
     /** Returns the new resume values and interrupts in a task's writes. */
     questions(writes: readonly PendingWrite[], task: string): News;
 }
-/** The new transcript entries of an event. They are marked before it is saved, so that a concurrent event omits them. */
+/** The transcript entries that one event adds. They count as recorded before it is saved, so that no concurrent event repeats them. */
 export declare class News {
     #private;
     readonly said: Said[];
     constructor(heard: Set<string>);
-    /** Marks or unmarks a message, and reports whether that changed anything. */
+    /** Sets whether a message counts as recorded in the transcript, and reports whether that changed anything. */
     note(id: string, heard: boolean): boolean;
-    /** Reverts the marks after a failed save, so that the next event includes these entries. */
+    /** Marks the entries as unrecorded again after a failed save, so that the next event includes them. */
     takeBack(): void;
 }
 /** Reports whether a string is an interrupt ID, which LangGraph also uses as the task ID of the resume value. */

@@ -34,7 +34,7 @@ export class Heard {
     questions(writes, task) {
         const news = new News(this.#ids);
         for (const [channel, value] of writes) {
-            // The task that consumes resume values writes all of them, so other copies are skipped.
+            // LangGraph writes the answer to an interrupt several times. Use only the copy from the task that consumes it.
             if (channel !== RESUME || task === person || isQuestionId(task))
                 continue;
             for (const [i, answer] of [value].flat().entries())
@@ -45,14 +45,14 @@ export class Heard {
             if (channel !== INTERRUPT)
                 continue;
             const all = [value].flat();
-            for (const asked of all) // a parent graph repeats the interrupt
+            for (const asked of all) // deduplicated by ID, because a parent graph repeats its subgraph's interrupt
                 if (news.note(asked.id ?? "", true))
                     news.said.push({ who: "assistant", text: wordsOf(asked.value) });
         }
         return news;
     }
 }
-/** The new transcript entries of an event. They are marked before it is saved, so that a concurrent event omits them. */
+/** The transcript entries that one event adds. They count as recorded before it is saved, so that no concurrent event repeats them. */
 export class News {
     said = [];
     #heard;
@@ -60,7 +60,7 @@ export class News {
     constructor(heard) {
         this.#heard = heard;
     }
-    /** Marks or unmarks a message, and reports whether that changed anything. */
+    /** Sets whether a message counts as recorded in the transcript, and reports whether that changed anything. */
     note(id, heard) {
         if (this.#heard.has(id) === heard)
             return false;
@@ -68,7 +68,7 @@ export class News {
         this.#changes.push([id, heard]);
         return true;
     }
-    /** Reverts the marks after a failed save, so that the next event includes these entries. */
+    /** Marks the entries as unrecorded again after a failed save, so that the next event includes them. */
     takeBack() {
         for (const [id, heard] of this.#changes.reverse())
             this.#heard[heard ? "delete" : "add"](id);

@@ -12,7 +12,7 @@ export async function settle({ known, saving }, checkpoints) {
         if (tags.some((tag) => known.has(tag)))
             return true;
         await scheduled();
-        // A save that builds on a checkpoint implies that the checkpoint is stored.
+        // If a pending save has one of these checkpoints as its parent, that checkpoint is already stored.
         if ([...saving.values()].some(({ from }) => tags.includes(from)))
             return true;
         const [one] = [...saving].find(([, { namespace }]) => Object.hasOwn(checkpoints, namespace)) ?? [];
@@ -62,9 +62,9 @@ export function unerased(thread, config, namespace) {
     return async () => {
         for (const [graph, id] of places) {
             const item = { types: [saved], tags: [tagOf("checkpoint", id, graph)] };
-            let { event } = await stream.newest(item); // other conditions detect a deletion
+            let { event } = await stream.newest(item); // a deleted thread is detected by the append's conditions instead
             if (!event) {
-                // A parent graph is still saving it. If that fails, this subgraph must not store the same data.
+                // A parent graph may still be saving this checkpoint. If that fails, the subgraph must not store the same data.
                 await settle(thread, { [graph]: id });
                 event = (await stream.newest(item)).event;
                 if (!event && wasRefused(thread, config))
@@ -93,7 +93,7 @@ export function originOf({ known }, config, { source, parents = {} }, last, even
         return { run: event, cause: last.event };
     if (last && source === "loop")
         return { run: last.run, cause: last.run };
-    // A subgraph is caused by the run of its parent.
+    // The causation ID of a subgraph's run is the first event of the closest enclosing graph's run.
     const around = aroundOf(namespace, parents).map(([graph, id]) => known.get(tagOf("checkpoint", id, graph))?.run);
     return { run: event, cause: causation_id ?? around.findLast((run) => run !== undefined) };
 }
@@ -104,7 +104,7 @@ export function changed({ id, channel_values, channel_versions }, { source }, ne
     for (const [channel, value] of Object.entries(channel_values)) {
         const before = [again, last].find((one) => one?.from[channel] && one.versions[channel] === channel_versions[channel]);
         const other = Object.hasOwn(newVersions, channel) ? id : before?.from[channel];
-        // A fork has the same parent as its original, so it must store the values that the original changed.
+        // A forked checkpoint is a sibling of the one it copies, so it cannot inherit that one's values and must store them.
         if (other === undefined && !last && source !== "fork")
             continue;
         from[channel] = other ?? id;

@@ -5,7 +5,7 @@ export interface CairnStoreOptions {
     category?: string;
     /** Returns tags such as `customer:4001` for the items of a namespace, so that an erasure by tag covers them. */
     tags?: (namespace: readonly string[]) => readonly string[];
-    /** The category of the saver, in which the store checks whether a person was erased. Default: `langgraph`. */
+    /** The stream category of `CairnSaver`, whose threads the store checks for erasures before it writes. Default: `langgraph`. */
     threads?: string;
 }
 /**

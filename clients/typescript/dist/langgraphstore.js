@@ -77,7 +77,7 @@ export class CairnStore extends BaseStore {
         const data = { namespace, key, value, ...(before && { created: before.data.created ?? before.time }) };
         await append(stream, { type: stored, data, tags }, {});
     }
-    /** Throws if the newest thread with these tags was erased. Its run may be about to store a person's first item. */
+    /** Throws if the newest thread with these tags was erased, because its agent may still be running and store the data again. */
     async #checkThreads(tags) {
         const query = { items: [{ tags: [...tags] }], category: this.#threads };
         const [last] = await this.#cairn
@@ -85,7 +85,7 @@ export class CairnStore extends BaseStore {
             .toArray()
             .catch((error) => {
             if (error instanceof Forbidden)
-                return []; // an application without this permission runs no threads
+                return []; // an application that may not read threads cannot be running one
             throw error;
         });
         if (last?.erased)
@@ -143,7 +143,7 @@ export class CairnStore extends BaseStore {
 function itemOf({ data: { namespace, key, value, created }, time }) {
     return { namespace, key, value, createdAt: new Date(created ?? time), updatedAt: new Date(time) };
 }
-/** Names of streams and tags are never erased, so they have only a digest of labels and keys. */
+/** Hashes namespace labels and keys for use in stream names and tags, which cannot be erased and so must hold no personal data. */
 function digest(labels) {
     const text = labels.map((label) => `${Buffer.byteLength(label)}:${label}`).join("");
     return createHash("sha256").update(text).digest("hex").slice(0, 32);

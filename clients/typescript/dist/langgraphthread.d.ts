@@ -15,12 +15,12 @@ export interface Head {
     namespace: string;
     checkpoint: string;
     parent?: string;
-    /** The ID of the run's first event, which itself omits the field. */
+    /** The ID of the first event of the graph run. It is absent in that first event. */
     run?: string;
-    /** By channel, the checkpoint that stores its value. */
+    /** For each channel, the ID of the checkpoint that stores its value, because unchanged values are not stored again. */
     from?: Record<string, string>;
 }
-/** `format` is the serializer's type name. */
+/** The data of a checkpoint or writes event. `format` is the encoding that LangGraph's serializer reported. */
 type Data = Head & ({
     value: unknown;
 } | {
@@ -69,7 +69,7 @@ export declare class ThreadStream {
      * that is now erased.
      */
     append(event: NewEvent, head: Head, value: Snapshot, options: AppendOptions, check: () => Promise<void>): Promise<number>;
-    /** Deserializes the value of an event. `others` must include its parts. */
+    /** Deserializes the value of an event. If it was too large for one event, `others` must include the events with its chunks. */
     valueOf<T>({ data, erased, position }: Recorded, others: readonly Recorded[]): Promise<T>;
 }
 /** Reports whether the data was written by the Python saver, which uses another serialization. */

@@ -7,7 +7,7 @@ import { appendParts, fits, joined } from "./parts.js";
 export const saved = "CheckpointSaved";
 /** The event type of a task's pending writes. */
 export const written = "WritesSaved";
-/** Keeps a query below the limit of 256 terms. */
+/** The maximum number of items in one query, which keeps it below the nodes' limit of 256 index terms. */
 const mostItems = 100;
 /** LangGraph's serializer returns this placeholder for a value that contains, for example, a bigint. */
 const unwritable = '"[unable to serialize';
@@ -101,7 +101,7 @@ export class ThreadStream {
         }
         return (await append(this.name, { ...event, data }, options)).last_position;
     }
-    /** Deserializes the value of an event. `others` must include its parts. */
+    /** Deserializes the value of an event. If it was too large for one event, `others` must include the events with its chunks. */
     async valueOf({ data, erased, position }, others) {
         if (erased)
             throw this.lost(`the data of the event at position ${position} were erased`);

@@ -4,7 +4,7 @@ import type { Recorded } from "./events.js";
 import type { Heard } from "./langgraphsaid.js";
 import { type ThreadStream } from "./langgraphthread.js";
 export interface Value {
-    /** Omits the channel values that an earlier checkpoint stores. */
+    /** The checkpoint, without the channel values that an earlier checkpoint already stores. */
     checkpoint: Checkpoint;
     metadata: CheckpointMetadata;
 }
@@ -17,15 +17,15 @@ export interface Writes {
 /** A summary of a checkpoint that this saver has loaded or saved. */
 export interface Known {
     readonly position: number;
-    /** The id of its event. */
+    /** The ID of the event that stores the checkpoint. */
     readonly event: string;
-    /** The ID of its run's first event. */
+    /** The ID of the first event of the graph run that created the checkpoint. */
     readonly run: string;
     readonly from: Readonly<Record<string, string>>;
     readonly versions: ChannelVersions;
-    /** Its creation time in milliseconds. A loaded checkpoint has none. */
+    /** The checkpoint's creation time in milliseconds. It is set only if this saver has saved the checkpoint. */
     readonly time?: number;
-    /** It had pending writes when it was loaded. */
+    /** Whether the checkpoint had pending writes when it was loaded. */
     readonly hasWrites?: boolean;
 }
 /** The saver's in-memory state of a thread. */
@@ -54,25 +54,25 @@ export interface Thread {
  */
 export declare function load(thread: Thread, event: Recorded, seen: number, chosen?: boolean): Promise<CheckpointTuple>;
 /**
- * Marks the messages of completed subgraphs as recorded. Those do not run again, but the next checkpoint contains their
- * messages.
+ * Marks the messages of completed subgraphs as already in the transcript. Otherwise the resumed run would add them again, because its
+ * next checkpoint contains them.
  */
 export declare function hearInner(thread: Thread, checkpoint: Recorded, { pendingWrites }: CheckpointTuple): Promise<void>;
-/** Returns the other events that a checkpoint needs: its parts, its writes, and earlier checkpoints with its values. */
+/** Returns the other events needed to load a checkpoint: its chunks, its pending writes, and checkpoints whose values it reuses. */
 export declare function belonging(stream: ThreadStream, event: Recorded): Promise<Recorded[]>;
 /** Caches the summary of a checkpoint. */
 export declare function know(thread: Thread, namespace: string, id: string, known: Known): void;
 /** Describes how a run loaded its first checkpoint in a namespace. */
 interface Load {
     readonly namespace: string;
-    /** The position of the read. */
+    /** The log position at which the checkpoint was read. */
     readonly seen: number;
-    /** Distinguishes runs that start from the same checkpoint. */
+    /** A unique ID, which distinguishes runs that start from the same checkpoint. */
     readonly id: string;
     /** The checkpoint was requested by ID, so it may not be the latest. */
     readonly chosen: boolean;
 }
-/** Returns the latest load in a namespace, or undefined if the thread was new. */
+/** Returns the run's latest checkpoint read in a namespace, or undefined if the thread was new. */
 export declare function loadOf(config: RunnableConfig, namespace: string): Load | undefined;
 /** Identifies a run: LangGraph creates one writer per run, which subgraphs share. A manual state update has none. */
 export declare function writerOf(config: RunnableConfig & {
@@ -80,7 +80,7 @@ export declare function writerOf(config: RunnableConfig & {
 }): object | undefined;
 /** Returns the checkpoints of a subgraph's ancestors, root first. The map may contain unrelated entries. */
 export declare function aroundOf(namespace: string, checkpoints?: Readonly<Record<string, string>>): [string, string][];
-/** Returns the position of a config's latest load, or 0 if the thread was new. */
+/** Returns the log position at which the run last read a checkpoint, or 0 if the thread was new. */
 export declare function seenBy(config: RunnableConfig): number;
 /** Returns the pending writes of a checkpoint, from all runs. */
 export declare function writesFor(stream: ThreadStream, namespace: string, checkpoint: string): Promise<PendingWrite[]>;

@@ -62,8 +62,8 @@ export async function load(thread, event, seen, chosen = true) {
     };
 }
 /**
- * Marks the messages of completed subgraphs as recorded. Those do not run again, but the next checkpoint contains their
- * messages.
+ * Marks the messages of completed subgraphs as already in the transcript. Otherwise the resumed run would add them again, because its
+ * next checkpoint contains them.
  */
 export async function hearInner(thread, checkpoint, { pendingWrites = [] }) {
     if (pendingWrites.every(([, channel]) => channel === INTERRUPT || channel === RESUME))
@@ -73,7 +73,7 @@ export async function hearInner(thread, checkpoint, { pendingWrites = [] }) {
     for (const event of later.filter(({ type, erased }) => type === saved && !erased)) {
         const { namespace, parent } = event.data;
         const { channel_values: values } = (await stream.valueOf(event, later)).checkpoint;
-        // Changes to a delta channel are only in the writes.
+        // LangGraph checkpoints omit delta channels, so find their messages in the pending writes.
         const writes = await pending(stream, later.filter(({ tags }) => tags?.includes(tagOf("writes", parent ?? "", namespace))));
         heard.news([
             ...writes.map(([, ...write]) => write).filter(([name]) => !Object.hasOwn(values, name)),
@@ -81,7 +81,7 @@ export async function hearInner(thread, checkpoint, { pendingWrites = [] }) {
         ]);
     }
 }
-/** Returns the other events that a checkpoint needs: its parts, its writes, and earlier checkpoints with its values. */
+/** Returns the other events needed to load a checkpoint: its chunks, its pending writes, and checkpoints whose values it reuses. */
 export function belonging(stream, event) {
     const { namespace, checkpoint: id, from = {} } = event.data;
     const items = [{ tags: [tagOf("writes", id, namespace)] }];
@@ -97,18 +97,18 @@ export function know(thread, namespace, id, known) {
     remember(thread.known, tagOf("checkpoint", id, namespace), known, mostKnown);
 }
 /**
- * Encodes a load as a config key, which LangGraph passes to every save. Its value is undefined, so the config still
- * compares and prints as it would without the key.
+ * Records how a run loaded its checkpoint in the name of a config key, because LangGraph passes the config to every save. The key's
+ * value is undefined, so the config still compares and prints as it would without it.
  */
 function noted(load) {
     return { [loadPrefix + JSON.stringify(load)]: undefined };
 }
-/** Returns the loads that a config records, oldest first. */
+/** Returns the checkpoint reads that `noted` has recorded in a config, oldest first. */
 function loadsOf({ configurable = {} }) {
     const names = Object.keys(configurable).filter((name) => name.startsWith(loadPrefix));
     return names.map((name) => JSON.parse(name.slice(loadPrefix.length)));
 }
-/** Returns the latest load in a namespace, or undefined if the thread was new. */
+/** Returns the run's latest checkpoint read in a namespace, or undefined if the thread was new. */
 export function loadOf(config, namespace) {
     return loadsOf(config).findLast((load) => load.namespace === namespace);
 }
@@ -121,7 +121,7 @@ export function aroundOf(namespace, checkpoints = {}) {
     const isAround = (graph) => graph !== namespace && (graph === "" || namespace.startsWith(`${graph}|`));
     return Object.entries(checkpoints).filter(([graph]) => isAround(graph));
 }
-/** Returns the position of a config's latest load, or 0 if the thread was new. */
+/** Returns the log position at which the run last read a checkpoint, or 0 if the thread was new. */
 export function seenBy(config) {
     return Math.max(0, ...loadsOf(config).map(({ seen }) => seen));
 }

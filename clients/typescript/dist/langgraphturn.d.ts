@@ -30,6 +30,6 @@ export declare class Turn {
     alone(position: number): Promise<Condition>;
     /** Waits for pending saves, and throws if one may have conflicted, because the run must then save nothing more. */
     settled(): Promise<void>;
-    /** Removes this turn once the next checkpoint is at `position`, and the idle turns of runs that it supersedes. */
+    /** Stops tracking these writes once the next checkpoint is saved at `position`, and likewise those of idle, outdated runs. */
     end(position: number): void;
 }

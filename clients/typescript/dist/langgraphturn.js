@@ -2,7 +2,7 @@ import { ConditionFailed, OutcomeUnknown } from "./errors.js";
 import { newId } from "./ids.js";
 import { saved, tagOf, written } from "./langgraphthread.js";
 import { aroundOf, loadOf, remember, writerOf } from "./langgraphtuple.js";
-/** The maximum number of {@link Turn} objects per thread. Most are removed at the next checkpoint. */
+/** The maximum number of sets of pending writes that are tracked per thread. Most are removed at the next checkpoint. */
 const mostTurns = 10_000;
 const turnsByThread = new WeakMap();
 function turnsOf(thread) {
@@ -32,7 +32,7 @@ function nameOf(config, namespace, checkpoint) {
     return `${runOf(config, namespace)} ${tagOf("turn", checkpoint, namespace)}`;
 }
 const runs = new WeakMap();
-/** Returns an ID for a run. A manual state update is identified by its load. */
+/** Returns an ID for a graph run. A manual state update is not a run, so it uses the ID of its checkpoint read. */
 function runOf(config, namespace) {
     const writer = writerOf(config);
     if (!writer)
@@ -113,7 +113,7 @@ export class Turn {
         if (this.#refusal)
             throw this.#refusal;
     }
-    /** Removes this turn once the next checkpoint is at `position`, and the idle turns of runs that it supersedes. */
+    /** Stops tracking these writes once the next checkpoint is saved at `position`, and likewise those of idle, outdated runs. */
     end(position) {
         const turns = turnsOf(this.#thread);
         turns.delete(this.#name);

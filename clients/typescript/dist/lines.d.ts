@@ -7,9 +7,9 @@ import type { Sender } from "./call.js";
 export declare class Lines<T = api.Appended> {
     #private;
     readonly node: string;
-    /** The log of all versions and positions on this connection. */
+    /** The ID of the event log that this connection's positions and stream versions refer to. A restore changes that ID. */
     readonly log: string;
-    /** Lines may be sent. */
+    /** True while the connection is open and accepts further appends or reads. */
     usable: boolean;
     over: boolean;
     constructor(cluster: Sender, node: string, carries?: "appends" | "reads");

@@ -12,9 +12,9 @@ const beginsWithin = 1_000;
  */
 export class Lines {
     node;
-    /** The log of all versions and positions on this connection. */
+    /** The ID of the event log that this connection's positions and stream versions refer to. A restore changes that ID. */
     log;
-    /** Lines may be sent. */
+    /** True while the connection is open and accepts further appends or reads. */
     usable = false;
     over = false;
     #cluster;
@@ -149,7 +149,7 @@ export class Lines {
             }
         }, after);
         if (this.#reads)
-            unref(this.#timer); // the connection keeps the process alive, except during a probe
+            unref(this.#timer); // the connection already keeps the process alive, unless the read is a background probe
     }
     /** Stops accepting lines, and closes the connection once the pending ones have completed. */
     retire() {

@@ -14,7 +14,7 @@ export interface LiveAnswerOptions {
  */
 export declare class LiveAnswer {
     #private;
-    /** A string as `options` specifies the category. */
+    /** Passing a string as `options` is short for `{ category }`. */
     constructor(cairn: Pick<Client, "append">, name: string, options?: string | LiveAnswerOptions);
     /** Adds text to the answer. It never throws, because a failure to publish must not fail the agent. */
     write(text: string): void;

@@ -22,7 +22,7 @@ export class LiveAnswer {
     #sending = Promise.resolve();
     #busy = false;
     #warned = false;
-    /** A string as `options` specifies the category. */
+    /** Passing a string as `options` is short for `{ category }`. */
     constructor(cairn, name, options = {}) {
         const { category = "answer", tags = [] } = typeof options === "string" ? { category: options } : options;
         this.#cairn = cairn;
@@ -81,7 +81,7 @@ export async function* followAnswer(cairn, name, { category = "answer", signal }
     const stream = `${category}-${name}`;
     const attempts = new Set();
     let [current, text] = ["", ""];
-    /** The answer is final unless another attempt starts at or before this version. */
+    /** Once the answer has ended, the stream version up to which to keep reading, in case another writer has restarted it. */
     let last = Number.POSITIVE_INFINITY;
     for await (const { type, data, version } of cairn.follow({ stream, signal })) {
         if (data && !attempts.has(data.attempt)) {

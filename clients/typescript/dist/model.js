@@ -2,22 +2,22 @@ import { ConditionFailed, Deleted, NotFound } from "./errors.js";
 import { eventPages, readCall, schemasOf, streamPath } from "./events.js";
 import { systemConditions } from "./fallback.js";
 const maxConditions = 64;
-/** A decision restarts at least this often, and then until `retryFor` has elapsed. */
+/** If erasures, deletions or schema changes invalidate its reads, `decide` tries this many times, or more within `retryFor`. */
 const minRestarts = 30;
 /** Events may have changed since they were read, so the state must be discarded. */
 export class Stale extends Error {
 }
-/** The events that a decision depends on. */
+/** Reads the events that a `decide` call selects, and builds the append conditions that detect changes to them. */
 export class Model {
     /** The position of the last read. */
     place = { position: 0, log: "" };
-    /** Reads skip the quorum round. */
+    /** If true, a node serves reads without confirming with a quorum that it is up to date, so they may be stale. */
     local = false;
-    /** The state started from a cached state or from a local read. */
+    /** True if the state may be outdated, because it started from the cache or from a local read. */
     provisional = false;
-    /** Lets nodes check that the selection is unchanged since the last read. It is undefined before cluster version 9. */
+    /** A token from the last read, with which nodes check that the selected events are unchanged. It requires cluster version 9. */
     basis;
-    /** The conditions on system streams that replace a missing basis. */
+    /** Append conditions that detect erasures, deletions and schema changes on clusters that are too old to return `basis`. */
     system = [];
     #started = Date.now();
     #restarts = 0;
@@ -34,7 +34,7 @@ export class Model {
     get cursor() {
         return { place: this.place, versions: new Map(this.#versions), basis: this.basis };
     }
-    /** The stream of new events that specify none. */
+    /** The first selected stream, which is the default stream for new events. */
     get first() {
         return this.#versions.keys().next().value;
     }
@@ -54,15 +54,15 @@ export class Model {
         const detail = `the selected events were erased, deleted or upcast during each of ${this.#restarts} reads; try again later`;
         throw new ConditionFailed({ type: "urn:cairn:error:condition-failed", title: "Stale read", status: 409, detail });
     }
-    /** Reports whether the conditions can never hold again once they have failed, so that a delayed append cannot commit. */
+    /** Whether a failed append condition is sure to keep failing, so that an earlier attempt still in flight cannot commit. */
     get conflictIsFinal() {
         return this.basis !== undefined || this.system.length > 0;
     }
-    /** Returns the key of the queue for one of the streams, or else for the query. A stream name cannot contain NUL. */
+    /** Returns the key under which competing `decide` calls queue: a stream name, or NUL (invalid in names) followed by the query. */
     keyOf(stream = this.#query ? undefined : this.first) {
         return stream !== undefined && this.#versions.has(stream) ? stream : `\0${JSON.stringify(this.#query)}`;
     }
-    /** Returns the key of a queue whose decisions would conflict with these events, if there is one. */
+    /** Returns the key of a queue of this client's `decide` calls that appending these events would conflict with, if any. */
     contested(events) {
         const { turns } = this.#cluster;
         if (turns.size === 0)
@@ -89,7 +89,7 @@ export class Model {
             queries.push({ streams });
         return [...versions, ...queries.map((query) => ({ query, after: this.place.position })), ...system];
     }
-    /** Returns the events since the last call in log order, or throws `Stale`. All sources are read at the position of the first. */
+    /** Returns the events since the last call in log order, or throws `Stale`. All streams and the query are read at one position. */
     async read() {
         const { place: before, basis, local, signal } = this;
         const cluster = this.#cluster;
@@ -146,7 +146,7 @@ export class Model {
             throw new Stale();
         return [...found.values()].sort((a, b) => a.position - b.position);
     }
-    /** Sets `system`, and reports whether the events that were read at `place` are still valid. */
+    /** For clusters before version 9: reports whether the events read at `place` are still valid, and sets the `system` conditions. */
     async validateWithoutBasis(place) {
         const sources = [...this.#versions.keys()].map(streamSource).concat(this.#query ? querySource(this.#query) : []);
         const system = await systemConditions(this.#cluster, sources, place, this.signal);

@@ -4,7 +4,7 @@ export interface Contents {
     /** The entries of a map or a set, or the time of a date. */
     entries: [unknown, unknown][];
 }
-/** Reports whether a value has an identity, which includes functions. */
+/** Reports whether a value is an object or a function, which === compares by reference. */
 export declare function isReference(value: unknown): value is object;
 export declare function isObject(value: unknown): value is object;
 /** Reports whether a value is a plain object, array, map, set or date. Other classes may have fields that cannot be copied. */

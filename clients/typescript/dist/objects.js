@@ -1,5 +1,5 @@
 // Inspection and copying of object graphs, without calling getters.
-/** Reports whether a value has an identity, which includes functions. */
+/** Reports whether a value is an object or a function, which === compares by reference. */
 export function isReference(value) {
     return isObject(value) || typeof value === "function";
 }
@@ -7,7 +7,10 @@ export function isObject(value) {
     return typeof value === "object" && value !== null;
 }
 const builtIns = new WeakMap();
-/** Returns the name of a plain object's class, or "". It compares names, because Jest runs tests with their own built-ins. */
+/**
+ * Returns "Object", "Array", "Map", "Set" or "Date" if that is exactly the value's class, and otherwise "". It checks the
+ * constructor's source instead of its identity, because Jest runs tests in a VM context with separate copies of these classes.
+ */
 function builtInOf(value) {
     const prototype = Object.getPrototypeOf(value) ?? Object.prototype;
     let name = builtIns.get(prototype);

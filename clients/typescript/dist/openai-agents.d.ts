@@ -29,7 +29,7 @@ export declare class CairnSession implements RunContextAwareSession, SessionHist
     #private;
     /** Makes the runner pass its context to each call. */
     readonly acceptsRunContext: true;
-    /** A string as `options` specifies the category. */
+    /** Passing a string as `options` is short for `{ category }`. */
     constructor(id?: string, cairn?: Cairn, options?: string | CairnSessionOptions);
     getSessionId(): Promise<string>;
     getItems(limit?: number, { usage: run }?: Run): Promise<AgentInputItem[]>;

@@ -10,9 +10,9 @@ import { currentAgent, saidBy } from "./openaisaid.js";
 import { overtaken } from "./overtaken.js";
 import { appendParts, fits, joined, part } from "./parts.js";
 import { durationOf, saidIn } from "./said.js";
-/** Keeps an append below the limit of 2 MiB. Items that do not fit are first stored in parts. */
+/** The byte budget of one append, below the nodes' limit of 2 MiB. Items that exceed it are first stored in chunks. */
 const mostBytes = 2_000_000;
-/** The overhead of an event, excluding its item, stream name and transcript. */
+/** The estimated bytes of an event, excluding its conversation item, stream name and transcript. */
 const fewestBytes = 250;
 /** Events with these types change the history. */
 const changes = ["ItemAdded", "ItemsRemoved", "SessionCleared"];
@@ -32,11 +32,11 @@ export class CairnSession {
     #stream;
     #tags;
     #caseId;
-    /** The session's tags and correlation ID have been read from a stored event. */
+    /** True once the session's tags and correlation ID have been read from a stored event. */
     #hasLearned = false;
     #causationId;
     #key;
-    /** Resolves once the step's earlier attempts have been read. */
+    /** Resolves once the items that earlier attempts of this workflow step stored have been read. */
     #beginning;
     #redo;
     /**
@@ -59,7 +59,7 @@ export class CairnSession {
     #runs = new WeakMap();
     /** The time of the last read or write, in milliseconds. */
     #since = Date.now();
-    /** A string as `options` specifies the category. */
+    /** Passing a string as `options` is short for `{ category }`. */
     constructor(id = newId(), cairn = new Cairn(), options = {}) {
         if (id === "")
             throw new TypeError('the id of a session can\'t be "": is a variable empty?');
@@ -95,7 +95,7 @@ export class CairnSession {
         this.#since = Date.now();
         return items.slice(Math.max(items.length - limit, 0));
     }
-    /** Reads the step's earlier attempts on first use. */
+    /** If the session runs in a workflow step, reads what the step's earlier attempts stored. It does so only once. */
     async #begin() {
         if (this.#key === undefined)
             return;
@@ -128,11 +128,10 @@ export class CairnSession {
     async addItems(items, context = {}) {
         const { usage: run } = context;
         const took = Date.now() - this.#since;
-        // A run that resumes after an approval takes its history from its saved state, so it would miss a concurrent
-        // approval.
+        // A run that resumes after a tool approval does not read the session, so read it here to detect a concurrent approval.
         const history = approved(items).length > 0 ? await this.getItems(Infinity, context) : [];
         await this.#begin();
-        // If a stored tool result can no longer be replaced, a second result for that call is dropped.
+        // An item repeats one from an earlier attempt if it is identical, or if both are results of the same tool call.
         const isRepeated = (item, old) => old !== undefined &&
             (canonical(old) === canonical(item) || (resultOf(item) !== undefined && resultOf(old) === resultOf(item)));
         const first = items.findIndex((item, i) => !isRepeated(item, this.#earlier[i]));
@@ -153,7 +152,7 @@ export class CairnSession {
         const [wanted, { items: stored, position }] = [[...kept, ...fresh], redo.stored];
         const other = wanted.findIndex((item, i) => i >= stored.length || canonical(item) !== canonical(stored[i]));
         const same = other < 0 ? wanted.length : other;
-        // Nothing is removed yet, because this attempt may also repeat the following items.
+        // So far the retry matches what is stored. Keep the remaining stored items, because it may repeat those too.
         if (other < 0 && (fresh.length > 0 || same === stored.length)) {
             redo.shown = stored.slice(0, same);
             return;
@@ -191,7 +190,7 @@ export class CairnSession {
         this.#earlier = [];
         this.#seen = undefined;
     }
-    /** Appends with conditions that exclude other runs. After a conflict, the run cannot append again. */
+    /** Appends on condition that no other agent run has changed the session. After a conflict, this run cannot append again. */
     async #alone(run, append) {
         const after = run && this.#runs.get(run);
         if (after !== undefined && after < 0)
@@ -232,7 +231,7 @@ export class CairnSession {
             }
             catch (error) {
                 if (!(error instanceof ConditionFailed) || run)
-                    throw error; // otherwise retry after the conflict
+                    throw error; // outside of an agent run, a conflict is retried
             }
         }
     }
@@ -244,14 +243,14 @@ export class CairnSession {
         if (written === undefined)
             await this.#cairn.append(this.#stream, { ...cleared, tags: [...this.#tags] });
         else {
-            // A compaction must not drop items that it has not seen.
+            // The SDK compacts a session by clearing it first. That must fail if another run has added items that the summary lacks.
             await this.#append([cleared], { conditions: this.#unchanged(written) }).catch((error) => {
                 if (trace)
                     this.#traces.delete(trace);
                 throw error instanceof ConditionFailed ? this.#overtaken(error) : error;
             });
         }
-        // A compaction appends its summary next. A conflict at that point would lose the whole conversation.
+        // Stop checking this run for conflicts: rejecting the summary that follows the clearing would lose the conversation.
         if (run)
             this.#runs.delete(run);
         this.#changed();
@@ -288,7 +287,7 @@ export class CairnSession {
             const { items, version } = replaces ? await this.#last(suffix.length) : { items: [], version: undefined };
             const matches = canonical(items) === canonical(suffix);
             try {
-                // No stream has the version 2^53-1, so after a mismatch only a duplicate of an earlier append succeeds.
+                // On a mismatch, expect an impossible version. The append then succeeds only as a duplicate of one that has committed.
                 const options = { key, version: matches ? version : Number.MAX_SAFE_INTEGER };
                 return await this.#append(events, options, replaces ? undefined : run);
             }
@@ -370,7 +369,7 @@ export class CairnSession {
                 if (event.type === part)
                     pieces.unshift(event);
                 else if (cleared)
-                    continue; // the parts of compacted items precede the clearing event
+                    continue; // read past the clearing only for chunks of large items, which are stored before it
                 else if (event.erased)
                     throw this.#lost(`the data of the event at position ${event.position} were erased`);
                 else if (event.type === "ItemsRemoved")
@@ -403,7 +402,7 @@ export class CairnSession {
             this.#caseId ??= correlation_id;
         this.#hasLearned = true;
     }
-    /** Calls `#learn` with the latest event if the application writes before it has read. */
+    /** Loads the session's tags and correlation ID from its latest event, if the application writes before it has read. */
     async #learnOnce() {
         if (this.#hasLearned)
             return;

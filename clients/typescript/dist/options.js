@@ -33,7 +33,7 @@ const destructive = new Set([
     "defineProjection",
     "registerSchema",
 ]);
-/** Options that are neither conditions nor filters, so that a similar name is only worth a warning. */
+/** Options that are safe to ignore, unlike conditions and filters. Misspelling one causes a warning instead of an error. */
 const harmless = new Set([
     "schemas",
     "fixed",
@@ -76,7 +76,7 @@ export function checkOptions(method, options, known) {
     }
 }
 function unknownNames(method, options, known) {
-    // The tag also identifies arrays, dates, promises and abort signals, none of which has option names as keys.
+    // Unlike typeof, this distinguishes an options object from an array, date, promise or abort signal passed by mistake.
     const kind = Object.prototype.toString.call(options).slice("[object ".length, -1);
     if (kind !== "Object" && kind !== "Module")
         throw new TypeError(`${method}: options must be an object, got ${kind}`);

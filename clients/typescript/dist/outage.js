@@ -1,5 +1,5 @@
 import { messageOf } from "./retries.js";
-/** In milliseconds. A leader election ends well before the first warning. */
+/** Milliseconds of outage before the first warning. A leader election takes much less, so it causes none. */
 const firstWarning = 10_000;
 const warningInterval = 60_000;
 /** Reports the connection failures of a loop that retries forever: to its callback, or else as console warnings. */

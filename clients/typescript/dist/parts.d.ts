@@ -12,7 +12,7 @@ export interface Parts {
 export declare const largest = 1000000;
 /** Reports whether nodes accept this JSON as event data. They reject unpaired surrogates. */
 export declare function fits(json: string): boolean;
-/** Appends a value in parts, each with the fields of `like`. It is idempotent if `id` is given. */
+/** Appends an oversized value as several events, with `like` as their template. It is idempotent if `id` is given. */
 export declare function appendParts(append: Append, stream: string, bytes: Uint8Array, like?: Omit<NewEvent, "type" | "id">, { id, ...options }?: AppendOptions & {
     id?: string;
 }): Promise<Parts>;

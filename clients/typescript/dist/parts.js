@@ -3,7 +3,7 @@ import { newId } from "./ids.js";
 export const part = "PartSaved";
 /** The maximum size of a value in one event, which leaves a margin below the limit of 1 MiB. */
 export const largest = 1_000_000;
-/** Leaves a margin below the nodes' limit of 128 levels of JSON. */
+/** The maximum JSON nesting depth of a value, which leaves a margin below the nodes' limit of 128. */
 const deepest = 100;
 /** Reports whether nodes accept this JSON as event data. They reject unpaired surrogates. */
 export function fits(json) {
@@ -20,7 +20,7 @@ export function fits(json) {
     }
     return true;
 }
-/** Appends a value in parts, each with the fields of `like`. It is idempotent if `id` is given. */
+/** Appends an oversized value as several events, with `like` as their template. It is idempotent if `id` is given. */
 export async function appendParts(append, stream, bytes, like = {}, { id = newId(), ...options } = {}) {
     const count = Math.ceil(bytes.length / largest);
     for (let i = 0; i < count; i++) {

@@ -16,7 +16,7 @@ const pathOf = (name) => `/v1/processes/${encodeURIComponent(name)}`;
 export async function define(cairn, name, options) {
     const definition = definitionOf(name, options);
     const before = await cairn.group(name).catch((error) => {
-        // The definition request reports any permission that it lacks.
+        // This lookup is optional. If a required permission is missing, the request that defines the process fails instead.
         if (error instanceof NotFound || error instanceof Forbidden)
             return undefined;
         throw error;
@@ -56,7 +56,7 @@ function definitionOf(name, options) {
         throw new TypeError(`process ${name}: a name can't have a "-"`);
     return { key, begins, hears: [...hears] };
 }
-/** Sends a report, and retries through outages, because a lost report would repeat the step's side effect. */
+/** Reports a workflow's progress to a node. It retries through outages, because a step whose result is lost would run again. */
 async function send(cluster, path, { fence, log, signal: lost }, report) {
     // A step may complete after the worker has stopped. Its result still gets one attempt.
     const signal = report.did && lost.aborted ? AbortSignal.timeout(cluster.settings.attemptTimeout) : lost;

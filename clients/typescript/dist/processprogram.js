@@ -30,7 +30,7 @@ export class Program {
     #hold(child) {
         const needed = this.#open.length > 0;
         if (needed === this.#held)
-            return; // Bun counts the calls
+            return; // Bun counts ref() and unref() calls, so they must stay balanced
         this.#held = needed;
         for (const handle of [child, child.stdin, child.stdout, child.stderr])
             if (needed)

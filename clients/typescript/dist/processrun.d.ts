@@ -15,7 +15,7 @@ export interface Worker {
 type Send = (report: api.ProcessReport) => Promise<api.ProcessReply>;
 type Effect = (step: Step) => unknown;
 type Result = Promise<any>;
-/** One run of the function of a process, for one delivery. */
+/** One execution of a workflow function, triggered by one delivered event. It replays the stored results and then continues. */
 export declare class Run implements Process {
     #private;
     begun: Recorded;

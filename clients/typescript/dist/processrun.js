@@ -13,12 +13,12 @@ class Leave extends Error {
     }
 }
 /**
- * A suspended function has `patience` milliseconds for its `finally` blocks. Its first `refusals` calls throw. Later
- * ones never return, which stops a loop that catches every exception.
+ * A workflow function is suspended by an exception, and then has `patience` milliseconds for its `finally` blocks. Further steps and
+ * waits throw, up to `refusals` times. After that they never return, which stops a loop that catches every exception.
  */
 const patience = 1_000;
 const refusals = 100;
-/** One run of the function of a process, for one delivery. */
+/** One execution of a workflow function, triggered by one delivered event. It replays the stored results and then continues. */
 export class Run {
     begun;
     #worker;
@@ -26,10 +26,10 @@ export class Run {
     #send;
     #reply = { last: 0 };
     #past = [];
-    /** Indexes into `#past`: of steps by number and type, and of outcomes that the replay has not reached by position. */
+    /** Indexes into `#past`: `#steps` finds a step's result by number and type, and `#ahead` an unreplayed result by position. */
     #steps = new Map();
     #ahead = new Map();
-    /** The index after the last outcome that the function took from `#past`. */
+    /** The index in `#past` of the stored result that the replay is expected to reach next. */
     #next = 0;
     #at = 0;
     #time = "";
@@ -45,16 +45,16 @@ export class Run {
     #changes = new Map();
     #counts = new Map();
     #undo = [];
-    /** The sequence of calls, including those of this worker's earlier runs, and how many of them this run has made. */
+    /** The steps and waits that this workflow has called in this worker, to detect nondeterminism. This run has made `#came` of them. */
     #way = [];
     #came = 0;
-    /** The call in progress. */
+    /** Describes the step or wait in progress, to detect a missing `await`. */
     #doing;
-    /** The step whose effect is running. */
+    /** The type of the step whose callback is running. */
     #inStep;
     /** Why the function was suspended. Once this is set, its calls have no effect. */
     #left;
-    /** The worker has abandoned the function, which is still running, and may be running its compensations. */
+    /** True if the worker has stopped waiting for a workflow function that is still running. Its further calls never return. */
     #over = false;
     #refusals = 0;
     #timer;
@@ -85,14 +85,14 @@ export class Run {
         this.#over = running;
         const cancelled = why instanceof Leave && why.how === "undo";
         if (cancelled)
-            this.#way.length = this.#came; // an earlier run may have made more calls
+            this.#way.length = this.#came; // a cancellation changes the path, so forget the later calls of earlier runs
         if (cancelled || why instanceof Failure)
             why = await this.#untilLeft(() => this.#fail(textOf(why)));
         if (why instanceof Leave && why.how !== "undo")
             return why.how;
         throw why;
     }
-    /** Calls a function that always throws, and returns the reason for the suspension. */
+    /** Runs workflow code until it is suspended, fails or ends, each of which throws, and returns that exception. */
     async #untilLeft(run) {
         this.#left = undefined;
         const thrown = await new Promise((resolve) => {
@@ -146,11 +146,11 @@ export class Run {
             throw new Leave(leave.how, leave.reason);
         throw leave.in ? new RetryIn(leave.in, leave.reason) : new Error(leave.reason);
     }
-    /** Handles a call from the function. A call from an abandoned function never returns. */
+    /** Handles a step or wait that the workflow function calls. It never returns if the worker has abandoned the function. */
     #call(what, run) {
         return this.#over ? new Promise(() => undefined) : this.#come(what, run);
     }
-    /** Performs an operation. Any exception other than a `Failure` suspends the run. */
+    /** Runs a step, a wait or the workflow's end. Any exception other than a `Failure` suspends the workflow function. */
     #come(what, run) {
         const done = this.#left ? this.#refuse() : this.#one(what, run);
         done.catch(() => undefined); // an unhandled rejection would terminate the application
@@ -158,7 +158,7 @@ export class Run {
     }
     async #one(what, run) {
         if (this.#doing !== undefined) {
-            // Neither call throws, because one of them may be in a function that is not awaited.
+            // Two calls overlap. Both hang instead of throwing, because one may not be awaited, and its rejection would be unhandled.
             this.#left = {
                 why: new Park(`the function reached ${what} before ${this.#doing} had completed: await that first`),
             };
@@ -166,7 +166,7 @@ export class Run {
         }
         this.#doing = what;
         try {
-            await Promise.resolve().then(); // detects a concurrent call before this one has any effect
+            await Promise.resolve().then(); // yield, so that an overlapping call is detected before this one has any effect
             const before = this.#way[this.#came++];
             if (before === undefined)
                 this.#way.push(what);
@@ -188,7 +188,7 @@ export class Run {
             this.#doing = undefined;
         }
     }
-    /** Handles a call from a suspended function. */
+    /** Rejects a step or wait that is called after the workflow was suspended. After too many such calls, it never returns. */
     #refuse() {
         if (this.#refusals-- > 0)
             return Promise.reject(new Error("this run of the process was suspended; the function is replayed when the process resumes"));
@@ -201,7 +201,7 @@ export class Run {
         this.#counts.set(what, n + 1);
         return n;
     }
-    /** Advances the replay past an outcome. */
+    /** Marks the stored result of a step or wait as replayed, and sets the workflow's clock to its time. */
     #take(outcome) {
         if (!outcome)
             throw new Error("the node's reply has no outcome");
@@ -248,7 +248,7 @@ export class Run {
         const { type, n, once } = which;
         const { attempt, signal } = this.#delivery;
         const step = { key: await reactionId(this.begun, `${name}/${type}`, n), attempt, also: [], signal };
-        // The node rejects reserved event types, and must do so before the side effect.
+        // Ask the node before the side effect if the step is at-most-once, is not yet permitted, or may have a reserved type.
         if (once || !this.#reply.ahead || type.startsWith(`${name}.`))
             await this.#report({ starts: which });
         if (this.#left)
@@ -332,7 +332,7 @@ export class Run {
             for (const { type, effect } of this.#undo)
                 await this.#step({ type, undoes: true }, effect).catch((error) => {
                     if (!(error instanceof Failure))
-                        throw error; // a stored failure means that an operator skipped it
+                        throw error; // a `Failure` here means that an operator skipped this compensation
                 });
             return this.#end({ ends: { failure } });
         });
@@ -344,7 +344,7 @@ export class Run {
         throw new Leave("done");
     }
 }
-/** Reports whether a stored outcome certainly belongs to a wait. The node resolves all other cases. */
+/** Reports whether a stored result has exactly this wait's arguments, so that the worker can replay it without asking the node. */
 function fits(outcome, { for: types = [], limit, row, name }) {
     if (row || outcome.step || (types.length === 0 && !limit))
         return false;

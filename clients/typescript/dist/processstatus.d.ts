@@ -6,8 +6,8 @@ export interface ProcessStatus {
     state: "parked" | "retrying" | "sleeping" | "running";
     /** Why the process is parked or retrying. */
     reason: string;
-    /** Its consumer group delivers no events until it is resumed. */
+    /** True if the process's consumer group is paused, so that the process receives no events. */
     paused: boolean;
 }
-/** Derives the status from the consumer group first, because the projection does not show failures. */
+/** Returns a process's status. It checks the consumer group first, because only that shows parked and retried events. */
 export declare function processStatus(client: GroupEndpoints, name: string, tag: string, options: CallOptions): Promise<ProcessStatus>;

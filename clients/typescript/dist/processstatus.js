@@ -1,4 +1,4 @@
-/** Derives the status from the consumer group first, because the projection does not show failures. */
+/** Returns a process's status. It checks the consumer group first, because only that shows parked and retried events. */
 export async function processStatus(client, name, tag, options) {
     const group = await client.group(name, options);
     const prefix = `${group.key.replace(/^tag:/, "")}:`;

@@ -1,4 +1,4 @@
-/** The number of processes that a worker remembers. For the others, nodes know where this worker saw them wait. */
+/** The number of processes whose calls a worker remembers. For the others, only the nodes' check for nondeterminism applies. */
 const most = 1000;
 /**
  * The sequence of calls that each process made in this worker. A replay must make the same calls in the same order,

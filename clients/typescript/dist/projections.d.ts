@@ -5,7 +5,7 @@ import { RowEndpoints } from "./rows.js";
 export interface DefineOptions extends CallOptions {
     /** Whether to wait until the definition is active. Default: true. */
     wait?: boolean | undefined;
-    /** Accepts a projection that fails for every event tried, or a schema that stops rows of projections with guards. */
+    /** Accepts a definition that fails its dry run: a projection that fails on every event, or a schema that breaks guarded rows. */
     force?: boolean | undefined;
 }
 /** Options of `tryProjection`. */

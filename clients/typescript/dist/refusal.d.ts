@@ -8,7 +8,7 @@ export declare class Refusal extends Error {
     readonly wait: number;
     constructor(problem: Problem, header?: (name: string) => string | undefined);
 }
-/** The response is from a log that does not continue the known one. */
+/** The response is from an event log that is neither the one that the client knows nor restored from it. */
 export declare class OtherLog extends Error {
     /** The node performed the write anyway, which only nodes of the first release do. */
     readonly done: boolean;

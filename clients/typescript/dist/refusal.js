@@ -14,7 +14,7 @@ export class Refusal extends Error {
         this.wait = 1_000 * (Number(header("retry-after") ?? problem.document.retry_after) || 0);
     }
 }
-/** The response is from a log that does not continue the known one. */
+/** The response is from an event log that is neither the one that the client knows nor restored from it. */
 export class OtherLog extends Error {
     /** The node performed the write anyway, which only nodes of the first release do. */
     done;

@@ -78,7 +78,7 @@ function erasureBody({ end_processes, ...rest }, options) {
     const ends = options.endProcesses ?? end_processes;
     return ends ? { ...rest, end_processes: ends } : rest;
 }
-/** Adds the next step to an older node's rejection of `end_processes`. */
+/** Adds advice to the error with which an older node rejects `end_processes`. */
 function explainEndProcesses(error) {
     if (error instanceof InvalidRequest && error.message.includes("end_processes"))
         error.message +=

@@ -39,7 +39,7 @@ export async function reschedule(timers, id, time, setTimer) {
         return set;
     throw settled(`timer ${id} was already replaced by ${newId} (${stateOf(stored)}, due at ${stored.at}): use that ID`);
 }
-/** An erased timer stays pending until it is due, but has no events. */
+/** Returns a timer's state. Nodes report an erased timer as pending until it is due, so it is recognized by having no events. */
 function stateOf({ state, events }) {
     return state === "waiting" && !events ? "erased or is unreadable with this token" : state;
 }

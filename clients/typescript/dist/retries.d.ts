@@ -12,9 +12,9 @@ export declare class Retries {
 /** Reports whether a retry is pointless. Building a projection can take hours, and a full disk needs an operator. */
 export declare function isFinal({ code, document: { status } }: Problem): boolean;
 /**
- * Reports whether a delayed attempt of a rejected append could still commit. A failed basis never holds again, and a stream
- * never returns to an earlier version, but a deletion can make any other condition hold. The state that a guard checks can
- * change, and an earlier attempt may have been authorized.
+ * Reports whether an earlier attempt of a rejected append, still in flight, could yet commit. It cannot if the events that were read
+ * have changed, or if the stream is past the expected version. A deletion can make any other condition hold, the state that a guard
+ * checks can change, and the earlier attempt may have passed authorization.
  */
 export declare function mayHoldLater({ code, document: { stream, changed, expected, actual } }: Problem): boolean;
 export declare function messageOf(error: unknown): string;

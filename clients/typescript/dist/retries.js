@@ -18,7 +18,7 @@ export class Retries {
     #node = "";
     #attempts = 0;
     #backoff = shortestPause;
-    /** An attempt may have committed, or may still commit. */
+    /** True if an attempt may have committed, or may still commit. */
     #unknown = false;
     #refusal;
     #tokenRefused = false;
@@ -162,9 +162,9 @@ function isLimit({ problem }) {
     return problem.code === "rate-limited";
 }
 /**
- * Reports whether a delayed attempt of a rejected append could still commit. A failed basis never holds again, and a stream
- * never returns to an earlier version, but a deletion can make any other condition hold. The state that a guard checks can
- * change, and an earlier attempt may have been authorized.
+ * Reports whether an earlier attempt of a rejected append, still in flight, could yet commit. It cannot if the events that were read
+ * have changed, or if the stream is past the expected version. A deletion can make any other condition hold, the state that a guard
+ * checks can change, and the earlier attempt may have passed authorization.
  */
 export function mayHoldLater({ code, document: { stream, changed, expected = 0, actual = 0 } }) {
     if (["guard-failed", "fold-failed", "schema-violation", "disk-full", "unauthenticated", "forbidden"].includes(code))

@@ -131,10 +131,10 @@ function checkGeneration(projection, first, page) {
     if (page.generation !== first.generation)
         throw new Error(`projection ${projection} got a new definition during the read: restart the read`);
 }
-/** Rejects what JSON would drop, because the page would then list the rows of every customer, for example. */
+/** Throws for filter values that JSON would drop, such as undefined, because the query would then return unfiltered rows. */
 function checkMatch(match) {
     const prototype = match && Object.getPrototypeOf(match);
-    // Object.prototype, in any realm, has no prototype itself.
+    // Accept only plain objects, whose prototype has no prototype. This also works for objects from another VM context.
     if (!match || (prototype && Object.getPrototypeOf(prototype)))
         throw invalid('match must be a plain object, such as { status: "open" }');
     for (const [field, value] of Object.entries(match)) {

@@ -68,7 +68,7 @@ function checkJson(field, value, depth) {
 }
 function checkFields(event) {
     for (const [field, value] of Object.entries(event)) {
-        checkJson(field, value, 4); // inside the request, its array and the event
+        checkJson(field, value, 4); // the value is nested in the request, its array and the event, which count towards the depth limit
         if (field === "data")
             continue;
         const expected = fieldTypes.get(field);

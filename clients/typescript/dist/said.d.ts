@@ -7,7 +7,7 @@ export interface Said {
     /** The name of the tool, for a call or a result. */
     tool?: string;
     model?: string;
-    /** Such as `1.2s`. */
+    /** How long the response or tool call took, such as `1.2s`. */
     duration?: string;
 }
 /** Returns the metadata for a transcript. Texts are truncated to fit, but the event's data has them in full. */

@@ -1,5 +1,5 @@
 import { stringify } from "./json.js";
-/** Leaves room for other metadata within the limit of 64 KiB. */
+/** The maximum bytes of an event's transcript, which leaves room for other metadata within the limit of 64 KiB. */
 const mostBytes = 48_000;
 /** An event keeps only its last entries, because an application may import a long conversation in one call. */
 const mostEntries = 200;

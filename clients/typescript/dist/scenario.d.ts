@@ -1,7 +1,7 @@
 import { Aggregate } from "./aggregate.js";
 import type { AnyModel, Decider } from "./decider.js";
 import { type AnyEvent, type NewEvent } from "./events.js";
-/** A decider with a history. */
+/** A command handler under test, with its given events. */
 export interface Given<E extends AnyEvent, S> {
     /** Sets the command under test: the `decide` function of the decider. */
     when(decide: Decider<E, S>["decide"]): Scenario<E>;

@@ -31,19 +31,19 @@ export declare function settling(deliveries: readonly Delivery[]): {
 export declare function deliver(delivery: Delivery, event: Recorded, inheritTags?: boolean): Delivery;
 /** Unregisters a delivery. */
 export declare function end(delivery: Delivery): void;
-/** Records that a node has acknowledged a delivery, so that the worker does not. */
+/** Records that the node has already acknowledged a workflow's delivery, so that the worker does not acknowledge it again. */
 export declare function noteSettled(delivery: Delivery): void;
 export declare function isSettled(delivery: Delivery): boolean;
 /** Reports whether a delivery is active and has not been aborted. */
 export declare function isUnderWay(delivery: Delivery): boolean;
-/** Adds inherited tags. They are the same in every attempt, so events with explicit IDs get them too. */
+/** Copies the delivered event's tags to a handler's events. They never vary, so retries with explicit IDs stay identical. */
 export declare function tagged<E extends NewEvent>(settles: readonly Delivery[], events: readonly E[]): readonly E[];
 /**
  * Adds tags, a causation ID and a correlation ID to the events that acknowledge a delivery. Events with explicit IDs
  * get only the tags: they may already be stored with another cause, and would then be rejected.
  */
 export declare function answering<E extends NewEvent>(settles: readonly Delivery[], events: readonly E[]): readonly E[];
-/** Returns the highest of `place` and the fencing tokens. Throws {@link LogChanged} if a restore has lost a delivery. */
+/** Returns the highest log position among `place` and the deliveries' leases. Throws {@link LogChanged} if a restore lost a lease. */
 export declare function latest(history: History, place: Parted, deliveries: readonly Delivery[]): Parted;
 /**
  * Throw this from a handler to have the event redelivered after a duration such as `10s` or `1h30m`, without counting a

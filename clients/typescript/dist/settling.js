@@ -10,7 +10,7 @@ export function settling(deliveries) {
 }
 /** The event of each active delivery. */
 const delivered = new WeakMap();
-/** By delivery, the tags that the handler's events inherit. */
+/** For each delivery, the tags to copy from the delivered event to the events that its handler appends. */
 const inherited = new WeakMap();
 /** Registers a delivery as active. */
 export function deliver(delivery, event, inheritTags = false) {
@@ -24,7 +24,7 @@ export function end(delivery) {
     delivered.delete(delivery);
 }
 const settled = new WeakSet();
-/** Records that a node has acknowledged a delivery, so that the worker does not. */
+/** Records that the node has already acknowledged a workflow's delivery, so that the worker does not acknowledge it again. */
 export function noteSettled(delivery) {
     settled.add(delivery);
 }
@@ -35,7 +35,7 @@ export function isSettled(delivery) {
 export function isUnderWay(delivery) {
     return delivered.has(delivery) && !delivery.signal.aborted;
 }
-/** Adds inherited tags. They are the same in every attempt, so events with explicit IDs get them too. */
+/** Copies the delivered event's tags to a handler's events. They never vary, so retries with explicit IDs stay identical. */
 export function tagged(settles, events) {
     const tags = settles.flatMap((delivery) => inherited.get(delivery) ?? []);
     if (tags.length === 0)
@@ -59,7 +59,7 @@ export function answering(settles, events) {
             correlation_id: event.correlation_id ?? cause.correlation_id ?? cause.id,
         });
 }
-/** Returns the highest of `place` and the fencing tokens. Throws {@link LogChanged} if a restore has lost a delivery. */
+/** Returns the highest log position among `place` and the deliveries' leases. Throws {@link LogChanged} if a restore lost a lease. */
 export function latest(history, place, deliveries) {
     let last = place;
     for (const { fence: position, log } of deliveries) {
@@ -204,7 +204,7 @@ export class Settling {
         }
     }
 }
-/** Older nodes reject the field `begun`. */
+/** Removes the field `begun` from a result, for older nodes that reject it. */
 function withoutBegun(one) {
     const { begun: _, ...result } = one.result;
     return { ...one, result };

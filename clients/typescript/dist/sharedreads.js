@@ -2,21 +2,21 @@ import { abortable } from "./attempt.js";
 import { problemOf } from "./errors.js";
 import { Lines } from "./lines.js";
 import { BadResponse, Refusal } from "./refusal.js";
-/** The number of separate reads after which a connection is opened. */
+/** The number of reads that are sent as separate requests before a shared connection is opened. */
 const manyReads = 100;
-/** The longest path that shares the connection. */
+/** The maximum URL length of a read on the shared connection. Longer ones are sent as separate requests. */
 const longestPath = 2 << 10;
 /** The number of reads that bypass the connection after a page was too large for it. */
 const aloneAfterRedirect = 8;
 /** Milliseconds until a connection that did not work is tried again. */
 const tryAgain = 30_000;
-/** A probe must take fewer milliseconds than this. By default HAProxy delays each line over HTTP/1.1 by 200. */
+/** The slowest acceptable test read on a new connection, in milliseconds. It detects HAProxy's default delay of 200 per line. */
 const probeDelay = 190;
 /** Multiplexes stream reads over one connection. Each read is as consistent as a separate request. */
 export class SharedReads {
     #cluster;
     #lines;
-    /** The last connection that passed its probe. */
+    /** The last connection on which a test read was fast enough. */
     #probed;
     #alone = 0;
     #redirected = 0;
@@ -52,7 +52,7 @@ export class SharedReads {
             this.#redirected += aloneAfterRedirect;
         const problem = status === 200 ? undefined : problemOf(body, { node, log: line.log ?? "", position });
         if (status !== 200 && (!problem || problem.code === "overloaded"))
-            return undefined; // a line lacks Retry-After
+            return undefined; // resend separately, to get a Retry-After header
         if (problem?.code === "timeout")
             lines.retire(); // a new connection may reach a healthy node
         const refusal = problem && new Refusal(problem);
@@ -64,7 +64,7 @@ export class SharedReads {
         if (lines && !lines.over && lines.node === node && lines.log === log)
             return lines.usable && lines === this.#probed ? lines : undefined;
         const { transport, settings, history } = this.#cluster;
-        // A connection keeps its first token, but a callback may return another for each read.
+        // A token callback rules out sharing, because a connection authenticates only once and the token may differ for each read.
         if (!transport.exchange || typeof settings.token !== "string" || log !== history.newest)
             return undefined;
         if (++this.#alone <= manyReads || Date.now() < (this.#unshared.get(node) ?? 0))
@@ -76,7 +76,7 @@ export class SharedReads {
         next.run(() => void this.#probe(next).catch(avoid)).catch(avoid);
         return undefined;
     }
-    /** Receiving headers is not enough, because nginx passes them on and then stops forwarding the request. */
+    /** Tests a new connection with a dummy read, because nginx passes on the headers and then stops forwarding the request body. */
     async #probe(lines) {
         for (let tries = 0; tries < 3 && lines.usable; tries++) {
             const begun = Date.now();

@@ -3,8 +3,8 @@ export interface Snapshot<S> {
     copy(): S;
 }
 /**
- * Returns a snapshot of `twin`, which was folded from the same events as `state` but independently. An object that occurs in
- * both was not created by the fold. It is a constant that the application may compare with ===, so copies share it.
- * If `clone` is doubtful, plain data is copied without it.
+ * Returns a cacheable snapshot of `twin`, a second state computed independently from the same events as `state`. An object that occurs
+ * in both must be an application constant, which may be compared with ===, so copies share it. If `clone` does not make a faithful
+ * copy, a state of plain data is copied without it.
  */
 export declare function snapshotOfTwin<S>(state: S, twin: S, clone?: (state: S) => S): Snapshot<S> | undefined;

@@ -3,9 +3,9 @@
 import { contentsOf, haveSameClass, isObject, isPlain, isReference, reachable, withCopies } from "./objects.js";
 import { warnOnce } from "./options.js";
 /**
- * Returns a snapshot of `twin`, which was folded from the same events as `state` but independently. An object that occurs in
- * both was not created by the fold. It is a constant that the application may compare with ===, so copies share it.
- * If `clone` is doubtful, plain data is copied without it.
+ * Returns a cacheable snapshot of `twin`, a second state computed independently from the same events as `state`. An object that occurs
+ * in both must be an application constant, which may be compared with ===, so copies share it. If `clone` does not make a faithful
+ * copy, a state of plain data is copied without it.
  */
 export function snapshotOfTwin(state, twin, clone) {
     const flaw = clone && flawOf(state, twin, clone(twin));
@@ -18,7 +18,7 @@ export function snapshotOfTwin(state, twin, clone) {
             return uncached(flaw);
         if (!isPlain(part))
             throw new TypeError("aggregate: the state contains a class instance or a function, so clone is required");
-        // A getter may be a closure over the original's objects.
+        // A getter cannot be copied safely, because it may be a closure that still reads the original's objects.
         if (properties.some(([, property]) => !("value" in property)))
             return uncached(flaw ?? "it has a getter or a setter; pass clone, or compute the value in a function");
     }
@@ -29,7 +29,7 @@ function uncached(reason) {
     return undefined;
 }
 const inexact = "clone lost a value, a getter or the class of an object; return an exact, deep copy";
-/** Returns why a copy of `twin` may behave differently, and the remedy. */
+/** Checks the result of the application's `clone` against its input `twin`. Returns what is wrong and how to fix it, if anything. */
 function flawOf(state, twin, copied) {
     const pending = [[state, twin, copied]];
     const copies = new Map();
@@ -72,13 +72,14 @@ function readPrivate(object, getter) {
         return Reflect.get(object, getter);
     }
     catch {
-        return Symbol(); // Object.create omits private fields, and a missing one equals nothing
+        return Symbol(); // the copy lacks the #private field, so return a value that fails every comparison
     }
 }
 const gettersByPrototype = new WeakMap();
 /**
- * Returns the getters that only return a #private field, and are therefore safe to call. Returns undefined if another such
- * field exists, unless its class has a method to copy itself. Only the source of a class reveals these fields.
+ * Returns a class's getters that only return a #private field, through which a copy can be compared with its original. Returns
+ * undefined if a private field has no such getter and the class has no `clone` or `copy` method. It parses the class's source, because
+ * reflection does not reveal private fields.
  */
 function privateGetters(prototype) {
     if (!prototype)

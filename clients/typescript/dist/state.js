@@ -1,11 +1,11 @@
-// Isolates a `begin` that is a value from the callbacks that modify it. A callback receives the original objects,
-// because applications compare them with ===. If it modifies some, the decision continues with copies of those, and the
-// originals are restored.
+// Protects an initial state that was passed as a value (`begin`) from callbacks that modify it. A callback receives the original objects,
+// because applications compare them with ===. If it modifies some, the decision continues with copies of those, and the originals are
+// restored.
 import { contentsOf, differs, isPlain, membersOf, reachable, restore, withCopies } from "./objects.js";
-/** Process-wide, because clients can share an initial state. */
+/** The objects that callbacks are using. The map is global, because several clients can share an initial state. */
 const loans = new WeakMap();
 const overlap = "an async fold or decide modified begin while another decision was using it: make begin a function that returns a new state";
-/** Runs a callback and undoes its modifications of `begin`, but keeps them in the result. */
+/** Runs a callback, and undoes its changes to the initial state `begin`. The result gets copies of the changed objects. */
 export function preserving(begin, callback) {
     if (!isPlain(begin))
         return callback();

@@ -5,6 +5,6 @@ export async function cairnBinary() {
         return "cairn";
     const module = ["node", "fs/promises"].join(":"); // hides the import from browser bundlers
     const { stat } = await import(/* webpackIgnore: true */ /* @vite-ignore */ module);
-    const found = await stat(path).catch(() => undefined); // starting the program reports a wrong path
+    const found = await stat(path).catch(() => undefined); // a wrong path is reported later, when the program fails to start
     return found?.isDirectory() ? `${path}/cairn` : path;
 }

@@ -1,7 +1,7 @@
 /** The decisions that compete for one stream or query. */
 interface Queue {
     readonly key: string;
-    /** The functions that resume the decisions. The first decision has the turn. */
+    /** The functions that resume the queued `decide` calls. The first entry belongs to the call that is running. */
     readonly waiters: (() => void)[];
     overdue?: ReturnType<typeof setTimeout>;
 }
@@ -19,7 +19,7 @@ export declare class QueuePlace {
     #private;
     hasQueued: boolean;
     constructor(turns: Turns);
-    /** Acquires the turn for `key` in addition to those already held, and reports whether it had to wait. */
+    /** Waits until this call is first in the queue for `key`, as well as in its other queues. Reports whether it had to wait. */
     takeTurn(key: string, signal: AbortSignal | undefined): Promise<boolean>;
     leave(): void;
 }

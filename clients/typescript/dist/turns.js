@@ -1,7 +1,7 @@
 import { abortable } from "./attempt.js";
 /**
- * The longest turn, in milliseconds. After that, all queued decisions are released, because a callback may hang or make
- * a nested decision on the same stream.
+ * How long one `decide` call may block those queued behind it, in milliseconds. After that they all proceed, because its callback may
+ * hang or call `decide` for the same stream.
  */
 const turnLimit = 1_000;
 /** One decision's entries in the queues. The decision must call `leave` when it finishes. */
@@ -12,7 +12,7 @@ export class QueuePlace {
     constructor(turns) {
         this.#turns = turns;
     }
-    /** Acquires the turn for `key` in addition to those already held, and reports whether it had to wait. */
+    /** Waits until this call is first in the queue for `key`, as well as in its other queues. Reports whether it had to wait. */
     async takeTurn(key, signal) {
         const own = this.#in.get(key);
         if (own && own.queue === this.#turns.get(key))

@@ -34,7 +34,7 @@ export class Work {
     /** Keys whose events are being handled. */
     #keys = new Set();
     #busy = 0;
-    /** Handlers that have not returned. */
+    /** The number of handler calls in progress. */
     #running = 0;
     /** How long a handler takes on average, in milliseconds. */
     #took = 0;
@@ -79,7 +79,7 @@ export class Work {
         }, grace);
         let last;
         while (this.#held.size > 0) {
-            // Once all handlers have returned, their results get one attempt timeout to reach the cluster.
+            // Once all handlers have returned, allow `attemptTimeout` for their results to reach the cluster, and then abort.
             if (this.#running === 0)
                 last ??= startTimer(() => this.#calls.abort(reason), this.#cluster.settings.attemptTimeout);
             await this.#changed();
@@ -91,7 +91,7 @@ export class Work {
         signal?.removeEventListener("abort", stop);
         throw reason;
     }
-    /** Resolves when a handler or a run has ended. */
+    /** Resolves when a handler returns, or when the worker is done with the leased events of a key. */
     #changed() {
         return new Promise((resolve) => {
             this.#wake = resolve;
@@ -205,12 +205,12 @@ export class Work {
             });
         }
     }
-    /** Forgets a run that was completed or released. */
+    /** Stops tracking the leased events of one key, after they were handled or released. */
     #drop(run) {
         this.#held.delete(run);
         this.#wake();
     }
-    /** Handles the events of a run until one fails. The group then redelivers the rest. */
+    /** Handles the leased events of one key in order, until one fails. The consumer group then redelivers the rest. */
     async #handleRun(run) {
         for (let next = run.deliveries[0]; next; next = run.deliveries[0]) {
             if (this.#asks.signal.aborted && !run.lost.signal.aborted)
@@ -329,7 +329,7 @@ export class Work {
             await this.#settling.tell(first.delivery, { result: "retry", in: "0s", begun: false });
         this.#drop(run);
     }
-    /** Extends each lease after a third of its time. Runs that have not started by then are released to other workers. */
+    /** Extends each lease after a third of its duration. Events whose handling has not started by then are released to other workers. */
     #keepLeases() {
         const now = Date.now();
         const late = now - this.#checked - checkEvery;
@@ -361,7 +361,7 @@ export class Work {
         else if (!(refusal instanceof AlreadySettled) || sent > run.until)
             this.#lose(run, refusal);
     }
-    /** Aborts a run whose lease was lost. */
+    /** Aborts the handling of one key's events after their lease was lost. */
     #lose(run, why) {
         if (run.lost.signal.aborted)
             return;
