@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"cairn/client"
+	"cairn/jepsen-lite/decisions"
 	"cairn/jepsen-lite/lab"
 	"cairn/jepsen-lite/workload"
 )
@@ -16,7 +17,7 @@ func (e *trial) endDecisions(ctx context.Context, c *client.Client) error {
 	}
 	ctx, cancel := e.others.patience(ctx, eraseTime)
 	defer cancel()
-	if err := workload.EndDecisions(ctx, c); err != nil {
+	if err := decisions.End(ctx, c); err != nil {
 		return err
 	}
 	for _, n := range e.lab.Nodes() {

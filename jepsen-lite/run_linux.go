@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"cairn/internal/sleep"
+	"cairn/jepsen-lite/decisions"
 	"cairn/jepsen-lite/disk"
 	"cairn/jepsen-lite/history"
 	"cairn/jepsen-lite/lab"
@@ -140,7 +141,8 @@ func (e *trial) run(ctx context.Context) (h *history.History, err error) {
 	defer e.counters.stop()
 	e.heads = watchHeads(e.lab)
 	defer e.heads.stop()
-	options := workload.Options{Names: e.workloads, Rate: e.rate, Seed: e.seed, Recorder: e.recorder}
+	var deciding decisions.Workload
+	options := workload.Options{Names: e.workloads, Rate: e.rate, Seed: e.seed, Recorder: e.recorder, Decisions: deciding.Start}
 	for _, n := range e.lab.Nodes() {
 		options.Nodes = append(options.Nodes, n.Endpoint())
 	}
@@ -160,7 +162,7 @@ func (e *trial) run(ctx context.Context) (h *history.History, err error) {
 	_ = sleep.For(ctx, quiet)
 	if e.runs(workload.Decisions) {
 		waiting, cancel := e.others.patience(ctx, time.Minute)
-		e.load.AwaitDecisions(waiting)
+		deciding.Await(waiting)
 		cancel()
 	}
 	e.load.Stop()

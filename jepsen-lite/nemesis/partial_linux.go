@@ -13,6 +13,7 @@ import (
 	"cairn/jepsen-lite/history"
 	"cairn/jepsen-lite/lab"
 	"cairn/jepsen-lite/partial"
+	"cairn/jepsen-lite/probe"
 	"cairn/jepsen-lite/workload"
 )
 
@@ -25,7 +26,7 @@ func (w *World) Partial(ctx context.Context, names []string, voters int, load *w
 	observe := func(e history.Episode) error {
 		ctx, cancel := w.Patience(ctx, partialTime)
 		defer cancel()
-		return load.Observe(ctx, e, 0)
+		return probe.Observe(ctx, load, e, 0)
 	}
 	for i, name := range names {
 		var err error
@@ -45,7 +46,7 @@ func (w *World) Partial(ctx context.Context, names []string, voters int, load *w
 		f := partial.New(name, append([]int{leader.Number()}, followers...), w.rng)
 		e := f.Episode(voters, 0)
 		if f.Drag.Node > 0 {
-			if e.Normal, err = load.Pace(ctx); err != nil {
+			if e.Normal, err = probe.Pace(ctx, load); err != nil {
 				return err
 			}
 		}

@@ -6,6 +6,7 @@ import (
 
 	"cairn/jepsen-lite/history"
 	"cairn/jepsen-lite/partial"
+	"cairn/jepsen-lite/probe"
 	"cairn/jepsen-lite/workload"
 )
 
@@ -29,7 +30,7 @@ func (w *world) lasting(o Options, work *workload.Run) {
 	observe := func(e history.Episode, length, idle time.Duration) {
 		ctx, cancel := context.WithTimeout(context.Background(), length)
 		defer cancel()
-		if err := work.Observe(ctx, e, idle); err != nil {
+		if err := probe.Observe(ctx, work, e, idle); err != nil {
 			w.fail("%v", err)
 		}
 	}
@@ -40,7 +41,7 @@ func (w *world) lasting(o Options, work *workload.Run) {
 	e := f.Episode(len(nodes), 0)
 	if f.Drag.Node > 0 {
 		var err error
-		if e.Normal, err = work.Pace(context.Background()); err != nil {
+		if e.Normal, err = probe.Pace(context.Background(), work); err != nil {
 			w.fail("%v", err)
 		}
 	}

@@ -18,8 +18,8 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// actor is one client. Except for group, its goroutine owns everything.
-type actor struct {
+// Actor is one client. Except for group, its goroutine owns everything.
+type Actor struct {
 	of       *Run
 	number   int
 	workload string
@@ -42,8 +42,18 @@ type actor struct {
 	held []heldName // the oldest first
 }
 
-// run takes a step every pause until ctx is done. If a step takes longer, the next one is late.
-func (a *actor) run(ctx context.Context, pause time.Duration, step func(*actor, context.Context)) {
+// Number identifies the client in the history.
+func (a *Actor) Number() int { return a.number }
+
+// Fork returns an actor that records its operations as the same client, but has its own state and draws from rng.
+func (a *Actor) Fork(rng *rand.Rand) *Actor {
+	fork := a.of.newActor(a.number, a.workload, a.group)
+	fork.rng = rng
+	return fork
+}
+
+// Run takes a step every pause until ctx is done. If a step takes longer, the next one is late.
+func (a *Actor) Run(ctx context.Context, pause time.Duration, step func(*Actor, context.Context)) {
 	// Operations in flight at the end of the run still get their response, or time out.
 	operation := context.WithoutCancel(ctx)
 	wait := time.Duration(a.rng.Int64N(int64(pause)))
@@ -54,18 +64,18 @@ func (a *actor) run(ctx context.Context, pause time.Duration, step func(*actor, 
 	}
 }
 
-// anyNode returns the number of a node, from 0.
-func (a *actor) anyNode() int { return a.rng.IntN(len(a.of.clients)) }
+// AnyNode returns the number of a node, from 0.
+func (a *Actor) AnyNode() int { return a.rng.IntN(len(a.of.clients)) }
 
-// name makes the name of a stream, a tag or an id within the scope.
-func (a *actor) name(format string, args ...any) string {
+// Name makes the name of a stream, a tag or an id within the scope.
+func (a *Actor) Name(format string, args ...any) string {
 	return a.of.opts.Scope.Prefix() + fmt.Sprintf(format, args...)
 }
 
-// event returns an event with a new ID and size bytes of padding.
-func (a *actor) event(stream, typ string, amount int64, size int) event.Event {
+// Event returns an event with a new ID and size bytes of padding.
+func (a *Actor) Event(stream, typ string, amount int64, size int) event.Event {
 	a.made++
-	e := event.Event{Stream: stream, Type: a.of.opts.Scope.typeName(typ), ID: a.name("%s-%d-%d", a.workload, a.number, a.made), IDChosen: true}
+	e := event.Event{Stream: stream, Type: a.of.opts.Scope.typeName(typ), ID: a.Name("%s-%d-%d", a.workload, a.number, a.made), IDChosen: true}
 	ballast := make([]byte, size)
 	for i := range ballast {
 		ballast[i] = 'a' + byte(a.rng.IntN(26))
@@ -74,14 +84,14 @@ func (a *actor) event(stream, typ string, amount int64, size int) event.Event {
 	return e
 }
 
-// append sends an append to a node and records the result.
-func (a *actor) append(ctx context.Context, node int, what event.Append) (client.Result, history.Outcome) {
-	answer, op := a.appendWith(ctx, a.of.clients[node], a.of.opts.Nodes[node].Name, what)
+// Append sends an append to a node and records the result.
+func (a *Actor) Append(ctx context.Context, node int, what event.Append) (client.Result, history.Outcome) {
+	answer, op := a.AppendWith(ctx, a.of.clients[node], a.of.opts.Nodes[node].Name, what)
 	return answer, op.Outcome
 }
 
-// appendWith is append for any client.
-func (a *actor) appendWith(ctx context.Context, c *client.Client, node string, what event.Append) (client.Result, history.Op) {
+// AppendWith is Append for any client.
+func (a *Actor) AppendWith(ctx context.Context, c *client.Client, node string, what event.Append) (client.Result, history.Op) {
 	sent := &history.Append{Conditions: conditions(what.Conditions), Settles: what.Settles}
 	for i := range what.Events {
 		sent.Events = append(sent.Events, Seen(&what.Events[i]))
@@ -96,8 +106,8 @@ func (a *actor) appendWith(ctx context.Context, c *client.Client, node string, w
 	return answer, a.end(op, err)
 }
 
-// read reads from a node and records the result. Stream "" is the whole log, or all of the scope.
-func (a *actor) read(ctx context.Context, node int, what history.Read) (seen []history.Event, ok bool) {
+// Read reads from a node and records the result. Stream "" is the whole log, or all of the scope.
+func (a *Actor) Read(ctx context.Context, node int, what history.Read) (seen []history.Event, ok bool) {
 	c, o := a.of.clients[node], client.ReadOptions{Limit: what.Limit, Local: what.Local, MinPosition: what.MinPosition, Raw: what.Raw}
 	op := a.begin(node)
 	op.Read = &what
@@ -188,7 +198,7 @@ func folded(stream string) bool {
 	return event.IsSystem(stream) || history.IsLedger(stream) || slices.Contains([]string{bankCategory, rowCategory, schemaCategory, personCategory, visitCategory, orderGroup}, category)
 }
 
-// amount reads the amount from data that actor.event has made.
+// amount reads the amount from data that Actor.Event has made.
 func amount(data []byte) int64 {
 	_, rest, _ := bytes.Cut(data[:min(len(data), 64)], []byte(`,"amount":`))
 	digits, _, found := bytes.Cut(rest, []byte(","))

@@ -28,9 +28,9 @@ var bankProjections = projections{{bankProjection, bankDefinition}}
 
 // stepBank moves money without reading the balance and without a condition. Only the guard prevents
 // debts.
-func (a *actor) stepBank(ctx context.Context) {
+func (a *Actor) stepBank(ctx context.Context) {
 	if a.open != nil { // send it again with the same ids until the outcome is known
-		if _, outcome := a.append(ctx, a.anyNode(), *a.open); outcome != history.Unknown {
+		if _, outcome := a.Append(ctx, a.AnyNode(), *a.open); outcome != history.Unknown {
 			a.open = nil
 		}
 		return
@@ -41,28 +41,28 @@ func (a *actor) stepBank(ctx context.Context) {
 	var events []event.Event
 	switch n := a.rng.IntN(20); {
 	case n < 5:
-		events = []event.Event{a.event(bankAccount(to), "Deposited", sum, ballast)}
+		events = []event.Event{a.Event(bankAccount(to), "Deposited", sum, ballast)}
 	case n < 11:
-		events = []event.Event{a.event(bankAccount(from), "Withdrawn", -sum, ballast)}
+		events = []event.Event{a.Event(bankAccount(from), "Withdrawn", -sum, ballast)}
 	case n < 16:
-		events = []event.Event{a.event(bankAccount(from), "Withdrawn", -sum, 0), a.event(bankAccount(to), "Deposited", sum, 0)}
+		events = []event.Event{a.Event(bankAccount(from), "Withdrawn", -sum, 0), a.Event(bankAccount(to), "Deposited", sum, 0)}
 	case n < 17: // withdraw money that the same append deposits
-		events = []event.Event{a.event(bankAccount(from), "Deposited", sum, 0), a.event(bankAccount(from), "Withdrawn", -2*sum, 0)}
+		events = []event.Event{a.Event(bankAccount(from), "Deposited", sum, 0), a.Event(bankAccount(from), "Withdrawn", -2*sum, 0)}
 	case n < 18: // the second event can't be folded, so the first must be refused too
-		events = []event.Event{a.event(bankAccount(to), "Deposited", sum, 0), a.text(bankAccount(from), "Deposited")}
+		events = []event.Event{a.Event(bankAccount(to), "Deposited", sum, 0), a.text(bankAccount(from), "Deposited")}
 	default:
-		a.readState(ctx, a.anyNode(), history.StateRead{Projection: bankProjection, Key: bankAccount(to)})
+		a.readState(ctx, a.AnyNode(), history.StateRead{Projection: bankProjection, Key: bankAccount(to)})
 		return
 	}
 	what := event.Append{Events: events}
-	if _, outcome := a.append(ctx, a.anyNode(), what); outcome == history.Unknown && a.rng.IntN(2) == 0 {
+	if _, outcome := a.Append(ctx, a.AnyNode(), what); outcome == history.Unknown && a.rng.IntN(2) == 0 {
 		a.open = &what
 	}
 }
 
 // text returns an event whose amount is a string instead of a number.
-func (a *actor) text(stream, typ string) event.Event {
-	e := a.event(stream, typ, 0, 0)
+func (a *Actor) text(stream, typ string) event.Event {
+	e := a.Event(stream, typ, 0, 0)
 	e.Data = fmt.Appendf(nil, `{"n":%d,"amount":"much"}`, a.made)
 	return e
 }

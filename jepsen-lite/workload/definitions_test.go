@@ -46,8 +46,8 @@ func TestDefinitions(t *testing.T) {
 		events           []event.Event
 		want             string // "" if a guard rejects the last event, "-" if it cannot be folded
 	}{
-		{"bank", bankDefinition, []event.Event{a.event("bank-1", "Deposited", 5, 9), a.event("bank-1", "Withdrawn", -5, 9)}, `{"balance":0,"moves":2}`},
-		{"bank", bankDefinition, []event.Event{a.event("bank-1", "Deposited", 5, 9), a.event("bank-1", "Withdrawn", -6, 9)}, ""},
+		{"bank", bankDefinition, []event.Event{a.Event("bank-1", "Deposited", 5, 9), a.Event("bank-1", "Withdrawn", -5, 9)}, `{"balance":0,"moves":2}`},
+		{"bank", bankDefinition, []event.Event{a.Event("bank-1", "Deposited", 5, 9), a.Event("bank-1", "Withdrawn", -6, 9)}, ""},
 		{"bank", bankDefinition, []event.Event{a.text("bank-1", "Deposited")}, "-"},
 		{"row-stream", byStream, []event.Event{put(`{"amount":2}`)}, `{"id":"x","n":1,"sum":2}`},
 		{"row-stream", byStream, []event.Event{a.text("row-f1", "Put")}, "-"},

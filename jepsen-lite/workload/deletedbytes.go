@@ -15,22 +15,22 @@ import (
 const passingCategory = "passing"
 
 // passBy writes to a new stream, and deletes it.
-func (a *actor) passBy(ctx context.Context) {
+func (a *Actor) passBy(ctx context.Context) {
 	stream := fmt.Sprintf("%s-%d-%d", passingCategory, a.number, a.made)
 	for range 1 + a.rng.IntN(3) {
-		e := a.event(stream, "Seen", 0, 0)
+		e := a.Event(stream, "Seen", 0, 0)
 		e.Data = fmt.Appendf(nil, `{"n":%d,"amount":0,"name":"%s"}`, a.made, Text(stream))
-		if _, outcome := a.append(ctx, a.anyNode(), event.Append{Events: []event.Event{e}}); outcome != history.OK {
+		if _, outcome := a.Append(ctx, a.AnyNode(), event.Append{Events: []event.Event{e}}); outcome != history.OK {
 			return // the append may commit later and recreate the stream
 		}
 	}
 	if a.rng.IntN(4) > 0 {
-		a.delete(ctx, a.anyNode(), history.Delete{Stream: stream})
+		a.Delete(ctx, a.AnyNode(), history.Delete{Stream: stream})
 	}
 }
 
-// delete deletes a stream or its first versions, and records the result.
-func (a *actor) delete(ctx context.Context, node int, what history.Delete) (done bool) {
+// Delete deletes a stream or its first versions, and records the result.
+func (a *Actor) Delete(ctx context.Context, node int, what history.Delete) (done bool) {
 	op := a.begin(node)
 	answer, err := a.of.clients[node].Delete(ctx, what.Stream, client.DeleteOptions{Before: what.Before})
 	what.Events, what.First = answer.Events, answer.First

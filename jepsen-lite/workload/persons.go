@@ -53,7 +53,7 @@ func Text(id string) string {
 var personProjections = projections{{"person-names", personNames}, {"person-tags", personTags}}
 
 // person returns the stream and the tag of a current or recent person. Two streams share a tag.
-func (a *actor) person() (stream, tag string) {
+func (a *Actor) person() (stream, tag string) {
 	round := a.group.next() / personSteps
 	round -= min(round, a.rng.IntN(2))
 	n := a.rng.IntN(6)
@@ -61,9 +61,9 @@ func (a *actor) person() (stream, tag string) {
 }
 
 // stepErasure appends an event about a person, reads, or erases.
-func (a *actor) stepErasure(ctx context.Context) {
+func (a *Actor) stepErasure(ctx context.Context) {
 	if a.open != nil { // also if it was erased meanwhile
-		if _, outcome := a.append(ctx, a.anyNode(), *a.open); outcome != history.Unknown {
+		if _, outcome := a.Append(ctx, a.AnyNode(), *a.open); outcome != history.Unknown {
 			a.open = nil
 		}
 		return
@@ -73,7 +73,7 @@ func (a *actor) stepErasure(ctx context.Context) {
 	case n == 0:
 		a.forget(ctx, stream, tag)
 	case n < 8:
-		a.read(ctx, a.anyNode(), history.Read{Stream: stream, Limit: 1000, Raw: a.rng.IntN(2) == 0})
+		a.Read(ctx, a.AnyNode(), history.Read{Stream: stream, Limit: 1000, Raw: a.rng.IntN(2) == 0})
 	case n < 16:
 		r := history.StateRead{Projection: "person-names", Key: stream}
 		if n < 12 {
@@ -82,17 +82,17 @@ func (a *actor) stepErasure(ctx context.Context) {
 		if a.rng.IntN(2) == 0 {
 			a.chooseHistory(&r)
 		}
-		a.readState(ctx, a.anyNode(), r)
+		a.readState(ctx, a.AnyNode(), r)
 	default:
 		what := event.Append{}
 		for range 1 + a.rng.IntN(2) {
-			e := a.event(stream, "Named", 0, 0)
+			e := a.Event(stream, "Named", 0, 0)
 			e.Tags = []string{tag}
 			e.Data = fmt.Appendf(nil, `{"n":%d,"amount":0,"name":"%s","ballast":"%0*d"}`, a.made, Text(e.ID), ballast, 0)
 			e.Meta = fmt.Appendf(nil, `{"by":"%s"}`, Text(e.ID))
 			what.Events = append(what.Events, e)
 		}
-		answer, outcome := a.append(ctx, a.anyNode(), what)
+		answer, outcome := a.Append(ctx, a.AnyNode(), what)
 		if outcome == history.OK {
 			a.last = answer.First
 		}
@@ -104,7 +104,7 @@ func (a *actor) stepErasure(ctx context.Context) {
 
 // forget erases the events of a person or a stream, or one event, and then reads them at other
 // nodes.
-func (a *actor) forget(ctx context.Context, stream, tag string) {
+func (a *Actor) forget(ctx context.Context, stream, tag string) {
 	a.made++
 	what := history.Erase{Reason: fmt.Sprintf("request %d-%d", a.number, a.made)}
 	switch n := a.rng.IntN(5); {
@@ -115,17 +115,17 @@ func (a *actor) forget(ctx context.Context, stream, tag string) {
 	default:
 		what.Positions = []uint64{a.last}
 	}
-	if !a.erase(ctx, a.anyNode(), &what) {
+	if !a.Erase(ctx, a.AnyNode(), &what) {
 		return
 	}
-	a.read(ctx, a.anyNode(), history.Read{Stream: stream, Limit: 1000})
-	a.readState(ctx, a.anyNode(), history.StateRead{Projection: "person-names", Key: stream})
-	a.readState(ctx, a.anyNode(), history.StateRead{Projection: "person-tags", Key: tag, Local: true, MinPosition: what.Position})
-	a.read(ctx, a.anyNode(), history.Read{Stream: stream, Limit: 1000, Local: true, MinPosition: what.Position})
+	a.Read(ctx, a.AnyNode(), history.Read{Stream: stream, Limit: 1000})
+	a.readState(ctx, a.AnyNode(), history.StateRead{Projection: "person-names", Key: stream})
+	a.readState(ctx, a.AnyNode(), history.StateRead{Projection: "person-tags", Key: tag, Local: true, MinPosition: what.Position})
+	a.Read(ctx, a.AnyNode(), history.Read{Stream: stream, Limit: 1000, Local: true, MinPosition: what.Position})
 }
 
-// erase erases payloads and records the result.
-func (a *actor) erase(ctx context.Context, node int, what *history.Erase) (done bool) {
+// Erase erases payloads and records the result.
+func (a *Actor) Erase(ctx context.Context, node int, what *history.Erase) (done bool) {
 	op := a.begin(node)
 	answer, err := a.of.clients[node].Erase(ctx, client.ErasureRequest{
 		Positions: slices.Clone(what.Positions), Stream: what.Stream, Tag: what.Tag, Reason: what.Reason,

@@ -65,8 +65,8 @@ func orders(version int, watch func(tag string) (begins func(step string))) proc
 }
 
 // stepProcess places an order, pays or cancels one, stops a process, or works on orders for a while, with one of the versions of the program.
-func (a *actor) stepProcess(ctx context.Context) {
-	node := a.anyNode()
+func (a *Actor) stepProcess(ctx context.Context) {
+	node := a.AnyNode()
 	if !a.shares {
 		_, err := a.of.clients[node].DefineGroup(ctx, orderGroup, client.GroupDefinition{
 			Match: []byte(`{"types":["OrderPlaced","` + orderGroup + `.Woken","Paid"]}`), Key: "tag:order", Lease: jobLease, Attempts: 1000, Replaces: new(uint64),
@@ -75,9 +75,9 @@ func (a *actor) stepProcess(ctx context.Context) {
 		return
 	}
 	about := func(typ string, order int) history.Outcome {
-		e := a.event(fmt.Sprintf("order-%d", order), typ, 0, 0)
+		e := a.Event(fmt.Sprintf("order-%d", order), typ, 0, 0)
 		e.Tags = []string{fmt.Sprintf("order:%d", order)}
-		_, outcome := a.append(ctx, node, event.Append{Events: []event.Event{e}})
+		_, outcome := a.Append(ctx, node, event.Append{Events: []event.Event{e}})
 		return outcome
 	}
 	switch n := a.rng.IntN(11); {

@@ -14,7 +14,7 @@ import (
 )
 
 // stopOrder cancels or ends the process of the last order that this client has placed.
-func (a *actor) stopOrder(ctx context.Context, node int) {
+func (a *Actor) stopOrder(ctx context.Context, node int) {
 	if a.order == 0 {
 		return
 	}
@@ -26,7 +26,7 @@ func (a *actor) stopOrder(ctx context.Context, node int) {
 }
 
 // watchSteps returns a function that records the steps of a worker that starts now. The worker calls it concurrently.
-func (a *actor) watchSteps(node int) func(tag string) func(step string) {
+func (a *Actor) watchSteps(node int) func(tag string) func(step string) {
 	recorder := a.of.opts.Recorder
 	worker := recorder.Now()
 	return func(tag string) func(string) {

@@ -24,35 +24,35 @@ type heldName struct {
 
 // stepReuse claims a new name. It also frees an old one by deleting its stream, and claims it again, which even a lagging node must not
 // reject.
-func (a *actor) stepReuse(ctx context.Context) {
+func (a *Actor) stepReuse(ctx context.Context) {
 	name, now := fmt.Sprintf("held-%d-%d", a.number, a.made), a.of.opts.Recorder.Now()
-	first, node := a.take(name, name), a.anyNode()
-	a.beside(func(b *actor) { b.append(ctx, node, first) })
+	first, node := a.take(name, name), a.AnyNode()
+	a.beside(func(b *Actor) { b.Append(ctx, node, first) })
 	if a.held = append(a.held, heldName{name, now}); now-a.held[0].since < holdTime {
 		return
 	}
 	old := a.held[0].name
 	a.held = a.held[1:]
-	again, deleteAt, takeAt := a.take(old+"-again", old), a.anyNode(), a.anyNode()
-	a.beside(func(b *actor) {
-		if b.delete(ctx, deleteAt, history.Delete{Stream: old}) {
+	again, deleteAt, takeAt := a.take(old+"-again", old), a.AnyNode(), a.AnyNode()
+	a.beside(func(b *Actor) {
+		if b.Delete(ctx, deleteAt, history.Delete{Stream: old}) {
 			// Advance virtual time, because the checker treats operations that share an instant as concurrent.
 			time.Sleep(time.Millisecond)
-			b.append(ctx, takeAt, again)
+			b.Append(ctx, takeAt, again)
 		}
 	})
 }
 
 // beside runs do asynchronously. Otherwise an isolated node would soon block every client, and receive no request that depends on the new
 // leader's writes. The actor passed to do has no random source.
-func (a *actor) beside(do func(*actor)) {
-	b := &actor{of: a.of, number: a.number, workload: a.workload, known: map[string]uint64{}}
+func (a *Actor) beside(do func(*Actor)) {
+	b := &Actor{of: a.of, number: a.number, workload: a.workload, known: map[string]uint64{}}
 	a.of.loads.Go(func() { do(b) })
 }
 
 // take returns an append to a stream that takes a name if no event has it.
-func (a *actor) take(stream, name string) event.Append {
-	e := a.event(stream, "Taken", 0, 0)
+func (a *Actor) take(stream, name string) event.Append {
+	e := a.Event(stream, "Taken", 0, 0)
 	e.Tags = []string{name}
 	free := event.Condition{Kind: event.NoMatch, Query: event.Query{Items: []event.QueryItem{{Tags: e.Tags}}}}
 	return event.Append{Events: []event.Event{e}, Conditions: []event.Condition{free}}

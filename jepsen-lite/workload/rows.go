@@ -69,16 +69,16 @@ const (
 var rowProjections = projections{{"row-stream", byStream}, {"row-tag", byTag}, {"row-group", byGroup}, {"row-type", byType}, {changingName, changing(0)}}
 
 // stepRows appends events for the projections, reads rows, or changes a definition.
-func (a *actor) stepRows(ctx context.Context) {
+func (a *Actor) stepRows(ctx context.Context) {
 	switch n := a.group.next(); n % (2 * changeEvery) {
 	case 0, changeEvery:
-		_, _ = a.define(ctx, a.anyNode(), changingName, changing(n/changeEvery)) // the result is recorded
+		_, _ = a.define(ctx, a.AnyNode(), changingName, changing(n/changeEvery)) // the result is recorded
 		return
 	case changeEvery / 2:
-		_, _ = a.define(ctx, a.anyNode(), passingName, passing)
+		_, _ = a.define(ctx, a.AnyNode(), passingName, passing)
 		return
 	case changeEvery * 3 / 2:
-		a.remove(ctx, a.anyNode(), passingName)
+		a.remove(ctx, a.AnyNode(), passingName)
 		return
 	}
 	if a.rng.IntN(10) < 4 {
@@ -86,7 +86,7 @@ func (a *actor) stepRows(ctx context.Context) {
 		return
 	}
 	events := a.rowEvents()
-	answer, outcome := a.append(ctx, a.anyNode(), event.Append{Events: events})
+	answer, outcome := a.Append(ctx, a.AnyNode(), event.Append{Events: events})
 	if outcome != history.OK {
 		return
 	}
@@ -97,7 +97,7 @@ func (a *actor) stepRows(ctx context.Context) {
 }
 
 // rowEvents makes the events of one append.
-func (a *actor) rowEvents() []event.Event {
+func (a *Actor) rowEvents() []event.Event {
 	kind := []string{"g", "f"}[a.rng.IntN(2)]
 	var events []event.Event
 	for range 1 + a.rng.IntN(3) {
@@ -106,7 +106,7 @@ func (a *actor) rowEvents() []event.Event {
 		if kind == "f" && a.rng.IntN(8) == 0 {
 			typ = "Cleared"
 		}
-		e := a.event(stream, typ, 0, 0)
+		e := a.Event(stream, typ, 0, 0)
 		e.Data = fmt.Appendf(nil, `{"n":%d,"amount":%d,"group":"group-%d","ballast":"%0*d"}`, a.made, a.rng.Int64N(200)-90, a.rng.IntN(rowGroups), ballast, 0)
 		if a.rng.IntN(3) > 0 {
 			e.Tags = []string{fmt.Sprintf("tag:%d", a.rng.IntN(rowGroups))}
@@ -115,14 +115,14 @@ func (a *actor) rowEvents() []event.Event {
 	}
 	if kind == "f" && a.rng.IntN(30) == 0 { // a row that is stopped here
 		stream := fmt.Sprintf("%s-f%d-bad", rowCategory, a.rng.IntN(3*rowStreams))
-		events = append(events, a.event(stream, "Put", 1, 0), a.text(stream, "Put"), a.event(stream, "Put", 1, 0))
+		events = append(events, a.Event(stream, "Put", 1, 0), a.text(stream, "Put"), a.Event(stream, "Put", 1, 0))
 	}
 	return events
 }
 
 // readOwn reads the row that an append has changed at another node: as it is now, or as of the
 // version, time or position of the append.
-func (a *actor) readOwn(ctx context.Context, stream string, answer *client.Result) {
+func (a *Actor) readOwn(ctx context.Context, stream string, answer *client.Result) {
 	r := history.StateRead{Projection: "row-stream", Key: stream, Local: true, MinPosition: answer.Last}
 	switch a.rng.IntN(5) {
 	case 0:
@@ -134,11 +134,11 @@ func (a *actor) readOwn(ctx context.Context, stream string, answer *client.Resul
 	case 3:
 		r.History, r.After, r.Limit = true, answer.First-1, 10
 	}
-	a.readState(ctx, a.anyNode(), r)
+	a.readState(ctx, a.AnyNode(), r)
 }
 
 // readRows reads one or several rows, as of now or an earlier point in time.
-func (a *actor) readRows(ctx context.Context) {
+func (a *Actor) readRows(ctx context.Context) {
 	var r history.StateRead
 	switch a.rng.IntN(6) {
 	case 0:
@@ -162,12 +162,12 @@ func (a *actor) readRows(ctx context.Context) {
 	case a.last > 0:
 		a.chooseMoment(&r)
 	}
-	a.readState(ctx, a.anyNode(), r)
+	a.readState(ctx, a.AnyNode(), r)
 }
 
 // chooseHistory makes it a read of the row's history: of any part, or of the end, where an event
 // that was just appended could be missing.
-func (a *actor) chooseHistory(r *history.StateRead) {
+func (a *Actor) chooseHistory(r *history.StateRead) {
 	r.History, r.After, r.Limit = true, a.last-min(a.last, 100), 1000
 	if a.rng.IntN(3) == 0 {
 		r.After, r.Limit = a.rng.Uint64N(a.last+1), 1+a.rng.IntN(20)
@@ -175,7 +175,7 @@ func (a *actor) chooseHistory(r *history.StateRead) {
 }
 
 // chooseMoment turns half of the reads into reads of the past.
-func (a *actor) chooseMoment(r *history.StateRead) {
+func (a *Actor) chooseMoment(r *history.StateRead) {
 	switch a.rng.IntN(10) {
 	case 0, 1:
 		r.AtPosition = 1 + a.rng.Uint64N(a.last)

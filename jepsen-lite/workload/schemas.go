@@ -86,11 +86,11 @@ var schemaProjections = projections{{"schema-sum", schemaDefinition}}
 
 // stepSchemas registers the next schema when it is due, or appends events in the newest known form
 // or the one before, or reads.
-func (a *actor) stepSchemas(ctx context.Context) {
+func (a *Actor) stepSchemas(ctx context.Context) {
 	n, known := a.group.next(), int(a.group.form.Load())
 	if changes := schemaChanges(); known < len(changes) && n >= changes[known].step && a.rng.IntN(4) == 0 {
 		next := &changes[known]
-		err := a.register(ctx, a.anyNode(), next.typ, next.number, next.registration)
+		err := a.Register(ctx, a.AnyNode(), next.typ, next.number, next.registration)
 		var problem *client.Problem
 		if err == nil || errors.As(err, &problem) && problem.Newest >= next.number { // or another client was first
 			a.group.form.CompareAndSwap(int64(known), int64(known+1))
@@ -100,13 +100,13 @@ func (a *actor) stepSchemas(ctx context.Context) {
 	stream := fmt.Sprintf("%s-%d", schemaCategory, a.rng.IntN(schemaStreams))
 	switch a.rng.IntN(10) {
 	case 0:
-		a.read(ctx, a.anyNode(), history.Read{Stream: stream, Limit: 1000, Raw: true})
+		a.Read(ctx, a.AnyNode(), history.Read{Stream: stream, Limit: 1000, Raw: true})
 		return
 	case 1:
-		a.read(ctx, a.anyNode(), history.Read{Stream: stream, Limit: 1000})
+		a.Read(ctx, a.AnyNode(), history.Read{Stream: stream, Limit: 1000})
 		return
 	case 2:
-		a.readState(ctx, a.anyNode(), history.StateRead{Projection: "schema-sum", Key: stream})
+		a.readState(ctx, a.AnyNode(), history.StateRead{Projection: "schema-sum", Key: stream})
 		return
 	}
 	form := known
@@ -115,7 +115,7 @@ func (a *actor) stepSchemas(ctx context.Context) {
 	}
 	var events []event.Event
 	for range 1 + a.rng.IntN(2) {
-		e := a.event(stream, "", 0, 0)
+		e := a.Event(stream, "", 0, 0)
 		var number uint32
 		e.Data, e.Type, number = formed(form, a.made, a.rng.Int64N(100)-40)
 		if a.rng.IntN(2) == 0 { // otherwise the node uses the newest
@@ -123,5 +123,5 @@ func (a *actor) stepSchemas(ctx context.Context) {
 		}
 		events = append(events, e)
 	}
-	a.append(ctx, a.anyNode(), event.Append{Events: events})
+	a.Append(ctx, a.AnyNode(), event.Append{Events: events})
 }

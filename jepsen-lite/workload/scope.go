@@ -65,12 +65,12 @@ const steadyAppends = 2000
 // Steady appends events sequentially with a client that retries and fails over, so its latencies are those of a real
 // application. It returns when ctx is done and the append in flight has finished.
 func (r *Run) Steady(ctx context.Context, c *client.Client, pause time.Duration, ended func(history.Op)) {
-	r.newActor(0, "steady", &group{}).run(ctx, pause, func(a *actor, operation context.Context) {
+	r.newActor(0, "steady", &group{}).Run(ctx, pause, func(a *Actor, operation context.Context) {
 		operation, cancel := context.WithCancel(operation)
 		defer cancel()
-		defer context.AfterFunc(ctx, func() { time.AfterFunc(attempt, cancel) })()
-		e := a.event(a.name("steady-%d", a.made/steadyAppends), "Noted", 0, ballast)
-		_, op := a.appendWith(operation, c, history.AnyNode, event.Append{Events: []event.Event{e}})
+		defer context.AfterFunc(ctx, func() { time.AfterFunc(AttemptTimeout, cancel) })()
+		e := a.Event(a.Name("steady-%d", a.made/steadyAppends), "Noted", 0, ballast)
+		_, op := a.AppendWith(operation, c, history.AnyNode, event.Append{Events: []event.Event{e}})
 		ended(op)
 	})
 }

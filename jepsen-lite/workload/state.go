@@ -16,7 +16,7 @@ import (
 const patience = 30 * time.Second
 
 // readState reads rows of a projection and records the result.
-func (a *actor) readState(ctx context.Context, node int, what history.StateRead) {
+func (a *Actor) readState(ctx context.Context, node int, what history.StateRead) {
 	op := a.begin(node)
 	err := answerState(ctx, a.of.clients[node], &what)
 	var absent *client.Problem
@@ -70,7 +70,7 @@ func Row(r *client.Row) history.Row {
 }
 
 // define defines a projection and records the result.
-func (a *actor) define(ctx context.Context, node int, name, definition string) (generation uint64, err error) {
+func (a *Actor) define(ctx context.Context, node int, name, definition string) (generation uint64, err error) {
 	op := a.begin(node)
 	op.Define = &history.Define{Projection: name, Body: json.RawMessage(definition)}
 	d, err := a.of.clients[node].DefineProjection(ctx, name, []byte(definition))
@@ -80,14 +80,14 @@ func (a *actor) define(ctx context.Context, node int, name, definition string) (
 }
 
 // remove deletes a projection and records the result.
-func (a *actor) remove(ctx context.Context, node int, name string) {
+func (a *Actor) remove(ctx context.Context, node int, name string) {
 	op := a.begin(node)
 	op.Define = &history.Define{Projection: name, Deleted: true}
 	a.end(op, a.of.clients[node].DeleteProjection(ctx, name))
 }
 
-// register registers a schema, waits until it is active or times out, and records the result.
-func (a *actor) register(ctx context.Context, node int, typ string, number uint32, registration string) error {
+// Register registers a schema, waits until it is active or times out, and records the result.
+func (a *Actor) Register(ctx context.Context, node int, typ string, number uint32, registration string) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	op := a.begin(node)
@@ -98,11 +98,11 @@ func (a *actor) register(ctx context.Context, node int, typ string, number uint3
 }
 
 // begin starts an operation; end records it with its result.
-func (a *actor) begin(node int) history.Op {
+func (a *Actor) begin(node int) history.Op {
 	return history.Op{Client: a.number, Workload: a.workload, Node: a.of.opts.Nodes[node].Name, Start: a.of.opts.Recorder.Now()}
 }
 
-func (a *actor) end(op history.Op, err error) history.Op {
+func (a *Actor) end(op history.Op, err error) history.Op {
 	op.End = a.of.opts.Recorder.Now()
 	op.Outcome, op.Code, op.Detail = outcome(err)
 	a.of.opts.Recorder.Op(op)
@@ -112,7 +112,7 @@ func (a *actor) end(op history.Op, err error) history.Op {
 // projections lists the projections with which a workload begins.
 type projections []struct{ name, definition string }
 
-func (all projections) define(a *actor, ctx context.Context) error {
+func (all projections) define(a *Actor, ctx context.Context) error {
 	for _, p := range all {
 		if err := a.defineLive(ctx, p.name, p.definition); err != nil {
 			return err
@@ -122,11 +122,11 @@ func (all projections) define(a *actor, ctx context.Context) error {
 }
 
 // defineLive defines a projection and returns when it is live.
-func (a *actor) defineLive(ctx context.Context, name, definition string) error {
+func (a *Actor) defineLive(ctx context.Context, name, definition string) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for {
-		node := a.anyNode()
+		node := a.AnyNode()
 		generation, err := a.define(ctx, node, name, definition)
 		if err == nil {
 			err = a.of.clients[node].WaitLive(ctx, name, generation, nil)

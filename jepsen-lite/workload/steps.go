@@ -20,23 +20,23 @@ const ballast = 120
 
 // stepAppend reads one of the current streams or appends to it, mostly on the condition that its
 // version is the last known one.
-func (a *actor) stepAppend(ctx context.Context) {
+func (a *Actor) stepAppend(ctx context.Context) {
 	round := a.group.next() / (crowd * appendsOfAStream)
-	stream := a.name("append-%d-%d", round, a.rng.IntN(crowd))
-	node := a.anyNode()
+	stream := a.Name("append-%d-%d", round, a.rng.IntN(crowd))
+	node := a.AnyNode()
 	if a.rng.IntN(10) < 4 {
-		a.read(ctx, node, history.Read{Stream: stream, Limit: 1000})
+		a.Read(ctx, node, history.Read{Stream: stream, Limit: 1000})
 		return
 	}
 	what := event.Append{}
 	for range 1 + a.rng.IntN(3) {
-		what.Events = append(what.Events, a.event(stream, "Noted", 0, ballast))
+		what.Events = append(what.Events, a.Event(stream, "Noted", 0, ballast))
 	}
 	if a.rng.IntN(10) < 7 {
 		what.Conditions = []event.Condition{{Kind: event.StreamAtVersion, Stream: stream, Version: a.known[stream]}}
 	}
-	if _, outcome := a.append(ctx, node, what); outcome == history.Refused && a.rng.IntN(2) == 0 {
-		a.read(ctx, a.anyNode(), history.Read{Stream: stream, Limit: 1000})
+	if _, outcome := a.Append(ctx, node, what); outcome == history.Refused && a.rng.IntN(2) == 0 {
+		a.Read(ctx, a.AnyNode(), history.Read{Stream: stream, Limit: 1000})
 	}
 }
 
@@ -48,14 +48,14 @@ const (
 func account(i int) string { return fmt.Sprintf("transfer-%d", i) }
 
 // payIn pays the starting balance into every account.
-func (a *actor) payIn(ctx context.Context) error {
+func (a *Actor) payIn(ctx context.Context) error {
 	for i := range accounts {
 		what := event.Append{
-			Events:     []event.Event{a.event(account(i), "PaidIn", payment, 0)},
+			Events:     []event.Event{a.Event(account(i), "PaidIn", payment, 0)},
 			Conditions: []event.Condition{{Kind: event.StreamAtVersion, Stream: account(i)}},
 		}
 		for deadline := time.Now().Add(20 * time.Second); ; {
-			_, outcome := a.append(ctx, a.anyNode(), what)
+			_, outcome := a.Append(ctx, a.AnyNode(), what)
 			if outcome == history.OK {
 				break
 			}
@@ -70,10 +70,10 @@ func (a *actor) payIn(ctx context.Context) error {
 
 // stepTransfer moves money between two accounts on the condition that neither has changed since it
 // was read. No account is ever overdrawn.
-func (a *actor) stepTransfer(ctx context.Context) {
+func (a *Actor) stepTransfer(ctx context.Context) {
 	from := a.rng.IntN(accounts)
 	to := (from + 1 + a.rng.IntN(accounts-1)) % accounts
-	node := a.anyNode()
+	node := a.AnyNode()
 	has, atFrom, ok := a.balance(ctx, node, from)
 	if !ok {
 		return
@@ -86,8 +86,8 @@ func (a *actor) stepTransfer(ctx context.Context) {
 	if sum > has {
 		return
 	}
-	a.append(ctx, a.anyNode(), event.Append{
-		Events: []event.Event{a.event(account(from), "Left", -sum, 0), a.event(account(to), "Arrived", sum, 0)},
+	a.Append(ctx, a.AnyNode(), event.Append{
+		Events: []event.Event{a.Event(account(from), "Left", -sum, 0), a.Event(account(to), "Arrived", sum, 0)},
 		Conditions: []event.Condition{
 			{Kind: event.StreamAtVersion, Stream: account(from), Version: atFrom},
 			{Kind: event.StreamAtVersion, Stream: account(to), Version: atTo},
@@ -96,9 +96,9 @@ func (a *actor) stepTransfer(ctx context.Context) {
 }
 
 // balance reads the new events of an account and returns its balance.
-func (a *actor) balance(ctx context.Context, node, number int) (sum int64, version uint64, ok bool) {
+func (a *Actor) balance(ctx context.Context, node, number int) (sum int64, version uint64, ok bool) {
 	s := &a.accounts[number]
-	events, ok := a.read(ctx, node, history.Read{Stream: account(number), After: s.version, Limit: 1000})
+	events, ok := a.Read(ctx, node, history.Read{Stream: account(number), After: s.version, Limit: 1000})
 	for _, e := range events {
 		s.sum += e.Amount
 		s.version = e.Version
@@ -113,11 +113,11 @@ type statement struct {
 }
 
 // stepUnique tries to take a name for which other clients compete.
-func (a *actor) stepUnique(ctx context.Context) {
-	name := a.name("name:%d", a.group.next()/4)
-	taken := a.event(a.name("unique-%d", a.number), "NameTaken", 0, ballast)
+func (a *Actor) stepUnique(ctx context.Context) {
+	name := a.Name("name:%d", a.group.next()/4)
+	taken := a.Event(a.Name("unique-%d", a.number), "NameTaken", 0, ballast)
 	taken.Tags = []string{name}
-	a.append(ctx, a.anyNode(), event.Append{
+	a.Append(ctx, a.AnyNode(), event.Append{
 		Events: []event.Event{taken},
 		Conditions: []event.Condition{{
 			Kind: event.NoMatch, Query: event.Query{Category: a.of.opts.Scope.Filter().Category, Items: []event.QueryItem{{Tags: []string{name}}}},
@@ -126,19 +126,19 @@ func (a *actor) stepUnique(ctx context.Context) {
 }
 
 // stepRetry sends a new append, or retries one whose outcome is unknown.
-func (a *actor) stepRetry(ctx context.Context) {
+func (a *Actor) stepRetry(ctx context.Context) {
 	if a.open == nil {
-		stream := a.name("retry-%d-%d", a.number, a.made/appendsOfAStream)
-		what := event.Append{Events: []event.Event{a.event(stream, "Tried", 0, ballast)}}
+		stream := a.Name("retry-%d-%d", a.number, a.made/appendsOfAStream)
+		what := event.Append{Events: []event.Event{a.Event(stream, "Tried", 0, ballast)}}
 		if a.rng.IntN(2) == 0 {
-			what.Events = append(what.Events, a.event(stream+"-too", "Tried", 0, ballast))
+			what.Events = append(what.Events, a.Event(stream+"-too", "Tried", 0, ballast))
 		}
 		if a.rng.IntN(2) == 0 { // no other client writes to this stream, and a retry must not be refused because of its own events
 			what.Conditions = []event.Condition{{Kind: event.StreamAtVersion, Stream: stream, Version: a.known[stream]}}
 		}
 		a.open = &what
 	}
-	_, outcome := a.append(ctx, a.anyNode(), *a.open)
+	_, outcome := a.Append(ctx, a.AnyNode(), *a.open)
 	// Repeat some acknowledged appends, as a client that lost the response would.
 	if outcome == history.OK && a.rng.IntN(4) != 0 {
 		a.open = nil
@@ -146,42 +146,42 @@ func (a *actor) stepRetry(ctx context.Context) {
 }
 
 // stepReadback appends, and reads the result at another node as of its position.
-func (a *actor) stepReadback(ctx context.Context) {
-	node := a.anyNode()
-	what := event.Append{Events: []event.Event{a.event(a.name("readback-%d-%d", a.number, a.made/appendsOfAStream), "Written", 0, ballast)}}
-	answer, outcome := a.append(ctx, node, what)
+func (a *Actor) stepReadback(ctx context.Context) {
+	node := a.AnyNode()
+	what := event.Append{Events: []event.Event{a.Event(a.Name("readback-%d-%d", a.number, a.made/appendsOfAStream), "Written", 0, ballast)}}
+	answer, outcome := a.Append(ctx, node, what)
 	if outcome != history.OK {
 		return
 	}
 	other := (node + 1 + a.rng.IntN(max(1, len(a.of.clients)-1))) % len(a.of.clients) // one address may be a proxy
-	a.read(ctx, other, history.Read{Stream: what.Events[0].Stream, Local: true, MinPosition: answer.Last, Limit: 1000})
+	a.Read(ctx, other, history.Read{Stream: what.Events[0].Stream, Local: true, MinPosition: answer.Last, Limit: 1000})
 	// It also reads the end of the whole log, at any node.
-	a.read(ctx, a.anyNode(), history.Read{After: max(answer.Last, 20) - 20, Limit: 100, Local: a.rng.IntN(2) == 0})
+	a.Read(ctx, a.AnyNode(), history.Read{After: max(answer.Last, 20) - 20, Limit: 100, Local: a.rng.IntN(2) == 0})
 }
 
 // stepBig sends an event or an append of the largest allowed size.
-func (a *actor) stepBig(ctx context.Context) {
+func (a *Actor) stepBig(ctx context.Context) {
 	stream := fmt.Sprintf("big-%d", a.made/appendsOfAStream)
 	what := event.Append{}
 	switch a.rng.IntN(3) {
 	case 0: // one event
-		what.Events = []event.Event{a.event(stream, "Large", 0, 1<<20-200)}
+		what.Events = []event.Event{a.Event(stream, "Large", 0, 1<<20-200)}
 	case 1: // two of nearly that size
-		what.Events = []event.Event{a.event(stream, "Large", 0, 1<<20-1000), a.event(stream, "Large", 0, 1<<20-1000)}
+		what.Events = []event.Event{a.Event(stream, "Large", 0, 1<<20-1000), a.Event(stream, "Large", 0, 1<<20-1000)}
 	default: // very many
 		for range 2000 {
-			what.Events = append(what.Events, a.event(stream, "Small", 0, 10))
+			what.Events = append(what.Events, a.Event(stream, "Small", 0, 10))
 		}
 	}
-	a.append(ctx, a.anyNode(), what)
+	a.Append(ctx, a.AnyNode(), what)
 }
 
 // stepStreams begins a new stream.
-func (a *actor) stepStreams(ctx context.Context) {
+func (a *Actor) stepStreams(ctx context.Context) {
 	stream := fmt.Sprintf("streams-%d-%d", a.number, a.made)
-	e := a.event(stream, "Begun", 0, ballast)
+	e := a.Event(stream, "Begun", 0, ballast)
 	e.Tags = []string{"streams", fmt.Sprintf("kind:%d", a.rng.IntN(5))}
-	a.append(ctx, a.anyNode(), event.Append{
+	a.Append(ctx, a.AnyNode(), event.Append{
 		Events:     []event.Event{e},
 		Conditions: []event.Condition{{Kind: event.StreamAtVersion, Stream: stream}},
 	})

@@ -50,10 +50,10 @@ func visitLater(round int) string {
 var visitProjections = projections{{"visit-rows", visitRows}, {"visit-total", visitTotal}, {visitLaterName, visitLater(0)}}
 
 // stepDeletion appends to a stream, reads it, or deletes it.
-func (a *actor) stepDeletion(ctx context.Context) {
+func (a *Actor) stepDeletion(ctx context.Context) {
 	step := a.group.next()
 	if step%visitSteps == 0 {
-		_, _ = a.define(ctx, a.anyNode(), visitLaterName, visitLater(step/visitSteps)) // the result is recorded
+		_, _ = a.define(ctx, a.AnyNode(), visitLaterName, visitLater(step/visitSteps)) // the result is recorded
 		return
 	}
 	stream := fmt.Sprintf("%s-%d-%d", visitCategory, step/visitSteps, a.rng.IntN(visitors))
@@ -63,17 +63,17 @@ func (a *actor) stepDeletion(ctx context.Context) {
 	case n < 6:
 		a.passBy(ctx)
 	case n < 9 && len(a.late) > 0: // its stream may have been deleted and recreated
-		a.append(ctx, a.anyNode(), a.late[a.rng.IntN(len(a.late))])
+		a.Append(ctx, a.AnyNode(), a.late[a.rng.IntN(len(a.late))])
 	case n < 14:
-		a.read(ctx, a.anyNode(), history.Read{Stream: stream, Limit: 1000, Local: a.rng.IntN(4) == 0})
+		a.Read(ctx, a.AnyNode(), history.Read{Stream: stream, Limit: 1000, Local: a.rng.IntN(4) == 0})
 	case n < 18: // like an application that caches the stream's state
-		a.read(ctx, a.anyNode(), history.Read{Stream: stream, After: a.known[stream], Limit: 1000})
+		a.Read(ctx, a.AnyNode(), history.Read{Stream: stream, After: a.known[stream], Limit: 1000})
 	case n < 22:
 		r := history.StateRead{Projection: "visit-rows", Key: stream}
 		if n < 20 {
 			r.Projection, r.Key = []string{"visit-total", visitLaterName}[a.rng.IntN(2)], "all"
 		}
-		a.readState(ctx, a.anyNode(), r)
+		a.readState(ctx, a.AnyNode(), r)
 	default:
 		a.visit(ctx, stream)
 	}
@@ -81,10 +81,10 @@ func (a *actor) stepDeletion(ctx context.Context) {
 
 // visit appends unconditionally, with the last known version, or on the condition that no event has the stream's tag. Both conditions allow
 // recreating a deleted stream.
-func (a *actor) visit(ctx context.Context, stream string) {
+func (a *Actor) visit(ctx context.Context, stream string) {
 	what := event.Append{}
 	for range 1 + a.rng.IntN(2) {
-		e := a.event(stream, "Seen", 1+a.rng.Int64N(9), ballast)
+		e := a.Event(stream, "Seen", 1+a.rng.Int64N(9), ballast)
 		e.Tags = []string{stream}
 		what.Events = append(what.Events, e)
 	}
@@ -94,7 +94,7 @@ func (a *actor) visit(ctx context.Context, stream string) {
 	case 1:
 		what.Conditions = []event.Condition{{Kind: event.NoMatch, Query: event.Query{Items: []event.QueryItem{{Tags: []string{stream}}}}}}
 	}
-	if _, outcome := a.append(ctx, a.anyNode(), what); outcome == history.Refused {
+	if _, outcome := a.Append(ctx, a.AnyNode(), what); outcome == history.Refused {
 		return
 	}
 	if len(a.late) < lateRetries {
@@ -105,18 +105,18 @@ func (a *actor) visit(ctx context.Context, stream string) {
 }
 
 // leave deletes a stream or its first versions, and then reads it at other nodes.
-func (a *actor) leave(ctx context.Context, stream string) {
+func (a *Actor) leave(ctx context.Context, stream string) {
 	what := history.Delete{Stream: stream}
 	if version := a.known[stream]; version > 1 && a.rng.IntN(3) == 0 {
 		what.Before = 2 + a.rng.Uint64N(version-1)
 	}
-	if !a.delete(ctx, a.anyNode(), what) {
+	if !a.Delete(ctx, a.AnyNode(), what) {
 		return
 	}
-	if _, ok := a.read(ctx, a.anyNode(), history.Read{Stream: stream, Limit: 1000}); !ok {
+	if _, ok := a.Read(ctx, a.AnyNode(), history.Read{Stream: stream, Limit: 1000}); !ok {
 		return
 	}
 	a.of.hide(a.asOf)
-	a.read(ctx, a.anyNode(), history.Read{Stream: stream, Limit: 1000, Local: true, MinPosition: a.asOf})
-	a.readState(ctx, a.anyNode(), history.StateRead{Projection: "visit-rows", Key: stream, Local: true, MinPosition: a.asOf})
+	a.Read(ctx, a.AnyNode(), history.Read{Stream: stream, Limit: 1000, Local: true, MinPosition: a.asOf})
+	a.readState(ctx, a.AnyNode(), history.StateRead{Projection: "visit-rows", Key: stream, Local: true, MinPosition: a.asOf})
 }

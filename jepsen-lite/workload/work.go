@@ -22,8 +22,8 @@ const (
 
 // stepWork appends an event to be handled, sets a timer that does so, or works. In a cluster that is being
 // upgraded there may be no groups yet.
-func (a *actor) stepWork(ctx context.Context) {
-	node := a.anyNode()
+func (a *Actor) stepWork(ctx context.Context) {
+	node := a.AnyNode()
 	if !a.shares {
 		_, err := a.of.clients[node].DefineGroup(ctx, jobGroup, client.GroupDefinition{
 			Match: []byte(`{"category":"` + jobCategory + `"}`), Start: "beginning", Lease: jobLease, Attempts: 1000,
@@ -33,16 +33,16 @@ func (a *actor) stepWork(ctx context.Context) {
 	stream := fmt.Sprintf("%s-%d", jobCategory, a.rng.IntN(8))
 	switch n := a.rng.IntN(10); {
 	case n < 4 || !a.shares:
-		a.append(ctx, node, event.Append{Events: []event.Event{a.event(stream, "Asked", 0, ballast)}})
+		a.Append(ctx, node, event.Append{Events: []event.Event{a.Event(stream, "Asked", 0, ballast)}})
 	case n == 4:
-		a.setTimer(ctx, node, event.Append{Events: []event.Event{a.event(stream, "Reminded", 0, ballast)}})
+		a.setTimer(ctx, node, event.Append{Events: []event.Event{a.Event(stream, "Reminded", 0, ballast)}})
 	default:
 		a.work(ctx, node)
 	}
 }
 
 // setTimer schedules an append. Its outcome is recorded as unknown, and the final log decides it.
-func (a *actor) setTimer(ctx context.Context, node int, what event.Append) {
+func (a *Actor) setTimer(ctx context.Context, node int, what event.Append) {
 	op := a.begin(node)
 	op.Append = &history.Append{Events: []history.Event{Seen(&what.Events[0])}}
 	_, err := a.of.clients[node].AppendAt(ctx, time.Now().Add(time.Duration(a.rng.IntN(5000))*time.Millisecond), what)
@@ -54,7 +54,7 @@ func (a *actor) setTimer(ctx context.Context, node int, what event.Append) {
 }
 
 // work leases events and settles them with an append, with a result, after the lease has expired, or not at all.
-func (a *actor) work(ctx context.Context, node int) {
+func (a *Actor) work(ctx context.Context, node int) {
 	got, err := a.of.clients[node].Lease(ctx, jobGroup, client.LeaseOptions{Worker: fmt.Sprint(a.number), Max: 1 + a.rng.IntN(4), Run: 1 + a.rng.IntN(2)})
 	if err != nil {
 		return // the log shows whether it happened
@@ -66,21 +66,21 @@ func (a *actor) work(ctx context.Context, node int) {
 		case n == 1:
 			time.Sleep(2500 * time.Millisecond) // longer than its lease
 		case n == 2 && i == len(got)-1:
-			_ = a.of.clients[a.anyNode()].Extend(ctx, d)
+			_ = a.of.clients[a.AnyNode()].Extend(ctx, d)
 		case n == 3:
-			_ = a.of.clients[a.anyNode()].Settle(ctx, d, client.RetryIn(100*time.Millisecond, "again"))
+			_ = a.of.clients[a.AnyNode()].Settle(ctx, d, client.RetryIn(100*time.Millisecond, "again"))
 			return
 		case n < 8:
-			if a.of.clients[a.anyNode()].Settle(ctx, d, nil) != nil {
+			if a.of.clients[a.AnyNode()].Settle(ctx, d, nil) != nil {
 				return
 			}
 			continue
 		}
 		// All workers use the same ID for their response to an event.
-		answer := a.event(fmt.Sprintf("answer-%d", d.Event.Position), "Answered", 0, 0)
+		answer := a.Event(fmt.Sprintf("answer-%d", d.Event.Position), "Answered", 0, 0)
 		answer.ID, answer.Data = fmt.Sprintf("answer-%d", d.Event.Position), []byte(`{"n":1,"amount":0,"ballast":""}`)
 		what := event.Append{Events: []event.Event{answer}, Settles: []event.Settlement{d.Settlement()}}
-		if _, outcome := a.append(ctx, a.anyNode(), what); outcome != history.OK {
+		if _, outcome := a.Append(ctx, a.AnyNode(), what); outcome != history.OK {
 			return // later events of the stream must wait
 		}
 	}

@@ -23,8 +23,8 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
-// attempt is how long a client waits for a response.
-const attempt = 3 * time.Second
+// AttemptTimeout is how long a client waits for a response.
+const AttemptTimeout = 3 * time.Second
 
 // Options configures the workloads.
 type Options struct {
@@ -35,6 +35,10 @@ type Options struct {
 	Recorder *history.Recorder
 	Dial     Dial   // nil = connect over the network
 	Scope    *Scope // nil = the workloads have the cluster to themselves
+
+	// Decisions starts the workload of that name, and is required if Names includes it. The caller supplies it, so that
+	// `cairn cluster drill` does not depend on that workload's applications and proxies.
+	Decisions func(context.Context, *Run) error
 }
 
 // Dial connects to an address, as net.Dialer.DialContext does.
@@ -43,10 +47,11 @@ type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 // Client returns a client of one node.
 func (d Dial) Client(n Node, c client.Config) (*client.Client, error) {
 	c.Nodes, c.Token, c.Fixed = []string{n.URL}, n.Token, true
-	return d.client(c)
+	return d.Configured(c)
 }
 
-func (d Dial) client(c client.Config) (*client.Client, error) {
+// Configured returns a client of the nodes that c lists.
+func (d Dial) Configured(c client.Config) (*client.Client, error) {
 	if d != nil {
 		streaming := &http.Transport{DialContext: d, Protocols: new(http.Protocols)}
 		streaming.Protocols.SetUnencryptedHTTP2(true)
@@ -60,32 +65,35 @@ type load struct {
 	name, does string
 	clients    int
 	share      float64                             // weight of this workload in the total rate
-	begin      func(*actor, context.Context) error // optional setup that runs once before the first step
-	step       func(*actor, context.Context)
+	begin      func(*Actor, context.Context) error // optional setup that runs once before the first step
+	step       func(*Actor, context.Context)
 }
 
 func loads() []load {
 	return []load{
-		{"append", "appends with version conditions and linearizable reads of a few streams, on any node", 8, 8, nil, (*actor).stepAppend},
-		{"transfer", "transfers between accounts, each as one append to two streams", 4, 4, (*actor).payIn, (*actor).stepTransfer},
-		{"unique", "clients compete for names; a query condition allows each name once", 3, 2, nil, (*actor).stepUnique},
-		{"retry", "appends of unknown outcome are sent again with the same ids", 4, 4, nil, (*actor).stepRetry},
-		{"readback", "events acknowledged by one node are read at another one with min_position", 3, 3, nil, (*actor).stepReadback},
-		{"big", "events and appends of the largest allowed size", 1, 0.02, nil, (*actor).stepBig},
-		{"streams", "every append creates a new stream", 2, 3, nil, (*actor).stepStreams},
-		{"bank-guarded", "transfers without conditions; a guard prevents overdrafts", 6, 6, bankProjections.define, (*actor).stepBank},
-		{"projection", "appends for six projections, of which one is replaced and one deleted repeatedly; reads of rows, now and in the past", 4, 5, rowProjections.define, (*actor).stepRows},
-		{"schema-change-under-load", "a type gets new schemas with upcasts, and a new name, while its events are appended, folded and read", 4, 4, schemaProjections.define, (*actor).stepSchemas},
-		{Erasure, "personal data in events and rows is erased by tag, stream or position", 3, 3, personProjections.define, (*actor).stepErasure},
-		{Deletion, "streams are deleted, recreated, read from earlier versions, and written to by late retries", 4, 4, visitProjections.define, (*actor).stepDeletion},
-		{"work", "workers share a consumer group; some crash, stall or repeat requests; timers append events later", 6, 4, nil, (*actor).stepWork},
-		{"process", "workers run three versions of a durable workflow; some crash, and operators cancel and terminate processes", 8, 4, nil, (*actor).stepProcess},
-		{Reuse, "names are freed by deleting their streams, and claimed again at any node, including a deposed leader", 1, 20, nil, (*actor).stepReuse},
+		{"append", "appends with version conditions and linearizable reads of a few streams, on any node", 8, 8, nil, (*Actor).stepAppend},
+		{"transfer", "transfers between accounts, each as one append to two streams", 4, 4, (*Actor).payIn, (*Actor).stepTransfer},
+		{"unique", "clients compete for names; a query condition allows each name once", 3, 2, nil, (*Actor).stepUnique},
+		{"retry", "appends of unknown outcome are sent again with the same ids", 4, 4, nil, (*Actor).stepRetry},
+		{"readback", "events acknowledged by one node are read at another one with min_position", 3, 3, nil, (*Actor).stepReadback},
+		{"big", "events and appends of the largest allowed size", 1, 0.02, nil, (*Actor).stepBig},
+		{"streams", "every append creates a new stream", 2, 3, nil, (*Actor).stepStreams},
+		{"bank-guarded", "transfers without conditions; a guard prevents overdrafts", 6, 6, bankProjections.define, (*Actor).stepBank},
+		{"projection", "appends for six projections, of which one is replaced and one deleted repeatedly; reads of rows, now and in the past", 4, 5, rowProjections.define, (*Actor).stepRows},
+		{"schema-change-under-load", "a type gets new schemas with upcasts, and a new name, while its events are appended, folded and read", 4, 4, schemaProjections.define, (*Actor).stepSchemas},
+		{Erasure, "personal data in events and rows is erased by tag, stream or position", 3, 3, personProjections.define, (*Actor).stepErasure},
+		{Deletion, "streams are deleted, recreated, read from earlier versions, and written to by late retries", 4, 4, visitProjections.define, (*Actor).stepDeletion},
+		{"work", "workers share a consumer group; some crash, stall or repeat requests; timers append events later", 6, 4, nil, (*Actor).stepWork},
+		{"process", "workers run three versions of a durable workflow; some crash, and operators cancel and terminate processes", 8, 4, nil, (*Actor).stepProcess},
+		{Reuse, "names are freed by deleting their streams, and claimed again at any node, including a deposed leader", 1, 20, nil, (*Actor).stepReuse},
 	}
 }
 
 // follow is the subscription workload. It has no steps.
 const follow = "follow"
+
+// Decisions is the name of the workload that calls decide and load in all three clients. It needs real processes and sockets.
+const Decisions = "decisions"
 
 // All returns the names of all workloads.
 func All() []string {
@@ -117,9 +125,8 @@ type Run struct {
 	stop      context.CancelFunc
 	loads     sync.WaitGroup
 	followers []*follower
-	actors    int           // number of clients so far; owned by the caller of Start and Observe
+	actors    int           // number of clients so far; owned by the caller of Start and NewActor
 	runs      atomic.Int64  // number of workflow function invocations
-	decided   atomic.Int64  // number of completed calls of the decisions workload
 	hidden    atomic.Uint64 // log position that covers all acknowledged erasures and deletions
 }
 
@@ -135,7 +142,7 @@ func Start(ctx context.Context, o Options) (*Run, error) {
 	if err := o.Scope.allows(o.Names); err != nil {
 		return nil, err
 	}
-	r, config := &Run{opts: o}, client.Config{AttemptTimeout: attempt, RetryFor: -1}
+	r, config := &Run{opts: o}, client.Config{AttemptTimeout: AttemptTimeout, RetryFor: -1}
 	if s := o.Scope; s != nil {
 		config.CA, config.Transport, config.Streaming = s.Client.CA, s.Client.Transport, s.Client.Streaming
 	}
@@ -157,7 +164,7 @@ func Start(ctx context.Context, o Options) (*Run, error) {
 	running, stop := context.WithCancel(ctx)
 	r.stop = stop
 	if slices.Contains(o.Names, Decisions) {
-		if err := r.startDecisions(running); err != nil {
+		if err := o.Decisions(running, r); err != nil {
 			r.Stop()
 			return nil, fmt.Errorf("set up workload %s: %w", Decisions, err)
 		}
@@ -174,7 +181,7 @@ func Start(ctx context.Context, o Options) (*Run, error) {
 					return nil, fmt.Errorf("set up workload %s: %w", l.name, err)
 				}
 			}
-			r.loads.Go(func() { a.run(running, pause, l.step) })
+			r.loads.Go(func() { a.Run(running, pause, l.step) })
 		}
 	}
 	if slices.Contains(o.Names, follow) {
@@ -182,6 +189,15 @@ func Start(ctx context.Context, o Options) (*Run, error) {
 	}
 	return r, nil
 }
+
+// Options returns the options of Start.
+func (r *Run) Options() Options { return r.opts }
+
+// Client returns the client of a node, by its index in Options.Nodes. The client does not retry.
+func (r *Run) Client(node int) *client.Client { return r.clients[node] }
+
+// Go runs f in a goroutine that Stop waits for.
+func (r *Run) Go(f func()) { r.loads.Go(f) }
 
 // Stop stops the clients and waits for in-flight operations. Subscribers keep running.
 func (r *Run) Stop() {
@@ -216,8 +232,14 @@ type group struct {
 // next returns 1, 2, 3, …
 func (g *group) next() int { return int(g.count.Add(1)) }
 
-func (r *Run) newActor(number int, name string, g *group) *actor {
-	return &actor{
+// NewActor adds a client of the named workload. Calls must not overlap.
+func (r *Run) NewActor(name string) *Actor {
+	r.actors++
+	return r.newActor(r.actors, name, &group{})
+}
+
+func (r *Run) newActor(number int, name string, g *group) *Actor {
+	return &Actor{
 		of: r, number: number, workload: name, group: g, known: map[string]uint64{},
 		rng: rand.New(rand.NewPCG(r.opts.Seed, uint64(number))),
 	}

@@ -42,7 +42,7 @@ func TestOutcome(t *testing.T) {
 func TestAmount(t *testing.T) {
 	a := testActor(t)
 	for _, n := range []int64{0, 7, -300, 1 << 40} {
-		if e := a.event("s", "T", n, 10); amount(e.Data) != n || !json.Valid(e.Data) {
+		if e := a.Event("s", "T", n, 10); amount(e.Data) != n || !json.Valid(e.Data) {
 			t.Errorf("%d comes back as %d of %s", n, amount(e.Data), e.Data)
 		}
 	}
@@ -51,7 +51,7 @@ func TestAmount(t *testing.T) {
 	}
 }
 
-func testActor(t *testing.T, urls ...string) *actor {
+func testActor(t *testing.T, urls ...string) *Actor {
 	t.Helper()
 	r := &Run{opts: Options{Seed: 1, Recorder: history.InMemory()}}
 	for i, url := range urls {

@@ -1,4 +1,4 @@
-package workload
+package decisions
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"cairn/jepsen-lite/apps"
 	"cairn/jepsen-lite/history"
 	"cairn/jepsen-lite/proxy"
+	"cairn/jepsen-lite/workload"
 )
 
 // callTime is how long a call may take before it counts as hung. It is far above the clients' retry limit.
@@ -21,7 +22,7 @@ const callTime = 5 * time.Minute
 // call is one call to decide or load, with the scenario that disturbs it.
 type call struct {
 	scenario
-	of       *decisions
+	of       *Workload
 	number   int
 	book     *book
 	ledger   string   // a tag, which most events of the streams have
@@ -31,7 +32,9 @@ type call struct {
 
 	// acting serializes the scenario's steps and the callback, which the caller, the application and the proxy run.
 	acting sync.Mutex
-	actor  *actor // guarded by acting
+	actor  *workload.Actor // guarded by acting
+	rng    *rand.Rand      // shared with actor; guarded by acting
+	names  int             // number of results of unique; guarded by acting
 
 	mu      sync.Mutex // guards the fields below, except for the Language and Call of record, which never change
 	record  history.Decision
@@ -41,17 +44,16 @@ type call struct {
 }
 
 // newCall chooses the arguments of a call. Languages and scenarios take turns, so that a short run has all combinations.
-func (d *decisions) newCall(caller *actor, number int, b *book) *call {
-	a := d.run.newActor(caller.number, Decisions, nil)
-	a.rng = rand.New(rand.NewPCG(d.run.opts.Seed+1, uint64(number)))
-	oneIn := func(n int) bool { return a.rng.IntN(n) == 0 }
-	c := &call{of: d, number: number, book: b, actor: a, explicit: oneIn(3), scenario: scenarioOf(number/len(history.Languages), a.rng)}
+func (d *Workload) newCall(caller *workload.Actor, number int, b *book) *call {
+	rng := rand.New(rand.NewPCG(d.run.Options().Seed+1, uint64(number)))
+	oneIn := func(n int) bool { return rng.IntN(n) == 0 }
+	c := &call{of: d, number: number, book: b, actor: caller.Fork(rng), rng: rng, explicit: oneIn(3), scenario: scenarioOf(number/len(history.Languages), rng)}
 	c.record.Language = history.Languages[number%len(history.Languages)]
 	category := history.LedgerCategory
 	if c.expires {
 		category = history.ExpiringCategory
 	}
-	c.ledger = fmt.Sprintf("account%dx%d", number/ledgerCalls, a.rng.IntN(openLedgers))
+	c.ledger = fmt.Sprintf("account%dx%d", number/ledgerCalls, rng.IntN(openLedgers))
 	if c.private {
 		c.ledger = fmt.Sprintf("account%dx", number)
 	}
@@ -59,11 +61,11 @@ func (d *decisions) newCall(caller *actor, number int, b *book) *call {
 		c.streams = append(c.streams, fmt.Sprintf("%s-%s-%d", category, c.ledger, i))
 	}
 	if !c.long && (c.inRead != nil || oneIn(4)) {
-		c.pageSize = 2 + a.rng.IntN(4)
+		c.pageSize = 2 + rng.IntN(4)
 	}
 	args := history.Call{Cached: oneIn(2), Linearizable: oneIn(3), FailOnErased: oneIn(8), Load: !c.mustAppend() && oneIn(4)}
 	args.Load = args.Load || c.inRead != nil && oneIn(2) // a conflicting append would hide a torn read
-	switch n := a.rng.IntN(9); {
+	switch n := rng.IntN(9); {
 	case n < 2 && c.inRead == nil && !c.long:
 		args = history.Call{Streams: c.streams[:1], Row: b.projection()}
 	case n < 4:
@@ -85,7 +87,7 @@ func (d *decisions) newCall(caller *actor, number int, b *book) *call {
 
 // perform runs the call and its scenario, and records the result.
 func (c *call) perform(ctx context.Context) {
-	d, recorder := c.of, c.of.run.opts.Recorder
+	d, recorder := c.of, c.of.run.Options().Recorder
 	ctx, cancel := context.WithTimeoutCause(ctx, callTime, fmt.Errorf("the call did not return within %s", callTime))
 	defer cancel()
 	if c.warm {
@@ -133,7 +135,7 @@ func (c *call) warmCache(ctx context.Context) {
 	if !c.record.Cached {
 		return
 	}
-	load, recorder := history.Decision{Language: c.record.Language, Call: c.record.Call}, c.of.run.opts.Recorder
+	load, recorder := history.Decision{Language: c.record.Language, Call: c.record.Call}, c.of.run.Options().Recorder
 	load.Load, load.Settles = true, false
 	op := history.Op{Start: recorder.Now()}
 	load.Return = c.app().Call(ctx, load.Call, nil)
@@ -142,7 +144,7 @@ func (c *call) warmCache(ctx context.Context) {
 }
 
 func (c *call) save(op history.Op, d *history.Decision) {
-	op.Client, op.Workload, op.Node, op.Detail, op.Decision = c.actor.number, Decisions, history.AnyNode, c.name, d
+	op.Client, op.Workload, op.Node, op.Detail, op.Decision = c.actor.Number(), workload.Decisions, history.AnyNode, c.name, d
 	switch d.Result {
 	case history.Unresolved, history.Crashed:
 		op.Outcome = history.Unknown
@@ -151,7 +153,7 @@ func (c *call) save(op history.Op, d *history.Decision) {
 	default:
 		op.Outcome = history.OK
 	}
-	c.of.run.opts.Recorder.Op(op)
+	c.of.run.Options().Recorder.Op(op)
 }
 
 // act runs a step of the scenario, unless it is nil. The step completes even if the request that triggered it is abandoned.
@@ -161,7 +163,7 @@ func (c *call) act(ctx context.Context, s step) {
 	}
 	c.acting.Lock()
 	defer c.acting.Unlock()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*attempt)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*workload.AttemptTimeout)
 	defer cancel()
 	s(c, ctx)
 }
@@ -178,7 +180,7 @@ func (c *call) decide(ctx context.Context, state []string) (choice apps.Choice) 
 	defer c.acting.Unlock()
 	var events []event.Event
 	name := fmt.Sprintf("call%dtry%d", c.number, number)
-	if n := c.actor.rng.IntN(6); n < 4 || c.mustAppend() {
+	if n := c.rng.IntN(6); n < 4 || c.mustAppend() {
 		events = c.entries(name, 1+n%2)
 	} else {
 		choice.Reject = n == 4
@@ -186,14 +188,14 @@ func (c *call) decide(ctx context.Context, state []string) (choice apps.Choice) 
 	if c.gated {
 		events = append(events, c.gateEvent("Passed", fmt.Sprintf("%s.%d", name, len(events)), true))
 	}
-	try := history.Try{At: c.of.run.opts.Recorder.Now(), State: state}
+	try := history.Try{At: c.of.run.Options().Recorder.Now(), State: state}
 	for i, e := range events {
 		if !c.explicit {
 			e.ID = ""
 		} else if i == 0 && c.number%2 == 0 { // an ID that is derived from the command is the same in every try
 			e.ID = fmt.Sprintf("call%d", c.number)
 		}
-		try.Events = append(try.Events, Seen(&e))
+		try.Events = append(try.Events, workload.Seen(&e))
 		choice.Events = append(choice.Events, apps.Event{Stream: e.Stream, Type: e.Type, ID: e.ID, Tags: e.Tags, Data: e.Data})
 	}
 	c.mu.Lock()
@@ -204,7 +206,7 @@ func (c *call) decide(ctx context.Context, state []string) (choice apps.Choice) 
 
 // entries returns the events of the append with this name. Every selection of the ledger includes those with an even index.
 func (c *call) entries(name string, n int) []event.Event {
-	events, rng := make([]event.Event, n), c.actor.rng
+	events, rng := make([]event.Event, n), c.rng
 	for i := range events {
 		note := fmt.Sprintf("%s.%d", name, i)
 		e := event.Event{

@@ -1,4 +1,4 @@
-package workload
+package decisions
 
 import (
 	"context"
@@ -74,12 +74,12 @@ func scenarioOf(n int, rng *rand.Rand) scenario {
 
 // unique returns a name that no other append or erasure has.
 func (c *call) unique() string {
-	c.actor.made++
-	return fmt.Sprintf("call%dstep%d", c.number, c.actor.made)
+	c.names++
+	return fmt.Sprintf("call%dstep%d", c.number, c.names)
 }
 
 func (c *call) append(ctx context.Context, events ...event.Event) {
-	c.actor.append(ctx, c.actor.anyNode(), event.Append{Events: events})
+	c.actor.Append(ctx, c.actor.AnyNode(), event.Append{Events: events})
 }
 
 // sendCommand appends an event for the application's consumer group.
@@ -110,28 +110,28 @@ func setGate(open bool) step {
 
 func (c *call) erase(ctx context.Context) {
 	what := history.Erase{Reason: c.unique(), Tag: c.ledger}
-	if c.actor.rng.IntN(3) == 0 {
+	if c.rng.IntN(3) == 0 {
 		what.Tag, what.Stream = "", c.streams[0]
 	}
-	c.actor.erase(ctx, c.actor.anyNode(), &what)
+	c.actor.Erase(ctx, c.actor.AnyNode(), &what)
 }
 
 func (c *call) delete(ctx context.Context) {
-	c.actor.delete(ctx, c.actor.anyNode(), history.Delete{Stream: c.streams[0]})
+	c.actor.Delete(ctx, c.actor.AnyNode(), history.Delete{Stream: c.streams[0]})
 	c.observe(ctx)
 }
 
 func (c *call) deleteAll(ctx context.Context) {
 	for _, stream := range c.streams {
-		c.actor.delete(ctx, c.actor.anyNode(), history.Delete{Stream: stream})
+		c.actor.Delete(ctx, c.actor.AnyNode(), history.Delete{Stream: stream})
 	}
 }
 
 // truncate keeps only the last event of a stream, which leaves its version unchanged.
 func (c *call) truncate(ctx context.Context) {
-	node := c.actor.anyNode()
-	if page, err := c.of.run.clients[node].ReadStream(ctx, c.streams[0], client.ReadOptions{Limit: 1}); err == nil && page.Version > 1 {
-		c.actor.delete(ctx, node, history.Delete{Stream: c.streams[0], Before: page.Version})
+	node := c.actor.AnyNode()
+	if page, err := c.of.run.Client(node).ReadStream(ctx, c.streams[0], client.ReadOptions{Limit: 1}); err == nil && page.Version > 1 {
+		c.actor.Delete(ctx, node, history.Delete{Stream: c.streams[0], Before: page.Version})
 		c.observe(ctx)
 	}
 }
@@ -143,12 +143,12 @@ const markingSchema = `{"schema": {"type": "object", "required": ["note"]}, "upc
 func (c *call) upcast(ctx context.Context) {
 	// A log accepts 4,096 schemas, which last for more than 30 minutes at this rate.
 	const burst, perSecond = 100, 2
-	if c.of.schemas.Load() > burst+int64(perSecond*c.of.run.opts.Recorder.Now().Seconds()) {
+	if c.of.schemas.Load() > burst+int64(perSecond*c.of.run.Options().Recorder.Now().Seconds()) {
 		return
 	}
 	c.of.schemas.Add(1)
 	known := c.book.schema.Load()
-	if c.actor.register(ctx, c.actor.anyNode(), c.book.entryType(), known+1, markingSchema) == nil {
+	if c.actor.Register(ctx, c.actor.AnyNode(), c.book.entryType(), known+1, markingSchema) == nil {
 		c.book.schema.CompareAndSwap(known, known+1)
 		c.observe(ctx)
 	}
@@ -176,5 +176,5 @@ func (c *call) awaitExpiry(ctx context.Context) {
 // observe records the position of the log after a change whose response has none. The checker then requires later calls to
 // see the change.
 func (c *call) observe(ctx context.Context) {
-	c.actor.read(ctx, c.actor.anyNode(), history.Read{Stream: history.LedgerCategory + "-empty", Limit: 1})
+	c.actor.Read(ctx, c.actor.AnyNode(), history.Read{Stream: history.LedgerCategory + "-empty", Limit: 1})
 }

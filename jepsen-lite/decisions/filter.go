@@ -1,4 +1,4 @@
-package workload
+package decisions
 
 import (
 	"bytes"
@@ -13,6 +13,7 @@ import (
 	"cairn/client"
 	"cairn/jepsen-lite/history"
 	"cairn/jepsen-lite/proxy"
+	"cairn/jepsen-lite/workload"
 )
 
 // reader identifies the calls that a read request may belong to.
@@ -26,7 +27,7 @@ var (
 )
 
 // filter passes each request of an application to the call that it belongs to.
-func (d *decisions) filter(language string) proxy.Filter {
+func (d *Workload) filter(language string) proxy.Filter {
 	return func(ctx context.Context, r *proxy.Request) (*proxy.Response, error) {
 		text := r.Target + " " + string(r.Body)
 		if found := tryPattern.FindStringSubmatch(text); found != nil {
@@ -120,7 +121,7 @@ func (c *call) deliver(ctx context.Context) {
 	if held == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), attempt)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), workload.AttemptTimeout)
 	defer cancel()
 	if history.Conclusive(codeOf(held.Send(ctx))) && retried {
 		c.noteFault(history.DelayedRequest)

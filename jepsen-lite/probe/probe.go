@@ -1,4 +1,6 @@
-package workload
+// Package probe records whether the nodes of a cluster serve requests and report problems during a lasting fault. The
+// liveness checker judges the recorded episodes.
+package probe
 
 import (
 	"context"
@@ -14,9 +16,12 @@ import (
 	"cairn/event"
 	"cairn/internal/sleep"
 	"cairn/jepsen-lite/history"
+	"cairn/jepsen-lite/workload"
 )
 
 const (
+	workloadName = "probe" // in the history
+
 	probeEvery = time.Second
 	paceTime   = 2500 * time.Millisecond // longer than the period of any fault
 	// failover is how long a client with default settings may take to find a node that serves. It allows for one attempt
@@ -26,28 +31,28 @@ const (
 
 // Observe probes every node until ctx is done, and records the episode. It sends no appends or reads during the initial idle
 // period, so that the cluster has to detect a fault without traffic. Calls must not overlap.
-func (r *Run) Observe(ctx context.Context, e history.Episode, idle time.Duration) error {
-	roaming, err := r.roamingClient()
+func Observe(ctx context.Context, r *workload.Run, e history.Episode, idle time.Duration) error {
+	roaming, err := roamingClient(r)
 	if err != nil {
 		return err
 	}
 	defer roaming.Close()
-	web := &http.Client{Transport: &http.Transport{DialContext: r.opts.Dial, DisableCompression: true}, Timeout: failover}
+	web := &http.Client{Transport: &http.Transport{DialContext: r.Options().Dial, DisableCompression: true}, Timeout: failover}
 	defer web.CloseIdleConnections()
 
 	var mu sync.Mutex // guards e
 	var probers sync.WaitGroup
-	repeat := func(after time.Duration, step func(*actor, context.Context)) {
-		a := r.newProber()
+	repeat := func(after time.Duration, step func(*workload.Actor, context.Context)) {
+		a := r.NewActor(workloadName)
 		probers.Go(func() {
 			if sleep.For(ctx, after) == nil {
-				a.run(ctx, probeEvery, step)
+				a.Run(ctx, probeEvery, step)
 			}
 		})
 	}
 	probe := func(c *client.Client, node string) {
-		repeat(idle, func(a *actor, ctx context.Context) {
-			p := a.probe(ctx, c, node)
+		repeat(idle, func(a *workload.Actor, ctx context.Context) {
+			p := probeOnce(ctx, r, a, c, node)
 			mu.Lock()
 			defer mu.Unlock()
 			e.Probes = append(e.Probes, p)
@@ -55,18 +60,18 @@ func (r *Run) Observe(ctx context.Context, e history.Episode, idle time.Duration
 	}
 	probe(roaming, history.AnyNode)
 	if e.Normal != (history.Pace{}) {
-		writer := r.newProber()
+		writer := r.NewActor(workloadName)
 		probers.Go(func() {
 			if sleep.For(ctx, e.Expect.Grace()) == nil {
-				e.Writer = writer.pace(ctx, roaming, paceTime)
+				e.Writer = pace(ctx, r, writer, roaming, paceTime)
 			}
 		})
 	}
-	for i, n := range r.opts.Nodes {
-		probe(r.clients[i], n.Name)
-		repeat(0, func(_ *actor, ctx context.Context) {
-			s := history.Status{Node: n.Name, At: r.opts.Recorder.Now()}
-			if err := n.status(ctx, web, &s); err != nil {
+	for i, n := range r.Options().Nodes {
+		probe(r.Client(i), n.Name)
+		repeat(0, func(_ *workload.Actor, ctx context.Context) {
+			s := history.Status{Node: n.Name, At: r.Options().Recorder.Now()}
+			if err := status(ctx, n, web, &s); err != nil {
 				s.Error = err.Error()
 			}
 			mu.Lock()
@@ -75,39 +80,34 @@ func (r *Run) Observe(ctx context.Context, e history.Episode, idle time.Duration
 		})
 	}
 	probers.Wait()
-	r.opts.Recorder.Episode(e)
+	r.Options().Recorder.Episode(e)
 	return nil
 }
 
 // roamingClient returns a client that has default settings and discovers the other nodes, as that of an application does.
-func (r *Run) roamingClient() (*client.Client, error) {
+func roamingClient(r *workload.Run) (*client.Client, error) {
 	var urls []string
-	for _, n := range r.opts.Nodes {
+	for _, n := range r.Options().Nodes {
 		urls = append(urls, n.URL)
 	}
-	return r.opts.Dial.client(client.Config{Nodes: urls, Token: r.opts.Nodes[0].Token})
-}
-
-func (r *Run) newProber() *actor {
-	r.actors++
-	return r.newActor(r.actors, "probe", &group{})
+	return r.Options().Dial.Configured(client.Config{Nodes: urls, Token: r.Options().Nodes[0].Token})
 }
 
 // Pace measures the rate of one writer for a second. It must not overlap with Observe.
-func (r *Run) Pace(ctx context.Context) (history.Pace, error) {
-	c, err := r.roamingClient()
+func Pace(ctx context.Context, r *workload.Run) (history.Pace, error) {
+	c, err := roamingClient(r)
 	if err != nil {
 		return history.Pace{}, err
 	}
 	defer c.Close()
-	return r.newProber().pace(ctx, c, time.Second), nil
+	return pace(ctx, r, r.NewActor(workloadName), c, time.Second), nil
 }
 
 // pace appends sequentially for the given time.
-func (a *actor) pace(ctx context.Context, c *client.Client, length time.Duration) history.Pace {
-	p := history.Pace{Start: a.of.opts.Recorder.Now()}
+func pace(ctx context.Context, r *workload.Run, a *workload.Actor, c *client.Client, length time.Duration) history.Pace {
+	p := history.Pace{Start: r.Options().Recorder.Now()}
 	for p.End = p.Start; p.End < p.Start+length && ctx.Err() == nil; {
-		op := a.appendProbe(ctx, c, history.AnyNode, 10)
+		op := appendProbe(ctx, r, a, c, history.AnyNode, 10)
 		if p.End = op.End; op.Outcome == history.OK {
 			p.Appends++
 		}
@@ -116,23 +116,23 @@ func (a *actor) pace(ctx context.Context, c *client.Client, length time.Duration
 }
 
 // appendProbe appends one event of the given size to the actor's own stream.
-func (a *actor) appendProbe(ctx context.Context, c *client.Client, node string, size int) history.Op {
-	_, op := a.appendWith(ctx, c, node, event.Append{Events: []event.Event{a.event(a.name("probe-%d", a.number), "Noted", 0, size)}})
+func appendProbe(ctx context.Context, r *workload.Run, a *workload.Actor, c *client.Client, node string, size int) history.Op {
+	_, op := a.AppendWith(ctx, c, node, event.Append{Events: []event.Event{a.Event(a.Name("probe-%d", a.Number()), "Noted", 0, size)}})
 	if node == history.AnyNode && op.Append.Duplicate {
-		a.of.opts.Recorder.Op(op.EarlierAttempt())
+		r.Options().Recorder.Op(op.EarlierAttempt())
 	}
 	return op
 }
 
-// probe checks whether a node is ready and whether it serves. The safety checkers also see its appends.
-func (a *actor) probe(ctx context.Context, c *client.Client, node string) history.Probe {
+// probeOnce checks whether a node is ready and whether it serves. The safety checkers also see its appends.
+func probeOnce(ctx context.Context, r *workload.Run, a *workload.Actor, c *client.Client, node string) history.Probe {
 	ctx, cancel := context.WithTimeout(ctx, failover)
 	defer cancel()
-	p := history.Probe{Node: node, At: a.of.opts.Recorder.Now()}
+	p := history.Probe{Node: node, At: r.Options().Recorder.Now()}
 	p.Ready = node == history.AnyNode || c.Ready(ctx) == nil
-	stream := a.name("probe-%d", a.number)
+	stream := a.Name("probe-%d", a.Number())
 	for _, size := range []int{10, 20_000} {
-		op := a.appendProbe(ctx, c, node, size)
+		op := appendProbe(ctx, r, a, c, node, size)
 		p.Slowest = max(p.Slowest, op.End-op.Start)
 		if op.Outcome != history.OK {
 			p.Failed = fmt.Sprintf("append of %d bytes: %s", size, op.Detail)
@@ -151,7 +151,7 @@ func (a *actor) probe(ctx context.Context, c *client.Client, node string) histor
 var alerting = regexp.MustCompile(`\ncairn_cluster_problems\{.*\} [1-9]`)
 
 // status fills s from the node's cluster status and metrics.
-func (n Node) status(ctx context.Context, web *http.Client, s *history.Status) error {
+func status(ctx context.Context, n workload.Node, web *http.Client, s *history.Status) error {
 	cluster, err := n.Cluster(ctx, web)
 	if err != nil {
 		return err

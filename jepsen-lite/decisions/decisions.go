@@ -1,4 +1,6 @@
-package workload
+// Package decisions implements the workload that calls decide and load in the Go, Python and TypeScript clients, while
+// proxies disturb their requests. It only records the calls; package check verifies them.
+package decisions
 
 import (
 	"context"
@@ -14,10 +16,8 @@ import (
 	"cairn/jepsen-lite/apps"
 	"cairn/jepsen-lite/history"
 	"cairn/jepsen-lite/proxy"
+	"cairn/jepsen-lite/workload"
 )
-
-// Decisions is the name of the workload that calls decide and load in all three clients. It needs real processes and sockets.
-const Decisions = "decisions"
 
 const (
 	callers     = 24  // concurrent calls, most of which wait for a retry
@@ -25,7 +25,7 @@ const (
 	ledgerCalls = 120 // calls after which the shared ledgers are replaced
 	bookCalls   = 240 // calls after which the book is replaced
 	leastCalls  = 630 // calls in which each client has each scenario seven times
-	callCost    = 4   // operations of Options.Rate that a call counts for
+	callCost    = 4   // operations of workload.Options.Rate that a call counts for
 
 	expireAfter     = "1s"
 	commandCategory = "command" // the events that the applications' consumer groups deliver
@@ -40,15 +40,16 @@ const gates = `{
 	"guards": {"Passed": [{"rule": "state.open", "message": "the gate is closed"}]}
 }`
 
-// decisions is the running workload.
-type decisions struct {
-	run     *Run
+// Workload is one run of the workload. The zero value is ready for Start.
+type Workload struct {
+	run     *workload.Run
 	admin   *client.Client // retries, and bypasses the proxies
 	apps    []apps.App     // in the order of history.Languages, as are the proxies
 	proxies []*proxy.Proxy
 	reading sync.Map     // the latest *call of each reader
 	writing sync.Map     // each running *call, by number
 	schemas atomic.Int64 // attempts to register a schema
+	decided atomic.Int64 // number of completed calls
 
 	mu    sync.Mutex
 	calls int   // number of calls so far; guarded by mu
@@ -67,41 +68,40 @@ func (b *book) entryType() string  { return fmt.Sprintf("Entered%d", b.number) }
 func (b *book) plainType() string  { return fmt.Sprintf("Noted%d", b.number) } // never has a schema
 func (b *book) projection() string { return fmt.Sprintf("%s-%d", history.LedgerCategory, b.number) }
 
-// startDecisions starts the workload, which runs until ctx is done.
-func (r *Run) startDecisions(ctx context.Context) error {
-	d := &decisions{run: r}
+// Start starts the workload as part of r. It runs until ctx is done.
+func (d *Workload) Start(ctx context.Context, r *workload.Run) error {
+	d.run = r
 	if err := d.open(ctx); err != nil {
 		d.close()
 		return err
 	}
-	pause := time.Duration(float64(time.Second) * callers * callCost / r.opts.Rate)
+	pause := time.Duration(float64(time.Second) * callers * callCost / r.Options().Rate)
 	var running sync.WaitGroup
 	for range callers {
-		r.actors++
-		a := r.newActor(r.actors, Decisions, nil)
+		a := r.NewActor(workload.Decisions)
 		running.Go(func() {
-			a.run(ctx, pause, func(a *actor, operation context.Context) {
+			a.Run(ctx, pause, func(a *workload.Actor, operation context.Context) {
 				if number, b, err := d.next(ctx); err == nil {
 					defer b.users.Done()
 					d.newCall(a, number, b).perform(operation)
-					r.decided.Add(1)
+					d.decided.Add(1)
 				}
 			})
 		})
 	}
-	r.loads.Go(func() {
+	r.Go(func() {
 		running.Wait()
 		d.close()
 	})
 	return nil
 }
 
-func (d *decisions) open(ctx context.Context) (err error) {
+func (d *Workload) open(ctx context.Context) (err error) {
 	var urls []string
-	for _, n := range d.run.opts.Nodes {
+	for _, n := range d.run.Options().Nodes {
 		urls = append(urls, n.URL)
 	}
-	token := d.run.opts.Nodes[0].Token
+	token := d.run.Options().Nodes[0].Token
 	if d.admin, err = client.New(client.Config{Nodes: urls, Token: token, Fixed: true}); err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (d *decisions) open(ctx context.Context) (err error) {
 	return nil
 }
 
-func (d *decisions) close() {
+func (d *Workload) close() {
 	for _, app := range d.apps {
 		app.Close()
 	}
@@ -142,7 +142,7 @@ func (d *decisions) close() {
 	}
 }
 
-func (d *decisions) define(ctx context.Context, name, definition string) error {
+func (d *Workload) define(ctx context.Context, name, definition string) error {
 	defined, err := d.admin.DefineProjection(ctx, name, []byte(definition))
 	if err != nil {
 		return err
@@ -151,7 +151,7 @@ func (d *decisions) define(ctx context.Context, name, definition string) error {
 }
 
 // next returns the number and the book of a new call, which it adds to the book's users.
-func (d *decisions) next(ctx context.Context) (int, *book, error) {
+func (d *Workload) next(ctx context.Context) (int, *book, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.calls%bookCalls == 0 {
@@ -162,9 +162,9 @@ func (d *decisions) next(ctx context.Context) (int, *book, error) {
 			return 0, nil, err
 		}
 		if old := d.book; old != nil {
-			d.run.loads.Go(func() {
+			d.run.Go(func() {
 				old.users.Wait()
-				_ = d.admin.DeleteProjection(ctx, old.projection()) // EndDecisions deletes those that remain
+				_ = d.admin.DeleteProjection(ctx, old.projection()) // End deletes those that remain
 			})
 		}
 		d.book = b
@@ -174,16 +174,16 @@ func (d *decisions) next(ctx context.Context) (int, *book, error) {
 	return d.calls - 1, d.book, nil
 }
 
-// AwaitDecisions waits until the decisions workload has made enough calls for a verdict, or ctx is done. On a busy machine,
+// Await waits until the decisions workload has made enough calls for a verdict, or ctx is done. On a busy machine,
 // that takes longer than a short run.
-func (r *Run) AwaitDecisions(ctx context.Context) {
-	for r.decided.Load() < leastCalls && sleep.For(ctx, time.Second) == nil {
+func (d *Workload) Await(ctx context.Context) {
+	for d.decided.Load() < leastCalls && sleep.For(ctx, time.Second) == nil {
 	}
 }
 
-// EndDecisions removes the expiry rule, the consumer groups and the projections of the stopped decisions workload, so that
+// End removes the expiry rule, the consumer groups and the projections of the stopped decisions workload, so that
 // the log stops growing. It retries until ctx is done.
-func EndDecisions(ctx context.Context, c *client.Client) error {
+func End(ctx context.Context, c *client.Client) error {
 	for {
 		list, err := c.Projections(ctx)
 		errs := []error{err, c.EndExpiry(ctx, history.ExpiringCategory)}
