@@ -12,8 +12,8 @@ import (
 	"cairn/client"
 	"cairn/feature/archive"
 	"cairn/internal/sleep"
+	"cairn/jepsen-lite/final"
 	"cairn/jepsen-lite/history"
-	"cairn/jepsen-lite/workload"
 	eventlog "cairn/log"
 )
 
@@ -62,7 +62,7 @@ func (e *trial) archived(ctx context.Context, log string, node *history.Node) er
 	}
 	for i, base := range d.Finished {
 		name := eventlog.SegmentName(base)
-		segment, err := workload.HashSegment(d, d.PathJoin(d.Path(), "log", name), math.MaxInt64)
+		segment, err := final.HashSegment(d, d.PathJoin(d.Path(), "log", name), math.MaxInt64)
 		if err != nil {
 			return err
 		}

@@ -11,6 +11,7 @@ import (
 
 	"cairn/client"
 	"cairn/internal/sleep"
+	"cairn/jepsen-lite/final"
 	"cairn/jepsen-lite/workload"
 )
 
@@ -32,7 +33,7 @@ func (e *trial) awaitRemoved(ctx context.Context, c *client.Client) (released ui
 		if sleep.For(ctx, looking) != nil {
 			return 0, fmt.Errorf("the data of deleted events are still there: %w", errors.Join(failed, context.Cause(ctx)))
 		}
-		r, held, err := workload.Releases(ctx, c)
+		r, held, err := final.Releases(ctx, c)
 		if err == nil {
 			err = e.removed(r.Last)
 		}

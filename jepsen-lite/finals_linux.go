@@ -13,6 +13,7 @@ import (
 
 	"cairn/client"
 	"cairn/internal/sleep"
+	"cairn/jepsen-lite/final"
 	"cairn/jepsen-lite/history"
 	"cairn/jepsen-lite/lab"
 	"cairn/jepsen-lite/workload"
@@ -117,7 +118,7 @@ func (e *trial) conclude(ctx context.Context, healed time.Duration) (*history.Hi
 // position and the projection names.
 func (e *trial) awaitIdle(ctx context.Context, c *client.Client) (position uint64, projections []string, workDone bool, err error) {
 	waiting, cancel := e.others.patience(ctx, buildTime)
-	projections, unbuilt := workload.AwaitLive(waiting, c)
+	projections, unbuilt := final.AwaitLive(waiting, c)
 	workDone, unfinished := workload.FinishWork(waiting, c)
 	cancel()
 	position, _, err = c.Position(ctx)
@@ -136,7 +137,7 @@ func readBack(ctx context.Context, n *lab.Node, projections []string, position u
 		return history.Node{}, err
 	}
 	defer c.Close()
-	return workload.ReadBack(ctx, c, projections, position)
+	return final.ReadBack(ctx, c, projections, position)
 }
 
 // segments records each node's segment files and the deleted events in them. Nodes may have preallocated different
@@ -145,7 +146,7 @@ func (e *trial) segments(nodes []history.Node) (err error) {
 	paths := make([]string, len(nodes)) // of the last segments
 	shortest := map[string]int64{}      // length of the last segment, by name
 	for i, n := range e.lab.Nodes() {
-		if paths[i], err = workload.ReadSegments(&nodes[i], eventlog.Disk, n.Command().Data); err != nil {
+		if paths[i], err = final.ReadSegments(&nodes[i], eventlog.Disk, n.Command().Data); err != nil {
 			return err
 		}
 		last := nodes[i].Segments[len(nodes[i].Segments)-1]
@@ -155,7 +156,7 @@ func (e *trial) segments(nodes []history.Node) (err error) {
 	}
 	for i := range nodes {
 		last := &nodes[i].Segments[len(nodes[i].Segments)-1]
-		if *last, err = workload.HashSegment(eventlog.Disk, paths[i], shortest[last.Name]); err != nil {
+		if *last, err = final.HashSegment(eventlog.Disk, paths[i], shortest[last.Name]); err != nil {
 			return err
 		}
 	}

@@ -10,9 +10,9 @@ import (
 
 	"cairn/cluster/storage"
 	"cairn/feature/offline"
+	"cairn/jepsen-lite/final"
 	"cairn/jepsen-lite/history"
 	"cairn/jepsen-lite/lab"
-	"cairn/jepsen-lite/workload"
 	eventlog "cairn/log"
 )
 
@@ -36,7 +36,7 @@ func (e *trial) recoverSurvivor(ctx context.Context, n *lab.Node, log []history.
 	if err != nil {
 		return err
 	}
-	if _, err := workload.ReadSegments(&got, eventlog.Disk, dir); err != nil {
+	if _, err := final.ReadSegments(&got, eventlog.Disk, dir); err != nil {
 		return err
 	}
 	common := int(max(done.Common, e.survivor.Served))

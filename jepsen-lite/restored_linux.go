@@ -14,6 +14,7 @@ import (
 	"cairn/feature/backup"
 	"cairn/feature/offline"
 	"cairn/internal/sleep"
+	"cairn/jepsen-lite/final"
 	"cairn/jepsen-lite/history"
 	"cairn/jepsen-lite/lab"
 	"cairn/jepsen-lite/workload"
@@ -164,5 +165,5 @@ func (e *trial) resumeAlone(ctx context.Context, n *lab.Node) (read history.Node
 	if err != nil {
 		return read, err
 	}
-	return workload.ReadBack(ctx, c, nil, last)
+	return final.ReadBack(ctx, c, nil, last)
 }

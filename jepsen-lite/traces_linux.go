@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cairn/client"
+	"cairn/jepsen-lite/final"
 	"cairn/jepsen-lite/history"
 	"cairn/jepsen-lite/lab"
 	"cairn/jepsen-lite/traces"
@@ -33,7 +34,7 @@ func (e *trial) awaitErased(ctx context.Context, c *client.Client) error {
 	ctx, cancel := e.others.patience(ctx, eraseTime)
 	defer cancel()
 	begun := time.Now()
-	err := workload.AwaitErased(ctx, c)
+	err := final.AwaitErased(ctx, c)
 	if client.IsNotFound(err) && os.Getenv(builtOld) != "" {
 		return nil // the nodes still run a release without erasure
 	}
@@ -58,7 +59,7 @@ func newLook(events []history.Event, released uint64) (l *look, err error) {
 			l.erased[workload.Text(e.ID)] = e
 		}
 	}
-	r, err := workload.ReadReleased(events, released)
+	r, err := final.ReadReleased(events, released)
 	l.deleted, l.found.Gone = r.Gone, len(r.Gone)
 	return l, err
 }

@@ -14,7 +14,7 @@ import (
 	"cairn/cluster/storage"
 	"cairn/internal/crashfs"
 	"cairn/jepsen-lite/damage"
-	"cairn/jepsen-lite/workload"
+	"cairn/jepsen-lite/final"
 	"cairn/snapshot"
 )
 
@@ -68,7 +68,7 @@ func (n *nemesis) damageLog(fs vfs.FS, how damage.Kind) error {
 		return err
 	}
 	path := fs.PathJoin(dir, slices.Max(slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".wal") })))
-	b, err := workload.ReadFile(fs, path)
+	b, err := final.ReadFile(fs, path)
 	if err != nil {
 		return err
 	}

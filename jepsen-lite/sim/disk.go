@@ -18,7 +18,7 @@ import (
 
 	"cairn/cluster"
 	"cairn/cluster/storage"
-	"cairn/jepsen-lite/workload"
+	"cairn/jepsen-lite/final"
 	"cairn/snapshot"
 )
 
@@ -123,7 +123,7 @@ type file struct {
 
 // load reads the value. Without a file it leaves the value unchanged.
 func (f file) load(value any) error {
-	b, err := workload.ReadFile(f.fs, f.path)
+	b, err := final.ReadFile(f.fs, f.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"cairn/jepsen-lite/final"
 	"cairn/jepsen-lite/traces"
-	"cairn/jepsen-lite/workload"
 	eventlog "cairn/log"
 )
 
@@ -44,7 +44,7 @@ func (s *scanner) walk(fs vfs.FS, name string, visit func(file, marker string)) 
 		return err
 	}
 	if !info.IsDir() {
-		b, err := workload.ReadFile(fs, name)
+		b, err := final.ReadFile(fs, name)
 		for _, marker := range s.markers(name, b) {
 			visit(name, marker)
 		}

@@ -13,7 +13,7 @@ import (
 	"cairn/event"
 	"cairn/internal/crashfs"
 	"cairn/internal/nodeid"
-	"cairn/jepsen-lite/workload"
+	"cairn/jepsen-lite/final"
 )
 
 // These faults simulate an operator replacing disks. Each waits until the node is a voter again before it touches another disk, because a
@@ -63,7 +63,7 @@ func (n *nemesis) rolledBack(ctx context.Context) (string, []*host, map[string]i
 	}
 	server, old := r.node.Server(), r.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: n.w.fork()})
 	var runs struct{ Last int }
-	if b, err := workload.ReadFile(old, dataDir, "runs.json"); err != nil || json.Unmarshal(b, &runs) != nil {
+	if b, err := final.ReadFile(old, dataDir, "runs.json"); err != nil || json.Unmarshal(b, &runs) != nil {
 		n.w.fail("%s has noted no runs: %v", h.name, err)
 	}
 	if !h.kill(100, n.w.fork()) {
@@ -104,7 +104,7 @@ func (n *nemesis) met(server string) (all []nodeid.Meeting) {
 			continue
 		}
 		on := map[string]nodeid.Meeting{}
-		if b, err := workload.ReadFile(r.fs, dataDir, "met.json"); err == nil && json.Unmarshal(b, &on) != nil {
+		if b, err := final.ReadFile(r.fs, dataDir, "met.json"); err == nil && json.Unmarshal(b, &on) != nil {
 			n.w.fail("%s has noted %q", r.host.name, b)
 		}
 		all = append(all, on[server])

@@ -14,6 +14,7 @@ import (
 	"cairn/feature/removal"
 	"cairn/internal/sleep"
 	"cairn/jepsen-lite/check"
+	"cairn/jepsen-lite/final"
 	"cairn/jepsen-lite/history"
 	"cairn/jepsen-lite/partial"
 	"cairn/jepsen-lite/workload"
@@ -169,10 +170,10 @@ func (w *world) readBack(h *history.History, work *workload.Run) {
 	var projections []string
 	position := uint64(0)
 	err := w.leader().ask(releaseTime, func(ctx context.Context, c *client.Client) (err error) {
-		if err := workload.AwaitErased(ctx, c); err != nil {
+		if err := final.AwaitErased(ctx, c); err != nil {
 			return err
 		}
-		if projections, err = workload.AwaitLive(ctx, c); err != nil {
+		if projections, err = final.AwaitLive(ctx, c); err != nil {
 			return err
 		}
 		if h.WorkDone, err = workload.FinishWork(ctx, c); err != nil {
@@ -189,7 +190,7 @@ func (w *world) readBack(h *history.History, work *workload.Run) {
 	h.Followers = work.Finish(ctx, position)
 	for _, host := range w.hosts {
 		err := host.current().ask(recoveryTime, func(ctx context.Context, c *client.Client) error {
-			n, err := workload.ReadBack(ctx, c, projections, position)
+			n, err := final.ReadBack(ctx, c, projections, position)
 			n.Name = host.name
 			h.Nodes = append(h.Nodes, n)
 			return err
@@ -241,7 +242,7 @@ func (w *world) stopAll(h *history.History) {
 		}
 		// A node that was down is not in the history.
 		if i := slices.IndexFunc(h.Nodes, func(n history.Node) bool { return n.Name == host.name }); i >= 0 {
-			if _, err := workload.ReadSegments(&h.Nodes[i], eventlog.Unpacked(host.fs), dataDir); err != nil {
+			if _, err := final.ReadSegments(&h.Nodes[i], eventlog.Unpacked(host.fs), dataDir); err != nil {
 				w.fail("segments of %s: %v", host.name, err)
 			}
 		}

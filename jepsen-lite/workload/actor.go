@@ -145,6 +145,21 @@ func (a *Actor) Read(ctx context.Context, node int, what history.Read) (seen []h
 	return what.Events, err == nil
 }
 
+// ReadEvents reads all pages of events that match a filter. It also returns the position as of which the last page is.
+func ReadEvents(ctx context.Context, c *client.Client, filter event.Filter, o client.ReadOptions) (n history.Node, position uint64, err error) {
+	o.Limit = 1000
+	page, err := c.Events(ctx, filter, o)
+	for ; err == nil; page, err = c.NextPage(ctx, page) {
+		for i := range page.Events {
+			n.Events = append(n.Events, Seen(&page.Events[i]))
+		}
+		if n.LogID = page.Log; page.Next == "" {
+			return n, page.Position, nil
+		}
+	}
+	return n, 0, err
+}
+
 // outcome translates an error of the client.
 func outcome(err error) (o history.Outcome, code, detail string) {
 	var problem *client.Problem

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"cairn/client"
-	"cairn/internal/sleep"
 	"cairn/jepsen-lite/history"
 )
 
@@ -138,30 +137,5 @@ func (a *Actor) defineLive(ctx context.Context, name, definition string) error {
 			return fmt.Errorf("projection %s: %w", name, err)
 		}
 		time.Sleep(100 * time.Millisecond)
-	}
-}
-
-// AwaitLive waits until all projections are live and none is being rebuilt, and returns their names.
-func AwaitLive(ctx context.Context, c *client.Client) ([]string, error) {
-	for {
-		list, err := c.Projections(ctx)
-		if err != nil {
-			return nil, err
-		}
-		var names []string
-		building := ""
-		for i := range list {
-			p := &list[i]
-			names = append(names, p.Name)
-			if p.State != client.StateLive || p.Next != nil {
-				building = p.Name
-			}
-		}
-		if building == "" {
-			return names, nil
-		}
-		if sleep.For(ctx, 100*time.Millisecond) != nil {
-			return names, fmt.Errorf("projection %s is still being built: %w", building, ctx.Err())
-		}
 	}
 }

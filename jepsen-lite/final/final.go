@@ -1,4 +1,6 @@
-package workload
+// Package final waits for a cluster's background work at the end of a run, and reads the events, rows and files that
+// the checkers compare. Real and simulated runs share it.
+package final
 
 import (
 	"context"
@@ -9,12 +11,13 @@ import (
 	"cairn/event"
 	"cairn/internal/sleep"
 	"cairn/jepsen-lite/history"
+	"cairn/jepsen-lite/workload"
 )
 
 // ReadBack reads all events and rows that one node has, when it has applied the log up to position.
 // It reads rows as they are now, and as of a third and of two thirds of the log.
 func ReadBack(ctx context.Context, c *client.Client, projections []string, position uint64) (n history.Node, err error) {
-	n, _, err = ReadEvents(ctx, c, event.Filter{}, client.ReadOptions{Local: true, MinPosition: position, Raw: true})
+	n, _, err = workload.ReadEvents(ctx, c, event.Filter{}, client.ReadOptions{Local: true, MinPosition: position, Raw: true})
 	if err != nil {
 		return n, fmt.Errorf("read all events: %w", err)
 	}
@@ -33,21 +36,6 @@ func ReadBack(ctx context.Context, c *client.Client, projections []string, posit
 	return n, nil
 }
 
-// ReadEvents reads all pages of events that match a filter. It also returns the position as of which the last page is.
-func ReadEvents(ctx context.Context, c *client.Client, filter event.Filter, o client.ReadOptions) (n history.Node, position uint64, err error) {
-	o.Limit = 1000
-	page, err := c.Events(ctx, filter, o)
-	for ; err == nil; page, err = c.NextPage(ctx, page) {
-		for i := range page.Events {
-			n.Events = append(n.Events, Seen(&page.Events[i]))
-		}
-		if n.LogID = page.Log; page.Next == "" {
-			return n, page.Position, nil
-		}
-	}
-	return n, 0, err
-}
-
 // table reads all rows of a projection, as of the position past if that is not 0.
 func table(ctx context.Context, c *client.Client, projection string, position, past uint64) (history.Table, error) {
 	t := history.Table{Projection: projection, AtPosition: past, Past: past > 0}
@@ -56,7 +44,7 @@ func table(ctx context.Context, c *client.Client, projection string, position, p
 		if err != nil {
 			return t, err
 		}
-		t.Rows, t.Generation = append(t.Rows, Row(&row)), row.Generation
+		t.Rows, t.Generation = append(t.Rows, workload.Row(&row)), row.Generation
 		if past == 0 {
 			t.AtPosition = row.AsOf
 		}
@@ -81,4 +69,29 @@ func AwaitErased(ctx context.Context, c *client.Client) error {
 		}
 	}
 	return nil
+}
+
+// AwaitLive waits until all projections are live and none is being rebuilt, and returns their names.
+func AwaitLive(ctx context.Context, c *client.Client) ([]string, error) {
+	for {
+		list, err := c.Projections(ctx)
+		if err != nil {
+			return nil, err
+		}
+		var names []string
+		building := ""
+		for i := range list {
+			p := &list[i]
+			names = append(names, p.Name)
+			if p.State != client.StateLive || p.Next != nil {
+				building = p.Name
+			}
+		}
+		if building == "" {
+			return names, nil
+		}
+		if sleep.For(ctx, 100*time.Millisecond) != nil {
+			return names, fmt.Errorf("projection %s is still being built: %w", building, ctx.Err())
+		}
+	}
 }

@@ -1,0 +1,69 @@
+package final
+
+import (
+	"context"
+	"fmt"
+	"math"
+
+	"cairn/client"
+	"cairn/event"
+	"cairn/jepsen-lite/history"
+	"cairn/jepsen-lite/workload"
+)
+
+// Released describes the deleted data that a log has released for physical removal.
+type Released struct {
+	Last uint64            // position of the last event that releases deletions
+	Gone map[string]string // by marker, the streams of workload.PassingCategory that must then be absent from all files
+	// Pending is the number of deleted streams of workload.PassingCategory and of the decisions workload that are not released yet.
+	Pending int
+}
+
+// ReadReleased computes Released from log, up to position through.
+func ReadReleased(log []history.Event, through uint64) (r Released, err error) {
+	r.Gone = map[string]string{}
+	deleted := map[uint64][]string{} // streams, by the position of their deletion
+	for i := range log {
+		e := event.Event{Position: log[i].Position, Stream: log[i].Stream, Type: log[i].Type, Data: log[i].Data}
+		switch {
+		case event.IsDeletion(&e):
+			body, err := event.DecodeDeletion(&e)
+			if err != nil {
+				return r, err
+			}
+			for j := range body.Streams {
+				if stream := body.Streams[j].Stream; event.Category(stream) == workload.PassingCategory || history.IsLedger(stream) {
+					deleted[e.Position] = append(deleted[e.Position], stream)
+					r.Pending++
+				}
+			}
+		case e.Stream == event.StreamDeletions && e.Type == event.TypeDeletionsReleased && e.Position <= through:
+			body, err := event.DecodeRelease(&e)
+			if err != nil {
+				return r, err
+			}
+			r.Last = e.Position
+			for _, deletion := range body.Deletions {
+				for _, stream := range deleted[deletion] {
+					if r.Pending--; !history.IsLedger(stream) {
+						r.Gone[workload.Text(stream)] = fmt.Sprintf("stream %s, deleted at position %d", stream, deletion)
+					}
+				}
+			}
+		}
+	}
+	return r, nil
+}
+
+// Releases computes Released from a running cluster. held reports whether projections still need the data of other deletions.
+func Releases(ctx context.Context, c *client.Client) (r Released, held bool, err error) {
+	rules, err := c.Expiry(ctx)
+	if err != nil {
+		return r, false, err
+	}
+	log, _, err := workload.ReadEvents(ctx, c, event.Filter{Stream: event.StreamDeletions}, client.ReadOptions{})
+	if err == nil {
+		r, err = ReadReleased(log.Events, math.MaxUint64)
+	}
+	return r, len(rules.Space) > 0, err
+}
