@@ -1,4 +1,3 @@
 // Package measure contains the code shared by `cairn bench`, bench/peers and bench/scale. Run generates load and
-// records latencies, Conn is a client with low CPU overhead, Node is a local server process, and Table formats the
-// results.
+// records latencies, Conn is a client with low CPU overhead, and Table formats the results.
 package measure

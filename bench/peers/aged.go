@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"cairn/bench/local"
 	"cairn/bench/measure"
 )
 
@@ -29,7 +30,7 @@ type agedStore struct {
 // agedCluster is an aged store while it runs.
 type agedCluster struct {
 	*agedStore
-	nodes []*measure.Node
+	nodes []*local.Node
 	tls   *certificate
 
 	// Its start sets these.
@@ -45,7 +46,7 @@ type agedCluster struct {
 // agedServer is what differs between Cairn and Postgres once they run.
 type agedServer interface {
 	// direct tells an order where the store is. It returns the servers, the leader first.
-	direct(ctx context.Context, j *job, o *order) ([]*measure.Node, error)
+	direct(ctx context.Context, j *job, o *order) ([]*local.Node, error)
 	// can reports whether the store has something that does the job.
 	can(j *job) bool
 	// ready returns when restarted servers accept requests.
@@ -65,7 +66,7 @@ func (s *settings) measureAged(ctx context.Context, stdout, stderr io.Writer) er
 	if err != nil {
 		return err
 	}
-	var all []*measure.Node
+	var all []*local.Node
 	for i := range s.aged {
 		c := &agedCluster{agedStore: &s.aged[i], tls: tls, nextCart: s.streams, primed: map[bool]bool{}}
 		if c.nodes, err = s.newNodes(c.folder()); err != nil {
@@ -113,14 +114,14 @@ func (s *settings) startAll(ctx context.Context, clusters []*agedCluster) error 
 
 // restartCold shuts the servers down, evicts their files from the page cache and starts them again.
 func (c *agedCluster) restartCold(ctx context.Context) error {
-	measure.End(syscall.SIGINT, c.nodes...)
+	local.End(syscall.SIGINT, c.nodes...)
 	clear(c.primed)
 	for _, n := range c.nodes {
 		err := filepath.WalkDir(n.Dir, func(path string, d fs.DirEntry, err error) error {
 			if err != nil || !d.Type().IsRegular() {
 				return err
 			}
-			return measure.Evict(path)
+			return local.Evict(path)
 		})
 		if err != nil {
 			return err
@@ -142,7 +143,7 @@ func (c *agedCluster) stop() {
 }
 
 // takeTurns measures one job with all stores. Every second round has them in the opposite order.
-func (s *settings) takeTurns(ctx context.Context, r *agedReport, all []*measure.Node, j *job, l *language) error {
+func (s *settings) takeTurns(ctx context.Context, r *agedReport, all []*local.Node, j *job, l *language) error {
 	clusters := slices.DeleteFunc(slices.Clone(r.clusters), func(c *agedCluster) bool { return !c.server.can(j) })
 	for range s.repeat {
 		for _, c := range clusters {

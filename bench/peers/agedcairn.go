@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"cairn/bench/local"
 	"cairn/bench/measure"
 	"cairn/client"
 	"cairn/event"
@@ -71,7 +72,7 @@ func startCairn(ctx context.Context, s *settings, c *agedCluster) (err error) {
 	return a.fill(ctx, s.streams)
 }
 
-func (a *agedCairn) urls(nodes []*measure.Node) (urls []string) {
+func (a *agedCairn) urls(nodes []*local.Node) (urls []string) {
 	for _, n := range nodes {
 		urls = append(urls, a.scheme+n.Client)
 	}
@@ -143,7 +144,7 @@ func (a *agedCairn) seal(ctx context.Context, carts *carts, position uint64) err
 	}
 }
 
-func (a *agedCairn) segments(ctx context.Context, n *measure.Node) (client.LogFiles, error) {
+func (a *agedCairn) segments(ctx context.Context, n *local.Node) (client.LogFiles, error) {
 	files, err := a.client.Files(a.scheme + n.Client)
 	if err != nil {
 		return client.LogFiles{}, err
@@ -152,12 +153,12 @@ func (a *agedCairn) segments(ctx context.Context, n *measure.Node) (client.LogFi
 }
 
 // awaitPacked looks at the files of a node until all segments up to a position are smaller than what they hold. It notes their size.
-func (a *agedCairn) awaitPacked(ctx context.Context, n *measure.Node, position uint64) error {
+func (a *agedCairn) awaitPacked(ctx context.Context, n *local.Node, position uint64) error {
 	files, err := a.segments(ctx, n)
 	if err != nil {
 		return err
 	}
-	return measure.Await(ctx, 5*startLimit, a.nodes, func(ctx context.Context) error {
+	return local.Await(ctx, 5*startLimit, a.nodes, func(ctx context.Context) error {
 		stored := map[string]int64{}
 		if err := eachFile(n.Dir, func(f fs.FileInfo) { stored[f.Name()] = max(stored[f.Name()], f.Size()) }); err != nil {
 			return err
@@ -179,7 +180,7 @@ func (a *agedCairn) awaitPacked(ctx context.Context, n *measure.Node, position u
 }
 
 // request returns the body of a response.
-func (a *agedCairn) request(ctx context.Context, method string, n *measure.Node, path string) ([]byte, error) {
+func (a *agedCairn) request(ctx context.Context, method string, n *local.Node, path string) ([]byte, error) {
 	r, err := http.NewRequestWithContext(ctx, method, a.scheme+n.Client+path, nil)
 	if err != nil {
 		return nil, err
@@ -205,7 +206,7 @@ type statusError struct {
 func (e *statusError) Error() string { return e.text }
 
 // profile writes a profile of a node's processor time. Nodes before version 0.5 serve none.
-func (a *agedCairn) profile(ctx context.Context, n *measure.Node, seconds float64, file string) error {
+func (a *agedCairn) profile(ctx context.Context, n *local.Node, seconds float64, file string) error {
 	body, err := a.request(ctx, "GET", n, fmt.Sprintf("/debug/pprof/profile?seconds=%d", max(1, int(seconds))))
 	if e, ok := errors.AsType[*statusError](err); ok && e.status == http.StatusNotFound {
 		return nil
@@ -216,12 +217,12 @@ func (a *agedCairn) profile(ctx context.Context, n *measure.Node, seconds float6
 	return os.WriteFile(file, body, 0o644)
 }
 
-func (a *agedCairn) direct(ctx context.Context, j *job, o *order) ([]*measure.Node, error) {
+func (a *agedCairn) direct(ctx context.Context, j *job, o *order) ([]*local.Node, error) {
 	cluster, err := a.client.Cluster(ctx)
 	if err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(a.nodes, func(n *measure.Node) bool { return strings.HasSuffix(cluster.LeaderHTTP(), "/"+n.Client) })
+	i := slices.IndexFunc(a.nodes, func(n *local.Node) bool { return strings.HasSuffix(cluster.LeaderHTTP(), "/"+n.Client) })
 	if i < 0 {
 		return nil, errors.New("no node leads")
 	}
@@ -234,7 +235,7 @@ func (a *agedCairn) direct(ctx context.Context, j *job, o *order) ([]*measure.No
 }
 
 func (a *agedCairn) ready(ctx context.Context) error {
-	return measure.Await(ctx, startLimit, a.nodes, func(ctx context.Context) error {
+	return local.Await(ctx, startLimit, a.nodes, func(ctx context.Context) error {
 		for _, n := range a.nodes {
 			if _, err := a.request(ctx, "GET", n, "/readyz"); err != nil {
 				return err
@@ -251,5 +252,5 @@ func (a *agedCairn) stop() {
 		a.client.Close()
 	}
 	a.http.CloseIdleConnections()
-	measure.End(syscall.SIGKILL, a.nodes...)
+	local.End(syscall.SIGKILL, a.nodes...)
 }

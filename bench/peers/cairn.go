@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"strings"
 
-	"cairn/bench/measure"
+	"cairn/bench/local"
 	"cairn/client"
 	"cairn/event"
 )
@@ -34,14 +34,14 @@ func cairnBefore(bin string) []*contender {
 	return []*contender{plain, own}
 }
 
-func cairnArguments(n *measure.Node, all []*measure.Node) ([]string, error) {
+func cairnArguments(n *local.Node, all []*local.Node) ([]string, error) {
 	return n.Arguments(all), nil
 }
 
 const eventType = "FundsDeposited"
 
 // dialCairn returns a client and the URL of the leader, once all nodes vote.
-func dialCairn(ctx context.Context, all []*measure.Node) (c *client.Client, leader string, err error) {
+func dialCairn(ctx context.Context, all []*local.Node) (c *client.Client, leader string, err error) {
 	var nodes []string
 	for _, n := range all {
 		nodes = append(nodes, n.Client)
@@ -50,11 +50,11 @@ func dialCairn(ctx context.Context, all []*measure.Node) (c *client.Client, lead
 }
 
 // awaitCairn is dialCairn for a client with any settings.
-func awaitCairn(ctx context.Context, all []*measure.Node, cfg client.Config) (c *client.Client, leader string, err error) {
+func awaitCairn(ctx context.Context, all []*local.Node, cfg client.Config) (c *client.Client, leader string, err error) {
 	if c, err = client.New(cfg); err != nil {
 		return nil, "", err
 	}
-	err = measure.Await(ctx, startLimit, all, func(ctx context.Context) error {
+	err = local.Await(ctx, startLimit, all, func(ctx context.Context) error {
 		cluster, err := c.Discover(ctx)
 		if err != nil {
 			return err
@@ -73,7 +73,7 @@ func awaitCairn(ctx context.Context, all []*measure.Node, cfg client.Config) (c 
 // cairnClientStore uses package client, as programs in Go do.
 type cairnClientStore struct{ client *client.Client }
 
-func openCairnClient(ctx context.Context, all []*measure.Node, _ int) (store, error) {
+func openCairnClient(ctx context.Context, all []*local.Node, _ int) (store, error) {
 	c, _, err := dialCairn(ctx, all)
 	return &cairnClientStore{c}, err
 }
@@ -107,7 +107,7 @@ type cairnHTTPStore struct {
 	http   *http.Client
 }
 
-func openCairnHTTP(ctx context.Context, all []*measure.Node, writers int) (store, error) {
+func openCairnHTTP(ctx context.Context, all []*local.Node, writers int) (store, error) {
 	c, leader, err := dialCairn(ctx, all)
 	if err != nil {
 		return nil, err

@@ -10,7 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"cairn/bench/measure"
+	"cairn/bench/local"
 )
 
 // etcd stores each event under a new key, below that of its stream.
@@ -18,7 +18,7 @@ func etcd() *contender {
 	return &contender{name: "etcd", server: "etcd", arguments: etcdArguments, open: openEtcd}
 }
 
-func etcdArguments(n *measure.Node, all []*measure.Node) ([]string, error) {
+func etcdArguments(n *local.Node, all []*local.Node) ([]string, error) {
 	var cluster []string
 	for _, other := range all {
 		cluster = append(cluster, other.Name+"=http://"+other.Peer)
@@ -44,9 +44,9 @@ type etcdStore struct {
 
 var etcdRuns atomic.Int64
 
-func openEtcd(ctx context.Context, all []*measure.Node, writers int) (store, error) {
+func openEtcd(ctx context.Context, all []*local.Node, writers int) (store, error) {
 	leader := ""
-	err := measure.Await(ctx, startLimit, all, func(ctx context.Context) (err error) {
+	err := local.Await(ctx, startLimit, all, func(ctx context.Context) (err error) {
 		leader, err = etcdLeader(ctx, all)
 		return err
 	})
@@ -70,7 +70,7 @@ func dialEtcd(address string) (*clientv3.Client, error) {
 }
 
 // etcdLeader returns the address of the leader when all nodes know it.
-func etcdLeader(ctx context.Context, all []*measure.Node) (string, error) {
+func etcdLeader(ctx context.Context, all []*local.Node) (string, error) {
 	leader := ""
 	for _, n := range all {
 		c, err := dialEtcd(n.Client)

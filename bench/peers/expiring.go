@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"cairn/bench/measure"
+	"cairn/bench/local"
 	"cairn/event"
 )
 
@@ -55,7 +55,7 @@ func (a *agedCairn) startExpiry(ctx context.Context, perSecond int) (stop func()
 }
 
 func (a *agedCairn) awaitExpired(ctx context.Context, stream string) error {
-	return measure.Await(ctx, startLimit, a.nodes, func(ctx context.Context) error {
+	return local.Await(ctx, startLimit, a.nodes, func(ctx context.Context) error {
 		version, err := a.client.Head(ctx, stream)
 		if version > 0 {
 			return errors.New(stream + " has not expired")

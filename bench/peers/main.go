@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"cairn/bench/measure"
+	"cairn/bench/local"
 )
 
 func main() {
@@ -174,7 +174,7 @@ func (s *settings) chooseStores(only, before string) error {
 func (s *settings) measure(ctx context.Context, c *contender, r *results) (err error) {
 	nodes, err := startNodes(c, s)
 	defer func() {
-		measure.End(syscall.SIGKILL, nodes...)
+		local.End(syscall.SIGKILL, nodes...)
 		err = errors.Join(err, os.RemoveAll(filepath.Join(s.data, c.server)))
 	}()
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"cairn/bench/measure"
+	"cairn/bench/local"
 )
 
 // jetStream publishes each event to the subject of its stream. One stream of JetStream, with a copy
@@ -21,14 +21,14 @@ func jetStream(synced bool) *contender {
 	if synced {
 		c.name = "NATS JetStream, fsync always"
 	}
-	c.arguments = func(n *measure.Node, all []*measure.Node) ([]string, error) {
+	c.arguments = func(n *local.Node, all []*local.Node) ([]string, error) {
 		config := filepath.Join(n.Dir, "nats.conf")
 		return []string{"-c", config}, os.WriteFile(config, natsConfig(n, all, synced), 0o644)
 	}
 	return c
 }
 
-func natsConfig(n *measure.Node, all []*measure.Node, synced bool) []byte {
+func natsConfig(n *local.Node, all []*local.Node, synced bool) []byte {
 	var routes []string
 	for _, other := range all {
 		routes = append(routes, fmt.Sprintf("%q", "nats://"+other.Peer))
@@ -58,9 +58,9 @@ type natsStore struct {
 	jetstream.JetStream
 }
 
-func openJetStream(ctx context.Context, all []*measure.Node, _ int) (store, error) {
+func openJetStream(ctx context.Context, all []*local.Node, _ int) (store, error) {
 	leader := ""
-	err := measure.Await(ctx, startLimit, all, func(ctx context.Context) (err error) {
+	err := local.Await(ctx, startLimit, all, func(ctx context.Context) (err error) {
 		leader, err = natsLeader(ctx, all)
 		return err
 	})
@@ -89,7 +89,7 @@ func dialNATS(address string) (*nats.Conn, jetstream.JetStream, error) {
 
 // natsLeader creates the stream if it is missing, and returns the address of its leader when all
 // copies exist.
-func natsLeader(ctx context.Context, all []*measure.Node) (string, error) {
+func natsLeader(ctx context.Context, all []*local.Node) (string, error) {
 	connection, js, err := dialNATS(all[0].Client)
 	if err != nil {
 		return "", err

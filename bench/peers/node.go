@@ -8,15 +8,15 @@ import (
 	"path/filepath"
 	"strings"
 
-	"cairn/bench/measure"
+	"cairn/bench/local"
 )
 
 const clusterSize = 3
 
 // newNodes returns the servers of a cluster, which don't run yet. They have a folder of this name in -data and in -out.
-func (s *settings) newNodes(folder string) (all []*measure.Node, _ error) {
+func (s *settings) newNodes(folder string) (all []*local.Node, _ error) {
 	for i := range clusterSize {
-		n, err := measure.NewNode(fmt.Sprintf("node-%d", i+1), filepath.Join(s.data, folder), filepath.Join(s.out, folder))
+		n, err := local.NewNode(fmt.Sprintf("node-%d", i+1), filepath.Join(s.data, folder), filepath.Join(s.out, folder))
 		if err != nil {
 			return nil, err
 		}
@@ -26,7 +26,7 @@ func (s *settings) newNodes(folder string) (all []*measure.Node, _ error) {
 }
 
 // startNodes returns the nodes also with an error: some of them may run.
-func startNodes(c *contender, s *settings) ([]*measure.Node, error) {
+func startNodes(c *contender, s *settings) ([]*local.Node, error) {
 	all, err := s.newNodes(c.server)
 	if err != nil {
 		return nil, err

@@ -17,7 +17,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"cairn/bench/measure"
+	"cairn/bench/local"
 )
 
 const postgresName = "Postgres"
@@ -90,7 +90,7 @@ func startPostgres(ctx context.Context, s *settings, c *agedCluster) (err error)
 		return err
 	}
 	var conn *pgx.Conn
-	err = measure.Await(ctx, startLimit, p.nodes[:1], func(ctx context.Context) (err error) {
+	err = local.Await(ctx, startLimit, p.nodes[:1], func(ctx context.Context) (err error) {
 		conn, err = pgx.Connect(ctx, p.url(s.https))
 		return err
 	})
@@ -166,7 +166,7 @@ func (p *postgres) initialize(ctx context.Context) error {
 }
 
 // startServer starts Postgres with buffers that hold all events, unless -cache limits them. No checkpoint falls into the measurement.
-func (p *postgres) startServer(n *measure.Node) error {
+func (p *postgres) startServer(n *local.Node) error {
 	host, port, err := net.SplitHostPort(n.Client)
 	if err != nil {
 		return err
@@ -221,7 +221,7 @@ func (p *postgres) startStandbys(ctx context.Context, conn *pgx.Conn) error {
 }
 
 func (p *postgres) ready(ctx context.Context) error {
-	return measure.Await(ctx, startLimit, p.nodes, func(ctx context.Context) error {
+	return local.Await(ctx, startLimit, p.nodes, func(ctx context.Context) error {
 		conn, err := pgx.Connect(ctx, p.url(p.settings.https))
 		if err != nil {
 			return err
@@ -237,7 +237,7 @@ func (p *postgres) ready(ctx context.Context) error {
 }
 
 // direct always names the primary. A standby can't decide, and its loads may lack the newest events.
-func (p *postgres) direct(_ context.Context, _ *job, o *order) ([]*measure.Node, error) {
+func (p *postgres) direct(_ context.Context, _ *job, o *order) ([]*local.Node, error) {
 	o.Postgres = p.url(p.settings.https)
 	return p.nodes, nil
 }
@@ -245,4 +245,4 @@ func (p *postgres) direct(_ context.Context, _ *job, o *order) ([]*measure.Node,
 func (p *postgres) can(j *job) bool { return j.work != "follow" }
 
 // stop has each server end its other processes and free its shared memory, without a checkpoint.
-func (p *postgres) stop() { measure.End(syscall.SIGQUIT, p.nodes...) }
+func (p *postgres) stop() { local.End(syscall.SIGQUIT, p.nodes...) }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"cairn/bench/local"
 	"cairn/bench/measure"
 )
 
@@ -16,7 +17,7 @@ type reading struct {
 }
 
 // readAt waits until then and takes a reading.
-func readAt(ctx context.Context, all []*measure.Node, then time.Time) (r reading, err error) {
+func readAt(ctx context.Context, all []*local.Node, then time.Time) (r reading, err error) {
 	if err := measure.Sleep(ctx, time.Until(then)); err != nil {
 		return r, err
 	}
@@ -24,13 +25,13 @@ func readAt(ctx context.Context, all []*measure.Node, then time.Time) (r reading
 		if runtime.GOOS != "linux" {
 			break
 		}
-		used, err := measure.CPUTime(n.PID())
+		used, err := local.CPUTime(n.PID())
 		if err != nil {
 			return r, err
 		}
 		r.servers = append(r.servers, used.Seconds())
 	}
-	r.clients = measure.OwnCPUTime().Seconds()
+	r.clients = local.OwnCPUTime().Seconds()
 	return r, nil
 }
 
@@ -60,7 +61,7 @@ func (c *cpu) add(before, after reading) {
 const startTime = 5 * time.Second
 
 // rest measures what a cluster without clients uses.
-func (s *settings) rest(ctx context.Context, c *contender, all []*measure.Node, idle *figure) error {
+func (s *settings) rest(ctx context.Context, c *contender, all []*local.Node, idle *figure) error {
 	st, err := c.open(ctx, all, 1) // which waits until it is ready
 	if err != nil {
 		return err

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"cairn/bench/measure"
+	"cairn/bench/local"
 )
 
 // order is what a caller reads, and outcome what it prints. bench/caller explains the fields.
@@ -107,7 +107,7 @@ func (s *settings) turn(ctx context.Context, c *agedCluster, j *job, l *language
 		}
 	}
 	got, used, err := runCaller(l.command(ctx, s, c.agedStore), o, nodes, begun)
-	if err := errors.Join(err, profiling.Wait(), stopExpiry(), measure.Check(nodes...)); err != nil {
+	if err := errors.Join(err, profiling.Wait(), stopExpiry(), local.Check(nodes...)); err != nil {
 		return err
 	}
 	memory := make([]int64, len(nodes))
@@ -131,7 +131,7 @@ func (s *settings) turn(ctx context.Context, c *agedCluster, j *job, l *language
 
 // runCaller runs a caller to its end. It also returns the processor time that was used while the caller measured. It calls begun when
 // that begins.
-func runCaller(cmd *exec.Cmd, o *order, nodes []*measure.Node, begun func()) (got outcome, used cpu, err error) {
+func runCaller(cmd *exec.Cmd, o *order, nodes []*local.Node, begun func()) (got outcome, used cpu, err error) {
 	text, err := json.Marshal(o)
 	if err != nil {
 		return got, used, err

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"cairn/bench/local"
 	"cairn/bench/measure"
 )
 
@@ -54,17 +55,17 @@ func secondsOf(all []process, id int) (seconds float64) {
 }
 
 // usedBy returns the processor time that servers, of which the first one leads, and a caller have used so far.
-func usedBy(nodes []*measure.Node, caller int) (cpu, error) {
+func usedBy(nodes []*local.Node, caller int) (cpu, error) {
 	all := processes()
 	used := cpu{leader: secondsOf(all, nodes[0].PID()), clients: secondsOf(all, caller)}
 	for _, n := range nodes[1:] {
 		used.followers += secondsOf(all, n.PID()) / float64(len(nodes)-1)
 	}
-	return used, measure.Check(nodes...)
+	return used, local.Check(nodes...)
 }
 
 // awaitRest waits until the servers have done what the last turn left them, such as packing. Otherwise the next store would pay for it.
-func awaitRest(ctx context.Context, nodes []*measure.Node) error {
+func awaitRest(ctx context.Context, nodes []*local.Node) error {
 	const look = 100 * time.Millisecond
 	resting := max(0.025, 0.004*float64(len(nodes))) // CPU seconds of all servers in one look, which allows for scrubbing
 	sum := func() (seconds float64) {
@@ -75,7 +76,7 @@ func awaitRest(ctx context.Context, nodes []*measure.Node) error {
 		return seconds
 	}
 	for before, begun := sum(), time.Now(); time.Since(begun) < startLimit; {
-		if err := errors.Join(measure.Sleep(ctx, look), measure.Check(nodes...)); err != nil {
+		if err := errors.Join(measure.Sleep(ctx, look), local.Check(nodes...)); err != nil {
 			return err
 		}
 		now := sum()
@@ -88,7 +89,7 @@ func awaitRest(ctx context.Context, nodes []*measure.Node) error {
 }
 
 // memoryOf returns the resident bytes of a server. If it has several processes, what they share counts once.
-func memoryOf(n *measure.Node) (int64, error) {
+func memoryOf(n *local.Node) (int64, error) {
 	var family []int
 	for _, p := range processes() {
 		if p.id == n.PID() || p.parent == n.PID() {
@@ -107,7 +108,7 @@ func memoryOf(n *measure.Node) (int64, error) {
 			sum += kibibytes << 10
 		}
 	}
-	return sum, measure.Check(n)
+	return sum, local.Check(n)
 }
 
 // eachFile calls a function for the files below a directory, in which a server may remove files meanwhile.

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cairn/bench/local"
 	"cairn/bench/measure"
 )
 
@@ -17,9 +18,9 @@ import (
 type contender struct {
 	name, server string // the server is a file of the folder -bin
 	bin          string // another folder; "" = that one
-	arguments    func(n *measure.Node, all []*measure.Node) ([]string, error)
+	arguments    func(n *local.Node, all []*local.Node) ([]string, error)
 	// open waits until the cluster is ready and connects so many writers. Each figure calls it once.
-	open func(ctx context.Context, all []*measure.Node, writers int) (store, error)
+	open func(ctx context.Context, all []*local.Node, writers int) (store, error)
 }
 
 // store is a client of a running cluster. Any goroutine may call its methods.
@@ -77,7 +78,7 @@ func (f *figure) rate() float64 {
 const startLimit = 2 * time.Minute // until a cluster is ready
 
 // write has writers append, each as soon as its last append is acknowledged.
-func (s *settings) write(ctx context.Context, c *contender, all []*measure.Node, w work, f *figure) error {
+func (s *settings) write(ctx context.Context, c *contender, all []*local.Node, w work, f *figure) error {
 	st, err := c.open(ctx, all, w.writers)
 	if err != nil {
 		return err
@@ -119,7 +120,7 @@ func (s *settings) write(ctx context.Context, c *contender, all []*measure.Node,
 }
 
 // fill appends the events for the scan.
-func (s *settings) fill(ctx context.Context, c *contender, all []*measure.Node) error {
+func (s *settings) fill(ctx context.Context, c *contender, all []*local.Node) error {
 	const writers, batch = 8, 100
 	st, err := c.open(ctx, all, writers)
 	if err != nil {
@@ -144,7 +145,7 @@ func (s *settings) fill(ctx context.Context, c *contender, all []*measure.Node) 
 }
 
 // scan reads the first events repeatedly until the time is over. The first time is to warm up.
-func (s *settings) scan(ctx context.Context, c *contender, all []*measure.Node, f *figure) error {
+func (s *settings) scan(ctx context.Context, c *contender, all []*local.Node, f *figure) error {
 	st, err := c.open(ctx, all, 1)
 	if err != nil {
 		return err

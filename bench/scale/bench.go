@@ -9,6 +9,7 @@ import (
 	"slices"
 	"syscall"
 
+	"cairn/bench/local"
 	"cairn/bench/measure"
 )
 
@@ -82,7 +83,7 @@ func takeAll(ctx context.Context, s *settings, progress io.Writer) (*report, err
 }
 
 func (b *bench) takeFigures(ctx context.Context, progress io.Writer) (all []line, err error) {
-	defer measure.End(syscall.SIGTERM, b.c.nodes...)
+	defer local.End(syscall.SIGTERM, b.c.nodes...)
 	if err := b.c.start(ctx); err != nil {
 		return nil, err
 	}
@@ -100,7 +101,7 @@ func (b *bench) takeFigures(ctx context.Context, progress io.Writer) (all []line
 		all = append(all, lines...)
 		fmt.Fprintln(progress, measure.Count(b.s.steps[b.step]), lines)
 	}
-	return all, measure.Check(b.c.nodes...)
+	return all, local.Check(b.c.nodes...)
 }
 
 // markdown is the table: a row for each figure, a column for each step.

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"cairn/bench/local"
 	"cairn/bench/measure"
 )
 
@@ -20,7 +21,7 @@ const archivePlace = "s3://archive"
 
 // bucket is an S3 server on this machine, behind a proxy that delays and counts requests.
 type bucket struct {
-	server   *measure.Node
+	server   *local.Node
 	proxy    *http.Server
 	requests atomic.Int64
 	lastPut  atomic.Int64 // when the last upload began or ended, in nanoseconds
@@ -29,7 +30,7 @@ type bucket struct {
 // startBucket starts the server and configures child processes to use it.
 func startBucket(ctx context.Context, s *restoreSettings) (b *bucket, err error) {
 	b = &bucket{}
-	if b.server, err = measure.NewNode("s3", s.dir, s.dir); err != nil {
+	if b.server, err = local.NewNode("s3", s.dir, s.dir); err != nil {
 		return nil, err
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -61,7 +62,7 @@ func startBucket(ctx context.Context, s *restoreSettings) (b *bucket, err error)
 		err = b.server.Start(s.s3, b.server.Dir, b.server.Client)
 	}
 	if err == nil {
-		err = measure.Await(ctx, readyLimit, []*measure.Node{b.server}, func(ctx context.Context) error {
+		err = local.Await(ctx, readyLimit, []*local.Node{b.server}, func(ctx context.Context) error {
 			_, err := request(ctx, b.server, "GET", "/healthz", nil, 200)
 			return err
 		})
@@ -75,5 +76,5 @@ func startBucket(ctx context.Context, s *restoreSettings) (b *bucket, err error)
 
 func (b *bucket) close() {
 	_ = b.proxy.Close() // nothing is sent any more
-	measure.End(syscall.SIGTERM, b.server)
+	local.End(syscall.SIGTERM, b.server)
 }

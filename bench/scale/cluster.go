@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"cairn/bench/local"
 	"cairn/bench/measure"
 )
 
@@ -17,14 +18,14 @@ const readyLimit = 5 * time.Minute
 // cluster is the nodes under measurement.
 type cluster struct {
 	binary string
-	nodes  []*measure.Node
-	leader *measure.Node // as of the last start; the benchmark causes no other elections
+	nodes  []*local.Node
+	leader *local.Node // as of the last start; the benchmark causes no other elections
 }
 
 func newCluster(s *settings) (*cluster, error) {
 	c := &cluster{binary: s.binary}
 	for i := range s.nodes {
-		n, err := measure.NewNode(fmt.Sprintf("node-%d", i+1), s.data, s.out)
+		n, err := local.NewNode(fmt.Sprintf("node-%d", i+1), s.data, s.out)
 		if err != nil {
 			return nil, err
 		}
@@ -43,8 +44,8 @@ func (c *cluster) start(ctx context.Context) error {
 			return fmt.Errorf("%w (make build)", err)
 		}
 	}
-	return measure.Await(ctx, readyLimit, c.nodes, func(ctx context.Context) error {
-		if err := measure.Ready(ctx, c.nodes); err != nil {
+	return local.Await(ctx, readyLimit, c.nodes, func(ctx context.Context) error {
+		if err := local.Ready(ctx, c.nodes); err != nil {
 			return err
 		}
 		var status struct{ Leader string }
@@ -62,7 +63,7 @@ func (c *cluster) start(ctx context.Context) error {
 }
 
 // request sends a request on a new connection. Any status that is not listed is an error.
-func request(ctx context.Context, n *measure.Node, method, path string, body []byte, statuses ...int) (measure.Response, error) {
+func request(ctx context.Context, n *local.Node, method, path string, body []byte, statuses ...int) (measure.Response, error) {
 	c, err := measure.Dial(ctx, measure.At(n.Client))
 	if err != nil {
 		return measure.Response{}, err
@@ -75,7 +76,7 @@ func request(ctx context.Context, n *measure.Node, method, path string, body []b
 	return r, err
 }
 
-func getJSON(ctx context.Context, n *measure.Node, path string, to any) error {
+func getJSON(ctx context.Context, n *local.Node, path string, to any) error {
 	r, err := request(ctx, n, "GET", path, nil, 200)
 	if err == nil {
 		err = json.Unmarshal(r.Body, to)

@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"cairn/bench/measure"
+	"cairn/bench/local"
 )
 
 // provedEvents is the number of events, spread over the log, whose proofs are compared.
@@ -22,7 +22,7 @@ type digests struct {
 	Events, Rows, Proofs string
 }
 
-func digestsOf(ctx context.Context, n *measure.Node, position int) (d digests, err error) {
+func digestsOf(ctx context.Context, n *local.Node, position int) (d digests, err error) {
 	d.Position = position
 	events, rows, proofs := sha256.New(), sha256.New(), sha256.New()
 	if err := download(ctx, n, fmt.Sprintf("/v1/events?accept=application/x-ndjson&limit=%d", position), events); err != nil {
@@ -60,7 +60,7 @@ func digestsOf(ctx context.Context, n *measure.Node, position int) (d digests, e
 }
 
 // download writes a response that may be too large for memory.
-func download(ctx context.Context, n *measure.Node, path string, to io.Writer) error {
+func download(ctx context.Context, n *local.Node, path string, to io.Writer) error {
 	r, err := http.NewRequestWithContext(ctx, "GET", "http://"+n.Client+path, nil)
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"cairn/bench/local"
 	"cairn/bench/measure"
 )
 
@@ -31,7 +32,7 @@ func (b *bench) measureErasure(ctx context.Context) ([]line, error) {
 		return nil, err
 	}
 	events := erasure.Events
-	err = measure.Await(ctx, settleLimit, b.c.nodes, func(ctx context.Context) error {
+	err = local.Await(ctx, settleLimit, b.c.nodes, func(ctx context.Context) error {
 		err := errors.Join(measure.Sleep(ctx, buildPoll), getJSON(ctx, b.c.leader, "/v1/erasures/"+erasure.ID, &erasure))
 		if err == nil && !erasure.Gone {
 			err = errors.New("the payloads are still on disk")

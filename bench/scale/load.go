@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cairn/bench/local"
 	"cairn/bench/measure"
 )
 
@@ -107,7 +108,7 @@ func post(c *measure.Conn, body []byte) error {
 
 // crew runs a number of clients, each with its own connection, until all have returned. The first error closes the connections
 // of the others, and is returned.
-func crew(ctx context.Context, clients int, n *measure.Node, run func(i int, c *measure.Conn) error) error {
+func crew(ctx context.Context, clients int, n *local.Node, run func(i int, c *measure.Conn) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var work sync.WaitGroup

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"cairn/bench/local"
 	"cairn/bench/measure"
 )
 
@@ -39,18 +40,18 @@ func kibibytes(status []byte, name string) int {
 
 // measureRestart kills a follower, if there is one, and then all nodes.
 func (b *bench) measureRestart(ctx context.Context) (lines []line, err error) {
-	kill := func(name string, nodes []*measure.Node) {
+	kill := func(name string, nodes []*local.Node) {
 		if err != nil {
 			return
 		}
-		measure.End(syscall.SIGKILL, nodes...)
+		local.End(syscall.SIGKILL, nodes...)
 		begun := time.Now()
 		err = b.c.start(ctx)
 		lines = append(lines, line{name, measure.Short(time.Since(begun))})
 	}
 	for _, n := range b.c.nodes {
 		if n != b.c.leader {
-			kill("one node ready after SIGKILL", []*measure.Node{n})
+			kill("one node ready after SIGKILL", []*local.Node{n})
 			break
 		}
 	}
@@ -60,7 +61,7 @@ func (b *bench) measureRestart(ctx context.Context) (lines []line, err error) {
 
 // awaitPacked waits until all sealed segments are compressed.
 func (b *bench) awaitPacked(ctx context.Context) error {
-	return measure.Await(ctx, settleLimit, b.c.nodes, func(ctx context.Context) error {
+	return local.Await(ctx, settleLimit, b.c.nodes, func(ctx context.Context) error {
 		left, err := metric(ctx, b.c.leader, "cairn_log_unpacked_segments")
 		if err == nil && left > 0 {
 			err = errors.Join(fmt.Errorf("there are %d segments to pack", left), measure.Sleep(ctx, time.Second))
@@ -104,7 +105,7 @@ func blocks(dir, pattern string) int {
 }
 
 // metric returns a node's unlabelled metric, or 0 if it is missing.
-func metric(ctx context.Context, n *measure.Node, name string) (int, error) {
+func metric(ctx context.Context, n *local.Node, name string) (int, error) {
 	r, err := request(ctx, n, "GET", "/metrics", nil, 200)
 	if err != nil {
 		return 0, err

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"cairn/bench/local"
 	"cairn/bench/measure"
 )
 
@@ -44,7 +45,7 @@ func (b *bench) measureReads(ctx context.Context) ([]line, error) {
 // coldReads restarts the nodes and makes 20 requests for 100 events each, with nothing of the nodes' files in the page cache.
 // What a node has read from the index for earlier requests stays in its memory.
 func (b *bench) coldReads(ctx context.Context, path func(i int) string) (*measure.Histogram, error) {
-	measure.End(syscall.SIGTERM, b.c.nodes...)
+	local.End(syscall.SIGTERM, b.c.nodes...)
 	if err := b.c.start(ctx); err != nil {
 		return nil, err
 	}
@@ -81,7 +82,7 @@ func (b *bench) coldReads(ctx context.Context, path func(i int) string) (*measur
 func evictAll(dir string) error {
 	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
-			err = measure.Evict(path)
+			err = local.Evict(path)
 		}
 		if errors.Is(err, fs.ErrNotExist) { // a running node deletes files
 			return nil

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"cairn/bench/local"
 	"cairn/bench/measure"
 )
 
@@ -76,7 +77,7 @@ func runRestore(ctx context.Context, command string, args []string, stdout, stde
 	if err != nil {
 		return err
 	}
-	defer func() { measure.End(syscall.SIGKILL, c.nodes...) }()
+	defer func() { local.End(syscall.SIGKILL, c.nodes...) }()
 	return do(ctx, s, c, b, stdout)
 }
 
@@ -110,12 +111,12 @@ func makeArchive(ctx context.Context, s *restoreSettings, c *cluster, store *buc
 		return err
 	}
 	fmt.Fprintf(out, "the log has %s events and %s rows\n", measure.Count(last), measure.Count(want.RowCount))
-	measure.End(syscall.SIGTERM, n)
+	local.End(syscall.SIGTERM, n)
 	begun := time.Now()
 	if err := n.Start(c.binary, append(n.Arguments(c.nodes), "-archive", archivePlace)...); err != nil {
 		return err
 	}
-	err = measure.Await(ctx, s.limit, c.nodes, func(ctx context.Context) error {
+	err = local.Await(ctx, s.limit, c.nodes, func(ctx context.Context) error {
 		var status struct{ Archive struct{ Position int } }
 		err := errors.Join(measure.Sleep(ctx, time.Second), getJSON(ctx, n, "/v1/cluster", &status))
 		if err == nil && (status.Archive.Position < last || time.Since(time.Unix(0, store.lastPut.Load())) < archiveQuiet) {
@@ -132,8 +133,8 @@ func makeArchive(ctx context.Context, s *restoreSettings, c *cluster, store *buc
 }
 
 // awaitRows waits until the projection is live on the nodes and has reached position.
-func awaitRows(ctx context.Context, nodes []*measure.Node, projection string, position int) error {
-	return measure.Await(ctx, settleLimit, nodes, func(ctx context.Context) error {
+func awaitRows(ctx context.Context, nodes []*local.Node, projection string, position int) error {
+	return local.Await(ctx, settleLimit, nodes, func(ctx context.Context) error {
 		for _, n := range nodes {
 			if _, err := request(ctx, n, "GET", fmt.Sprintf("%s/rows?limit=1&min_position=%d", projection, position), nil, 200); err != nil {
 				return errors.Join(err, measure.Sleep(ctx, buildPoll))
@@ -162,7 +163,7 @@ func measureRestore(ctx context.Context, s *restoreSettings, c *cluster, store *
 	reached := func(what string) {
 		used := restore.ProcessState.UserTime() + restore.ProcessState.SystemTime()
 		for _, n := range c.nodes {
-			own, _ := measure.CPUTime(n.PID()) // 0 if it does not run yet
+			own, _ := local.CPUTime(n.PID()) // 0 if it does not run yet
 			used += own
 		}
 		fmt.Fprintf(out, "| %s | %.2f | %.1f s | %d |\n", what, time.Since(begun).Minutes(), used.Seconds(), store.requests.Load())
@@ -171,7 +172,7 @@ func measureRestore(ctx context.Context, s *restoreSettings, c *cluster, store *
 	reached("`cairn restore` has ended")
 	for _, step := range []struct {
 		who   string
-		nodes []*measure.Node
+		nodes []*local.Node
 	}{{"one node serves", c.nodes[:1]}, {"three nodes serve", c.nodes}} {
 		if err := startJoining(ctx, s, c, step.nodes); err != nil {
 			return err
@@ -194,7 +195,7 @@ func measureRestore(ctx context.Context, s *restoreSettings, c *cluster, store *
 }
 
 // startJoining starts the stopped nodes and waits until all are ready. The first node has the data.
-func startJoining(ctx context.Context, s *restoreSettings, c *cluster, nodes []*measure.Node) error {
+func startJoining(ctx context.Context, s *restoreSettings, c *cluster, nodes []*local.Node) error {
 	for _, n := range nodes {
 		if n.PID() != 0 {
 			continue
@@ -203,10 +204,10 @@ func startJoining(ctx context.Context, s *restoreSettings, c *cluster, nodes []*
 			return err
 		}
 	}
-	return measure.Await(ctx, s.limit, nodes, func(ctx context.Context) error {
+	return local.Await(ctx, s.limit, nodes, func(ctx context.Context) error {
 		if err := measure.Sleep(ctx, buildPoll); err != nil {
 			return err
 		}
-		return measure.Ready(ctx, nodes)
+		return local.Ready(ctx, nodes)
 	})
 }

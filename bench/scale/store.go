@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"cairn/bench/local"
 	"cairn/bench/measure"
 )
 
@@ -109,7 +110,7 @@ func (b *bench) grow(ctx context.Context, target int, env []string, progress io.
 		n.Env = append(os.Environ(), env...)
 		defer func() { n.Env = nil }()
 	}
-	defer measure.End(syscall.SIGTERM, b.c.nodes...)
+	defer local.End(syscall.SIGTERM, b.c.nodes...)
 	if err := b.c.start(ctx); err != nil {
 		return err
 	}
@@ -130,7 +131,7 @@ func (b *bench) grow(ctx context.Context, target int, env []string, progress io.
 
 // awaitExpiry waits until no stream is due for deletion.
 func (b *bench) awaitExpiry(ctx context.Context) error {
-	return measure.Await(ctx, settleLimit, b.c.nodes, func(ctx context.Context) error {
+	return local.Await(ctx, settleLimit, b.c.nodes, func(ctx context.Context) error {
 		var expiry struct{ Rules []struct{ Streams int } }
 		err := getJSON(ctx, b.c.leader, "/v1/expiry", &expiry)
 		if err == nil && (len(expiry.Rules) != 1 || expiry.Rules[0].Streams > 0) {
@@ -193,6 +194,6 @@ func (b *bench) loaded() int { return b.batches * batchEvents }
 
 // cpuTime returns the leader's CPU time since its start, or 0 on systems that do not report it.
 func (b *bench) cpuTime() time.Duration {
-	used, _ := measure.CPUTime(b.c.leader.PID())
+	used, _ := local.CPUTime(b.c.leader.PID())
 	return used
 }

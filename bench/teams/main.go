@@ -29,6 +29,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"cairn/bench/local"
 	"cairn/bench/measure"
 	"cairn/client"
 	"cairn/event"
@@ -107,7 +108,7 @@ func run(ctx context.Context, s *settings) (err error) {
 
 // cluster is the nodes under measurement.
 type cluster struct {
-	nodes    []*measure.Node
+	nodes    []*local.Node
 	operator *client.Client
 	teams    map[string]*measure.Server // the leader, with the token of each team
 }
@@ -116,7 +117,7 @@ func (c *cluster) close() {
 	if c.operator != nil {
 		c.operator.Close()
 	}
-	measure.End(syscall.SIGKILL, c.nodes...)
+	local.End(syscall.SIGKILL, c.nodes...)
 }
 
 // start starts the nodes, and makes the tokens of the teams.
@@ -126,7 +127,7 @@ func (c *cluster) start(ctx context.Context, binary, dir string) error {
 		return err
 	}
 	for i := range 3 {
-		n, err := measure.NewNode(fmt.Sprint("node-", i+1), dir, dir)
+		n, err := local.NewNode(fmt.Sprint("node-", i+1), dir, dir)
 		if err != nil {
 			return err
 		}
@@ -137,7 +138,7 @@ func (c *cluster) start(ctx context.Context, binary, dir string) error {
 			return fmt.Errorf("%w (make build)", err)
 		}
 	}
-	if err := measure.Await(ctx, time.Minute, c.nodes, func(ctx context.Context) error { return measure.Ready(ctx, c.nodes) }); err != nil {
+	if err := local.Await(ctx, time.Minute, c.nodes, func(ctx context.Context) error { return local.Ready(ctx, c.nodes) }); err != nil {
 		return err
 	}
 	o, err := access.NewOperator([]byte(secret))
