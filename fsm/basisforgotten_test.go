@@ -7,9 +7,12 @@ import (
 	"cairn/event"
 )
 
-// A basis is an append condition that an earlier read is still current. Nodes track only recent deletions individually, so
-// a basis that predates them must be checked against all deleted events, even if the leader has verified it recently.
-// Otherwise a delayed attempt of the append could commit after its retry was rejected.
+// A basis is an append condition that an earlier read is still current. Nodes remember only recent deletions individually. For an older
+// basis, they cannot tell which deletions followed the read, so they check it against all deleted events.
+//
+// That stricter check must apply to every attempt of an append, even one that the leader has verified up to a recent position.
+// Otherwise a retry could fail the stricter check while a delayed first attempt passes. The append would then commit after the client
+// was told that it had failed.
 func TestBasis_OlderThanRememberedDeletions(t *testing.T) {
 	const size, rounds = 50_000, 12
 	var r rewrites

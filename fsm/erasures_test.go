@@ -78,8 +78,9 @@ func erasingAgain(t Failer, position uint64, m *Node) event.Command {
 	return c
 }
 
-// Guards keep using the generation that folded an erased event until a later generation without the event replaces it,
-// whether or not the log has been wiped.
+// An erasure does not change the rows that guards see at once. Guards keep using the current build (generation) of the projection,
+// which still counts the erased event. They switch when a build without that event is activated. Whether the payload has been wiped
+// from the log makes no difference.
 func TestErase_GuardsSwitchGeneration(t *testing.T) {
 	const guarding = `{"match":{"category":"account"},"key":"event.stream","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + event.data.amount}"},
  "guards":{"Paid":[{"rule":"state.sum < 3","message":"enough"}]}}`

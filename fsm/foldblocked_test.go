@@ -105,8 +105,9 @@ func waitBuilt(t *testing.T, m *Node, generation, position uint64) error {
 	return m.Folds().Await(t.Context(), generation, position)
 }
 
-// A new schema stays pending because one projection cannot be activated. The other projections, which Apply had begun to update
-// for the activation, resume building in the background and apply each event once.
+// A schema is activated together with the rebuilt projections that use its type. To do that, Apply takes the projections over from the
+// background loop and brings them up to date. Here "b" then turns out to be blocked, so the schema stays pending. "a" must return to
+// the background loop without skipping or repeating an event.
 func TestBlocked_ASchemaWaits(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -200,8 +201,9 @@ func TestBlocked_ASchemaDoesNotWaitForAFirstDefinition(t *testing.T) {
 	}
 }
 
-// A definition whose guards would reject every append is normally not activated. It may replace one with the same fault, because
-// a schema or an erasure may be waiting for it.
+// A definition whose guards would reject every append is normally not activated. An older cluster version did activate such
+// definitions, so the active one may have the same fault. Replacing it then makes nothing worse. It is allowed, because a schema or an
+// erasure may be waiting for the new build.
 func TestBlocked_MayReplaceBlockedDefinition(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()

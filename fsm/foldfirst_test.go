@@ -12,8 +12,8 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// A projection's first batch marks its index of row creations (birth records) as complete, so it must run even if no event
-// matches.
+// The background loop can skip a batch in which no event matches a projection. But the first batch also writes a marker, which states
+// that the projection records the creation of every row (birth records). That batch must therefore always run.
 func TestFold_FirstBatchIsNotSkipped(t *testing.T) {
 	l, m := NewLedgerAt(t, event.ClusterVersionNewest), OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()

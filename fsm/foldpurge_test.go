@@ -12,15 +12,21 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// A projection stores a record about an event that it failed to apply, and keeps it when the event is deleted. If a later
-// deletion removes that record, an erasure of the event cannot find its key, although the sstables still contain its value.
-// PurgeRows must therefore compact all rows, even if the first deletion was already purged.
+// After an erasure, PurgeRows normally compacts only the keys that changed when the affected rows were recomputed. That is not enough
+// if the erased event had already been deleted:
+//  1. A projection fails to apply the event, and stores a failure record, which may quote the event's data.
+//  2. The stream is truncated, which deletes the event. The record is kept, so the purge of that deletion leaves it.
+//  3. The whole stream is deleted. That deletes the record, but its bytes stay in an sstable until a compaction.
+//  4. The event is erased. Recomputing the rows no longer finds the record, so its key is not among the changed keys.
+//
+// PurgeRows must therefore compact all rows. The test performs steps 2 to 4, and checks that KeysToPurge returns nil (all rows).
 func TestPurgeRows_AllIfErasedEventWasDeleted(t *testing.T) {
 	l, m := NewLedgerAt(t, event.ClusterVersionNewest), OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
 	Outcomes(t, m, l.Logs)
 	deposit := func(stream string) uint64 {
-		amount := fmt.Sprintf(`1,"text":"%0300d"`, 0) // padded, because a deleted payload is removed only if it exceeds the fields retained from it
+		// A deleted payload is removed only if it is larger than the fields that projections retain from it. The padding ensures that.
+		amount := fmt.Sprintf(`1,"text":"%0300d"`, 0)
 		return Decided(t, m, l.Add(Appended(Amount(stream, "Deposited", amount)))).First
 	}
 	Define(t, l, m, "total", TotalDefinition)
@@ -41,8 +47,9 @@ func TestPurgeRows_AllIfErasedEventWasDeleted(t *testing.T) {
 	}
 }
 
-// If a projection has secondary indexes, PurgeRows compacts all rows. Index entries for a row's earlier states may be in any
-// sstable, and recomputing the row does not reveal their keys.
+// The key of a secondary index entry contains values from its row. When the row changes, the old entry is deleted, but its bytes stay
+// in some sstable. Recomputing the row after an erasure does not reveal these old keys. PurgeRows must therefore compact all rows if a
+// projection has indexes.
 func TestPurgeRows_AllIfProjectionHasIndexes(t *testing.T) {
 	for indexes, wantAll := range map[string]bool{`{}`: false, `{"a":["balance"]}`: true} {
 		l, m := NewLedger(t), OpenMachine(t, vfs.NewMem(), nil)

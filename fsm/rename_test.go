@@ -153,7 +153,8 @@ func renameHistory(t *testing.T, rng *rand.Rand) {
 	}
 }
 
-// A rebuild after an upgrade must not pick up the events that a projection has always skipped.
+// If a type was renamed before ClusterVersionAliases, a projection that lists only the new name skips events with the old name. An
+// erasure or a new index recomputes its rows. It must still skip those events, or its totals would change.
 func TestRename_EarlierVersionKeepsRows(t *testing.T) {
 	r := newRenameLog(t, fsmtest.NewLedger(t))
 	fsmtest.Define(t, r.l, r.m, "sum", sumOf("New", 0))
@@ -173,8 +174,9 @@ func TestRename_EarlierVersionKeepsRows(t *testing.T) {
 	}
 }
 
-// A projection of the new name does not use the fields that were retained for another projection before the rename. It
-// does keep counting an event that is deleted later, even if no upcast converts that event.
+// Once Old is renamed to New, the projection "sum" of New also counts Old events. Deleted events have two cases:
+//   - s-1 is deleted before the rename. Only the fields that "count" needs were retained, so "sum" must not use the event.
+//   - s-2 is deleted after the rename. "sum" has counted its event and must keep it, even though no upcast converts it.
 func TestRename_DeletedEvents(t *testing.T) {
 	r := newRenameLog(t, fsmtest.NewLedger(t))
 	remove := func(stream string) {
@@ -194,7 +196,8 @@ func TestRename_DeletedEvents(t *testing.T) {
 	r.wantSum("sum", "New", 2)
 }
 
-// An event with the new name is validated again if its node had not applied the rename.
+// A node validates an append before it proposes it. If the node has not yet applied a rename, it finds no schema for the new name, and
+// accepts any data. Apply must return SchemaChanged for such an append, so that the node validates it again.
 func TestRename_AppendCheckedBeforeRename(t *testing.T) {
 	r := newRenameLog(t, fsmtest.NewLedger(t))
 	valid, invalid := r.add("s-1", "New", 1), r.add("s-2", "New", -1)

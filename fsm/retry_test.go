@@ -27,8 +27,10 @@ func proposed(t *testing.T, m *Node, l *Ledger, a event.Append) event.Outcome {
 	return Decided(t, m, l.Add(c))
 }
 
-// A failed condition takes precedence over a duplicate event ID, unless the append is a retry. Appends with different idempotency
-// keys are not retries. If a client rereads the stream and appends the same event, that is a duplicate.
+// The outcome of an append whose event ID is already stored is decided in this order:
+//  1. A retry is a duplicate, although its condition no longer holds. It has the same content, and the same idempotency key or none.
+//  2. Any other append fails if its condition does not hold.
+//  3. If the condition holds, the same content is a duplicate, and different content is rejected as a reused ID.
 func TestRetry_ConditionsFirst(t *testing.T) {
 	issued := func(seen uint64, data, key string, query bool) event.Append {
 		a := One("i", "Issued", WithID("1"), func(e *event.Event) { e.Data, e.Tags = []byte(data), []string{"i"} })

@@ -170,8 +170,9 @@ func TestPrecheck_CompensatesAnEventOfItsStream(t *testing.T) {
 	}
 }
 
-// An event can name an earlier one that it compensates. Finding an ID generated under an older cluster version requires a scan,
-// and if the stream is too long for that, the event must not be reported as missing.
+// An event can name an earlier one that it compensates, and Precheck verifies that this event exists. An ID generated under an older
+// cluster version can be found only by scanning the stream, and the scan has a limit. If it reaches the limit, the event may still
+// exist, so Precheck must accept the append.
 func TestPrecheck_CompensatesInALongStream(t *testing.T) {
 	m := OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()

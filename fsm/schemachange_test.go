@@ -24,8 +24,9 @@ const (
 		"guards":{"Paid":[{"rule":"state.cents < 1000000"}]}}`
 )
 
-// An amount in euros is also valid as cents. Appends that specify no schema version keep their meaning, even two schemas
-// later or through a lagging node.
+// Schema 1 has amounts in euros, and schema 2 in cents. The amount 5 is valid under both, so validation cannot tell which is meant.
+// Schema 2 therefore declares that appends without a schema version use version 1. They must still count as euros after a third schema,
+// and when they arrive through a node that knows only schema 1.
 func TestSchema_DataThatFitsBoth(t *testing.T) {
 	m, behind := OpenMachine(t, vfs.NewMem(), nil), OpenMachine(t, vfs.NewMem(), nil)
 	defer m.Close()
@@ -70,7 +71,8 @@ func through(t Failer, l *Ledger, m, by *Node, a *event.Append) event.Outcome {
 	}
 }
 
-// A node that has not applied the newest schema must not assign its data to an older version.
+// An append without a schema version arrives at a node that has not yet applied schema 2. It must get the same version as on any other
+// node: 1 if schema 2 declares that with "unnamed", and otherwise 2.
 func TestSchema_ThroughANodeThatIsBehind(t *testing.T) {
 	for unnamed, want := range map[string]uint32{`"unnamed":1,`: 1, "": 2} {
 		m, behind := OpenMachine(t, vfs.NewMem(), nil), OpenMachine(t, vfs.NewMem(), nil)

@@ -15,8 +15,9 @@ import (
 	. "cairn/fsm/fsmtest"
 )
 
-// Wipe overwrites removed payloads, and NoteWiped records that it is done. Files that arrive in between may contain the payloads
-// again. They must not count as wiped, because they would never be rechecked.
+// Wipe overwrites removed payloads, and NoteWiped then records that the files need no further wipe. Between the two calls, a snapshot
+// or a repair can install files from a node that still has the payloads. If NoteWiped covered those files too, the payloads would stay
+// on disk forever.
 func TestWipe_FilesReplacedMeanwhile(t *testing.T) {
 	const secret = "Secretia"
 	removals := map[string]func(*testing.T, *Ledger, *Node){

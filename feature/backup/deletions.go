@@ -13,10 +13,15 @@ import (
 	"cairn/internal/positions"
 )
 
-// The leader "releases" a deletion with an event that permits removing its payloads, also from backups. If the restore
-// point precedes the release, the new log must delete those events too, and it receives their extracts (the fields that
-// projections still need). It then has the same rows that the old cluster returns as of the restore point. An unreleased
-// deletion after the restore point is undone.
+// A stream is deleted in two steps. The deletion event hides the stream's events. Later, the leader "releases" the deletion with a
+// second event, which permits removing their payloads, also from backups.
+//
+// A restore to a point before the deletion therefore has two cases:
+//   - The deletion was not released. The payloads still exist, so the events reappear.
+//   - The deletion was released. The payloads may be gone, so the new log must delete the events too.
+//
+// If the release follows the restore point, the new log also receives the events' extracts (the fields that projections still need). It
+// then has the same rows that the old cluster returns as of the restore point.
 
 // deletions holds all stream deletions recorded in a backup.
 type deletions struct {
@@ -192,7 +197,8 @@ func (c *copying) appendDeletions(history event.History) error {
 			if err != nil {
 				return err
 			}
-			// Also repeat the deletions that precede the last irreversible one, because only a prefix of a stream can be deleted.
+			// last is the stream's latest deletion that cannot be undone. A stream can lose only a prefix of its events, so the events
+			// before those of last cannot reappear either. Repeat the earlier deletions too, even if their payloads still exist.
 			if last := d.ended[s.Stream]; len(events) > 0 && at <= last.at {
 				body.Streams = append(body.Streams, event.DeletedStream{
 					Stream: s.Stream, Through: version, Whole: at == last.at && last.whole, Positions: event.DeletedPositions(events),

@@ -65,14 +65,19 @@ func (r *restore) findRemoved(ctx context.Context) error {
 // addErasures adds RestoreOptions.Erasures to the known erasures. A position can denote different events in different
 // logs, so each erasure must identify its log, and applies only to positions that this log shares with the backup.
 func (r *restore) addErasures() error {
-	ancestors := map[string][]event.Ancestor{} // by log ID; older releases omitted the ancestors when they erased extracts
+	// Older releases did not list the log's ancestors when they erased extracts. Collect the ancestors by log ID from the other
+	// erasures.
+	ancestors := map[string][]event.Ancestor{}
 	for _, e := range r.Erasures {
 		if body, err := event.DecodeErasure(&e); err == nil && len(body.Ancestors) > 0 { // the loop below reports decoding errors
 			ancestors[body.Log] = body.Ancestors
 		}
 	}
 	of := event.History{Log: r.ErasuresLog}
-	before := uint64(math.MaxUint64) // before this position, an erasure without a log ID takes that of the next erasure
+	// Erasures from older releases have no log ID. The loop runs backwards, so that they can take the ID of the next erasure that has
+	// one. before is the position of that erasure. An earlier entry with a higher position cannot be from the same log, so it gets
+	// ErasuresLog.
+	before := uint64(math.MaxUint64)
 	for i, e := range slices.Backward(r.Erasures) {
 		if !event.IsErasure(&e) {
 			continue
@@ -109,8 +114,8 @@ func (r *restore) addErasures() error {
 // ErrUnnamedErasures means that an erasure does not identify its log and RestoreOptions.ErasuresLog is empty.
 var ErrUnnamedErasures = errors.New("the log must be given")
 
-// appendErasures records in the new log that the payloads which the restore omitted or found missing are erased. It skips those for which
-// the restored events already record both the erasure and the permission to wipe them.
+// appendErasures appends erasure events for the payloads that the restore omitted or found missing, so that the new log explains their
+// absence. A payload needs no new event if the restored events already contain both its erasure and the permission to wipe it.
 func (c *copying) appendErasures(history event.History) error {
 	released, _ := c.restoredErasures.Released()
 	positions := slices.DeleteFunc(c.erased.Positions(), func(p uint64) bool { return p > c.last || c.restoredErasures.ErasedBy(p, released) })

@@ -15,9 +15,11 @@ func (c *copying) isErased(position uint64) bool {
 	return lost || c.erased.Erased(position)
 }
 
-// appendExtracts appends the extracts of deleted events (the fields that projections still need) that no restored event
-// contains. Erasing an event also erases all extracts stored in the same batch as its own. The cluster rewrites the
-// unaffected ones, but may have done so after the restore point or after the backup.
+// appendExtracts appends the extracts that the restored events lack. An extract holds the fields of a deleted event that projections
+// still need. It can be missing because it was written after the restore point, or for this reason:
+//  1. The extracts of many deleted events are stored together in one system event.
+//  2. Erasing one of those deleted events erases the whole system event.
+//  3. The cluster stores the other extracts again, but possibly after the restore point or after the backup.
 func (c *copying) appendExtracts(ctx context.Context) error {
 	if !c.lacksExtracts {
 		return nil

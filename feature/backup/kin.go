@@ -52,7 +52,9 @@ func (r *restore) readKin(ctx context.Context) error {
 			return fmt.Errorf("look for erasures and revoked tokens in %s: %w", l.Place, err)
 		}
 		r.addRevocations(revoked, common)
-		if i < len(kin.Later) { // skip ancestors: the restored log inherited their user bans, and may have lifted or erased them
+		// Take user bans only from later logs. The log being restored has already inherited the bans of its ancestors. It may since
+		// have lifted or erased one, and taking the ancestor's ban again would undo that.
+		if i < len(kin.Later) {
 			later[l] = revoked
 		}
 		if common+read < l.Stored {

@@ -366,8 +366,9 @@ func TestPlace_EndsEarly(t *testing.T) {
 	})
 }
 
-// A segment that a restored log took over from the original is corrupt, so the event that started the log is unreachable. The
-// restore position suggested by the error works, and the check reports only that file.
+// A restored log starts with segments inherited from the original log, followed by the event that records the restore. Here an
+// inherited segment is corrupt, so a restore cannot read as far as that event. It must fail and suggest an earlier position, and a
+// restore to that position must succeed. A check must report only the corrupt file.
 func TestPlace_InheritedDamage(t *testing.T) {
 	inWorld(t, func(w *world, old *site) {
 		old.append(30)

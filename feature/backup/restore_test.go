@@ -440,8 +440,9 @@ func TestRestore_OfARestoredLog(t *testing.T) {
 	}
 }
 
-// A log that was recovered from one node may contain events that the old cluster never committed. A restore to such an event
-// still records correctly how far the new log matches each earlier one.
+// A recovery from one node keeps all of that node's events, including those that the old cluster may never have committed. Such events
+// count as part of the recovered log, but not of the original log. The test restores to points before, among and after them. Each new
+// log must record the last position that it certainly shares with each of the two earlier logs.
 func TestRestore_BeforeARecovery(t *testing.T) {
 	fs, n := vfs.NewMem(), newSource(t, testLogID)
 	version, err := event.SystemCommand(event.StreamLog, event.TypeClusterVersion, event.ClusterVersion{Version: event.ClusterVersionNewest})

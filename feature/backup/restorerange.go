@@ -58,7 +58,9 @@ func (r *restore) findEnd(ctx context.Context) error {
 // lacks. It also returns the time up to which the backup is known to be complete. A clean shutdown proves nothing,
 // because the cluster may have restarted without its archive.
 func (r *restore) openEnd() (until int64, open bool) {
-	// A later event normally proves that nothing is missing, but not if it records a restore, which may itself have lost events.
+	// If the backup has an event after the restore point, nothing before that point is missing. The exception is an event that records
+	// an earlier restore. It was written by a new cluster, so the old cluster may have acknowledged further events that it never
+	// archived.
 	replaced := slices.ContainsFunc(r.log, func(e event.Event) bool { return e.Position == r.last+1 && e.Type == event.TypeLogRestored })
 	if r.wanted == r.last || r.last < r.manifest.Position && !replaced {
 		return 0, false
@@ -129,7 +131,9 @@ func (r *restore) damageBefore(err error) error {
 	if !archive.IsDamage(err) {
 		return unreadable(err)
 	}
-	if from, archived := r.FromFS.(*archive.Dir); archived && len(from.Ancestors) > 0 && !inBorrowed(from, err) { // the log's inherited segments may not have been uploaded yet
+	// This log inherited its first segments from an earlier log, and may not have uploaded them yet. Suggest the earlier log's archive,
+	// unless the corrupt file belongs to it.
+	if from, archived := r.FromFS.(*archive.Dir); archived && len(from.Ancestors) > 0 && !inBorrowed(from, err) {
 		earlier := from.Ancestors[len(from.Ancestors)-1]
 		err = fmt.Errorf("%w; up to position %d the events are also in log %s: if that has an archive, you can restore its directory instead", err, earlier.Position, earlier.Log)
 	}
@@ -140,7 +144,8 @@ func (r *restore) damageBefore(err error) error {
 	return damaged
 }
 
-// inBorrowed reports whether err is corruption in a file that this archive shares with an earlier log's, which is then no alternative.
+// inBorrowed reports whether err is corruption in a file that this archive reads from an earlier log's directory. Restoring the earlier
+// log instead would then fail on the same file.
 func inBorrowed(from *archive.Dir, err error) bool {
 	damage, ok := errors.AsType[*eventlog.CorruptError](err)
 	return ok && !strings.HasPrefix(damage.File, from.Path())
@@ -190,7 +195,9 @@ func (r *restore) read(s Segment, visit func(*eventlog.Frame, *eventlog.DumpedRe
 			}
 		case p.Damage != nil:
 			damage = p.Damage
-			ended = frame.Time > r.until // all events of a frame share its timestamp, so the corrupt ones may be past the restore point
+			// The corrupt event's time is unreadable, but all events of a frame have the frame's time. If that is after the restore
+			// point, the restore does not need the event.
+			ended = frame.Time > r.until
 		}
 		if ended {
 			return errEnough

@@ -114,7 +114,8 @@ func (r *restore) toRevoke() []uint64 {
 
 // toBan returns the users that the new log must add and revoke, each subject once.
 func (r *restore) toBan(clusterVersion uint32) []event.UserAdded {
-	if !r.KeepTokens || clusterVersion < event.ClusterVersionSignIn { // before that version a log has no roles
+	// Users can sign in only from ClusterVersionSignIn, so an older log needs no bans.
+	if !r.KeepTokens || clusterVersion < event.ClusterVersionSignIn {
 		return nil
 	}
 	maps.DeleteFunc(r.revoked.users, func(number uint64, _ event.UserAdded) bool { return number <= r.last || r.erased.Erased(number) })
@@ -157,7 +158,9 @@ func (r *restore) applyRevocations(m *fsm.Machine, index uint64) (uint64, error)
 			return 0, err
 		}
 	}
-	for i := range r.erasedLater { // a restore that copies whole files has not yet checked these erasures for erased users
+	// Adding a banned user stores their name, so toBan must omit the users that later logs erased. A restore that copies whole files
+	// has not looked for those users yet, so do that now.
+	for i := range r.erasedLater {
 		if err := r.revoked.note(&r.erasedLater[i], 0); err != nil {
 			return 0, err
 		}
@@ -166,7 +169,12 @@ func (r *restore) applyRevocations(m *fsm.Machine, index uint64) (uint64, error)
 		if err := revoke(m.Access().User(user.Subject)); err != nil {
 			return 0, err
 		}
-		if m.Access().User(user.Subject) == 0 || user.Banned { // a later erasure may remove the restored user
+		// A ban is stored as a revoked user, so a user that the restored log does not know must be added first.
+		//
+		// If user.Banned is set, the original event was written to keep a ban while the user's name was erased. Repeat it even if the
+		// restored log knows the user. That user's event still has the name and may be erased later, which would otherwise lift the
+		// ban.
+		if m.Access().User(user.Subject) == 0 || user.Banned {
 			user.Banned = user.Banned && m.ClusterVersion() >= event.ClusterVersionBans
 			if _, user.Checked = m.Applied(); m.Access().Find(user.Name) != nil {
 				user.Name = fmt.Sprintf("%s~%d", user.Name, user.Checked)

@@ -38,8 +38,9 @@ func (m *Manifest) checkLog(fs vfs.FS, dir string) error {
 	return nil
 }
 
-// mayEndInherited reports whether the last segment in fs may carry the ID log, because fs is the archive of a log that was restored or
-// recovered from that one. This happens if the archive's own segments are corrupt or not yet uploaded.
+// mayEndInherited reports whether the last segment in fs may legitimately belong to another log, whose ID is log. A restored or
+// recovered log starts with segments that it inherited, and these keep the ID of the earlier log. If its own segments are corrupt or
+// not yet uploaded, its archive ends with an inherited one.
 func mayEndInherited(fs vfs.FS, log string) bool {
 	d, archived := fs.(*archive.Dir)
 	if archived && d.Ancestors == nil { // older releases did not record ancestors
@@ -48,9 +49,10 @@ func mayEndInherited(fs vfs.FS, log string) bool {
 	return archived && slices.ContainsFunc(d.Ancestors, func(a event.Ancestor) bool { return a.Log == log })
 }
 
-// survey rebuilds a manifest from a backup's segments, up to and including the first unsealed or corrupt one. If that
-// segment has data beyond its intact prefix, the manifest includes one extra position, so that a full restore reports
-// the corruption.
+// survey rebuilds a manifest from a backup's segments, up to and including the first unsealed or corrupt one.
+//
+// That segment may have unreadable data after its last intact event. If the manifest ended at that event, a full restore would silently
+// omit the rest. The manifest therefore claims one more event, which the restore fails to read and reports as corruption.
 func survey(fs vfs.FS, dir string) (*Manifest, error) {
 	m := &Manifest{Format: successionFormat}
 	for {

@@ -11,8 +11,9 @@ import (
 	"cairn/feature/rows"
 )
 
-// An erasure that completes during a backup can wipe payloads although the backup lacks the erasure event. A restore must detect
-// the unexplained loss.
+// A backup first lists a node's files, and then copies them. If an erasure completes in between, the copies lack the erased payloads.
+// They also lack the erasure event, because it is newer than the list. A restore must report that a payload is missing without a
+// recorded reason.
 func TestRestore_ErasedWhileBackedUp(t *testing.T) {
 	mem := vfs.NewMem()
 	n := newSourceAt(t, testLogID, event.ClusterVersionNewest)

@@ -106,7 +106,10 @@ func (s *site) upload() {
 	var err error
 	s.stored, err = s.archiver.Upload(s.w.t.Context())
 	must(s.w.t, err)
-	for !s.archiver.Restorable() { // the remaining old segments stay in the earlier log's directory
+	// A restored log inherits segments from the log that it was restored from. Its archive can refer to that log's files for some of
+	// them, and needs its own copy of the others. With a deadline in the past, StoreOld handles one segment at a time, starting with
+	// those that need a copy. Stop as soon as a restore is possible, so that the archive still depends on the earlier log's files.
+	for !s.archiver.Restorable() {
 		_, err = s.archiver.StoreOld(s.w.t.Context(), time.Time{})
 		must(s.w.t, err)
 	}

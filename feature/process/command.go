@@ -162,8 +162,8 @@ func (c *command) addWoken(id string, data []byte) {
 	c.appends = append(c.appends, event.Event{Stream: c.Name, Type: c.Own(TypeWoken), ID: id, Data: data})
 }
 
-// store appends the command's events, provided that the workflow's stream is unchanged. It omits that condition for a
-// running or compensating workflow, which could win the race on every attempt.
+// store appends the command's events, provided that the workflow's stream is unchanged. A running or compensating workflow keeps
+// appending to its stream, so that condition could fail on every attempt. store omits it in those two states.
 func (c *command) store(ctx context.Context, log Log) (position uint64, err error) {
 	if len(c.appends) == 0 {
 		return 0, nil

@@ -29,8 +29,11 @@ func (t *turn) mayFail(f *api.ProcessFailure) error {
 	return nil
 }
 
-// forgetsNothing parks the workflow if failing, ending or restarting now would ignore an event that an earlier run has consumed, or a step
-// that may have had an effect. next lists the step types that the function is still going to run.
+// forgetsNothing is called before the workflow fails, ends or restarts. It parks the workflow in two cases:
+//   - A wait consumed an event in an earlier run, and this run has not reached that wait. The event would go unhandled.
+//   - A step was started but has no outcome, and this run will not repeat it. Its effect would go unrecorded.
+//
+// next lists the step types that the function is still going to run.
 func (t *turn) forgetsNothing(does string, next []string) error {
 	t.place = t.firmPlace()
 	for _, o := range t.ahead() {

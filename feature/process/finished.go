@@ -85,8 +85,10 @@ func (n *Needs) wasCancelled(ctx context.Context, g *Group, tag string, end uint
 	return cancelled, err
 }
 
-// Ignored returns an event that records that start was ignored, because its tag already had a workflow. It returns nil if start did start
-// that workflow or was consumed by it, and is merely delivered late, as after a seek or the end command.
+// Ignored returns an event that records that the event start was ignored, because its tag already had a workflow.
+//
+// A start event can also be delivered late, for example after a seek or the end command. If it is the event that started the workflow,
+// or one of the workflow's waits consumed it, it was not ignored, and the result is nil.
 func (n *Needs) Ignored(ctx context.Context, g *Group, start *event.Event) (*event.Event, error) {
 	tag := g.Tags(start)[0]
 	origins, err := n.Origins(ctx, g, tag)

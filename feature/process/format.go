@@ -67,8 +67,9 @@ type notes struct {
 	Name  string          `json:"name,omitempty"`
 	// Offset is the duration d if the workflow appears to have computed the deadline in Limit as its current time plus d.
 	Offset time.Duration `json:"offset,omitempty"`
-	// Passes is set if a deploy put this sleep before a longer one at which the workflow was already suspended, and the time spent there
-	// counted for this sleep too. The function can still reach the longer sleep.
+	// Passes is set on a sleep that a deploy inserted. The workflow was already suspended at a longer sleep, and the new code puts this
+	// one before it. The time already spent sleeping counted towards this sleep too. The longer sleep is not over, and the function can
+	// still reach it.
 	Passes bool `json:"passes,omitempty"`
 
 	// Late is set if a deploy inserted this step or wait into recorded history. It is the position of the last outcome replayed before it.

@@ -251,8 +251,11 @@ func (h *history) addStep(o *outcome) {
 	h.add(o)
 }
 
-// identify finds the step type and sequence number that hash to the event ID of o, stores them in o, and reports success. For a renamed
-// type it tries all names and lower numbers, because releases before 0.7 numbered each name separately.
+// identify sets the step type and sequence number of o, and reports whether it found them. The event ID of o is a hash of both, so
+// identify hashes candidates until one matches.
+//
+// Normally the only candidate is the type's next number. A renamed type may have been hashed under any of its names. Its number may
+// also be lower, because releases before 0.7 counted each name separately.
 func (h *history) identify(o *outcome) bool {
 	names := h.namesOf(o.step)
 	for o.n = h.counts[o.step]; ; o.n-- {
@@ -286,7 +289,8 @@ func (h *history) add(o *outcome) {
 	h.outcomes, h.byID[o.ID] = append(h.outcomes, o), o
 }
 
-// firstType finds the first event type of a wait by trying which type hashes to id, because earlier releases stored only that ID.
+// firstType returns the first event type that the wait with the given ID awaited, or nil. Earlier releases stored the ID but not the
+// type. The ID is a hash of the type and a sequence number, so firstType hashes each of the group's types until one matches.
 func (h *history) firstType(id string) []string {
 	for _, typ := range h.Types {
 		key := "wait/" + typ

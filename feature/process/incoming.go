@@ -46,8 +46,10 @@ func (h *history) hear(ctx context.Context, log Reader) error {
 	})
 }
 
-// cancelsAhead reports whether e cancelled the workflow before its start event was appended. Workers may disagree on the
-// start type during a deploy, so nodes accept a cancellation as soon as any event with the tag is pending.
+// cancelsAhead reports whether e cancelled the workflow before its start event was appended.
+//
+// During a deploy, workers may disagree on which event type starts the workflow. A node thus cannot be sure whether a pending event
+// will start it, and accepts a cancellation if any event with the tag is pending. The real start event may arrive only afterwards.
 func (g *Group) cancelsAhead(e *event.Event) bool {
 	told := notesOf(e).Told
 	return told != nil && told.State == api.ProcessNotBegun && g.IsCancellation(e)

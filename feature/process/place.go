@@ -58,8 +58,11 @@ func (t *turn) ahead() (all []*outcome) {
 	return all
 }
 
-// firmPlace returns the log position up to which the workflow function has really replayed its history. That is t.place, unless the last
-// call was a wait added by a deploy: its result is stored at the end of the history, so t.place has jumped over unreplayed results.
+// firmPlace returns the log position up to which the workflow function has really replayed its history. That is normally t.place.
+//
+// The exception is a wait that a deploy inserted, and at which the workflow was suspended. Its result is stored at the end of the
+// history. Replaying it moves t.place there, past older results that have not been replayed. firmPlace then returns the position before
+// that jump.
 func (t *turn) firmPlace() uint64 {
 	if at, found := t.find(t.place); found {
 		return cmp.Or(t.outcomes[at].From, t.place)
@@ -99,8 +102,11 @@ func (t *turn) sleepBegins() time.Time {
 	return t.report.Now
 }
 
-// lagOf returns how much to postpone a deadline that the workflow computed as "now plus a duration". Steps and waits inserted by a deploy
-// take real time but do not advance the workflow's clock, because the replay could then take another branch than the recorded one.
+// lagOf returns how much to postpone a deadline that the workflow computed as "now plus a duration".
+//
+// Steps and waits that a deploy inserted do not advance the workflow's clock, because a different time could send the replay down
+// another branch than the recorded one. They still take real time, so the clock lags afterwards. A deadline computed from that clock
+// would be too early by this lag.
 func (t *turn) lagOf(q *question) time.Duration {
 	if !q.isRound() {
 		return 0
@@ -137,7 +143,8 @@ func (t *turn) endOf(o *outcome) time.Time {
 const advice = "Outside of steps it must not depend on the time, on chance or on settings that change: make these the result of a step"
 
 // keepsWay parks a nondeterministic workflow. It is called when a replay does something new instead of reaching the wait at which the
-// workflow is suspended. A deploy could explain that, but not if this same worker, and so the same code, stored the wait.
+// workflow is suspended. Either a deploy has changed the code, or the function is nondeterministic. A worker's code does not change
+// while it runs, so if this worker stored the wait, a deploy cannot be the cause.
 func (t *turn) keepsWay() error {
 	if w := t.sleeps; w != nil && w.wait.Worker == t.report.Worker && !w.passed {
 		return park("the function took another way than before: it doesn't come to the wait for %q again. %s", w.For, advice)

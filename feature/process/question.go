@@ -42,7 +42,9 @@ func offsetOf(date, now time.Time) time.Duration {
 			return l.in
 		}
 		if date.Equal(date.Truncate(time.Minute)) {
-			break // a whole minute is probably a fixed date, which at millisecond precision would match by chance once in 1,000 times
+			// A date on a whole minute is probably fixed rather than computed. Do not try coarser precisions for it: truncated to
+			// milliseconds, now is a whole second once in 1,000 times, and the difference would then look round by chance.
+			break
 		}
 	}
 	return 0

@@ -159,8 +159,10 @@ func (t *turn) isOver(c *current) (data waitedData, over bool, err error) {
 	return data, c.hasPassed(t), nil
 }
 
-// catchesUp reports whether c is a sleep that a deploy inserted into recorded history, and whose time has already passed. A cancellation
-// must not interrupt it, because the steps that remain to be replayed have yet to register their compensations.
+// catchesUp reports whether c is a sleep that a deploy inserted into recorded history, and whose time has already passed.
+//
+// A cancellation must not interrupt such a sleep. The steps recorded after it have already had their effects, but the function
+// registers their compensations only when it replays them. If it stopped at the sleep, those steps would never be compensated.
 func (t *turn) catchesUp(c *current) bool {
 	isNewSleep, timeIsUp := c.isSleep() && c.slept == nil, c.hasPassed(t) || c.takesNoTime()
 	return isNewSleep && timeIsUp && len(t.ahead()) > 0
@@ -180,7 +182,9 @@ func (t *turn) fulfilling(c *current, through uint64) ([]byte, error) {
 		from = c.slept.since
 	}
 	state, err := t.log.Row(t.ctx, c.Row, from, through)
-	if refusalOf(err) != nil && through > 0 { // the condition could not be evaluated at the deadline; if it can now, just time out
+	// The condition could not be evaluated for the row as of the deadline. That past state never changes, so every retry would park the
+	// workflow again. If the condition can be evaluated for the current row, let the wait time out instead.
+	if refusalOf(err) != nil && through > 0 {
 		if _, now := t.log.Row(t.ctx, c.Row, 0, 0); refusalOf(now) == nil {
 			return nil, now
 		}
@@ -261,8 +265,9 @@ func (t *turn) sleep(c *current) error {
 	return err
 }
 
-// needsNews reports whether a wait for a row must be recorded again, so that nodes keep watching the row. That is the case if the row or
-// condition differs from the record w, or if w has had its one wake-up.
+// needsNews reports whether a wait for a row needs a new Waiting event. Nodes watch the row and condition in the stored event w, and
+// wake the workflow at most once for it. A new event is therefore needed if the function now waits for another row or condition, or if
+// that wake-up has already happened.
 func (t *turn) needsNews(w *waiting, c *current) bool {
 	if c.Row == nil {
 		return false

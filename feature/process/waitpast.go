@@ -38,8 +38,10 @@ func (t *turn) past(q *question) (*api.ProcessOutcome, error) {
 	return nil, t.otherVersion(o, "a wait for %q has returned the %s at position %d, and now it lacks its type", q.For, e.Type, o.Heard)
 }
 
-// pastFirst returns the first unreplayed result that fits wait q, even if replay has moved past it, provided that it has q's name or was
-// skipped only because a deploy inserted a wait. Without that restriction, a loop could get the result of an earlier iteration.
+// pastFirst returns the first unreplayed result that fits wait q, even if it precedes the replay position. In a loop, such a result
+// could belong to an earlier iteration, so pastFirst accepts it in only two cases:
+//   - The result has q's name.
+//   - A deploy inserted another wait, and replaying that wait moved the replay position past the result.
 func (t *turn) pastFirst(q *question) *outcome {
 	at := slices.IndexFunc(t.left, func(o *outcome) bool { return o.step == "" && q.resembles(&o.notes) })
 	if at < 0 {

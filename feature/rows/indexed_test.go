@@ -108,7 +108,8 @@ func TestIndex_IsNotARedefinition(t *testing.T) {
 	}
 }
 
-// Only time limits a filtered scan. The clock is frozen here, so the first page includes the matches at the end.
+// A filtered page ends early when its time is up, but not after a fixed number of scanned rows. Here only the last 10 of 10,050 rows
+// match. The clock is frozen, so the first page must reach them.
 func TestFilter_FillsPage(t *testing.T) { synctest.Test(t, filterFillsPage) }
 
 func filterFillsPage(t *testing.T) {
@@ -157,7 +158,8 @@ func TestIndex_CursorHidesFields(t *testing.T) {
 	}
 }
 
-// erasedRows returns a machine whose row i has the amount -i, until an erasure reverts it to i. No rebuild follows.
+// erasedRows returns a machine with count rows. Row i has two events, which set its amount to i and then to -i. The second event is
+// erased, but the projection is not rebuilt. The stored row thus still has -i, while reads must return i.
 func erasedRows(t testing.TB, count int) (*Node, *Ledger) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	t.Cleanup(func() { m.Close() })
@@ -175,7 +177,8 @@ func erasedRows(t testing.TB, count int) (*Node, *Ledger) {
 	return m, l
 }
 
-// No read has the time to recompute all rows. Retries share that work, and later pages do not repeat it.
+// After an erasure, an indexed read must recompute the affected rows to find their order. Here each read times out before it has
+// recomputed all 1,000. A retry must continue where the last attempt stopped, and later reads must reuse the result.
 func TestIndex_LargeErasure(t *testing.T) {
 	m, l := erasedRows(t, 1000)
 	expectFirst := func(want string, retries int) {

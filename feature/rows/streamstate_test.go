@@ -13,7 +13,8 @@ import (
 	"cairn/fsm/fsmtest"
 )
 
-// The limit on merged events counts only those that remain after a truncation, however high their versions are.
+// StreamState merges at most 100,000 events. A truncation deletes a stream's first events, but the others keep their versions. The
+// limit must therefore apply to the number of remaining events, not to the stream's version.
 func TestStreamState_Truncated(t *testing.T) {
 	m, l := fsmtest.OpenMachine(t, vfs.NewMem(), nil), fsmtest.NewLedger(t)
 	defer m.Close()

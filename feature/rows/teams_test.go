@@ -10,8 +10,9 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// A team's changed projection cannot be activated. A schema that waits for that projection is activated anyway, so that it does
-// not block the next schema.
+// A schema with an upcast waits until the affected projections are rebuilt, and later schemas wait behind it. A team's blocked
+// definition could thus delay the schemas of all teams. Once a team owns the projection, the node must withdraw that definition and
+// activate the schema.
 func TestSchema_ActivatesDespiteBlockedTeamChange(t *testing.T) {
 	t.Parallel()
 	const guarded = `{"match":{"category":"person"},"key":"%s","when":{"Named":"{'name': event.data.name}"},"guards":{"Named":[{"rule":"event.data.name != ''"}]}}`

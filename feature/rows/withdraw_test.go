@@ -11,9 +11,14 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// A definition whose guards would reject every append is never activated. An erasure waits neither for it nor for a schema
-// that depends on it. The active definition is rebuilt instead, and the status reports this until another definition is
-// applied.
+// An erasure completes only when the projections that used the erased events have been recomputed. A pending change to a projection
+// must not delay that forever:
+//  1. A projection gets a new definition that cannot compute the row keys of existing events. Its guards would reject every append, so
+//     the definition is blocked: it is never activated.
+//  2. An erasure affects that projection. In the second case, it affects only another one, but a pending schema requires both to be
+//     activated together.
+//  3. The node withdraws the blocked definition and rebuilds the active one instead, so the erasure completes.
+//  4. The projection's status reports the withdrawal until a user applies another definition.
 func TestErase_CompletesDespiteBlockedDefinition(t *testing.T) {
 	t.Parallel()
 	const guarded = `{"match":{"category":"%s"},"key":"%s","when":{"Named":"{'name': event.data.name}"},"guards":{"Named":[{"rule":"event.data.name != ''"}]}}`

@@ -10,7 +10,8 @@ import (
 	"cairn/fsm/projection/sortkey"
 )
 
-// Apply computes the entries of up to 1,000 rows for one deletion, so it must not normalize texts of any length.
+// The index functions nocase and time normalize a text, which takes longer for long texts. One deletion can make Apply compute the
+// index entries of up to 1,000 rows, while appends wait. Both functions must therefore limit how much text they process.
 func TestEntries_BoundNormalization(t *testing.T) {
 	entry := func(field, text string) []byte {
 		row := projection.Row{Events: 1, Last: 1, State: fmt.Appendf(nil, `{"a":%q}`, text)}

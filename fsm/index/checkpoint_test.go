@@ -7,8 +7,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A crash during Open can leave the store without a WAL. Pebble then opens it without writing to the MANIFEST, and treats
-// the MANIFEST as empty in a checkpoint.
+// A crash during Open can leave the store without a WAL. At the next Open, Pebble has nothing to replay, so it does not write to the
+// MANIFEST. Until it has written there, its checkpoints treat the MANIFEST as empty. Checkpoint must still produce a complete store.
 func TestCheckpoint_BeforePebbleWritesItsManifest(t *testing.T) {
 	fs := vfs.NewMem()
 	o := Options{FS: fs, Dir: "state"}

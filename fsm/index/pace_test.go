@@ -120,7 +120,8 @@ func TestClose_AbortsCompaction(t *testing.T) {
 	}
 }
 
-// WriteRows must allow compactions to start, because a caller that never commits can also stall until one runs.
+// Pebble stalls writes when level 0 has too many tables, until a compaction runs. A caller can reach that limit with WriteRows alone.
+// If only Commit allowed compactions to start, that caller would wait forever, so WriteRows must allow them too.
 func TestWriteRows_LetsCompactionsBegin(t *testing.T) {
 	lim := defaultLimits
 	lim.memTable = 64 << 10

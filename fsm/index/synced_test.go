@@ -30,7 +30,9 @@ func syncedIndex(t *testing.T) string {
 	dir := t.TempDir()
 	x, _, err := Open(Options{FS: vfs.Default, Dir: dir})
 	allSucceed(t, err)
-	x.store.compactions.Unregister() // Pebble itself would notice a lost compaction, because its inputs are deleted
+	// Disable compactions, because they delete their input tables. If the MANIFEST lost the record of one, Pebble would miss those
+	// tables and fail by itself, so the tests would not exercise the index's own check.
+	x.store.compactions.Unregister()
 	for i := range syncedRows {
 		allSucceed(t, x.WriteRows([]Pair{{Key: fmt.Append(nil, "00000001row-", i), Value: []byte("value")}}))
 		if i < syncedRows-2 {

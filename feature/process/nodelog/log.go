@@ -129,7 +129,9 @@ func (l *Log) backlogs(ctx context.Context, tags ...string) ([]process.Backlog, 
 	v := l.all.Reads.View(0)
 	defer v.Close()
 	records, all := v.State(), make([]process.Backlog, len(tags))
-	cursor, err := group.Cursor(records, l.Group) // read first: events up to the cursor are then sure to be in the per-key records
+	// A concurrent lease adds events to the per-key records and moves the group's cursor past them. Read the cursor first. In the
+	// opposite order, an event could be absent from the records and yet behind the cursor, so it would appear to be acknowledged.
+	cursor, err := group.Cursor(records, l.Group)
 	if err != nil {
 		return all, err
 	}

@@ -72,7 +72,9 @@ func (w *dropWatch) find(ctx context.Context) (wakes []event.Event, through uint
 // lostAt returns an event for each workflow whose lease expiry is recorded in e, an event in the consumer group's
 // system stream.
 func lostAt(records group.Source, of *group.Group, g *process.Group, e *event.Event) (lost []event.Event, err error) {
-	if of.OnFailure != group.OnFailureHold { // the workflow is not blocked, so each such event could crash another worker and cause the next
+	// The returned events are delivered to the workflow's workers. With OnFailureHold, they wait behind the parked event. Otherwise
+	// each would be delivered at once, could crash another worker, and would then cause a further such event, without end.
+	if of.OnFailure != group.OnFailureHold {
 		return nil, nil
 	}
 	for i, expired := range nodelog.ResultsOf(e, event.ResultExpired) {
