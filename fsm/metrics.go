@@ -65,7 +65,7 @@ func (m *Machine) Collectors() []prometheus.Collector {
 		counter("cairn_stream_cache_evictions_total", "Streams removed from the stream cache to make room.",
 			func() float64 { return float64(m.streams.Stats().Evictions) }),
 		gauge("cairn_stream_cache_bytes", "Size of the streams in the stream cache.", func() float64 { return float64(m.streams.Stats().Bytes) }),
-		indexCollector{m, indexFigures()},
+		indexCollector{&m.core, indexFigures()},
 	}
 }
 
@@ -89,7 +89,7 @@ func (m *Machine) ProjectionCosts() []ProjectionCost {
 
 // indexCollector exports all index metrics from one call to Stats, because that call is expensive.
 type indexCollector struct {
-	m       *Machine
+	core    *core
 	figures []indexFigure
 }
 
@@ -131,9 +131,9 @@ func (c indexCollector) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c indexCollector) Collect(out chan<- prometheus.Metric) {
-	c.m.imageMu.RLock()
-	s := c.m.image.index.Stats()
-	c.m.imageMu.RUnlock()
+	c.core.imageMu.RLock()
+	s := c.core.image.index.Stats()
+	c.core.imageMu.RUnlock()
 	for _, f := range c.figures {
 		out <- prometheus.MustNewConstMetric(f.desc, f.kind, f.value(&s))
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 
 	"github.com/hashicorp/raft"
 
@@ -29,13 +30,13 @@ func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
 	case current != nil && current.err != nil:
 		return nil, current.err
 	}
-	return &persister{m: m, f: m.savepoint.freeze(true)}, nil
+	return &persister{logger: m.logger, f: m.savepoint.freeze(true)}, nil
 }
 
 // persister passes the manifest of a savepoint to the snapshot store.
 type persister struct {
-	m *Machine
-	f *frozen
+	logger *slog.Logger
+	f      *frozen
 }
 
 // Persist returns when the savepoint is durable and its manifest is written.
@@ -61,9 +62,9 @@ func (p *persister) Release() {
 	if p.f.err != nil {
 		return
 	}
-	fs := p.m.opts.FS
+	fs := p.f.image.fs
 	if err := fs.RemoveAll(fs.PathJoin(p.f.image.dir, snapshot.StateName(p.f.savepoint.Index))); err != nil {
-		p.m.logger.Warn("removing a checkpoint that was not used", "error", err)
+		p.logger.Warn("removing a checkpoint that was not used", "error", err)
 	}
 }
 
