@@ -23,7 +23,7 @@ func (b *bench) measureProjection(ctx context.Context) ([]line, error) {
 		rate, err = b.build(ctx)
 		return err
 	})
-	return []line{{"a projection built beside 500 appends/s", measure.Count(rate) + " events/s"}}, err
+	return []line{{"building a projection during 500 appends/s", measure.Count(rate) + " events/s"}}, err
 }
 
 // build returns the build rate of a new projection, in events per second.

@@ -7,9 +7,9 @@
 //
 //	orders    8 clients append one event each, and sleep for 20 ms. Their appends are measured.
 //	reports   2 clients read a page of 100 events each, and sleep for 20 ms.
-//	wild      64 clients append 100 events each, as fast as they can. They ignore Retry-After.
+//	noisy     64 clients append 100 events each, as fast as they can. They ignore Retry-After.
 //
-// The wild team is idle, unlimited and rate-limited in turn. The phases repeat because machine speed varies.
+// The noisy team is idle, unlimited and rate-limited in turn. The phases repeat because machine speed varies.
 package main
 
 import (
@@ -37,8 +37,8 @@ import (
 )
 
 const (
-	rest      = 20 * time.Millisecond
-	wildBatch = 100
+	rest       = 20 * time.Millisecond
+	noisyBatch = 100
 	// warmUp precedes each measurement, because an idle token can burst one second's worth of its rate limit.
 	warmUp = 1500 * time.Millisecond
 )
@@ -54,7 +54,7 @@ func main() {
 	var s settings
 	flag.StringVar(&s.binary, "binary", "bin/cairn-node", "path of the cairn-node binary")
 	flag.StringVar(&s.data, "data", ".", "directory for the nodes' temporary data")
-	flag.UintVar(&s.rate, "rate", 1000, "the limit of the wild team")
+	flag.UintVar(&s.rate, "rate", 1000, "the limit of the noisy team")
 	flag.IntVar(&s.rounds, "rounds", 3, "number of times to run each scenario")
 	flag.DurationVar(&s.turn, "turn", 5*time.Second, "duration of each measurement")
 	flag.Parse()
@@ -69,12 +69,12 @@ func main() {
 
 // turn is one of the compared scenarios, with its results.
 type turn struct {
-	name   string
-	isWild bool
-	rate   uint32
+	name    string
+	isNoisy bool
+	rate    uint32
 
-	took             measure.Histogram // append latencies of the orders team
-	events, refusals int64             // of the wild team
+	took               measure.Histogram // append latencies of the orders team
+	events, rejections int64             // of the noisy team
 }
 
 func run(ctx context.Context, s *settings) (err error) {
@@ -88,7 +88,7 @@ func run(ctx context.Context, s *settings) (err error) {
 	if err := c.start(ctx, s.binary, dir); err != nil {
 		return err
 	}
-	turns := []*turn{{name: "quiet"}, {name: "wild", isWild: true}, {name: fmt.Sprint("wild with a rate of ", s.rate), isWild: true, rate: uint32(s.rate)}}
+	turns := []*turn{{name: "quiet"}, {name: "noisy", isNoisy: true}, {name: fmt.Sprint("noisy, limited to ", s.rate), isNoisy: true, rate: uint32(s.rate)}}
 	for range s.rounds {
 		for _, t := range turns {
 			if err := c.take(ctx, t, s.turn); err != nil {
@@ -97,11 +97,11 @@ func run(ctx context.Context, s *settings) (err error) {
 		}
 	}
 	seconds := s.turn.Seconds() * float64(s.rounds)
-	fmt.Println("| | median | 99th percentile | times the quiet one | wild events/s | its refusals/s |\n|---|---:|---:|---:|---:|---:|")
+	fmt.Println("| | median | 99th percentile | relative to quiet | noisy events/s | rejected requests/s |\n|---|---:|---:|---:|---:|---:|")
 	for _, t := range turns {
 		p99 := t.took.Quantile(0.99)
 		fmt.Printf("| %s | %.1f ms | %.1f ms | %.2f | %.0f | %.0f |\n", t.name, 1000*t.took.Quantile(0.5).Seconds(), 1000*p99.Seconds(),
-			p99.Seconds()/turns[0].took.Quantile(0.99).Seconds(), float64(t.events)/seconds, float64(t.refusals)/seconds)
+			p99.Seconds()/turns[0].took.Quantile(0.99).Seconds(), float64(t.events)/seconds, float64(t.rejections)/seconds)
 	}
 	return nil
 }
@@ -162,7 +162,7 @@ func (c *cluster) addTeams(ctx context.Context) error {
 			leader = n
 		}
 	}
-	for name, rights := range map[string]event.Rights{"orders": {Append: []string{"order-*"}}, "reports": {Read: []string{"order-*"}}, "wild": {Append: []string{"click-*"}}} {
+	for name, rights := range map[string]event.Rights{"orders": {Append: []string{"order-*"}}, "reports": {Read: []string{"order-*"}}, "noisy": {Append: []string{"click-*"}}} {
 		t, err := c.operator.CreateToken(ctx, client.Token{Name: name, Rights: rights})
 		if err != nil {
 			return err
@@ -175,11 +175,11 @@ func (c *cluster) addTeams(ctx context.Context) error {
 
 // take runs one scenario.
 func (c *cluster) take(ctx context.Context, t *turn, long time.Duration) error {
-	if _, err := c.operator.LimitToken(ctx, "wild", t.rate); err != nil {
+	if _, err := c.operator.LimitToken(ctx, "noisy", t.rate); err != nil {
 		return err
 	}
 	one := `{"type":"Happened","data":{"text":"` + strings.Repeat("x", 240) + `"}}`
-	batch := "[" + strings.Repeat(one+",", wildBatch-1) + one + "]"
+	batch := "[" + strings.Repeat(one+",", noisyBatch-1) + one + "]"
 	w := &work{ctx: ctx, begin: time.Now().Add(warmUp), end: time.Now().Add(warmUp + long)}
 	for i := range 8 {
 		w.repeat(c.teams["orders"], "POST", fmt.Sprintf("/v1/streams/order-%d/events", i), one, rest, func(_ int, took time.Duration) { t.took.Add(took) })
@@ -187,12 +187,12 @@ func (c *cluster) take(ctx context.Context, t *turn, long time.Duration) error {
 	for range 2 {
 		w.repeat(c.teams["reports"], "GET", "/v1/events?category=order&order=desc", "", rest, func(int, time.Duration) {})
 	}
-	for i := 0; t.isWild && i < 64; i++ {
-		w.repeat(c.teams["wild"], "POST", fmt.Sprintf("/v1/streams/click-%d/events", i), batch, 0, func(status int, _ time.Duration) {
+	for i := 0; t.isNoisy && i < 64; i++ {
+		w.repeat(c.teams["noisy"], "POST", fmt.Sprintf("/v1/streams/click-%d/events", i), batch, 0, func(status int, _ time.Duration) {
 			if status == http.StatusTooManyRequests {
-				t.refusals++
+				t.rejections++
 			} else {
-				t.events += wildBatch
+				t.events += noisyBatch
 			}
 		})
 	}
