@@ -71,10 +71,10 @@ type Archiver struct {
 	// Missing, if not nil, is called by Upload and Complete when they find that the store has lost a file.
 	Missing func()
 	Logger  *slog.Logger
-	// Copied, if not nil, reports whether this node may be a copy of the one that stored a claim under the ID Server.
-	// The Archiver then writes nothing.
-	Copied func(Claim) bool
-	Server string
+	// CheckCopy, if not nil, returns an error if this node may be a copy. The Archiver then writes nothing. The argument is
+	// the claim stored under the ID Server, or zero if there is none.
+	CheckCopy func(Claim) error
+	Server    string
 
 	// otherDir is this log's directory if another cluster has taken over the one named after the log ID, and nil
 	// otherwise. It is written under mu.
@@ -97,6 +97,9 @@ type Archiver struct {
 	loan     *loan           // contents of loanFile; nil until borrow has written it
 	repaid   bool            // this node has deleted loanFile, because all inherited segments are uploaded
 	noDelete bool            // the store has rejected a delete with ErrReadOnly
+
+	rejectedIn  string // the directory in which checkClaim has rejected this node; guarded by mu
+	oldAdoption []byte // contents of its adoptedFile at the first rejection; guarded by mu
 }
 
 // lockSlow acquires slow and then mu, for a method that transfers large files.

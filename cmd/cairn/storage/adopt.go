@@ -30,7 +30,7 @@ this for a test copy. The command writes to the archive directory of the cluster
 			if err != nil {
 				return err
 			}
-			return a.PrintDone(map[string]string{"adopted": args[0]}, "adopted %s: the nodes continue within a minute\n", words.Printable(args[0]))
+			return a.PrintDone(map[string]string{"adopted": args[0]}, "adopted %s: nodes that are waiting for this continue within a minute\n", words.Printable(args[0]))
 		},
 	}
 }

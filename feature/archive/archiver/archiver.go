@@ -48,6 +48,7 @@ type Archiver struct {
 	machine   *fsm.Machine
 	snapshots *snapshot.Store
 	dir       *datadir.Dir
+	copies    *copyDetector
 	cluster   Cluster // set by Start
 	id        string
 	place     string // Options.Place
@@ -125,8 +126,9 @@ func New(o Options) (*Archiver, error) {
 		machine: o.Machine, snapshots: o.Snapshots, id: o.Dir.Server(), place: o.Place, head: o.Head, note: o.OnRestorable,
 		dir: o.Dir, logger: o.Logger, every: cmp.Or(o.Every, archiveEvery),
 	}
+	a.copies = newCopyDetector(o.Dir, archiveHeads*a.every)
 	a.archive = &archive.Archiver{
-		Log: o.Machine, Logger: a.logger, Server: a.id, Copied: copyDetector(o.Dir, archiveHeads*a.every),
+		Log: o.Machine, Logger: a.logger, Server: a.id, CheckCopy: a.copies.check,
 		Store: archive.Watch(cmp.Or(o.Store, store), func() { a.begun.Store(time.Now().UnixNano()) }),
 		Sync: func(ctx context.Context) error {
 			if a.stopped.Load() {
@@ -236,6 +238,9 @@ func (a *Archiver) step(ctx context.Context) {
 	a.ready.Store(true)
 	if a.stateOutdated() {
 		a.dropState()
+	}
+	if !a.own.Reached {
+		a.copies.observe(a.cluster.Status(ctx).Members)
 	}
 	a.erase(ctx)
 	keeper, turn := a.takeTurn(ctx)
@@ -385,6 +390,7 @@ func (a *Archiver) beside(ctx context.Context, work func()) {
 		if ctx.Err() != nil {
 			continue
 		}
+		a.renewClaim(ctx) // otherwise a clone would conclude that this node has crashed
 		if _, turn := a.takeTurn(ctx); !turn {
 			continue
 		}
@@ -439,7 +445,7 @@ func (a *Archiver) failed(ctx context.Context, err error) {
 	if errors.Is(err, archive.ErrHistory) {
 		a.retract()
 	}
-	if a.storing.failures >= archiveTries || errors.Is(err, archive.ErrHistory) {
+	if a.storing.failures >= archiveTries || errors.Is(err, archive.ErrHistory) || errors.Is(err, archive.ErrNotAdopted) {
 		a.own.Reached = false
 		a.report(err)
 	}

@@ -2,23 +2,66 @@ package archiver
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"os"
+	"strings"
+	"sync/atomic"
 	"time"
 
+	"cairn/cluster/membership"
 	"cairn/feature/archive"
 	"cairn/snapshot/datadir"
 )
 
-// copyDetector returns archive.Archiver.Copied for a node that is starting in dir. Claims are renewed once per period.
-func copyDetector(dir *datadir.Dir, period time.Duration) func(archive.Claim) bool {
-	last, started := dir.Archive(), time.Now()
-	host, _ := os.Hostname() // the serial number alone still detects older copies
-	return func(c archive.Claim) bool {
-		outdated := c.Serial > last.Claim && (last.Claim > 0 || c.Host != host) // release 0.6 stores no serial number
-		// Either the node has moved after a crash, or the original is running and will soon renew its claim.
-		undecided := last.Running && c.Host != host && time.Since(started) < 2*period
-		return outdated || undecided || dir.IsCopyOf(c.Path)
+// copyDetector decides whether a node may be running from a copy of a data directory.
+type copyDetector struct {
+	dir         *datadir.Dir
+	last        datadir.Archive // what the previous run stored
+	period      time.Duration   // interval between renewals of a claim
+	started     time.Time
+	serial      int64       // the newest claim that may have come from this directory; used only by check
+	amongCopies atomic.Bool // other members were rejected as copies, and none was accepted
+}
+
+func newCopyDetector(dir *datadir.Dir, period time.Duration) *copyDetector {
+	return &copyDetector{dir: dir, last: dir.Archive(), period: period, started: time.Now(), serial: dir.Archive().Claim}
+}
+
+// check implements archive.Archiver.CheckCopy.
+func (d *copyDetector) check(c archive.Claim) error {
+	if c.Serial == 0 { // a server that has joined a copied cluster has no original
+		if d.amongCopies.Load() {
+			return errors.New("other nodes run from copied data directories")
+		}
+		return nil
 	}
+	host, _ := os.Hostname()             // the serial number alone still detects older copies
+	if d.serial == 0 && c.Host == host { // release 0.6 drops the serial number, so watch whether the claim changes
+		d.serial, d.started = c.Serial, time.Now()
+	}
+	if c.Serial > d.serial || d.dir.IsCopyOf(c.Path) {
+		return fmt.Errorf("this node has also run in %s on %s", c.Path, c.Host)
+	}
+	// Either the claim's owner has crashed, or it is running elsewhere and will soon renew the claim.
+	mayRun := d.last.Running || d.last.Claim == 0
+	elsewhere := c.Host != host || c.Instance != d.dir.Instance()
+	if mayRun && elsewhere && time.Since(d.started) < 2*d.period {
+		return fmt.Errorf("this node continues by itself after %s, unless its previous run on %s is still active", 2*d.period, c.Host)
+	}
+	return nil
+}
+
+// observe records whether the other members have been rejected as copies.
+func (d *copyDetector) observe(members []membership.Member) {
+	var rejected, accepted bool
+	for _, m := range members {
+		if m.Archive != nil && m.ID != d.dir.Server() {
+			rejected = rejected || strings.Contains(m.Archive.Failure, archive.ErrNotAdopted.Error())
+			accepted = accepted || m.Archive.Reached
+		}
+	}
+	d.amongCopies.Store(rejected && !accepted)
 }
 
 // renewClaim renews this node's claim on the archive, if that is due. A failure must not stop uploads.
@@ -32,7 +75,7 @@ func (a *Archiver) renewClaim(ctx context.Context) {
 	note.Claim = max(note.Claim+1, time.Now().UnixMilli())
 	err := a.dir.SetArchive(note)
 	if err == nil {
-		err = a.archive.StoreClaim(ctx, archive.Claim{Serial: note.Claim, Host: host, Path: a.dir.Path()})
+		err = a.archive.StoreClaim(ctx, archive.Claim{Serial: note.Claim, Host: host, Path: a.dir.Path(), Instance: a.dir.Instance()})
 	}
 	if err != nil && ctx.Err() == nil {
 		a.logger.Info("cannot renew the claim on the archive", "error", err)

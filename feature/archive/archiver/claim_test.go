@@ -21,6 +21,17 @@ func adopt(t *testing.T, w *nodetest.Node) {
 	}
 }
 
+func awaitRejection(t *testing.T, w *nodetest.Node) {
+	t.Helper()
+	eventually.True(t, "the node to check the archive", func() bool {
+		s := w.Parts().Archiver.Tell()
+		if s.Reached {
+			t.Fatal("the copy uses the archive")
+		}
+		return strings.Contains(s.Failure, "adopt-archive")
+	})
+}
+
 func readTree(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	files := map[string]string{}

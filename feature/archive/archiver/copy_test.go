@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"cairn/feature/backup"
-	"cairn/internal/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
@@ -27,9 +26,11 @@ func TestArchive_ClonedMachine(t *testing.T) {
 	}
 	real.Start()
 	real.AwaitArchive()
+	real.AwaitArchive() // the previous step has ended, and stored the claim
 	other := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o); o.Dir = copied })
 	other.Append(50)
-	eventually.True(t, "the clone to be adopted", func() bool { adopt(t, other); return other.Parts().Archiver.Tell().Reached })
+	awaitRejection(t, other)
+	adopt(t, other)
 	other.AwaitArchive()
 
 	real.Append(10)

@@ -1,5 +1,12 @@
 package archiver
 
+import (
+	"time"
+
+	"cairn/feature/archive"
+	"cairn/snapshot/datadir"
+)
+
 func (a *Archiver) Archived() uint64 { return a.archived.Load() }
 func (a *Archiver) Place() string    { return a.archive.Place() }
 func (a *Archiver) ForgetReady()     { a.ready.Store(false) }
@@ -12,4 +19,7 @@ func (a *Archiver) LeftInEarlierLogs() error {
 	return nil
 }
 
-var CopyDetector = copyDetector
+func CopyDetector(dir *datadir.Dir, period time.Duration) func(archive.Claim) bool {
+	d := newCopyDetector(dir, period)
+	return func(c archive.Claim) bool { return d.check(c) != nil }
+}
