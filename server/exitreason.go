@@ -83,10 +83,23 @@ func fatal(stderr io.Writer, c *Config) func(error) {
 // from its peers. It fails if data from an earlier divergence still exists, because the cause has then not been
 // investigated. It passes on the node ID, which may be stored only in the old data.
 func refetch(data, node string, expect int) error {
+	if err := moveAside(data); err != nil {
+		return err
+	}
+	// With -expect 1 and no data, the node would bootstrap a new cluster. Raise -expect, so that it waits to be added.
+	var more []string
+	if expect == 1 {
+		more = []string{"-expect", strconv.Itoa(cluster.MaxExpect)}
+	}
+	return fmt.Errorf("could not restart itself, start it with -id %s: %w", node, restart(more, "CAIRN_ID="+node))
+}
+
+// moveAside moves the data to a directory that erasures check.
+func moveAside(data string) error {
 	beside, within := filepath.Clean(data)+datadir.DivergedSuffix, filepath.Join(data, datadir.DivergedSuffix)
 	for _, aside := range []string{beside, within} {
 		if _, err := os.Lstat(aside); err == nil {
-			return fmt.Errorf("%s exists already, so the node was corrupt or has diverged before and does not download its data again: find out why, move both directories elsewhere, and start the node with an empty data directory", aside)
+			return fmt.Errorf("%s exists already, so the node was corrupt or has diverged before and does not download its data again: find out why, delete it or rename it to %[1]s-N, %[2]s, and start the node", aside, datadir.MoveAside)
 		}
 	}
 	// Renaming a symbolic link would leave the data where no erasure looks for it. A rename fails if the directory is a
@@ -96,14 +109,9 @@ func refetch(data, node string, expect int) error {
 		err = moveWithin(data, within)
 	}
 	if err != nil {
-		return fmt.Errorf("%w: move the contents of the data directory elsewhere and start the node: it gets everything from the others", err)
+		return fmt.Errorf("%w: %s and start the node: it gets everything from the others", err, datadir.MoveAside)
 	}
-	// With -expect 1 and no data, the node would bootstrap a new cluster. Raise -expect, so that it waits to be added.
-	var more []string
-	if expect == 1 {
-		more = []string{"-expect", strconv.Itoa(cluster.MaxExpect)}
-	}
-	return fmt.Errorf("could not restart itself, start it with -id %s: %w", node, restart(more, "CAIRN_ID="+node))
+	return nil
 }
 
 // moveWithin moves the contents of dir into the new subdirectory to. It repeats until dir is empty, because other
@@ -160,7 +168,7 @@ func advice(err error, c *Config) string {
 	case errors.As(err, new(*eventlog.CorruptError)):
 		return fmt.Sprintf("nothing was changed. 'cairn check --data %s' lists all damage; 'cairn repair --data %s --from URL' gets damaged segments from another node. Without other nodes, restore a backup", c.Dir, c.Dir)
 	case errors.As(err, new(*snapshot.CorruptError)), errors.Is(err, storage.ErrCheck), errors.Is(err, syscall.EIO):
-		return fmt.Sprintf("nothing was changed. To get the data from the other nodes, move the contents of %s elsewhere and start this node with -join: it rejoins under its ID. Without other nodes, restore a backup", c.Dir)
+		return fmt.Sprintf("nothing was changed. To get the data from the other nodes, move the contents of %s into a new subdirectory .old-N (such as .old-1) and start this node with -join: it rejoins under its ID. Without other nodes, restore a backup", c.Dir)
 	case errors.Is(err, eventlog.ErrFormat):
 		return "start that version"
 	case space.IsFull(err):

@@ -85,9 +85,9 @@ func TestExplain(t *testing.T) {
 		want string
 	}{
 		{&eventlog.CorruptError{File: "x.seg", Offset: 7, Reason: "crc"}, "cairn repair --data /d --from URL' gets damaged segments from another node"},
-		{&snapshot.CorruptError{File: "MANIFEST", Reason: "hash"}, "move the contents of /d elsewhere"},
-		{fmt.Errorf("read Raft's log: %w", storage.ErrCheck), "move the contents of /d elsewhere"},
-		{fmt.Errorf("read: %w", syscall.EIO), "move the contents of /d elsewhere"},
+		{&snapshot.CorruptError{File: "MANIFEST", Reason: "hash"}, "move the contents of /d into a new subdirectory .old-N"},
+		{fmt.Errorf("read Raft's log: %w", storage.ErrCheck), "move the contents of /d into a new subdirectory .old-N"},
+		{fmt.Errorf("read: %w", syscall.EIO), "move the contents of /d into a new subdirectory .old-N"},
 		{fmt.Errorf("write: %w", syscall.ENOSPC), "disk of /d is full: free some space"},
 		{fmt.Errorf("open: %w", fs.ErrPermission), "must own /d"},
 		{&fileError{fmt.Errorf("-secret-file: %w", fs.ErrPermission)}, "let the user of this process read it"},
@@ -103,5 +103,19 @@ func TestExplain(t *testing.T) {
 	}
 	if got := oneLine(errors.Join(errors.New("a"), errors.New("b"))); got != "a; b" {
 		t.Errorf("oneLine = %q", got)
+	}
+}
+
+// A linked data directory stays linked, and keeps the old data where erasures find it.
+func TestMoveAside_SymbolicLink(t *testing.T) {
+	target, link := t.TempDir(), filepath.Join(t.TempDir(), "data")
+	if err := errors.Join(os.Symlink(target, link), os.Mkdir(filepath.Join(target, "logs"), 0o700), moveAside(link)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(filepath.Join(link, datadir.DivergedSuffix, "logs")); err != nil {
+		t.Error(err)
+	}
+	if err := moveAside(link); err == nil || !strings.Contains(err.Error(), ".diverged-N, "+datadir.MoveAside) {
+		t.Errorf("the second time: got %v", err)
 	}
 }

@@ -16,7 +16,7 @@ import (
 // network delay could skew the uptimes that they compare, and both might exit.
 
 // ErrCopied is the fatal error of a node whose data directory is a clone of a running node's.
-var ErrCopied = errors.New("another node runs with a copy of this data directory, and started earlier: keep that one running, move this directory aside, and start this node with an empty one")
+var ErrCopied = errors.New("another node runs with a copy of this data directory, and started earlier: keep that one running, move the contents of this directory into a new subdirectory .old-N (such as .old-1), and start this node again")
 
 // otherRun detects whether the sender of h is a clone. If the previously recorded run of that server is still alive at
 // another address, it returns that address. Otherwise it returns "".

@@ -67,5 +67,5 @@ func (m *Membership) strangersText() string {
 	if len(ids) == 0 {
 		return ""
 	}
-	return ". Other logs are on " + strings.Join(ids, ", ") + ": if you have restored there, too, keep one node and move the data of the others aside"
+	return ". Other logs are on " + strings.Join(ids, ", ") + ": if you have restored there, too, keep one node and move the data of the others aside (docs/recovery.md#two-clusters-met)"
 }

@@ -37,7 +37,7 @@ func (e *StartError) Error() string { return e.Reason + ": " + e.Remedy }
 func (e *StartError) Rejoin() bool { return e.Remedy == remedyRejoin }
 
 const (
-	remedyRejoin = "move the contents of its data directory elsewhere and start it with -join: it then downloads everything from the other nodes. Without others, see 'Lost the majority' in docs/recovery.md"
+	remedyRejoin = "move the contents of its data directory into a new subdirectory .old-N (such as .old-1) and start it with -join: it then downloads everything from the other nodes. Without others, see 'Lost the majority' in docs/recovery.md"
 	// FileBytes is the size of one Raft log file. Besides the retained entries, the log uses up to two files: the
 	// partly compacted oldest and the preallocated newest. With the defaults of cluster.Config, the total is 224 MiB.
 	FileBytes = 32 << 20

@@ -180,7 +180,7 @@ func TestOffline_CheckRaftLog(t *testing.T) {
 			}
 			setHead(t, files[test.file], spoiled)
 			code, out, _ := offlineRun(t.Context(), "check", "--data", dir, "-o", "text")
-			if code != 1 || !strings.Contains(out, test.want) || !strings.Contains(out, "with an empty one") {
+			if code != 1 || !strings.Contains(out, test.want) || !strings.Contains(out, "into a new subdirectory .old-N") {
 				t.Errorf("exit %d, no %q in\n%s", code, test.want, out)
 			}
 			if !bytes.Equal(head(t, files[test.file]), spoiled) {

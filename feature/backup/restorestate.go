@@ -54,7 +54,7 @@ func stateUnusable(err error) bool {
 }
 
 func (r *restore) stateInterrupted(err error) error {
-	return &InterruptedError{fmt.Errorf("fetch the archive's state: %w; if this repeats, move %s away: then the restore computes the state",
+	return &InterruptedError{fmt.Errorf("fetch the archive's state: %w; if this repeats, move %s away (and delete it afterwards, because erasures do not reach it): then the restore computes the state",
 		err, r.FromFS.PathJoin(r.From, "state"))}
 }
 

@@ -33,7 +33,7 @@ const (
 	doRepair = "get the segment from another node: cairn repair --data DIRECTORY --from URL"
 	// A rebuild needs an intact log, so it comes after a repair.
 	doRebuild = "rebuild the state from the log: cairn rebuild --data DIRECTORY"
-	doRejoin  = "move the directory elsewhere and start the node as usual, with an empty one: it gets everything from the others"
+	doRejoin  = datadir.MoveAside + " and start the node as usual: it gets everything from the others"
 	doVote    = doRejoin + ". If there are no others, run instead: cairn recover --data DIRECTORY"
 	doPermit  = "fix the owner and permissions of the file, or delete it if the disk cannot read it"
 	doStart   = "start the node, which corrects the bit"

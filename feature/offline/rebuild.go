@@ -87,7 +87,7 @@ func savepoint(fs vfs.FS, d *datadir.Dir, g *snapshot.Images) (index, position u
 	}
 	found, err := snapshot.Inspect(fs, d.Log(), d.Snapshots())
 	if err == nil && found.Manifest != nil && found.Manifest.Index > 0 {
-		err = &snapshot.CorruptError{File: g.Dir(), Reason: "its SAVEPOINT is missing, but there is a snapshot; move the data directory aside, and start this node with an empty one if other nodes have the log"}
+		err = &snapshot.CorruptError{File: g.Dir(), Reason: "its SAVEPOINT is missing, but there is a snapshot; if other nodes have the log, " + datadir.MoveAside + " and start this node again"}
 	}
 	return 0, 0, err
 }

@@ -1,13 +1,17 @@
 package removal_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"cairn/event"
 	"cairn/feature/work"
+	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
 
@@ -36,6 +40,39 @@ func TestErase_WaitsForCopies(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+}
+
+// unlistable denies the listing of one directory, which permissions cannot do if the test runs as root.
+type unlistable struct {
+	vfs.FS
+	dir string
+}
+
+func (u unlistable) List(dir string) ([]string, error) {
+	if dir == u.dir {
+		return nil, os.ErrPermission
+	}
+	return u.FS.List(dir)
+}
+
+// The statement names a directory that could not be searched. Data that the node itself moved there is still found.
+func TestErase_UnlistableParent(t *testing.T) {
+	t.Parallel()
+	w := nodetest.Start(t, "n1", func(o *node.Options) { o.FS = unlistable{vfs.Default, filepath.Dir(o.Dir)} })
+	w.Name("Secretia", "customer:9", 1)
+	e, aside := w.Erase("customer:9"), w.Options.Dir+".diverged"
+	w.AwaitGone(e.ID, 1)
+	expect := func(want string) {
+		t.Helper()
+		if w.Ask(t, "GET", "/v1/erasures/"+e.ID, "", &e); !strings.Contains(e.Statement, want) {
+			t.Errorf("got %s, want %s", e.Statement, want)
+		}
+	}
+	expect(fmt.Sprintf("%q could not be listed", filepath.Dir(aside)))
+	if err := os.MkdirAll(filepath.Join(aside, "logs"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	expect("delete " + aside)
 }
 
 // Retrying an append or a timer whose events were erased has the same outcome as any retry, however the events are

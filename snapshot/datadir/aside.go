@@ -16,23 +16,54 @@ const DivergedSuffix = ".diverged"
 // asideSuffix matches DivergedSuffix, and the names that the procedures in docs/recovery.md use in the same two ways.
 var asideSuffix = regexp.MustCompile(`^\.(diverged|old\b|\d\d\d\d-\d\d-\d\d)`)
 
+// MoveAside tells an operator how to empty a data directory so that MovedAside finds the data. It also works for a mount
+// point or a symbolic link.
+const MoveAside = "move the contents of the data directory into a new subdirectory .old-N (such as .old-1)"
+
 // MovedAside returns the directories with earlier data of this node. An unreadable directory counts, but an empty one
 // does not.
 func (d *Dir) MovedAside() []string {
-	paths := []string{d.path + DivergedSuffix, d.fs.PathJoin(d.path, DivergedSuffix)} // the node may not be allowed to list the parent
-	for dir, prefix := range map[string]string{d.path: "", d.fs.PathDir(d.path): d.fs.PathBase(d.path)} {
-		names, _ := d.fs.List(dir)
+	paths, _ := d.searchAside()
+	for i, path := range paths {
+		// Release 0.6 renames a symbolic link instead of its target. Deleting that link would leave the data.
+		if target, err := Canonical(d.fs, path); err == nil {
+			paths[i] = target
+		}
+	}
+	slices.Sort(paths)
+	return slices.DeleteFunc(slices.Compact(paths), func(path string) bool {
+		names, err := d.fs.List(path)
+		empty := err == nil && !slices.ContainsFunc(names, func(name string) bool { return name != "lost+found" })
+		absent := errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+		return empty || absent || path == d.path
+	})
+}
+
+// Unsearched returns the directories that MovedAside cannot list. It finds only DivergedSuffix there.
+func (d *Dir) Unsearched() []string {
+	_, unlisted := d.searchAside()
+	slices.Sort(unlisted)
+	return slices.Compact(unlisted)
+}
+
+// searchAside returns the candidates for MovedAside within the data directory, beside it, and beside a link to it.
+func (d *Dir) searchAside() (paths, unlisted []string) {
+	search := func(dir, prefix string) {
+		names, err := d.fs.List(dir)
+		if err != nil {
+			names, unlisted = append(names, prefix+DivergedSuffix), append(unlisted, dir)
+		}
 		for _, name := range names {
-			if suffix, ok := strings.CutPrefix(name, prefix); ok && suffix != DivergedSuffix && asideSuffix.MatchString(suffix) {
+			if suffix, ok := strings.CutPrefix(name, prefix); ok && asideSuffix.MatchString(suffix) {
 				paths = append(paths, d.fs.PathJoin(dir, name))
 			}
 		}
 	}
-	slices.Sort(paths)
-	return slices.DeleteFunc(paths, func(path string) bool {
-		names, err := d.fs.List(path)
-		return err == nil && len(names) == 0 || errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
-	})
+	search(d.path, "")
+	for _, path := range slices.Compact([]string{d.path, d.given}) {
+		search(d.fs.PathDir(path), d.fs.PathBase(path))
+	}
+	return paths, unlisted
 }
 
 // IsCopyOf reports whether path is another data directory of the same server.

@@ -42,6 +42,7 @@ type Options struct {
 type Dir struct {
 	fs      vfs.FS
 	path    string
+	given   string // path before symbolic links were resolved
 	version uint32
 	lock    io.Closer
 
@@ -63,6 +64,7 @@ func Open(fs vfs.FS, dir string, o Options) (*Dir, error) {
 	if o.ID != "" && !nodeid.Valid(o.ID) {
 		return nil, fmt.Errorf("node id %q is not %s", o.ID, nodeid.Form)
 	}
+	given := fs.PathJoin(dir) // without a trailing slash
 	dir, err := Canonical(fs, dir)
 	if err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
@@ -83,7 +85,7 @@ func Open(fs vfs.FS, dir string, o Options) (*Dir, error) {
 	if err != nil {
 		return nil, inDir(dir, "data directory", err)
 	}
-	d := &Dir{fs: fs, path: dir, version: o.Version, lock: lock}
+	d := &Dir{fs: fs, path: dir, given: given, version: o.Version, lock: lock}
 	if err := d.enter(o); err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}

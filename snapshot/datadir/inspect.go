@@ -36,7 +36,7 @@ func Inspect(fs vfs.FS, dir string, version uint32) (d *Dir, faults []error, err
 	if err != nil {
 		return nil, nil, errors.Join(err, lock.Close())
 	}
-	d = &Dir{fs: fs, path: dir, version: version, lock: lock}
+	d = &Dir{fs: fs, path: dir, given: dir, version: version, lock: lock}
 	fault := func(err error) error {
 		if errors.As(err, new(*MissingPartError)) || errors.As(err, new(*DamageError)) {
 			faults = append(faults, err)
