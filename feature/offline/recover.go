@@ -13,6 +13,7 @@ import (
 
 	"cairn/event"
 	"cairn/fsm"
+	"cairn/internal/jsonsum"
 	"cairn/internal/nodeid"
 	"cairn/internal/parallel"
 	eventlog "cairn/log"
@@ -20,8 +21,13 @@ import (
 	"cairn/snapshot/datadir"
 )
 
-// FormerPeersFile, in the raft directory of a recovered node, holds Recovery.Others as JSON.
+// FormerPeersFile, in the raft directory of a recovered node, holds FormerPeers as JSON with a checksum.
 const FormerPeersFile = "former.json"
+
+// FormerPeers lists the other servers of the cluster from which a node was recovered.
+type FormerPeers struct {
+	Servers []raft.Server `json:"servers"`
+}
 
 // RecoverOptions are the options of BeginRecovery.
 type RecoverOptions struct {
@@ -133,8 +139,8 @@ func (r *Recovery) Finish(ctx context.Context) (Recovered, error) {
 	if err := r.checkOthers(ctx); err != nil {
 		return done, err
 	}
-	former, _ := json.Marshal(r.Others) // plain fields cannot fail to encode
-	if err := snapshot.ReplaceFile(r.o.FS, r.o.FS.PathJoin(r.o.Dir, "raft", FormerPeersFile), former); err != nil {
+	former, _ := json.Marshal(FormerPeers{r.Others}) // plain fields cannot fail to encode
+	if err := snapshot.ReplaceFile(r.o.FS, r.o.FS.PathJoin(r.o.Dir, "raft", FormerPeersFile), jsonsum.Add(former)); err != nil {
 		return done, err
 	}
 	// These three writes leave the node usable in the old cluster if the process crashes here.

@@ -44,12 +44,12 @@ func (n *Node) recoveredPeers(ctx context.Context, oldLog string) ([]string, err
 	if b == nil {
 		return nil, err
 	}
-	var former []raft.Server
+	var former offline.FormerPeers
 	dialer, err := n.dialerOf(oldLog)
 	if err = errors.Join(err, json.Unmarshal(b, &former)); err != nil {
 		return nil, err
 	}
-	return slices.Concat(parallel.Map(former, func(s raft.Server) []string {
+	return slices.Concat(parallel.Map(former.Servers, func(s raft.Server) []string {
 		conn, err := dialer.Dial(ctx, string(s.Address), string(s.ID))
 		if err == nil {
 			_ = conn.Close() // the peer still has the old log
