@@ -80,6 +80,7 @@ type Archiver struct {
 	// otherwise. It is written under mu.
 	otherDir   atomic.Pointer[string]
 	cold       atomic.Int64 // number of event files in cold storage at the last listing
+	fetching   atomic.Bool  // a read that ReadSegment started has not returned
 	unanswered sync.Map     // uploads that got no response and may still take effect: full file name → time.Time of the failure
 
 	slow sync.Mutex      // held by the methods that transfer large files; acquired before mu

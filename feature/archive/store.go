@@ -3,6 +3,7 @@ package archive
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"math"
@@ -103,9 +104,26 @@ func (p part) name() string {
 	return recentDir + strings.TrimSuffix(eventlog.SegmentName(p.first), suffix) + "-" + eventlog.SegmentName(p.last)
 }
 
-// ReadSegment returns the file of a log's sealed segment, which may be compressed. It does not verify it.
-func ReadSegment(ctx context.Context, store Store, log, name string) ([]byte, error) {
-	return store.Get(ctx, log+"/"+finishedDir+name, 0, maxFile)
+// ReadSegment returns the file of a sealed segment, which may be compressed. It does not verify it. It returns when ctx
+// ends, even if a mounted directory hangs, and leaves at most one read behind.
+func (a *Archiver) ReadSegment(ctx context.Context, name string) ([]byte, error) {
+	if a.fetching.Swap(true) {
+		return nil, errors.New("the archive has not responded to an earlier read")
+	}
+	var b []byte
+	path, ended := a.dir()+"/"+finishedDir+name, make(chan error, 1)
+	go func() {
+		var err error
+		b, err = a.Store.Get(ctx, path, 0, maxFile)
+		a.fetching.Store(false)
+		ended <- err
+	}()
+	select {
+	case err := <-ended:
+		return b, err
+	case <-ctx.Done():
+		return nil, fmt.Errorf("read %s: %w", a.Store.String(path), ctx.Err())
+	}
 }
 
 func (p part) events() uint64 { return p.last - p.first + 1 }

@@ -256,7 +256,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 	n.comparer = integrity.StartComparer(n.tasks, n.heads, o.OnFatal)
 	n.scrubber = integrity.StartScrubber(integrity.ScrubberOptions{
 		Machine: n.machine, FS: o.FS, Dir: o.FS.PathJoin(n.dir.Log(), "repair.tmp"), Peers: n.peers, Dial: n.dialPeer,
-		Changed: n.comparer.Changed, Busy: n.busy, Tasks: n.tasks, Logger: o.Logger, Rate: o.ScrubRate, State: n.scrubState, Archived: n.archivedSegment,
+		Changed: n.comparer.Changed, Busy: n.busy, Tasks: n.tasks, Logger: o.Logger, Rate: o.ScrubRate, State: n.scrubState, Archived: n.archiver.ReadSegment,
 	})
 	n.scrubber.CountRepairs(n.repairs + n.cluster.CorrectedFiles())
 	n.peerClient = task.NewPeerClient(n.cluster.DialPeer)

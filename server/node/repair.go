@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,7 +20,6 @@ import (
 	"cairn/cluster"
 	"cairn/cluster/storage"
 	"cairn/cluster/wire"
-	"cairn/feature/archive"
 	"cairn/feature/offline"
 	"cairn/feature/task"
 	"cairn/fsm"
@@ -286,16 +284,4 @@ func (n *Node) scrubState(ctx context.Context, slow vfs.FS) error {
 			return err
 		}
 	}
-}
-
-// archivedSegment reads a sealed segment from the archive.
-func (n *Node) archivedSegment(ctx context.Context, name string) ([]byte, error) {
-	if n.archiver == nil {
-		return nil, archive.ErrNone
-	}
-	store, err := archive.NewStore(n.options.Archive)
-	if err != nil {
-		return nil, err
-	}
-	return archive.ReadSegment(ctx, cmp.Or(n.options.ArchiveStore, store), n.machine.LogID(), name)
 }

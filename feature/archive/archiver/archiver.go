@@ -36,6 +36,8 @@ const (
 	archiveHang = 2 * time.Minute
 	// archiveLeave is how long shutdown waits for work in flight. It is bounded because a mounted directory may hang.
 	archiveLeave = 3 * time.Second
+	// archiveFetch is how long a repair waits for a segment. Other repairs wait meanwhile.
+	archiveFetch = 10 * time.Minute
 	// signTime is how long the nodes may take to sign a tree head.
 	signTime = 3 * time.Second
 )
@@ -216,6 +218,16 @@ func (a *Archiver) Tell() *membership.Archive {
 		}
 	}
 	return &state
+}
+
+// ReadSegment returns a sealed segment for a repair, or archive.ErrNone if a is nil.
+func (a *Archiver) ReadSegment(ctx context.Context, name string) ([]byte, error) {
+	if a == nil {
+		return nil, archive.ErrNone
+	}
+	ctx, cancel := context.WithTimeout(ctx, archiveFetch)
+	defer cancel()
+	return a.archive.ReadSegment(ctx, name)
 }
 
 // Failing is 1 if this node can't store the log.
