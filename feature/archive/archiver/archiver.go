@@ -251,8 +251,8 @@ func (a *Archiver) step(ctx context.Context) {
 	if a.stateOutdated() {
 		a.dropState()
 	}
-	if !a.own.Reached {
-		a.copies.observe(a.cluster.Status(ctx).Members)
+	if !a.own.Reached && !a.copies.observe(a.cluster.Status(ctx).Members) {
+		return
 	}
 	a.erase(ctx)
 	keeper, turn := a.takeTurn(ctx)

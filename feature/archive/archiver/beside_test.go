@@ -80,6 +80,13 @@ func afterRecovery(t *testing.T, dir string) (data, log string, position uint64)
 	if err != nil {
 		t.Fatal(err)
 	}
+	for path, text := range readTree(t, old.Options.Dir) { // a recovered node has the most kinds of files
+		if strings.HasPrefix(text, `{"`) || strings.HasSuffix(path, ".json") {
+			if !strings.Contains(text, `"crc32c`) && text != "{}" {
+				t.Errorf("%s has no checksum: %s", path, text)
+			}
+		}
+	}
 	return old.Options.Dir, made.LogID, made.Position
 }
 

@@ -21,6 +21,7 @@ type copyDetector struct {
 	period      time.Duration   // interval between renewals of a claim
 	started     time.Time
 	serial      int64       // the newest claim that may have come from this directory; used only by check
+	firstRead   time.Time   // when that claim was first read; used only by check
 	amongCopies atomic.Bool // other members were rejected as copies, and none was accepted
 }
 
@@ -38,30 +39,39 @@ func (d *copyDetector) check(c archive.Claim) error {
 	}
 	host, _ := os.Hostname()             // the serial number alone still detects older copies
 	if d.serial == 0 && c.Host == host { // release 0.6 drops the serial number, so watch whether the claim changes
-		d.serial, d.started = c.Serial, time.Now()
+		d.serial = c.Serial
 	}
 	if c.Serial > d.serial || d.dir.IsCopyOf(c.Path) {
 		return fmt.Errorf("this node has also run in %s on %s", c.Path, c.Host)
 	}
+	if d.firstRead.IsZero() {
+		d.firstRead = time.Now()
+	}
 	// Either the claim's owner has crashed, or it is running elsewhere and will soon renew the claim.
 	mayRun := d.last.Running || d.last.Claim == 0
 	elsewhere := c.Host != host || c.Instance != d.dir.Instance()
-	if mayRun && elsewhere && time.Since(d.started) < 2*d.period {
+	if mayRun && elsewhere && time.Since(d.firstRead) < 2*d.period {
 		return fmt.Errorf("this node continues by itself after %s, unless its previous run on %s is still active", 2*d.period, c.Host)
 	}
 	return nil
 }
 
-// observe records whether the other members have been rejected as copies.
-func (d *copyDetector) observe(members []membership.Member) {
-	var rejected, accepted bool
+// observe records whether the other members have been rejected as copies. It returns false while a server without a claim
+// should still wait for the leader's status.
+func (d *copyDetector) observe(members []membership.Member) (decided bool) {
+	var rejected, accepted, unknown bool
 	for _, m := range members {
-		if m.Archive != nil && m.ID != d.dir.Server() {
+		if m.ID == d.dir.Server() {
+			continue
+		}
+		unknown = unknown || m.Role == membership.RoleLeader && m.Applied == 0
+		if m.Archive != nil {
 			rejected = rejected || strings.Contains(m.Archive.Failure, archive.ErrNotAdopted.Error())
 			accepted = accepted || m.Archive.Reached
 		}
 	}
 	d.amongCopies.Store(rejected && !accepted)
+	return !unknown || d.last.Claim > 0 || time.Since(d.started) > 2*d.period
 }
 
 // renewClaim renews this node's claim on the archive, if that is due. A failure must not stop uploads.

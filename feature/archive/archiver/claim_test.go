@@ -1,12 +1,14 @@
 package archiver_test
 
 import (
+	"errors"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"cairn/feature/archive"
 	"cairn/internal/eventually"
@@ -97,4 +99,39 @@ func TestClaim_CopyDoesNotWrite(t *testing.T) {
 			nodetest.ExpectNowhere(t, dir, "Secretia")
 		})
 	}
+}
+
+// A clone of a running node waits for its original, also after a restart. So does a new node that joins the clone.
+func TestClaim_CloneRestartsAndGrows(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	w := nodetest.Start(t, "n1", nodetest.Archiving(dir))
+	w.Append(1)
+	w.AwaitArchive()
+	w.AwaitArchive() // the previous step has ended, and stored the claim
+	claim := filepath.Join(w.Parts().Archiver.Place(), "claim-"+w.Parts().Dir.Server())
+	w.Stop()
+	err := errors.Join(
+		os.WriteFile(claim, []byte(`{"serial":7,"host":"another host","path":"`+filepath.ToSlash(w.Options.Dir)+`"}`), 0o600),
+		os.WriteFile(filepath.Join(w.Options.Dir, "archive.json"), []byte(`{"running":true,"claim":7}`), 0o600),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+	before := readTree(t, dir)
+	w.Options.ArchiveEvery = time.Hour // the wait never ends during the test
+	for range 2 {
+		w.Stop()
+		w.Start()
+		awaitRejection(t, w)
+	}
+	joined := nodetest.Start(t, "n2", func(o *node.Options) { o.Archive, o.ArchiveEvery = dir, time.Hour }, w.Gossip)
+	awaitRejection(t, joined)
+	if !maps.Equal(before, readTree(t, dir)) {
+		t.Error("the clone has modified the archive")
+	}
+	adopt(t, w)
+	eventually.True(t, "both nodes to use the archive", func() bool {
+		return w.Parts().Archiver.Tell().Reached && joined.Parts().Archiver.Tell().Reached
+	})
 }
