@@ -37,9 +37,11 @@ func (d *copyDetector) check(c archive.Claim) error {
 		}
 		return nil
 	}
-	host, _ := os.Hostname()             // the serial number alone still detects older copies
-	if d.serial == 0 && c.Host == host { // release 0.6 drops the serial number, so watch whether the claim changes
-		d.serial = c.Serial
+	host, _ := os.Hostname() // the serial number alone still detects older copies
+	// Release 0.6 drops the serial number, and the file that holds it can be rolled back. Then watch whether the claim changes.
+	fromHere := d.firstRead.IsZero() && c.Instance != "" && c.Instance == d.dir.Instance()
+	if c.Host == host && (d.serial == 0 || fromHere) {
+		d.serial = max(d.serial, c.Serial)
 	}
 	if c.Serial > d.serial || d.dir.IsCopyOf(c.Path) {
 		return fmt.Errorf("this node has also run in %s on %s", c.Path, c.Host)

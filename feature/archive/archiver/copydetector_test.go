@@ -28,6 +28,7 @@ func TestCopyDetector_WaitsForRenewal(t *testing.T) {
 		"copied under 0.6":   {datadir.Archive{}, host, "another boot", true},
 		"upgraded again":     {datadir.Archive{}, host, dir.Instance(), false},
 		"a crashed process":  {running, host, dir.Instance(), false},
+		"a rolled-back note": {datadir.Archive{Claim: 3}, host, dir.Instance(), false},
 		"a clean reboot":     {datadir.Archive{Claim: 7}, host, "another boot", false},
 	} {
 		if err := dir.SetArchive(tt.note); err != nil {
