@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"path/filepath"
 	"slices"
 	"time"
@@ -54,19 +53,27 @@ func (e *trial) checkArchive(ctx context.Context, log string, node *history.Node
 	node.Traces = l.found
 }
 
-// archived verifies that the archive's finished segments are byte-identical to a node's, including erased payloads.
+// archived verifies that the archive's finished segments match those of node, which must be the first node.
 func (e *trial) archived(ctx context.Context, log string, node *history.Node) error {
 	d, err := archive.Open(ctx, archive.NewFolder(nil, e.archiveDir()), log)
 	if err != nil {
 		return fmt.Errorf("open the archive: %w", err)
 	}
+	dir, err := final.SegmentDir(eventlog.Disk, e.lab.Nodes()[0].Command().Data)
+	if err != nil {
+		return err
+	}
 	for i, base := range d.Finished {
 		name := eventlog.SegmentName(base)
-		segment, err := final.HashSegment(d, d.PathJoin(d.Path(), "log", name), math.MaxInt64)
+		own, err := final.ReadFile(eventlog.Disk, dir, name)
 		if err != nil {
 			return err
 		}
-		if i >= len(node.Segments) || node.Segments[i].Name != name || i < len(node.Segments)-1 && node.Segments[i] != segment {
+		same, err := final.MatchesArchived(d, d.PathJoin(d.Path(), "log", name), own, node.Events)
+		if err != nil {
+			return err
+		}
+		if i >= len(node.Segments) || node.Segments[i].Name != name || i < len(node.Segments)-1 && !same {
 			return fmt.Errorf("archived segment %s differs from the copy on %s", name, node.Name)
 		}
 	}

@@ -1,6 +1,7 @@
 package final
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"errors"
@@ -19,12 +20,10 @@ import (
 // ReadSegments adds the segments in a stopped node's data directory to n, with the deleted events in them. It returns the path
 // of the last segment. fs must present compressed segments in their original form.
 func ReadSegments(n *history.Node, fs vfs.FS, data string) (last string, err error) {
-	current, err := ReadFile(fs, data, "logs", "main", "CURRENT")
+	dir, err := SegmentDir(fs, data)
 	if err != nil {
 		return "", err
 	}
-	generation, _, _ := strings.Cut(strings.TrimSpace(string(current)), " ")
-	dir := fs.PathJoin(data, "logs", "main", generation, "log")
 	names, err := fs.List(dir)
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".seg") })
 	if err != nil || len(names) == 0 {
@@ -41,6 +40,33 @@ func ReadSegments(n *history.Node, fs vfs.FS, data string) (last string, err err
 		n.Segments, paths = append(n.Segments, segment), append(paths, last)
 	}
 	return last, addDeleted(n, fs, paths)
+}
+
+// SegmentDir returns the directory of the current segments in a data directory.
+func SegmentDir(fs vfs.FS, data string) (string, error) {
+	current, err := ReadFile(fs, data, "logs", "main", "CURRENT")
+	generation, _, _ := strings.Cut(strings.TrimSpace(string(current)), " ")
+	return fs.PathJoin(data, "logs", "main", generation, "log"), err
+}
+
+// MatchesArchived reports whether the archived segment at path has the bytes of own, which is the copy of a node with the
+// given events. The archive removes deleted data only once a day, so it may still have the intact payload of a deleted event.
+func MatchesArchived(archive vfs.FS, path string, own []byte, events []history.Event) (bool, error) {
+	archived, err := ReadFile(archive, path)
+	if err != nil || len(archived) != len(own) {
+		return false, err
+	}
+	err = eventlog.Dump(archive, path, func(p eventlog.Piece) error {
+		if p.Record == nil || p.Record.Payload != nil || p.Record.Event.Erased {
+			return nil
+		}
+		i, found := slices.BinarySearchFunc(events, p.Record.Event.Position, func(e history.Event, at uint64) int { return cmp.Compare(e.Position, at) })
+		if record := own[p.Offset:][:p.Size]; found && events[i].Deleted && bytes.Contains(record, p.Record.Header) {
+			copy(archived[p.Offset:], record)
+		}
+		return nil
+	})
+	return bytes.Equal(archived, own), err
 }
 
 // HashSegment describes up to limit bytes of a segment.
