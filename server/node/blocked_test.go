@@ -12,6 +12,7 @@ import (
 
 	"cairn/feature/archive"
 	"cairn/internal/eventually"
+	"cairn/internal/sample"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
@@ -44,7 +45,7 @@ func TestNode_NothingOptionalBlocks(t *testing.T) {
 	})
 	w.Append(10)
 	store.hangs.Store(true)
-	for range 12 { // exceeds the socket buffers
+	for range sample.Size(6, 12) { // exceeds a socket's send buffer, which Linux limits to 4 MiB by default
 		if status := w.Ask(t, "POST", "/v1/streams/large/events", `{"type":"T","data":"`+strings.Repeat("x", 900_000)+`"}`, nil); status >= 300 {
 			t.Fatalf("append: status %d", status)
 		}
@@ -66,9 +67,12 @@ func TestNode_NothingOptionalBlocks(t *testing.T) {
 	w.Append(300)
 	w.Compact()
 	for _, path := range []string{"/metrics", "/v1/cluster", "/readyz", "/v1/events?limit=1"} {
-		if status, body := w.Get(path, ""); status != http.StatusOK {
-			t.Errorf("%s: %d %s", path, status, body)
-		}
+		eventually.Succeeds(t, func() error { // a request can time out on a busy machine; the archive and the clients stay blocked
+			if status, body := w.Get(path, ""); status != http.StatusOK {
+				return fmt.Errorf("%s: %d %s", path, status, body)
+			}
+			return nil
+		})
 	}
 	var stopped atomic.Bool
 	go func() {

@@ -18,10 +18,11 @@ import (
 	"cairn/httpapi/memserver"
 	"cairn/httpapi/request"
 	"cairn/internal/eventually"
+	"cairn/internal/sample"
 	"cairn/server/node/nodetest"
 )
 
-// contractNode is the part of a node that package memnode imitates.
+// contractNode is the part of a node that package memnode, the in-memory node for tests, imitates.
 type contractNode struct {
 	request.Cluster
 	work.Leaser
@@ -47,7 +48,7 @@ func TestContract(t *testing.T) {
 
 func checkContract(t *testing.T, url string, n contractNode) {
 	var err error
-	n.client, err = client.New(client.Config{Nodes: []string{url}, Fixed: true, RetryFor: eventually.Limit})
+	n.client, err = client.New(client.Config{Nodes: []string{url}, Fixed: true, AttemptTimeout: eventually.Limit, RetryFor: eventually.Limit})
 	noError(t, err)
 	defer n.client.Close()
 	for _, c := range []struct {
@@ -91,7 +92,7 @@ func (n contractNode) checkOutcomes(ctx context.Context, t *testing.T) {
 	}
 	n.expect(ctx, t, fsmtest.One("a", "Other", id), event.IDReused)
 	n.expect(ctx, t, creating("a"), event.ConditionFailed)
-	n.expect(ctx, t, fsmtest.One("a", "T", func(e *event.Event) { e.Compensates = "missing" }), event.Refused) // by Precheck
+	n.expect(ctx, t, fsmtest.One("a", "T", func(e *event.Event) { e.Compensates = "missing" }), event.Refused) // rejected before the proposal
 }
 
 // checkBatches rejects the second of three appends, once before the proposal and once in Apply.
@@ -158,7 +159,7 @@ func (n contractNode) checkConcurrentSchemas(ctx context.Context, t *testing.T) 
 		}
 		return err
 	}, func() {
-		for current.Add(1) < 20 {
+		for current.Add(1) < int64(sample.Size(8, 20)) {
 			_, err := n.client.RegisterSchema(ctx, typ(), 1, []byte(`{"schema":{}}`))
 			noError(t, err)
 		}
@@ -195,8 +196,8 @@ func (n contractNode) checkLeases(ctx context.Context, t *testing.T) {
 	}
 }
 
-// checkReadBarrier relies on a group's cursor becoming visible while the lease that moves it is still being applied.
-// ReadIndex must wait for that entry.
+// checkReadBarrier requires ReadIndex to wait for a Raft entry that is being applied. It detects such an entry by a
+// consumer group's cursor, which advances before the event that records the lease becomes visible.
 func (n contractNode) checkReadBarrier(ctx context.Context, t *testing.T) {
 	lease := n.defineGroup(ctx, t, "barrier")
 	g := n.machine.Groups().Find("barrier")

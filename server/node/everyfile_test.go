@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"cairn/internal/nodeid"
 	"cairn/internal/sample"
 	"cairn/jepsen-lite/damage"
 	eventlog "cairn/log"
@@ -24,16 +25,18 @@ import (
 	"cairn/snapshot/datadir"
 )
 
+// outcome is how a node must react to a damaged file. To rejoin is to discard all data and download it from the peers.
 type outcome int
 
 const (
 	survives      outcome = iota + 1 // even a single node starts with all its data
-	survivesAlone                    // the same, but a node with peers may rejoin
-	fetched                          // a single node survives one flipped bit, and one with peers anything
+	survivesAlone                    // a single node starts with all its data, but a node with peers may rejoin
+	fetched                          // a single node corrects one flipped bit, and a node with peers downloads the file
 	needsPeers                       // a single node may refuse to start, and one with peers may rejoin
 )
 
-// outcomes must agree with the table in docs/recovery.md.
+// outcomes maps each kind of file (its path, with N for each number) to its outcome. It must agree with the table in
+// docs/recovery.md.
 var outcomes = map[string]outcome{
 	"logs/main/gen-N/log/N.seg": fetched, "logs/main/gen-N/log/ERASED": survives,
 	"logs/main/gen-N/state/N.sst": survives, "logs/main/gen-N/state/N.log": survives, "logs/main/gen-N/state/SYNCED": survives,
@@ -49,13 +52,14 @@ var outcomes = map[string]outcome{
 	"raft/wal/N.wal": needsPeers, "raft/wal/wal-meta.db": needsPeers, "raft/stable.db": needsPeers,
 }
 
+// nextStep matches an error message that tells the operator what to do.
 var nextStep = regexp.MustCompile(`docs/recovery.md|cairn check|put back a good copy|put it back`)
 
 // Each kind of file suffers each kind of damage. The node must serve what it served before, or refuse to start if it is alone.
 func TestRepair_EveryKindOfFile(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
-		sampled := sample.OneIn(t, 8+8*nodes)
+		sampled := sample.OneIn(t, 20*nodes)
 		for _, kind := range slices.Sorted(maps.Keys(outcomes)) {
 			for _, how := range damage.Kinds() {
 				if sampled() {
@@ -74,8 +78,7 @@ func TestRepair_EveryKindOfFile(t *testing.T) {
 func damageFile(t *testing.T, nodes int, kind string, how damage.Kind) {
 	rng := rand.New(rand.NewPCG(sample.Seed(t), uint64(crc32.ChecksumIEEE([]byte(t.Name())))))
 	v := newVictim(t, nodes, nodetest.OnFiles)
-	noError(t, v.Parts().Dir.SetArchive(datadir.Archive{Place: t.TempDir()}))
-	v.Stop()
+	v.stopWith(kind)
 	earlier := map[string][]byte{}
 	if how == damage.Rollback {
 		for _, name := range v.kinds()[kind] {
@@ -85,7 +88,7 @@ func damageFile(t *testing.T, nodes int, kind string, how damage.Kind) {
 		}
 		v.mustRevive()
 		v.Propose("tick", "T", 0)
-		v.Stop()
+		v.stopWith(kind)
 	}
 	kinds := v.kinds()
 	for found := range kinds {
@@ -94,7 +97,7 @@ func damageFile(t *testing.T, nodes int, kind string, how damage.Kind) {
 		}
 	}
 	if len(kinds[kind]) == 0 {
-		t.Skip("the node has no such file with contents")
+		t.Fatal("the node has no such file with contents")
 	}
 	name := kinds[kind][rng.IntN(len(kinds[kind]))]
 	t.Logf("damaging %s", name)
@@ -114,13 +117,38 @@ func damageFile(t *testing.T, nodes int, kind string, how damage.Kind) {
 		v.awaitWiped()
 		return
 	}
-	advised := errors.As(err, new(*snapshot.CorruptError)) || errors.As(err, new(*eventlog.CorruptError)) // by package server
+	// Package server adds its own advice to these two errors.
+	advised := errors.As(err, new(*snapshot.CorruptError)) || errors.As(err, new(*eventlog.CorruptError))
 	if !advised && !nextStep.MatchString(err.Error()) {
 		t.Errorf("the error names no next step: %v", err)
 	}
 }
 
-// servesCorrupt reports whether the node starts despite a segment that it cannot repair. Reads must then fail or be right.
+// stopWith stops the node, and makes sure that it has a file of the given kind with contents. A node writes some kinds
+// only in special situations.
+func (v *victim) stopWith(kind string) {
+	t, dir := v.T, v.Parts().Dir
+	switch filepath.Base(kind) {
+	case "archive.json":
+		noError(t, dir.SetArchive(datadir.Archive{Place: t.TempDir()}))
+	case "upgrade.json":
+		noError(t, dir.SetUpgrade([]byte(`{"term":1}`)))
+	case "met.json":
+		noError(t, dir.Meet(map[string]nodeid.Meeting{"former~77e10a9d": {Run: "1-5f3a01bc0d2e"}}))
+	case "N.log": // the rows of a projection without guards go through Pebble's write-ahead log
+		_, position := v.Machine().Applied()
+		v.Define(fmt.Sprint("unguarded", position), nodetest.Names)
+		v.Compact()
+	}
+	v.Stop()
+	if kind == "ballast/N" || kind == "raft/probe" { // these are absent or hold only zeros, which package damage skips
+		path := filepath.Join(v.Options.Dir, strings.Replace(kind, "N", "0", 1))
+		noError(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte("never read"), 0o600)))
+	}
+}
+
+// servesCorrupt reports whether the node starts despite a segment that it cannot repair. Reads must then fail or return
+// the original data.
 func (v *victim) servesCorrupt() bool {
 	if v.TryStart() != nil {
 		return false

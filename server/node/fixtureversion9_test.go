@@ -12,8 +12,8 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// decideInFixture appends on the basis of a stream, a query and a row, which need cluster version 9. Apply rejects the
-// second append, and must do so again when it replays the Raft log.
+// decideInFixture appends on the condition that a stream, a query and a row are unchanged since a read (its basis),
+// which needs cluster version 9. Apply rejects the second append, and must do so again when it replays the Raft log.
 func decideInFixture(t *testing.T, n *node.Node) {
 	t.Helper()
 	_, position := n.Machine().Applied()

@@ -11,7 +11,8 @@ import (
 	"cairn/server/node/nodetest"
 )
 
-// AwaitIdle wakes a blocked task, and does not return after a step that failed, waited or appended.
+// AwaitIdle wakes a sleeping background task, and runs it again after each step that failed, reported that it is waiting,
+// or appended an event.
 func TestAwaitIdle(t *testing.T) {
 	t.Parallel()
 	script := make(chan func() error, 4)
