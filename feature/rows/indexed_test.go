@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
@@ -17,11 +18,15 @@ import (
 	"cairn/feature/rows"
 	. "cairn/fsm/fsmtest"
 	"cairn/fsm/projection"
+	"cairn/internal/sample"
 )
 
 func byAmount(limit int) rows.Query {
 	return rows.Query{Limit: limit, Bytes: 1 << 20, Index: projection.IndexQuery{Name: "amount"}}
 }
+
+// ranOutOfTime reports whether a page may have been cut short by its time limit, which exceeds two seconds.
+func ranOutOfTime(more bool, begun time.Time) bool { return more && time.Since(begun) >= 2*time.Second }
 
 // Each append moves the first row to the end of the index. Every page must still show all rows as of one position.
 func TestIndex_PageIsConsistentUnderWrites(t *testing.T) {
@@ -43,9 +48,10 @@ func TestIndex_PageIsConsistentUnderWrites(t *testing.T) {
 		for range 3 {
 			readers.Go(func() {
 				for !done.Load() && !t.Failed() {
-					least := m.Position()
+					least, begun := m.Position(), time.Now()
 					page, err := m.Rows(t.Context(), "a", byAmount(count), least)
-					if err != nil || len(page.Rows) != count || page.More || page.AsOf < least {
+					complete := len(page.Rows) == count && !page.More
+					if err != nil || !complete && !ranOutOfTime(page.More, begun) || page.AsOf < least {
 						t.Errorf("after position %d: got %+v, %v", least, page, err)
 					}
 					for i, s := range page.Rows {
@@ -56,7 +62,7 @@ func TestIndex_PageIsConsistentUnderWrites(t *testing.T) {
 				}
 			})
 		}
-		move(3000)
+		move(sample.Size(1000, 3000))
 		done.Store(true)
 		readers.Wait()
 	}
@@ -138,7 +144,7 @@ func filterFillsPage(t *testing.T) {
 	}
 }
 
-// A page that runs out of time ends at a row that its condition excluded.
+// A page that runs out of time can end at a row that its condition excluded. Its cursor must not reveal that row's fields.
 func TestIndex_CursorHidesFields(t *testing.T) {
 	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
 	defer m.Close()

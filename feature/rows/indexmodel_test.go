@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"cairn/internal/eventually"
 	"cairn/internal/sample"
@@ -123,7 +125,10 @@ func (h *indexHistory) expire() {
 		})
 		return expires
 	})
-	h.ask("DELETE", "/v1/expiry/cart", "", nil)
+	// If the leader changes during the request, its retry may find that the rule is already gone.
+	if status := h.anyNode().Ask(h.t, "DELETE", "/v1/expiry/cart", "", nil); status >= 300 && status != http.StatusNotFound {
+		h.t.Fatalf("end the expiry: status %d", status)
+	}
 }
 
 func (h *indexHistory) changeLeader() {
@@ -181,8 +186,12 @@ func (h *indexHistory) check(name string, between func()) {
 			Rows []paymentRow
 			Next string
 		}
+		begun := time.Now()
 		h.ask("GET", "/v1/projections/"+name+"/rows?"+query.Encode(), "", &page)
 		n := min(2, len(want))
+		if len(page.Rows) == 1 && ranOutOfTime(page.Next != "", begun) {
+			n = min(n, 1)
+		}
 		if more = page.Next != ""; !slices.Equal(page.Rows, want[:n]) || more != (n < len(want)) {
 			h.t.Fatalf("%s, %v: got %+v, want %d of %+v", name, query, page, n, want)
 		}
