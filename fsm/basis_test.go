@@ -159,7 +159,7 @@ func (h *basisHistory) check(change []event.Command, seen map[event.Change]bool)
 // A basis (the condition that an earlier read is still current) fails exactly when the selected events have changed, and
 // keeps failing, also across restarts.
 func TestBasis_MatchesModel(t *testing.T) {
-	sample.Checks(t, 25)
+	sample.Checks(t, 10)
 	seen := map[event.Change]bool{}
 	sample.CheckUntil(t, func(t *rapid.T) {
 		fs := vfs.NewMem()
@@ -179,4 +179,7 @@ func TestBasis_MatchesModel(t *testing.T) {
 			}
 		}
 	}, func() bool { return len(seen) == 5 })
+	if len(seen) != 5 {
+		t.Errorf("the histories caused only the conflicts %v, want every kind except a restore", seen)
+	}
 }

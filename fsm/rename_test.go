@@ -48,7 +48,7 @@ func (r renameLog) commit(c event.Command, err error) uint64 {
 
 func (r renameLog) add(stream, typ string, amount int) event.Command {
 	a := fsmtest.Amount(stream, typ, fmt.Sprint(amount))
-	a.Events[0].Meta = fmt.Appendf(nil, `{"pad":"%0500d"}`, 0) // a small payload is kept whole instead of being extracted
+	a.Events[0].Meta = fmt.Appendf(nil, `{"pad":"%0500d"}`, 0) // large enough that a deletion retains only the fields in use
 	if refused, err := r.m.Check(&a); refused != nil || err != nil {
 		r.t.Fatalf("check %s: %+v, %v", typ, refused, err)
 	}

@@ -12,6 +12,7 @@ import (
 	"cairn/event"
 	"cairn/feature/removal"
 	. "cairn/fsm/fsmtest"
+	"cairn/internal/sample"
 	"cairn/snapshot"
 )
 
@@ -30,9 +31,10 @@ func deletionState(m *Node) string {
 	return b.String()
 }
 
-// A restart restores the same state from the latest checkpoint, from any earlier one, and from a corrupt one.
+// A checkpoint file caches which events are deleted, so that a restart need not replay every deletion. A restart must reach
+// the same state from the latest checkpoint, from any earlier one, and from a corrupt one.
 func TestDeletions_RestartFromCheckpoint(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range uint64(sample.Size(3, 6)) {
 		rng, fs, l := rand.New(rand.NewPCG(seed, 0)), vfs.NewMem(), NewLedger(t)
 		m := OpenMachine(t, fs, nil)
 		Outcomes(t, m, l.Logs)
