@@ -24,7 +24,7 @@ import (
 )
 
 // balancer serves one log through two nodes at one address. Like a TCP load balancer, it sends only new connections to the
-// second node once the first is impaired. It is also the first node's cluster.
+// second node once the first is impaired. It also wraps the first node's httpapi.Cluster, to make its requests fail.
 type balancer struct {
 	httpapi.Cluster
 	url              string

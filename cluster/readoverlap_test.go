@@ -20,6 +20,7 @@ func TestBeginRead_NeedsQuorum(t *testing.T) {
 				t.Error("a follower began a round")
 			}
 			for _, isolated := range []bool{false, true} {
+				synctest.Wait() // BeginRead declines while another read or an Apply is in progress
 				c.hub.setCut(nodeID(leader), isolated)
 				confirmed := n.BeginRead()
 				if confirmed == nil || n.BeginRead() != nil {

@@ -86,9 +86,10 @@ func TestApply_IndexKeepsOldEngine(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	n.Enforce() // waits until the projection is live
 	n.ok(t, "", "append", "till-1", "--type", "Paid", "--data", `{"amount":0.1}`)
 	putFiles(t, dir, "projections/sum.json", `{"indexes":{"sum":["sum"]},`+rules)
-	predicted := n.ok(t, "", "projection", "try", "-f", dir+"/projections/sum.json")
+	predicted := n.ok(t, "", "projection", "try", "--for", "10s", "-f", dir+"/projections/sum.json")
 	n.apply(t, dir, "--yes", 0, "keeps expression engine 1", "applied 1 step")
 	if got := n.ok(t, "", "projection", "rows", "sum"); !strings.Contains(got, inexact) || !strings.Contains(predicted, inexact) {
 		t.Errorf("got rows %s and the preview %s, want %s in both", got, predicted, inexact)

@@ -10,7 +10,8 @@ import (
 	"cairn/internal/sample"
 )
 
-// Two survivors are recovered separately, and their -join names only the lost node.
+// Running `cairn recover` on two nodes creates two competing clusters. Both must reject appends until one stops, even
+// though they cannot find each other by gossip, because -join names only the third node, which is down.
 func TestRecover_TwiceWithoutGossip(t *testing.T) {
 	sample.Scenario(t, 2)
 	t.Parallel()

@@ -27,7 +27,7 @@ func TestReleaser_ReleasesWholeBacklog(t *testing.T) {
 	w.Parts().Eraser.Close()
 	w.Define("notes", `{"match":{"category":"s"},"key":"'all'","when":{"*":"{'same': event.data.a == 'x'}"}}`)
 	data := fmt.Appendf(nil, `{"a":"%0*d","b":"%0*d"}`, 100_000, 0, 110_000, 0)
-	for i := range 10 { // their extracts take 10 MB
+	for i := range 10 { // the fields that are retained for the projection take 10 MB, which is too much for one command
 		stream := fmt.Sprint("s-", i)
 		appendTo(t, w.Node, 10, func(int) string { return stream }, data)
 		w.Delete(stream)

@@ -11,6 +11,7 @@ import (
 
 	"cairn/event"
 	"cairn/feature/work"
+	"cairn/internal/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
@@ -80,7 +81,7 @@ func TestErase_UnlistableParent(t *testing.T) {
 func TestErase_RetriesStoreNothing(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nodetest.OnFiles)
-	w.Append(1)
+	eventually.Succeeds(t, w.Cluster().Ready)
 	named := func(id, name string) event.Event {
 		return event.Event{Stream: "person-1", Type: "Named", ID: id, IDChosen: id != "", Tags: []string{name[:1]}, Data: []byte(`"` + name + `"`)}
 	}

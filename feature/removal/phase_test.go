@@ -6,6 +6,7 @@ import (
 	"testing"
 )
 
+// A sweep removes erased payloads from the files of a node, in phases that each clean one kind of file.
 // The model records up to which erasure each phase has cleaned the current files. Whatever fails or restarts, an erasure
 // counts as locally gone only if all phases have covered it in order, and a sweep without failures completes.
 func TestSweep_AgainstModel(t *testing.T) {

@@ -32,6 +32,11 @@ const Registration = `{"schema":{"type":"object"}}`
 func (ts *Server) Registers(t *testing.T, typ string, bodies ...string) {
 	t.Helper()
 	for i, body := range bodies {
-		ts.Do("PUT", fmt.Sprintf("/v1/types/%s/schemas/%d", typ, i+1), body, IsJSON).Check(t, 201)
+		a := ts.Do("PUT", fmt.Sprintf("/v1/types/%s/schemas/%d", typ, i+1), body, IsJSON)
+		if a.Status == http.StatusAccepted && !ts.Store.Paused.Load() {
+			ts.Store.Enforce() // the request waits only a second for the schema to become active
+			continue
+		}
+		a.Check(t, 201)
 	}
 }

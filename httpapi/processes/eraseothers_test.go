@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// The stream fulfil holds the timeouts of all customers.
+// All instances of the workflow "fulfil" share one stream for their timeouts. Erasing one customer must neither suggest
+// erasing that stream nor remove another customer's timeout.
 func TestErase_SparesOtherTimeouts(t *testing.T) {
 	s := serveShop(t)
 	s.sleeps(2, forPaid)

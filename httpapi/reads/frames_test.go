@@ -77,7 +77,7 @@ func TestFrames_StreamedPagesEqualJSONPages(t *testing.T) {
 	})
 }
 
-// overlapping is a leader whose quorum rounds overlap reads.
+// overlapping is a leader that reads its state while a quorum is still confirming its leadership (a ReadIndex round).
 type overlapping struct {
 	request.Cluster
 	round func() bool
@@ -85,7 +85,8 @@ type overlapping struct {
 
 func (o overlapping) BeginRead() func() bool { return o.round }
 
-// An event is committed while each round is under way. Only a confirmed read may omit it.
+// An event is committed during each ReadIndex round. If the quorum confirms the leader, the response may omit that event.
+// Otherwise the node must discard its result and read again.
 func TestRead_DiscardsUnconfirmedResult(t *testing.T) {
 	for _, confirmed := range []bool{true, false} {
 		for _, existing := range []int{0, 1, 5} { // not found, one chunk, several chunks

@@ -48,6 +48,7 @@ func TestAttach_Retry(t *testing.T) {
 	ts.Do("DELETE", "/v1/timers/k%2F0", "").Check(t, 200)
 	retry()
 	ts.Do("PUT", "/v1/types/Expired/schemas/1", `{"schema":{"required":["why"]}}`, apitest.IsJSON)
+	ts.Store.Enforce() // the request waits only a second for the schema to become active
 	retry()
 	postUnwritten(t, ts, placed(inHour)).Check(t, 422, "timers[0]", "schema-violation")
 	postUnwritten(t, ts, inHour, "Idempotency-Key: other").Check(t, 422, "schema-violation")

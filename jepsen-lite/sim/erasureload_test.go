@@ -12,7 +12,8 @@ import (
 	"cairn/event"
 )
 
-// erasureProjections copy the markers into rows and row keys, with and without guards, and into extracts.
+// erasureProjections copy the markers into rows and row keys, with and without guards, and into the fields that
+// are retained from deleted events.
 var erasureProjections = map[string]string{
 	"names": `{"match":{"types":["Named"]},"key":"event.data.name","when":{"Named":"{'stream': event.stream}"}}`,
 	"guarded": `{"match":{"category":"person"},"when":{"Named":"{'name': event.data.name}"},

@@ -3,8 +3,6 @@ package e2e
 import (
 	"context"
 	"net/http"
-	"net/http/httputil"
-	"net/url"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -41,13 +39,12 @@ func TestAppendWithTimers_RetriesWhileLeased(t *testing.T) {
 	s := workNode(t, client.GroupDefinition{Match: []byte(`{"category":"order"}`)})
 	s.Add(event.Event{Stream: "order-1", Type: "OrderPlaced", Data: []byte("{}")})
 	var appends atomic.Int32
-	node := httputil.NewSingleHostReverseProxy(must(url.Parse(s.URL)))
 	c := newClient(t, nil, clienttest.Serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/append" && appends.Add(1) == 1 {
 			clienttest.Problem(w, http.StatusInsufficientStorage, client.CodeDiskFull, "")
 			return
 		}
-		node.ServeHTTP(w, r)
+		s.ServeHTTP(w, r)
 	}))
 	results := make(chan error, 2)
 	startWork(t, c, func(ctx context.Context, d *client.Delivery) error {

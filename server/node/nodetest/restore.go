@@ -29,7 +29,7 @@ func (w *Node) Save() (dir string, saved *backup.Summary) {
 		w.T.Fatal(err)
 	}
 	dir = filepath.Join(w.T.TempDir(), "backup")
-	saved, err = backup.Run(w.T.Context(), backup.Options{FS: vfs.Default, Dir: dir, Nodes: []backup.Node{files}, Now: time.Now})
+	saved, err = backup.Run(w.T.Context(), backup.Options{FS: vfs.Default, Dir: dir, Nodes: []backup.Node{files}, Now: time.Now, Patience: time.Minute})
 	if err != nil {
 		w.T.Fatal(err)
 	}
