@@ -22,13 +22,8 @@ func (d *decider) acceptWithTimers(c *event.Command, attached []byte, now int64,
 		return event.Outcome{}, err
 	}
 	timers.Append.ByNumber = c.Append.ByNumber
-	for _, e := range timers.Append.Events {
-		if !e.IDChosen {
-			continue
-		}
-		if position, known, err := d.core.image.index.Lookup(e.ID, e.Stream); err != nil || known {
-			return event.Outcome{Code: event.IDReused, Reused: []event.IDAt{{ID: e.ID, Stream: e.Stream, Position: position}}}, err
-		}
+	if taken, err := d.ids().takenTimer(&timers); err != nil || taken != nil {
+		return event.Outcome{Code: event.IDReused, Reused: taken}, err
 	}
 	first := d.next() + uint64(len(timers.Append.Events))
 	if !d.state.groups.Timers() {
@@ -43,6 +38,19 @@ func (d *decider) acceptWithTimers(c *event.Command, attached []byte, now int64,
 		return set, err
 	}
 	return o, d.commit(c, pairs)
+}
+
+// takenTimer returns the first ID of the timers in c that another timer already has, as Outcome.Reused, or nil.
+func (s ids) takenTimer(c *event.Command) ([]event.IDAt, error) {
+	for _, e := range c.Append.Events {
+		if !e.IDChosen {
+			continue
+		}
+		if position, known, err := s.index.Lookup(e.ID, e.Stream); err != nil || known {
+			return []event.IDAt{{ID: e.ID, Stream: e.Stream, Position: position}}, err
+		}
+	}
+	return nil, nil
 }
 
 // AttachedTimers returns the timer-set and timer-append events, in pairs, of the append that starts at position first.

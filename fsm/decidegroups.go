@@ -8,6 +8,7 @@ import (
 
 	"cairn/event"
 	"cairn/fsm/group"
+	"cairn/fsm/removed"
 )
 
 // Groups returns the registry of consumer groups as of the last applied entry, or a later one.
@@ -26,7 +27,7 @@ func (d *decider) decideGroups(c *event.Command, now int64) (event.Outcome, erro
 // decideWork validates and applies a consumer group's leases and worker results. All events of the command must belong
 // to the same group.
 func (d *decider) decideWork(c *event.Command, now int64) (event.Outcome, error) {
-	if err := d.dropReasons(c, 0); err != nil {
+	if err := dropReasons(c, d.state.Erasures); err != nil {
 		return event.Outcome{}, err
 	}
 	events := c.Append.Events
@@ -60,15 +61,18 @@ func (d *decider) decideWork(c *event.Command, now int64) (event.Outcome, error)
 }
 
 // dropReasons removes from c every 'failed' event that refers to an erased event, because its failure reason may quote
-// the erased payload. That payload is at the position in the 'failed' event plus offset.
-func (d *decider) dropReasons(c *event.Command, offset uint64) (err error) {
+// the erased payload.
+func dropReasons(c *event.Command, erasures *removed.Erasures) (err error) {
 	c.Append.Events = slices.DeleteFunc(c.Append.Events, func(e event.Event) bool {
 		var body event.Failed
 		if e.Type != event.TypeFailed || err != nil {
 			return false
 		}
 		err = json.Unmarshal(e.Data, &body)
-		return err == nil && d.state.Erasures.Erased(body.Position+offset)
+		if e.Stream == event.StreamTimers {
+			body.Position++ // a timer's payload follows the event that set it
+		}
+		return err == nil && erasures.Erased(body.Position)
 	})
 	return err
 }

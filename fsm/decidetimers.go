@@ -6,11 +6,12 @@ import (
 
 	"cairn/event"
 	"cairn/fsm/group"
+	"cairn/fsm/removed"
 )
 
 // decideTimer validates and applies a command that creates, ends or replaces a timer (a scheduled append).
 func (d *decider) decideTimer(c *event.Command, now int64) (event.Outcome, error) {
-	if err := d.dropReasons(c, 1); err != nil {
+	if err := dropReasons(c, d.state.Erasures); err != nil {
 		return event.Outcome{}, err
 	}
 	e := &c.Append.Events[0]
@@ -19,14 +20,18 @@ func (d *decider) decideTimer(c *event.Command, now int64) (event.Outcome, error
 			return event.Outcome{Code: event.Duplicate, First: position, Last: position, Time: now}, err
 		}
 	}
-	if last := &c.Append.Events[len(c.Append.Events)-1]; e.Type == event.TypeTimerSet && last.Type == event.TypeTimerEnded {
-		// An erased timer is pending until it is due. Its replacement would store the erased data again.
-		var old event.TimerEnded
-		if err := json.Unmarshal(last.Data, &old); err != nil || d.state.Erasures.Erased(old.Position+1) {
-			return event.Outcome{Code: event.NotOpen}, err
-		}
+	if e.Type == event.TypeTimerSet && replacesErased(c, d.state.Erasures) {
+		return event.Outcome{Code: event.NotOpen}, nil
 	}
 	return d.acceptTimers(&d.work, c, now)
+}
+
+// replacesErased reports whether c, which sets a timer, also cancels an erased one. That timer is pending until it is due,
+// but its replacement would store the erased data again.
+func replacesErased(c *event.Command, erasures *removed.Erasures) bool {
+	var old event.TimerEnded
+	last := &c.Append.Events[len(c.Append.Events)-1]
+	return last.Type == event.TypeTimerEnded && json.Unmarshal(last.Data, &old) == nil && erasures.Erased(old.Position+1)
 }
 
 // acceptTimers accepts a command of '$timers' events, unless it ends a timer that is not pending. Before

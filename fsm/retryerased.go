@@ -7,8 +7,8 @@ import (
 )
 
 // StripErased replaces each encoded command that repeats an erased payload by one without it, so that a retry does not
-// return the payload to the Raft log. Outcomes do not change, because Apply accepts no event ID twice and compares no
-// erased payload. StripErased returns the position of the newest erasure, and does nothing unless that exceeds checked.
+// return the payload to the Raft log. Outcomes do not change, because Apply would neither store nor compare what is
+// removed. StripErased returns the position of the newest erasure, and does nothing unless that exceeds checked.
 func (m *Machine) StripErased(commands [][]byte, checked uint64) (uint64, error) {
 	if m.Erasures().Newest() <= checked {
 		return checked, nil
@@ -17,7 +17,7 @@ func (m *Machine) StripErased(commands [][]byte, checked uint64) (uint64, error)
 	defer v.Close()
 	for i, b := range commands {
 		c, err := event.DecodeCommand(b)
-		if err != nil || len(c.Append.Events) == 0 || c.Kind == event.KindSystem && c.Append.Events[0].Type != event.TypeTimerSet {
+		if err != nil || len(c.Append.Events) == 0 || c.Kind == event.KindSystem && !event.IsWork(c.Append.Events[0].Stream) {
 			continue
 		}
 		if stripped, err := v.stripErased(&c, m.ClusterVersion()); err != nil {
@@ -29,39 +29,80 @@ func (m *Machine) StripErased(commands [][]byte, checked uint64) (uint64, error)
 	return v.Erasures.Newest(), nil
 }
 
-// stripErased clears the erased payloads in c, including those of attached timers, and reports whether there were any.
-func (v *View) stripErased(c *event.Command, version uint32) (stripped bool, err error) {
-	strip := func(e *event.Event, original uint64) {
-		if v.Erasures.Erased(original) {
-			e.Data, e.Meta, stripped = nil, nil, true
-		}
+// stripErased removes the payloads in c that may be erased ones, and reports whether it changed c.
+func (v *View) stripErased(c *event.Command, version uint32) (bool, error) {
+	if c.Kind != event.KindSystem {
+		return v.stripAppend(c, version)
+	}
+	if before := len(c.Append.Events); c.Append.Events[0].Type != event.TypeTimerSet {
+		err := dropReasons(c, v.Erasures)
+		return len(c.Append.Events) < before, err
+	}
+	taken, err := v.ids().takenTimer(c)
+	if err != nil || taken == nil && !replacesErased(c, v.Erasures) {
+		return false, err
+	}
+	emptyTimers(c, nil)
+	return true, nil
+}
+
+// stripAppend is stripErased for a client's append and its attached timers.
+func (v *View) stripAppend(c *event.Command, version uint32) (stripped bool, err error) {
+	first, known, err := v.ids().firstOf(&c.Append, version)
+	if err != nil {
+		return false, err
 	}
 	events, attached := c.Append.SplitTimers()
-	for i := 0; i < len(events) && fires(c); i++ {
-		strip(&events[i], c.Append.Settles[0].Position+1) // see decider.mayFire
+	if attached != nil {
+		if stripped, err = v.stripAttached(&c.Append.Events[len(events)], first, known); err != nil {
+			return false, err
+		}
 	}
-	first, known, err := v.ids().firstOf(&c.Append, version)
-	if err != nil || !known {
-		return stripped, err
-	}
-	for i := range events {
+	// Apply ignores all payloads of new events whose timer's ID is taken, and of an erased timer that fires.
+	rejected := stripped && !known || fires(c) && v.Erasures.Erased(c.Append.Settles[0].Position+1)
+	for i := 0; i < len(events) && (known || rejected); i++ {
 		original, err := v.ids().findChosen(&events[i], i, version) // a repeated import may group the events differently
 		if err != nil {
 			return false, err
 		}
-		strip(&events[i], cmp.Or(original, first+uint64(i)))
+		if rejected || v.Erasures.Erased(cmp.Or(original, first+uint64(i))) {
+			events[i].Data, events[i].Meta, stripped = nil, nil, true
+		}
 	}
-	if attached == nil || first <= 1 {
-		return stripped, nil
-	}
-	sent, err := event.DecodeCommand(attached)
+	return stripped, nil
+}
+
+// stripAttached empties the timers in attached and returns true if an ID in use keeps Apply from setting them. It keeps
+// those that Apply needs to recognize a retry. first and known are the results of firstOf for their append.
+func (v *View) stripAttached(attached *event.Event, first uint64, known bool) (bool, error) {
+	timers, err := event.DecodeCommand(attached.Data)
 	if err != nil {
 		return false, err
 	}
-	stored, err := v.AttachedTimers(first)
-	for i := range min(len(stored), len(sent.Append.Events)) {
-		strip(&sent.Append.Events[i], stored[i].Position)
+	if taken, err := v.ids().takenTimer(&timers); err != nil || taken == nil && !known {
+		return false, err
 	}
-	c.Append.Events[len(events)].Data = event.EncodeCommand(nil, &sent)
-	return stripped, err
+	var originals []event.Event
+	if first > 1 {
+		isRetry, err := v.ids().repeatsTimers(first, attached.Data)
+		if isRetry {
+			originals, err = v.AttachedTimers(first)
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	emptyTimers(&timers, originals)
+	attached.Data = event.EncodeCommand(nil, &timers)
+	return true, nil
+}
+
+// emptyTimers replaces the scheduled appends in c by empty ones, except those whose original is not erased. originals is
+// nil, or has the stored event for each event of c.
+func emptyTimers(c *event.Command, originals []event.Event) {
+	for i := range c.Append.Events {
+		if e := &c.Append.Events[i]; e.Type == event.TypeTimerAppend && (originals == nil || originals[i].Erased) {
+			e.Data = event.EncodeCommand(nil, &event.Command{Kind: event.KindAppend}) // repeatsTimers must be able to decode it
+		}
+	}
 }

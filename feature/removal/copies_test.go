@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/work"
 	"cairn/internal/eventually"
@@ -107,4 +108,54 @@ func TestErase_RetriesStoreNothing(t *testing.T) {
 	propose(event.IDReused, named("", "Secretia"), named("a", "Paula"), named("b", "Secretia"))
 	propose(event.IDReused, named("b", "Secretia"), named("a", "Publica"), named("c", "Publica"))
 	nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
+}
+
+// Requests that repeat an erased timer or failure reason do not store it again, even if Apply rejects them.
+func TestErase_RejectedRequestsStoreNothing(t *testing.T) {
+	t.Parallel()
+	w := nodetest.Start(t, "n1", nodetest.OnFiles)
+	w.Append(1)
+	post := func(want int, path, body string, v any) {
+		t.Helper()
+		if got := w.Ask(t, "POST", path, body, v); got != want {
+			t.Fatalf("%s: got status %d, want %d", body, got, want)
+		}
+	}
+	const secret = `"stream":"person-1","type":"Named","tags":["S"],"data":"Secretia"`
+	const erased, kept = `{"key":"erased","in":"1h","events":[{` + secret + `}]}`, `{"key":"kept","in":"1h","events":[{"stream":"a","type":"T"}]}`
+	send := func(want int, id string, timers ...string) {
+		t.Helper()
+		post(want, "/v1/append", fmt.Sprintf(`{"events":[{"id":%q,%s}],"timers":[%s]}`, id, secret, strings.Join(timers, ",")), nil)
+	}
+	send(201, "a", erased, kept)
+	w.Ask(t, "PUT", "/v1/groups/g", `{"match":{"category":"person"},"start":"beginning"}`, nil)
+	var leased struct {
+		Deliveries []struct {
+			Fence uint64 `json:"fence"`
+			Event struct {
+				Position uint64 `json:"position"`
+			} `json:"event"`
+		} `json:"deliveries"`
+	}
+	eventually.True(t, "a delivery", func() bool {
+		return w.Ask(t, "POST", "/v1/groups/g/lease", `{}`, &leased) == 200 && len(leased.Deliveries) > 0
+	})
+	d := leased.Deliveries[0]
+	park := fmt.Sprintf(`{"results":[{"position":%d,"fence":%d,"result":"park","reason":"Secretia"}]}`, d.Event.Position, d.Fence)
+	post(200, "/v1/groups/g/settle", park, nil)
+	w.AwaitGone(w.Erase("S").ID, 1)
+
+	send(200, "a", erased, kept)
+	send(409, "a", kept, erased)
+	send(409, "b", erased)
+	send(409, "b", kept)
+	post(409, "/v1/append", `{"replaces":"erased/0","in":"2h","events":[{`+secret+`}]}`, nil)
+	post(200, "/v1/groups/g/settle", park, nil)
+	nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
+
+	var moved api.TimerSet // a replacement that is accepted keeps its events
+	post(202, "/v1/append", `{"replaces":"kept/0","in":"2h","events":[{"stream":"a","type":"T"}]}`, &moved)
+	if timer, err := work.TimerByID(w.Machine(), moved.Timer); err != nil || len(timer.Append.Events) != 1 {
+		t.Errorf("got %+v, %v, want a timer with one event", timer, err)
+	}
 }

@@ -49,7 +49,7 @@ func newPerson(number int, rng *rand.Rand) *person {
 	case 1:
 		p.append.Events = append(p.append.Events, event.Event{Stream: "totals", Type: "Counted", ID: p.tag, Data: []byte("1")})
 	case 2:
-		p.timers = []client.NewTimer{{In: time.Hour, Events: []event.Event{named("person")}}}
+		p.timers = []client.NewTimer{{Key: p.tag, In: time.Hour, Events: []event.Event{named("person")}}}
 	}
 	return p
 }
@@ -131,12 +131,28 @@ func (e *erasureRun) load(ctx context.Context, n *nemesis) {
 	}
 }
 
-// retry sends an erased append again, which must count as a duplicate.
+// retry sends an erased append again, which must count as a duplicate. With a new event ID, its timer's key must be rejected.
 func (e *erasureRun) retry(ctx context.Context, n *nemesis, p *person) {
 	e.insist(ctx, n, func(ctx context.Context, c *client.Client) error {
 		result, err := p.send(ctx, c)
 		if err == nil && !result.Duplicate {
 			e.fail("the retry for %s was appended again", p.tag)
+		}
+		return err
+	})
+	if p.timers == nil {
+		return
+	}
+	renamed := p.append.Events[0]
+	renamed.ID += "-again"
+	e.insist(ctx, n, func(ctx context.Context, c *client.Client) error {
+		_, _, err := c.AppendWithTimers(ctx, event.Append{Events: []event.Event{renamed}}, p.timers...)
+		if client.IsIDReused(err) {
+			e.tally("rejected timers", 1)
+			return nil
+		}
+		if err == nil {
+			e.fail("the timer of %s was set again", p.tag)
 		}
 		return err
 	})
