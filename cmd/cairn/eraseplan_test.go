@@ -9,18 +9,34 @@ import (
 	"cairn/event"
 )
 
+// The command resumes an erasure that was requested elsewhere, if the reason identifies it.
 func TestErase_RepeatsByRow(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)
+	n.goneAfter(func() {})
 	n.ok(t, "", "append", "user-1", "--type", "Registered", "--data", `{"mail":"eva"}`)
+	n.ok(t, "", "append", "user-2", "--type", "Registered", "--data", `{"mail":"bo"}`)
 	n.ok(t, `{"name":"mail","match":{"types":["Registered"]},"key":"event.data.mail"}`, "projection", "apply", "-f", "-")
-	n.goneAfter(func() { n.add("user-1", "Mailed") })
-	const row = "--projection mail --row eva --whole-streams --yes --wait"
-	n.eraseFails(t, row, "still have data (1,")
-	n.eraseFails(t, strings.Replace(row, "eva", "ewa", 1), "no such events")
-	n.expect(n.says("erase --reason r "+row), "verified: ")
-	n.expect(n.says("erase --stream user-1 --dry-run"), "2 events are erased already")
-	n.eraseFails(t, row, "no such events") // nothing links the key to the stream any more
+	e, err := n.client.Erase(t.Context(), client.ErasureRequest{Projection: "mail", Row: "eva", WholeStreams: true, Reason: "r", By: "colleague"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const row = "--projection mail --whole-streams --yes --wait --row "
+	out := n.says("erase --reason r " + row + "eva")
+	for _, want := range []string{"verified: ", "cannot confirm that it was for this row", "--certificate " + e.ID} {
+		n.expect(out, want)
+	}
+	n.eraseFails(t, row+"ewa --reason other", "no such events")
+
+	n.add("user-1", "Mailed") // is reported, but not erased on the evidence of a reason alone
+	n.eraseFails(t, row+"eva", "still have data (1,")
+	n.erase(t, "--stream", "user-1")
+	n.expect(n.says("erase --reason r "+row+"eva"), "verified: ")
+
+	if out := n.says("erase --reason r " + row + "bo"); strings.Contains(out, e.ID) {
+		t.Errorf("another row resumed the erasure:\n%s", out)
+	}
+	n.eraseFails(t, row+"ewa", "several erasures have this reason")
 }
 
 func TestErase_PlanProtectsOthers(t *testing.T) {

@@ -3,6 +3,8 @@ package removal
 import (
 	"context"
 
+	"github.com/google/uuid"
+
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/task"
@@ -36,9 +38,6 @@ func AskedFor(one string, more []string) []string {
 	return append([]string{one}, more...)
 }
 
-// maxRowPositions limits api.ErasurePlan.RowPositions, so that they fit in a request.
-const maxRowPositions = 100_000
-
 // PreviewErasure performs a dry run of an erasure.
 func (s *Remover) PreviewErasure(ctx context.Context, r api.ErasureRequest) (api.ErasurePlan, error) {
 	p, err := s.planErasure(ctx, r)
@@ -64,10 +63,25 @@ func (s *Remover) PreviewErasure(ctx context.Context, r api.ErasureRequest) (api
 	tried, err := s.Planner.TryErasure(ctx, &p)
 	plan.Mixed, plan.Related, plan.Tagged, plan.MoreLeft = tried.Mixed, tried.Related, tried.Tagged, tried.More
 	plan.Changed, plan.Stops, plan.Removed, plan.Shared = tried.Changed, tried.Stops, tried.Removed, tried.Shared
-	if len(p.ofRow) <= maxRowPositions {
-		plan.RowPositions = p.ofRow
+	if err == nil && r.Row != "" && len(p.Positions) == 0 {
+		plan.Repeats, err = s.Planner.repeated(&p.asked, r.Reason)
 	}
 	return plan, err
+}
+
+// ErasureID returns the ID of the erasure that a request with this idempotency key starts or resumes.
+func (s *Remover) ErasureID(ctx context.Context, key string) (string, error) {
+	if key == "" {
+		return event.NewID(), nil
+	}
+	err := s.AwaitCurrent(ctx)
+	for part := range s.Reads.Erasures().Parts(0) {
+		if part.ID == key {
+			return key, err
+		}
+	}
+	// Hash the key, because the ID is stored permanently and the key may contain personal data.
+	return uuid.NewSHA1(uuid.NameSpaceOID, []byte(key)).String(), err
 }
 
 // Erase commits an erasure and waits until this node hides the payloads. done is false if nothing was left to

@@ -56,8 +56,8 @@ func (planner *Planner) FindLeft(ctx context.Context, p *ErasePlan) (Left, error
 	return left, ctx.Err()
 }
 
-// hasOthersTimers reports whether erasing a whole stream could also erase a scheduled append (timer) about another person. A stream is
-// presumed to belong to the person being erased only if it contains some of the selected events.
+// hasOthersTimers reports whether erasing a stream may erase another person's timer. Only a stream that contains selected
+// events, and nothing about anyone else, can be presumed to be this person's.
 func (s *leftSearch) hasOthersTimers(ctx context.Context, stream string) (found bool, err error) {
 	if s.planner.wakesWorkflows(stream) {
 		return true, nil
@@ -68,9 +68,15 @@ func (s *leftSearch) hasOthersTimers(ctx context.Context, stream string) (found 
 	}
 	ctx, cancel := context.WithTimeout(ctx, eraseTime)
 	defer cancel()
+	anyStays := false
 	err = s.planner.eachTimer(ctx, s.v, &EraseTarget{Streams: []string{stream}}, func(timer *event.Event, a *event.Append) {
-		found = found || !s.plan.isSelected(timer.Position) && slices.ContainsFunc(a.Events, isOthers)
+		if !s.plan.isSelected(timer.Position) {
+			anyStays, found = true, found || slices.ContainsFunc(a.Events, isOthers)
+		}
 	})
+	if err == nil && anyStays && !found {
+		return s.plan.isShared(ctx, s.v, s.planner, stream)
+	}
 	return found, err
 }
 

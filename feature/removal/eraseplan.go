@@ -55,8 +55,10 @@ type ErasePlan struct {
 	uncertain map[string]NeedingProcess // workflows that a selected event may or may not start, by stream
 	users     []event.Event             // the selected events that added users
 	ofRow     []uint64                  // positions of the selected row's events that are not yet erased
+	keyedBy   *projection.Generation    // the generation with the selected row, or nil
+	catalog   *projection.Catalog
 
-	found   []uint64          // directly selected positions, before WholeStreams or Processes expanded them
+	found   []uint64          // Positions in the order in which they were found
 	seen    map[uint64]uint64 // bitmap of the selected events, by position / 64
 	asked   EraseTarget       // the target as the caller passed it to PlanErasure
 	target  EraseTarget       // that target, plus the streams that its WholeStreams option added
@@ -70,17 +72,14 @@ func (p *ErasePlan) isSelected(position uint64) bool {
 	return p.seen[position/64]&(1<<(position%64)) != 0
 }
 
-// Parts splits Positions into batches that each fit in one erasure event. The directly selected events come last,
-// so that a retry of an interrupted erasure still finds their streams and workflows.
+// Parts splits Positions into batches that each fit in one erasure event. Events are erased in the reverse of the order in
+// which they were found, so that those left by an interruption still lead to the remaining streams, workflows, timers and
+// failure reasons. Only the first batch may be short.
 func (p *ErasePlan) Parts() (parts [][]uint64) {
-	others := slices.DeleteFunc(slices.Clone(p.Positions), func(position uint64) bool {
-		_, found := slices.BinarySearch(p.found, position)
-		return found
-	})
-	for all := append(others, p.found...); len(all) > 0; {
-		n := (len(all)-1)%event.MaxErased + 1 // make the last batch full, to keep the directly selected events together
-		parts, all = append(parts, slices.Sorted(slices.Values(all[:n]))), all[n:]
+	for part := range slices.Chunk(p.found, event.MaxErased) {
+		parts = append(parts, slices.Sorted(slices.Values(part)))
 	}
+	slices.Reverse(parts)
 	return parts
 }
 
@@ -125,24 +124,24 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 	p := planning{
 		ErasePlan: ErasePlan{Through: v.Position(), asked: target, target: target, hits: map[string]uint64{}, seen: map[uint64]uint64{}},
 		partial:   map[string]bool{}, maxEvents: planner.maxEvents,
-		erasures: planner.m.Erasures(), catalog: planner.m.Catalog(), generations: planner.m.Catalog().Generations(),
+		erasures: planner.m.Erasures(), generations: planner.m.Catalog().Generations(),
 		extracts: v.State(), workflows: workflowGroups(planner.m), concerned: map[string]StartedProcess{},
 	}
+	p.catalog = planner.m.Catalog()
 	if slices.ContainsFunc(target.Streams, event.IsSystem) {
 		return p.ErasePlan, &event.InvalidError{Field: "stream", Reason: "is a system stream, which can't be erased"}
 	}
 	var selected []fsm.Selection
-	var row *rows.OfRow
 	if target.Projection != "" {
-		var err error
-		if row, err = planner.rows.EventsOf(ctx, target.Projection, target.Row, v.Position()); err != nil {
+		row, err := planner.rows.EventsOf(ctx, target.Projection, target.Row, v.Position())
+		if err != nil {
 			return p.ErasePlan, err
 		}
 		defer row.Close()
 		if err := p.addAll(ctx, v, fsm.Selection{Among: row, After: target.After, Before: target.Before}); err != nil {
 			return p.ErasePlan, err
 		}
-		p.ofRow = slices.Clone(p.Positions)
+		p.ofRow, p.keyedBy = slices.Clone(p.Positions), row.Generation()
 	}
 	for _, tag := range target.Tags {
 		selected = append(selected, fsm.Selection{Filter: withTag(tag)})
@@ -159,11 +158,8 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 	if err := p.addPositions(planner.m, v); err != nil {
 		return p.ErasePlan, err
 	}
-	if target.WholeStreams || target.Processes {
-		p.found = slices.Sorted(slices.Values(p.Positions))
-	}
 	if target.WholeStreams {
-		if err := p.addWholeStreams(ctx, v, planner, row); err != nil {
+		if err := p.addWholeStreams(ctx, v, planner); err != nil {
 			return p.ErasePlan, err
 		}
 	}
@@ -176,8 +172,8 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 	if err := p.addReasons(ctx, v); err != nil {
 		return p.ErasePlan, err
 	}
+	p.found = slices.Clone(p.Positions)
 	slices.Sort(p.Positions)
-	p.Positions = slices.Compact(p.Positions)
 	return p.ErasePlan, cmp.Or(p.err, ctx.Err())
 }
 
@@ -230,7 +226,7 @@ func (p *planning) addReasons(ctx context.Context, v *fsm.View) error {
 		}
 		filter := event.Filter{StreamPrefix: event.StreamGroupPrefix, CausationID: about.ID}
 		err = v.Each(ctx, fsm.Selection{Filter: filter, After: position}, func(e *event.Event) (bool, error) {
-			if e.Type != event.TypeFailed || e.Erased {
+			if e.Type != event.TypeFailed || e.Erased || p.isSelected(e.Position) {
 				return true, nil
 			}
 			var body event.Failed
@@ -274,7 +270,6 @@ func erasable(m fsm.Reader, v *fsm.View, position uint64) (e event.Event, err er
 type planning struct {
 	ErasePlan
 	partial     map[string]bool // for WholeStreams: all streams of the selected events
-	catalog     *projection.Catalog
 	erasures    *removed.Erasures
 	generations []*projection.Generation
 	extracts    fold.Source

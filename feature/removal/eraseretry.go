@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cairn/event"
+	"cairn/fsm"
 )
 
 // RecordedErasure is what earlier attempts have committed under one erasure ID.
@@ -24,11 +25,7 @@ func (planner *Planner) Recorded(id string) (*RecordedErasure, error) {
 		if part.ID != id {
 			continue
 		}
-		e, err := v.Event(part.Position)
-		if err != nil {
-			return nil, err
-		}
-		body, err := event.DecodeErasure(&e)
+		body, err := readErasure(v, part.Position)
 		if err != nil {
 			return nil, err
 		}
@@ -43,11 +40,37 @@ func (planner *Planner) Recorded(id string) (*RecordedErasure, error) {
 	return r, nil
 }
 
-// IsResumedBy reports whether a request with plan p and this reason can be a retry of erasure r. Streams and tags are compared with those
-// in the log. The log records neither row keys nor requested positions, so r must have erased the events that these select. Any empty row
-// passes that test, so a request for a row must also have the same reason.
+func readErasure(v *fsm.View, position uint64) (*event.PayloadsErased, error) {
+	e, err := v.Event(position)
+	if err != nil {
+		return nil, err
+	}
+	return event.DecodeErasure(&e)
+}
+
+// repeated returns the IDs of up to leftNames erasures that may have erased t's row, newest first. It relies on the reason,
+// because nodes must not store the row's key: even a hash would let anyone test guesses.
+func (planner *Planner) repeated(t *EraseTarget, reason string) (ids []string, err error) {
+	parts := slices.Collect(planner.m.Erasures().Parts(0)) // read first, so that the view contains every part
+	v := planner.m.View(0)
+	defer v.Close()
+	for i := len(parts) - 1; i >= 0 && len(ids) < leftNames; i-- {
+		e, err := readErasure(v, parts[i].Position)
+		if err != nil {
+			return nil, err
+		}
+		if e.Reason == reason && t.hasNamesOf(e) && slices.Contains(e.Projections, t.Projection) {
+			ids = addName(ids, e.Erasure)
+		}
+	}
+	return ids, nil
+}
+
+// IsResumedBy reports whether a request with this plan and reason can be a retry of r. The log records the selected
+// streams and tags, but neither the row nor the requested positions, so those are compared by their events. A row
+// without events looks like the erased one, and only a different reason distinguishes it.
 func (r *RecordedErasure) IsResumedBy(p *ErasePlan, reason string) bool {
-	if !sameNames(p.asked.Streams, r.first.Stream, r.first.Streams) || !sameNames(p.asked.Tags, r.first.Tag, r.first.Tags) {
+	if !p.asked.hasNamesOf(r.first) {
 		return false
 	}
 	if p.asked.Row != "" && reason != r.first.Reason {
@@ -64,13 +87,15 @@ func (r *RecordedErasure) IsResumedBy(p *ErasePlan, reason string) bool {
 	})
 }
 
+// hasNamesOf reports whether t selects the same streams and tags as a recorded erasure.
+func (t *EraseTarget) hasNamesOf(e *event.PayloadsErased) bool {
+	return sameNames(t.Streams, e.Stream, e.Streams) && sameNames(t.Tags, e.Tag, e.Tags)
+}
+
 // sameNames reports whether asked is the same set as a recorded singular field and its plural counterpart.
 func sameNames(asked []string, one string, more []string) bool {
-	if one != "" {
-		more = append([]string{one}, more...)
-	}
 	set := func(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
-	return slices.Equal(set(asked), set(more))
+	return slices.Equal(set(asked), set(AskedFor(one, more)))
 }
 
 // PlanAgain returns a plan, for reporting only, that covers both erasure r and its retry p, and lists the streams that are erased whole. It

@@ -7,13 +7,12 @@ import (
 	"strings"
 
 	"cairn/event"
-	"cairn/feature/rows"
 	"cairn/fsm"
 )
 
 // addWholeStreams adds the remaining events in the selected events' streams. It skips streams that also concern another
 // data subject, because erasure is irreversible. Left.Mixed reports those streams.
-func (p *planning) addWholeStreams(ctx context.Context, v *fsm.View, planner *Planner, row *rows.OfRow) error {
+func (p *planning) addWholeStreams(ctx context.Context, v *fsm.View, planner *Planner) error {
 	earlier := p.target.whole
 	for _, stream := range earlier {
 		p.partial[stream] = true
@@ -23,7 +22,7 @@ func (p *planning) addWholeStreams(ctx context.Context, v *fsm.View, planner *Pl
 	}
 	p.target.Streams, p.target.whole = slices.Clone(p.target.Streams), nil
 	for _, stream := range slices.Sorted(maps.Keys(p.partial)) {
-		switch shared, err := p.isShared(ctx, v, planner, stream, row); {
+		switch shared, err := p.isShared(ctx, v, planner, stream); {
 		case err != nil:
 			return err
 		case shared:
@@ -48,12 +47,12 @@ func (p *planning) addWholeStreams(ctx context.Context, v *fsm.View, planner *Pl
 
 // isShared reports whether a stream has an event about another data subject, or a timer will append one. Selected
 // events count too, because an event that names two customers may be in the other customer's stream.
-func (p *planning) isShared(ctx context.Context, v *fsm.View, planner *Planner, stream string, row *rows.OfRow) (shared bool, err error) {
+func (p *ErasePlan) isShared(ctx context.Context, v *fsm.View, planner *Planner, stream string) (shared bool, err error) {
 	if planner.wakesWorkflows(stream) {
 		return true, nil
 	}
 	isOthers := func(e event.Event) bool {
-		return e.Stream == stream && (hasOtherTag(&e, p.target.Tags) || p.isOfOtherRow(&e, row))
+		return e.Stream == stream && (hasOtherTag(&e, p.target.Tags) || p.isOfOtherRow(&e))
 	}
 	events := fsm.Selection{Filter: event.Filter{Stream: stream}, Before: p.target.Before}
 	err = v.Each(ctx, events, func(e *event.Event) (bool, error) {
@@ -86,10 +85,10 @@ func hasOtherTag(e *event.Event, tags []string) bool {
 	})
 }
 
-// isOfOtherRow reports whether an event belongs to another row of the target's projection. row is nil if the target names no row.
-func (p *planning) isOfOtherRow(e *event.Event, row *rows.OfRow) bool {
-	if row == nil || e.Erased || !row.Generation().Matches(e) {
+// isOfOtherRow reports whether an event belongs to another row of the target's projection.
+func (p *ErasePlan) isOfOtherRow(e *event.Event) bool {
+	if p.keyedBy == nil || e.Erased || !p.keyedBy.Matches(e) {
 		return false
 	}
-	return slices.ContainsFunc(p.catalog.KeysOf(row.Generation(), e), func(key string) bool { return key != p.target.Row })
+	return slices.ContainsFunc(p.catalog.KeysOf(p.keyedBy, e), func(key string) bool { return key != p.target.Row })
 }

@@ -38,15 +38,14 @@ func TestDeletePlan_Parts(t *testing.T) {
 	}
 }
 
-// A large erasure is committed in parts. The events through which whole streams were selected come last, so that an interrupted
-// erasure can still find those streams.
+// The events that were found first are erased together in the last part.
 func TestErasePlan_Parts(t *testing.T) {
-	p := ErasePlan{found: []uint64{1, 2}}
+	p := ErasePlan{}
 	for position := range uint64(event.MaxErased + 1) {
-		p.Positions = append(p.Positions, position+1)
+		p.found = append(p.found, event.MaxErased+1-position)
 	}
 	parts := p.Parts()
-	if len(parts) != 2 || !slices.Equal(parts[0], []uint64{3}) || !slices.Equal(parts[1], slices.Delete(slices.Clone(p.Positions), 2, 3)) {
+	if len(parts) != 2 || !slices.Equal(parts[0], []uint64{1}) || !slices.Equal(parts[1], slices.Sorted(slices.Values(p.found))[1:]) {
 		t.Errorf("got %d parts, and the first has %d positions", len(parts), len(parts[0]))
 	}
 }

@@ -1,6 +1,8 @@
 package removals_test
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"sync"
@@ -74,4 +76,28 @@ func TestErase_ReusedKey(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Only the failed event leads to its failure reason, so it must not be erased in an earlier part.
+func TestErase_InterruptedBetweenParts(t *testing.T) {
+	w := apitest.ServeWork(t, `{"match":{"category":"k"}}`)
+	w.AddEvents("k-1")
+	d := w.Lease(`{}`)[0]
+	w.Post("/v1/groups/"+w.Group().Name+"/settle",
+		fmt.Sprintf(`{"results":[{"position":%d,"fence":%d,"result":"park","reason":"secret"}]}`, d.Event.Position, d.Fence)).Check(t, 200)
+	reason := fmt.Sprint("/v1/events/", w.Store.Last())
+	w.Get(reason).Check(t, 200, "secret")
+	const one, batch = `{"stream":"k-1","type":"T"}`, 909 // 11 batches and the failed event fill one part
+	for range event.MaxErased / batch {
+		w.Post("/v1/append", `{"events":[`+strings.Repeat(one+",", batch-1)+one+`]}`).Check(t, 201)
+	}
+	w.Do("PUT", "/v1/projections/all", `{"match":{"category":"k"},"key":"'ann'"}`, apitest.IsJSON).Check(t, 202)
+	const body = `{"projection":"all","row":"ann","reason":"r"}`
+	w.Store.Set(func() {
+		w.Store.Defining = func() { w.Store.Set(func() { w.Store.Undefined = errors.New("interrupted") }) }
+	})
+	w.Post("/v1/erasures", body).Check(t, 500)
+	w.Store.Set(func() { w.Store.Defining, w.Store.Undefined = nil, nil })
+	w.Post("/v1/erasures", body).Check(t, 202, `"events":10000`)
+	w.Get(reason).Check(t, 200, `"erased":true`)
 }

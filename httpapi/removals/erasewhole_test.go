@@ -70,3 +70,11 @@ func TestErase_WholeStreamsOfOthers(t *testing.T) {
 		t.Errorf("want nothing of Ann, and all of Bob: %s", all)
 	}
 }
+
+func TestErase_UntaggedTimerInSharedStream(t *testing.T) {
+	ts := people(t)
+	ts.Post("/v1/append", `{"in":"1h","events":[{"stream":"letters","type":"Due","data":"bob"}]}`).Check(t, 202)
+	for _, selection := range []string{`{"projection":"email","row":"ann"}`, `{"tag":"user:7"}`} {
+		ts.Post("/v1/erasures?dry_run=true", selection).Check(t, 200, `"shared":["letters"]`)
+	}
+}

@@ -9,8 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/google/uuid"
-
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/event/appendjson"
@@ -43,11 +41,9 @@ func (s *Service) erase(x *request.Exchange) error {
 	if err != nil {
 		return request.RequestError(err)
 	}
-	id := event.NewID()
-	if key, err := s.IdempotencyKey(x.Request.Header); err != nil {
+	key, err := s.IdempotencyKey(x.Request.Header)
+	if err != nil {
 		return err
-	} else if key != "" { // hash the key, because the ID is stored permanently and the key may contain personal data
-		id = uuid.NewSHA1(uuid.NameSpaceOID, []byte(key)).String()
 	}
 	ctx := x.Within(request.RemovalTimeout)
 	if err := s.CheckPositions(ctx, last...); err != nil {
@@ -60,6 +56,10 @@ func (s *Service) erase(x *request.Exchange) error {
 			return erasureError(err)
 		}
 		return x.AnswerJSON(http.StatusOK, plan)
+	}
+	id, err := s.remover.ErasureID(ctx, key)
+	if err != nil {
+		return s.ChangeError(err)
 	}
 	e, done, err := s.remover.Erase(ctx, r, id, s.ender(x, id))
 	if err != nil {

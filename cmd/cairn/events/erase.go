@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"os/user"
 	"slices"
 	"strconv"
@@ -28,8 +27,6 @@ type eraseFlags struct {
 	status, certificate string // erasure IDs passed to --status and --certificate
 	list, wait          bool
 	waitLimit           time.Duration // --timeout if it was given; 0 means no limit
-	resumeFile          string        // see planErasure
-	rowPositions        []uint64      // read from resumeFile
 }
 
 func NewErase(a *cli.App) *cobra.Command {
@@ -118,7 +115,7 @@ func erase(a *cli.App, cmd *cobra.Command, f *eraseFlags, args []string) error {
 		return cli.Usagef(cmd, "select events with positions, --stream, --tag or --row, or use one of --status, --certificate and --list")
 	}
 	if inspects := f.list || f.status != "" || f.certificate != ""; inspects && (f.wait || f.EndProcesses) {
-		return cli.Usagef(cmd, "--wait and --end-processes need a selection of events; repeat the original command with them; %s", erasedRowAdvice)
+		return cli.Usagef(cmd, "--wait and --end-processes need a selection of events; repeat the original command with them")
 	}
 	if cmd.Flags().Changed("timeout") {
 		f.waitLimit = a.Timeout
@@ -134,15 +131,12 @@ func erase(a *cli.App, cmd *cobra.Command, f *eraseFlags, args []string) error {
 	case f.Reason == "" && !f.dryRun:
 		return cli.Usagef(cmd, "--reason is required; it is stored permanently in the log")
 	}
-	if err = eraseEvents(ctx, a, f); err == nil && !f.dryRun && f.resumeFile != "" {
-		_ = os.Remove(f.resumeFile) // it may not exist
-	}
-	return err
+	return eraseEvents(ctx, a, f)
 }
 
 func eraseEvents(ctx context.Context, a *cli.App, f *eraseFlags) error {
 	plan, agreed, err := agreeTo(ctx, a, f.removalFlags, "permanently erase these events?", func(ctx context.Context, c *client.Client) (client.ErasurePlan, error) {
-		p, err := f.planErasure(ctx, c)
+		p, err := c.PlanErasure(ctx, f.ErasureRequest)
 		if err == nil && f.wait {
 			err = checkVerifiable(f, &p)
 		}
@@ -162,9 +156,7 @@ func eraseEvents(ctx context.Context, a *cli.App, f *eraseFlags) error {
 			fmt.Fprintf(w, "%s:\n", strings.Join(all, ", and "))
 		}
 		erases, ends := printPlan(w, p, f.WholeStreams), printStarted(w, p.Started, f.EndProcesses)
-		if f.Row != "" && p.Events+p.Erased == 0 {
-			fmt.Fprintln(w, erasedRowAdvice)
-		}
+		printRepeats(w, p.Repeats)
 		return erases || ends
 	})
 	if !agreed {
@@ -173,8 +165,8 @@ func eraseEvents(ctx context.Context, a *cli.App, f *eraseFlags) error {
 	if f.Log == "" && len(f.Positions) > 0 { // pin the plan's log ID, so that nothing is erased if the log has been replaced since
 		f.Log = plan.Log
 	}
-	if err := f.saveRow(&plan); err != nil {
-		fmt.Fprintf(a.Stderr, "cairn: this command cannot be repeated if it is interrupted: %v\n", err)
+	if len(plan.Repeats) == 1 { // a reason that several erasures share does not identify this row's
+		f.Key = plan.Repeats[0]
 	}
 	if f.By == "" {
 		if u, err := user.Current(); err == nil {
@@ -192,7 +184,7 @@ func eraseEvents(ctx context.Context, a *cli.App, f *eraseFlags) error {
 	if f.wait {
 		return awaitErasure(ctx, a, f, e)
 	}
-	return a.PrintDone(e, "%sto see when they are gone from all files: cairn erase --status %s\n", erasedText(&e, f.WholeStreams), words.Printable(e.ID))
+	return a.PrintDone(e, "%sto see when they are gone from all files: cairn erase --status %s\n", erasedText(&e, f), words.Printable(e.ID))
 }
 
 // explainErasure rewords the error for a position from another log, because the default advice applies only to reads.
@@ -207,6 +199,9 @@ func explainErasure(err error) error {
 // --whole-streams.
 func printPlan(w io.Writer, p *client.ErasurePlan, whole bool) bool {
 	switch {
+	case p.Events+p.Erased == 0 && len(p.Repeats) > 0:
+		fmt.Fprintln(w, "the row has no events: it is erased already, or its key is mistyped")
+		return false
 	case p.Events == 0 && p.Erased == 0:
 		fmt.Fprintln(w, "there are no such events; check the name")
 		return false
