@@ -26,7 +26,9 @@ func TestErase_RepeatsByRow(t *testing.T) {
 	for _, want := range []string{"verified: ", "cannot confirm that it was for this row", "--certificate " + e.ID} {
 		n.expect(out, want)
 	}
-	n.eraseFails(t, row+"ewa --reason other", "no such events")
+	if code, _, errs := n.run(t, "", strings.Fields("erase --reason other "+row+"ewa")...); code != 1 || !strings.Contains(errs, "no such events") {
+		t.Errorf("a mistyped key with a new reason: exit %d, %s", code, errs)
+	}
 
 	n.add("user-1", "Mailed") // is reported, but not erased on the evidence of a reason alone
 	n.eraseFails(t, row+"eva", "still have data (1,")

@@ -1,7 +1,9 @@
 package removal_test
 
 import (
+	"encoding/json"
 	"fmt"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -115,17 +117,26 @@ func TestErase_RejectedRequestsStoreNothing(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nodetest.OnFiles)
 	w.Append(1)
-	post := func(want int, path, body string, v any) {
+	post := func(want int, path, body string) []byte { // Ask would add an idempotency key, which "replaces" does not allow
 		t.Helper()
-		if got := w.Ask(t, "POST", path, body, v); got != want {
-			t.Fatalf("%s: got status %d, want %d", body, got, want)
+		var got *httptest.ResponseRecorder
+		eventually.True(t, "a definite response", func() bool {
+			r := httptest.NewRequestWithContext(t.Context(), "POST", "http://localhost"+path, strings.NewReader(body))
+			r.Header.Set("Content-Type", "application/json")
+			got = httptest.NewRecorder()
+			w.Parts().Server.ServeHTTP(got, r)
+			return got.Code < 503
+		})
+		if got.Code != want && (want != 201 || got.Code != 200) { // the first attempt may have timed out
+			t.Fatalf("%s: got %d %s, want %d", body, got.Code, got.Body, want)
 		}
+		return got.Body.Bytes()
 	}
 	const secret = `"stream":"person-1","type":"Named","tags":["S"],"data":"Secretia"`
 	const erased, kept = `{"key":"erased","in":"1h","events":[{` + secret + `}]}`, `{"key":"kept","in":"1h","events":[{"stream":"a","type":"T"}]}`
 	send := func(want int, id string, timers ...string) {
 		t.Helper()
-		post(want, "/v1/append", fmt.Sprintf(`{"events":[{"id":%q,%s}],"timers":[%s]}`, id, secret, strings.Join(timers, ",")), nil)
+		post(want, "/v1/append", fmt.Sprintf(`{"events":[{"id":%q,%s}],"timers":[%s]}`, id, secret, strings.Join(timers, ",")))
 	}
 	send(201, "a", erased, kept)
 	w.Ask(t, "PUT", "/v1/groups/g", `{"match":{"category":"person"},"start":"beginning"}`, nil)
@@ -142,19 +153,21 @@ func TestErase_RejectedRequestsStoreNothing(t *testing.T) {
 	})
 	d := leased.Deliveries[0]
 	park := fmt.Sprintf(`{"results":[{"position":%d,"fence":%d,"result":"park","reason":"Secretia"}]}`, d.Event.Position, d.Fence)
-	post(200, "/v1/groups/g/settle", park, nil)
+	post(200, "/v1/groups/g/settle", park)
 	w.AwaitGone(w.Erase("S").ID, 1)
 
 	send(200, "a", erased, kept)
 	send(409, "a", kept, erased)
 	send(409, "b", erased)
 	send(409, "b", kept)
-	post(409, "/v1/append", `{"replaces":"erased/0","in":"2h","events":[{`+secret+`}]}`, nil)
-	post(200, "/v1/groups/g/settle", park, nil)
+	post(409, "/v1/append", `{"replaces":"erased/0","in":"2h","events":[{`+secret+`}]}`)
+	post(200, "/v1/groups/g/settle", park)
 	nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
 
 	var moved api.TimerSet // a replacement that is accepted keeps its events
-	post(202, "/v1/append", `{"replaces":"kept/0","in":"2h","events":[{"stream":"a","type":"T"}]}`, &moved)
+	if err := json.Unmarshal(post(202, "/v1/append", `{"replaces":"kept/0","in":"2h","events":[{"stream":"a","type":"T"}]}`), &moved); err != nil {
+		t.Fatal(err)
+	}
 	if timer, err := work.TimerByID(w.Machine(), moved.Timer); err != nil || len(timer.Append.Events) != 1 {
 		t.Errorf("got %+v, %v, want a timer with one event", timer, err)
 	}

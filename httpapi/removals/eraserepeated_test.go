@@ -87,16 +87,14 @@ func TestErase_InterruptedBetweenParts(t *testing.T) {
 		fmt.Sprintf(`{"results":[{"position":%d,"fence":%d,"result":"park","reason":"secret"}]}`, d.Event.Position, d.Fence)).Check(t, 200)
 	reason := fmt.Sprint("/v1/events/", w.Store.Last())
 	w.Get(reason).Check(t, 200, "secret")
-	const one, batch = `{"stream":"k-1","type":"T"}`, 909 // 11 batches and the failed event fill one part
-	for range event.MaxErased / batch {
-		w.Post("/v1/append", `{"events":[`+strings.Repeat(one+",", batch-1)+one+`]}`).Check(t, 201)
-	}
+	const one = `{"stream":"k-1","type":"T"}` // with the failed event, the row fills one part
+	w.Post("/v1/append", `{"events":[`+strings.Repeat(one+",", event.MaxErased-2)+one+`]}`).Check(t, 201)
 	w.Do("PUT", "/v1/projections/all", `{"match":{"category":"k"},"key":"'ann'"}`, apitest.IsJSON).Check(t, 202)
 	const body = `{"projection":"all","row":"ann","reason":"r"}`
 	w.Store.Set(func() {
 		w.Store.Defining = func() { w.Store.Set(func() { w.Store.Undefined = errors.New("interrupted") }) }
 	})
-	w.Post("/v1/erasures", body).Check(t, 500)
+	w.Post("/v1/erasures", body).Check(t, 504, "interrupted")
 	w.Store.Set(func() { w.Store.Defining, w.Store.Undefined = nil, nil })
 	w.Post("/v1/erasures", body).Check(t, 202, `"events":10000`)
 	w.Get(reason).Check(t, 200, `"erased":true`)
