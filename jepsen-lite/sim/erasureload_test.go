@@ -49,7 +49,7 @@ func newPerson(number int, rng *rand.Rand) *person {
 	case 1:
 		p.append.Events = append(p.append.Events, event.Event{Stream: "totals", Type: "Counted", ID: p.tag, Data: []byte("1")})
 	case 2:
-		p.timers = []client.NewTimer{{Key: p.tag, In: time.Hour, Events: []event.Event{named("person")}}}
+		p.timers = []client.NewTimer{{Key: p.tag + "-timer", In: time.Hour, Events: []event.Event{named("person")}}}
 	}
 	return p
 }
