@@ -128,3 +128,14 @@ func TestErase_WaitRejectsOlderNode(t *testing.T) {
 		t.Errorf("erased %s", *asked)
 	}
 }
+
+func TestErase_StatusNamesArchiveAndOtherPhases(t *testing.T) {
+	t.Parallel()
+	n := newProcessNode(t)
+	n.Replace("GET /v1/erasures/{id}", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"id":"e","nodes":[{"node":"a","gone":true,"phase":"archive","waiting":"an upload"},{"node":"b","phase":"repair","failure":"corrupt"}]}`)
+	})
+	out := n.says("erase --status e")
+	n.expect(out, "phase archive: an upload")
+	n.expect(out, "phase repair: removal keeps failing: corrupt")
+}

@@ -337,8 +337,10 @@ func erasureStep(n *client.ErasureNode) string {
 	switch {
 	case n.Error != "":
 		return "unknown: " + words.Printable(n.Error)
-	case n.Gone:
+	case n.Gone && n.Phase != "archive":
 		return "gone from all files"
+	case n.Failure != "" && n.Phase != "":
+		return words.Printable("phase " + n.Phase + ": removal keeps failing: " + n.Failure)
 	case n.Failure != "":
 		return "hidden; removal keeps failing: " + words.Printable(n.Failure)
 	case n.Phase != "":
