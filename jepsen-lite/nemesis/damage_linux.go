@@ -92,7 +92,7 @@ func (w *World) damageAndElect(ctx context.Context, victims, lagging []*lab.Node
 }
 
 // chooseFiles returns up to three files of a node. It first draws a part of the data directory, because most files are
-// segments. The address book is damaged only alone, because a node needs it to repair other files.
+// segments.
 func (w *World) chooseFiles(n *lab.Node) (chosen []string) {
 	parts := []string{
 		"*.json", "raft/*", "raft/stable.db", "raft/wal/*", "raft/wal/*.wal", "raft/snapshots/*/*", "raft/snapshots/*/state/*",
@@ -104,14 +104,9 @@ func (w *World) chooseFiles(n *lab.Node) (chosen []string) {
 			info, err := os.Stat(path)
 			return err != nil || info.IsDir()
 		})
-		if len(paths) == 0 {
-			continue
+		if len(paths) > 0 {
+			chosen = append(chosen, paths[w.rng.IntN(len(paths))])
 		}
-		path := paths[w.rng.IntN(len(paths))]
-		if filepath.Base(path) == "addresses.json" {
-			return []string{path}
-		}
-		chosen = append(chosen, path)
 	}
 	return chosen
 }
@@ -134,7 +129,7 @@ func (w *World) awaitHealed(ctx context.Context, victims []*lab.Node) error {
 			return err
 		}
 	}
-	_ = sleep.For(ctx, electionTime/2) // for the repairs that the scrubber has queued, and for the address books
+	_ = sleep.For(ctx, electionTime/2) // for the repairs that the scrubber has queued
 	for _, n := range victims {
 		if err := errors.Join(w.ready(ctx, time.Minute, n), os.RemoveAll(n.Command().Data+".diverged")); err != nil {
 			return err

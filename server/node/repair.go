@@ -5,24 +5,31 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	iofs "io/fs"
 	"maps"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/google/uuid"
+	"github.com/hashicorp/raft"
 
 	"cairn/client"
 	"cairn/cluster"
+	"cairn/cluster/membership"
 	"cairn/cluster/storage"
 	"cairn/cluster/wire"
 	"cairn/feature/offline"
 	"cairn/feature/task"
 	"cairn/fsm"
+	"cairn/internal/nodeid"
 	"cairn/internal/sleep"
 	"cairn/internal/space"
 	eventlog "cairn/log"
@@ -49,12 +56,14 @@ func (e *RestartError) Unwrap() error { return e.error }
 // ErrNoQuorum is the cause of a *RestartError if the node must rejoin, but cannot yet.
 var ErrNoQuorum = errors.New("the other nodes have not confirmed a quorum")
 
+var errNoPeer = errors.New("-join leads to no node")
+
 // RejoinError is returned by Start if the data cannot be repaired, but the other nodes have a quorum without this one.
-// The caller should move the data aside and start the node again.
+// The caller should move the data aside and start the node again. Node is "" if a generated node ID was lost with the data.
 type RejoinError struct{ Node string }
 
 func (e *RejoinError) Error() string {
-	return "the data directory is corrupt, so " + e.Node + " must download everything from the other nodes"
+	return "the data directory is corrupt, so " + cmp.Or(e.Node, "this node") + " must download everything from the other nodes"
 }
 
 // addressBook lets a node that cannot start find its cluster.
@@ -90,7 +99,7 @@ func (n *Node) noteAddresses() error {
 func damagedPart(err error) string {
 	var log *eventlog.CorruptError
 	var file *snapshot.CorruptError
-	var raft *storage.StartError
+	var start *storage.StartError
 	switch {
 	case errors.As(err, &log):
 		return filepath.Base(log.File)
@@ -98,7 +107,7 @@ func damagedPart(err error) string {
 		return partState
 	case errors.As(err, &file) && strings.HasSuffix(file.File, ".seg"):
 		return filepath.Base(file.File)
-	case file != nil, errors.As(err, new(*datadir.DamageError)), errors.As(err, new(*datadir.MissingPartError)), errors.As(err, &raft) && raft.Rejoin():
+	case file != nil, errors.As(err, new(*datadir.DamageError)), errors.As(err, new(*datadir.MissingPartError)), errors.As(err, &start) && start.Rejoin():
 		return partOther
 	}
 	return ""
@@ -167,20 +176,25 @@ func (n *Node) repair(ctx context.Context, part string) error {
 	if done, err := n.correct(part); done || errors.Is(err, datadir.ErrInUse) {
 		return err
 	}
-	return n.askPeers(ctx, peerPatience, func(_ *addressBook, peer *client.Files) (bool, error) {
+	return n.askPeers(ctx, peerPatience, n.note("keys.json").Path, func(_ *addressBook, peer *client.Files) (bool, error) {
 		_, err := offline.Repair(ctx, offline.RepairOptions{FS: o.FS, Dir: o.Dir, From: []offline.Peer{peer}})
 		return err == nil, err
 	})
 }
 
-// rejoin returns a *RejoinError if the other nodes have a quorum, and a *RestartError if they may have one later.
+// rejoin returns a *RejoinError if the other nodes have a quorum, and a *RestartError if they may have one later. It ignores
+// the stored keys, because the emptied node will have only the configured secret.
 func (n *Node) rejoin(ctx context.Context, patience time.Duration) error {
-	return n.askPeers(ctx, patience, func(book *addressBook, peer *client.Files) (bool, error) {
+	err := n.askPeers(ctx, patience, "", func(book *addressBook, peer *client.Files) (bool, error) {
 		if _, err := peer.Log(ctx); err != nil { // a linearizable read proves the quorum
 			return false, &RestartError{fmt.Errorf("%w: %v", ErrNoQuorum, err)}
 		}
 		return true, &RejoinError{book.Node}
 	})
+	if errors.Is(err, errNoPeer) {
+		return &RestartError{fmt.Errorf("%w: %v", ErrNoQuorum, err)}
+	}
+	return err
 }
 
 // failedStart adds to err what the caller should do about any corruption that it reports.
@@ -217,34 +231,94 @@ func (n *Node) correct(name string) (done bool, err error) {
 
 // dialerOf returns a dialer whose handshake rejects servers of other logs than the given one.
 func (n *Node) dialerOf(log string) (wire.Dialer, error) {
-	c := n.options.Cluster
-	if c.Network != nil {
-		return nil, errors.New("a simulated network can be used only by the running cluster")
-	}
-	keys, err := wire.OpenKeys("", c.Secret)
-	if err != nil {
-		return nil, err
-	}
-	return wire.NewDialer(wire.Options{Keys: keys, Certificates: c.Certificates, LogID: func() string { return log }, Logger: n.options.Logger})
+	dialer, _, err := n.dialerWithKeys(log, "")
+	return dialer, err
 }
 
-// askPeers calls ask for the nodes in the address book in turn, until it reports that it is done or time runs out.
-func (n *Node) askPeers(ctx context.Context, patience time.Duration, ask func(*addressBook, *client.Files) (done bool, err error)) error {
-	var book addressBook
-	b, err := n.note(addressFile).Load()
-	if err != nil || json.Unmarshal(b, &book) != nil || len(book.Peers) == 0 {
-		return errors.Join(errors.New("no other node is known"), err)
+// dialerWithKeys is like dialerOf, but prefers the active key in keyFile, because during a rotation the peers may not have the
+// configured secret yet.
+func (n *Node) dialerWithKeys(log, keyFile string) (wire.Dialer, *wire.Keys, error) {
+	c := n.options.Cluster
+	if c.Network != nil {
+		return nil, nil, errors.New("a simulated network can be used only by the running cluster")
 	}
-	dialer, err := n.dialerOf(book.Log)
+	keys, err := wire.OpenKeys(keyFile, c.Secret)
+	if err != nil { // the file may be damaged too
+		if keys, err = wire.OpenKeys("", c.Secret); err != nil {
+			return nil, nil, err
+		}
+	}
+	dialer, err := wire.NewDialer(wire.Options{Keys: keys, Certificates: c.Certificates, LogID: func() string { return log }, Logger: n.options.Logger})
+	return dialer, keys, err
+}
+
+// survivingBook returns the address book, with the IDs from the most reliable files that are intact. Peers is nil if the
+// stored book is lost.
+func (n *Node) survivingBook() (book addressBook) {
+	o, d := n.options, n.dir
+	if b, err := n.note(addressFile).Load(); err != nil || json.Unmarshal(b, &book) != nil {
+		book = addressBook{Node: o.ID}
+	}
+	if d == nil {
+		var err error
+		if d, _, err = datadir.Inspect(o.FS, o.Dir, fsm.SupportedVersion); err != nil {
+			return book
+		}
+		defer d.Close()
+	}
+	// After a restore or recovery, the book and the file beside the directory name the old log until the node is ready.
+	beside, _ := d.Former()
+	book.Log = cmp.Or(d.LogID(), lastSegmentLog(o.FS, d), book.Log, beside)
+	book.Node = cmp.Or(nodeid.Of(d.Server()), book.Node)
+	return book
+}
+
+// lastSegmentLog returns the log ID in the last segment's header, or "" if that is unreadable. Earlier segments may belong
+// to an ancestor of the log.
+func lastSegmentLog(fs vfs.FS, d *datadir.Dir) (id string) {
+	names, _ := iofs.Glob(os.DirFS(d.Log()), "gen-*/log/*.seg") // the pattern is valid
+	if len(names) > 0 {
+		_ = eventlog.Dump(fs, fs.PathJoin(d.Log(), slices.Max(names)), func(p eventlog.Piece) error {
+			if p.Header != nil {
+				id = uuid.UUID(p.Header.LogID).String()
+			}
+			return iofs.SkipAll
+		})
+	}
+	return id
+}
+
+// askPeers calls ask for the other nodes of this log in turn, until it reports that it is done or time runs out. It finds them
+// through -join and in the address book, because either may be missing or outdated.
+func (n *Node) askPeers(ctx context.Context, patience time.Duration, keyFile string, ask func(*addressBook, *client.Files) (done bool, err error)) error {
+	book, c := n.survivingBook(), n.options.Cluster
+	if book.Log == "" { // the handshake would accept any cluster
+		return errors.New("no intact file identifies this node's cluster")
+	}
+	dialer, keys, err := n.dialerWithKeys(book.Log, keyFile)
 	if err != nil {
 		return err
 	}
+	expectsPeers := book.Peers == nil && len(c.Join) > 0 && c.Expect != 1 // a single node may name itself in -join
 	for begun := time.Now(); ; {
-		for server, address := range book.Peers {
-			dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return dialer.Dial(ctx, address, server) }
+		servers, err := membership.Discover(ctx, &membership.Config{Join: c.Join, Keys: keys, Logger: n.options.Logger}, book.Log)
+		servers = slices.DeleteFunc(servers, func(s raft.Server) bool { return nodeid.Of(string(s.ID)) == book.Node })
+		for id, address := range book.Peers {
+			if s := (raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(address)}); !slices.Contains(servers, s) {
+				servers = append(servers, s)
+			}
+		}
+		if expectsPeers = expectsPeers || len(servers) > 0; !expectsPeers {
+			return errors.New("no other node is known")
+		}
+		err = errors.Join(fmt.Errorf("%w of log %s", errNoPeer, book.Log), err)
+		for _, s := range servers {
+			dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+				return dialer.Dial(ctx, string(s.Address), string(s.ID))
+			}
 			var peer *client.Files
 			done := false
-			if peer, err = client.NewFiles("http://"+address, &http.Transport{DialContext: dial, DisableKeepAlives: true}); err == nil {
+			if peer, err = client.NewFiles("http://"+string(s.Address), &http.Transport{DialContext: dial, DisableKeepAlives: true}); err == nil {
 				done, err = ask(&book, peer)
 			}
 			if done {
