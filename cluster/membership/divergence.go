@@ -1,7 +1,7 @@
 package membership
 
 // Detecting diverged histories. Two servers normally agree on all entries that both have applied. They can differ only
-// if a quorum's disks were rolled back or lost together. The cluster may then continue without entries that an absent
+// if a disk's rollback or loss went undetected. The cluster may then continue without entries that an absent
 // node has applied, with no remaining node aware of it. Raft does not notice different entries with the same index and
 // term, and would continue with two histories.
 //

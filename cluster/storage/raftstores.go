@@ -21,9 +21,9 @@ type raftLogs struct {
 
 // ErrDiverged is the fatal error of a node that is told to truncate entries it has applied, or that receives an entry
 // chained to a different predecessor. The local entries may have been committed, so a leader that lacks them implies
-// that disks were rolled back.
+// that a disk was rolled back.
 var ErrDiverged = errors.New("the cluster continues without entries that this node has, which may have been acknowledged: " +
-	"the disks of a majority were rolled back or lost. Keep this data directory: it has those events (cairn export --data). " +
+	"the disk of at least one other node was rolled back or lost. Keep this data directory: it has those events (cairn export --data). " +
 	"To take part again this node needs an empty one")
 
 // unsent is a deliberately invalid checksum for placeholder entries that have only an index and a term, so that no node
