@@ -25,7 +25,7 @@ const (
 // nodes tracks the addresses and health of the cluster's nodes, and the current leader.
 type nodes struct {
 	seeds   []string          // Config.Nodes; never changes
-	abandon func(node string) // if non-nil, it is called when a node begins to fail
+	abandon func(node string) // if non-nil, it is called when a request to a node fails
 	// secure restricts the client to nodes with TLS. Otherwise a request and its token could be sent in plain text just
 	// because the cluster advertises a node that does not use TLS yet.
 	secure bool
@@ -148,9 +148,9 @@ func (n *nodes) failed(node string) {
 	if cool == nil {
 		cool = &cooldown{length: minCooldown / 2}
 		n.failing[node] = cool
-		if n.abandon != nil {
-			n.abandon(node)
-		}
+	}
+	if n.abandon != nil && !cool.probing { // a connection that was busy at the first failure may have been pooled since
+		n.abandon(node)
 	}
 	cool.length, cool.probing = min(2*cool.length, maxCooldown), false
 	cool.until = time.Now().Add(cool.length)
