@@ -35,8 +35,8 @@ type StateMachine interface {
 	// assume that the query conditions hold up to position verifiedTo. The applied state may be stale, so the node
 	// confirms rejections by Check and Precheck after ReadIndex.
 	Precheck(ctx context.Context, a *event.Append) (verifiedTo uint64, refused *event.Outcome, err error)
-	// StripErased removes erased payloads from encoded commands without changing their outcomes, unless there is no
-	// erasure after position checked. It returns the position of the newest erasure.
+	// StripErased removes erased and deleted payloads from encoded commands without changing their outcomes, unless
+	// there is no removal after position checked. It returns the position of the newest removal.
 	StripErased(commands [][]byte, checked uint64) (uint64, error)
 	// Own reports, for a system event (one in a '$' stream), whether followers may forward it to the leader, and
 	// whether it may use reserved space when the disk is full.

@@ -6,11 +6,12 @@ import (
 	"cairn/event"
 )
 
-// StripErased replaces each encoded command that repeats an erased payload by one without it, so that a retry does not
+// StripErased replaces each encoded command that repeats a removed payload by one without it, so that a retry does not
 // return the payload to the Raft log. Outcomes do not change, because Apply would neither store nor compare what is
-// removed. StripErased returns the position of the newest erasure, and does nothing unless that exceeds checked.
+// stripped. StripErased returns the position of the newest erasure or release of deleted payloads, and does nothing unless
+// that exceeds checked.
 func (m *Machine) StripErased(commands [][]byte, checked uint64) (uint64, error) {
-	if m.Erasures().Newest() <= checked {
+	if max(m.Erasures().Newest(), m.Deletions().LastRelease()) <= checked {
 		return checked, nil
 	}
 	v := m.View(0)
@@ -26,7 +27,7 @@ func (m *Machine) StripErased(commands [][]byte, checked uint64) (uint64, error)
 			commands[i] = event.EncodeCommand(nil, &c)
 		}
 	}
-	return v.Erasures.Newest(), nil
+	return max(v.Erasures.Newest(), v.Deletions.LastRelease()), nil
 }
 
 // stripErased removes the payloads in c that may be erased ones, and reports whether it changed c.
@@ -65,7 +66,7 @@ func (v *View) stripAppend(c *event.Command, version uint32) (stripped bool, err
 		if err != nil {
 			return false, err
 		}
-		if rejected || v.Erasures.Erased(cmp.Or(original, first+uint64(i))) {
+		if original = cmp.Or(original, first+uint64(i)); rejected || v.Erasures.Erased(original) || v.Deletions.Gone(original) {
 			events[i].Data, events[i].Meta, stripped = nil, nil, true
 		}
 	}

@@ -172,3 +172,27 @@ func TestErase_RejectedRequestsStoreNothing(t *testing.T) {
 		t.Errorf("got %+v, %v, want a timer with one event", timer, err)
 	}
 }
+
+// An erasure skips events whose deleted payloads are already gone, so a retry must not return those to the Raft log either.
+func TestDelete_RetriesStoreNothing(t *testing.T) {
+	t.Parallel()
+	w := nodetest.Start(t, "n1", nodetest.OnFiles)
+	send := func() (got event.Outcome) {
+		eventually.Succeeds(t, func() (err error) {
+			e := event.Event{Stream: "person-1", Type: "Named", ID: "a", IDChosen: true, Data: []byte(`"Secretia"`)}
+			got, err = w.Cluster().Propose(t.Context(), &event.Append{Events: []event.Event{e}})
+			return err
+		})
+		return got
+	}
+	send()
+	w.Delete("person-1")
+	eventually.True(t, "the removal from disk", func() bool {
+		d := w.Machine().Deletions()
+		return d.AnyGone() && w.Machine().Storage().Wiped() >= d.LastRelease()
+	})
+	if got := send(); got.Code != event.Duplicate || !got.Deleted {
+		t.Errorf("got %+v, want a duplicate of a deleted append", got)
+	}
+	nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
+}
