@@ -9,36 +9,20 @@ import (
 	"cairn/event"
 )
 
-// The command resumes an erasure that was requested elsewhere, if the reason identifies it.
+// An unfinished command can be repeated although its row is gone. A mistyped key with the same reason never succeeds.
 func TestErase_RepeatsByRow(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)
-	n.goneAfter(func() {})
 	n.ok(t, "", "append", "user-1", "--type", "Registered", "--data", `{"mail":"eva"}`)
-	n.ok(t, "", "append", "user-2", "--type", "Registered", "--data", `{"mail":"bo"}`)
 	n.ok(t, `{"name":"mail","match":{"types":["Registered"]},"key":"event.data.mail"}`, "projection", "apply", "-f", "-")
-	e, err := n.client.Erase(t.Context(), client.ErasureRequest{Projection: "mail", Row: "eva", WholeStreams: true, Reason: "r", By: "colleague"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	n.goneAfter(func() { n.add("user-1", "Mailed") })
 	const row = "--projection mail --whole-streams --yes --wait --row "
-	out := n.says("erase --reason r " + row + "eva")
-	for _, want := range []string{"verified: ", "cannot confirm that it was for this row", "--certificate " + e.ID} {
-		n.expect(out, want)
-	}
-	if code, _, errs := n.run(t, "", strings.Fields("erase --reason other "+row+"ewa")...); code != 1 || !strings.Contains(errs, "no such events") {
-		t.Errorf("a mistyped key with a new reason: exit %d, %s", code, errs)
-	}
-
-	n.add("user-1", "Mailed") // is reported, but not erased on the evidence of a reason alone
+	n.eraseFails(t, row+"eva", "still have data (1,")
 	n.eraseFails(t, row+"eva", "still have data (1,")
 	n.erase(t, "--stream", "user-1")
+	n.eraseFails(t, row+"ewa", "no such events")
 	n.expect(n.says("erase --reason r "+row+"eva"), "verified: ")
-
-	if out := n.says("erase --reason r " + row + "bo"); strings.Contains(out, e.ID) {
-		t.Errorf("another row resumed the erasure:\n%s", out)
-	}
-	n.eraseFails(t, row+"ewa", "several erasures have this reason")
+	n.eraseFails(t, row+"eva", "erasures with this reason") // nothing links the key to the erasure any more
 }
 
 func TestErase_PlanProtectsOthers(t *testing.T) {

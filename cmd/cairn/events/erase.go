@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/user"
 	"slices"
 	"strconv"
@@ -27,6 +28,7 @@ type eraseFlags struct {
 	status, certificate string // erasure IDs passed to --status and --certificate
 	list, wait          bool
 	waitLimit           time.Duration // --timeout if it was given; 0 means no limit
+	keyFile             string        // see setKey
 }
 
 func NewErase(a *cli.App) *cobra.Command {
@@ -131,7 +133,10 @@ func erase(a *cli.App, cmd *cobra.Command, f *eraseFlags, args []string) error {
 	case f.Reason == "" && !f.dryRun:
 		return cli.Usagef(cmd, "--reason is required; it is stored permanently in the log")
 	}
-	return eraseEvents(ctx, a, f)
+	if err = eraseEvents(ctx, a, f); err == nil && f.keyFile != "" {
+		_ = os.Remove(f.keyFile) // it may not exist
+	}
+	return err
 }
 
 func eraseEvents(ctx context.Context, a *cli.App, f *eraseFlags) error {
@@ -156,7 +161,7 @@ func eraseEvents(ctx context.Context, a *cli.App, f *eraseFlags) error {
 			fmt.Fprintf(w, "%s:\n", strings.Join(all, ", and "))
 		}
 		erases, ends := printPlan(w, p, f.WholeStreams), printStarted(w, p.Started, f.EndProcesses)
-		printRepeats(w, p.Repeats)
+		cli.PrintList(w, "erasures with this reason, newest first", p.Repeats, "  'cairn erase --status ID' shows whether one is complete")
 		return erases || ends
 	})
 	if !agreed {
@@ -165,8 +170,8 @@ func eraseEvents(ctx context.Context, a *cli.App, f *eraseFlags) error {
 	if f.Log == "" && len(f.Positions) > 0 { // pin the plan's log ID, so that nothing is erased if the log has been replaced since
 		f.Log = plan.Log
 	}
-	if len(plan.Repeats) == 1 { // a reason that several erasures share does not identify this row's
-		f.Key = plan.Repeats[0]
+	if err := f.setKey(&plan); err != nil {
+		fmt.Fprintf(a.Stderr, "cairn: if this command is interrupted, check its result with --status, because its key was not saved: %v\n", err)
 	}
 	if f.By == "" {
 		if u, err := user.Current(); err == nil {
@@ -184,7 +189,7 @@ func eraseEvents(ctx context.Context, a *cli.App, f *eraseFlags) error {
 	if f.wait {
 		return awaitErasure(ctx, a, f, e)
 	}
-	return a.PrintDone(e, "%sto see when they are gone from all files: cairn erase --status %s\n", erasedText(&e, f), words.Printable(e.ID))
+	return a.PrintDone(e, "%sto see when they are gone from all files: cairn erase --status %s\n", erasedText(&e, f.WholeStreams), words.Printable(e.ID))
 }
 
 // explainErasure rewords the error for a position from another log, because the default advice applies only to reads.

@@ -39,17 +39,14 @@ func printStarted(w io.Writer, all *client.StartedProcesses, end bool) bool {
 	return true
 }
 
-// erasedText describes what an erasure did and what it left.
-func erasedText(e *client.Erasure, f *eraseFlags) string {
+// erasedText describes what an erasure did and what it left. whole is the value of --whole-streams.
+func erasedText(e *client.Erasure, whole bool) string {
 	var b strings.Builder
-	if f.Key != "" {
-		fmt.Fprintf(&b, "this is the result of the erasure of %s with the same reason; nodes cannot confirm that it was for this row\n", e.Time.Local().Format(time.DateTime))
-	}
 	if e.Ended != nil {
 		fmt.Fprintf(&b, "ended %s\n", words.Plural(e.Ended.Count, "process", "processes"))
 	}
 	fmt.Fprintf(&b, "erased the data of %s: no node returns them any more\n", words.Counted(e.Events, "event"))
-	b.WriteString(leftText(&client.ErasurePlan{Mixed: e.Mixed, Related: e.Related, Shared: e.Shared, Tagged: e.Tagged, MoreLeft: e.MoreLeft}, f.WholeStreams))
+	b.WriteString(leftText(&client.ErasurePlan{Mixed: e.Mixed, Related: e.Related, Shared: e.Shared, Tagged: e.Tagged, MoreLeft: e.MoreLeft}, whole))
 	if all := e.Processes; all != nil {
 		var names []string
 		for _, p := range all.First {
@@ -61,15 +58,6 @@ func erasedText(e *client.Erasure, f *eraseFlags) string {
 		fmt.Fprintf(&b, "these processes continue, and are parked if they need the erased data: %s\n", strings.Join(names, ", "))
 	}
 	return b.String()
-}
-
-// printRepeats names the earlier erasures that a command for a row without events may repeat.
-func printRepeats(w io.Writer, ids []string) {
-	if len(ids) == 1 {
-		fmt.Fprintf(w, "this command resumes erasure %s, which has the same reason\n", words.Printable(ids[0]))
-		return
-	}
-	cli.PrintList(w, "several erasures have this reason, newest first", ids, "  'cairn erase --status ID' shows whether one is complete")
 }
 
 // checkVerifiable returns an error if the plan shows that --wait would fail.
@@ -134,7 +122,7 @@ func awaitErasure(ctx context.Context, a *cli.App, f *eraseFlags, e client.Erasu
 	})
 	err = cmp.Or(err, failed)
 	var b strings.Builder
-	b.WriteString(erasedText(&e, f))
+	b.WriteString(erasedText(&e, f.WholeStreams))
 	writeNodes(&b, &e)
 	if err == nil {
 		b.WriteString(verifiedText(&e))
