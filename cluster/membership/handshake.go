@@ -248,7 +248,7 @@ func (m *Membership) receive(h *handshake) error {
 	switch last := max(m.deps.Raft().LastIndex(), m.appliedIndex()); {
 	case !h.Told:
 	case h.Met.Run != "" && !m.cfg.Memory.Knows(h.Met.Run):
-		return m.suspectRollback(h.Server, fmt.Sprintf("%s knows run %s of this node, which the directory lacks", nodeid.Of(h.Server), h.Met.Run))
+		return m.suspectRollback(h.Server, fmt.Sprintf("%s recorded a start of this node (%s) that the directory lacks", nodeid.Of(h.Server), h.Met.Run))
 	case h.Met.Reached > last:
 		return m.suspectRollback(h.Server, fmt.Sprintf("%s knows that this node had applied entry %d, and its log ends at %d", nodeid.Of(h.Server), h.Met.Reached, last))
 	}

@@ -40,7 +40,7 @@ func (m *Membership) awaitedNodes() error {
 			return fmt.Errorf("check whether the log was just restored: %w", err)
 		}
 		if size := m.intendedSize(); just {
-			return unjoinedError(fmt.Sprintf("this restored log takes no appends until it has %d of its %d nodes: start the others with empty data directories, and keep their old ones, which may have later events%s. "+
+			return unjoinedError(fmt.Sprintf("this restored log accepts no appends until it has %d of its %d nodes: start the others with empty data directories, and keep their old ones, which may have later events%s. "+
 				"To run %s alone, type 'cairn cluster size 1'", size/2+1, size, m.strangersText(), nodeid.Of(m.cfg.NodeID)))
 		}
 	}

@@ -47,7 +47,7 @@ func (m *Membership) Superseded() error {
 	if s == nil {
 		return nil
 	}
-	return unjoinedError(fmt.Sprintf("this log takes no appends or linearizable reads, because its standby %[1]s was recovered as log %[2]s. %[3]s "+
+	return unjoinedError(fmt.Sprintf("this log accepts no appends or linearizable reads, because its standby %[1]s was recovered as log %[2]s. %[3]s "+
 		"(docs/recovery.md#lost-a-region). If no application has used the recovered log, 'cairn cluster remove %[1]s --pin --node ADDRESS' keeps "+
 		"this one instead; use this node's own address, because proxies skip nodes that fail /readyz",
 		nodeid.Of(s.server), s.log, rejoinAdvice))
@@ -59,7 +59,7 @@ func (m *Membership) rivalry() error {
 		return err
 	}
 	if siblings := m.siblings(); len(siblings) > 0 && m.lacksMajority() {
-		return unjoinedError(fmt.Sprintf("this log takes no appends, because the old one was also recovered or restored on %s: each log may have events that "+
+		return unjoinedError(fmt.Sprintf("this log accepts no appends, because the old one was also recovered or restored on %s: each log may have events that "+
 			"the others lack, so keep one, and export the others before you move their data aside (docs/recovery.md#two-clusters-met)", strings.Join(siblings, ", ")))
 	}
 	return nil

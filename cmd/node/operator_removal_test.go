@@ -66,7 +66,7 @@ func TestOperator_RemoveOneOfTwo(t *testing.T) {
 			t.Errorf("cluster %d, removal of %s asked of %s: %s, %v", i, d.goes.name, d.asked.name, d.told, d.err)
 		}
 		if _, ok := d.stays.appendOnce("removal", "after", hang); !ok {
-			t.Errorf("cluster %d, after %s was removed: %s takes no appends", i, d.goes.name, d.stays.name)
+			t.Errorf("cluster %d, after %s was removed: %s accepts no appends", i, d.goes.name, d.stays.name)
 		}
 	}
 }

@@ -46,7 +46,7 @@ func TestStandby_LostRegion(t *testing.T) {
 	appendUntil(t, []*process{far}, "a-1", "after-the-recovery")
 
 	near.start()
-	o.sees(near, "cairn cluster status --pin", "this log takes no appends")
+	o.sees(near, "cairn cluster status --pin", "this log accepts no appends")
 	const reason = "its standby far1 was recovered"
 	eventually.True(t, "/readyz to name the failover", func() bool {
 		a, err := near.get("/readyz")

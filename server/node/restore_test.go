@@ -261,7 +261,7 @@ func TestRestore_OnSeveralMachines(t *testing.T) {
 			t.Fatalf("%s was joined: %t, but takes appends: %t", w.Options.ID, joined, !joined)
 		} else if !joined {
 			if err := w.Cluster().Resize(t.Context(), 1); err != nil || !takes(w) {
-				t.Errorf("as a cluster of one it takes no appends: %v", err)
+				t.Errorf("as a cluster of one it accepts no appends: %v", err)
 			}
 		}
 	}

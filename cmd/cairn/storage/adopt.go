@@ -13,7 +13,7 @@ import (
 // NewAdoptArchive returns the command that lets a restored or copied cluster modify its original's archive.
 func NewAdoptArchive(a *cli.App) *cobra.Command {
 	return &cobra.Command{
-		Use:   "adopt-archive PLACE/LOG",
+		Use:   "adopt-archive ARCHIVE/LOG-ID",
 		Short: "Confirm that a restored or copied cluster has replaced the original",
 		Long: `Allow a restored or recovered cluster to erase data in the archives of earlier logs, and
 nodes that run from copied data directories to upload. Stop the original first, and never run
