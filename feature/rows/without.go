@@ -64,7 +64,7 @@ func (r *generationReader) tryRows(ctx context.Context, t *Without) error {
 			continue
 		}
 		folded, err := r.asFolded(&e)
-		if err != nil {
+		if err != nil && !errors.Is(err, ErrDeletedPast) { // a row that was removed with its stream cannot change
 			return err
 		}
 		if folded == nil {
@@ -89,8 +89,12 @@ func (r *generationReader) tryRow(ctx context.Context, key string, t *Without) e
 	if err != nil || newest(&now.Row) == 0 || now.Row.Failed != nil {
 		return err
 	}
-	var row projection.Row
-	if err := r.replay(ctx, key, &row, 0, r.view.Position(), func(*event.Event) bool { return true }); err != nil {
+	deleted, err := r.deletedAt(key, 0, newestEnd) // the row of a recreated stream begins after the last deletion
+	if err != nil {
+		return err
+	}
+	row := projection.Row{Last: deleted}
+	if err := r.replay(ctx, key, &row, deleted, r.view.Position(), func(*event.Event) bool { return true }); err != nil {
 		return err
 	}
 	if f := row.Failed; f != nil {

@@ -1,0 +1,106 @@
+package removals_test
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"cairn/event"
+	"cairn/feature/removal"
+	"cairn/httpapi/apitest"
+)
+
+// releaseDeleted releases the payloads of all deleted events, as the leader does.
+func releaseDeleted(t *testing.T, ts *apitest.Server) {
+	t.Helper()
+	found, err := removal.FindUnreleased(t.Context(), ts.Store.Machine, 0, ts.Store.Last(), time.Hour)
+	if err != nil || len(found.Held) > 0 {
+		t.Fatalf("held by %v, %v", found.Held, err)
+	}
+	extracts, err := found.Commands()
+	if err != nil {
+		t.Fatal(err)
+	}
+	release, err := found.Release()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range append(extracts, release) {
+		if o, err := ts.Store.ProposeSystem(t.Context(), c); err != nil || !o.OK() {
+			t.Fatalf("%+v, %v", o, err)
+		}
+	}
+}
+
+// The dry run of an erasure ignores the rows that were removed with their streams, also if a stream has been recreated.
+func TestErase_DryRunAfterDeletion(t *testing.T) {
+	const counts = `"match":{"types":["T"]},"init":{"n":0},"when":{"T":"{\"n\":state.n+1}"}`
+	const dryRun = "/v1/erasures?dry_run=true"
+	e := event.Event{Stream: "a-1", Type: "T", Tags: []string{"u"}, Data: fmt.Appendf(nil, `{"mail":"ann","text":"%1000s"}`, "")}
+	for _, released := range []bool{false, true} {
+		t.Run(fmt.Sprint("released=", released), func(t *testing.T) {
+			ts := apitest.Serve(t, apitest.NewNode())
+			ts.Do("PUT", "/v1/projections/count", `{`+counts+`}`, apitest.IsJSON).Check(t, 202)
+			ts.Do("PUT", "/v1/projections/email", `{"key":"event.data.mail",`+counts+`}`, apitest.IsJSON).Check(t, 202)
+			ts.Store.Enforce()
+			ts.Store.AddEvents(e, e, e)
+			ts.Do("DELETE", "/v1/streams/a-1", "").Check(t, 200)
+			if released {
+				releaseDeleted(t, ts)
+			}
+			for _, target := range []string{`{"stream":"a-1"}`, `{"tag":"u"}`, `{"projection":"email","row":"ann"}`} {
+				ts.Post(dryRun, target).Check(t, 200, `"events":3`)
+			}
+
+			ts.Store.AddEvents(e, e)
+			const row = "/v1/projections/count/rows/a-1"
+			ts.Get(row).Check(t, 200, `{"n":2}`)
+			last := fmt.Sprintf(`{"positions":[%d],"reason":"r"}`, ts.Store.Last())
+			a := ts.Post(dryRun, last)
+			if a.Check(t, 200); strings.Contains(a.Body, `"changed"`) { // the search for an example has a time limit
+				a.Check(t, 200, `"key":"a-1","before":{"n":2},"after":{"n":1}`)
+			}
+			ts.Post("/v1/erasures", last).Check(t, 202)
+			ts.Get(row).Check(t, 200, `{"n":1}`)
+			ts.Get(row+"/history").Check(t, 200, `{"n":1}`)
+		})
+	}
+}
+
+// After a stream has been deleted and erased, no timer has a copy of its events.
+func TestErase_TimersOfDeletedStream(t *testing.T) {
+	for _, target := range []string{`"stream":"a-1"`, `"tag":"u"`} {
+		w := apitest.ServeWork(t, "")
+		const scheduled = `{"in":"1m","events":[{"stream":"a-1","type":"T","tags":["u"],"data":"secret"}]}`
+		w.Post("/v1/append", scheduled, "Idempotency-Key: fired").Check(t, 202)
+		w.Post("/v1/append", scheduled, "Idempotency-Key: cancelled").Check(t, 202)
+		w.Do("DELETE", "/v1/timers/cancelled%2F0", "").Check(t, 200, "secret")
+		w.Now.Add(int64(time.Hour))
+		if err := w.Store.FireTimers(); err != nil {
+			t.Fatal(err)
+		}
+		w.Do("DELETE", "/v1/streams/a-1", "").Check(t, 200, `"events":1`)
+		releaseDeleted(t, w.Server)
+		w.Post("/v1/erasures", `{"reason":"r",`+target+`}`).Check(t, 202)
+		for _, e := range w.Store.All() {
+			if strings.Contains(string(e.Data), "secret") {
+				t.Errorf("%s: %s at position %d still has the payload", target, e.Type, e.Position)
+			}
+		}
+	}
+}
+
+// A descending read that a truncation overtakes has returned all remaining events, so it ends normally, with a stale page.
+func TestDelete_DuringDescendingRead(t *testing.T) {
+	ts := apitest.Serve(t, apitest.NewNode())
+	ts.Store.AddEvents(said("thread-7", 5)...)
+	first := ts.Get("/v1/streams/thread-7/events?order=desc&limit=2")
+	next := regexp.MustCompile(`"next":"([^"]+)"`).FindStringSubmatch(first.Body)
+	if next == nil {
+		t.Fatalf("no next page: %s", first.Body)
+	}
+	ts.Do("DELETE", "/v1/streams/thread-7?before=5", "").Check(t, 200)
+	ts.Get(next[1]).Check(t, 200, `"events":[]`, `"stale":true`)
+}
