@@ -132,7 +132,7 @@ func (m *Machine) checkNothingLost(manifest *snapshot.Manifest) error {
 	}
 	theirs, err := staged.Read(m.decider.state.position)
 	if err = errors.Join(err, staged.Close()); err != nil || theirs.ID != own.ID || theirs.Stream != own.Stream {
-		return errors.Join(fmt.Errorf("the cluster continues without the event at position %d, which this node has applied: the disks of a majority were rolled back or lost. "+
+		return errors.Join(fmt.Errorf("the cluster continues without the event at position %d, which this node has applied: the disk of at least one other node was rolled back or lost. "+
 			"Keep this data directory, because it has that event ('cairn export --data' reads it), and start this node with an empty one", m.decider.state.position), err)
 	}
 	return nil

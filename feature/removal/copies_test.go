@@ -187,10 +187,7 @@ func TestDelete_RetriesStoreNothing(t *testing.T) {
 	}
 	send()
 	w.Delete("person-1")
-	eventually.True(t, "the removal from disk", func() bool {
-		d := w.Machine().Deletions()
-		return d.AnyGone() && w.Machine().Storage().Wiped() >= d.LastRelease()
-	})
+	w.AwaitRemoved()
 	if got := send(); got.Code != event.Duplicate || !got.Deleted {
 		t.Errorf("got %+v, want a duplicate of a deleted append", got)
 	}

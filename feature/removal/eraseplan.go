@@ -270,6 +270,7 @@ func erasable(m fsm.Reader, v *fsm.View, position uint64) (e event.Event, err er
 type planning struct {
 	ErasePlan
 	partial     map[string]bool // for WholeStreams: all streams of the selected events
+	removed     []uint64        // selected events whose payloads a deletion has removed; their timers may still have copies
 	erasures    *removed.Erasures
 	generations []*projection.Generation
 	extracts    fold.Source
@@ -312,7 +313,9 @@ func (p *planning) add(e *event.Event) {
 		extract = p.extract(e.Position)
 	}
 	if erased || e.Erased && extract == 0 {
-		p.Erased++
+		if p.Erased++; !erased {
+			p.removed = append(p.removed, e.Position)
+		}
 		p.Last = max(p.Last, by)
 		return
 	}

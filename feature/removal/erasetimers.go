@@ -23,7 +23,7 @@ func (p *planning) addTimers(ctx context.Context, v *fsm.View, planner *Planner)
 	if err := planner.eachTimer(ctx, v, &p.target, func(timer *event.Event, _ *event.Append) { p.add(timer) }); err != nil {
 		return err
 	}
-	for _, position := range slices.Clone(p.Positions) {
+	for _, position := range slices.Concat(p.Positions, p.removed) {
 		e, err := v.Event(position)
 		if err == nil {
 			if !event.IsSystem(e.Stream) {

@@ -1,6 +1,7 @@
 package removals_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"regexp"
 	"strings"
@@ -103,4 +104,25 @@ func TestDelete_DuringDescendingRead(t *testing.T) {
 	}
 	ts.Do("DELETE", "/v1/streams/thread-7?before=5", "").Check(t, 200)
 	ts.Get(next[1]).Check(t, 200, `"events":[]`, `"stale":true`)
+}
+
+// A timer keeps its copy while only some of its events are deleted. Erasing such an event by position must still find it.
+func TestErase_TimerOfRemovedEvent(t *testing.T) {
+	w := apitest.ServeWork(t, "")
+	w.Post("/v1/append", `{"in":"1m","events":[{"stream":"a-1","type":"T","data":"secret"},{"stream":"a-2","type":"T"}]}`, "Idempotency-Key: k").Check(t, 202)
+	w.Now.Add(int64(time.Hour))
+	if err := w.Store.FireTimers(); err != nil {
+		t.Fatal(err)
+	}
+	var timer struct{ Position uint64 }
+	if err := json.Unmarshal([]byte(w.Get("/v1/timers/k%2F0").Body), &timer); err != nil {
+		t.Fatal(err)
+	}
+	w.Do("DELETE", "/v1/streams/a-1", "").Check(t, 200)
+	releaseDeleted(t, w.Server)
+	w.Get("/v1/timers/k%2F0").Check(t, 200, "secret")
+	erased := w.Post("/v1/erasures", fmt.Sprintf(`{"positions":[%d],"reason":"r"}`, timer.Position))
+	if a := w.Get("/v1/timers/k%2F0"); strings.Contains(a.Body, "secret") {
+		t.Errorf("the timer still has the payload after the erasure %s", erased.Body)
+	}
 }
