@@ -576,7 +576,8 @@ class _ErasureNode(TypedDict):
     segments: bool
     """The payloads have been overwritten in the log's segment files."""
     gone: bool
-    """The payloads are also gone from state files, the Raft log and snapshots, and the node has no old data directory, such as `data.diverged`."""
+    """The payloads are also gone from state files, the Raft log and snapshots, and the node has no old data
+    directory, such as `data.diverged`."""
 
 
 class ErasureNode(_ErasureNode, total=False):

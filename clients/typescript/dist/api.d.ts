@@ -1836,7 +1836,10 @@ export type ErasureNode = {
     released: boolean;
     /** The payloads have been overwritten in the log's segment files. */
     segments: boolean;
-    /** The payloads are also gone from state files, the Raft log and snapshots, and the node has no old data directory, such as `data.diverged`. */
+    /**
+     * The payloads are also gone from state files, the Raft log and snapshots, and the node has no old data
+     * directory, such as `data.diverged`.
+     */
     gone: boolean;
     snapshot?: Position;
     /** Why the node could not be queried. */
