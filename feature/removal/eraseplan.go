@@ -219,7 +219,7 @@ func (p *planning) addReasons(ctx context.Context, v *fsm.View) error {
 	if groups, err := v.Streams(event.StreamGroupPrefix, "", 1); err != nil || len(groups) == 0 {
 		return err
 	}
-	for _, position := range slices.Clone(p.Positions) {
+	for _, position := range slices.Concat(p.Positions, p.removed) {
 		about, err := v.Event(position)
 		if err != nil {
 			return err
@@ -270,7 +270,7 @@ func erasable(m fsm.Reader, v *fsm.View, position uint64) (e event.Event, err er
 type planning struct {
 	ErasePlan
 	partial     map[string]bool // for WholeStreams: all streams of the selected events
-	removed     []uint64        // selected events whose payloads a deletion has removed; their timers may still have copies
+	removed     []uint64        // selected events whose payloads a deletion has removed; timers and failure reasons may still have copies
 	erasures    *removed.Erasures
 	generations []*projection.Generation
 	extracts    fold.Source
