@@ -16,13 +16,12 @@ func TestErase_RepeatsByRow(t *testing.T) {
 	n.ok(t, "", "append", "user-1", "--type", "Registered", "--data", `{"mail":"eva"}`)
 	n.ok(t, `{"name":"mail","match":{"types":["Registered"]},"key":"event.data.mail"}`, "projection", "apply", "-f", "-")
 	n.goneAfter(func() { n.add("user-1", "Mailed") })
-	const row = "--projection mail --whole-streams --yes --wait --row "
-	n.eraseFails(t, row+"eva", "still have data (1,")
-	n.eraseFails(t, row+"eva", "still have data (1,")
-	n.erase(t, "--stream", "user-1")
-	n.eraseFails(t, row+"ewa", "no such events")
-	n.expect(n.says("erase --reason r "+row+"eva"), "verified: ")
-	n.eraseFails(t, row+"eva", "erasures with this reason") // nothing links the key to the erasure any more
+	const row = "--projection mail --row eva --whole-streams --yes --wait"
+	n.eraseFails(t, row, "still have data (1,")
+	n.eraseFails(t, strings.Replace(row, "eva", "ewa", 1), "no such events")
+	n.expect(n.says("erase --reason r "+row), "verified: ")
+	n.expect(n.says("erase --stream user-1 --dry-run"), "2 events are erased already")
+	n.eraseFails(t, row, "no such events") // nothing links the key to the stream any more
 }
 
 func TestErase_PlanProtectsOthers(t *testing.T) {

@@ -86,6 +86,7 @@ func TestErase_WaitByRow(t *testing.T) {
 	const row = "--projection mail --row ann --yes --wait"
 	n.eraseFails(t, row, "nothing was erased: these events started 1 unfinished process")
 	n.expect(n.says("erase --reason r --end-processes "+row), "ended 1 process")
+	n.eraseFails(t, row, "pass the positions")
 	n.eraseFails(t, row, "erasures with this reason")
 }
 

@@ -38,6 +38,9 @@ func AskedFor(one string, more []string) []string {
 	return append([]string{one}, more...)
 }
 
+// maxRowPositions limits api.ErasurePlan.RowPositions, so that they fit in a request.
+const maxRowPositions = 100_000
+
 // PreviewErasure performs a dry run of an erasure.
 func (s *Remover) PreviewErasure(ctx context.Context, r api.ErasureRequest) (api.ErasurePlan, error) {
 	p, err := s.planErasure(ctx, r)
@@ -63,6 +66,9 @@ func (s *Remover) PreviewErasure(ctx context.Context, r api.ErasureRequest) (api
 	tried, err := s.Planner.TryErasure(ctx, &p)
 	plan.Mixed, plan.Related, plan.Tagged, plan.MoreLeft = tried.Mixed, tried.Related, tried.Tagged, tried.More
 	plan.Changed, plan.Stops, plan.Removed, plan.Shared = tried.Changed, tried.Stops, tried.Removed, tried.Shared
+	if len(p.ofRow) <= maxRowPositions {
+		plan.RowPositions = p.ofRow
+	}
 	if err == nil && r.Row != "" && len(p.Positions) == 0 {
 		plan.Repeats, err = s.Planner.repeated(&p.asked, r.Reason)
 	}

@@ -388,6 +388,11 @@ export type ErasurePlan = {
    */
   removed?: RemovedRow[];
   /**
+   * Positions of the events of `row`, unless there are more than 100,000. An erased row no longer leads to
+   * its events, so add these to `positions` to make the request repeatable.
+   */
+  row_positions?: number[];
+  /**
    * If `row` is set and nothing is left to erase, the IDs of up to 20 erasures with the same reason, streams
    * and tags that affected the projection, newest first. To resume one, send its ID as the
    * `Idempotency-Key`.

@@ -28,7 +28,8 @@ type eraseFlags struct {
 	status, certificate string // erasure IDs passed to --status and --certificate
 	list, wait          bool
 	waitLimit           time.Duration // --timeout if it was given; 0 means no limit
-	keyFile             string        // see setKey
+	resumeFile          string        // see planErasure
+	rowPositions        []uint64      // read from resumeFile
 }
 
 func NewErase(a *cli.App) *cobra.Command {
@@ -117,7 +118,7 @@ func erase(a *cli.App, cmd *cobra.Command, f *eraseFlags, args []string) error {
 		return cli.Usagef(cmd, "select events with positions, --stream, --tag or --row, or use one of --status, --certificate and --list")
 	}
 	if inspects := f.list || f.status != "" || f.certificate != ""; inspects && (f.wait || f.EndProcesses) {
-		return cli.Usagef(cmd, "--wait and --end-processes need a selection of events; repeat the original command with them")
+		return cli.Usagef(cmd, "--wait and --end-processes need a selection of events; repeat the original command with them; %s", erasedRowAdvice)
 	}
 	if cmd.Flags().Changed("timeout") {
 		f.waitLimit = a.Timeout
@@ -133,15 +134,15 @@ func erase(a *cli.App, cmd *cobra.Command, f *eraseFlags, args []string) error {
 	case f.Reason == "" && !f.dryRun:
 		return cli.Usagef(cmd, "--reason is required; it is stored permanently in the log")
 	}
-	if err = eraseEvents(ctx, a, f); err == nil && f.keyFile != "" {
-		_ = os.Remove(f.keyFile) // it may not exist
+	if err = eraseEvents(ctx, a, f); err == nil && !f.dryRun && f.resumeFile != "" {
+		_ = os.Remove(f.resumeFile) // it may not exist
 	}
 	return err
 }
 
 func eraseEvents(ctx context.Context, a *cli.App, f *eraseFlags) error {
 	plan, agreed, err := agreeTo(ctx, a, f.removalFlags, "permanently erase these events?", func(ctx context.Context, c *client.Client) (client.ErasurePlan, error) {
-		p, err := c.PlanErasure(ctx, f.ErasureRequest)
+		p, err := f.planErasure(ctx, c)
 		if err == nil && f.wait {
 			err = checkVerifiable(f, &p)
 		}
@@ -161,7 +162,10 @@ func eraseEvents(ctx context.Context, a *cli.App, f *eraseFlags) error {
 			fmt.Fprintf(w, "%s:\n", strings.Join(all, ", and "))
 		}
 		erases, ends := printPlan(w, p, f.WholeStreams), printStarted(w, p.Started, f.EndProcesses)
-		cli.PrintList(w, "erasures with this reason, newest first", p.Repeats, "  'cairn erase --status ID' shows whether one is complete")
+		if f.Row != "" && p.Events+p.Erased == 0 {
+			fmt.Fprintln(w, erasedRowAdvice)
+			cli.PrintList(w, "erasures with this reason, newest first", p.Repeats, "  'cairn erase --status ID' shows whether one is complete")
+		}
 		return erases || ends
 	})
 	if !agreed {
@@ -170,8 +174,8 @@ func eraseEvents(ctx context.Context, a *cli.App, f *eraseFlags) error {
 	if f.Log == "" && len(f.Positions) > 0 { // pin the plan's log ID, so that nothing is erased if the log has been replaced since
 		f.Log = plan.Log
 	}
-	if err := f.setKey(&plan); err != nil {
-		fmt.Fprintf(a.Stderr, "cairn: if this command is interrupted, check its result with --status, because its key was not saved: %v\n", err)
+	if err := f.saveRow(&plan); err != nil {
+		fmt.Fprintf(a.Stderr, "cairn: this command cannot be repeated if it is interrupted: %v\n", err)
 	}
 	if f.By == "" {
 		if u, err := user.Current(); err == nil {

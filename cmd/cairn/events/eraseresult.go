@@ -60,6 +60,9 @@ func erasedText(e *client.Erasure, whole bool) string {
 	return b.String()
 }
 
+// erasedRowAdvice explains how to complete or verify an erasure by row.
+const erasedRowAdvice = `only an unfinished command on the same machine can select an erased row again; otherwise, instead of --row, pass the positions that "cairn read '$erasures' -o json" lists, without --whole-streams`
+
 // checkVerifiable returns an error if the plan shows that --wait would fail.
 func checkVerifiable(f *eraseFlags, p *client.ErasurePlan) error {
 	if p.Started == nil {

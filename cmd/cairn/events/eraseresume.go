@@ -1,7 +1,9 @@
 package events
 
 import (
+	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -9,28 +11,39 @@ import (
 
 	"cairn/client"
 	"cairn/cmd/cairn/textfile"
-	"cairn/event"
 )
 
-// setKey chooses the idempotency key of an erasure by row, and keeps it in a private file until the command succeeds.
-//
-// Nodes cannot tell an erased row from a mistyped one. They must not store its key, not even as a hash, because anyone could
-// test guesses against it. A matching reason is no proof either, so only this file lets a repeated command report success.
-func (f *eraseFlags) setKey(p *client.ErasurePlan) error {
-	if f.Row == "" {
+// An erased row no longer leads to its events. Nodes must not store its key, not even as a hash, because anyone could
+// test guesses against it. The command therefore keeps the row's positions in a private local file until it succeeds.
+
+// planErasure plans the erasure, including the positions that an unfinished run of the same command has saved.
+func (f *eraseFlags) planErasure(ctx context.Context, c *client.Client) (client.ErasurePlan, error) {
+	p, err := c.PlanErasure(ctx, f.ErasureRequest)
+	dir, noDir := os.UserConfigDir()
+	if err != nil || f.Row == "" || noDir != nil {
+		return p, err
+	}
+	name := sha256.Sum256(fmt.Appendf(nil, "%q", []string{p.Log, f.Projection, f.Row, f.Reason}))
+	f.resumeFile = filepath.Join(dir, "cairn", fmt.Sprintf("erasure-%x.json", name[:16]))
+	saved, unreadable := os.ReadFile(f.resumeFile)
+	if unreadable != nil { // if the file cannot be written either, the command prints a warning
+		return p, nil
+	}
+	if err := json.Unmarshal(saved, &f.rowPositions); err != nil {
+		return p, fmt.Errorf("resume the erasure from %s: %w; delete that file to start again", f.resumeFile, err)
+	}
+	f.Positions = append(f.Positions, f.rowPositions...)
+	return c.PlanErasure(ctx, f.ErasureRequest)
+}
+
+// saveRow adds the positions of the planned row to the file that planErasure reads.
+func (f *eraseFlags) saveRow(p *client.ErasurePlan) error {
+	if len(p.RowPositions) == 0 {
 		return nil
 	}
-	dir, err := os.UserConfigDir()
-	if err != nil {
-		return err
+	if f.resumeFile == "" {
+		return errors.New("the user has no configuration directory")
 	}
-	name := sha256.Sum256(fmt.Appendf(nil, "%q", []any{p.Log, f.Projection, f.Row, f.Reason, f.Streams, f.Tags}))
-	f.keyFile = filepath.Join(dir, "cairn", fmt.Sprintf("erasure-%x", name[:16]))
-	if p.Events == 0 {
-		saved, _ := os.ReadFile(f.keyFile) // without a key, the node reports that there are no such events
-		f.Key = string(saved)
-		return nil
-	}
-	f.Key = event.NewID()
-	return errors.Join(os.MkdirAll(filepath.Dir(f.keyFile), 0o700), textfile.ReplacePrivate(f.keyFile, []byte(f.Key)))
+	b, err := json.Marshal(append(f.rowPositions, p.RowPositions...))
+	return errors.Join(err, os.MkdirAll(filepath.Dir(f.resumeFile), 0o700), textfile.ReplacePrivate(f.resumeFile, b))
 }

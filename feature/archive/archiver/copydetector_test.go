@@ -31,6 +31,9 @@ func TestCopyDetector_WaitsForRenewal(t *testing.T) {
 		"a rolled-back note": {datadir.Archive{Claim: 3}, host, dir.Instance(), false},
 		"a clean reboot":     {datadir.Archive{Claim: 7}, host, "another boot", false},
 	} {
+		if name == "a rolled-back note" && dir.Instance() == "" { // only Linux identifies a directory
+			continue
+		}
 		if err := dir.SetArchive(tt.note); err != nil {
 			t.Fatal(err)
 		}
