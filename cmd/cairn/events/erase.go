@@ -209,7 +209,7 @@ func explainErasure(err error) error {
 func printPlan(w io.Writer, p *client.ErasurePlan, whole bool) bool {
 	switch {
 	case p.Events+p.Erased == 0 && len(p.Repeats) > 0:
-		fmt.Fprintln(w, "the row has no events: it is erased already, or its key is mistyped")
+		fmt.Fprintln(w, "there are no such events: the row is erased already, or its key is mistyped")
 		return false
 	case p.Events == 0 && p.Erased == 0:
 		fmt.Fprintln(w, "there are no such events; check the name")
