@@ -323,6 +323,19 @@ func TestAsk_Removed(t *testing.T) {
 	}
 }
 
+func TestAsk_RemovedWithoutTable(t *testing.T) {
+	s := openShop(t)
+	s.add("order-1", "Placed", `{"customer":"Annabel Example"}`)
+	s.expect("select count(*) from orders, events", "1;")
+	if _, err := s.client("").Erase(t.Context(), client.ErasureRequest{Stream: "order-1", Reason: "r"}); err != nil {
+		t.Fatal(err)
+	}
+	s.expect("select 1", "1;")
+	if files := s.has("Annabel"); len(files) != 0 {
+		t.Errorf("%q still have the name", files)
+	}
+}
+
 // An erasure that predates the cache files does not make one token's query discard the others' files.
 func TestAsk_RemovedBefore(t *testing.T) {
 	s := openShop(t)

@@ -274,6 +274,11 @@ func (t *tables) positionThen(ctx context.Context, projection string) (client.Ch
 // forgetOthers updates the tables that the query does not use if they may contain erased or deleted data. A table that
 // needs a full reload is emptied until a query uses it, and one that cannot be updated is dropped.
 func (t *tables) forgetOthers(ctx context.Context) error {
+	if !t.file.once && t.at.Position == 0 { // the query uses no table
+		if err := t.begin(ctx, ""); err != nil && !isForbidden(err) {
+			return err
+		}
+	}
 	if t.file.once || t.at.Position == 0 {
 		return nil
 	}
