@@ -95,8 +95,8 @@ func (s *Groups) Decide(ctx context.Context, g *group.Group, positions []uint64,
 		if err != nil {
 			return n, err
 		}
-		for _, status := range statuses {
-			if status == event.SettleOK {
+		for i, status := range statuses {
+			if status == event.SettleOK && !s.Reads.Deletions().Deleted(chunk[i]) { // a deleted event is neither listed nor delivered
 				n++
 			}
 		}

@@ -126,3 +126,13 @@ func TestErase_TimerOfRemovedEvent(t *testing.T) {
 		t.Errorf("the timer still has the payload after the erasure %s", erased.Body)
 	}
 }
+
+func TestDelete_ParkedEventIsNotRetried(t *testing.T) {
+	w := apitest.ServeWork(t, `{"match":{"category":"order"}}`)
+	w.AddEvents("order-1", "order-2")
+	for _, delivery := range w.Lease(`{"max":2}`) {
+		w.Settled(delivery, `"result":"park"`)
+	}
+	w.Do("DELETE", "/v1/streams/order-1", "").Check(t, 200)
+	w.Post("/v1/groups/mailer/parked/retry", `{}`).Check(t, 200, `{"events":1}`)
+}
