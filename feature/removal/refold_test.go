@@ -80,8 +80,8 @@ func (w *twins) activate(commands ...event.Command) {
 	}
 }
 
-// expectRebuilt checks that both histories have the same outcomes, and that the nodes store the same records as after full
-// rebuilds.
+// expectRebuilt replays the log twice: once with erasures that recompute only the affected rows, and once with erasures that rebuild
+// whole projections. All commands must have the same outcomes, and nodes must store the same records as the second replay.
 func (w *twins) expectRebuilt(nodes ...*Node) {
 	rebuilt, refolded := OpenMachine(w.t, vfs.NewMem(), nil), OpenMachine(w.t, vfs.NewMem(), nil)
 	defer func() { _ = errors.Join(rebuilt.Close(), refolded.Close()) }()

@@ -166,7 +166,8 @@ func (a *Account) Hold() time.Duration {
 	return shortestHold + rand.N(longestHold-shortestHold)
 }
 
-// HoldRequest is like Hold for a whole HTTP request, subject to maxHeld. The caller must call done after the delay.
+// HoldRequest returns how long to delay the rejection of a rate-limited HTTP request, which slows a client that retries at once. Only
+// maxHeld requests are delayed at a time, because each occupies the node. The caller must call done after the delay.
 func (a *Account) HoldRequest() (hold time.Duration, done func()) {
 	if a.held.Add(1) <= maxHeld {
 		hold = a.Hold()

@@ -102,7 +102,7 @@ func orderLog(t *testing.T, heard []history.Event, story, waited string) []histo
 			data = `{"for":[],"until":"1970-01-01T00:01:00Z"}`
 		}
 		add(e, data)
-		if wrong == "early" { // at the time of the last received event, or of the order
+		if wrong == "early" { // backdate this event to the last one that the workflow received, so that its wait ends too early
 			l.events[len(l.events)-1].Time = l.events[1+len(heard)].Time
 		}
 	}

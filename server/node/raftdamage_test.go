@@ -63,7 +63,7 @@ func TestOffline_DamagedRaftFiles(t *testing.T) {
 			if !bytes.Equal(damaged, usedBytes(t, filepath.Join(dir, c.file))) {
 				t.Error("the check changed the file")
 			}
-			if c.file == votes { // a recovery that is abandoned must not hide the damage
+			if c.file == votes { // a recovery reads the term before the operator confirms it, so that read must not repair the file
 				_, err := datadir.Term(filepath.Join(dir, votes))
 				if noError(t, err); !bytes.Equal(damaged, usedBytes(t, filepath.Join(dir, votes))) {
 					t.Error("reading the term changed the file")

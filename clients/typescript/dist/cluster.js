@@ -156,7 +156,7 @@ export class Cluster {
         return state;
     }
 }
-/** Calls the token callback. Its errors become rejections, because other errors would mark the node as failed. */
+/** Calls the token callback. Its errors are reported as a 401 `Refusal`, so that no node is marked as failed. */
 async function tokenFrom(source) {
     try {
         const token = await source();

@@ -183,7 +183,7 @@ export class CairnSession {
         this.#begun = true;
         this.#since = Date.now();
     }
-    /** Records a write by this object, after which earlier attempts of the step are irrelevant. */
+    /** Discards what was read about earlier attempts of the workflow step, because this object has changed the session. */
     #changed() {
         this.#beginning = Promise.resolve();
         this.#redo = undefined;

@@ -159,7 +159,7 @@ export class Cluster {
   }
 }
 
-/** Calls the token callback. Its errors become rejections, because other errors would mark the node as failed. */
+/** Calls the token callback. Its errors are reported as a 401 `Refusal`, so that no node is marked as failed. */
 async function tokenFrom(source: () => string | Promise<string>): Promise<string> {
   try {
     const token: unknown = await source();
