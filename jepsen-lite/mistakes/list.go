@@ -105,7 +105,7 @@ var all = []Mistake{
 		new: `slices.Chunk(func() []uint64 { all := erased.Members(); if WRONG && len(all) > 0 { return all[1:] }; return all }(),`,
 	}}},
 	{"stored-retry", "a retried append returns erased payloads to the Raft log", []patch{{
-		old: `m.Erasures().Newest() <= checked`,
+		old: `max(m.Erasures().Newest(), m.Deletions().LastRelease()) <= checked`,
 		new: `OLD || WRONG`,
 	}}},
 	{"ignored-aside", "an erasure completes although data was moved aside", []patch{{
