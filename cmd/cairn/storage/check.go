@@ -166,7 +166,7 @@ func checkBackup(ctx context.Context, a *cli.App, dir, log string) error {
 		// Never advise deleting files: after a disk rollback, the archive holds the only copy of the lost events.
 		do = "nodes with -archive store missing files again within ten minutes"
 		if files := c.Files(); len(files) > 0 {
-			do = "and 'cairn cluster status' does not report another history, move these files elsewhere, and delete them once they are replaced, because erasures do not reach them there: nodes with -archive store them again within ten minutes"
+			do = "and 'cairn cluster status' does not report another history, move these files elsewhere (erasures do not reach them there): nodes with -archive store them again within ten minutes"
 			for _, file := range files {
 				do += "\n  " + words.Printable(file)
 			}
