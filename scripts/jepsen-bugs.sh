@@ -87,6 +87,7 @@ half-wiped -nodes 3 -workload erasure -nemesis none -time 15s
 kept-rows -nodes 3 -workload erasure -nemesis none -time 15s
 stored-retry -seeds 4 -test.run TestErasure
 ignored-aside -seeds 24 -test.run TestErasure
+unsynced-removal -seeds 8 -test.run TestErasure
 hasty-compaction -seeds 24 -test.run TestErasure
 late-workers -nodes 3 -workload work -nemesis none -time 15s
 forgotten-work -nodes 3 -workload work -nemesis none -time 30s -rate 12

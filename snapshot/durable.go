@@ -41,6 +41,11 @@ func SyncDir(fs vfs.FS, dir string) error {
 	return nil
 }
 
+// RemoveDurably deletes path and everything below it, so that a power failure cannot bring it back.
+func RemoveDurably(fs vfs.FS, path string) error {
+	return errors.Join(fs.RemoveAll(path), SyncDir(fs, fs.PathDir(path)))
+}
+
 // MakeDir creates dir and its missing parents durably.
 func MakeDir(fs vfs.FS, dir string, perm os.FileMode) error {
 	var parents []string // parents of the missing directories, deepest first

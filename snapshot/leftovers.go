@@ -42,3 +42,15 @@ func (s *Store) Leftovers() ([]string, error) {
 	}
 	return left, nil
 }
+
+// SyncRemovals makes it durable that snapshots, images and files of the current image were deleted. Until their
+// directories are synced, a power failure can bring them back.
+func (s *Store) SyncRemovals() error {
+	image := s.images.Dir()
+	for _, dir := range []string{s.o.Dir, s.images.dir, image, s.fs.PathJoin(image, logName), s.fs.PathJoin(image, stateName)} {
+		if err := SyncDir(s.fs, dir); err != nil {
+			return s.note(err)
+		}
+	}
+	return nil
+}

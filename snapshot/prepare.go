@@ -325,7 +325,7 @@ func (s *Store) stagePrepared(sent []byte) (*prepared, string, error) {
 // RemoveIncoming removes the files of a snapshot that was not installed. No Prepare may be running.
 func (s *Store) RemoveIncoming() error {
 	s.setPrepared(nil)
-	return s.fs.RemoveAll(s.images.Path(incomingName))
+	return s.note(RemoveDurably(s.fs, s.images.Path(incomingName)))
 }
 
 // OpenState opens a state file of a snapshot that is the newest one or is being sent. For others

@@ -264,7 +264,8 @@ func (f *Folder) Delete(_ context.Context, name string) error {
 	return err
 }
 
-// Purge implements Store. A directory keeps no old versions, so Purge deletes only temporary files.
+// Purge implements Store. A directory keeps no old versions, so Purge deletes only temporary files. It also makes earlier
+// deletions durable.
 func (f *Folder) Purge(ctx context.Context, dir string, wanted func(name string) bool) error {
 	names, err := f.names(dir)
 	for _, name := range names {
@@ -272,6 +273,9 @@ func (f *Folder) Purge(ctx context.Context, dir string, wanted func(name string)
 		if strings.HasSuffix(name, tempSuffix) && wanted(dir+whole+suffix) {
 			err = errors.Join(err, f.Delete(ctx, dir+name))
 		}
+	}
+	if synced := snapshot.SyncDir(f.fs, f.String(strings.TrimSuffix(dir, "/"))); !errors.Is(synced, fs.ErrNotExist) {
+		err = errors.Join(err, synced)
 	}
 	return cmp.Or(err, f.present())
 }

@@ -108,5 +108,5 @@ func (s *Scrubber) download(segment snapshot.Segment, open func(context.Context,
 		FS: s.fs, Path: path, Part: path + ".part", Size: segment.Size, Open: open,
 		Verify: func() error { return s.machine.Storage().ReplaceSegment(segment.Name, path) },
 	}
-	return errors.Join(d.Run(s.ctx, new(snapshot.Progress)), s.fs.RemoveAll(s.dir))
+	return errors.Join(d.Run(s.ctx, new(snapshot.Progress)), snapshot.RemoveDurably(s.fs, s.dir))
 }

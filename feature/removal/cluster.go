@@ -47,6 +47,6 @@ type DataDir interface {
 	Log() string
 	// MovedAside returns the directories with earlier data of this node.
 	MovedAside() []string
-	// Unsearched returns the directories that MovedAside cannot list.
+	// Unsearched returns the directories that MovedAside cannot list or sync.
 	Unsearched() []string
 }

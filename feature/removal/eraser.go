@@ -154,7 +154,7 @@ func (r *Eraser) Progress(position uint64) api.ErasureNode {
 	if n.Gone {
 		n.Checked = fmt.Sprintf("segments, state, Raft log, snapshots and downloads in %q; no data was found moved aside", r.dir.Path())
 		for _, dir := range r.dir.Unsearched() {
-			n.Checked += fmt.Sprintf("; %q could not be listed, so data that an operator moved there was not checked", dir)
+			n.Checked += fmt.Sprintf("; %q could not be listed or synced, so data that an operator moved there was not checked", dir)
 		}
 	} else if failure != nil && p < phaseArchive {
 		n.Failure = failure.Error()

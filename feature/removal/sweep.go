@@ -58,6 +58,7 @@ func (r *Eraser) work(ctx context.Context, s sweep) error {
 		if left, err := r.store.Leftovers(); err != nil || len(left) > 0 {
 			return errors.Join(task.Waiting("older files are still in use: %v", left), err)
 		}
+		return r.store.SyncRemovals()
 	case phaseArchive:
 		if err := r.archive.Erased(s.through, s.files.image); err != nil {
 			return err

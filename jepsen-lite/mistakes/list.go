@@ -112,6 +112,10 @@ var all = []Mistake{
 		old: `dirs := r.dir.MovedAside(); len(dirs) > 0`,
 		new: `OLD && !WRONG`,
 	}}},
+	{"unsynced-removal", "a power failure brings back files with erased payloads", []patch{{
+		old: `return r.store.SyncRemovals()`,
+		new: `if WRONG { return nil }; OLD`,
+	}}},
 	{"hasty-compaction", "an erasure drops Raft entries that a follower needs", []patch{{
 		old: `lacked := cmp.Or(n.members.Slowest(), math.MaxUint64)`,
 		new: `OLD; if WRONG { lacked = math.MaxUint64 }`,

@@ -14,8 +14,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/client"
+	"cairn/internal/crashfs"
 	"cairn/jepsen-lite/history"
 	"cairn/server/node"
+	"cairn/snapshot"
 )
 
 const (
@@ -83,11 +85,11 @@ func TestErasure(t *testing.T) {
 // newErasureRun returns a cluster that has not started. place is an empty directory, which stands for the archive.
 func newErasureRun(seed uint64, place string) *erasureRun {
 	e := &erasureRun{
-		world: newWorld(seed, 3, &journal{began: time.Now(), level: options(seed, "").Level}), seed: seed, archive: vfs.NewMem(),
+		world: newWorld(seed, 3, &journal{began: time.Now(), level: options(seed, "").Level}), seed: seed, archive: crashfs.New(),
 		turn: make(chan struct{}, 1), requested: make(chan *person, 1<<12),
 		scanner: newScanner(), gone: map[string]*person{}, counts: map[string]int{},
 	}
-	e.must(e.archive.MkdirAll(archiveDir, 0o700))
+	e.must(snapshot.MakeDir(e.archive, archiveDir, 0o700))
 	e.sizes.snapshot, e.sizes.trailing = 0, 0 // with the defaults, only erasures compact the Raft log
 	e.configure = func(r *run, o *node.Options) {
 		o.Archive, o.ArchiveStore, o.ArchiveEvery = place, e.storeOf(r), 2*time.Second
@@ -171,24 +173,29 @@ func (e *erasureRun) await(p *person) {
 				e.gone[marker] = p
 			}
 			e.tally("erasures", 1)
-			e.scan()
+			e.scan(false)
+			e.scan(true)
 			return
 		}
 		if poll%4 == 0 {
-			e.scan()
+			e.scan(false)
 		}
 		time.Sleep(time.Second / 4)
 	}
 }
 
-// scan searches all disks and the archive at one instant of virtual time.
-func (e *erasureRun) scan() {
+// scan searches all disks and the archive at one instant of virtual time. With powerLoss, it searches what a power failure
+// would leave of them, which includes the files whose deletion is not durable.
+func (e *erasureRun) scan(powerLoss bool) {
 	synctest.Wait()
 	disks := map[string]vfs.FS{"the archive": e.archive}
 	for _, h := range e.hosts {
 		disks[h.name] = h.disk()
 	}
 	for name, fs := range disks {
+		if powerLoss {
+			name, fs = name+", after a power failure,", fs.(*crashfs.MemFS).CrashClone(vfs.CrashCloneCfg{})
+		}
 		e.must(e.scanner.walk(fs, "/", func(file, marker string) {
 			if p := e.gone[marker]; p != nil {
 				e.fail("the erasure of %s was reported complete, but %s has its payload in %s", p.tag, name, file)

@@ -12,7 +12,6 @@ import (
 
 	"cairn/feature/archive"
 	"cairn/internal/sleep"
-	"cairn/snapshot"
 )
 
 const archiveDir = "/archive"
@@ -121,7 +120,7 @@ func (e *erasureRun) rejoin(n *nemesis, ctx context.Context) (string, []*host, m
 	h.start(0)
 	n.counts(h, r.node.Server())
 	n.wait(context.Background(), 12*time.Second, 20*time.Second)
-	e.must(errors.Join(h.disk().RemoveAll(aside), snapshot.SyncDir(h.disk(), "/")))
+	e.must(h.disk().RemoveAll(aside))
 	return h.name + " has rejoined", nil, nil
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"cairn/snapshot"
 )
 
 // DivergedSuffix marks the directory to which a node moves its data before it rejoins. It is either appended to the
@@ -31,17 +33,30 @@ func (d *Dir) MovedAside() []string {
 		}
 	}
 	slices.Sort(paths)
-	return slices.DeleteFunc(slices.Compact(paths), func(path string) bool {
+	found := slices.DeleteFunc(slices.Compact(slices.Clone(paths)), func(path string) bool {
 		names, err := d.fs.List(path)
 		empty := err == nil && !slices.ContainsFunc(names, func(name string) bool { return name != "lost+found" })
 		absent := errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 		return empty || absent || path == d.path
 	})
+	if len(found) > 0 {
+		d.unsynced.Store(nil)
+	} else if d.unsynced.Load() == nil { // the operator's deletion must survive a power failure
+		parents := append(paths, d.path, d.fs.PathDir(d.path), d.fs.PathDir(d.given))
+		d.unsynced.Store(new(slices.DeleteFunc(parents, func(dir string) bool {
+			err := snapshot.SyncDir(d.fs, dir)
+			return err == nil || errors.Is(err, os.ErrNotExist)
+		})))
+	}
+	return found
 }
 
-// Unsearched returns the directories that MovedAside cannot list. It finds only DivergedSuffix there.
+// Unsearched returns the directories that MovedAside cannot sync or list. It finds only DivergedSuffix in the latter.
 func (d *Dir) Unsearched() []string {
 	_, unlisted := d.searchAside()
+	if unsynced := d.unsynced.Load(); unsynced != nil {
+		unlisted = append(unlisted, *unsynced...)
+	}
 	slices.Sort(unlisted)
 	return slices.Compact(unlisted)
 }

@@ -46,6 +46,8 @@ type Dir struct {
 	version uint32
 	lock    io.Closer
 
+	unsynced atomic.Pointer[[]string] // directories that MovedAside could not sync; nil until it has found no data
+
 	mu     sync.Mutex
 	node   node                                      // contents of node.json; guarded by mu
 	runs   runs                                      // contents of runs.json; guarded by mu
