@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-known=(damage sim upgrade recover amnesia all decisions overstay partial bug)
+known=(damage sim upgrade recover amnesia all decisions erasure overstay partial slow bug)
 rounds=("${@:3}")
 [ ${#rounds[@]} != 0 ] || rounds=("${known[@]}")
 for round in "${rounds[@]}"; do
@@ -19,6 +19,7 @@ minutes=$1 release=$2
 # plan ROUND SEED REPORT sets command.
 plan() {
   local real=(go run ./jepsen-lite -seed "$2" -out "$3" -nodes $(($2 % 3 ? 3 : 5))) sim=(make sim "SEED=$2") bugs
+  local slow=(leader-{stalled-apply,slow-apply,loss-10,loss-30,flapping,throttled} follower-loss-20 all-disks-slow)
   case $1 in
     damage) command=("${real[@]}" -nemesis damage -time 2m) ;;
     upgrade) command=("${real[@]}" -nemesis 'upgrade,kill,partition' -upgrade-from "$release" -time 1m) ;;
@@ -26,6 +27,8 @@ plan() {
     all) command=("${real[@]}" -nemesis all -time 3m) ;;
     decisions) command=("${real[@]}" -workload 'decisions,reuse,append' -nemesis 'kill,pause,partition,usurp' -time 45s) ;;
     partial) command=("${real[@]}" -workload append -nemesis none -time 10s -partial 'random-partial,random-partial') ;;
+    slow) command=("${real[@]}" -workload append -nemesis none -time 10s -partial "${slow[$2 % ${#slow[@]}]}") ;;
+    erasure) command=("${sim[@]}" SEEDS=12 SIMFLAGS=-test.run=TestErasure) ;;
     sim) command=("${sim[@]}" SEEDS=16) ;;
     amnesia | overstay) command=("${sim[@]}" SEEDS=4 "SIMFLAGS=-fault=$1") ;;
     bug)
