@@ -79,6 +79,7 @@ func (m *fixedMembers) AcceptsLeader(string) bool                           { re
 func (m *fixedMembers) AcceptsEntries() bool                                { return true }
 func (m *fixedMembers) Established(context.Context) bool                    { return true }
 func (m *fixedMembers) Superseded() error                                   { return nil }
+func (m *fixedMembers) MajorityJoined() bool                                { return false }
 func (m *fixedMembers) Unjoined() error                                     { return nil }
 func (m *fixedMembers) Emptied() bool                                       { return false }
 func (m *fixedMembers) HasSpace(raft.ServerID) bool                         { return true }

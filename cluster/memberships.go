@@ -35,6 +35,8 @@ type memberships interface {
 	// Unjoined returns an error if this node must reject appends, because it was restored and is waiting for other
 	// nodes to join, or because a rival log exists.
 	Unjoined() error
+	// MajorityJoined reports whether a majority of the intended voters have joined this log. It does not block.
+	MajorityJoined() bool
 	// Superseded returns an error if a standby of this cluster was recovered as a new log. It does not block.
 	Superseded() error
 	// Bind durably assigns a log ID to this node, which must not have one yet.

@@ -116,6 +116,7 @@ func (n *Node) startNetwork(context.Context, storage.Snapshots) error {
 		Past: func(id string) bool {
 			return slices.ContainsFunc(n.sm.Ancestors(), func(a event.Ancestor) bool { return a.Log == id })
 		},
+		Joined: func() bool { return exists() && n.members.MajorityJoined() },
 		Bind: func(id string) error {
 			if !exists() {
 				return ErrClosed

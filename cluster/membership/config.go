@@ -46,8 +46,8 @@ type Config struct {
 	MayFound func() error
 	// JustRestored reports whether the log was restored from a backup and no client has appended since. It may be nil.
 	JustRestored func() (bool, error)
-	// Rivals returns the IDs of this node's peers in oldLog that were recovered separately. It may be nil.
-	Rivals func(ctx context.Context, oldLog string) ([]string, error)
+	// Rivals returns this node's peers in oldLog that were recovered separately. It may be nil.
+	Rivals func(ctx context.Context, oldLog string) ([]Rival, error)
 
 	// GossipNet and ClockOffset replace the network and skew the clock in simulations. Both may be nil.
 	GossipNet   func() (memberlist.NodeAwareTransport, error)

@@ -61,7 +61,8 @@ type Membership struct {
 	formless atomic.Pointer[string]             // why the last bootstrap attempt failed; nil if none has failed
 
 	succeeded atomic.Pointer[succession] // set if one of this cluster's standbys was recovered as a new cluster
-	rivals    atomic.Pointer[[]string]   // latest result of Config.Rivals
+	rivals    atomic.Pointer[[]string]   // IDs of the former peers to which this log yields
+	reported  atomic.Pointer[[]string]   // the same, according to all members in the last poll
 
 	joinTried chan struct{} // closed when each address of -join was tried once
 

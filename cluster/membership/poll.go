@@ -40,6 +40,7 @@ func (m *Membership) pollAll(ctx context.Context) poll {
 	m.noteDiskSpace(seen)
 	m.checkRemoved(seen.answers)
 	m.noteSuccession(seen)
+	m.noteRivals(seen)
 	m.warnUnreachable(seen)
 	m.warnClocks()
 	m.followUpgrade(seen)

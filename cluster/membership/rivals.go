@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
+
+	"github.com/google/uuid"
 
 	"cairn/cluster/wire"
 	"cairn/internal/nodeid"
@@ -13,7 +16,8 @@ import (
 
 // A disaster recovery creates a successor log, which risks a split brain: the old cluster's voters may return, or an
 // operator may have recovered several nodes separately. Nodes that cannot reach each other cannot detect this. Nodes
-// that detect it reject appends until an operator chooses one log.
+// that detect it reject appends until an operator chooses one log. Of two recovered logs, one that a majority has
+// joined keeps serving, so that a mistaken recovery cannot stop it. If majorities have joined both, the earlier one does.
 
 // succession records that a standby of this cluster was recovered as a new cluster with the given log ID.
 type succession struct{ server, log string }
@@ -58,37 +62,76 @@ func (m *Membership) rivalry() error {
 	if err := m.Superseded(); err != nil {
 		return err
 	}
-	if siblings := m.siblings(); len(siblings) > 0 && m.lacksMajority() {
+	if siblings := m.siblings(); len(siblings) > 0 {
 		return unjoinedError(fmt.Sprintf("this log accepts no appends, because the old one was also recovered or restored on %s: each log may have events that "+
 			"the others lack, so keep one, and export the others before you move their data aside (docs/recovery.md#two-clusters-met)", strings.Join(siblings, ", ")))
 	}
 	return nil
 }
 
-// rivalsLoop contacts the former peers of a recovered node until a majority has joined it, because -join may name none of
-// them. Its first round ends before the node can elect itself.
+// Rival is a former peer that continues the old log as another log than this node's.
+type Rival struct {
+	Node string
+	wire.PastError
+}
+
+// outranks reports whether the recovered log own must yield to r although a majority has joined it. Recoveries create
+// version 7 UUIDs, which sort by time.
+func (r Rival) outranks(own string) bool {
+	id, err := uuid.Parse(r.Log)
+	return r.Joined && err == nil && id.Version() == 7 && r.Log < own
+}
+
+// MajorityJoined reports whether a majority of the intended voters have joined this log. It does not block.
+func (m *Membership) MajorityJoined() bool { return m.deps.Raft() != nil && !m.lacksMajority() }
+
+// rivalsLoop contacts the former peers of a recovered node, because -join may name none of them. Its first round ends
+// before the node can elect itself.
 func (m *Membership) rivalsLoop(ctx context.Context) {
-	defer m.rivals.Store(nil)
-	for ancestors := m.deps.Log.Ancestors(); m.cfg.Rivals != nil && len(ancestors) > 0 && m.lacksMajority(); {
+	for ancestors, warned := m.deps.Log.Ancestors(), false; m.cfg.Rivals != nil && len(ancestors) > 0; {
 		round, cancel := context.WithTimeout(ctx, m.tune.call)
 		found, err := m.cfg.Rivals(round, ancestors[len(ancestors)-1].Log)
-		if cancel(); err != nil {
+		if cancel(); err != nil && !warned {
 			m.log.Warn("cannot contact the former peers", "error", err, "hint", "make sure that none of them was recovered too")
 		}
-		if m.rivals.Store(&found); !Pause(ctx, m.tune.leaderTick, nil) {
+		warned = err != nil
+		var ids []string
+		for _, r := range found {
+			if m.lacksMajority() || r.outranks(m.deps.Log.LogID()) {
+				ids = append(ids, r.Node)
+			}
+		}
+		if m.rivals.Store(&ids); !Pause(ctx, m.tune.leaderTick, nil) {
 			return
 		}
 	}
 }
 
-// siblings returns the former peers and gossip members with a different log that was restored or recovered from the same
-// parent as this node's.
-func (m *Membership) siblings() (ids []string) {
-	if found := m.rivals.Load(); found != nil {
-		ids = slices.Clone(*found)
+// noteRivals collects the rivals that other members have found. Only the recovered node knows its former peers, and it may
+// not be the leader.
+func (m *Membership) noteRivals(seen poll) {
+	var ids []string
+	for id, a := range seen.answers {
+		if id != m.cfg.NodeID && a.LogID == m.LogID() {
+			ids = append(ids, a.Rivals...)
+		}
 	}
+	m.reported.Store(&ids)
+}
+
+func loadIDs(p *atomic.Pointer[[]string]) []string {
+	if ids := p.Load(); ids != nil {
+		return *ids
+	}
+	return nil
+}
+
+// siblings returns the former peers and gossip members to which this log yields. Their logs were restored or recovered from
+// the same parent as this one.
+func (m *Membership) siblings() []string {
+	ids := slices.Concat(loadIDs(&m.rivals), loadIDs(&m.reported))
 	for _, i := range m.roster.state.Load().strangers {
-		if i.Parent != "" && i.Parent == m.parent() {
+		if i.Parent != "" && i.Parent == m.parent() && m.lacksMajority() {
 			ids = append(ids, nodeid.Of(i.ID))
 		}
 	}

@@ -84,3 +84,37 @@ func TestRivals_TwoRecoveries(t *testing.T) {
 		t.Errorf("when that has stopped: %v", err)
 	}
 }
+
+// A log that a majority has joined yields only to an earlier recovery that a majority has joined too.
+func TestRivals_Rank(t *testing.T) {
+	const own = "01a00000-0000-7000-8000-000000000000"
+	for _, tt := range []struct {
+		name, log    string
+		joined, want bool
+	}{
+		{"earlier", "01900000-0000-7000-8000-000000000000", true, true},
+		{"earlier, but alone", "01900000-0000-7000-8000-000000000000", false, false},
+		{"later", "01b00000-0000-7000-8000-000000000000", true, false},
+		{"restored", "00000000-0000-4000-8000-000000000000", true, false},
+	} {
+		if got := (Rival{PastError: wire.PastError{Log: tt.log, Joined: tt.joined}}).outranks(own); got != tt.want {
+			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
+		}
+	}
+}
+
+// A leader that has joined a recovered node learns of rivals from that node's status.
+func TestRivals_ReportedByMember(t *testing.T) {
+	t.Parallel()
+	m := bareMembership(t, &memberSM{}, withoutDisk(&Config{NodeID: "a"}))
+	report := func(log string) []string {
+		m.noteRivals(poll{answers: map[string]answer{"b": {peerStatus: peerStatus{LogID: log, Rivals: []string{"c"}}}}})
+		return m.siblings()
+	}
+	if got := report(m.LogID()); len(got) != 1 || got[0] != "c" {
+		t.Errorf("got the rivals %v from a member, want c", got)
+	}
+	if got := report("another"); len(got) != 0 {
+		t.Errorf("got the rivals %v from a node of another log, want none", got)
+	}
+}

@@ -118,6 +118,7 @@ type peerStatus struct {
 	LogID   string `json:"log_id"`
 
 	Ancestors []event.Ancestor `json:"ancestors,omitempty"` // logs from which this log was restored or recovered
+	Rivals    []string         `json:"rivals,omitempty"`    // IDs of the responder's former peers to which this log yields
 
 	Term      uint64   `json:"term"`
 	LastIndex uint64   `json:"last_index"`
@@ -162,6 +163,7 @@ func (m *Membership) ownStatus(asker string) (peerStatus, error) {
 		Standby:   m.cfg.Standby,
 		LogID:     m.LogID(),
 		Ancestors: m.deps.Log.Ancestors(),
+		Rivals:    loadIDs(&m.rivals),
 		Term:      r.CurrentTerm(),
 		LastIndex: r.LastIndex(),
 		Applied:   r.AppliedIndex(),

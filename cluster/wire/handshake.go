@@ -49,6 +49,7 @@ const (
 	statusOK      = 0
 	statusRefused = 1
 	statusTaken   = 2 // response to the dialer's proof: the acceptor has meanwhile been bound to another log
+	statusJoined  = 3 // like statusRefused; sets PastError.Joined
 )
 
 // connKind identifies the protocol that a connection carries after the handshake.
@@ -70,7 +71,10 @@ var (
 
 // PastError means that this node's log has been superseded: the peer has a newer log, created from this one by a
 // restore or recovery.
-type PastError struct{ Log string }
+type PastError struct {
+	Log    string
+	Joined bool // a majority of the intended voters have joined the newer log
+}
 
 func (e *PastError) Error() string {
 	return fmt.Sprintf("it has log %s, which continues the log of this node", e.Log)
@@ -85,6 +89,7 @@ type identity struct {
 	logID string
 	// past reports whether logID is an ancestor of this node's log, from which it was restored or recovered.
 	past   func(logID string) bool
+	joined func() bool // see PastError.Joined; may be nil
 	secret []byte
 	node   string // the acceptor's own ID, or the ID that the dialer expects to reach
 	// bind assigns the dialer's log ID to an acceptor that has none.
@@ -135,7 +140,7 @@ func dialHello(conn io.ReadWriter, kind connKind, id identity) error {
 		return fmt.Errorf("read the answer to hello: %w", err)
 	}
 	if log, past := strings.CutSuffix(message, continues); past {
-		return &PastError{log}
+		return &PastError{log, head[replyHead-1] == statusJoined}
 	}
 	if head[replyHead-1] != statusOK {
 		return fmt.Errorf("%w: %s", errRefused, message)
@@ -194,6 +199,9 @@ func acceptHello(conn io.ReadWriter, id identity) (connKind, error) {
 	case kind != connRaft && kind != connPeer:
 		return 0, refuse(conn, fmt.Sprintf("connections of kind %d are unknown", kind))
 	case logID != "" && id.logID != "" && logID != id.logID && id.past != nil && id.past(logID):
+		if id.joined != nil && id.joined() {
+			return 0, refuseWith(conn, statusJoined, id.logID+continues)
+		}
 		return 0, refuse(conn, id.logID+continues)
 	case logID != "" && id.logID != "" && logID != id.logID:
 		return 0, refuse(conn, fmt.Sprintf("it belongs to log %s, you belong to log %s", id.logID, logID))
@@ -248,8 +256,10 @@ func acceptProof(conn io.ReadWriter, secret, hello []byte, bind func() error) er
 }
 
 // refuse sends the reason for a rejection to the dialer, and returns it as an error.
-func refuse(conn io.Writer, why string) error {
-	if _, err := conn.Write(appendReply(nil, statusRefused, why)); err != nil {
+func refuse(conn io.Writer, why string) error { return refuseWith(conn, statusRefused, why) }
+
+func refuseWith(conn io.Writer, status byte, why string) error {
+	if _, err := conn.Write(appendReply(nil, status, why)); err != nil {
 		return fmt.Errorf("refuse (%s): %w", why, err)
 	}
 	return fmt.Errorf("refused: %s", why)

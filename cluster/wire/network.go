@@ -99,6 +99,8 @@ type Options struct {
 	// Past reports whether logID is an ancestor of this node's log, from which it was restored or recovered. It may be
 	// nil.
 	Past func(logID string) bool
+	// Joined returns the PastError.Joined that this node sends. It may be nil.
+	Joined func() bool
 	// Bind makes a node that has no log ID adopt that of a connecting peer. It is called before any data of that log is
 	// accepted.
 	Bind func(logID string) error

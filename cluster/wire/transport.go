@@ -292,7 +292,7 @@ func (n *tcpNetwork) endPlain(now time.Time) {
 }
 
 func (n *tcpNetwork) identity(node string) identity {
-	return identity{logID: n.opts.LogID(), past: n.opts.Past, node: node, bind: n.opts.Bind}
+	return identity{logID: n.opts.LogID(), past: n.opts.Past, joined: n.opts.Joined, node: node, bind: n.opts.Bind}
 }
 
 // Dial opens a connection for HTTP/1.1.

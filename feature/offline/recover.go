@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
 	"cairn/event"
@@ -119,7 +118,8 @@ func BeginRecovery(ctx context.Context, o RecoverOptions) (*Recovery, error) {
 // Finish makes the node the only member of a new cluster. The log gets a new ID and an event that records the recovery,
 // and Raft restarts in a later term. The change is atomic with respect to crashes.
 func (r *Recovery) Finish(ctx context.Context) (Recovered, error) {
-	done := Recovered{NodeID: r.NodeID, LogID: uuid.NewString(), From: r.LogID, Common: r.Applied, Position: r.Position, LastTime: r.LastTime, Archived: r.Archived}
+	// The log ID sorts by time, so that the later of two recoveries can yield to the earlier.
+	done := Recovered{NodeID: r.NodeID, LogID: event.NewID(), From: r.LogID, Common: r.Applied, Position: r.Position, LastTime: r.LastTime, Archived: r.Archived}
 	parting := event.LogRestored{LogID: done.LogID, From: done.From, Position: done.Common, Recovered: true}
 	version, copies := r.machine.ClusterVersion(), r.copies()
 	err := r.machine.Recover(&raft.Log{Index: r.last + 1, Term: r.term + 1}, r.o.Now().UnixNano(), parting)
