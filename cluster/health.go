@@ -64,7 +64,7 @@ func (n *Node) probeDisk() (ok bool) {
 	return err == nil
 }
 
-// diagnosed logs changes of the diagnosis. The transports drop the messages of an unfit leader, so its followers need
+// diagnosed logs and acts on a diagnosis. The transports drop the messages of an unfit leader, so its followers need
 // not wait for the heartbeat timeout.
 func (n *Node) diagnosed(before, now *health.Diagnosis) {
 	const hint = "'cairn cluster status' names the suspected node or link; see docs/recovery.md, 'Partial faults'"
@@ -79,6 +79,16 @@ func (n *Node) diagnosed(before, now *health.Diagnosis) {
 		if v.forward != nil {
 			n.running.Go(func() { n.shortenTimeouts(n.ending, v) })
 		}
+	}
+	if now.Successor != "" {
+		n.logger.Warn("transferring leadership: this node is slow, but the quorum needs its vote", "to", now.Successor, "hint", hint)
+		n.running.Go(func() {
+			ctx, cancel := context.WithTimeout(n.ending, drainTimeout+longestElection)
+			defer cancel()
+			if err := n.transferFrom(ctx, now.Successor); err != nil {
+				n.logger.Warn("leadership not transferred", "error", err)
+			}
+		})
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 func TestHealth_SlowLeaderStepsDown(t *testing.T) {
@@ -53,6 +55,98 @@ func TestHealth_SlowLeaderStepsDown(t *testing.T) {
 			t.Errorf("the term rose from %d to %d", term, got)
 		}
 	})
+}
+
+// slowApplies makes each of a node's next applies take d.
+func (c *memCluster) slowApplies(i int, d time.Duration) {
+	m := c.machines[i]
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.onApply = func([]*raft.Log) error {
+		m.mu.Unlock() // virtual time stands still while a goroutine waits for a mutex
+		defer m.mu.Lock()
+		time.Sleep(d)
+		return nil
+	}
+}
+
+// trickle appends through a node a few times per second, for the duration d.
+func (c *memCluster) trickle(i int, d time.Duration) {
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(300 * time.Millisecond) {
+		_, _ = c.nodes[i].Propose(c.t.Context(), one(time.Now().String())) // it may fail when the leader changes
+	}
+}
+
+func TestHealth_SlowLeaderDoesNotReturnWhileIdle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMemCluster(t, 3, nil)
+		defer c.closeAll()
+		old := c.leader()
+		c.slowApplies(old, 200*time.Millisecond)
+		c.trickle((old+1)%3, 10*time.Second)
+		time.Sleep(time.Second)
+		if err := c.nodes[old].raft.Snapshot().Error(); err != nil { // it is quick, but it is not an entry
+			t.Fatal(err)
+		}
+		time.Sleep(90 * time.Second)
+		next := c.leader()
+		if err := c.nodes[next].Transfer(t.Context(), nodeID(old)); !errors.Is(err, ErrNotPossible) {
+			t.Fatalf("transfer to the slow node: got %v, want ErrNotPossible", err)
+		}
+		for i, n := range c.nodes {
+			if err, unfit := n.Established(), n.health.Unfit(nodeID(old)); err != nil || !unfit {
+				t.Errorf("%s: readiness: %v; bars the slow node from elections: %t", nodeID(i), err, unfit)
+			}
+		}
+
+		c.slowApplies(old, 0)
+		c.propose(next, "quick")
+		time.Sleep(5 * time.Second)
+		if err := c.nodes[next].Transfer(t.Context(), nodeID(old)); err != nil {
+			t.Errorf("transfer to the healed node: %v", err)
+		}
+	})
+}
+
+func TestHealth_SlowLeaderOfBareQuorum(t *testing.T) {
+	const ms = time.Millisecond
+	for name, s := range map[string]struct {
+		leader, peer time.Duration
+		moves        bool
+	}{
+		"slow":            {200 * ms, 0, true},
+		"stalled":         {12 * time.Second, 0, true},
+		"noise":           {70 * ms, 0, false},
+		"equally slow":    {200 * ms, 200 * ms, false},
+		"somewhat slower": {400 * ms, 50 * ms, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newMemCluster(t, 3, nil)
+				defer c.closeAll()
+				old := c.leader()
+				peer, down := (old+1)%3, (old+2)%3
+				c.hub.kill(nodeID(down))
+				c.stop(down)
+				time.Sleep(6 * time.Second)
+				want, term := old, c.nodes[old].raft.CurrentTerm()
+				if s.moves {
+					want, term = peer, term+1
+				}
+				c.slowApplies(old, s.leader)
+				c.slowApplies(peer, s.peer)
+				for _, d := range []time.Duration{10 * time.Second, 20 * time.Second} {
+					c.trickle(peer, d)
+					if got, now := c.leader(), c.nodes[peer].raft.CurrentTerm(); got != want || now != term {
+						t.Errorf("%s leads in term %d, want %s in term %d", nodeID(got), now, nodeID(want), term)
+					}
+				}
+				c.propose(peer, "needs both votes")
+				c.slowApplies(old, 0)
+				time.Sleep(s.leader)
+			})
+		})
+	}
 }
 
 func TestTransfer_ReportsActualLeader(t *testing.T) {

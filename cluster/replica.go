@@ -80,7 +80,7 @@ func allErrors(n int, err error) []any { return slices.Repeat([]any{err}, n) }
 // Snapshot takes a snapshot of the state machine, unless a fatal error has occurred. In that case Raft counts entries
 // as applied that replica rejected, and would compact them although the snapshot lacks them.
 func (r *replica) Snapshot() (raft.FSMSnapshot, error) {
-	defer r.timer.Start(1)() // entries wait meanwhile
+	defer r.timer.Block()() // entries wait meanwhile
 	if err := r.fatal.Check(); err != nil {
 		return nil, err
 	}

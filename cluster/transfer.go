@@ -145,7 +145,7 @@ func (n *Node) transferTarget(ctx context.Context, to string, excluded []string)
 	case len(fit) > 0:
 		return n.longestLog(ctx, fit)
 	case len(others) > 0:
-		return raft.Server{}, wire.NotPossible("%s cannot lead: it is down or slow, or it lacks working links to a quorum", nodeid.Of(string(others[0].ID)))
+		return raft.Server{}, wire.NotPossible("%s cannot lead: it is down or slow, its latest entries were slow, or it lacks working links to a quorum", nodeid.Of(string(others[0].ID)))
 	case to != "":
 		return raft.Server{}, fmt.Errorf("%w: no voter %s", wire.ErrUnknownMember, to)
 	default:

@@ -5,8 +5,8 @@
 // Pure functions of that evidence decide which nodes should serve and lead (this file and latency.go), and describe the
 // faults (problems.go). Measurements exclude queueing, and nodes are compared with each other, so overload is not a fault.
 //
-// Package cluster acts on a diagnosis only by rejecting requests and dropping Raft messages. A wrong diagnosis can
-// therefore cost availability, but never safety. All exported methods are safe for concurrent use.
+// Package cluster acts on a diagnosis only by rejecting requests, dropping Raft messages and transferring leadership. A wrong
+// diagnosis can therefore cost availability, but never safety. All exported methods are safe for concurrent use.
 package health
 
 import (
@@ -50,7 +50,7 @@ type report struct {
 	Stalled    bool   `json:"stalled"`     // the node applies nothing although another is ahead
 	Full       bool   `json:"full"`        // the node has no disk space for entries
 	DiskError  bool   `json:"disk_error"`  // the node's last faultTicks disk probes failed
-	SlowLeader bool   `json:"slow_leader"` // the node was slow while it led, within the last holdTicks
+	SlowLeader bool   `json:"slow_leader"` // the node was slow while it led, and still remembers it (holdTicks)
 
 	latencies
 	Links  map[string]link          `json:"links"`  // by the ID of the called server
@@ -159,7 +159,33 @@ func (e *Evidence) unfit() []string {
 	if !e.hasCandidate(e.connects) {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(e.voters), func(id string) bool { return e.canLead(id, e.voters, e.mayConnect) })
+	// Probation rests on old evidence, so it deposes no leader. Nor does it bar a voter that the quorum needs, because
+	// that voter may have the longest log, and then no other can be elected.
+	proven := slices.DeleteFunc(e.writable(), e.onProbation)
+	spare := slices.ContainsFunc(proven, func(id string) bool { return e.canLead(id, proven, e.connects) })
+	return slices.DeleteFunc(slices.Clone(e.voters), func(id string) bool {
+		barred := spare && e.onProbation(id) && id != e.Leader()
+		return !barred && e.canLead(id, e.voters, e.mayConnect)
+	})
+}
+
+// successor returns a faster voter if this node leads and is slow with entries, but is not unfit because the quorum needs
+// it. Otherwise it returns "". That includes a slow disk or slow links, for which any other leader would wait too.
+func (e *Evidence) successor() string {
+	own := e.reports[e.self]
+	if own.Leader != e.self || !e.slow(e.self) || e.hasCandidate(e.connects) {
+		return ""
+	}
+	ignoringLag := Evidence{voters: e.voters, reports: e.reports}
+	for _, id := range e.writable() {
+		r := e.reports[id]
+		faster := r.EntryHigh > 0 && own.EntryLow >= bareMargin+lagFactor*r.EntryHigh
+		suspect := r.SlowLeader || r.Stalled || e.slow(id)
+		if faster && !suspect && ignoringLag.canLead(id, e.writable(), e.connects) {
+			return id
+		}
+	}
+	return ""
 }
 
 // impairment returns why clients should use another node than this one, or "" if they need not.

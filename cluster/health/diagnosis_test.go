@@ -13,6 +13,7 @@ import (
 //	a!   a's disk is slow      a?   there is no report from a
 //	a=   a's disk is full      a<   a was a slow leader                   a^   a is a candidate in a later term
 //	a+b  a cannot open new connections to b
+//	a*   a's entries are slow  a_   a's entries were slow before the cluster became idle
 func evidence(self, voters, faults string) *Evidence {
 	ids := strings.Split(voters, "")
 	e := &Evidence{self: self, servers: ids, voters: ids, reports: map[string]report{}}
@@ -26,6 +27,11 @@ func evidence(self, voters, faults string) *Evidence {
 		if has(id + "!") {
 			r.SyncLow, r.SyncHigh = time.Second, time.Second
 		}
+		if r.EntryHigh = time.Millisecond; has(id + "*") {
+			r.EntryLow, r.EntryHigh = time.Second, time.Second
+		} else if has(id + "_") {
+			r.EntryHigh = time.Second
+		}
 		for _, other := range without(ids, id) {
 			r.Links[other] = linkUp
 			for sign, state := range map[string]link{">": linkDown, "#": linkSmallOnly, "+": linkOldOnly, "~": linkNoGossip} {
@@ -38,6 +44,10 @@ func evidence(self, voters, faults string) *Evidence {
 			e.reports[id] = r
 		}
 	}
+	e.lagging = map[string]lag{}
+	for _, id := range ids {
+		e.lagging[id] = lag{detail: e.lags(id)}
+	}
 	return e
 }
 
@@ -47,6 +57,35 @@ func summary(problems []Problem) string {
 		parts = append(parts, p.Kind+":"+strings.Join(p.Nodes, ""))
 	}
 	return strings.Join(parts, " ")
+}
+
+func TestEvidence_Successor(t *testing.T) {
+	const down, twoDown = " c? a>c b>c", " d? e? a>d b>d c>d a>e b>e c>e"
+	for _, c := range []struct{ name, self, voters, faults, want string }{
+		{"bare quorum", "a", "abc", "a*" + down, "b"},
+		{"bare quorum of five", "a", "abcde", "a* b<" + twoDown, "c"},
+		{"third voter is full", "a", "abc", "a* b=", "c"},
+		{"only the leader reaches a quorum", "a", "abcde", "a* b>c" + twoDown, ""},
+		{"spare voter", "a", "abc", "a*", ""},
+		{"two voters", "a", "ab", "a*", ""},
+		{"follower", "b", "abc", "b*" + down, ""},
+		{"idle", "a", "abc", "a_" + down, ""},
+		{"equally slow", "a", "abc", "a* b*" + down, ""},
+		{"slow disk", "a", "abc", "a* a!" + down, ""},
+		{"peer was a slow leader", "a", "abc", "a* b<" + down, ""},
+		{"peer is full", "a", "abc", "a* b=" + down, ""},
+	} {
+		if got := evidence(c.self, c.voters, c.faults).successor(); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+	e := evidence("a", "abc", "a*"+down)
+	busy := e.reports["a"]
+	busy.Delays = map[string]time.Duration{"a": 150 * time.Millisecond}
+	e.reports["a"] = busy
+	if got := e.lags("a"); got != "" {
+		t.Errorf("an overloaded leader lags: %s", got)
+	}
 }
 
 func TestEvidence(t *testing.T) {
@@ -83,6 +122,13 @@ func TestEvidence(t *testing.T) {
 		{"uncallable leader that is needed", "a", "abc", "b>a c>a c=", verdict{"", false, 0, "unreachable:a leader-critical:a"}},
 		{"full and slow", "a", "abcde", "b! c=", verdict{"b", false, 0, "slow-disk:b leader-critical:a"}},
 		{"every leader is slow", "a", "abc", "a! b< c<", verdict{"", false, 0, "slow-disk:a"}},
+		{"probation", "b", "abc", "b< b_", verdict{"b", false, 1, ""}},
+		{"probation has ended", "b", "abc", "b<", verdict{"", false, 1, ""}},
+		{"one slow entry", "b", "abc", "b_", verdict{"", false, 1, ""}},
+		{"former slow leader among equals", "b", "abc", "b< a_ b_ c_", verdict{"", false, 1, ""}},
+		{"leader on probation", "a", "abc", "a< a_", verdict{"", false, 1, ""}},
+		{"needed voter on probation", "b", "abc", "b< b_ c? a>c b>c", verdict{"c", false, 0, "unreachable:c leader-critical:a"}},
+		{"slow entries in a bare quorum", "a", "abc", "a* c? a>c b>c", verdict{"", false, 0, "unreachable:c slow-node:a leader-critical:a"}},
 		{"failed candidate", "b", "abc", "c^", verdict{"", false, 1, ""}},
 		{"leader has stepped down", "b", "abc", "a^", verdict{"", false, 1, "no-leader:"}},
 		{"older peers", "a", "abc", "b? c?", verdict{"", false, 1, ""}},

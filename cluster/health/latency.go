@@ -22,6 +22,7 @@ const (
 	lagFactor   = 8
 	delayMargin = 12 * time.Millisecond
 	entryMargin = 40 * time.Millisecond
+	bareMargin  = 80 * time.Millisecond // replaces entryMargin in a bare quorum, where fewer voters confirm the comparison
 
 	// A link's delay is the mean over delayWindow pings. Each counts at most maxDelay, so two pauses are not yet a fault.
 	delayWindow = 50
@@ -60,22 +61,45 @@ func (m *Monitor) confirmLagsLocked(e *Evidence, before map[string]lag) map[stri
 // lags returns how a voter lags, or "" if it does not. It discounts the queueing that the voter's own load causes, because
 // that load would follow the clients to any other node.
 func (e *Evidence) lags(id string) string {
-	exceeds := func(own time.Duration, of func(string) time.Duration) bool {
-		faster := 0
+	countFaster := func(own time.Duration, of func(string) time.Duration) (faster int) {
 		for _, other := range e.voters {
 			if d := of(other); d > 0 && own >= lagFactor*(d+e.reports[id].Delays[id]) {
 				faster++
 			}
 		}
-		return faster > len(e.voters)/2
+		return faster
 	}
-	if d := e.quorumDelay(id); exceeds(d-delayMargin, e.quorumDelay) {
+	needed, margin := len(e.voters)/2+1, entryMargin
+	if d := e.quorumDelay(id); countFaster(d-delayMargin, e.quorumDelay) >= needed {
 		return fmt.Sprintf("responds %s late on average: check for packet loss, a flapping link and CPU throttling", d.Round(time.Millisecond))
 	}
-	if d := e.reports[id].EntryLow; exceeds(d-entryMargin, func(other string) time.Duration { return e.reports[other].EntryHigh }) {
+	if e.bareQuorum() {
+		needed, margin = needed-1, bareMargin
+	}
+	if d := e.reports[id].EntryLow; countFaster(d-margin, func(other string) time.Duration { return e.reports[other].EntryHigh }) >= needed {
 		return fmt.Sprintf("takes %s or more to store and apply an entry: check its disk and CPU", d.Round(time.Millisecond))
 	}
 	return ""
+}
+
+// bareQuorum reports whether so many voters are down that a quorum needs all the others.
+func (e *Evidence) bareQuorum() bool {
+	up := slices.DeleteFunc(slices.Clone(e.voters), func(id string) bool {
+		return !slices.ContainsFunc(e.voters, func(other string) bool { return e.connects(id, other) })
+	})
+	return len(up) < len(e.voters) && len(up) == len(e.voters)/2+1
+}
+
+// onProbation reports whether a voter was a slow leader and its latest entries were still slow, however long ago that was.
+// Without entries, a lasting fault looks the same as a healed one, so such a voter serves requests but should not lead.
+func (e *Evidence) onProbation(id string) bool {
+	var fastest time.Duration
+	for _, other := range e.voters {
+		if d := e.reports[other].EntryHigh; d > 0 && other != id {
+			fastest = min(cmp.Or(fastest, d), d)
+		}
+	}
+	return e.reports[id].SlowLeader && e.reports[id].EntryHigh >= entryMargin+lagFactor*fastest
 }
 
 // quorumDelay returns the delay of the slowest link that a voter needs for a quorum, or 0 if it is unknown. It is also 0

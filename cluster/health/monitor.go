@@ -19,7 +19,8 @@ const (
 	freshTicks  = 2  // how long a report or a successful probe counts as evidence
 	faultTicks  = 4  // how long a symptom must last to be a fault
 	gossipTicks = 6  // the same for gossip pings, which have a short timeout and are not retransmitted
-	holdTicks   = 60 // how long a node remembers that it was a slow leader
+	holdTicks   = 60 // how long a node remembers that it was a slow leader; time on probation does not count
+	retryTicks  = 15 // how long a slow leader waits between attempts to transfer leadership, which pause appends
 
 	// If the fit voters elect no leader within electionTicks, they have a fault that the probes miss. Any voter may then
 	// lead for fallbackTicks, doubled with each repetition.
@@ -53,6 +54,7 @@ type Config struct {
 type Diagnosis struct {
 	Evidence
 	Unfit      []string // servers that must not be or become the leader
+	Successor  string   // the voter to which this node should now transfer leadership; set in one diagnosis per attempt
 	Impairment string   // why this node should reject requests; "" if it should not
 	Stalled    bool     // this node applies nothing although another is ahead
 }
@@ -82,6 +84,7 @@ type Monitor struct {
 	fallback   int    // remaining ticks in which any voter may lead
 	fallbacks  int    // number of fallbacks since the last tick with a fit leader
 	slowLeader int    // remaining ticks in which this node reports that it was a slow leader
+	retryAt    int    // the first tick in which a diagnosis may name a successor again
 }
 
 // NewMonitor returns a Monitor, which finds no faults until Run is called.
@@ -179,7 +182,9 @@ func (m *Monitor) advance(state State, last *Diagnosis) {
 	} else if leader != "" && !slices.Contains(last.unfit(), leader) {
 		m.fallbacks = 0
 	}
-	m.slowLeader = max(0, m.slowLeader-1)
+	if !last.onProbation(last.self) {
+		m.slowLeader = max(0, m.slowLeader-1)
+	}
 }
 
 // streak counts the consecutive ticks in which a condition holds.
@@ -239,6 +244,9 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 	}
 	if m.fallback == 0 {
 		d.Unfit = e.unfit()
+	}
+	if to := e.successor(); to != "" && m.ticks >= m.retryAt {
+		d.Successor, m.retryAt = to, m.ticks+retryTicks
 	}
 	return d
 }

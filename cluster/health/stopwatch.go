@@ -25,6 +25,12 @@ func (s *Stopwatch) Start(batch int) (stop func()) {
 	return func() { s.Record(max(time.Since(s.begun)/time.Duration(batch), time.Microsecond)) }
 }
 
+// Block is like Start for other work that operations wait for. Such work can raise the estimate, but never lowers it.
+func (s *Stopwatch) Block() (stop func()) {
+	s.Start(1)
+	return func() { s.Record(max(time.Since(s.begun), s.took)) }
+}
+
 // Record notes the latency of a completed operation.
 func (s *Stopwatch) Record(took time.Duration) {
 	s.mu.Lock()
