@@ -108,6 +108,23 @@ func TestHealth_SlowLeaderDoesNotReturnWhileIdle(t *testing.T) {
 	})
 }
 
+func TestHealth_SlowNodeStaysUnreadyAcrossPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMemCluster(t, 3, nil)
+		defer c.closeAll()
+		l := c.leader()
+		slow := (l + 1) % 3
+		c.slowApplies(slow, 200*time.Millisecond)
+		c.trickle(l, 8*time.Second)
+		time.Sleep(2 * time.Second)
+		for i := range 20 {
+			if c.trickle(l, time.Millisecond); c.nodes[slow].Established() == nil {
+				t.Fatalf("the slow node is ready %d appends after the pause", i+1)
+			}
+		}
+	})
+}
+
 func TestHealth_SlowLeaderOfBareQuorum(t *testing.T) {
 	const ms = time.Millisecond
 	for name, s := range map[string]struct {

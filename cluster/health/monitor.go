@@ -78,6 +78,7 @@ type Monitor struct {
 	ticks      int
 	failed     int    // consecutive disk probes that failed
 	applied    uint64 // this node's applied index at the last tick
+	idle       int    // consecutive ticks in which this node applied nothing
 	stalled    int    // consecutive ticks in which this node was behind another and applied nothing
 	cutOff     bool   // this node lost its leader and its links to a quorum, and replication has not resumed
 	leaderless int    // consecutive ticks with unfit voters and no leader
@@ -169,6 +170,9 @@ func (m *Monitor) advance(state State, last *Diagnosis) {
 	writeLow, writeHigh := m.Writes.tick()
 	applyLow, applyHigh := m.Applies.tick()
 	m.latencies = latencies{syncLow, syncHigh, writeLow + applyLow, writeHigh + applyHigh}
+	if m.idle = streak(m.idle, state.Applied == m.applied); m.idle < faultTicks && last.lagging[last.self].detail != "" {
+		m.latencies.EntryLow = m.latencies.EntryHigh // neither one quick entry nor a pause, as after an election, shows recovery
+	}
 	leader := last.Leader()
 	behind := last.anyAhead(state.Applied)
 	waiting := m.cutOff && state.Applied == m.applied && (behind || !last.connects(last.self, leader))
