@@ -43,7 +43,7 @@ func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, er
 	}
 	rows := &d.guarded
 	rows.Reset(d.state.catalog, d.core.image.index, e.Position)
-	if err := rows.EndGuardedRows(check.body, e.Position, false); err != nil {
+	if err := rows.EndGuardedRows(check.body, e.Position); err != nil {
 		return event.Outcome{}, err
 	}
 	return d.accept(c, now, rows.Changes.Pairs)

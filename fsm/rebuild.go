@@ -298,7 +298,7 @@ func (f *stateFold) endRows(rows *fold.Append, st *state, e *event.Event) error 
 		return err
 	}
 	rows.Reset(st.catalog, f.index, e.Position)
-	if err := rows.EndGuardedRows(body, e.Position, len(f.missing) > 0); err != nil {
+	if err := rows.EndGuardedRows(body, e.Position); err != nil {
 		return err
 	}
 	return f.addRows(rows.Changes.Pairs)

@@ -68,7 +68,7 @@ func (d *decider) takeOver(c *projection.Catalog, g *projection.Generation) ([]i
 		if event.IsDeletion(e) {
 			body, err := event.DecodeDeletion(e)
 			if err == nil {
-				err = rows.EndRows(g, body, e.Position, false)
+				err = rows.EndRows(g, body, e.Position)
 			}
 			if err != nil {
 				return nil, err

@@ -98,38 +98,11 @@ func (w *twins) expectRebuilt(nodes ...*Node) {
 	for i, m := range append(nodes, w.m, refolded) {
 		got := liveRecords(w.t, m)
 		for _, key := range slices.AppendSeq(slices.Collect(maps.Keys(got)), maps.Keys(want)) {
-			tolerated := i < len(nodes) && want[key] == "" && isDeletedBirth(w.t, m, key)
-			if got[key] != want[key] && !tolerated {
+			if got[key] != want[key] {
 				w.t.Fatalf("node %d, record %q: got %s, want %s", i, key, got[key], want[key])
 			}
 		}
 	}
-}
-
-// isDeletedBirth reports whether a key from liveRecords marks the creation of a row whose whole stream was deleted, in a
-// projection with guards. Such records may differ between nodes: one that rebuilds its state after payloads were overwritten
-// stores the record even if the row never existed (fold.Append.EndGuardedRows).
-func isDeletedBirth(t Failer, m *Node, key string) bool {
-	name, record, _ := strings.Cut(key, " ")
-	g := m.Catalog().Newest(name)
-	if !g.ByStream() || !g.Guarding() {
-		return false
-	}
-	for at, ok := m.Deletions().Next(1); ok; at, ok = m.Deletions().Next(at + 1) {
-		e, reading := m.Log().Read(at)
-		body, err := event.DecodeDeletion(&e)
-		if err := errors.Join(reading, err); err != nil {
-			t.Fatalf("deletion %d: %v", at, err)
-		}
-		for _, d := range body.Streams {
-			if all, err := d.Events(); err != nil {
-				t.Fatalf("deletion %d: %v", at, err)
-			} else if d.Whole && record == string(fold.KeysOf(g).Birth(all[0], d.Stream)[8:]) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // liveRecords waits until the active projections have caught up, and returns their stored records, except those that track
@@ -308,6 +281,29 @@ func TestRefold_WithoutPayloads(t *testing.T) {
 		t.Fatalf("no refold after the wipe: %v", err)
 	}
 	w.activate()
+	w.expectRebuilt()
+}
+
+// A state that is rebuilt without an erased payload has no creation record for a deleted stream that never had a row.
+func TestRefold_StateRebuiltAfterWipe(t *testing.T) {
+	w := newTwins(t, event.ClusterVersionNewest)
+	defer func() { _ = w.m.Close() }()
+	Define(t, w.l, w.m, "account", AccountDefinition)
+	erased := w.deposits("a-1", 1)
+	w.apply(Appended(Amount("a-2", "Other", "1")))
+	Deleted(t, w.l, w.m, removal.DeleteTarget{Stream: "a-2"})
+	w.apply(Erasing(t, w.m, erased))
+	w.redefine()
+	w.activate()
+	Take(t, w.m, OpenStore(t, w.m.FS, w.m))
+	fs, position := w.m.FS, w.m.Position()
+	if err := errors.Join(w.m.Storage().Wipe(t.Context(), position, nil), w.m.Close(), fs.RemoveAll(StateOfFirst)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := FoldInto(fs, StateOfFirst, w.l.Index, position); err != nil {
+		t.Fatal(err)
+	}
+	w.m = OpenMachine(t, fs, nil)
 	w.expectRebuilt()
 }
 

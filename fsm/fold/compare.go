@@ -57,8 +57,8 @@ func CompareGeneration(
 				what = ""
 			}
 		}
-		// A node that builds rows without a deleted stream's payloads stores a row creation (birth) record, even though
-		// the row may never have existed.
+		// When release 0.6 built rows without a deleted stream's payloads, it stored a row creation (birth) record even if
+		// the row had never existed. Such a record does not affect reads.
 		extraBirth := should == nil && has.Key[8] == birthPrefix
 		if what != "" && extraBirth && g.ByStream() {
 			var ended bool

@@ -2,7 +2,6 @@ package fold
 
 import (
 	"math"
-	"slices"
 
 	"cairn/event"
 	"cairn/fsm/index"
@@ -14,9 +13,9 @@ import (
 // of other projections keep the effects of the deleted events.
 
 // EndGuardedRows calls EndRows for each live generation with guards.
-func (a *Append) EndGuardedRows(body *event.StreamsDeleted, at uint64, gone bool) error {
+func (a *Append) EndGuardedRows(body *event.StreamsDeleted, at uint64) error {
 	for _, g := range a.catalog.Guarding() {
-		if err := a.EndRows(g, body, at, gone); err != nil {
+		if err := a.EndRows(g, body, at); err != nil {
 			return err
 		}
 	}
@@ -42,10 +41,8 @@ func EndCost(c *projection.Catalog, rows Source, stream string) (share float64, 
 	return share, nil
 }
 
-// EndRows deletes g's rows for the streams that the deletion at position at removes entirely. gone means that the
-// streams' payloads are no longer available. A row that once existed may then be missing, so EndRows stores a creation
-// (birth) record for it.
-func (a *Append) EndRows(g *projection.Generation, body *event.StreamsDeleted, at uint64, gone bool) error {
+// EndRows deletes g's rows for the streams that the deletion at position at removes entirely.
+func (a *Append) EndRows(g *projection.Generation, body *event.StreamsDeleted, at uint64) error {
 	if !g.ByStream() {
 		return nil
 	}
@@ -59,14 +56,6 @@ func (a *Append) EndRows(g *projection.Generation, body *event.StreamsDeleted, a
 		}
 		if err := a.noteRow(g, endedByDeletion(g, stream, &row, at)); err != nil {
 			return err
-		}
-		if gone && !Exists(&row) && keepsBirths(g) {
-			i := slices.IndexFunc(body.Streams, func(d event.DeletedStream) bool { return d.Stream == stream })
-			all, err := body.Streams[i].Events()
-			if err != nil {
-				return err
-			}
-			a.note([]index.Pair{{Key: KeysOf(g).Birth(all[0], stream), Value: []byte(stream)}})
 		}
 	}
 	return nil
@@ -118,7 +107,7 @@ func (b *Batch) endDeletedRows(rows *Append, after, through uint64) (reached uin
 		if err != nil {
 			return 0, err
 		}
-		if err := rows.EndRows(b.Generation, body, at, b.Deletions.Released(at)); err != nil {
+		if err := rows.EndRows(b.Generation, body, at); err != nil {
 			return 0, err
 		}
 		if len(rows.Changes.Pairs) >= endedTogether {

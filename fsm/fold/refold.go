@@ -125,7 +125,7 @@ func (h *History) foldAt(rows *Append, position uint64) error {
 		if err != nil {
 			return err
 		}
-		return rows.EndRows(h.Generation, body, position, h.Deletions.Released(position))
+		return rows.EndRows(h.Generation, body, position)
 	}
 	folded, err := h.asFolded(&e)
 	if err != nil || folded == nil {
