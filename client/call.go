@@ -316,9 +316,7 @@ func refusal(resp *http.Response, node string, content []byte) error {
 		return fmt.Errorf("the server at %s is not a Cairn node: %w", node, p)
 	}
 	p.Position, _ = strconv.ParseUint(resp.Header.Get(headerPosition), 10, 64) // zero if the header is missing
-	if p.Log == "" {
-		p.Log = resp.Header.Get(headerLog)
-	}
+	p.Log = cmp.Or(p.Log, resp.Header.Get(headerLog))
 	p.fallback = fallbackHeadersOf(resp.Header)
 	return &refusedError{header: resp.Header, Problem: p}
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,15 +58,9 @@ type Options struct {
 }
 
 func (o *Options) setDefaults() {
-	if o.SavepointBytes == 0 {
-		o.SavepointBytes = 40 << 20
-	}
-	if o.SavepointEvents == 0 {
-		o.SavepointEvents = 10_000 * uint64(max(40, o.SavepointBytes>>20))
-	}
-	if o.ConditionSteps == 0 {
-		o.ConditionSteps = 1 << 27
-	}
+	o.SavepointBytes = cmp.Or(o.SavepointBytes, 40<<20)
+	o.SavepointEvents = cmp.Or(o.SavepointEvents, 10_000*uint64(max(40, o.SavepointBytes>>20)))
+	o.ConditionSteps = cmp.Or(o.ConditionSteps, 1<<27)
 	if o.OnFatal == nil {
 		o.OnFatal = func(error) {}
 	}

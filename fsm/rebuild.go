@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -126,9 +127,7 @@ func (f *stateFold) complete() error {
 
 // openStateFold opens the state and the log, and checks that they belong together.
 func openStateFold(o *FoldOptions) (*stateFold, error) {
-	if o.SavepointBytes == 0 {
-		o.SavepointBytes = 64 << 20
-	}
+	o.SavepointBytes = cmp.Or(o.SavepointBytes, 64<<20)
 	log, err := eventlog.Open(eventlog.Options{FS: o.FS, Dir: o.LogDir, Through: o.Position, Logger: o.Logger})
 	if err != nil {
 		return nil, err

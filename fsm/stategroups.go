@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -28,10 +29,7 @@ func (s *StateCheck) compareWork(ctx context.Context, log *eventlog.Log, rebuilt
 	compare := func(name string, begin uint64) error {
 		n := 0
 		return fold.CompareRecords(ctx, s.index, rebuilt, fold.Keys{Generation: begin}, func(byte) bool { return true }, func(has, should *index.Pair) bool {
-			one := has
-			if one == nil {
-				one = should
-			}
+			one := cmp.Or(has, should)
 			found = append(found, fmt.Sprintf("%s: the record %q differs from the result of replaying the log", name, one.Key[8:]))
 			n++
 			return n < fold.MaxRowDifferences

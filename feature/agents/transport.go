@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net/http"
@@ -44,9 +45,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	context.AfterFunc(t.caller.Context(), cancel)
 	r = r.Clone(ctx)
 	r.RemoteAddr, r.RequestURI = t.caller.RemoteAddr, r.URL.RequestURI()
-	if r.Host == "" {
-		r.Host = r.URL.Host
-	}
+	r.Host = cmp.Or(r.Host, r.URL.Host)
 	if r.Body == nil {
 		r.Body = http.NoBody
 	}

@@ -259,9 +259,7 @@ func (r *restore) path(s Segment) string {
 func (o *RestoreOptions) setDefaults() {
 	o.Position = cmp.Or(o.Position, math.MaxUint64)
 	o.FS = eventlog.Unpacked(o.FS)
-	if o.FromFS == nil {
-		o.FromFS = o.FS
-	}
+	o.FromFS = cmp.Or(o.FromFS, o.FS)
 	if o.Build == nil {
 		o.Build = datadir.BuildRaft
 	}

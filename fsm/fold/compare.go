@@ -157,10 +157,7 @@ func compareKeys(a, b *index.Pair) int {
 // difference describes how a stored record differs from the expected one. Either may be nil. It
 // returns "" if the record depends on events after position through.
 func difference(has, should *index.Pair, through uint64) string {
-	one := has
-	if one == nil {
-		one = should
-	}
+	one := cmp.Or(has, should)
 	if kind, rest := one.Key[8], one.Key[9:]; kind == rowPrefix {
 		got, position := shownRow(has)
 		want, _ := shownRow(should)

@@ -1,6 +1,7 @@
 package projection
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"iter"
@@ -184,9 +185,7 @@ func (d *Definition) normalize(name string) error {
 	if err := d.Match.normalize(); err != nil {
 		return err
 	}
-	if d.Key == "" {
-		d.Key = "event.stream"
-	}
+	d.Key = cmp.Or(d.Key, "event.stream")
 	if d.Init == nil {
 		d.Init = jsontext.Value("{}")
 	}

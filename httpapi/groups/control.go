@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"net/http"
 
 	"cairn/client/api"
@@ -52,9 +53,7 @@ func (s *Service) seekGroup(x *request.Exchange, name string) error {
 	if to.given != 1 {
 		return request.Problemf(api.CodeInvalidRequest, "body: must have a position after which the group resumes, or a time from which it resumes")
 	}
-	if to.after.Log == "" {
-		to.after.Log = x.Log
-	}
+	to.after.Log = cmp.Or(to.after.Log, x.Log)
 	ctx := x.Within(work.DrainTime + request.AppendTimeout)
 	// Without a read barrier, this node might miss a recent pause of the group or the latest events.
 	if err := s.AwaitCurrent(ctx); err != nil {

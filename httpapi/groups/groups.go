@@ -123,9 +123,7 @@ func (s *Service) PutWorkflow(ctx context.Context, x *request.Exchange, name str
 		}
 		known = true
 	} else if start.After != nil {
-		if start.Log == "" {
-			start.Log = x.Log
-		}
+		start.Log = cmp.Or(start.Log, x.Log)
 		if err := s.CheckPositions(ctx, request.Position{N: *start.After, Log: start.Log}); err != nil {
 			return false, err
 		}

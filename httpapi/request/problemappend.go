@@ -1,6 +1,7 @@
 package request
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 
@@ -15,10 +16,7 @@ func guardProblem(g *event.GuardFailure, failed bool, events int) *Problem {
 		p := Problemf(api.CodeFoldFailed, "projection %q can't fold %s into row %q: %s", g.Projection, eventLabel(g.Event, events), Clip(g.Key), g.Message)
 		return p.Text("projection", g.Projection).Number("event", uint64(g.Event)).Text("key", g.Key).Text("message", g.Message)
 	}
-	why := g.Message
-	if why == "" {
-		why = g.Rule
-	}
+	why := cmp.Or(g.Message, g.Rule)
 	p := Problemf(api.CodeGuardFailed, "a guard of projection %q rejected %s for row %q: %s", g.Projection, eventLabel(g.Event, events), Clip(g.Key), why)
 	p.Text("projection", g.Projection).Number("event", uint64(g.Event)).Text("key", g.Key)
 	return p.Text("guard", g.Rule).Text("message", why).Number("state_position", g.StatePosition)

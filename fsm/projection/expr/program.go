@@ -228,12 +228,7 @@ func (p *Program) CheckMembers(variable string, known []string) error {
 // Yields reports whether the result may be of one of these kinds. It is false only if that is
 // certain without an evaluation.
 func (p *Program) Yields(kinds ...Kind) bool {
-	for _, k := range kinds {
-		if p.root.kinds.has(k) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(kinds, p.root.kinds.has)
 }
 
 // Patterns returns the total weight of the patterns of all matches().

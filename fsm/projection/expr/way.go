@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -14,10 +15,7 @@ const ofSpan = "the length of a time span is a number with (b - a).getSeconds(),
 
 // wayToCall suggests a conversion for a function argument of the wrong type, or returns "".
 func wayToCall(name string, arg compiled, want kinds) string {
-	x := arg.path
-	if x == "" {
-		x = "x"
-	}
+	x := cmp.Or(arg.path, "x")
 	switch {
 	case arg.kinds == setOf(Timestamp) && want.has(String):
 		return fmt.Sprintf("; write string(%s).%s(…): the text of a time is 2026-01-31T09:30:00Z, in UTC", x, name)
