@@ -5,7 +5,7 @@ import (
 	"cairn/httpapi/form"
 )
 
-// This file declares the OpenAPI schemas of this package's routes. They are only documentation; see package form.
+// This file declares the OpenAPI schemas that only the generator of openapi.json reads; see package form.
 
 //api:inline
 type EmptyJson struct {
