@@ -38,7 +38,7 @@ func TestCheckpoint_BeforePebbleWritesItsManifest(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range names {
-		if strings.HasSuffix(name, ".log") || name == syncedFile { // syncedFile must go too, or Open would report the WAL as lost
+		if strings.HasSuffix(name, ".log") || strings.HasPrefix(name, syncedFile) { // syncedFile must go too, or Open would report the WAL as lost
 			if err := fs.Remove("state/" + name); err != nil {
 				t.Fatal(err)
 			}

@@ -21,6 +21,10 @@ import (
 // the newest savepoint but without older keys. The watermark syncedFile therefore lists the synced prefix of each such log.
 const syncedFile = "SYNCED"
 
+// syncedMarker names an empty file that repeats the number, size and checksum of the MANIFEST's synced prefix, in case the
+// watermark is rolled back too. It is created after the watermark, so it also reveals that the watermark was deleted.
+const syncedMarker = syncedFile + "-%d-%d-%d"
+
 // logPrefix describes the beginning of a MANIFEST or a WAL.
 type logPrefix struct {
 	Number   uint64 // Pebble's file number; 0 for an unused slot or another kind of file
@@ -63,19 +67,30 @@ type syncedLogs struct {
 	fs   vfs.FS
 	path string
 
-	mu   sync.Mutex
-	file *watermark.File // guarded by mu; nil until the first change, by when Pebble has locked the directory
-	logs [24]logPrefix   // guarded by mu; Pebble keeps about half as many, including obsolete ones
+	mu      sync.Mutex
+	file    *watermark.File // guarded by mu; nil until the first change, by when Pebble has locked the directory
+	logs    [24]logPrefix   // guarded by mu; Pebble keeps about half as many, including obsolete ones
+	markers []logPrefix     // guarded by mu; the existing markers, of which a crash can leave several
 }
 
 // check loads the watermark and compares it with the logs in dir.
 func (s *syncedLogs) check(fs vfs.FS, dir string) error {
 	s.fs, s.path = fs, fs.PathJoin(dir, syncedFile)
+	names, err := fs.List(dir)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	for _, name := range names {
+		p := logPrefix{Manifest: true}
+		if _, err := fmt.Sscanf(name, syncedMarker, &p.Number, &p.Size, &p.Sum); err == nil {
+			s.markers = append(s.markers, p)
+		}
+	}
 	db, err := pebble.Peek(dir, fs)
 	if err == nil && db.Exists {
 		err = watermark.Read(fs, s.path, &s.logs)
 	}
-	if errors.Is(err, os.ErrNotExist) { // a new database, a checkpoint, or one of an earlier release
+	if errors.Is(err, os.ErrNotExist) && len(s.markers) == 0 { // a new database, a checkpoint, or one of an earlier release
 		return nil
 	} else if err != nil || !db.Exists {
 		return err
@@ -84,7 +99,7 @@ func (s *syncedLogs) check(fs vfs.FS, dir string) error {
 	if !slices.ContainsFunc(s.logs[:], current.sameFile) {
 		clear(s.logs[:]) // the watermark is outdated: an earlier release may have deleted the files that it lists
 	}
-	for _, p := range s.logs {
+	for _, p := range slices.Concat(s.logs[:], s.markers) {
 		if p.sameFile(current) {
 			err = errors.Join(err, p.verify(fs, db.ManifestFilename))
 		} else if p.Number != 0 && !p.Manifest {
@@ -106,7 +121,28 @@ func (s *syncedLogs) raise(p logPrefix) error {
 		return nil // the watermark is still a lower bound
 	}
 	s.logs[i] = p
-	return s.storeLocked()
+	if err := s.storeLocked(); err != nil || !p.Manifest {
+		return err
+	}
+	return s.markLocked(p)
+}
+
+// markLocked replaces the markers with one for p. It needs no sync, because an older marker is still a lower bound.
+func (s *syncedLogs) markLocked(p logPrefix) error {
+	path := func(p logPrefix) string {
+		return s.fs.PathJoin(s.fs.PathDir(s.path), fmt.Sprintf(syncedMarker, p.Number, p.Size, p.Sum))
+	}
+	f, err := s.fs.Create(path(p), vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	for _, old := range s.markers {
+		if old != p {
+			err = errors.Join(err, s.fs.RemoveAll(path(old)))
+		}
+	}
+	s.markers = []logPrefix{p}
+	return errors.Join(err, f.Close())
 }
 
 // forget durably drops a file before it is deleted. From then on the watermark also covers the MANIFEST record that made

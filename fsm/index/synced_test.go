@@ -86,3 +86,31 @@ func TestSynced_EarlierRelease(t *testing.T) {
 		expectSyncedRows(t, x)
 	}
 }
+
+// A log that has lost its end is detected even if the watermark no longer covers that end.
+func TestSynced_WatermarkLostToo(t *testing.T) {
+	for _, c := range []struct {
+		pattern string
+		how     faults.Kind
+	}{{"MANIFEST-*", faults.Delete}, {"MANIFEST-*", faults.Rollback}, {"*.log", faults.Delete}} {
+		t.Run(fmt.Sprint(c), func(t *testing.T) {
+			dir := syncedIndex(t)
+			if markers, _ := filepath.Glob(filepath.Join(dir, syncedFile+"-*")); len(markers) != 1 {
+				t.Errorf("got the markers %q, want one", markers)
+			}
+			early := syncedLogs{fs: vfs.Default, path: filepath.Join(dir, syncedFile)}
+			allSucceed(t, os.Remove(early.path))
+			if c.how == faults.Rollback {
+				allSucceed(t, early.storeLocked(), early.close())
+			}
+			paths, _ := filepath.Glob(filepath.Join(dir, c.pattern))
+			info, err := os.Stat(slices.Max(paths))
+			allSucceed(t, err)
+			allSucceed(t, os.Truncate(slices.Max(paths), info.Size()-20))
+			if x, _, err := Open(Options{FS: vfs.Default, Dir: dir}); err == nil {
+				t.Error("the damage passed for a torn write")
+				expectSyncedRows(t, x)
+			}
+		})
+	}
+}
