@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 
@@ -10,6 +12,8 @@ import (
 	"cairn/internal/jsonsum"
 	"cairn/snapshot"
 )
+
+var errChecksum = errors.New("does not match its checksum")
 
 // PromiseFile is a file-backed membership.PromiseStore. It adds a checksum to a JSON object.
 type PromiseFile struct {
@@ -28,7 +32,7 @@ func (f PromiseFile) Load() ([]byte, error) {
 	}
 	b, err := io.ReadAll(r)
 	if b = jsonsum.Check(b); b == nil && err == nil {
-		err = errors.New(f.Path + " does not match its checksum")
+		err = fmt.Errorf("%s %w", f.Path, errChecksum)
 	}
 	return b, errors.Join(err, r.Close())
 }
@@ -43,4 +47,20 @@ func (f PromiseFile) Save(b []byte) error {
 		return err
 	}
 	return snapshot.SyncDir(f.FS, f.FS.PathDir(f.Path))
+}
+
+// discardCorruptPromise deletes a corrupt bootstrap promise. A node without Raft entries is then like one with a new disk,
+// and any other needs only the promised log ID. A coordinator that crashed before it recorded that ID keeps the file and
+// does not start, because it would give the log another ID than its peers expect.
+func (n *Node) discardCorruptPromise() error {
+	b, err := n.cfg.Promise.Load()
+	if corrupt := errors.Is(err, errChecksum) || err == nil && b != nil && !json.Valid(b); !corrupt {
+		return nil // the membership reports other errors
+	}
+	if last, err := n.log.LastIndex(); err != nil || last > 0 && n.cfg.Memory.LogID() == "" {
+		return err
+	}
+	n.stores.Corrected++
+	n.logger.Warn("repaired corrupt data at startup", "part", "raft/pledge.json", "cause", "the contents are corrupt and were discarded")
+	return n.cfg.Promise.Save(nil)
 }

@@ -3,12 +3,17 @@ package cluster
 import (
 	"bytes"
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/raft"
 
+	"cairn/cluster/membership"
+	"cairn/cluster/storage"
 	"cairn/internal/crashfs"
 )
 
@@ -57,6 +62,41 @@ func TestPromiseFile_Checksum(t *testing.T) {
 		}
 		if got, err := f.Load(); string(bytes.TrimSpace(got)) != want || (err != nil) != (want == "") {
 			t.Errorf("%s: got %q, %v, want %q", damaged, got, err, want)
+		}
+	}
+}
+
+// boundTo is the memory of a node that has recorded a log ID.
+type boundTo struct {
+	membership.Memory
+	log string
+}
+
+func (b boundTo) LogID() string { return b.log }
+
+func TestDiscardCorruptPromise(t *testing.T) {
+	for name, c := range map[string]struct {
+		file, log   string
+		entry, kept bool
+	}{
+		"intact":                      {file: `{"log":"a"}`, kept: true},
+		"empty":                       {},
+		"wrong checksum":              {file: `{"log":"a","~sum":{"crc32c":"00000000"}}`},
+		"fulfilled":                   {file: "{", entry: true, log: "a"},
+		"the only copy of the log ID": {file: "{", entry: true, kept: true},
+	} {
+		f, entries := PromiseFile{vfs.Default, filepath.Join(t.TempDir(), "pledge.json")}, raft.NewInmemStore()
+		err := os.WriteFile(f.Path, []byte(c.file), 0o600)
+		if c.entry {
+			err = errors.Join(err, entries.StoreLog(&raft.Log{Index: 1}))
+		}
+		n := &Node{stores: new(storage.Stores), log: storage.NewLog(entries, newRecorded().fatal, time.Minute, nil), logger: slog.New(slog.DiscardHandler)}
+		n.cfg.Promise, n.cfg.Memory = f, boundTo{log: c.log}
+		if err := errors.Join(err, n.discardCorruptPromise()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := os.Stat(f.Path); (err == nil) != c.kept {
+			t.Errorf("%s: got %v, want the file kept: %t", name, err, c.kept)
 		}
 	}
 }

@@ -23,6 +23,7 @@ type replica struct {
 	commits *wire.Commits
 	stats   *metrics
 	timer   *health.Stopwatch
+	changed func() // called when the cluster version may have changed
 
 	installed install   // the last installed snapshot; Raft's FSM goroutine owns this and the next two fields
 	begun     time.Time // when the last snapshot install began
@@ -72,6 +73,7 @@ func (r *replica) ApplyBatch(logs []*raft.Log) []any {
 			break
 		}
 	}
+	r.changed()
 	return responses
 }
 
@@ -107,6 +109,7 @@ func (r *replica) Restore(source io.ReadCloser) error {
 	if err := r.StateMachine.Restore(source); err != nil {
 		return r.fatal.Fail(fmt.Errorf("install a snapshot: %w", err))
 	}
+	r.changed()
 	r.stats.installs.Inc()
 	r.installed, r.again, r.begun = next, again, begun
 	return nil

@@ -19,7 +19,7 @@ import (
 func newTestReplica() (*replica, *memMachine, *recorded) {
 	m, f := newMachine(), newRecorded()
 	log := storage.NewLog(raft.NewInmemStore(), f.fatal, time.Minute, func(int, int64, time.Duration) {})
-	return &replica{StateMachine: m, fatal: f.fatal, log: log, news: new(wire.News), commits: new(wire.Commits), stats: newMetrics(), timer: new(health.Stopwatch)}, m, f
+	return &replica{StateMachine: m, fatal: f.fatal, log: log, news: new(wire.News), commits: new(wire.Commits), stats: newMetrics(), timer: new(health.Stopwatch), changed: func() {}}, m, f
 }
 
 // An entry with a wrong checksum is not applied, and neither is any entry after it.

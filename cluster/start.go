@@ -78,9 +78,10 @@ func (n *Node) startStores(_ context.Context, snaps storage.Snapshots) error {
 	if n.fresh && n.cfg.Standby && len(n.cfg.Join) == 0 {
 		return &storage.StartError{Reason: "this standby has no data, and a standby cannot form a cluster", Remedy: "give it the gossip addresses of the cluster as -join"}
 	}
-	n.machine = &replica{StateMachine: n.sm, fatal: n.fatal, log: n.log, news: &n.news, commits: &n.commits, stats: n.stats, timer: &n.health.Applies}
+	n.machine = &replica{StateMachine: n.sm, fatal: n.fatal, log: n.log, news: &n.news, commits: &n.commits, stats: n.stats, timer: &n.health.Applies, changed: s.AddChecksums}
+	s.AddChecksums()
 	n.planSnapshot()
-	return nil
+	return n.fatal.Check()
 }
 
 // tight reports whether the disk may be too full for the next file of Raft's log.
@@ -188,6 +189,9 @@ func (n *Node) makeMembers(deps membership.Deps) (memberships, error) {
 	if c.members != nil {
 		return c.members(&c.Members, deps)
 	}
+	if err := n.discardCorruptPromise(); err != nil {
+		return nil, err
+	}
 	m, err := membership.New(&c.Members, deps)
 	if err != nil {
 		return nil, err // returning m would wrap a nil pointer in a non-nil interface
@@ -275,5 +279,5 @@ func (n *Node) startLoops(context.Context, storage.Snapshots) error {
 	return nil
 }
 
-// CorrectedFiles returns the number of Raft's files in which Start corrected a flipped bit.
+// CorrectedFiles returns the number of Raft's files that Start has repaired.
 func (n *Node) CorrectedFiles() int { return n.stores.Corrected }

@@ -9,7 +9,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -203,4 +205,37 @@ func BenchmarkAcknowledged(b *testing.B) {
 			}
 		})
 	}
+}
+
+// pausedStable calls pause before each write.
+type pausedStable struct {
+	raft.StableStore
+	pause func()
+}
+
+func (s pausedStable) Set(key, value []byte) error {
+	s.pause()
+	return s.StableStore.Set(key, value)
+}
+
+// Adding a checksum must not overwrite a vote that Raft stores at the same time.
+func TestAddChecksums_DuringElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &Stable{Under: raft.NewInmemStore(), Fatal: &endings{}, storing: make(chan struct{}, 1)}
+		castVote(t, s, 1)
+		var writes atomic.Int32
+		s.summed = func() bool { return true }
+		s.Under = pausedStable{s.Under, func() {
+			if writes.Add(1) == 1 {
+				time.Sleep(time.Second)
+			}
+		}}
+		go (&Stores{stable: s}).AddChecksums()
+		synctest.Wait()
+		castVote(t, s, 2)
+		time.Sleep(time.Minute)
+		if vote, summed, err := s.load(keyVote); !bytes.HasSuffix(vote, []byte("node-2")) || !summed {
+			t.Errorf("the stored vote is %q, with checksum: %t, %v", vote, summed, err)
+		}
+	})
 }

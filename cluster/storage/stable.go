@@ -47,6 +47,7 @@ type Stable struct {
 	AwaitSpace func() bool // waits for free disk space; see Options.AwaitSpace
 	summed     func() bool // reports whether values get a checksum; may be nil
 	mark       *acknowledged
+	storing    chan struct{} // held while the term or vote is written, which may wait for disk space; nil until Stores.Prepare
 
 	reached atomic.Uint64                       // cached lower bound of the stored Raft term
 	cast    atomic.Pointer[[]byte]              // cached vote, so that damage to the open file cannot make the node vote twice
@@ -183,6 +184,10 @@ func (s *Stable) load(key []byte) (value []byte, summed bool, err error) {
 
 // store writes the term or the vote durably, and then raises the watermark.
 func (s *Stable) store(key, value []byte, raise func(*Progress)) error {
+	if s.storing != nil {
+		s.storing <- struct{}{}
+		defer func() { <-s.storing }()
+	}
 	if s.summed != nil && s.summed() {
 		value = appendSum(value)
 	}
@@ -192,6 +197,26 @@ func (s *Stable) store(key, value []byte, raise func(*Progress)) error {
 		}
 		return s.mark.raise(raise)
 	})
+}
+
+// AddChecksums rewrites a term and a vote that lack a checksum as soon as the cluster version allows it, because the next
+// election may be months away. It may run concurrently with Raft, but not with itself. A failed write is fatal.
+func (s *Stores) AddChecksums() {
+	stable := s.stable
+	if s.checksummed || stable.summed == nil || !stable.summed() {
+		return
+	}
+	s.checksummed = true
+	stable.storing <- struct{}{}
+	defer func() { <-stable.storing }()
+	for _, key := range [][]byte{keyVote, keyTerm} {
+		if value, summed, err := stable.load(key); err == nil && !summed && stable.Fatal.Check() == nil { // CheckProgress reports a corrupt value
+			// Bypass write, whose latency would lengthen the next election's timeout.
+			if err := space.Try(stable.AwaitSpace, func() error { return stable.Under.Set(key, appendSum(value)) }); err != nil {
+				_ = stable.Fatal.Fail(fmt.Errorf("add a checksum to %s in Raft's stable store: %w", key, err))
+			}
+		}
+	}
 }
 
 func (s *Stable) write(key []byte, write func() error) error {

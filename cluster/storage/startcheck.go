@@ -95,6 +95,7 @@ type Stores struct {
 	Close         func() error
 	Corrected     int    // number of files in which Open corrected a flipped bit
 	appliedBefore uint64 // index up to which the node had applied entries before this start; set by Prepare
+	checksummed   bool   // AddChecksums has nothing left to do
 }
 
 // Open opens Raft's files, or uses the given stores.
@@ -293,7 +294,7 @@ func (s *Stores) openMark(f *found) error {
 	mark := &acknowledged{fatal: o.Fatal, now: now}
 	err = space.Try(o.AwaitSpace, func() (err error) { mark.file, err = watermark.Create(o.FS, path, now); return err })
 	if err == nil {
-		s.Log.mark, s.stable.mark, s.stable.summed = mark, mark, o.Summed
+		s.Log.mark, s.stable.mark, s.stable.summed, s.stable.storing = mark, mark, o.Summed, make(chan struct{}, 1)
 	}
 	return err
 }

@@ -415,3 +415,19 @@ func TestRepair_UnsealedSegment(t *testing.T) {
 	close(corrupted)
 	eventually.True(t, "a repair", func() bool { return w.Log.Count("segment repaired") > 0 })
 }
+
+// A node discards a corrupt bootstrap promise or list of former peers, and reports that.
+func TestRepair_PromiseAndFormerPeers(t *testing.T) {
+	t.Parallel()
+	v := &victim{Node: nodetest.Start(t, "n1", nodetest.OnFiles)}
+	for i, name := range []string{"former.json", "pledge.json"} {
+		v.Stop()
+		path := filepath.Join(v.Options.Dir, "raft", name)
+		noError(t, os.WriteFile(path, []byte(`{"servers":[`), 0o600))
+		v.Start()
+		v.expectRepair(i + 1)
+		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("%s was not deleted: %v", name, err)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"cairn/event"
 	"cairn/feature/backup"
@@ -50,5 +51,28 @@ func TestArchive_Upgrade(t *testing.T) {
 		if err := w.Cluster().Upgrade(t.Context(), false); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// The term and the vote get their checksums when the cluster version advances, without an election, and not before.
+func TestUpgrade_ChecksumsTermAndVote(t *testing.T) {
+	t.Parallel()
+	for _, upgraded := range []bool{false, true} {
+		data := filepath.Join(t.TempDir(), "data")
+		noError(t, unpack("testdata/fixture-5.tar.gz", data))
+		w := nodetest.Start(t, "n1", func(o *node.Options) { o.Dir, o.Stores, o.Cluster.UpgradeAfter = data, nil, time.Hour })
+		if w.Append(1); upgraded {
+			noError(t, w.Cluster().Upgrade(t.Context(), false))
+		}
+		w.Stop()
+		db, err := raftboltdb.NewBoltStore(filepath.Join(data, "raft", "stable.db"))
+		noError(t, err)
+		for _, key := range []string{"CurrentTerm", "Vote"} {
+			value, err := db.Get([]byte(key))
+			if summed := len(value) > 8 && value[len(value)-5] == 0; err != nil || summed != upgraded {
+				t.Errorf("upgraded: %t, but %s is %x, %v", upgraded, key, value, err)
+			}
+		}
+		noError(t, db.Close())
 	}
 }

@@ -10,7 +10,7 @@ import (
 // RepairNotes corrects the files with a checksum that have one flipped bit, deletes those with greater damage, and reports both.
 // Reads also correct a bit and never use a corrupt file, so a write that fails on a full disk is only reported.
 func (d *Dir) RepairNotes(report func(name, cause string)) {
-	for _, name := range []string{runsFile, metFile, upgradeFile, archiveFile, signerFile, "raft/keys.json", "raft/addresses.json"} {
+	for _, name := range []string{runsFile, metFile, upgradeFile, archiveFile, signerFile, "raft/keys.json", "raft/addresses.json", "raft/former.json"} {
 		path := d.fs.PathJoin(d.path, name)
 		file, err := readFile(d.fs, path, maxNote)
 		if err != nil {
