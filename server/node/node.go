@@ -124,6 +124,7 @@ type Node struct {
 	noting     sync.Mutex        // serializes writes of damagedFile
 	damaged    string            // the part that this start has tried to repair, if any
 	unrepaired error             // why that repair failed
+	repairing  bool              // serveDuringRepair has taken the listener
 	endRepair  func()            // frees the listener for the HTTP server
 	repairs    int               // number of successful repairs during this start
 }
@@ -145,7 +146,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	n.tasks.Intercept = o.InterceptTask
 	onFatal := o.OnFatal
 	o.OnFatal = func(err error) { onFatal(n.noteDamage(err)) }
-	n.endRepair = n.serveDuringRepair()
+	n.endRepair = func() {}
 	for _, step := range []func(context.Context) error{n.repairNoted, n.openData, n.openMachine, n.startCluster, n.startHTTP} {
 		if err := step(ctx); err != nil {
 			err = n.failedStart(ctx, err)

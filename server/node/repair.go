@@ -135,6 +135,7 @@ func (n *Node) repairNoted(ctx context.Context) error {
 	if err != nil || b == nil {
 		return nil //nolint:nilerror // openData explains why the directory is unreadable
 	}
+	n.serveDuringRepair()
 	part, cause, _ := strings.Cut(string(b), "\n")
 	if n.damaged = part; part == partOther { // the node rejoins only if this start finds the damage too
 		return n.note(damagedFile).Save(nil)
@@ -301,6 +302,7 @@ func (n *Node) askPeers(ctx context.Context, patience time.Duration, keyFile str
 		return err
 	}
 	expectsPeers := book.Peers == nil && len(c.Join) > 0 && c.Expect != 1 // a single node may name itself in -join
+	n.serveDuringRepair()
 	for begun := time.Now(); ; {
 		servers, err := membership.Discover(ctx, &membership.Config{Join: c.Join, Keys: keys, Logger: n.options.Logger}, book.Log)
 		servers = slices.DeleteFunc(servers, func(s raft.Server) bool { return nodeid.Of(string(s.ID)) == book.Node })

@@ -23,13 +23,14 @@ type borrowedListener struct{ deadlineListener }
 
 func (l borrowedListener) Close() error { return l.SetDeadline(time.Unix(1, 0)) }
 
-// serveDuringRepair serves the client port until stop is called, if this start begins with a repair. That can take hours,
-// and a liveness probe without a response would restart it. All other requests are told to use another node.
-func (n *Node) serveDuringRepair() (stop func()) {
+// serveDuringRepair serves the client port until endRepair is called. A repair or the wait for a quorum can take hours,
+// and a liveness probe without a response would restart the node. All other requests are told to use another node.
+func (n *Node) serveDuringRepair() {
 	l, ok := n.options.Listener.(deadlineListener)
-	if _, err := n.options.FS.Stat(n.note(damagedFile).Path); err != nil || !ok {
-		return func() {}
+	if !ok || n.repairing {
+		return
 	}
+	n.repairing = true
 	s := &http.Server{
 		Handler: http.HandlerFunc(answerDuringRepair), TLSConfig: n.options.API.TLS.Clone(), ReadTimeout: 10 * time.Second,
 		ErrorLog: slog.NewLogLogger(n.options.Logger.Handler(), slog.LevelDebug), Protocols: new(http.Protocols),
@@ -46,7 +47,7 @@ func (n *Node) serveDuringRepair() (stop func()) {
 			_ = s.Serve(borrowedListener{l})
 		}
 	})
-	return sync.OnceFunc(func() {
+	n.endRepair = sync.OnceFunc(func() {
 		_ = s.Close()
 		serving.Wait()
 		_ = l.SetDeadline(time.Time{})
