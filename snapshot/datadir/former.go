@@ -65,6 +65,9 @@ func (d *Dir) Present() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	there, err := readNode(d.fs, d.path, d.version)
+	if errors.As(err, new(*MissingPartError)) && checkParts(d.fs, d.path) == nil { // the disk is still mounted
+		return &VanishedError{Dir: d.path, Part: d.fs.PathJoin(d.path, nodeFile)}
+	}
 	if errors.As(err, new(*MissingPartError)) || err == nil && there.NodeID != d.node.NodeID {
 		return &VanishedError{Dir: d.path}
 	}

@@ -101,6 +101,10 @@ func TestPresent(t *testing.T) {
 	if err := d.Present(); !errors.As(err, &vanished) {
 		t.Errorf("with another node's directory: %v", err)
 	}
+	must(t, fs.Remove("/data/node.json"))
+	if err := d.Present(); !errors.As(err, &vanished) || vanished.Part != "/data/node.json" {
+		t.Errorf("without node.json: %v", err)
+	}
 	if err := d.Close(); err != nil {
 		t.Error(err)
 	}
