@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
+	"cairn/cluster/storage"
 	"cairn/internal/sleep"
 	"cairn/jepsen-lite/damage"
 	"cairn/jepsen-lite/lab"
@@ -52,8 +54,10 @@ func (w *World) damageFiles(context.Context) (*fault, error) {
 	}, nil
 }
 
-// damageAndElect damages the victims while they run, unless some nodes are to lag. In that case the victims are needed to
-// commit, are damaged after a crash, and form a quorum with the lagging nodes, which lack those commits.
+// damageAndElect damages the victims while they run, and requires them to be ready again without help. Only then does it
+// crash them, because damage to files that only a start reads would otherwise accumulate on a majority. If some nodes are to lag,
+// the victims are instead needed to commit, are damaged after a crash, and form a quorum with the lagging nodes, which lack
+// those commits.
 func (w *World) damageAndElect(ctx context.Context, victims, lagging []*lab.Node) (map[string]int64, error) {
 	err := w.Lab.Kill(numbers(lagging)...)
 	_ = sleep.For(ctx, electionTime/2)
@@ -66,29 +70,70 @@ func (w *World) damageAndElect(ctx context.Context, victims, lagging []*lab.Node
 		earlier[path], _ = os.ReadFile(path) // the node may have deleted it
 	}
 	_ = sleep.For(ctx, w.between(10*time.Millisecond, time.Second))
-	if len(lagging) > 0 {
-		err = errors.Join(err, w.Lab.Kill(numbers(w.Lab.Nodes())...))
-	}
-	for _, path := range paths {
-		if strings.HasSuffix(path, ".db") { // bbolt maps its file, so the damage could crash the process
-			err = errors.Join(err, w.Lab.Kill(numbers(victims)...))
+	hit := func(running bool) {
+		for _, path := range paths {
+			// bbolt maps its files, so damage to an open one could crash the process.
+			if running != (len(lagging) == 0 && !strings.HasSuffix(path, ".db")) {
+				continue
+			}
+			how := drawDamage(path, paths, w.rng)
+			if failed := how.File(path, earlier[path], w.rng); !errors.Is(failed, fs.ErrNotExist) {
+				w.Logger.Info("damaged", "file", path, "by", how, "running", running)
+				bit["files damaged"]++
+				err = errors.Join(err, failed)
+			}
 		}
-		how := damage.Draw(w.rng)
-		if failed := how.File(path, earlier[path], w.rng); !errors.Is(failed, fs.ErrNotExist) {
-			w.Logger.Info("damaged", "file", path, "by", how)
-			bit["files damaged"]++
-			err = errors.Join(err, failed)
-		}
 	}
-	if len(lagging) == 0 {
+	intact := slices.DeleteFunc(w.Lab.Nodes(), func(n *lab.Node) bool { return slices.Contains(victims, n) })
+	crashed := w.Lab.Nodes()
+	if hit(true); len(lagging) == 0 {
 		_ = sleep.For(ctx, 2*time.Second)
-		if leader := w.leader(ctx); leader != nil {
+		if leader := w.leader(ctx); slices.Contains(intact, leader) {
 			err = errors.Join(err, leader.Kill())
 		}
+		_ = sleep.For(ctx, electionTime/2)
+		if err = errors.Join(err, w.start(intact), w.supervise(ctx, victims...)); err != nil {
+			return nil, err
+		}
+		crashed = slices.Clone(victims)
+		if leader := w.leader(ctx); slices.Contains(intact, leader) {
+			crashed = append(crashed, leader)
+		}
 	}
-	err = errors.Join(err, w.Lab.Kill(numbers(victims)...), w.start(slices.Concat(victims, lagging)))
+	err = errors.Join(err, w.Lab.Kill(numbers(crashed)...))
+	hit(false)
+	err = errors.Join(err, w.start(slices.Concat(victims, lagging)))
 	_ = sleep.For(ctx, electionTime)
-	return bit, errors.Join(err, w.start(w.Lab.Nodes()))
+	return bit, errors.Join(err, w.start(intact))
+}
+
+// drawDamage chooses how to damage one of paths. It does not roll back the watermark of Raft's stores if those are damaged too.
+// That equals a rollback of the whole directory, which only peers can detect, and which package sim injects.
+func drawDamage(path string, paths []string, rng *rand.Rand) damage.Kind {
+	dir, name := filepath.Split(path)
+	isStore := func(other string) bool { return other == dir+"stable.db" || strings.HasPrefix(other, dir+"wal/") }
+	for {
+		if how := damage.Draw(rng); how != damage.Rollback || name != storage.AcknowledgedFile || !slices.ContainsFunc(paths, isStore) {
+			return how
+		}
+	}
+}
+
+// supervise waits until the nodes are ready. Like a service manager, it restarts one that has exited with status 1, but
+// only once, and never one that asks for an operator.
+func (w *World) supervise(ctx context.Context, nodes ...*lab.Node) error {
+	for _, n := range nodes {
+		err := w.ready(ctx, 2*time.Minute, n)
+		if !n.Alive() {
+			if exit, _ := n.Wait(ctx); exit.Code == 1 {
+				err = errors.Join(n.Start(), w.ready(ctx, 2*time.Minute, n))
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // chooseFiles returns up to three files of a node. It first draws a part of the data directory, because most files are
@@ -112,10 +157,10 @@ func (w *World) chooseFiles(n *lab.Node) (chosen []string) {
 }
 
 // awaitHealed waits until the victims have scrubbed their files and are voters. It then deletes the data that they moved
-// aside, as the manual tells an operator to.
+// aside, because erasures cannot complete otherwise.
 func (w *World) awaitHealed(ctx context.Context, victims []*lab.Node) error {
 	for _, n := range victims {
-		if err := w.ready(ctx, 2*time.Minute, n); err != nil {
+		if err := w.supervise(ctx, n); err != nil {
 			return err
 		}
 		err := w.await(ctx, 2*time.Minute, func() error {
@@ -131,7 +176,12 @@ func (w *World) awaitHealed(ctx context.Context, victims []*lab.Node) error {
 	}
 	_ = sleep.For(ctx, electionTime/2) // for the repairs that the scrubber has queued
 	for _, n := range victims {
-		if err := errors.Join(w.ready(ctx, time.Minute, n), os.RemoveAll(n.Command().Data+".diverged")); err != nil {
+		err := w.ready(ctx, time.Minute, n)
+		copies, _ := filepath.Glob(n.Command().Data + ".diverged*") // the pattern is valid
+		for _, path := range copies {
+			err = errors.Join(err, os.RemoveAll(path))
+		}
+		if err != nil {
 			return err
 		}
 		w.repaired[n.Number()] = startupRepairs(n)

@@ -3,6 +3,7 @@ package nemesis
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"cairn/client"
+	"cairn/jepsen-lite/damage"
 	"cairn/jepsen-lite/lab"
 )
 
@@ -134,6 +136,21 @@ func TestView_Strange(t *testing.T) {
 	} {
 		if err := strange(tt.members, urls); (err == nil) != tt.fine {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// Any file may be rolled back, except for the watermark of a Raft store that is damaged too.
+func TestDrawDamage(t *testing.T) {
+	const mark = "n1/raft/ACKNOWLEDGED"
+	rng := rand.New(rand.NewPCG(1, 1))
+	for other, want := range map[string]bool{"n1/raft/wal/1.wal": false, "n1/raft/stable.db": false, "n2/raft/wal/1.wal": true, "n1/raft/keys.json": true} {
+		paths, rolledBack := []string{mark, other}, map[string]bool{}
+		for _, path := range slices.Repeat(paths, 100) {
+			rolledBack[path] = rolledBack[path] || drawDamage(path, paths, rng) == damage.Rollback
+		}
+		if rolledBack[mark] != want || !rolledBack[other] {
+			t.Errorf("rolled back: %v", rolledBack)
 		}
 	}
 }
