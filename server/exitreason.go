@@ -65,7 +65,7 @@ func fatal(stderr io.Writer, c *Config) func(error) {
 			c.output.flush()
 			code := exitCode(err, true)
 			if diverged, ok := errors.AsType[*node.DivergedError](err); ok && diverged.Diverged {
-				err = refetch(c.Dir, diverged.Node, c.Cluster.Expect)
+				err = refetch(c.Dir, diverged.Node, c.Cluster.Expect, datadir.DivergedSuffix)
 				fmt.Fprintf(stderr, "cairn-node: %v\n", err)
 				notifyFailure(err)
 				code = exitForGood
@@ -79,11 +79,11 @@ func fatal(stderr io.Writer, c *Config) func(error) {
 	}
 }
 
-// refetch moves a diverged node's data aside for inspection and restarts the process, which then downloads everything
-// from its peers. It fails if data from an earlier divergence still exists, because the cause has then not been
+// refetch moves a node's data aside for inspection and restarts the process, which then downloads everything
+// from its peers. It fails if earlier data exists under all of the suffixes, because the cause has then not been
 // investigated. It passes on the node ID, which may be stored only in the old data.
-func refetch(data, node string, expect int) error {
-	if err := moveAside(data); err != nil {
+func refetch(data, node string, expect int, suffixes ...string) error {
+	if err := moveAside(data, suffixes...); err != nil {
 		return err
 	}
 	// With -expect 1 and no data, the node would bootstrap a new cluster. Raise -expect, so that it waits to be added.
@@ -94,11 +94,13 @@ func refetch(data, node string, expect int) error {
 	return fmt.Errorf("could not restart itself, start it with -id %s: %w", node, restart(more, "CAIRN_ID="+node))
 }
 
-// moveAside moves the data to a directory that erasures check.
-func moveAside(data string) error {
-	beside, within := filepath.Clean(data)+datadir.DivergedSuffix, filepath.Join(data, datadir.DivergedSuffix)
+// moveAside moves the data to a directory that erasures check, named with the first unused suffix.
+func moveAside(data string, suffixes ...string) error {
+	beside, within := filepath.Clean(data)+suffixes[0], filepath.Join(data, suffixes[0])
 	for _, aside := range []string{beside, within} {
-		if _, err := os.Lstat(aside); err == nil {
+		if _, err := os.Lstat(aside); err == nil && len(suffixes) > 1 {
+			return moveAside(data, suffixes[1:]...)
+		} else if err == nil {
 			return fmt.Errorf("%s exists already, so the node was corrupt or has diverged before and does not download its data again: find out why, delete it or rename it to %[1]s-N, %[2]s, and start the node", aside, datadir.MoveAside)
 		}
 	}

@@ -10,6 +10,9 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
 	"cairn/cluster/membership"
 	"cairn/cluster/storage"
 	eventlog "cairn/log"
@@ -109,13 +112,43 @@ func TestExplain(t *testing.T) {
 // A linked data directory stays linked, and keeps the old data where erasures find it.
 func TestMoveAside_SymbolicLink(t *testing.T) {
 	target, link := t.TempDir(), filepath.Join(t.TempDir(), "data")
-	if err := errors.Join(os.Symlink(target, link), os.Mkdir(filepath.Join(target, "logs"), 0o700), moveAside(link)); err != nil {
+	if err := errors.Join(os.Symlink(target, link), os.Mkdir(filepath.Join(target, "logs"), 0o700), moveAside(link, datadir.DivergedSuffix)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(filepath.Join(link, datadir.DivergedSuffix, "logs")); err != nil {
 		t.Error(err)
 	}
-	if err := moveAside(link); err == nil || !strings.Contains(err.Error(), ".diverged-N, "+datadir.MoveAside) {
+	if err := moveAside(link, datadir.DivergedSuffix); err == nil || !strings.Contains(err.Error(), ".diverged-N, "+datadir.MoveAside) {
 		t.Errorf("the second time: got %v", err)
+	}
+}
+
+// A damaged node moves its data aside three times. Erasures find every copy, even if they cannot list its parent directory.
+func TestMoveAside_ThreeCopies(t *testing.T) {
+	for _, linked := range []bool{false, true} {
+		data := filepath.Join(t.TempDir(), "data")
+		if linked {
+			if err := os.Symlink(t.TempDir(), data); err != nil {
+				t.Fatal(err)
+			}
+		}
+		disk := errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpList && op.Path == filepath.Dir(data) {
+				return fs.ErrPermission
+			}
+			return nil
+		}))
+		for copies := range 4 {
+			d, err := datadir.Open(disk, data, datadir.Options{Build: datadir.BuildRaft})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := d.MovedAside(); len(got) != copies {
+				t.Errorf("linked: %t: got %q, want %d copies", linked, got, copies)
+			}
+			if err := errors.Join(d.Close(), moveAside(data, datadir.RejoinSuffixes()...)); (err == nil) != (copies < 3) {
+				t.Fatalf("linked: %t: with %d copies: got %v", linked, copies, err)
+			}
+		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"cairn/cluster"
 	"cairn/cluster/wire"
 	"cairn/server/node"
+	"cairn/snapshot/datadir"
 )
 
 // start loads the files that c refers to, opens the client listener and starts a node.
@@ -48,7 +49,7 @@ func start(ctx context.Context, c *Config, logger *slog.Logger, fatal func(error
 	if rejoin, ok := errors.AsType[*node.RejoinError](err); ok {
 		logger.Warn("moving corrupt data aside at startup", "cause", err)
 		c.output.flush()
-		return nil, &cluster.StartError{Reason: err.Error(), Remedy: refetch(c.Dir, rejoin.Node, c.Cluster.Expect).Error()}
+		return nil, &cluster.StartError{Reason: err.Error(), Remedy: refetch(c.Dir, rejoin.Node, c.Cluster.Expect, datadir.RejoinSuffixes()...).Error()}
 	}
 	if errors.As(err, new(*node.RestartError)) && ctx.Err() == nil {
 		if errors.Is(err, node.ErrNoQuorum) {

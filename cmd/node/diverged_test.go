@@ -224,7 +224,8 @@ func changeRow(t *testing.T, p *process, generation uint64, key, is, becomes str
 	must(t, errors.Join(x.WriteRows([]index.Pair{{Key: record, Value: row}}), x.Close()))
 }
 
-// A node that cannot repair a file moves its data aside and rejoins, because the others have a quorum.
+// A node that cannot repair a file moves its data aside and rejoins as soon as the others have a quorum, even if it has
+// done so before. It passes liveness probes while it waits.
 func TestCorrupt_Rejoins(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -237,9 +238,13 @@ func TestCorrupt_Rejoins(t *testing.T) {
 	})
 	p.stop()
 	flip(t, filepath.Join(p.dir, "node.json"), 30)
+	must(t, os.Mkdir(p.dir+".diverged", 0o700))
+	c.nodes[2].stop()
 	p.start()
+	eventually.True(t, "liveness", func() bool { a, err := p.get("/healthz"); return err == nil && a.status == http.StatusOK })
+	c.nodes[2].start()
 	startedAgain(t, p, "moving corrupt data aside")
 	p.mustGet("/v1/streams/a-1/events/1")
-	_, err := os.Stat(filepath.Join(p.dir+".diverged", "node.json"))
+	_, err := os.Stat(filepath.Join(p.dir+".diverged.2", "node.json"))
 	must(t, err)
 }

@@ -15,6 +15,12 @@ import (
 // data directory's path or used as a subdirectory name.
 const DivergedSuffix = ".diverged"
 
+// RejoinSuffixes returns the suffixes for successive rejoins after damage. They are few, so that a failing disk does not fill up
+// with copies.
+func RejoinSuffixes() []string {
+	return []string{DivergedSuffix, DivergedSuffix + ".2", DivergedSuffix + ".3"}
+}
+
 // asideSuffix matches DivergedSuffix, and the names that the procedures in docs/recovery.md use in the same two ways.
 var asideSuffix = regexp.MustCompile(`^\.(diverged|old\b|\d\d\d\d-\d\d-\d\d)`)
 
@@ -51,7 +57,7 @@ func (d *Dir) MovedAside() []string {
 	return found
 }
 
-// Unsearched returns the directories that MovedAside cannot sync or list. It finds only DivergedSuffix in the latter.
+// Unsearched returns the directories that MovedAside cannot sync or list. It finds only RejoinSuffixes in the latter.
 func (d *Dir) Unsearched() []string {
 	_, unlisted := d.searchAside()
 	if unsynced := d.unsynced.Load(); unsynced != nil {
@@ -66,7 +72,10 @@ func (d *Dir) searchAside() (paths, unlisted []string) {
 	search := func(dir, prefix string) {
 		names, err := d.fs.List(dir)
 		if err != nil {
-			names, unlisted = append(names, prefix+DivergedSuffix), append(unlisted, dir)
+			unlisted = append(unlisted, dir)
+			for _, suffix := range RejoinSuffixes() {
+				names = append(names, prefix+suffix)
+			}
 		}
 		for _, name := range names {
 			if suffix, ok := strings.CutPrefix(name, prefix); ok && asideSuffix.MatchString(suffix) {
