@@ -65,7 +65,7 @@ func checkPlace(t *testing.T, from, file, heading string) {
 		t.Errorf("%s: %v", from, err)
 		return
 	}
-	if heading == "" {
+	if heading == "" || strings.Contains(readText(t, file), `<a id="`+heading+`"></a>`) { // a renamed heading keeps its released anchor
 		return
 	}
 	for _, h := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(readText(t, file), -1) {

@@ -78,7 +78,7 @@ func TestOperator_EmptyNodeJoinsTwoClusters(t *testing.T) {
 	if roleOf(wrong, stray) == "" {
 		right, wrong = wrong, right
 	}
-	o := newOperator(t, "recovery.md", "Two clusters met")
+	o := newOperator(t, "recovery.md", "Conflicting clusters")
 	o.hears(wrong, "the gossip connects two clusters")
 	o.does(wrong, o.next("cairn cluster remove"), "", "removed ")
 	o.service("stop")
