@@ -131,11 +131,13 @@ func (n *Node) noteDamage(err error) error {
 
 // repairNoted performs a scheduled repair. The start continues if that fails, because the node may not need the data.
 func (n *Node) repairNoted(ctx context.Context) error {
+	if _, err := n.options.FS.Stat(n.note(damagedFile).Path); err == nil {
+		n.serveDuringRepair()
+	}
 	b, err := n.note(damagedFile).Load()
 	if err != nil || b == nil {
 		return nil //nolint:nilerror // openData explains why the directory is unreadable
 	}
-	n.serveDuringRepair()
 	part, cause, _ := strings.Cut(string(b), "\n")
 	if n.damaged = part; part == partOther { // the node rejoins only if this start finds the damage too
 		return n.note(damagedFile).Save(nil)
