@@ -19,7 +19,7 @@ const (
 	freshTicks  = 2  // how long a report or a successful probe counts as evidence
 	faultTicks  = 4  // how long a symptom must last to be a fault
 	gossipTicks = 6  // the same for gossip pings, which have a short timeout and are not retransmitted
-	holdTicks   = 60 // how long a node remembers that it was a slow leader; time on probation does not count
+	holdTicks   = 60 // how long a node remembers that it was a slow leader; counted from the end of its probation
 	retryTicks  = 15 // how long a slow leader waits between attempts to transfer leadership, which pause appends
 
 	// If the fit voters elect no leader within electionTicks, they have a fault that the probes miss. Any voter may then
@@ -186,7 +186,7 @@ func (m *Monitor) advance(state State, last *Diagnosis) {
 	} else if leader != "" && !slices.Contains(last.unfit(), leader) {
 		m.fallbacks = 0
 	}
-	if !last.onProbation(last.self) {
+	if recovered := m.slowLeader <= holdTicks-faultTicks; recovered || !last.onProbation(last.self) {
 		m.slowLeader = max(0, m.slowLeader-1)
 	}
 }
