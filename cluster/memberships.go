@@ -35,7 +35,7 @@ type memberships interface {
 	// Unjoined returns an error if this node must reject appends, because it was restored and is waiting for other
 	// nodes to join, or because a rival log exists.
 	Unjoined() error
-	// MajorityJoined reports whether a majority of the intended voters have joined this log. It does not block.
+	// MajorityJoined reports whether a majority of the intended voters have joined this log and have a leader. It does not block.
 	MajorityJoined() bool
 	// Superseded returns an error if a standby of this cluster was recovered as a new log. It does not block.
 	Superseded() error

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -82,25 +84,42 @@ func (r Rival) outranks(own string) bool {
 	return r.Joined && err == nil && id.Version() == 7 && r.Log < own
 }
 
-// MajorityJoined reports whether a majority of the intended voters have joined this log. It does not block.
-func (m *Membership) MajorityJoined() bool { return m.deps.Raft() != nil && !m.lacksMajority() }
+// MajorityJoined reports whether a majority of the intended voters have joined this log, and have a leader. Without one,
+// the node may be the remnant of an abandoned recovery. It does not block.
+func (m *Membership) MajorityJoined() bool {
+	r := m.deps.Raft()
+	if r == nil {
+		return false
+	}
+	_, leader := r.LeaderWithID()
+	return leader != "" && !m.lacksMajority()
+}
+
+// rivalTicks is how long an outranking rival is remembered, so that a lost call or its elections do not let both logs serve.
+const rivalTicks = 10
 
 // rivalsLoop contacts the former peers of a recovered node, because -join may name none of them. Its first round ends
 // before the node can elect itself.
 func (m *Membership) rivalsLoop(ctx context.Context) {
+	joined := false                 // stays true if the operator raises the intended size
+	until := map[string]time.Time{} // by node ID
 	for ancestors, warned := m.deps.Log.Ancestors(), false; m.cfg.Rivals != nil && len(ancestors) > 0; {
 		round, cancel := context.WithTimeout(ctx, m.tune.call)
 		found, err := m.cfg.Rivals(round, ancestors[len(ancestors)-1].Log)
 		if cancel(); err != nil && !warned {
 			m.log.Warn("cannot contact the former peers", "error", err, "hint", "make sure that none of them was recovered too")
 		}
-		warned = err != nil
-		var ids []string
+		warned, joined = err != nil, joined || !m.lacksMajority()
+		now := m.clock.mono()
 		for _, r := range found {
-			if m.lacksMajority() || r.outranks(m.deps.Log.LogID()) {
-				ids = append(ids, r.Node)
+			if r.outranks(m.deps.Log.LogID()) {
+				until[r.Node] = now.Add(rivalTicks * m.tune.leaderTick)
+			} else if !joined {
+				until[r.Node] = now
 			}
 		}
+		maps.DeleteFunc(until, func(_ string, t time.Time) bool { return t.Before(now) })
+		ids := slices.Sorted(maps.Keys(until))
 		if m.rivals.Store(&ids); !Pause(ctx, m.tune.leaderTick, nil) {
 			return
 		}
@@ -111,8 +130,8 @@ func (m *Membership) rivalsLoop(ctx context.Context) {
 // not be the leader.
 func (m *Membership) noteRivals(seen poll) {
 	var ids []string
-	for id, a := range seen.answers {
-		if id != m.cfg.NodeID && a.LogID == m.LogID() {
+	for _, s := range seen.servers {
+		if a := m.lastAnswer(string(s.ID)); a.ID != m.cfg.NodeID && m.clock.mono().Sub(a.at) < rivalTicks*m.tune.leaderTick {
 			ids = append(ids, a.Rivals...)
 		}
 	}

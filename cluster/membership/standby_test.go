@@ -4,6 +4,9 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
 
 	"cairn/cluster/wire"
 	"cairn/internal/eventually"
@@ -107,14 +110,16 @@ func TestRivals_Rank(t *testing.T) {
 func TestRivals_ReportedByMember(t *testing.T) {
 	t.Parallel()
 	m := bareMembership(t, &memberSM{}, withoutDisk(&Config{NodeID: "a"}))
-	report := func(log string) []string {
-		m.noteRivals(poll{answers: map[string]answer{"b": {peerStatus: peerStatus{LogID: log, Rivals: []string{"c"}}}}})
+	report := func(age time.Duration) []string {
+		m.seen["b"] = answer{peerStatus: peerStatus{ID: "b", Rivals: []string{"c"}}, at: m.clock.mono().Add(-age)}
+		m.noteRivals(poll{servers: []raft.Server{{ID: "b"}}})
 		return m.siblings()
 	}
-	if got := report(m.LogID()); len(got) != 1 || got[0] != "c" {
-		t.Errorf("got the rivals %v from a member, want c", got)
+	m.tune.leaderTick = time.Hour
+	if got := report(2 * time.Hour); len(got) != 1 || got[0] != "c" {
+		t.Errorf("got the rivals %v after a missed poll, want c", got)
 	}
-	if got := report("another"); len(got) != 0 {
-		t.Errorf("got the rivals %v from a node of another log, want none", got)
+	if got := report(rivalTicks * time.Hour); len(got) != 0 {
+		t.Errorf("got the rivals %v from an outdated report, want none", got)
 	}
 }

@@ -73,7 +73,7 @@ var (
 // restore or recovery.
 type PastError struct {
 	Log    string
-	Joined bool // a majority of the intended voters have joined the newer log
+	Joined bool // a majority of the intended voters have joined the newer log, and have a leader
 }
 
 func (e *PastError) Error() string {
