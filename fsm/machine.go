@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -16,6 +15,7 @@ import (
 	"cairn/event"
 	"cairn/fsm/group"
 	"cairn/fsm/streamcache"
+	"cairn/internal/sleep"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 )
@@ -91,7 +91,7 @@ type Machine struct {
 	tailIndex  uint64 // result of TailIndex, set by Open
 	loaded     <-chan struct{}
 
-	applying sync.Mutex  // held while Raft's goroutine uses the machine; Close waits for it
+	applying sleep.Mutex // held while Raft's goroutine uses the machine; Close waits for it
 	unfolded atomic.Bool // FoldToSnapshot had a write error
 }
 

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/internal/sleep"
 )
 
 // Options configures Open.
@@ -70,7 +72,7 @@ type Log struct {
 	footer    []byte    // reusable buffer for encoding footers
 
 	// syncMu is held while files are synced.
-	syncMu    syncLock
+	syncMu    sleep.Mutex
 	dirSynced uint64        // value of created at the last directory sync; guarded by syncMu
 	created   atomic.Uint64 // number of segment files created since Open
 
@@ -99,7 +101,7 @@ type Log struct {
 // Open returns a *CorruptError if it finds corruption at or before o.Through, or if the log ends earlier. Events up to
 // o.Through are readable immediately. Later events are not visible, and Cut removes them.
 func Open(o Options) (*Log, error) {
-	l := &Log{options: o, logger: o.Logger, syncMu: make(syncLock, 1), rewrites: rewrites{files: make(syncLock, 1)}}
+	l := &Log{options: o, logger: o.Logger}
 	if l.logger == nil {
 		l.logger = slog.New(slog.DiscardHandler)
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"sync"
+
+	"cairn/internal/sleep"
 )
 
 // ErrInterrupted means that a concurrent erasure, repair or other rewrite preempted an operation on a segment. The
@@ -13,7 +15,7 @@ var ErrInterrupted = errors.New("interrupted by a concurrent change to the log's
 // rewrites serializes modifications of sealed segment files. Compression can take a long time, so erasures and repairs
 // preempt it.
 type rewrites struct {
-	files syncLock
+	files sleep.Mutex
 
 	mu      sync.Mutex
 	waiting int                     // number of goroutines blocked in lock; guarded by mu

@@ -2,13 +2,6 @@ package eventlog
 
 import "fmt"
 
-// syncLock is a channel-based mutex for long operations. A goroutine blocked on a sync.Mutex would stall the fake clock
-// of testing/synctest; one blocked on a channel does not.
-type syncLock chan struct{}
-
-func (l syncLock) Lock()   { l <- struct{}{} }
-func (l syncLock) Unlock() { <-l }
-
 // Sync makes all events up to position through durable, including the directory entries of their files. It may run
 // concurrently with Append, and covers at least the events appended before the call. After an error the log rejects all
 // writes. A failed sync is never retried, because the kernel may have dropped the dirty pages.

@@ -221,7 +221,7 @@ func (s pausedStable) Set(key, value []byte) error {
 // Adding a checksum must not overwrite a vote that Raft stores at the same time.
 func TestAddChecksums_DuringElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &Stable{Under: raft.NewInmemStore(), Fatal: &endings{}, storing: make(chan struct{}, 1)}
+		s := &Stable{Under: raft.NewInmemStore(), Fatal: &endings{}}
 		castVote(t, s, 1)
 		var writes atomic.Int32
 		s.summed = func() bool { return true }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cairn/internal/sleep"
 	"cairn/internal/space"
 )
 
@@ -47,7 +48,7 @@ type Stable struct {
 	AwaitSpace func() bool // waits for free disk space; see Options.AwaitSpace
 	summed     func() bool // reports whether values get a checksum; may be nil
 	mark       *acknowledged
-	storing    chan struct{} // held while the term or vote is written, which may wait for disk space; nil until Stores.Prepare
+	storing    sleep.Mutex // held while the term or vote is written, which may wait for disk space
 
 	reached atomic.Uint64                       // cached lower bound of the stored Raft term
 	cast    atomic.Pointer[[]byte]              // cached vote, so that damage to the open file cannot make the node vote twice
@@ -184,10 +185,8 @@ func (s *Stable) load(key []byte) (value []byte, summed bool, err error) {
 
 // store writes the term or the vote durably, and then raises the watermark.
 func (s *Stable) store(key, value []byte, raise func(*Progress)) error {
-	if s.storing != nil {
-		s.storing <- struct{}{}
-		defer func() { <-s.storing }()
-	}
+	s.storing.Lock()
+	defer s.storing.Unlock()
 	if s.summed != nil && s.summed() {
 		value = appendSum(value)
 	}
@@ -207,8 +206,8 @@ func (s *Stores) AddChecksums() {
 		return
 	}
 	s.checksummed = true
-	stable.storing <- struct{}{}
-	defer func() { <-stable.storing }()
+	stable.storing.Lock()
+	defer stable.storing.Unlock()
 	for _, key := range [][]byte{keyVote, keyTerm} {
 		if value, summed, err := stable.load(key); err == nil && !summed && stable.Fatal.Check() == nil { // CheckProgress reports a corrupt value
 			// Bypass write, whose latency would lengthen the next election's timeout.

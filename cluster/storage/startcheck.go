@@ -294,7 +294,7 @@ func (s *Stores) openMark(f *found) error {
 	mark := &acknowledged{fatal: o.Fatal, now: now}
 	err = space.Try(o.AwaitSpace, func() (err error) { mark.file, err = watermark.Create(o.FS, path, now); return err })
 	if err == nil {
-		s.Log.mark, s.stable.mark, s.stable.summed, s.stable.storing = mark, mark, o.Summed, make(chan struct{}, 1)
+		s.Log.mark, s.stable.mark, s.stable.summed = mark, mark, o.Summed
 	}
 	return err
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"cairn/event"
+	"cairn/internal/sleep"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 )
@@ -83,10 +84,10 @@ type Archiver struct {
 	fetching   atomic.Bool  // a read that ReadSegment started has not returned
 	unanswered sync.Map     // uploads that got no response and may still take effect: full file name → time.Time of the failure
 
-	slow sync.Mutex      // held by the methods that transfer large files; acquired before mu
+	slow sleep.Mutex     // held by the methods that transfer large files; acquired before mu
 	sums map[File]string // caches the MD5 of downloaded files during an erasure
 
-	mu       sync.Mutex
+	mu       sleep.Mutex
 	reads    int             // counts calls of read, so that aside can detect a reload
 	log      string          // ID of the log whose listing is cached in stored; "" forces a reload
 	matched  string          // ID of the log whose archive this process has found to match; "" if it has only seen a divergent history
