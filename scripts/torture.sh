@@ -26,8 +26,8 @@ plan() {
     recover) command=("${real[@]}" -nemesis 'recover,power,partition' -standby -time 45s) ;;
     all) command=("${real[@]}" -nemesis all -time 3m) ;;
     decisions) command=("${real[@]}" -workload 'decisions,reuse,append' -nemesis 'kill,pause,partition,usurp' -time 45s) ;;
-    partial) command=("${real[@]}" -workload append -nemesis none -time 10s -partial 'random-partial,random-partial') ;;
-    slow) command=("${real[@]}" -workload append -nemesis none -time 10s -partial "${slow[$2 % ${#slow[@]}]}") ;;
+    partial) command=("${real[@]}" -workload 'append,erasure' -nemesis none -time 20s -partial 'random-partial,random-partial') ;;
+    slow) command=("${real[@]}" -workload 'append,erasure' -nemesis none -time 20s -partial "${slow[$2 % ${#slow[@]}]}") ;;
     erasure) command=("${sim[@]}" SEEDS=12 SIMFLAGS=-test.run=TestErasure) ;;
     sim) command=("${sim[@]}" SEEDS=16) ;;
     amnesia | overstay) command=("${sim[@]}" SEEDS=4 "SIMFLAGS=-fault=$1") ;;
