@@ -25,8 +25,10 @@ const (
 	bareMargin  = 80 * time.Millisecond // replaces entryMargin in a bare quorum, where fewer voters confirm the comparison
 
 	// A link's delay is the mean over delayWindow pings. Each counts at most maxDelay, so two pauses are not yet a fault.
+	// From the third pause on, each counts up to maxOutage, so that a flapping link stands out from scheduling noise.
 	delayWindow = 50
 	maxDelay    = 280 * time.Millisecond
+	maxOutage   = time.Second
 
 	quietPings, alertPings = 4, 10 // pings per tick, without and with signs of a delay
 	busyShare              = 6     // a process is busy if it uses more than 1/busyShare of a core
@@ -122,14 +124,26 @@ type roundTrips struct {
 	pending bool          // a ping is in progress
 	best    time.Duration // the shortest round trip. Only the time beyond twice this is a delay, so distance is not a fault
 	delays  [delayWindow]time.Duration
-	sum     time.Duration // of delays
 }
 
 func (r *roundTrips) add(delay time.Duration) {
-	delay = min(max(delay, time.Microsecond), maxDelay)
-	r.sum += delay - r.delays[delayWindow-1]
 	copy(r.delays[1:], r.delays[:])
-	r.delays[0] = delay
+	r.delays[0] = min(max(delay, time.Microsecond), maxOutage)
+}
+
+// mean returns the link's delay.
+func (r *roundTrips) mean() time.Duration {
+	var sum, capped time.Duration
+	pauses := 0
+	for _, d := range r.delays {
+		if sum, capped = sum+d, capped+min(d, maxDelay); d > maxDelay {
+			pauses++
+		}
+	}
+	if pauses <= 2 {
+		sum = capped
+	}
+	return sum / delayWindow
 }
 
 // pingVoters pings the other voters at random times, so that no periodic fault escapes it, until ctx is done. A busy node

@@ -211,7 +211,7 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 		Server: e.self, Run: m.run, Sequence: last.reports[e.self].Sequence + 1, Links: map[string]link{},
 		Term: state.Term, Leader: state.Leader, Applied: state.Applied, Stalled: m.stalled >= faultTicks && state.Applied == m.applied,
 		Full: state.Full, SlowLeader: m.slowLeader > 0, DiskError: m.failed >= faultTicks,
-		latencies: m.latencies, Delays: map[string]time.Duration{e.self: m.queueing.sum / delayWindow},
+		latencies: m.latencies, Delays: map[string]time.Duration{e.self: m.queueing.mean()},
 	}
 	peers, latest := map[string]*peer{}, map[string]report{e.self: own}
 	m.pinged = nil
@@ -228,7 +228,7 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 			continue
 		}
 		if peers[id], own.Links[id] = p, p.link(); p.link() != linkDown {
-			own.Delays[id], latest[id] = p.trips.sum/delayWindow, p.report
+			own.Delays[id], latest[id] = p.trips.mean(), p.report
 		}
 		if s.Suffrage == raft.Voter && p.silent && p.link() == linkDown {
 			e.silent++
