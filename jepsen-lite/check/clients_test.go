@@ -86,6 +86,7 @@ func TestRecovery(t *testing.T) {
 		{"never on a busy machine", func(h *history.History) {
 			h.Ops[12].End, h.Ops[12].Outcome, h.Busy = time.Minute, history.Unknown, []history.Busy{{At: time.Minute, Others: 1}}
 		}, "no append succeeded any more"},
+		{"late after a partial fault", func(h *history.History) { h.Faults[0].Nemesis, h.Ops[12].End = "partial", 6201*ms }, "only 5.001s later"},
 		{"not healed", func(h *history.History) { h.Faults[0].End = 0 }, "kill -9 of n2 (kill) was never healed"},
 	})
 	fault := func(start, end time.Duration) history.Fault {
@@ -100,6 +101,10 @@ func TestRecovery(t *testing.T) {
 		{"healed at once", func(h *history.History) { h.Faults = append(h.Faults, fault(0, 1200*ms)) }, 1, 1, 0},
 		{"another fault soon after", func(h *history.History) { h.Faults = append(h.Faults, fault(6*time.Second, 7*time.Second)) }, 0, 0, 2},
 		{"another fault later", func(h *history.History) { h.Faults = append(h.Faults, fault(8*time.Second, 9*time.Second)) }, 1, 0, 1},
+		{"no writer after a partial fault", func(h *history.History) {
+			h.Faults[0].Nemesis, h.Ops[12].Start, h.Ops[12].End = "partial", 9*time.Second, 9001*ms
+			h.Ops = h.Ops[12:13]
+		}, 0, 0, 1},
 		{"end of the run", func(h *history.History) { h.Ops[12].Outcome = history.Refused }, 0, 0, 1},
 		{"half of the machine for others", func(h *history.History) {
 			h.Ops[12].End, h.Busy = 11*time.Second, []history.Busy{{At: 5 * time.Second, Others: 0.5}, {At: time.Minute, Others: 0.5}}

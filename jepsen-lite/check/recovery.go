@@ -68,7 +68,11 @@ func checkRecovery(v *evidence, _ Options, verdict *Verdict) {
 		if n := sort.Search(len(succeeded), func(i int) bool { return succeeded[i] > f.End }); n < len(succeeded) {
 			window = succeeded[n] - f.End
 		}
-		if v.given(f.End, next) < recoveryTime || window == never && v.given(f.End, end) < recoveryTime {
+		// The workloads have stopped before partial faults. Unless a writer is active, only the liveness checker sees the recovery.
+		idle := f.Nemesis == "partial" && !slices.ContainsFunc(v.h.Ops, func(op history.Op) bool {
+			return op.Append != nil && op.End > f.End && op.Start < f.End+time.Second
+		})
+		if idle || v.given(f.End, next) < recoveryTime || window == never && v.given(f.End, end) < recoveryTime {
 			short++
 			continue
 		}
