@@ -65,7 +65,7 @@ func (m *Machine) Collectors() []prometheus.Collector {
 		counter("cairn_stream_cache_evictions_total", "Streams removed from the stream cache to make room.",
 			func() float64 { return float64(m.streams.Stats().Evictions) }),
 		gauge("cairn_stream_cache_bytes", "Size of the streams in the stream cache.", func() float64 { return float64(m.streams.Stats().Bytes) }),
-		indexCollector{&m.core, indexFigures()},
+		indexCollector{new(recentStats), &m.core, indexFigures()},
 	}
 }
 
@@ -89,6 +89,7 @@ func (m *Machine) ProjectionCosts() []ProjectionCost {
 
 // indexCollector exports all index metrics from one call to Stats, because that call is expensive.
 type indexCollector struct {
+	recent  *recentStats
 	core    *core
 	figures []indexFigure
 }
@@ -131,9 +132,11 @@ func (c indexCollector) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c indexCollector) Collect(out chan<- prometheus.Metric) {
-	c.core.imageMu.RLock()
-	s := c.core.image.index.Stats()
-	c.core.imageMu.RUnlock()
+	s := c.recent.get(func() index.Stats {
+		c.core.imageMu.RLock()
+		defer c.core.imageMu.RUnlock()
+		return c.core.image.index.Stats()
+	})
 	for _, f := range c.figures {
 		out <- prometheus.MustNewConstMetric(f.desc, f.kind, f.value(&s))
 	}
