@@ -420,6 +420,7 @@ func TestRepair_UnsealedSegment(t *testing.T) {
 func TestRepair_PromiseAndFormerPeers(t *testing.T) {
 	t.Parallel()
 	v := &victim{Node: nodetest.Start(t, "n1", nodetest.OnFiles)}
+	eventually.True(t, "the log exists", func() bool { return v.Machine().LogID() != "" }) // until then, the node needs its promise
 	for i, name := range []string{"former.json", "pledge.json"} {
 		v.Stop()
 		path := filepath.Join(v.Options.Dir, "raft", name)
