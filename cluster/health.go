@@ -73,6 +73,9 @@ func (n *Node) diagnosed(before, now *health.Diagnosis) {
 	} else if now.Impairment == "" && before.Impairment != "" {
 		n.logger.Info("this node accepts requests again")
 	}
+	if now.Stalled && !before.Stalled {
+		n.logger.Warn("this node is not ready", "reason", "it "+errStalled.Error(), "hint", hint)
+	}
 	v := n.leadership.load()
 	if leader := string(v.leader); slices.Contains(now.Unfit, leader) && !slices.Contains(before.Unfit, leader) {
 		n.logger.Warn("replacing the leader: it is slow, or it lacks working links to a quorum", "leader", leader, "hint", hint)

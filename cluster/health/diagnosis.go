@@ -10,6 +10,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -23,6 +24,10 @@ const (
 	slowSync   = 250 * time.Millisecond
 	slowFactor = 4
 )
+
+// stallSyncs is how many syncs a healthy follower may wait for between two entries: those of the Raft messages that carry
+// an entry and its commit index, and those of a snapshot, which can block writes to the same files.
+const stallSyncs = 4
 
 // link is the result of one node's recent probes of another. The zero value means that they are inconclusive.
 type link string
@@ -105,6 +110,16 @@ func (e *Evidence) slowDisk(id string) bool {
 		high := e.reports[other].SyncHigh
 		return high > 0 && own >= slowFactor*high
 	})
+}
+
+// fastestSync returns the latency of the fastest voter's disk, or 0 if it is unknown.
+func (e *Evidence) fastestSync() (fastest time.Duration) {
+	for _, id := range e.voters {
+		if d := e.reports[id].SyncHigh; d > 0 {
+			fastest = min(cmp.Or(fastest, d), d)
+		}
+	}
+	return fastest
 }
 
 // mayConnect reports whether neither server has found the link between them broken.

@@ -80,6 +80,7 @@ type Monitor struct {
 	applied    uint64 // this node's applied index at the last tick
 	idle       int    // consecutive ticks in which this node applied nothing
 	stalled    int    // consecutive ticks in which this node was behind another and applied nothing
+	grace      int    // how many of those ticks any voter might spend waiting for its disk
 	cutOff     bool   // this node lost its leader and its links to a quorum, and replication has not resumed
 	leaderless int    // consecutive ticks with unfit voters and no leader
 	fallback   int    // remaining ticks in which any voter may lead
@@ -177,7 +178,11 @@ func (m *Monitor) advance(state State, last *Diagnosis) {
 	behind := last.anyAhead(state.Applied)
 	waiting := m.cutOff && state.Applied == m.applied && (behind || !last.connects(last.self, leader))
 	m.cutOff = waiting || state.Leader == "" && !last.canLead(last.self, last.voters, last.connects)
-	m.stalled = streak(m.stalled, leader != "" && behind && state.Applied == m.applied)
+	if m.stalled = streak(m.stalled, leader != "" && behind && state.Applied == m.applied); m.stalled == 0 {
+		m.grace = 0
+	} else if m.stalled <= faultTicks+m.grace { // a stall that was reported stays reported
+		m.grace = max(m.grace, int(stallSyncs*last.fastestSync()/m.cfg.Interval))
+	}
 	m.applied = state.Applied
 	m.leaderless = streak(m.leaderless, leader == "" && len(last.Unfit) > 0)
 	if m.fallback = max(0, m.fallback-1); m.leaderless >= electionTicks {
@@ -209,7 +214,7 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 	}
 	own := report{
 		Server: e.self, Run: m.run, Sequence: last.reports[e.self].Sequence + 1, Links: map[string]link{},
-		Term: state.Term, Leader: state.Leader, Applied: state.Applied, Stalled: m.stalled >= faultTicks && state.Applied == m.applied,
+		Term: state.Term, Leader: state.Leader, Applied: state.Applied, Stalled: m.stalled >= faultTicks+m.grace && state.Applied == m.applied,
 		Full: state.Full, SlowLeader: m.slowLeader > 0, DiskError: m.failed >= faultTicks,
 		latencies: m.latencies, Delays: map[string]time.Duration{e.self: m.queueing.mean()},
 	}

@@ -208,3 +208,30 @@ func TestMonitor_ReconnectedNodeIsStalledUntilItApplies(t *testing.T) {
 		})
 	}
 }
+
+// If every disk is slow, a follower waits for several syncs between entries. Only a longer pause is a stall.
+func TestMonitor_StallAllowsForEquallySlowDisks(t *testing.T) {
+	type disks = map[string][]time.Duration
+	for name, c := range map[string]struct {
+		disks disks
+		pause uint64 // in seconds
+		want  bool
+	}{
+		"all slow":             {disks{"a": {1500}, "b": {1500}, "c": {1500}}, 7, false},
+		"all slow, long pause": {disks{"a": {1500}, "b": {1500}, "c": {1500}}, 13, true},
+		"one fast":             {disks{"b": {1500}, "c": {1500}}, 7, true},
+	} {
+		stalled := false
+		watch(t, func(config *Config, active func() bool) {
+			slowSyncs(c.disks)(config, active)
+			changeState(config, func(s *State) {
+				if config.Server == "c" && s.Applied > 150 && s.Applied < 150+10*c.pause {
+					s.Applied = 150
+				}
+			})
+		}, func(_ float64, d *Diagnosis) { stalled = stalled || d.Stalled })
+		if stalled != c.want {
+			t.Errorf("%s: stalled is %t, want %t", name, stalled, c.want)
+		}
+	}
+}
