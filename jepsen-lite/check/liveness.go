@@ -64,7 +64,7 @@ func (e *episode) checkService() {
 			continue
 		}
 		if !p.Ready && e.Expect != history.Degraded {
-			e.problem(p.Node, p.At, "not ready")
+			e.problem(p.Node, p.At, "not ready: %s", p.Unready)
 		}
 		serves := p.Failed == "" && e.evidence.given(p.At, p.At+p.Slowest) <= serveTime
 		switch {

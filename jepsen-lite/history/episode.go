@@ -48,8 +48,9 @@ type Probe struct {
 	Node    string        `json:"node"`
 	At      time.Duration `json:"at"`
 	Ready   bool          `json:"ready"`
-	Slowest time.Duration `json:"slowest"`          // latency of the slowest request
-	Failed  string        `json:"failed,omitempty"` // the request that failed
+	Unready string        `json:"unready,omitempty"` // why the node was not ready
+	Slowest time.Duration `json:"slowest"`           // latency of the slowest request
+	Failed  string        `json:"failed,omitempty"`  // the request that failed
 }
 
 // Status is what one node reported about the cluster.

@@ -128,8 +128,12 @@ func appendProbe(ctx context.Context, r *workload.Run, a *workload.Actor, c *cli
 func probeOnce(ctx context.Context, r *workload.Run, a *workload.Actor, c *client.Client, node string) history.Probe {
 	ctx, cancel := context.WithTimeout(ctx, failover)
 	defer cancel()
-	p := history.Probe{Node: node, At: r.Options().Recorder.Now()}
-	p.Ready = node == history.AnyNode || c.Ready(ctx) == nil
+	p := history.Probe{Node: node, At: r.Options().Recorder.Now(), Ready: true}
+	if node != history.AnyNode {
+		if err := c.Ready(ctx); err != nil {
+			p.Ready, p.Unready = false, err.Error()
+		}
+	}
 	stream := a.Name("probe-%d", a.Number())
 	for _, size := range []int{10, 20_000} {
 		op := appendProbe(ctx, r, a, c, node, size)
