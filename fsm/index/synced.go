@@ -21,9 +21,12 @@ import (
 // the newest savepoint but without older keys. The watermark syncedFile therefore lists the synced prefix of each such log.
 const syncedFile = "SYNCED"
 
-// syncedMarker names an empty file that repeats the number, size and checksum of the MANIFEST's synced prefix, in case the
+// syncedMarker names an empty file that repeats the number, size and checksum of a log's synced prefix, in case the
 // watermark is rolled back too. It is created after the watermark, so it also reveals that the watermark was deleted.
-const syncedMarker = syncedFile + "-%d-%d-%d"
+const (
+	syncedMarker = syncedFile + "-%d-%d-%d"
+	walSuffix    = "-wal" // follows the marker of a WAL
+)
 
 // logPrefix describes the beginning of a MANIFEST or a WAL.
 type logPrefix struct {
@@ -70,7 +73,8 @@ type syncedLogs struct {
 	mu      sync.Mutex
 	file    *watermark.File // guarded by mu; nil until the first change, by when Pebble has locked the directory
 	logs    [24]logPrefix   // guarded by mu; Pebble keeps about half as many, including obsolete ones
-	markers []logPrefix     // guarded by mu; the existing markers, of which a crash can leave several
+	markers []logPrefix     // guarded by mu; the existing markers, of which a crash can leave several per log
+	current bool            // the watermark or a marker listed the current MANIFEST at startup
 }
 
 // check loads the watermark and compares it with the logs in dir.
@@ -81,7 +85,7 @@ func (s *syncedLogs) check(fs vfs.FS, dir string) error {
 		return err
 	}
 	for _, name := range names {
-		p := logPrefix{Manifest: true}
+		p := logPrefix{Manifest: !strings.HasSuffix(name, walSuffix)}
 		if _, err := fmt.Sscanf(name, syncedMarker, &p.Number, &p.Size, &p.Sum); err == nil {
 			s.markers = append(s.markers, p)
 		}
@@ -99,7 +103,11 @@ func (s *syncedLogs) check(fs vfs.FS, dir string) error {
 	if !slices.ContainsFunc(s.logs[:], current.sameFile) {
 		clear(s.logs[:]) // the watermark is outdated: an earlier release may have deleted the files that it lists
 	}
-	for _, p := range slices.Concat(s.logs[:], s.markers) {
+	listed := slices.Concat(s.logs[:], s.markers)
+	if s.current = slices.ContainsFunc(listed, current.sameFile); !s.current {
+		return nil // so are the markers
+	}
+	for _, p := range listed {
 		if p.sameFile(current) {
 			err = errors.Join(err, p.verify(fs, db.ManifestFilename))
 		} else if p.Number != 0 && !p.Manifest {
@@ -121,28 +129,51 @@ func (s *syncedLogs) raise(p logPrefix) error {
 		return nil // the watermark is still a lower bound
 	}
 	s.logs[i] = p
-	if err := s.storeLocked(); err != nil || !p.Manifest {
+	if err := s.storeLocked(); err != nil {
 		return err
 	}
-	return s.markLocked(p)
-}
-
-// markLocked replaces the markers with one for p. It needs no sync, because an older marker is still a lower bound.
-func (s *syncedLogs) markLocked(p logPrefix) error {
-	path := func(p logPrefix) string {
-		return s.fs.PathJoin(s.fs.PathDir(s.path), fmt.Sprintf(syncedMarker, p.Number, p.Size, p.Sum))
-	}
-	f, err := s.fs.Create(path(p), vfs.WriteCategoryUnspecified)
+	// Replacing a marker needs no sync, because an older one is still a lower bound.
+	f, err := s.fs.Create(s.marker(p), vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
 	}
-	for _, old := range s.markers {
-		if old != p {
-			err = errors.Join(err, s.fs.RemoveAll(path(old)))
+	if !slices.Contains(s.markers, p) {
+		err = s.unmarkLocked(func(old logPrefix) bool { return old.sameFile(p) || old.Manifest && p.Manifest })
+		s.markers = append(s.markers, p)
+	}
+	return errors.Join(err, f.Close())
+}
+
+// marker returns the path of the marker for p.
+func (s *syncedLogs) marker(p logPrefix) string {
+	name := fmt.Sprintf(syncedMarker, p.Number, p.Size, p.Sum)
+	if !p.Manifest {
+		name += walSuffix
+	}
+	return s.fs.PathJoin(s.fs.PathDir(s.path), name)
+}
+
+// unmarkLocked deletes the matching markers.
+func (s *syncedLogs) unmarkLocked(match func(logPrefix) bool) (err error) {
+	for _, p := range s.markers {
+		if match(p) {
+			err = errors.Join(err, s.fs.RemoveAll(s.marker(p)))
 		}
 	}
-	s.markers = []logPrefix{p}
-	return errors.Join(err, f.Close())
+	s.markers = slices.DeleteFunc(s.markers, match)
+	return err
+}
+
+// dropMarkersLocked durably deletes the matching markers, so that none outlives its log.
+func (s *syncedLogs) dropMarkersLocked(match func(logPrefix) bool) error {
+	if !slices.ContainsFunc(s.markers, match) {
+		return nil
+	}
+	dir, err := s.fs.OpenDir(s.fs.PathDir(s.path))
+	if err != nil {
+		return err
+	}
+	return errors.Join(s.unmarkLocked(match), dir.Sync(), dir.Close())
 }
 
 // forget durably drops a file before it is deleted. From then on the watermark also covers the MANIFEST record that made
@@ -158,12 +189,15 @@ func (s *syncedLogs) forget(name string) error {
 	if err := s.storeLocked(); err != nil {
 		return err
 	}
-	return s.file.SyncData()
+	return errors.Join(s.file.SyncData(), s.dropMarkersLocked(p.sameFile))
 }
 
 func (s *syncedLogs) storeLocked() (err error) {
 	if s.file != nil {
 		return s.file.Set(&s.logs)
+	}
+	if err := s.dropMarkersLocked(func(logPrefix) bool { return !s.current }); err != nil {
+		return err
 	}
 	s.file, err = watermark.Create(s.fs, s.path, &s.logs)
 	return err

@@ -81,9 +81,11 @@ func TestSynced_EarlierRelease(t *testing.T) {
 		db, err := pebble.Open(dir, &pebble.Options{Merger: headMerger})
 		allSucceed(t, err)
 		allSucceed(t, db.Close())
-		x, _, err := Open(Options{FS: vfs.Default, Dir: dir})
-		allSucceed(t, err)
-		expectSyncedRows(t, x)
+		for range 2 { // the second start would trust any outdated marker that the first one left
+			x, _, err := Open(Options{FS: vfs.Default, Dir: dir})
+			allSucceed(t, err)
+			expectSyncedRows(t, x)
+		}
 	}
 }
 
@@ -92,11 +94,12 @@ func TestSynced_WatermarkLostToo(t *testing.T) {
 	for _, c := range []struct {
 		pattern string
 		how     faults.Kind
-	}{{"MANIFEST-*", faults.Delete}, {"MANIFEST-*", faults.Rollback}, {"*.log", faults.Delete}} {
+	}{{"MANIFEST-*", faults.Delete}, {"MANIFEST-*", faults.Rollback}, {"*.log", faults.Delete}, {"*.log", faults.Rollback}} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			dir := syncedIndex(t)
-			if markers, _ := filepath.Glob(filepath.Join(dir, syncedFile+"-*")); len(markers) != 1 {
-				t.Errorf("got the markers %q, want one", markers)
+			wals, _ := filepath.Glob(filepath.Join(dir, "*.log"))
+			if markers, _ := filepath.Glob(filepath.Join(dir, syncedFile+"-*")); len(markers) != 1+len(wals) {
+				t.Errorf("got the markers %q, want one for the MANIFEST and for each of %q", markers, wals)
 			}
 			early := syncedLogs{fs: vfs.Default, path: filepath.Join(dir, syncedFile)}
 			allSucceed(t, os.Remove(early.path))
