@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/hashicorp/raft"
 
 	"cairn/cluster/wire"
 	"cairn/internal/nodeid"
@@ -77,8 +78,8 @@ type Rival struct {
 	wire.PastError
 }
 
-// outranks reports whether the recovered log own must yield to r although a majority has joined it. Recoveries create
-// version 7 UUIDs, which sort by time.
+// outranks reports whether the recovered log own must yield to r although a majority has joined it. Since release 0.7,
+// recoveries and restores create version 7 UUIDs, which sort by time.
 func (r Rival) outranks(own string) bool {
 	id, err := uuid.Parse(r.Log)
 	return r.Joined && err == nil && id.Version() == 7 && r.Log < own
@@ -105,7 +106,7 @@ func (m *Membership) rivalsLoop(ctx context.Context) {
 	until := map[string]time.Time{} // by node ID
 	for ancestors, warned := m.deps.Log.Ancestors(), false; m.cfg.Rivals != nil && len(ancestors) > 0; {
 		round, cancel := context.WithTimeout(ctx, m.tune.call)
-		found, err := m.cfg.Rivals(round, ancestors[len(ancestors)-1].Log)
+		found, err := m.cfg.Rivals(round, ancestors[len(ancestors)-1].Log, m.servesAt)
 		if cancel(); err != nil && !warned {
 			m.log.Warn("cannot contact the former peers", "error", err, "hint", "make sure that none of them was recovered too")
 		}
@@ -124,6 +125,11 @@ func (m *Membership) rivalsLoop(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// servesAt reports whether a live node of this log has the given Raft address, as a former peer does once it has rejoined.
+func (m *Membership) servesAt(address raft.ServerAddress) bool {
+	return slices.ContainsFunc(m.roster.alive(), func(i instance) bool { return i.Raft == string(address) })
 }
 
 // noteRivals collects the rivals that other members have found. Only the recovered node knows its former peers, and it may

@@ -98,7 +98,7 @@ func TestRivals_Rank(t *testing.T) {
 		{"earlier", "01900000-0000-7000-8000-000000000000", true, true},
 		{"earlier, but alone", "01900000-0000-7000-8000-000000000000", false, false},
 		{"later", "01b00000-0000-7000-8000-000000000000", true, false},
-		{"restored", "00000000-0000-4000-8000-000000000000", true, false},
+		{"created by release 0.6", "00000000-0000-4000-8000-000000000000", true, false},
 	} {
 		if got := (Rival{PastError: wire.PastError{Log: tt.log, Joined: tt.joined}}).outranks(own); got != tt.want {
 			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
@@ -121,5 +121,21 @@ func TestRivals_ReportedByMember(t *testing.T) {
 	}
 	if got := report(rivalTicks * time.Hour); len(got) != 0 {
 		t.Errorf("got the rivals %v from an outdated report, want none", got)
+	}
+}
+
+// A recovered node stops calling a former peer only while that peer runs as a node of the recovered log.
+func TestRivals_RejoinedPeer(t *testing.T) {
+	t.Parallel()
+	m := bareMembership(t, &memberSM{}, withoutDisk(&Config{NodeID: "a"}))
+	m.roster.setLogID("own")
+	for id, log := range map[string]string{"rejoined": "own", "stopped": "own", "rival": "other"} {
+		m.roster.seen(id, id+":7072", profile{ID: id, Raft: id + ":7071", LogID: log}.encode())
+	}
+	m.roster.gone("stopped")
+	for address, want := range map[raft.ServerAddress]bool{"rejoined:7071": true, "stopped:7071": false, "rival:7071": false, "unknown:7071": false} {
+		if got := m.servesAt(address); got != want {
+			t.Errorf("%s: got %t, want %t", address, got, want)
+		}
 	}
 }

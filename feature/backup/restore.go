@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/google/uuid"
 
 	"cairn/event"
 	"cairn/feature/archive"
@@ -195,7 +194,7 @@ func Restore(ctx context.Context, o RestoreOptions) (*Restored, error) {
 
 func newRestore(o RestoreOptions) *restore {
 	o.setDefaults()
-	r := &restore{RestoreOptions: o, id: uuid.NewString(), until: math.MaxInt64, wanted: o.Position, revoked: newRevocations()}
+	r := &restore{RestoreOptions: o, id: event.NewID(), until: math.MaxInt64, wanted: o.Position, revoked: newRevocations()}
 	if !o.Time.IsZero() {
 		r.until = int64(o.Time.Sub(time.Unix(0, 0))) // unlike UnixNano, it does not overflow
 	}

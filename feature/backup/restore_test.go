@@ -522,3 +522,15 @@ func TestRestore_KeepsItsNeighbours(t *testing.T) {
 		t.Errorf("beside it is %q", got)
 	}
 }
+
+// A recovered log yields to an earlier restore of the same log, which it recognises by the order of their IDs.
+func TestRestore_LogIDSortsByTime(t *testing.T) {
+	fs := vfs.NewMem()
+	backedUpNode(t, fs)
+	before := event.NewID()
+	r, err := restoreTo(fs, testData, RestoreOptions{})
+	must(t, err)
+	if after := event.NewID(); r.Log <= before || r.Log >= after {
+		t.Errorf("got the log ID %s, want one between %s and %s", r.Log, before, after)
+	}
+}
