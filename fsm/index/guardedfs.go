@@ -74,6 +74,10 @@ func (fs guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.Fil
 	fs.syncBefore(name)
 	f, err := fs.FS.Create(name, category)
 	f, err = fs.guard(name, f, fs.wrote("create", name, err))
+	if err == nil && fs.inside(name) && emptyPrefix(fs.PathBase(name)).Manifest {
+		// If a power failure kept only the watermark's record of this file, an earlier release could reuse its number.
+		fs.syncParent(name)
+	}
 	if err == nil && category == compacting {
 		f = fs.store.paced(f)
 	}
@@ -143,9 +147,12 @@ func (fs guardedFS) Unwrap() vfs.FS { return fs.FS }
 
 // syncBefore syncs the parent directory if name is a Pebble marker file.
 func (fs guardedFS) syncBefore(name string) {
-	if !strings.HasPrefix(fs.PathBase(name), markerPrefix) {
-		return
+	if strings.HasPrefix(fs.PathBase(name), markerPrefix) {
+		fs.syncParent(name)
 	}
+}
+
+func (fs guardedFS) syncParent(name string) {
 	parent := fs.PathDir(name)
 	dir, err := fs.FS.OpenDir(parent)
 	if err == nil {
@@ -155,7 +162,7 @@ func (fs guardedFS) syncBefore(name string) {
 		}
 	}
 	if err != nil {
-		err = fmt.Errorf("before a marker is moved: %w", err)
+		err = fmt.Errorf("for %s: %w", fs.PathBase(name), err)
 	}
 	_ = fs.wrote("sync", parent, err)
 }

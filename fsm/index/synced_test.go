@@ -7,10 +7,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"cairn/internal/sample"
 	faults "cairn/jepsen-lite/damage"
@@ -115,5 +117,29 @@ func TestSynced_WatermarkLostToo(t *testing.T) {
 				expectSyncedRows(t, x)
 			}
 		})
+	}
+}
+
+// The watermark and the markers must list only a MANIFEST whose directory entry survives a power failure.
+func TestSynced_ManifestIsDurableFirst(t *testing.T) {
+	var unsynced atomic.Bool
+	var manifests atomic.Int32
+	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		switch manifest := emptyPrefix(filepath.Base(op.Path)).Manifest; {
+		case manifest && op.Kind == errorfs.OpCreate:
+			manifests.Add(1)
+			unsynced.Store(true)
+		case op.Path == "state" && op.Kind == errorfs.OpFileSync:
+			unsynced.Store(false)
+		case manifest && op.Kind == errorfs.OpFileSync && unsynced.Load():
+			t.Errorf("%s was synced before its directory", op.Path)
+		}
+		return nil
+	}))
+	x, _, err := Open(Options{FS: fs, Dir: "state"})
+	allSucceed(t, err)
+	allSucceed(t, x.Close())
+	if manifests.Load() == 0 {
+		t.Error("no MANIFEST was created")
 	}
 }
