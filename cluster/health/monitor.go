@@ -181,7 +181,8 @@ func (m *Monitor) advance(state State, last *Diagnosis) {
 	if m.stalled = streak(m.stalled, leader != "" && behind && state.Applied == m.applied); m.stalled == 0 {
 		m.grace = 0
 	} else if m.stalled <= faultTicks+m.grace { // a stall that was reported stays reported
-		m.grace = max(m.grace, int(stallSyncs*last.fastestSync()/m.cfg.Interval))
+		spent := min(m.grace, m.stalled) // the rest is withdrawn if the disks recover
+		m.grace = max(spent, int(stallSyncs*last.fastestSync()/m.cfg.Interval))
 	}
 	m.applied = state.Applied
 	m.leaderless = streak(m.leaderless, leader == "" && len(last.Unfit) > 0)

@@ -212,6 +212,7 @@ func TestMonitor_ReconnectedNodeIsStalledUntilItApplies(t *testing.T) {
 // If every disk is slow, a follower waits for several syncs between entries. Only a longer pause is a stall.
 func TestMonitor_StallAllowsForEquallySlowDisks(t *testing.T) {
 	type disks = map[string][]time.Duration
+	hang := append([]time.Duration{6000}, make([]time.Duration, 30)...)
 	for name, c := range map[string]struct {
 		disks disks
 		pause uint64 // in seconds
@@ -219,6 +220,7 @@ func TestMonitor_StallAllowsForEquallySlowDisks(t *testing.T) {
 	}{
 		"all slow":             {disks{"a": {1500}, "b": {1500}, "c": {1500}}, 7, false},
 		"all slow, long pause": {disks{"a": {1500}, "b": {1500}, "c": {1500}}, 13, true},
+		"after a shared hang":  {disks{"a": hang, "b": hang, "c": hang}, 13, true},
 		"one fast":             {disks{"b": {1500}, "c": {1500}}, 7, true},
 	} {
 		stalled := false
