@@ -36,7 +36,7 @@ const (
 )
 
 // outcomes maps each kind of file (its path, with N for each number) to its outcome. It must agree with the table in
-// docs/recovery.md.
+// cluster/storage/DESIGN.md.
 var outcomes = map[string]outcome{
 	"logs/main/gen-N/log/N.seg": fetched, "logs/main/gen-N/log/ERASED": survives,
 	"logs/main/gen-N/state/N.sst": survives, "logs/main/gen-N/state/N.log": survives, "logs/main/gen-N/state/SYNCED": survives,
