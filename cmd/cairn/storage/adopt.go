@@ -2,6 +2,8 @@ package storage
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -33,4 +35,13 @@ this for a test copy. The command writes to the archive directory of the cluster
 			return a.PrintDone(map[string]string{"adopted": args[0]}, "adopted %s: nodes that are waiting for this continue within a minute\n", words.Printable(args[0]))
 		},
 	}
+}
+
+// adoptNote names the command with which a new log adopts the archive at place. It returns "" if there is no archive.
+func adoptNote(place, log string) string {
+	if place == "" {
+		return ""
+	}
+	return fmt.Sprintf("once it has replaced the old cluster, run 'cairn cluster adopt-archive %s', so that erasures reach the old log\n",
+		words.Printable(words.ShellQuote(strings.TrimRight(place, "/")+"/"+log)))
 }

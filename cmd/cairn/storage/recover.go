@@ -47,7 +47,7 @@ The command shows both histories and the commands to continue with either.
 The log gets a new ID, and an event records the position up to which it is known to match the
 old log. Returning nodes of the old cluster are rejected. Tokens remain valid. Consumer groups
 and timers are paused until 'cairn resume'. If you recover several nodes, they reject appends
-as soon as they discover each other, until only one is left.
+as soon as they discover each other, except the earliest that a majority has joined.
 
 This command also promotes a standby when the voters' region is lost. Remove -standby from its
 settings before you restart it.
@@ -128,8 +128,8 @@ func runRecover(a *cli.App, cmd *cobra.Command, f *recoverFlags) error {
 		start = strings.TrimPrefix(start+", but without -standby if it had that", "as before, but ")
 	}
 	return a.PrintDone(done, "node %s is now a new cluster with the new log %s\n"+
-		"start it %s, then others with empty directories\nconsumer groups and timers are paused until 'cairn resume'\n",
-		words.Printable(done.NodeID), words.Printable(done.LogID), start)
+		"start it %s, then others with empty directories\n%sconsumer groups and timers are paused until 'cairn resume'\n",
+		words.Printable(done.NodeID), words.Printable(done.LogID), start, adoptNote(r.Archive.Place, done.LogID))
 }
 
 // printRecovery prints which events the new cluster will have, and which may be missing.

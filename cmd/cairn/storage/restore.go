@@ -186,7 +186,7 @@ func restore(ctx context.Context, a *cli.App, o backup.RestoreOptions, log strin
 	err = a.PrintDone(r, "%s is node %s of the new log %s, with all events up to position %s (%s)\n%s"+
 		"start it with '%s', then others, with empty directories%s\n%s"+
 		"consumer groups and timers are paused until 'cairn resume'\n",
-		words.Printable(o.Data), words.Printable(r.NodeID), words.Printable(r.Log), words.Thousands(r.Position), r.LastTime, restoreNotes(r, &o), start, join, archiveNote(service, place, &o))
+		words.Printable(o.Data), words.Printable(r.NodeID), words.Printable(r.Log), words.Thousands(r.Position), r.LastTime, restoreNotes(r, &o), start, join, archiveNote(service, place, r.Log, &o))
 	if err == nil && r.EndsEarly && !wantsAll {
 		return &cli.ReportedError{Err: cli.ExitCodeError(ExitEndsEarly)}
 	}
@@ -224,17 +224,19 @@ func planText(p backup.Plan) string {
 	return text
 }
 
-// archiveNote explains how to make the new nodes keep writing to the archive at place. It returns "" for a plain
-// backup, and for the service, whose settings already name the archive.
-func archiveNote(service bool, place string, o *backup.RestoreOptions) string {
+// archiveNote explains how the new log takes over the archive at place. It returns "" for a plain backup.
+func archiveNote(service bool, place, log string, o *backup.RestoreOptions) string {
 	from, archived := o.FromFS.(*archive.Dir)
-	if service || !archived {
+	if !archived {
 		return ""
 	}
 	if place = strings.TrimRight(place, "/"); filepath.Base(place) == filepath.Base(from.Path()) { // place is one log's directory, so use its parent
 		place = cmp.Or(strings.TrimRight(strings.TrimSuffix(place, filepath.Base(place)), "/"), ".")
 	}
-	return fmt.Sprintf("if this replaces the old cluster, give all nodes '-archive %s'\n", words.Printable(words.ShellQuote(place)))
+	if service { // its settings already name the archive
+		return adoptNote(place, log)
+	}
+	return fmt.Sprintf("if this replaces the old cluster, give all nodes '-archive %s'\n", words.Printable(words.ShellQuote(place))) + adoptNote(place, log)
 }
 
 // printLogs lists the logs of an archive if err reports that the user must choose one. It returns other errors

@@ -38,8 +38,11 @@ func TestRestore_NamesTheArchive(t *testing.T) {
 	for _, place := range []string{dir, dir + "/", filepath.Join(dir, n.LogID())} {
 		files, _, err := backup.Open(t.Context(), place)
 		o := &backup.RestoreOptions{FromFS: files}
-		if got := archiveNote(false, place, o); err != nil || !strings.HasSuffix(got, "'-archive "+dir+"'\n") || archiveNote(true, place, o) != "" {
-			t.Errorf("%s: %q, %v", place, got, err)
+		for _, service := range []bool{false, true} {
+			got := archiveNote(service, place, "NEW", o)
+			if err != nil || strings.Contains(got, "'-archive "+dir+"'\n") == service || !strings.Contains(got, "adopt-archive "+dir+"/NEW'") {
+				t.Errorf("%s, service %t: %q, %v", place, service, got, err)
+			}
 		}
 	}
 }
