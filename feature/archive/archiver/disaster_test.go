@@ -213,9 +213,7 @@ func TestArchive_ShutdownChecksArchive(t *testing.T) {
 
 	w.Start()
 	eventually.True(t, "the first upload", func() bool { return w.Parts().Archiver.Archived() > 0 })
-	if err := os.RemoveAll(filepath.Join(dir, w.Machine().LogID())); err != nil {
-		t.Fatal(err)
-	}
+	eventually.Succeeds(t, func() error { return os.RemoveAll(filepath.Join(dir, w.Machine().LogID())) }) // the node may still add a file
 	stop("the archive was emptied")
 
 	w.Start()
