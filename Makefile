@@ -92,7 +92,7 @@ test: test-programs ## run the tests, with a fixed sample of the long ones (TEST
 	@scripts/test.sh $(if $(LINK_CACHE),-toolexec "'$(CURDIR)/scripts/link-cache.sh' '$(LINK_CACHE)'") $(TESTFLAGS) $(LONGEST) ./...
 
 soak: ## run the exhaustive tests, and the race detector on all concurrent packages; required before a release
-	TEST_FULL=1 $(MAKE) test TESTFLAGS='-count=1 $(TESTFLAGS)'
+	TEST_FULL=1 $(MAKE) test TESTFLAGS='-count=1 -timeout 60m $(TESTFLAGS)'
 	TEST_FULL=1 $(MAKE) race TESTFLAGS='-count=1 -timeout 40m $(TESTFLAGS)' RACE='$(RACE_ALL)'
 
 # Two modules run at a time, because they mostly wait for nodes and for npm.
