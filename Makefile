@@ -91,9 +91,10 @@ LINK_CACHE ?= $(shell go env GOCACHE)/cairn-tests
 test: test-programs ## run the tests, with a fixed sample of the long ones (TEST_SEED=N selects another; TEST_PART=all as in CI)
 	@scripts/test.sh $(if $(LINK_CACHE),-toolexec "'$(CURDIR)/scripts/link-cache.sh' '$(LINK_CACHE)'") $(TESTFLAGS) $(LONGEST) ./...
 
+# The full TestRepair_EveryKindOfFile starts over 300 clusters, which is too slow for the race detector. 'make race' runs a sample.
 soak: ## run the exhaustive tests, and the race detector on all concurrent packages; required before a release
 	TEST_FULL=1 $(MAKE) test TESTFLAGS='-count=1 -timeout 60m $(TESTFLAGS)'
-	TEST_FULL=1 $(MAKE) race TESTFLAGS='-count=1 -timeout 40m $(TESTFLAGS)' RACE='$(RACE_ALL)'
+	TEST_FULL=1 $(MAKE) race TESTFLAGS='-count=1 -timeout 40m $(TESTFLAGS)' RACE='$(RACE_ALL)' NO_RACE='$(NO_RACE)|^TestRepair_EveryKindOfFile'
 
 # Two modules run at a time, because they mostly wait for nodes and for npm.
 modules: test-programs ## test the separate Go modules, including the examples and the compatibility checks
