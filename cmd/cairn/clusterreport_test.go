@@ -62,7 +62,8 @@ func unzipped(t *testing.T, file string) map[string]string {
 
 // All private test data contains the word MARKED, which must not appear in the diagnostic report.
 func TestClusterReport(t *testing.T) {
-	t.Parallel()
+	// This test is not parallel, because the heap profile covers the whole process. With the allocations of the parallel
+	// tests, writing it can take longer than the command waits.
 	nodes := &reportedCluster{}
 	s := memserver.New(t, func(o *httpapi.Options) {
 		nodes.Node, o.Cluster = o.Cluster.(*memnode.Node), nodes
