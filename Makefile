@@ -36,8 +36,8 @@ NO_RACE := $(NO_RACE)|Fold_ResumesAfterCrash|Merge_TailsStayShort|Index_CoversEv
 # 'make race' covers the append and read paths, and whole nodes through the simulation. The slowest packages start first.
 RACE := ./jepsen-lite/sim ./server/node ./fsm ./cluster/... ./client/... ./httpapi ./httpapi/appends ./httpapi/reads ./httpapi/tokens \
 	./feature/work/... ./feature/subscription ./feature/task ./fsm/streamcache ./fsm/index ./log ./snapshot
-# 'make soak' covers every package that starts goroutines.
-RACE_ALL := $(RACE) ./server/... ./feature/rows/... ./feature/removal ./httpapi/... ./cmd/cairn/... ./jepsen-lite/lab ./feature/archive/... \
+# With these and the CLI, 'make soak' covers every package that starts goroutines.
+RACE_ALL := $(RACE) ./server/... ./feature/rows/... ./feature/removal ./httpapi/... ./jepsen-lite/lab ./feature/archive/... \
 	./feature/backup ./feature/offline ./feature/integrity ./feature/agents ./feature/signin ./feature/usage ./internal/space ./jepsen-lite \
 	./jepsen-lite/disk ./jepsen-lite/workload
 
@@ -91,10 +91,12 @@ LINK_CACHE ?= $(shell go env GOCACHE)/cairn-tests
 test: test-programs ## run the tests, with a fixed sample of the long ones (TEST_SEED=N selects another; TEST_PART=all as in CI)
 	@scripts/test.sh $(if $(LINK_CACHE),-toolexec "'$(CURDIR)/scripts/link-cache.sh' '$(LINK_CACHE)'") $(TESTFLAGS) $(LONGEST) ./...
 
-# The full TestRepair_EveryKindOfFile starts over 300 clusters, which is too slow for the race detector. 'make race' runs a sample.
+# The CLI's sweeps and TestRepair_EveryKindOfFile take too long under the race detector, so they run in full only without it.
+# The detector gets a sample of the former here, and of the latter in 'make race'.
 soak: ## run the exhaustive tests, and the race detector on all concurrent packages; required before a release
 	TEST_FULL=1 $(MAKE) test TESTFLAGS='-count=1 -timeout 60m $(TESTFLAGS)'
 	TEST_FULL=1 $(MAKE) race TESTFLAGS='-count=1 -timeout 40m $(TESTFLAGS)' RACE='$(RACE_ALL)' NO_RACE='$(NO_RACE)|^TestRepair_EveryKindOfFile'
+	$(MAKE) race TESTFLAGS='-count=1 -timeout 40m $(TESTFLAGS)' RACE=./cmd/cairn/...
 
 # Two modules run at a time, because they mostly wait for nodes and for npm.
 modules: test-programs ## test the separate Go modules, including the examples and the compatibility checks
