@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	buildTime  = 30 * time.Second // timeout for building all projections
+	buildTime  = 30 * time.Second // timeout for building all projections, and for any progress on pending work
 	followTime = 30 * time.Second // timeout for subscribers to catch up
 	readTime   = 2 * time.Minute  // timeout for reading all data from one node
 	stopTime   = 20 * time.Second // timeout for stopping a node
@@ -117,10 +117,12 @@ func (e *trial) conclude(ctx context.Context, healed time.Duration) (*history.Hi
 // awaitIdle waits until all projections are built and no event is waiting for a worker. It returns the last log
 // position and the projection names.
 func (e *trial) awaitIdle(ctx context.Context, c *client.Client) (position uint64, projections []string, workDone bool, err error) {
-	waiting, cancel := e.others.patience(ctx, buildTime)
+	waiting, remaining, cancel := e.others.draining(ctx, buildTime)
 	projections, unbuilt := final.AwaitLive(waiting, c)
-	workDone, unfinished := workload.FinishWork(waiting, c)
-	cancel()
+	workDone, unfinished := workload.FinishWork(waiting, c, remaining)
+	if cancel(); unfinished != nil {
+		unfinished = fmt.Errorf("finish the pending events and timers: %w", unfinished)
+	}
 	position, _, err = c.Position(ctx)
 	return position, projections, workDone, errors.Join(unbuilt, unfinished, err)
 }

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cairn/internal/sleep"
@@ -69,14 +71,30 @@ func (o *others) of(now time.Duration) (all []history.Busy) {
 
 // patience returns a context that is cancelled after d, not counting time lost to unrelated processes.
 func (o *others) patience(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	ctx, _, cancel := o.draining(ctx, d)
+	return ctx, cancel
+}
+
+// draining is like patience, but starts again whenever remaining reports a smaller backlog than ever before. A backlog
+// grows with the length of the run, so no fixed time suits it.
+func (o *others) draining(ctx context.Context, d time.Duration) (_ context.Context, remaining func(int), _ context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
+	var shrank atomic.Bool
 	go func() {
 		defer cancel()
-		for begun := time.Now(); d > 0 && sleep.For(ctx, min(d, othersEvery)) == nil; begun = time.Now() {
-			d -= max(o.last().Given(time.Since(begun)), time.Millisecond)
+		for left, begun := d, time.Now(); left > 0 && sleep.For(ctx, min(left, othersEvery)) == nil; begun = time.Now() {
+			if left -= max(o.last().Given(time.Since(begun)), time.Millisecond); shrank.Swap(false) {
+				left = d
+			}
 		}
 	}()
-	return ctx, cancel
+	least := math.MaxInt
+	return ctx, func(backlog int) {
+		if backlog < least {
+			least = backlog
+			shrank.Store(true)
+		}
+	}, cancel
 }
 
 // work is cumulative CPU time in ticks.

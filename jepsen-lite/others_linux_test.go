@@ -87,3 +87,19 @@ func TestOthers_Patience(t *testing.T) {
 		}
 	})
 }
+
+// A backlog may take any time while it shrinks. One that only fluctuates runs into the timeout.
+func TestOthers_Draining(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, remaining, cancel := new(others).draining(t.Context(), 10*time.Second)
+		defer cancel()
+		seconds := 0
+		for ; ctx.Err() == nil && seconds < 100; seconds++ {
+			remaining(max(100-seconds, 40+seconds%2))
+			time.Sleep(time.Second)
+		}
+		if seconds < 70 || seconds > 73 {
+			t.Errorf("cancelled after %d s, want 10 s after the backlog stopped shrinking at 60 s", seconds)
+		}
+	})
+}

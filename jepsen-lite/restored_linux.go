@@ -145,7 +145,7 @@ func (e *trial) resumeAlone(ctx context.Context, n *lab.Node) (read history.Node
 		return read, err
 	}
 	defer func() { err = errors.Join(err, n.Stop(stopTime)) }()
-	ctx, cancel := e.others.patience(ctx, startTime+buildTime)
+	ctx, remaining, cancel := e.others.draining(ctx, startTime+buildTime)
 	defer cancel()
 	if err := n.AwaitReady(ctx); err != nil {
 		return read, err
@@ -158,7 +158,7 @@ func (e *trial) resumeAlone(ctx context.Context, n *lab.Node) (read history.Node
 	if err := c.ResumeWork(ctx); err != nil {
 		return read, fmt.Errorf("resume: %w", err)
 	}
-	if _, err := workload.FinishWork(ctx, c); err != nil {
+	if _, err := workload.FinishWork(ctx, c, remaining); err != nil {
 		return read, err
 	}
 	last, _, err := c.Position(ctx)

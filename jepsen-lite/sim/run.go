@@ -176,7 +176,7 @@ func (w *world) readBack(h *history.History, work *workload.Run) {
 		if projections, err = final.AwaitLive(ctx, c); err != nil {
 			return err
 		}
-		if h.WorkDone, err = workload.FinishWork(ctx, c); err != nil {
+		if h.WorkDone, err = workload.FinishWork(ctx, c, func(int) {}); err != nil {
 			return err
 		}
 		position, err = w.removed(ctx, c)

@@ -107,8 +107,8 @@ func awaitTimers(ctx context.Context, c *client.Client) error {
 }
 
 // FinishWork drains all pending events and timers. It returns false if the run had no such workload, or if the log's time is ahead of the
-// clocks, because leases then cannot expire.
-func FinishWork(ctx context.Context, c *client.Client) (bool, error) {
+// clocks, because leases then cannot expire. It regularly passes the number of pending events and timers to remaining.
+func FinishWork(ctx context.Context, c *client.Client, remaining func(int)) (bool, error) {
 	newest, err := c.Events(ctx, event.Filter{}, client.ReadOptions{Descending: true, Limit: 1})
 	if err != nil {
 		return false, err
@@ -164,7 +164,7 @@ func FinishWork(ctx context.Context, c *client.Client) (bool, error) {
 		if waits == 0 && after == before || groups == 0 {
 			return groups > 0, nil
 		}
-		if sleep.For(ctx, 100*time.Millisecond) != nil {
+		if remaining(waits); sleep.For(ctx, 100*time.Millisecond) != nil {
 			return false, fmt.Errorf("%d events and timers still wait: %w", waits, ctx.Err())
 		}
 	}
