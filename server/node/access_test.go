@@ -47,7 +47,7 @@ func textBetween(t *testing.T, text, before, after string) string {
 // A token that is restricted to one event type cannot append other types through a follower, by any route. The follower
 // authorizes the request before it forwards it.
 func TestAccess_TypesThroughAFollower(t *testing.T) {
-	t.Parallel()
+	// This test is not parallel, because calls over TLS time out when many clusters share a starved process.
 	secret := func(o *node.Options) { o.API.Auth, o.Cluster.Secret = true, []byte("a secret for tests alone") }
 	leader := nodetest.Start(t, "n1", secret)
 	leader.AwaitIdle() // a background task enables authentication

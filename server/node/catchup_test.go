@@ -16,7 +16,7 @@ import (
 // A node that joins after log compaction fetches the segments and state itself, so Raft sends only a manifest. A returning node
 // fetches only new segments and computes its state locally.
 func TestCatchUp_JoinAndReturn(t *testing.T) {
-	t.Parallel()
+	// This test is not parallel, because it counts transfers, which a starved process may have to repeat.
 	first := nodetest.Start(t, "n1", nil)
 	first.Append(400)
 	first.Compact()
