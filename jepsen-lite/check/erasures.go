@@ -118,11 +118,31 @@ func (v *evidence) unerased(op *history.Op) string {
 		places = append(places, int(p)-1)
 	}
 	for _, i := range places {
-		if uint64(i) < least && !happened(v.erased[i], by) {
+		if uint64(i) < least && !happened(v.erased[i], by) && !v.nothingLeft(i, by) {
 			return fmt.Sprintf("%s at position %d is not erased as of position %d", eventName(&v.log[i]), i+1, by)
 		}
 	}
 	return ""
+}
+
+// nothingLeft reports whether, before a position, a deleted event's payload was released for removal and no extract of it
+// was kept. An erasure need not list such an event, because the node may already have overwritten it.
+func (v *evidence) nothingLeft(place int, before uint64) bool {
+	for _, i := range v.byStream[event.StreamExtracts] {
+		e := stored(&v.log[i])
+		extracts, _ := event.DecodeExtraction(&e) // an erased extraction has no data, and keeps nothing
+		if e.Position < before && slices.ContainsFunc(extracts, func(x event.Extract) bool { return x.Position == uint64(place)+1 }) {
+			return false
+		}
+	}
+	return slices.ContainsFunc(v.byStream[event.StreamDeletions], func(i int) bool {
+		e := stored(&v.log[i])
+		if e.Type != event.TypeDeletionsReleased || e.Position >= before {
+			return false
+		}
+		r, err := event.DecodeRelease(&e)
+		return err == nil && slices.Contains(r.Deletions, v.deleted[place])
+	})
 }
 
 // meant reports whether an erasure was requested for the event at a position.

@@ -119,3 +119,19 @@ func TestErasures(t *testing.T) {
 		}
 	}
 }
+
+// An erasure may omit an event only if an earlier release has removed its payload, and left no extract.
+func TestErasures_NothingLeft(t *testing.T) {
+	v := &evidence{log: make([]history.Event, 8), byStream: map[string][]int{event.StreamExtracts: {6}, event.StreamDeletions: {7}}}
+	v.deleted = []uint64{5, 5, 6, 0}
+	v.log[6] = history.Event{Position: 7, Type: event.TypeEventsExtracted, Data: []byte(`{"extracts":[{"position":2}]}`)}
+	v.log[7] = history.Event{Position: 8, Type: event.TypeDeletionsReleased, Data: []byte(`{"deletions":[5]}`)}
+	for place, name := range []string{"released", "extracted", "not released", "not deleted"} {
+		if got := v.nothingLeft(place, 9); got != (name == "released") {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+	if v.nothingLeft(0, 8) {
+		t.Error("a later release counts")
+	}
+}
