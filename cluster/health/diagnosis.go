@@ -60,6 +60,7 @@ type report struct {
 	latencies
 	Links  map[string]link          `json:"links"`  // by the ID of the called server
 	Delays map[string]time.Duration `json:"delays"` // mean delay of pings, by the ID of the called voter
+	Trips  map[string]time.Duration `json:"trips"`  // their mean round trip, which includes the distance
 }
 
 // latencies holds low and high estimates of a node's recent latencies. They are 0 if unknown.

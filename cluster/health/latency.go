@@ -72,7 +72,13 @@ func (e *Evidence) lags(id string) string {
 		return faster
 	}
 	needed, margin := len(e.voters)/2+1, entryMargin
-	if d := e.quorumDelay(id); countFaster(d-delayMargin, e.quorumDelay) >= needed {
+	delayIfNearer := func(other string) time.Duration {
+		if 2*e.toQuorum(other, report.trip) > e.toQuorum(id, report.trip) {
+			return 0 // it has no delay to compare, because it would not commit twice as fast
+		}
+		return e.toQuorum(other, report.delay)
+	}
+	if d := e.toQuorum(id, report.delay); countFaster(d-delayMargin, delayIfNearer) >= needed {
 		return fmt.Sprintf("responds %s late on average: check for packet loss, a flapping link and CPU throttling", d.Round(time.Millisecond))
 	}
 	if e.bareQuorum() {
@@ -104,12 +110,15 @@ func (e *Evidence) onProbation(id string) bool {
 	return e.reports[id].SlowLeader && e.reports[id].EntryHigh >= entryMargin+lagFactor*fastest
 }
 
-// quorumDelay returns the delay of the slowest link that a voter needs for a quorum, or 0 if it is unknown. It is also 0
+func (r report) delay(to string) time.Duration { return r.Delays[to] }
+func (r report) trip(to string) time.Duration  { return r.Trips[to] }
+
+// toQuorum returns a measure of the slowest link that a voter needs for a quorum, or 0 if it is unknown. It is also 0
 // for nodes before release 0.7, which do not report whether they are overloaded.
-func (e *Evidence) quorumDelay(id string) time.Duration {
+func (e *Evidence) toQuorum(id string, measure func(report, string) time.Duration) time.Duration {
 	delays := []time.Duration{0} // the voter itself
 	for _, other := range e.voters {
-		if d := max(e.reports[id].Delays[other], e.reports[other].Delays[id]); d > 0 && other != id {
+		if d := max(measure(e.reports[id], other), measure(e.reports[other], id)); d > 0 && other != id {
 			delays = append(delays, d)
 		}
 	}
@@ -121,21 +130,24 @@ func (e *Evidence) quorumDelay(id string) time.Duration {
 
 // roundTrips holds the recent pings of one server.
 type roundTrips struct {
-	pending bool          // a ping is in progress
-	best    time.Duration // the shortest round trip. Only the time beyond twice this is a delay, so distance is not a fault
-	delays  [delayWindow]time.Duration
+	pending        bool          // a ping is in progress
+	best           time.Duration // the link's distance, which is its shortest round trip. Only the time beyond twice this is a delay
+	next           time.Duration // the shortest one since best last expired; it then replaces best
+	delays, totals window
 }
 
-func (r *roundTrips) add(delay time.Duration) {
-	copy(r.delays[1:], r.delays[:])
-	r.delays[0] = min(max(delay, time.Microsecond), maxOutage)
+// window holds one duration for each recent ping.
+type window [delayWindow]time.Duration
+
+func (w *window) add(delay time.Duration) {
+	copy(w[1:], w[:])
+	w[0] = min(max(delay, time.Microsecond), maxOutage)
 }
 
-// mean returns the link's delay.
-func (r *roundTrips) mean() time.Duration {
+func (w *window) mean() time.Duration {
 	var sum, capped time.Duration
 	pauses := 0
-	for _, d := range r.delays {
+	for _, d := range w {
 		if sum, capped = sum+d, capped+min(d, maxDelay); d > maxDelay {
 			pauses++
 		}
@@ -169,7 +181,7 @@ func (m *Monitor) pingVoters(ctx context.Context) {
 			} else if busy {
 				m.pingLocked(ctx, s, &m.queueing, due)
 			} else {
-				m.queueing.add(0)
+				m.queueing.delays.add(0)
 			}
 		}
 		m.mu.Unlock()
@@ -191,10 +203,11 @@ func (m *Monitor) pingLocked(ctx context.Context, s raft.Server, trips *roundTri
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if trips.pending = false; trips == &m.queueing {
-			trips.add(took)
+			trips.delays.add(took)
 		} else if err == nil || errors.As(err, new(*wire.PeerError)) { // earlier releases respond with an error
-			trips.best = min(cmp.Or(trips.best, took), took)
-			trips.add(took - 2*trips.best)
+			trips.best, trips.next = min(cmp.Or(trips.best, took), took), min(cmp.Or(trips.next, took), took)
+			trips.delays.add(took - 2*trips.best)
+			trips.totals.add(took)
 		}
 	})
 }

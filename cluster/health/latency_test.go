@@ -42,7 +42,7 @@ func slowLinks(pairs string, milliseconds time.Duration) scenario {
 // Repeated outages must stand out although real timers add a millisecond or two to the pings of every link.
 func TestLags_FlappingAmidNoise(t *testing.T) {
 	const noise = 2 * time.Millisecond
-	var trips roundTrips
+	var trips window
 	for outages := 1; outages <= 4; outages++ {
 		for range 15 {
 			trips.add(noise)
@@ -56,5 +56,40 @@ func TestLags_FlappingAmidNoise(t *testing.T) {
 		if got, want := e.lags("a") != "", outages > 2; got != want {
 			t.Errorf("after %d outages, the node lags: got %t, want %t", outages, got, want)
 		}
+	}
+}
+
+// A link's round trip can grow for good, for example after a route change. That is distance, whatever the link was before.
+func TestMonitor_LastingDelayBecomesDistance(t *testing.T) {
+	always := func() bool { return true }
+	for name, c := range map[string]struct {
+		scenario
+		lagsUntil, healthyFrom float64
+	}{
+		"one node moves away": {slowLinks("ab ac", 100), 35, 90},
+		"all nodes move away": {slowLinks("ab ac bc", 100), 0, 0},
+		"links become as slow as the third": {func(c *Config, active func() bool) {
+			slowLinks("bc", 100)(c, always)
+			slowLinks("ab ac", 100)(c, active)
+		}, 0, 0},
+		"links become much slower than the third": {func(c *Config, active func() bool) {
+			slowLinks("ab ac bc", 20)(c, always)
+			slowLinks("ab ac", 120)(c, active)
+		}, 35, 90},
+		"throttling remains a fault": {callsOfA(func(int) error {
+			time.Sleep(96*time.Millisecond - time.Duration(time.Now().UnixNano())%(100*time.Millisecond))
+			return nil
+		}), 135, 150},
+	} {
+		t.Run(name, func(t *testing.T) {
+			watchFor(t, 150, c.scenario, func(second float64, d *Diagnosis) {
+				got := summary(d.Problems())
+				if second >= c.healthyFrom && (got != "" || d.Impairment != "") {
+					t.Fatalf("second %.1f: %s reports %q and impairment %q, want nothing", second, d.self, got, d.Impairment)
+				} else if second > 20 && second < c.lagsUntil && got != "slow-node:a" {
+					t.Fatalf("second %.1f: %s reports %q, want a slow node", second, d.self, got)
+				}
+			})
+		})
 	}
 }

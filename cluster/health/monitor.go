@@ -21,6 +21,7 @@ const (
 	gossipTicks = 6  // the same for gossip pings, which have a short timeout and are not retransmitted
 	holdTicks   = 60 // how long a node remembers that it was a slow leader; counted from the end of its probation
 	retryTicks  = 15 // how long a slow leader waits between attempts to transfer leadership, which pause appends
+	routeTicks  = 30 // how often a link's distance is measured anew, because its route may have changed
 
 	// If the fit voters elect no leader within electionTicks, they have a fault that the probes miss. Any voter may then
 	// lead for fallbackTicks, doubled with each repetition.
@@ -161,7 +162,9 @@ func (m *Monitor) advance(state State, last *Diagnosis) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, p := range m.peers {
-		p.advance()
+		if p.advance(); m.ticks%routeTicks == 0 {
+			p.trips.best, p.trips.next = cmp.Or(p.trips.next, p.trips.best), 0
+		}
 	}
 	m.ticks++
 	syncLow, syncHigh := m.syncs.tick()
@@ -217,7 +220,7 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 		Server: e.self, Run: m.run, Sequence: last.reports[e.self].Sequence + 1, Links: map[string]link{},
 		Term: state.Term, Leader: state.Leader, Applied: state.Applied, Stalled: m.stalled >= faultTicks+m.grace && state.Applied == m.applied,
 		Full: state.Full, SlowLeader: m.slowLeader > 0, DiskError: m.failed >= faultTicks,
-		latencies: m.latencies, Delays: map[string]time.Duration{e.self: m.queueing.mean()},
+		latencies: m.latencies, Delays: map[string]time.Duration{e.self: m.queueing.delays.mean()}, Trips: map[string]time.Duration{},
 	}
 	peers, latest := map[string]*peer{}, map[string]report{e.self: own}
 	m.pinged = nil
@@ -234,7 +237,7 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 			continue
 		}
 		if peers[id], own.Links[id] = p, p.link(); p.link() != linkDown {
-			own.Delays[id], latest[id] = p.trips.mean(), p.report
+			own.Delays[id], own.Trips[id], latest[id] = p.trips.delays.mean(), max(p.trips.best, p.trips.totals.mean()), p.report
 		}
 		if s.Suffrage == raft.Voter && p.silent && p.link() == linkDown {
 			e.silent++

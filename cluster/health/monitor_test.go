@@ -55,6 +55,11 @@ func changeState(c *Config, change func(*State)) {
 
 // watch runs three monitors, with a fault from second 10 to 30, and passes their diagnoses to check twice a second.
 func watch(t *testing.T, s scenario, check func(second float64, d *Diagnosis)) {
+	watchFor(t, 45, s, check)
+}
+
+// watchFor is like watch, but runs for the given number of seconds. The fault ends 15 seconds earlier.
+func watchFor(t *testing.T, seconds float64, s scenario, check func(second float64, d *Diagnosis)) {
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
 		second := func() float64 { return time.Since(begun).Seconds() }
@@ -74,7 +79,7 @@ func watch(t *testing.T, s scenario, check func(second float64, d *Diagnosis)) {
 					return monitors[to.ID].Serve(ctx, body)
 				},
 			}
-			s(&c, func() bool { return second() > 10 && second() < 30 })
+			s(&c, func() bool { return second() > 10 && second() < seconds-15 })
 			monitors[server.ID] = NewMonitor(c)
 		}
 		var running sync.WaitGroup
@@ -83,7 +88,7 @@ func watch(t *testing.T, s scenario, check func(second float64, d *Diagnosis)) {
 			running.Go(func() { monitors[server.ID].Run(t.Context()) })
 			time.Sleep(310 * time.Millisecond)
 		}
-		for ; second() < 45; time.Sleep(time.Second / 2) {
+		for ; second() < seconds; time.Sleep(time.Second / 2) {
 			for _, m := range monitors {
 				check(second(), m.Diagnosis())
 			}
