@@ -113,10 +113,10 @@ func (e *Evidence) slowDisk(id string) bool {
 	})
 }
 
-// fastestSync returns the latency of the fastest voter's disk, or 0 if it is unknown.
-func (e *Evidence) fastestSync() (fastest time.Duration) {
-	for _, id := range e.voters {
-		if d := e.reports[id].SyncHigh; d > 0 {
+// fastest returns the lowest latency that the given servers report, or 0 if it is unknown.
+func (e *Evidence) fastest(servers []string, latency func(report) time.Duration) (fastest time.Duration) {
+	for _, id := range servers {
+		if d := latency(e.reports[id]); d > 0 {
 			fastest = min(cmp.Or(fastest, d), d)
 		}
 	}

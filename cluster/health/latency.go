@@ -29,6 +29,7 @@ const (
 	delayWindow = 50
 	maxDelay    = 280 * time.Millisecond
 	maxOutage   = time.Second
+	maxRoute    = 200 * time.Millisecond // a link's distance grows to at most this, because twice as much spans the earth
 
 	quietPings, alertPings = 4, 10 // pings per tick, without and with signs of a delay
 	busyShare              = 6     // a process is busy if it uses more than 1/busyShare of a core
@@ -74,7 +75,7 @@ func (e *Evidence) lags(id string) string {
 	needed, margin := len(e.voters)/2+1, entryMargin
 	delayIfNearer := func(other string) time.Duration {
 		if 2*e.toQuorum(other, report.trip) > e.toQuorum(id, report.trip) {
-			return 0 // it has no delay to compare, because it would not commit twice as fast
+			return 0 // ignore a voter that would not commit twice as fast, for example because it is as distant
 		}
 		return e.toQuorum(other, report.delay)
 	}
@@ -101,12 +102,7 @@ func (e *Evidence) bareQuorum() bool {
 // onProbation reports whether a voter was a slow leader and its latest entries were still slow, however long ago that was.
 // Without entries, a lasting fault looks the same as a healed one, so such a voter serves requests but should not lead.
 func (e *Evidence) onProbation(id string) bool {
-	var fastest time.Duration
-	for _, other := range e.voters {
-		if d := e.reports[other].EntryHigh; d > 0 && other != id {
-			fastest = min(cmp.Or(fastest, d), d)
-		}
-	}
+	fastest := e.fastest(without(e.voters, id), func(r report) time.Duration { return r.EntryHigh })
 	return e.reports[id].SlowLeader && e.reports[id].EntryHigh >= entryMargin+lagFactor*fastest
 }
 
@@ -116,16 +112,16 @@ func (r report) trip(to string) time.Duration  { return r.Trips[to] }
 // toQuorum returns a measure of the slowest link that a voter needs for a quorum, or 0 if it is unknown. It is also 0
 // for nodes before release 0.7, which do not report whether they are overloaded.
 func (e *Evidence) toQuorum(id string, measure func(report, string) time.Duration) time.Duration {
-	delays := []time.Duration{0} // the voter itself
+	links := []time.Duration{0} // the voter itself
 	for _, other := range e.voters {
 		if d := max(measure(e.reports[id], other), measure(e.reports[other], id)); d > 0 && other != id {
-			delays = append(delays, d)
+			links = append(links, d)
 		}
 	}
-	if slices.Sort(delays); len(delays) <= len(e.voters)/2 || e.reports[id].Delays == nil {
+	if slices.Sort(links); len(links) <= len(e.voters)/2 || e.reports[id].Delays == nil {
 		return 0
 	}
-	return delays[len(e.voters)/2]
+	return links[len(e.voters)/2]
 }
 
 // roundTrips holds the recent pings of one server.
@@ -133,15 +129,15 @@ type roundTrips struct {
 	pending        bool          // a ping is in progress
 	best           time.Duration // the link's distance, which is its shortest round trip. Only the time beyond twice this is a delay
 	next           time.Duration // the shortest one since best last expired; it then replaces best
-	delays, totals window
+	delays, totals window        // the delays, and the whole round trips
 }
 
 // window holds one duration for each recent ping.
 type window [delayWindow]time.Duration
 
-func (w *window) add(delay time.Duration) {
+func (w *window) add(d time.Duration) {
 	copy(w[1:], w[:])
-	w[0] = min(max(delay, time.Microsecond), maxOutage)
+	w[0] = min(max(d, time.Microsecond), maxOutage)
 }
 
 func (w *window) mean() time.Duration {

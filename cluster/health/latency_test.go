@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -53,6 +54,10 @@ func TestLags_FlappingAmidNoise(t *testing.T) {
 			"b": {Delays: map[string]time.Duration{"c": noise}},
 			"c": {Delays: map[string]time.Duration{"b": noise}},
 		}}
+		for id, r := range e.reports {
+			r.Trips = r.Delays // the nodes are next to each other
+			e.reports[id] = r
+		}
 		if got, want := e.lags("a") != "", outages > 2; got != want {
 			t.Errorf("after %d outages, the node lags: got %t, want %t", outages, got, want)
 		}
@@ -79,7 +84,13 @@ func TestMonitor_LastingDelayBecomesDistance(t *testing.T) {
 		"throttling remains a fault": {callsOfA(func(int) error {
 			time.Sleep(96*time.Millisecond - time.Duration(time.Now().UnixNano())%(100*time.Millisecond))
 			return nil
-		}), 135, 150},
+		}), 135, 147},
+		"a delay beyond any distance remains a fault": {slowLinks("ab ac", 700), 135, 148},
+		"heavy loss between distant nodes": {func(c *Config, active func() bool) {
+			slowLinks("ab ac bc", 30)(c, always)
+			var calls atomic.Int64
+			slowLinks("ab ac", 230)(c, func() bool { return active() && calls.Add(1)%5 < 3 })
+		}, 135, 148},
 	} {
 		t.Run(name, func(t *testing.T) {
 			watchFor(t, 150, c.scenario, func(second float64, d *Diagnosis) {

@@ -134,7 +134,8 @@ func (m *Monitor) Run(ctx context.Context) {
 	defer ticker.Stop()
 	for tick := true; ; {
 		state, before := m.cfg.State(), m.Diagnosis()
-		if tick && len(state.Servers) > 1 { // a single node has no disk to compare with
+		suspect := before.slow(before.self) || before.reports[before.self].DiskError
+		if tick && (len(state.Servers) > 1 || suspect) { // a single node has no peer to compare with, but may recover
 			m.advance(state, before)
 			notify(syncs)
 		}
@@ -162,8 +163,9 @@ func (m *Monitor) advance(state State, last *Diagnosis) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, p := range m.peers {
-		if p.advance(); m.ticks%routeTicks == 0 {
-			p.trips.best, p.trips.next = cmp.Or(p.trips.next, p.trips.best), 0
+		p.advance()
+		if r := &p.trips; m.ticks%routeTicks == 0 {
+			r.best, r.next = max(r.best, min(r.next, maxRoute)), 0
 		}
 	}
 	m.ticks++
@@ -185,7 +187,7 @@ func (m *Monitor) advance(state State, last *Diagnosis) {
 		m.grace = 0
 	} else if m.stalled <= faultTicks+m.grace { // a stall that was reported stays reported
 		spent := min(m.grace, m.stalled) // the rest is withdrawn if the disks recover
-		m.grace = max(spent, int(stallSyncs*last.fastestSync()/m.cfg.Interval))
+		m.grace = max(spent, int(stallSyncs*last.fastest(last.voters, func(r report) time.Duration { return r.SyncHigh })/m.cfg.Interval))
 	}
 	m.applied = state.Applied
 	m.leaderless = streak(m.leaderless, leader == "" && len(last.Unfit) > 0)

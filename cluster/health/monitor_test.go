@@ -242,3 +242,27 @@ func TestMonitor_StallAllowsForEquallySlowDisks(t *testing.T) {
 		}
 	}
 }
+
+func TestMonitor_LastServerRecovers(t *testing.T) {
+	for want, fault := range map[string]scenario{
+		"slow-node:a": callsOfA(delay(60)),
+		"disk-error:a": func(c *Config, active func() bool) {
+			c.Sync = func() bool { return c.Server != "a" || !active() }
+		},
+	} {
+		watch(t, func(c *Config, active func() bool) {
+			fault(c, active)
+			begun := time.Now()
+			changeState(c, func(s *State) {
+				if time.Since(begun) > 25*time.Second {
+					s.Servers = s.Servers[:1]
+				}
+			})
+		}, func(second float64, d *Diagnosis) {
+			got := summary(d.Problems())
+			if d.self == "a" && (second > 20 && second < 25 && got != want || second > 36 && got != "") {
+				t.Errorf("second %.1f: the problems are %q, want %q only until the fault ends", second, got, want)
+			}
+		})
+	}
+}
