@@ -63,8 +63,10 @@ func TestRecover_FromTheArchive(t *testing.T) {
 		t.Errorf("with a damaged archive: it succeeded: %v\n%s", ok, out)
 	}
 	must(t, os.WriteFile(last, whole, 0o600))
-	if out, ok := survivor.cairn("recover", "--data", survivor.dir, "--yes"); !ok || !strings.Contains(out, "the archive adds ") || !strings.Contains(out, "permanently lost: events that these nodes may have acknowledged after ") {
+	if out, ok := survivor.cairn("recover", "--data", survivor.dir, "--yes", "-o", "text"); !ok || !strings.Contains(out, "the archive adds ") || !strings.Contains(out, "permanently lost: events that these nodes may have acknowledged after ") {
 		t.Fatalf("it succeeded: %v\n%s", ok, out)
+	} else if !strings.Contains(out, "adopt-archive "+place+"/") {
+		t.Errorf("the output does not say how to adopt the archive:\n%s", out)
 	}
 	for _, p := range c.nodes {
 		p.start()
@@ -78,6 +80,11 @@ func TestRecover_FromTheArchive(t *testing.T) {
 	archived(t, place, survivor.head())
 	for _, p := range c.nodes {
 		p.kill()
+	}
+	without := filepath.Join(t.TempDir(), "without")
+	must(t, copyData(without, old))
+	if out, ok := survivor.cairn("recover", "--data", without, "--yes", "--archive", "none", "-o", "text"); !ok || !strings.Contains(out, "adopt-archive ARCHIVE/") {
+		t.Errorf("with --archive none: success is %v, want true and a placeholder for the archive:\n%s", ok, out)
 	}
 	if out, ok := survivor.cairn("recover", "--data", old, "--yes"); !ok || !strings.Contains(out, "the cluster was restored or recovered before, as "+place) {
 		t.Errorf("an old directory: it succeeded: %v\n%s", ok, out)

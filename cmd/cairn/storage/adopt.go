@@ -42,6 +42,6 @@ func adoptNote(place, log string) string {
 	if place == "" {
 		return ""
 	}
-	return fmt.Sprintf("once it has replaced the old cluster, run 'cairn cluster adopt-archive %s', so that erasures reach the old log\n",
+	return fmt.Sprintf("once the new cluster has replaced the old one, run 'cairn cluster adopt-archive %s', so that erasures reach the old log\n",
 		words.Printable(words.ShellQuote(strings.TrimRight(place, "/")+"/"+log)))
 }

@@ -47,7 +47,7 @@ The command shows both histories and the commands to continue with either.
 The log gets a new ID, and an event records the position up to which it is known to match the
 old log. Returning nodes of the old cluster are rejected. Tokens remain valid. Consumer groups
 and timers are paused until 'cairn resume'. If you recover several nodes, they reject appends
-as soon as they discover each other, except the earliest that a majority has joined.
+as soon as they discover each other, except for the earliest log that a majority has joined.
 
 This command also promotes a standby when the voters' region is lost. Remove -standby from its
 settings before you restart it.
@@ -126,6 +126,9 @@ func runRecover(a *cli.App, cmd *cobra.Command, f *recoverFlags) error {
 	}
 	if r.NonVoter {
 		start = strings.TrimPrefix(start+", but without -standby if it had that", "as before, but ")
+	}
+	if f.archive != "" && f.archive != r.Archive.Place { // the flag may name a backup, a moved archive or none
+		r.Archive.Place = "ARCHIVE"
 	}
 	return a.PrintDone(done, "node %s is now a new cluster with the new log %s\n"+
 		"start it %s, then others with empty directories\n%sconsumer groups and timers are paused until 'cairn resume'\n",
