@@ -120,7 +120,8 @@ func (e *trial) awaitIdle(ctx context.Context, c *client.Client) (position uint6
 	waiting, remaining, cancel := e.others.draining(ctx, buildTime)
 	projections, unbuilt := final.AwaitLive(waiting, c)
 	workDone, unfinished := workload.FinishWork(waiting, c, remaining)
-	if cancel(); unfinished != nil {
+	cancel()
+	if unfinished != nil {
 		unfinished = fmt.Errorf("finish the pending events and timers: %w", unfinished)
 	}
 	position, _, err = c.Position(ctx)

@@ -90,7 +90,7 @@ func (o *others) draining(ctx context.Context, d time.Duration) (_ context.Conte
 	}()
 	least := math.MaxInt
 	return ctx, func(backlog int) {
-		if backlog < least {
+		if backlog > 0 && backlog < least { // an empty backlog can be a gap between two steps
 			least = backlog
 			shrank.Store(true)
 		}

@@ -164,7 +164,8 @@ func FinishWork(ctx context.Context, c *client.Client, remaining func(int)) (boo
 		if waits == 0 && after == before || groups == 0 {
 			return groups > 0, nil
 		}
-		if remaining(waits); sleep.For(ctx, 100*time.Millisecond) != nil {
+		remaining(waits)
+		if sleep.For(ctx, 100*time.Millisecond) != nil {
 			return false, fmt.Errorf("%d events and timers still wait: %w", waits, ctx.Err())
 		}
 	}
