@@ -25,7 +25,7 @@ BEFORE    ?=
 MINUTES   ?= 60
 ROUNDS    ?=
 # The previous release, from which 'make torture' upgrades: a commit, or the path of its cairn-node.
-RELEASE   ?= 3bebbd0a
+RELEASE   ?= d1d68e26
 
 # staticcheck must support the Go version in go.mod.
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
