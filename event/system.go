@@ -195,9 +195,13 @@ const (
 	// ClusterVersionAtomicTimers lets one command append events and set timers, or replace a timer.
 	ClusterVersionAtomicTimers = 9
 
+	// ClusterVersionReleases activates all schemas and projections of a release at one position, and gives the rules of
+	// a projection only the schema versions that they were written for.
+	ClusterVersionReleases = 10
+
 	// ClusterVersionNewest is the highest version that this release supports. A new log starts with it if all nodes
 	// support it.
-	ClusterVersionNewest = 9
+	ClusterVersionNewest = 10
 )
 
 // LogCreated is the first event of a log, at position 1. A second one has no effect. Its encoding
