@@ -113,7 +113,7 @@ func (g *Registry) Widen(q event.Query) event.Query {
 // Names returns all names of an event type, oldest first. Only renames with Registration.Continues count, so most types
 // have one name.
 func (g *Registry) Names(typ string) []string {
-	names := []string{g.first(typ)}
+	names := []string{g.Identity(typ).Original()}
 	for {
 		next, _ := g.Renamed(names[len(names)-1])
 		if next == "" || g.older[next] != names[len(names)-1] {
@@ -123,17 +123,10 @@ func (g *Registry) Names(typ string) []string {
 	}
 }
 
-func (g *Registry) first(typ string) string {
-	for older := g.older[typ]; older != ""; older = g.older[typ] {
-		typ = older
-	}
-	return typ
-}
-
 // place returns the type name and schema version to which the reader converts events of the given type. An empty typ
 // means the latest version.
 func (r *Reader) place(of string) (typ string, number uint32) {
-	first := r.registry.first(of)
+	first := r.registry.Identity(of).Original()
 	for name := first; name != ""; name, _ = r.registry.Renamed(name) {
 		if n, ok := r.named[name]; ok {
 			typ, number = name, n
