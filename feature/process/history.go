@@ -348,7 +348,7 @@ func (h *history) form(o *outcome) api.ProcessOutcome {
 	case o.step != "" || o.notes.Row != nil:
 	case o.Heard == 0 && !o.old:
 		f.For, f.Limit, f.Name = o.For, o.Limit, o.Name
-	case e != nil && !e.Erased && slices.Contains(o.For, e.Type):
+	case e != nil && !e.Erased && h.isAmong(e.Type, o.For...):
 		f.For, f.Limit, f.Name, f.Event = o.For, o.Limit, o.Name, event.AppendJSON(nil, e)
 	}
 	return f

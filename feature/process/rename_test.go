@@ -61,3 +61,18 @@ func TestRename_InterruptedAtMostOnceStep(t *testing.T) {
 	w.work(day)
 	w.want("OnceCharged", "{}")
 }
+
+// A worker that subscribes to both names of a type can receive the event under another name than it waits for.
+func TestRename_AwaitedEventIsNoTimeout(t *testing.T) {
+	for _, names := range [][2]string{{"Signed", "Approved"}, {"Approved", "Signed"}} {
+		awaited, appended := names[0], names[1]
+		w := newWorld(t, func(p calls) {
+			p.do("Got", p.wait(api.ProcessWait{For: []string{awaited}, Limit: "1h"}))
+		})
+		w.rename("Signed", "Approved")
+		w.work(0)
+		w.add(appended, "7")
+		w.work(0)
+		w.want("Got(7)", "{}")
+	}
+}
