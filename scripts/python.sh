@@ -62,7 +62,7 @@ adapter openai_agents openai-agents=0.10.5 cryptography # for the SDK's Encrypte
 if command -v micromamba > /dev/null; then
 	make_environment "$test/web" python=3.12 mypy=1.20.0 fastapi-core=0.136.3 uvicorn=0.54.0 uvloop=0.22.1 pydantic=2.14.1 psycopg=3.3.3
 	"$test/web/bin/mypy" --python-version 3.12 --follow-imports silent tests/web/*.py ../../examples/postgres/*.py
-	"$test/web/bin/python" -m unittest tests/web/test_web.py
+	"$test/web/bin/python" -m unittest tests/web/test_*.py
 	PYTHONPATH=$PWD "$test/web/bin/python" ../../examples/postgres/test_crashes.py
 else
 	echo "SKIPPED: uvloop, Pydantic and examples/postgres, because micromamba is missing, which installs their packages"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from dataclasses import fields
 from datetime import date, datetime, time
 from enum import Enum
@@ -10,6 +9,7 @@ from typing import Any
 from uuid import UUID
 
 from ._event import rfc3339
+from ._pydantic import is_model, model_payload, warn_if_misread
 
 _SCALARS = frozenset({str, int, float, bool, type(None)})
 
@@ -31,12 +31,16 @@ def _converted(value: Any) -> Any:
     if issubclass(kind, (list, tuple)):
         return [_converted(member) for member in value]
     if hasattr(kind, "__dataclass_fields__"):
-        return {field.name: _converted(getattr(value, field.name)) for field in fields(value)}
-    if hasattr(kind, "model_dump"):
-        return value.model_dump(mode="json", by_alias=True)  # validation expects the aliases
-    if hasattr(kind, "__fields_set__"):  # Pydantic 1
-        return json.loads(value.json(by_alias=True))
+        stored = _fields_of(value)
+        warn_if_misread(value, stored, _fields_of)
+        return stored
+    if is_model(kind):
+        return model_payload(value)
     return _scalar(value)
+
+
+def _fields_of(value: Any) -> dict[str, Any]:
+    return {field.name: _converted(getattr(value, field.name)) for field in fields(value)}
 
 
 def _scalar(value: object) -> Any:
