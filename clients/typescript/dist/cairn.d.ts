@@ -6,15 +6,18 @@ import { type CallOptions } from "./endpoints.js";
 import { type AnyEvent, type Filter, type NewEvent, type OfRow, type ReadOptions, type Recorded } from "./events.js";
 import { type FollowOptions } from "./follow.js";
 import { type FollowRowsOptions, type RowBatch } from "./followrows.js";
-import { GroupEndpoints } from "./groups.js";
 import { type Place } from "./history.js";
+import { type CountOptions, type ListOptions, type LookupOptions } from "./lookups.js";
 import { type NewTimer } from "./newtimer.js";
 import { type ProcessOptions } from "./process.js";
 import type { Process } from "./processapi.js";
 import { type StepVerdict } from "./processcommands.js";
 import { type ProcessStatus } from "./processstatus.js";
+import { type DefineOptions, type TryOptions } from "./projections.js";
 import { type RequestOptions } from "./rawcall.js";
-import { Found, FoundInStream } from "./reading.js";
+import { Found, FoundInStream, type FoundRows } from "./reading.js";
+import { type DeleteOptions, type EraseOptions, type PlanErasureOptions, type TruncateOptions } from "./removals.js";
+import { type RowOf, type RowsOptions, type RowsPage, type StateOptions } from "./rows.js";
 import { type Delivery } from "./settling.js";
 import type { Transport } from "./transport.js";
 import { type Handler, type WorkOptions } from "./work.js";
@@ -79,7 +82,7 @@ export interface AppendOptions {
     signal?: AbortSignal | undefined;
 }
 /** A client of one cluster. It supports concurrent calls, and does not keep the process alive while it is idle. */
-export declare abstract class Client extends GroupEndpoints {
+export declare abstract class Client {
     #private;
     protected constructor(platform: Platform, given?: string | Options);
     /**
@@ -204,6 +207,135 @@ export declare abstract class Client extends GroupEndpoints {
      * A {@link Failure} ends the process, and any other exception causes a retry. Like `work`, the call never returns.
      */
     process<B extends AnyEvent = AnyEvent, H extends AnyEvent = AnyEvent>(name: string, run: (p: Process<B, H>) => Promise<unknown>, options: ProcessOptions<B, H>): Promise<never>;
+    /** Returns the event at a position of the log, or throws `NotFound`. */
+    event<E extends AnyEvent = AnyEvent>(position: number, options?: LookupOptions): Promise<Recorded<E>>;
+    /** Returns the event with a version of a stream, or throws `NotFound`. */
+    eventAt<E extends AnyEvent = AnyEvent>(stream: string, version: number, options?: LookupOptions): Promise<Recorded<E>>;
+    /** Returns the event with an id in a stream, or throws `NotFound`. */
+    eventById<E extends AnyEvent = AnyEvent>(stream: string, id: string, options?: LookupOptions): Promise<Recorded<E>>;
+    /** Returns all row changes that the event at a position caused. */
+    eventChanges(position: number, options?: CallOptions): Promise<Omit<api.Effects, "next">>;
+    /** Returns the delivery status of the event at a position in each consumer group. */
+    eventGroups(position: number, options?: CallOptions): Promise<api.Handlings>;
+    /** Returns a signed proof that the event at a position is in the log. The client does not verify it; the CLI can. */
+    receipt(position: number, options?: CallOptions): Promise<string>;
+    /** Returns the current version of a stream, or 0 if the stream does not exist. */
+    head(stream: string, options?: CallOptions): Promise<number>;
+    /** Lists streams and their versions, ordered by name. */
+    streams(options?: ListOptions): Found<api.StreamPage["streams"][number]>;
+    /** Lists the event types, tags or categories in use, with their event counts. */
+    names(kind: "type" | "tag" | "category", options?: ListOptions): Found<api.Names["names"][number]>;
+    /** Counts the events that match a filter, in total and per time bucket. */
+    count(options?: CountOptions): Promise<api.Counts>;
+    /** Returns the name and the permissions of the client's token. */
+    whoAmI(options?: CallOptions): Promise<api.Identity>;
+    /**
+     * Returns a row of a projection, or throws `NotFound`. If `failed` is set, the row stopped at an event that could not be
+     * applied, and its state is out of date. `origins` adds the events that set each value.
+     */
+    row<S = unknown>(projection: string, key: string, options?: StateOptions & {
+        origins?: boolean;
+    }): Promise<Omit<api.RowState, "state"> & {
+        state: S;
+    }>;
+    /**
+     * Iterates over the rows of a projection in key order, all as of the same position. With `index`, each page is current,
+     * so a row whose indexed fields change meanwhile may be missed or repeated.
+     */
+    rows<S = unknown>(projection: string, options?: RowsOptions): FoundRows<RowOf<S>>;
+    /** Returns one page of rows, for cursor-based pagination. */
+    rowsPage<S = unknown>(projection: string, options?: RowsOptions): Promise<RowsPage<S>>;
+    /** Iterates over the events of a row, oldest first, each with the state after it. */
+    rowHistory(projection: string, key: string, options?: Pick<StateOptions, "minPosition" | "local" | "signal"> & {
+        after?: Place;
+    }): Found<api.RowHistory["history"][number]>;
+    /** Returns the data of a stream's events, merged in order (RFC 7396). It needs no projection. */
+    streamState<S = unknown>(stream: string, options?: StateOptions & {
+        origins?: boolean;
+    }): Promise<Omit<api.StreamState, "state"> & {
+        state: S;
+    }>;
+    /**
+     * Creates or updates a projection, and waits until it is live. It is idempotent. An invalid one throws `BadDefinition`.
+     *
+     * Changing a definition, even the spacing of an expression, rebuilds the rows without deleted events. Totals lose their
+     * contribution, and reverting does not restore it. The result's `trial.deleted` is an upper bound on the number of such
+     * events. To see it beforehand, run `cairn apply --dry-run`.
+     */
+    defineProjection(name: string, definition: api.Definition, options?: DefineOptions): Promise<api.Defined>;
+    /**
+     * Waits until a generation (one build) of a projection serves reads and enforces its guards. It throws a `CairnError` with
+     * the code `not-live` if the generation was replaced, or if an event blocks it.
+     */
+    waitLive(name: string, generation: number, options?: CallOptions): Promise<void>;
+    /** Applies a definition to stored events for a limited time and returns the first rows. It stores nothing. */
+    tryProjection(definition: api.Definition, options?: TryOptions): Promise<api.Attempt>;
+    /** Returns the definition and the status of a projection. */
+    projection(name: string, options?: CallOptions): Promise<api.Projection>;
+    /** Returns all projections, ordered by name. */
+    projections(options?: CallOptions): Promise<api.Projection[]>;
+    /** Deletes a projection with its rows and guards. `NotFound` can also mean that a retried attempt deleted it. */
+    deleteProjection(name: string, options?: CallOptions): Promise<void>;
+    /**
+     * Registers the next schema version of an event type permanently, and waits until it is active, which may require
+     * rebuilding projections. It is idempotent.
+     */
+    registerSchema(type: string, version: number, registration: api.Registration, options?: DefineOptions): Promise<api.Registered>;
+    /** Reports how a schema would affect stored events, projections and writers. It registers nothing. */
+    trySchema(type: string, version: number, registration: api.Registration, options?: CallOptions): Promise<api.SchemaTrial>;
+    /** Returns a schema version as it was registered. */
+    schema(type: string, version: number, options?: CallOptions): Promise<api.Registration>;
+    /** Returns the event types that have schemas, with their versions. */
+    types(options?: CallOptions): Promise<api.Types["types"]>;
+    /** Permanently deletes a stream. Use `truncate` to delete only its oldest events. */
+    delete(stream: string, options?: DeleteOptions): Promise<api.Deletion>;
+    /** Permanently deletes the events of a stream whose versions are below `before`. */
+    truncate(stream: string, options: TruncateOptions): Promise<api.Deletion>;
+    /** Reports what `delete` or `truncate` would remove. It changes nothing. */
+    planDeletion(stream: string, options?: DeleteOptions): Promise<api.DeletionPlan>;
+    /**
+     * Deletes each stream of a category a duration after its last event, such as `"30d"`. `null` removes the rule. It requires
+     * admin permission.
+     */
+    expire(category: string, after: string, options?: CallOptions): Promise<api.ExpiryRule>;
+    expire(category: string, after: null, options?: CallOptions): Promise<undefined>;
+    /** Reports how many streams an expiry rule would delete now. It changes nothing. */
+    planExpiry(category: string, after: string, options?: CallOptions): Promise<api.ExpiryRule>;
+    /** Returns all expiry rules. */
+    expiry(options?: CallOptions): Promise<api.Expiry>;
+    /**
+     * Permanently erases the data and metadata of the selected events. Stream names, types, ids, tags and `reason` remain in
+     * the log, so they must not contain personal data.
+     */
+    erase(request: api.ErasureRequest, options?: EraseOptions): Promise<api.Erasure>;
+    /** Reports what `erase` would erase, and the affected projections, groups and processes. It changes nothing. */
+    planErasure(request: api.ErasureRequest, options?: PlanErasureOptions): Promise<api.ErasurePlan>;
+    /** Returns an erasure with the progress of each node. */
+    erasure(id: string, options?: CallOptions): Promise<api.Erasure>;
+    /** Returns all erasures, oldest first, without their progress. */
+    erasures(options?: CallOptions): Promise<api.Erasure[]>;
+    /** Creates or updates a consumer group, such as `{ match: { category: "order" }, start: "beginning" }`. */
+    defineGroup(name: string, definition: api.GroupDefinition, options?: CallOptions): Promise<api.Group>;
+    /** Returns the definition and the backlog of a group. */
+    group(name: string, options?: CallOptions): Promise<api.Group>;
+    /** Lists all groups, ordered by name. */
+    groups(options?: CallOptions): Found<api.Group>;
+    /** Deletes a group and its progress. `NotFound` can also mean that a retried attempt deleted it. */
+    deleteGroup(name: string, options?: CallOptions): Promise<void>;
+    /** Stops deliveries. Workers can still acknowledge the events that they have. */
+    pauseGroup(name: string, options?: CallOptions): Promise<api.Group>;
+    /** Resumes the deliveries of a paused group. */
+    resumeGroup(name: string, options?: CallOptions): Promise<api.Group>;
+    /** Restarts a group after `{ position }` or from `{ time }`, once no event is in flight. It discards the parked events. */
+    seekGroup(name: string, to: api.GroupSeek, options?: CallOptions): Promise<api.Group>;
+    /** Lists the parked events of a group with their reasons, in log order. */
+    parked(group: string, options?: CallOptions): Found<api.ParkedEvent>;
+    /** Lists the events that are waiting for a retry, earliest first. */
+    delayed(group: string, options?: CallOptions): Found<api.DelayedEvent>;
+    /** Redelivers the parked events at these positions, or `"all"`. Returns their number. */
+    retryParked(group: string, positions: readonly number[] | "all", options?: CallOptions): Promise<number>;
+    /** Acknowledges the parked events at these positions, or `"all"`, without handling them. Returns their number. */
+    dropParked(group: string, positions: readonly number[] | "all", options?: CallOptions): Promise<number>;
     /** Returns the position of the latest event, as `position@log`. Pass it as `after` to subscribe to new events only. */
     position(): Promise<string>;
     /** Returns the status of the cluster, as one node sees it. */

@@ -1,14 +1,16 @@
 import { Appends } from "./appends.js";
 import { Cluster } from "./cluster.js";
 import { decide, load } from "./decide.js";
-import { apiPath, list, send, signalOf, wholeList } from "./endpoints.js";
+import { apiPath, list, poll, send, signalOf, slowWriteCall, wholeList, writeCall, } from "./endpoints.js";
+import { awaitErasure } from "./erasurewait.js";
 import { addressedTo, eventsOf, filterNames, filterOf, queryOf, readCall, readOptionNames, rowOf, schemasOf, streamPath, } from "./events.js";
 import { follow } from "./follow.js";
 import { followRows } from "./followrows.js";
-import { GroupEndpoints } from "./groups.js";
-import { part } from "./history.js";
+import { resolveParked } from "./groups.js";
+import { highest, part } from "./history.js";
 import { complete, newId } from "./ids.js";
 import { stringifyEvents } from "./json.js";
+import { countEvents, eventCall, eventChanges, listNames, listStreams, readEvent, streamVersion, } from "./lookups.js";
 import { checkNames, invalid } from "./names.js";
 import { timerOf } from "./newtimer.js";
 import { address } from "./nodes.js";
@@ -16,15 +18,18 @@ import { checkOptions } from "./options.js";
 import { define, work } from "./process.js";
 import { processCommand } from "./processcommands.js";
 import { processStatus } from "./processstatus.js";
+import { isLive, tryProjection } from "./projections.js";
 import { rawCall } from "./rawcall.js";
 import { Found, FoundInStream, pageSize, withQuery } from "./reading.js";
+import { deleteCall, deleteStream, erasureBody, explainEndProcesses, planErasure, truncate, } from "./removals.js";
 import { reschedule } from "./reschedule.js";
+import { listRows, readRow, rowHistory, rowsPage, streamState, } from "./rows.js";
 import { answering, latest, settling, tagged } from "./settling.js";
 import { timerTime } from "./times.js";
 import { currentTrace } from "./trace.js";
 import { Work, workerOptionNames } from "./work.js";
 /** A client of one cluster. It supports concurrent calls, and does not keep the process alive while it is idle. */
-export class Client extends GroupEndpoints {
+export class Client {
     #cluster;
     #appends;
     #platform;
@@ -41,10 +46,8 @@ export class Client extends GroupEndpoints {
         });
         if (nodes.length === 0)
             throw new TypeError("nodes: at least one address is needed");
-        const cluster = new Cluster({ nodes, token, schemas, fixed, attemptTimeout, retryFor }, platform.transport(options.ca));
-        super(cluster);
+        this.#cluster = new Cluster({ nodes, token, schemas, fixed, attemptTimeout, retryFor }, platform.transport(options.ca));
         this.#platform = platform;
-        this.#cluster = cluster;
         this.#appends = new Appends(this.#cluster);
     }
     async append(...given) {
@@ -91,7 +94,7 @@ export class Client extends GroupEndpoints {
     async #setTimer(when, given, derivedKey, replaces) {
         const { append, key = newId(), place, signal } = this.#appendOf(given, derivedKey);
         const time = timerTime(when);
-        return send(this, {
+        return send(this.#cluster, {
             method: "POST",
             path: withQuery("/v1/append", { schema: schemasOf(this.#cluster) }),
             body: stringifyEvents({ ...append, ...time, ...(replaces !== undefined && { replaces }) }),
@@ -103,35 +106,36 @@ export class Client extends GroupEndpoints {
     }
     /** Lists the pending timers, earliest first. */
     timers(signal) {
-        return list(this, "timers", { path: "/v1/timers", signal });
+        return list(this.#cluster, "timers", { path: "/v1/timers", signal });
     }
     /** Returns a pending or finished timer. */
     timer(id) {
-        return send(this, { path: `/v1/timers/${encodeURIComponent(id)}` });
+        return send(this.#cluster, { path: `/v1/timers/${encodeURIComponent(id)}` });
     }
     /** Cancels a timer. It throws {@link AlreadySettled} if the timer has finished. */
     cancelTimer(id) {
-        return send(this, { method: "DELETE", path: `/v1/timers/${encodeURIComponent(id)}`, write: true });
+        return send(this.#cluster, { method: "DELETE", path: `/v1/timers/${encodeURIComponent(id)}`, write: true });
     }
+    // Commands to running workflows.
     /**
      * Cancels the process with a tag such as `order:71`: no new step starts, and its compensations run. The response
      * describes what will happen. It throws {@link ConditionFailed} if the process cannot be cancelled in its current
      * state.
      */
     cancelProcess(name, tag, reason) {
-        return send(this, processCommand(name, "cancel", { process: tag, reason }));
+        return send(this.#cluster, processCommand(name, "cancel", { process: tag, reason }));
     }
     /** Terminates a process permanently, without running its compensations. */
     endProcess(name, tag, reason = "") {
-        return send(this, processCommand(name, "end", { process: tag, reason }));
+        return send(this.#cluster, processCommand(name, "end", { process: tag, reason }));
     }
     /** Wakes a sleeping process. A wait with a time limit times out. */
     wakeProcess(name, tag) {
-        return send(this, processCommand(name, "wake", { process: tag }));
+        return send(this.#cluster, processCommand(name, "wake", { process: tag }));
     }
     /** Resumes a process that is parked or waiting for a retry. `step` resolves a `doOnce` step with an unknown outcome. */
     retryProcess(name, tag, step) {
-        return send(this, processCommand(name, "retry", { process: tag, ...step }));
+        return send(this.#cluster, processCommand(name, "retry", { process: tag, ...step }));
     }
     /**
      * Returns the status of the process with a tag such as `order:7`, scanning its group's parked and delayed events. It throws
@@ -146,7 +150,7 @@ export class Client extends GroupEndpoints {
             path: apiPath("processes", name, "cancellations"),
             signal: signalOf("processCancellations", options),
         };
-        return wholeList(this, "cancellations", call);
+        return wholeList(this.#cluster, "cancellations", call);
     }
     read(...args) {
         // A default parameter would also read all streams for a stream name that is undefined by mistake.
@@ -193,6 +197,7 @@ export class Client extends GroupEndpoints {
     #store(checkpoint) {
         return typeof checkpoint === "string" ? this.#platform.checkpoint(checkpoint) : checkpoint;
     }
+    // Decisions, workers and workflows.
     /**
      * Handles a command: folds the selected events into a state, calls `decide`, and appends its events if the selection
      * is unchanged. After a conflict, it reads and decides again.
@@ -237,6 +242,269 @@ export class Client extends GroupEndpoints {
     process(name, run, options) {
         return work(this, this.#cluster, name, run, options);
     }
+    // Reads of single events, names and counts.
+    /** Returns the event at a position of the log, or throws `NotFound`. */
+    event(position, options) {
+        return readEvent(this.#cluster, apiPath("events", position), options, position);
+    }
+    /** Returns the event with a version of a stream, or throws `NotFound`. */
+    eventAt(stream, version, options) {
+        return readEvent(this.#cluster, apiPath("streams", stream, "events", version), options);
+    }
+    /** Returns the event with an id in a stream, or throws `NotFound`. */
+    eventById(stream, id, options) {
+        return readEvent(this.#cluster, apiPath("streams", stream, "ids", id), options);
+    }
+    /** Returns all row changes that the event at a position caused. */
+    eventChanges(position, options) {
+        return eventChanges(this.#cluster, position, options);
+    }
+    /** Returns the delivery status of the event at a position in each consumer group. */
+    async eventGroups(position, options) {
+        return send(this.#cluster, eventCall(apiPath("events", position, "groups"), position, signalOf("eventGroups", options)));
+    }
+    /** Returns a signed proof that the event at a position is in the log. The client does not verify it; the CLI can. */
+    async receipt(position, options) {
+        const call = eventCall(apiPath("receipts", position), position, signalOf("receipt", options));
+        return (await this.#cluster.request(call)).text;
+    }
+    /** Returns the current version of a stream, or 0 if the stream does not exist. */
+    head(stream, options) {
+        return streamVersion(this.#cluster, stream, options);
+    }
+    /** Lists streams and their versions, ordered by name. */
+    streams(options = {}) {
+        return listStreams(this.#cluster, options);
+    }
+    /** Lists the event types, tags or categories in use, with their event counts. */
+    names(kind, options = {}) {
+        return listNames(this.#cluster, kind, options);
+    }
+    /** Counts the events that match a filter, in total and per time bucket. */
+    count(options = {}) {
+        return countEvents(this.#cluster, options);
+    }
+    /** Returns the name and the permissions of the client's token. */
+    async whoAmI(options) {
+        return send(this.#cluster, { path: "/v1/whoami", signal: signalOf("whoAmI", options) });
+    }
+    // Reads of projection rows and stream states.
+    /**
+     * Returns a row of a projection, or throws `NotFound`. If `failed` is set, the row stopped at an event that could not be
+     * applied, and its state is out of date. `origins` adds the events that set each value.
+     */
+    row(projection, key, options = {}) {
+        return readRow(this.#cluster, projection, key, options);
+    }
+    /**
+     * Iterates over the rows of a projection in key order, all as of the same position. With `index`, each page is current,
+     * so a row whose indexed fields change meanwhile may be missed or repeated.
+     */
+    rows(projection, options = {}) {
+        return listRows(this.#cluster, projection, options);
+    }
+    /** Returns one page of rows, for cursor-based pagination. */
+    rowsPage(projection, options = {}) {
+        return rowsPage(this.#cluster, projection, options);
+    }
+    /** Iterates over the events of a row, oldest first, each with the state after it. */
+    rowHistory(projection, key, options = {}) {
+        return rowHistory(this.#cluster, projection, key, options);
+    }
+    /** Returns the data of a stream's events, merged in order (RFC 7396). It needs no projection. */
+    streamState(stream, options = {}) {
+        return streamState(this.#cluster, stream, options);
+    }
+    // Definition and status of projections.
+    /**
+     * Creates or updates a projection, and waits until it is live. It is idempotent. An invalid one throws `BadDefinition`.
+     *
+     * Changing a definition, even the spacing of an expression, rebuilds the rows without deleted events. Totals lose their
+     * contribution, and reverting does not restore it. The result's `trial.deleted` is an upper bound on the number of such
+     * events. To see it beforehand, run `cairn apply --dry-run`.
+     */
+    async defineProjection(name, definition, options = {}) {
+        checkOptions("defineProjection", options, ["wait", "force", "signal"]);
+        const { wait = true, force, signal } = options;
+        const path = withQuery(apiPath("projections", name), { force: force || undefined });
+        const defined = await send(this.#cluster, writeCall("PUT", path, definition, signal));
+        if (!wait || defined.state === "live")
+            return defined;
+        await this.waitLive(name, defined.generation, { signal });
+        return { ...defined, state: "live" };
+    }
+    /**
+     * Waits until a generation (one build) of a projection serves reads and enforces its guards. It throws a `CairnError` with
+     * the code `not-live` if the generation was replaced, or if an event blocks it.
+     */
+    async waitLive(name, generation, options) {
+        const signal = signalOf("waitLive", options);
+        await poll(() => this.projection(name, { signal }), (status) => isLive(status, generation), signal);
+    }
+    /** Applies a definition to stored events for a limited time and returns the first rows. It stores nothing. */
+    tryProjection(definition, options = {}) {
+        return tryProjection(this.#cluster, definition, options);
+    }
+    /** Returns the definition and the status of a projection. */
+    async projection(name, options) {
+        return send(this.#cluster, { path: apiPath("projections", name), signal: signalOf("projection", options) });
+    }
+    /** Returns all projections, ordered by name. */
+    async projections(options) {
+        const call = { path: "/v1/projections", signal: signalOf("projections", options) };
+        return (await send(this.#cluster, call)).projections;
+    }
+    /** Deletes a projection with its rows and guards. `NotFound` can also mean that a retried attempt deleted it. */
+    async deleteProjection(name, options) {
+        return send(this.#cluster, writeCall("DELETE", apiPath("projections", name), undefined, signalOf("deleteProjection", options)));
+    }
+    // The schema registry.
+    /**
+     * Registers the next schema version of an event type permanently, and waits until it is active, which may require
+     * rebuilding projections. It is idempotent.
+     */
+    async registerSchema(type, version, registration, options = {}) {
+        checkOptions("registerSchema", options, ["wait", "force", "signal"]);
+        const { wait = true, force, signal } = options;
+        const path = withQuery(apiPath("types", type, "schemas", version), { stop_rows: force || undefined });
+        const registered = await send(this.#cluster, writeCall("PUT", path, registration, signal));
+        if (!wait || !registered.pending)
+            return registered;
+        await poll(() => this.types({ signal }), (types) => types.some((one) => one.type === type && one.newest >= version), signal);
+        return { ...registered, pending: false };
+    }
+    /** Reports how a schema would affect stored events, projections and writers. It registers nothing. */
+    async trySchema(type, version, registration, options) {
+        const path = `${apiPath("types", type, "schemas", version)}?dry_run=true`;
+        return send(this.#cluster, {
+            ...writeCall("PUT", path, registration, signalOf("trySchema", options)),
+            write: false,
+        });
+    }
+    /** Returns a schema version as it was registered. */
+    async schema(type, version, options) {
+        return send(this.#cluster, {
+            path: apiPath("types", type, "schemas", version),
+            signal: signalOf("schema", options),
+        });
+    }
+    /** Returns the event types that have schemas, with their versions. */
+    async types(options) {
+        const call = { path: "/v1/types", signal: signalOf("types", options) };
+        return (await send(this.#cluster, call)).types;
+    }
+    // Deletion and expiry of streams, and erasure of payloads.
+    /** Permanently deletes a stream. Use `truncate` to delete only its oldest events. */
+    delete(stream, options = {}) {
+        return deleteStream(this.#cluster, stream, options);
+    }
+    /** Permanently deletes the events of a stream whose versions are below `before`. */
+    truncate(stream, options) {
+        return truncate(this.#cluster, stream, options);
+    }
+    /** Reports what `delete` or `truncate` would remove. It changes nothing. */
+    async planDeletion(stream, options = {}) {
+        return send(this.#cluster, deleteCall(stream, options, true));
+    }
+    expire(category, after, options) {
+        const signal = signalOf("expire", options);
+        const path = apiPath("expiry", category);
+        return send(this.#cluster, after === null ? { method: "DELETE", path, write: true, signal } : slowWriteCall("PUT", path, { after }, signal));
+    }
+    /** Reports how many streams an expiry rule would delete now. It changes nothing. */
+    async planExpiry(category, after, options) {
+        const path = `${apiPath("expiry", category)}?dry_run=true`;
+        return send(this.#cluster, {
+            ...slowWriteCall("PUT", path, { after }, signalOf("planExpiry", options)),
+            write: false,
+        });
+    }
+    /** Returns all expiry rules. */
+    async expiry(options) {
+        return send(this.#cluster, { path: "/v1/expiry", signal: signalOf("expiry", options) });
+    }
+    /**
+     * Permanently erases the data and metadata of the selected events. Stream names, types, ids, tags and `reason` remain in
+     * the log, so they must not contain personal data.
+     */
+    async erase(request, options = {}) {
+        checkOptions("erase", options, ["endProcesses", "wait", "key", "signal"]);
+        const { wait, key = newId(), signal } = options;
+        const body = erasureBody(request, options);
+        const call = slowWriteCall("POST", "/v1/erasures", body, signal);
+        const erasure = await send(this.#cluster, {
+            ...call,
+            headers: { "idempotency-key": key },
+            place: highest(request.positions),
+        }).catch(explainEndProcesses);
+        return wait ? awaitErasure(this, body, erasure, signal) : erasure;
+    }
+    /** Reports what `erase` would erase, and the affected projections, groups and processes. It changes nothing. */
+    planErasure(request, options = {}) {
+        return planErasure(this.#cluster, request, options);
+    }
+    /** Returns an erasure with the progress of each node. */
+    async erasure(id, options) {
+        return send(this.#cluster, { path: apiPath("erasures", id), signal: signalOf("erasure", options) });
+    }
+    /** Returns all erasures, oldest first, without their progress. */
+    async erasures(options) {
+        const call = { path: "/v1/erasures", signal: signalOf("erasures", options) };
+        return wholeList(this.#cluster, "erasures", call);
+    }
+    // Management of consumer groups and their parked (dead-lettered) events.
+    /** Creates or updates a consumer group, such as `{ match: { category: "order" }, start: "beginning" }`. */
+    async defineGroup(name, definition, options) {
+        return send(this.#cluster, writeCall("PUT", apiPath("groups", name), definition, signalOf("defineGroup", options)));
+    }
+    /** Returns the definition and the backlog of a group. */
+    async group(name, options) {
+        return send(this.#cluster, { path: apiPath("groups", name), signal: signalOf("group", options) });
+    }
+    /** Lists all groups, ordered by name. */
+    groups(options) {
+        return list(this.#cluster, "groups", { path: "/v1/groups", signal: signalOf("groups", options) });
+    }
+    /** Deletes a group and its progress. `NotFound` can also mean that a retried attempt deleted it. */
+    async deleteGroup(name, options) {
+        return send(this.#cluster, writeCall("DELETE", apiPath("groups", name), undefined, signalOf("deleteGroup", options)));
+    }
+    /** Stops deliveries. Workers can still acknowledge the events that they have. */
+    async pauseGroup(name, options) {
+        return send(this.#cluster, writeCall("POST", apiPath("groups", name, "pause"), {}, signalOf("pauseGroup", options)));
+    }
+    /** Resumes the deliveries of a paused group. */
+    async resumeGroup(name, options) {
+        return send(this.#cluster, writeCall("POST", apiPath("groups", name, "resume"), {}, signalOf("resumeGroup", options)));
+    }
+    /** Restarts a group after `{ position }` or from `{ time }`, once no event is in flight. It discards the parked events. */
+    async seekGroup(name, to, options) {
+        const call = slowWriteCall("POST", apiPath("groups", name, "seek"), to, signalOf("seekGroup", options));
+        return send(this.#cluster, { ...call, once: true, place: part(to.position) }); // a second seek would redeliver events again
+    }
+    /** Lists the parked events of a group with their reasons, in log order. */
+    parked(group, options) {
+        return list(this.#cluster, "parked", {
+            path: apiPath("groups", group, "parked"),
+            signal: signalOf("parked", options),
+        });
+    }
+    /** Lists the events that are waiting for a retry, earliest first. */
+    delayed(group, options) {
+        return list(this.#cluster, "delayed", {
+            path: apiPath("groups", group, "delayed"),
+            signal: signalOf("delayed", options),
+        });
+    }
+    /** Redelivers the parked events at these positions, or `"all"`. Returns their number. */
+    async retryParked(group, positions, options) {
+        return resolveParked(this.#cluster, apiPath("groups", group, "parked", "retry"), positions, signalOf("retryParked", options));
+    }
+    /** Acknowledges the parked events at these positions, or `"all"`, without handling them. Returns their number. */
+    async dropParked(group, positions, options) {
+        return resolveParked(this.#cluster, apiPath("groups", group, "parked", "drop"), positions, signalOf("dropParked", options));
+    }
+    // The cluster and the connection.
     /** Returns the position of the latest event, as `position@log`. Pass it as `after` to subscribe to new events only. */
     async position() {
         const { position, log } = await this.#cluster.request({ path: "/v1/types" }); // this route requires no permission
@@ -244,14 +512,14 @@ export class Client extends GroupEndpoints {
     }
     /** Returns the status of the cluster, as one node sees it. */
     cluster() {
-        return send(this, { path: "/v1/cluster" });
+        return send(this.#cluster, { path: "/v1/cluster" });
     }
     /**
      * Sends any other request of the API, such as `request("GET", "/v1/projections")`, and returns the
      * response. A POST that may have succeeded is not repeated, unless it has an Idempotency-Key header.
      */
     async request(method, path, body, options = {}) {
-        return send(this, rawCall(this.#cluster, method, path, body, options));
+        return send(this.#cluster, rawCall(this.#cluster, method, path, body, options));
     }
     /** Closes idle connections. */
     close() {

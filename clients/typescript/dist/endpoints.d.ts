@@ -7,12 +7,6 @@ export interface CallOptions {
 }
 /** How long a node may take for a slow request, such as a deletion, in milliseconds. */
 export declare const writeTimeout = 35000;
-/** The root of a chain of classes, each of which adds the methods for one area of the API to the client. */
-export declare abstract class Endpoints {
-    protected constructor(cluster: Cluster);
-}
-/** Returns the cluster of a client. It is not a property, so that logging a client does not print its token. */
-export declare function clusterOf(client: Endpoints): Cluster;
 /** Returns a path below /v1, with each segment escaped. */
 export declare function apiPath(...segments: (string | number)[]): string;
 /** Validates options that may only contain a signal, and returns the signal. */
@@ -22,10 +16,10 @@ export declare function writeCall(method: string, path: string, body: unknown, s
 /** Returns the call for a write that may take longer than `attemptTimeout`. It fails over late from a node that hangs. */
 export declare function slowWriteCall(...call: Parameters<typeof writeCall>): Call;
 /** Sends a request and returns its JSON response, or undefined if the response is empty. */
-export declare function send<T>(client: Endpoints, call: Call): Promise<T>;
+export declare function send<T>(cluster: Cluster, call: Call): Promise<T>;
 /** Iterates over the array `member` of pages that are linked by `next`. */
-export declare function list<T>(client: Endpoints, member: string, first: Call): Found<T>;
+export declare function list<T>(cluster: Cluster, member: string, first: Call): Found<T>;
 /** Returns the items of all pages. Nodes up to release 0.5 reject the paging parameters, and send the list in one response. */
-export declare function wholeList<T>(client: Endpoints, member: string, call: Call): Promise<T[]>;
+export declare function wholeList<T>(cluster: Cluster, member: string, call: Call): Promise<T[]>;
 /** Calls `read` at growing intervals until its result satisfies `done`, and returns that result. */
 export declare function poll<T>(read: () => Promise<T>, done: (result: T) => boolean, signal: AbortSignal | undefined): Promise<T>;

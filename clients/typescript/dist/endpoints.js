@@ -6,17 +6,6 @@ import { checkOptions } from "./options.js";
 import { Found, pages } from "./reading.js";
 /** How long a node may take for a slow request, such as a deletion, in milliseconds. */
 export const writeTimeout = 35_000;
-const clusters = new WeakMap();
-/** The root of a chain of classes, each of which adds the methods for one area of the API to the client. */
-export class Endpoints {
-    constructor(cluster) {
-        clusters.set(this, cluster);
-    }
-}
-/** Returns the cluster of a client. It is not a property, so that logging a client does not print its token. */
-export function clusterOf(client) {
-    return clusters.get(client);
-}
 /** Returns a path below /v1, with each segment escaped. */
 export function apiPath(...segments) {
     return `/v1/${segments.map((segment) => encodeURIComponent(segment ?? "")).join("/")}`;
@@ -41,28 +30,28 @@ export function slowWriteCall(...call) {
     return { ...writeCall(...call), limit: writeTimeout };
 }
 /** Sends a request and returns its JSON response, or undefined if the response is empty. */
-export async function send(client, call) {
-    const { text } = await clusterOf(client).request(call);
+export async function send(cluster, call) {
+    const { text } = await cluster.request(call);
     return (text ? parse(text) : undefined);
 }
 /** Iterates over the array `member` of pages that are linked by `next`. */
-export function list(client, member, first) {
+export function list(cluster, member, first) {
     return new Found(async function* (note) {
-        for await (const page of pages(clusterOf(client), first, (page) => nextPageCall(first, page))) {
+        for await (const page of pages(cluster, first, (page) => nextPageCall(first, page))) {
             note(page.answer.position);
             yield* page[member];
         }
     });
 }
 /** Returns the items of all pages. Nodes up to release 0.5 reject the paging parameters, and send the list in one response. */
-export async function wholeList(client, member, call) {
+export async function wholeList(cluster, member, call) {
     try {
-        return await list(client, member, { ...call, path: `${call.path}?limit=10000` }).toArray();
+        return await list(cluster, member, { ...call, path: `${call.path}?limit=10000` }).toArray();
     }
     catch (error) {
         if (!(error instanceof InvalidRequest))
             throw error;
-        return list(client, member, call).toArray();
+        return list(cluster, member, call).toArray();
     }
 }
 /** Calls `read` at growing intervals until its result satisfies `done`, and returns that result. */

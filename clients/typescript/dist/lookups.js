@@ -1,88 +1,61 @@
-import { apiPath, clusterOf, Endpoints, list, send, signalOf } from "./endpoints.js";
+// Reads of single events, names and counts.
+import { apiPath, list, send, signalOf } from "./endpoints.js";
 import { NotFound } from "./errors.js";
-import { filterNames, filterOf, readCall, schemasOf, } from "./events.js";
+import { filterNames, filterOf, readCall, schemasOf } from "./events.js";
 import { checkOptions } from "./options.js";
 import { pageSize, withQuery } from "./reading.js";
-/** Reads of single events, names and counts. */
-export class LookupEndpoints extends Endpoints {
-    /** Returns the event at a position of the log, or throws `NotFound`. */
-    event(position, options) {
-        return this.#event(apiPath("events", position), options, position);
+/** Reads the event at `path`. `position` is its position, if the path contains that. */
+export async function readEvent(cluster, path, options = {}, position = 0) {
+    checkOptions("event", options, ["minPosition", "local", "raw", "signal"]);
+    const { minPosition, local, raw, signal } = options;
+    const call = readCall(cluster, path, { minPosition, local, raw, signal }, { schema: schemasOf(cluster, raw) });
+    return send(cluster, position > (call.place?.position ?? 0) ? { ...call, place: { position, log: "" } } : call);
+}
+/** Implements `Client.eventChanges`. */
+export async function eventChanges(cluster, position, options) {
+    const call = eventCall(apiPath("events", position, "changes"), position, signalOf("eventChanges", options));
+    let page = await send(cluster, call);
+    const { changes } = page;
+    while (page.next) {
+        page = await send(cluster, { ...call, path: withQuery(call.path, { after: page.next }) });
+        changes.push(...page.changes);
     }
-    /** Returns the event with a version of a stream, or throws `NotFound`. */
-    eventAt(stream, version, options) {
-        return this.#event(apiPath("streams", stream, "events", version), options);
+    return { ...page, changes };
+}
+/** Implements `Client.head`. */
+export async function streamVersion(cluster, stream, options) {
+    // A HEAD request would be cheaper, but its error responses have no problem document.
+    const path = withQuery(apiPath("streams", stream, "events"), { order: "desc", limit: 1, raw: true });
+    try {
+        return (await send(cluster, { path, signal: signalOf("head", options) })).version;
     }
-    /** Returns the event with an id in a stream, or throws `NotFound`. */
-    eventById(stream, id, options) {
-        return this.#event(apiPath("streams", stream, "ids", id), options);
-    }
-    async #event(path, options = {}, position = 0) {
-        checkOptions("event", options, ["minPosition", "local", "raw", "signal"]);
-        const cluster = clusterOf(this);
-        const { minPosition, local, raw, signal } = options;
-        const call = readCall(cluster, path, { minPosition, local, raw, signal }, { schema: schemasOf(cluster, raw) });
-        return send(this, position > (call.place?.position ?? 0) ? { ...call, place: { position, log: "" } } : call);
-    }
-    /** Returns all row changes that the event at a position caused. */
-    async eventChanges(position, options) {
-        const call = eventCall(apiPath("events", position, "changes"), position, signalOf("eventChanges", options));
-        let page = await send(this, call);
-        const { changes } = page;
-        while (page.next) {
-            page = await send(this, { ...call, path: withQuery(call.path, { after: page.next }) });
-            changes.push(...page.changes);
-        }
-        return { ...page, changes };
-    }
-    /** Returns the delivery status of the event at a position in each consumer group. */
-    async eventGroups(position, options) {
-        return send(this, eventCall(apiPath("events", position, "groups"), position, signalOf("eventGroups", options)));
-    }
-    /** Returns a signed proof that the event at a position is in the log. The client does not verify it; the CLI can. */
-    async receipt(position, options) {
-        const call = eventCall(apiPath("receipts", position), position, signalOf("receipt", options));
-        return (await clusterOf(this).request(call)).text;
-    }
-    /** Returns the current version of a stream, or 0 if the stream does not exist. */
-    async head(stream, options) {
-        // A HEAD request would be cheaper, but its error responses have no problem document.
-        const path = withQuery(apiPath("streams", stream, "events"), { order: "desc", limit: 1, raw: true });
-        try {
-            return (await send(this, { path, signal: signalOf("head", options) })).version;
-        }
-        catch (error) {
-            if (error instanceof NotFound)
-                return 0;
-            throw error;
-        }
-    }
-    /** Lists streams and their versions, ordered by name. */
-    streams(options = {}) {
-        checkOptions("streams", options, ["prefix", "signal"]);
-        const { prefix, signal } = options;
-        return list(this, "streams", { path: withQuery("/v1/streams", { prefix, limit: pageSize }), signal });
-    }
-    /** Lists the event types, tags or categories in use, with their event counts. */
-    names(kind, options = {}) {
-        checkOptions("names", options, ["prefix", "signal"]);
-        const { prefix, signal } = options;
-        return list(this, "names", { path: withQuery("/v1/names", { kind, prefix, limit: pageSize }), signal });
-    }
-    /** Counts the events that match a filter, in total and per time bucket. */
-    async count(options = {}) {
-        checkOptions("count", options, [...filterNames, "fromTime", "toTime", "parts", "signal"]);
-        const { fromTime, toTime, parts = 1, signal } = options;
-        return send(this, {
-            path: withQuery("/v1/counts", { ...filterOf(options), from_time: fromTime, to_time: toTime, parts }),
-            signal,
-        });
-    }
-    /** Returns the name and the permissions of the client's token. */
-    async whoAmI(options) {
-        return send(this, { path: "/v1/whoami", signal: signalOf("whoAmI", options) });
+    catch (error) {
+        if (error instanceof NotFound)
+            return 0;
+        throw error;
     }
 }
-function eventCall(path, position, signal) {
+/** Implements `Client.streams`. */
+export function listStreams(cluster, options) {
+    checkOptions("streams", options, ["prefix", "signal"]);
+    const { prefix, signal } = options;
+    return list(cluster, "streams", { path: withQuery("/v1/streams", { prefix, limit: pageSize }), signal });
+}
+/** Implements `Client.names`. */
+export function listNames(cluster, kind, options) {
+    checkOptions("names", options, ["prefix", "signal"]);
+    const { prefix, signal } = options;
+    return list(cluster, "names", { path: withQuery("/v1/names", { kind, prefix, limit: pageSize }), signal });
+}
+/** Implements `Client.count`. */
+export async function countEvents(cluster, options) {
+    checkOptions("count", options, [...filterNames, "fromTime", "toTime", "parts", "signal"]);
+    const { fromTime, toTime, parts = 1, signal } = options;
+    return send(cluster, {
+        path: withQuery("/v1/counts", { ...filterOf(options), from_time: fromTime, to_time: toTime, parts }),
+        signal,
+    });
+}
+export function eventCall(path, position, signal) {
     return { path, place: { position, log: "" }, signal };
 }

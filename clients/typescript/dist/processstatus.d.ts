@@ -1,5 +1,14 @@
+import type * as api from "./api.js";
 import type { CallOptions } from "./endpoints.js";
-import type { GroupEndpoints } from "./groups.js";
+/** The methods of the client that a status needs. */
+interface Client {
+    group(name: string, options: CallOptions): Promise<api.Group>;
+    parked(group: string, options: CallOptions): AsyncIterable<api.ParkedEvent>;
+    delayed(group: string, options: CallOptions): AsyncIterable<api.DelayedEvent>;
+    row<S>(projection: string, key: string, options: CallOptions): Promise<{
+        state: S;
+    }>;
+}
 /** The status of an unfinished process. */
 export interface ProcessStatus {
     /** A process is `sleeping` in any wait. */
@@ -10,4 +19,5 @@ export interface ProcessStatus {
     paused: boolean;
 }
 /** Returns a process's status. It checks the consumer group first, because only that shows parked and retried events. */
-export declare function processStatus(client: GroupEndpoints, name: string, tag: string, options: CallOptions): Promise<ProcessStatus>;
+export declare function processStatus(client: Client, name: string, tag: string, options: CallOptions): Promise<ProcessStatus>;
+export {};

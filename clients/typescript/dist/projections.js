@@ -1,58 +1,17 @@
-import { apiPath, poll, send, signalOf, slowWriteCall, writeCall } from "./endpoints.js";
+// Definition and status of projections.
+import { send, slowWriteCall } from "./endpoints.js";
 import { CairnError } from "./errors.js";
 import { checkOptions } from "./options.js";
 import { withQuery } from "./reading.js";
-import { RowEndpoints } from "./rows.js";
-/** Definition and status of projections. */
-export class ProjectionEndpoints extends RowEndpoints {
-    /**
-     * Creates or updates a projection, and waits until it is live. It is idempotent. An invalid one throws `BadDefinition`.
-     *
-     * Changing a definition, even the spacing of an expression, rebuilds the rows without deleted events. Totals lose their
-     * contribution, and reverting does not restore it. The result's `trial.deleted` is an upper bound on the number of such
-     * events. To see it beforehand, run `cairn apply --dry-run`.
-     */
-    async defineProjection(name, definition, options = {}) {
-        checkOptions("defineProjection", options, ["wait", "force", "signal"]);
-        const { wait = true, force, signal } = options;
-        const path = withQuery(apiPath("projections", name), { force: force || undefined });
-        const defined = await send(this, writeCall("PUT", path, definition, signal));
-        if (!wait || defined.state === "live")
-            return defined;
-        await this.waitLive(name, defined.generation, { signal });
-        return { ...defined, state: "live" };
-    }
-    /**
-     * Waits until a generation (one build) of a projection serves reads and enforces its guards. It throws a `CairnError` with
-     * the code `not-live` if the generation was replaced, or if an event blocks it.
-     */
-    async waitLive(name, generation, options) {
-        const signal = signalOf("waitLive", options);
-        await poll(() => this.projection(name, { signal }), (status) => isLive(status, generation), signal);
-    }
-    /** Applies a definition to stored events for a limited time and returns the first rows. It stores nothing. */
-    async tryProjection(definition, options = {}) {
-        checkOptions("tryProjection", options, ["after", "prefix", "limit", "duration", "signal"]);
-        const { after, prefix, limit, duration = "500ms", signal } = options;
-        const path = withQuery("/v1/projections/try", { after, prefix, limit, timeout: duration });
-        return send(this, { ...slowWriteCall("POST", path, definition, signal), write: false });
-    }
-    /** Returns the definition and the status of a projection. */
-    async projection(name, options) {
-        return send(this, { path: apiPath("projections", name), signal: signalOf("projection", options) });
-    }
-    /** Returns all projections, ordered by name. */
-    async projections(options) {
-        const call = { path: "/v1/projections", signal: signalOf("projections", options) };
-        return (await send(this, call)).projections;
-    }
-    /** Deletes a projection with its rows and guards. `NotFound` can also mean that a retried attempt deleted it. */
-    async deleteProjection(name, options) {
-        return send(this, writeCall("DELETE", apiPath("projections", name), undefined, signalOf("deleteProjection", options)));
-    }
+/** Implements `Client.tryProjection`. */
+export async function tryProjection(cluster, definition, options) {
+    checkOptions("tryProjection", options, ["after", "prefix", "limit", "duration", "signal"]);
+    const { after, prefix, limit, duration = "500ms", signal } = options;
+    const path = withQuery("/v1/projections/try", { after, prefix, limit, timeout: duration });
+    return send(cluster, { ...slowWriteCall("POST", path, definition, signal), write: false });
 }
 /** Reports whether a generation is live, and throws if it never will be. */
-function isLive(status, generation) {
+export function isLive(status, generation) {
     const build = status.generation === generation ? status : (status.next ?? status);
     const notLive = (reason) => new CairnError("not-live", `projection ${status.name} cannot go live: ${reason}`);
     const blocked = (position) => notLive(`no key can be computed for the event at position ${position}, so the guards would reject every append`);

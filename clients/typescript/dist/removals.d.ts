@@ -1,6 +1,7 @@
 import type * as api from "./api.js";
+import type { Call } from "./call.js";
+import type { Cluster } from "./cluster.js";
 import { type CallOptions } from "./endpoints.js";
-import { SchemaEndpoints } from "./schemas.js";
 /** Options of `delete` and `planDeletion`. */
 export interface DeleteOptions extends CallOptions {
     /** Deletes only the versions below this one. Prefer `truncate`, because an undefined value here deletes the whole stream. */
@@ -28,33 +29,14 @@ export interface EraseOptions extends PlanErasureOptions {
     /** An idempotency key, for repeating the call after a restart. Default: a random one. */
     key?: string | undefined;
 }
-/** Deletion and expiry of streams, and erasure of payloads. */
-export declare abstract class RemovalEndpoints extends SchemaEndpoints {
-    /** Permanently deletes a stream. Use `truncate` to delete only its oldest events. */
-    delete(stream: string, options?: DeleteOptions): Promise<api.Deletion>;
-    /** Permanently deletes the events of a stream whose versions are below `before`. */
-    truncate(stream: string, options: TruncateOptions): Promise<api.Deletion>;
-    /** Reports what `delete` or `truncate` would remove. It changes nothing. */
-    planDeletion(stream: string, options?: DeleteOptions): Promise<api.DeletionPlan>;
-    /**
-     * Deletes each stream of a category a duration after its last event, such as `"30d"`. `null` removes the rule. It requires
-     * admin permission.
-     */
-    expire(category: string, after: string, options?: CallOptions): Promise<api.ExpiryRule>;
-    expire(category: string, after: null, options?: CallOptions): Promise<undefined>;
-    /** Reports how many streams an expiry rule would delete now. It changes nothing. */
-    planExpiry(category: string, after: string, options?: CallOptions): Promise<api.ExpiryRule>;
-    /** Returns all expiry rules. */
-    expiry(options?: CallOptions): Promise<api.Expiry>;
-    /**
-     * Permanently erases the data and metadata of the selected events. Stream names, types, ids, tags and `reason` remain in
-     * the log, so they must not contain personal data.
-     */
-    erase(request: api.ErasureRequest, options?: EraseOptions): Promise<api.Erasure>;
-    /** Reports what `erase` would erase, and the affected projections, groups and processes. It changes nothing. */
-    planErasure(request: api.ErasureRequest, options?: PlanErasureOptions): Promise<api.ErasurePlan>;
-    /** Returns an erasure with the progress of each node. */
-    erasure(id: string, options?: CallOptions): Promise<api.Erasure>;
-    /** Returns all erasures, oldest first, without their progress. */
-    erasures(options?: CallOptions): Promise<api.Erasure[]>;
-}
+/** Implements `Client.delete`. */
+export declare function deleteStream(cluster: Cluster, stream: string, options: DeleteOptions): Promise<api.Deletion>;
+/** Implements `Client.truncate`. */
+export declare function truncate(cluster: Cluster, stream: string, options: TruncateOptions): Promise<api.Deletion>;
+/** Implements `Client.planErasure`. */
+export declare function planErasure(cluster: Cluster, request: api.ErasureRequest, options: PlanErasureOptions): Promise<api.ErasurePlan>;
+/** Omits `end_processes` unless it is set, because nodes up to release 0.5 reject the field. */
+export declare function erasureBody({ end_processes, ...rest }: api.ErasureRequest, options: PlanErasureOptions): api.ErasureRequest;
+/** Adds advice to the error with which an older node rejects `end_processes`. */
+export declare function explainEndProcesses(error: unknown): never;
+export declare function deleteCall(stream: string, options: DeleteOptions, dryRun: boolean): Call;

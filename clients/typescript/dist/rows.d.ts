@@ -1,7 +1,6 @@
 import type * as api from "./api.js";
 import type { Cluster } from "./cluster.js";
 import type { Place } from "./history.js";
-import { LookupEndpoints } from "./lookups.js";
 import { type DeletedRows, type FailedRows, Found, FoundRows, type Page } from "./reading.js";
 /** Selects the point in time and the consistency of a read of state. */
 export interface StateOptions {
@@ -54,35 +53,26 @@ export interface RowsPage<S> {
     failed: FailedRows | undefined;
     deleted: DeletedRows | undefined;
 }
-/** Reads of projection rows and stream states. */
-export declare abstract class RowEndpoints extends LookupEndpoints {
-    /**
-     * Returns a row of a projection, or throws `NotFound`. If `failed` is set, the row stopped at an event that could not be
-     * applied, and its state is out of date. `origins` adds the events that set each value.
-     */
-    row<S = unknown>(projection: string, key: string, options?: StateOptions & {
-        origins?: boolean;
-    }): Promise<Omit<api.RowState, "state"> & {
-        state: S;
-    }>;
-    /**
-     * Iterates over the rows of a projection in key order, all as of the same position. With `index`, each page is current,
-     * so a row whose indexed fields change meanwhile may be missed or repeated.
-     */
-    rows<S = unknown>(projection: string, options?: RowsOptions): FoundRows<RowOf<S>>;
-    /** Returns one page of rows, for cursor-based pagination. */
-    rowsPage<S = unknown>(projection: string, options?: RowsOptions): Promise<RowsPage<S>>;
-    /** Iterates over the events of a row, oldest first, each with the state after it. */
-    rowHistory(projection: string, key: string, options?: Pick<StateOptions, "minPosition" | "local" | "signal"> & {
-        after?: Place;
-    }): Found<api.RowHistory["history"][number]>;
-    /** Returns the data of a stream's events, merged in order (RFC 7396). It needs no projection. */
-    streamState<S = unknown>(stream: string, options?: StateOptions & {
-        origins?: boolean;
-    }): Promise<Omit<api.StreamState, "state"> & {
-        state: S;
-    }>;
-}
+/** Implements `Client.row`. */
+export declare function readRow<S>(cluster: Cluster, projection: string, key: string, options: StateOptions & {
+    origins?: boolean;
+}): Promise<Omit<api.RowState, "state"> & {
+    state: S;
+}>;
+/** Implements `Client.rows`. */
+export declare function listRows<S>(cluster: Cluster, projection: string, options: RowsOptions): FoundRows<RowOf<S>>;
+/** Implements `Client.rowsPage`. */
+export declare function rowsPage<S>(cluster: Cluster, projection: string, options: RowsOptions): Promise<RowsPage<S>>;
+/** Implements `Client.rowHistory`. */
+export declare function rowHistory(cluster: Cluster, projection: string, key: string, options: Pick<StateOptions, "minPosition" | "local" | "signal"> & {
+    after?: Place;
+}): Found<api.RowHistory["history"][number]>;
+/** Implements `Client.streamState`. */
+export declare function streamState<S>(cluster: Cluster, stream: string, options: StateOptions & {
+    origins?: boolean;
+}): Promise<Omit<api.StreamState, "state"> & {
+    state: S;
+}>;
 /** Fetches all pages of rows. Without an index, they are as of the first page, and the caller must compare their generations. */
 export declare function rowPages(cluster: Cluster, projection: string, options: RowsOptions): AsyncGenerator<Page<api.RowPage>, void, void>;
 export {};

@@ -1,7 +1,7 @@
-import { apiPath, clusterOf, send } from "./endpoints.js";
+// Reads of projection rows and stream states.
+import { apiPath, send } from "./endpoints.js";
 import { readCall, schemasOf } from "./events.js";
 import { stringify } from "./json.js";
-import { LookupEndpoints } from "./lookups.js";
 import { invalid } from "./names.js";
 import { checkOptions } from "./options.js";
 import { Found, FoundRows, pages } from "./reading.js";
@@ -19,80 +19,68 @@ const rowsOptionNames = [
     "limit",
 ];
 const rowsPerPage = 500;
-/** Reads of projection rows and stream states. */
-export class RowEndpoints extends LookupEndpoints {
-    /**
-     * Returns a row of a projection, or throws `NotFound`. If `failed` is set, the row stopped at an event that could not be
-     * applied, and its state is out of date. `origins` adds the events that set each value.
-     */
-    async row(projection, key, options = {}) {
-        checkOptions("row", options, [...stateOptionNames, "origins"]);
-        const path = apiPath("projections", projection, "rows", key);
-        return send(this, stateCall(clusterOf(this), path, options, { origins: options.origins || undefined }));
-    }
-    /**
-     * Iterates over the rows of a projection in key order, all as of the same position. With `index`, each page is current,
-     * so a row whose indexed fields change meanwhile may be missed or repeated.
-     */
-    rows(projection, options = {}) {
-        checkOptions("rows", options, rowsOptionNames);
-        const cluster = clusterOf(this);
-        const { limit = Number.POSITIVE_INFINITY } = options;
-        return new FoundRows(async function* (note) {
-            let count = 0;
-            let first;
-            let failed;
-            for await (const page of rowPages(cluster, projection, options)) {
-                first ??= page;
-                if (!options.index)
-                    checkGeneration(projection, first, page);
-                failed = failed ? { ...failed, rows: failed.rows + (page.failed?.rows ?? 0) } : page.failed;
-                note(page.as_of, first.deleted, failed);
-                yield* page.rows.slice(0, limit - count);
-                count += page.rows.length;
-                if (count >= limit)
-                    return;
-            }
-            if (!first || !failed || count > 0)
-                return;
-            if (options.index)
-                console.warn(`cairn: ${describeFailures(projection, failed)}`);
-            else
-                await reportFailures(cluster, projection, { ...options, atTime: undefined, atPosition: `${first.as_of}@${first.answer.log}` }, failed);
-        });
-    }
-    /** Returns one page of rows, for cursor-based pagination. */
-    async rowsPage(projection, options = {}) {
-        checkOptions("rowsPage", options, rowsOptionNames);
-        const { rows, next, as_of, generation, failed, deleted } = await send(this, rowsCall(clusterOf(this), projection, options));
-        if (failed && rows.length === 0)
-            console.warn(`cairn: ${describeFailures(projection, failed)}`);
-        return { rows: rows, next, asOf: as_of, generation, failed, deleted };
-    }
-    /** Iterates over the events of a row, oldest first, each with the state after it. */
-    rowHistory(projection, key, options = {}) {
-        checkOptions("rowHistory", options, ["after", "minPosition", "local", "signal"]);
-        const cluster = clusterOf(this);
-        const path = apiPath("projections", projection, "rows", key, "history");
-        const { minPosition, local, signal } = options;
-        const call = (after) => readCall(cluster, path, { minPosition, local, signal, after }, {});
-        return new Found(async function* (note) {
-            let first;
-            for await (const page of pages(cluster, call(options.after), ({ next }) => next ? call(next) : undefined)) {
-                first ??= page;
+/** Implements `Client.row`. */
+export async function readRow(cluster, projection, key, options) {
+    checkOptions("row", options, [...stateOptionNames, "origins"]);
+    const path = apiPath("projections", projection, "rows", key);
+    return send(cluster, stateCall(cluster, path, options, { origins: options.origins || undefined }));
+}
+/** Implements `Client.rows`. */
+export function listRows(cluster, projection, options) {
+    checkOptions("rows", options, rowsOptionNames);
+    const { limit = Number.POSITIVE_INFINITY } = options;
+    return new FoundRows(async function* (note) {
+        let count = 0;
+        let first;
+        let failed;
+        for await (const page of rowPages(cluster, projection, options)) {
+            first ??= page;
+            if (!options.index)
                 checkGeneration(projection, first, page);
-                note(page.as_of);
-                yield* page.history;
-            }
-        });
-    }
-    /** Returns the data of a stream's events, merged in order (RFC 7396). It needs no projection. */
-    async streamState(stream, options = {}) {
-        checkOptions("streamState", options, [...stateOptionNames, "origins"]);
-        const cluster = clusterOf(this);
-        const parameters = { schema: schemasOf(cluster), origins: options.origins || undefined };
-        return send(this, stateCall(cluster, apiPath("streams", stream, "state"), options, parameters));
-    }
+            failed = failed ? { ...failed, rows: failed.rows + (page.failed?.rows ?? 0) } : page.failed;
+            note(page.as_of, first.deleted, failed);
+            yield* page.rows.slice(0, limit - count);
+            count += page.rows.length;
+            if (count >= limit)
+                return;
+        }
+        if (!first || !failed || count > 0)
+            return;
+        if (options.index)
+            console.warn(`cairn: ${describeFailures(projection, failed)}`);
+        else
+            await reportFailures(cluster, projection, { ...options, atTime: undefined, atPosition: `${first.as_of}@${first.answer.log}` }, failed);
+    });
+}
+/** Implements `Client.rowsPage`. */
+export async function rowsPage(cluster, projection, options) {
+    checkOptions("rowsPage", options, rowsOptionNames);
+    const { rows, next, as_of, generation, failed, deleted } = await send(cluster, rowsCall(cluster, projection, options));
+    if (failed && rows.length === 0)
+        console.warn(`cairn: ${describeFailures(projection, failed)}`);
+    return { rows: rows, next, asOf: as_of, generation, failed, deleted };
+}
+/** Implements `Client.rowHistory`. */
+export function rowHistory(cluster, projection, key, options) {
+    checkOptions("rowHistory", options, ["after", "minPosition", "local", "signal"]);
+    const path = apiPath("projections", projection, "rows", key, "history");
+    const { minPosition, local, signal } = options;
+    const call = (after) => readCall(cluster, path, { minPosition, local, signal, after }, {});
+    return new Found(async function* (note) {
+        let first;
+        for await (const page of pages(cluster, call(options.after), ({ next }) => next ? call(next) : undefined)) {
+            first ??= page;
+            checkGeneration(projection, first, page);
+            note(page.as_of);
+            yield* page.history;
+        }
+    });
+}
+/** Implements `Client.streamState`. */
+export async function streamState(cluster, stream, options) {
+    checkOptions("streamState", options, [...stateOptionNames, "origins"]);
+    const parameters = { schema: schemasOf(cluster), origins: options.origins || undefined };
+    return send(cluster, stateCall(cluster, apiPath("streams", stream, "state"), options, parameters));
 }
 /** Fetches all pages of rows. Without an index, they are as of the first page, and the caller must compare their generations. */
 export function rowPages(cluster, projection, options) {

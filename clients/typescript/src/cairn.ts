@@ -1,3 +1,4 @@
+// The one class that declares and documents every method of the client. Longer implementations are functions in the module of their topic.
 import type { Aggregate } from "./aggregate.js";
 import type * as api from "./api.js";
 import { Appends } from "./appends.js";
@@ -5,7 +6,18 @@ import type { CheckpointStore } from "./checkpoint.js";
 import { Cluster } from "./cluster.js";
 import { decide, load } from "./decide.js";
 import type { AnyDecider, Decision, LoadOptions } from "./decider.js";
-import { apiPath, type CallOptions, list, send, signalOf, wholeList } from "./endpoints.js";
+import {
+  apiPath,
+  type CallOptions,
+  list,
+  poll,
+  send,
+  signalOf,
+  slowWriteCall,
+  wholeList,
+  writeCall,
+} from "./endpoints.js";
+import { awaitErasure } from "./erasurewait.js";
 import {
   type AnyEvent,
   addressedTo,
@@ -26,10 +38,22 @@ import {
 } from "./events.js";
 import { type FollowOptions, follow } from "./follow.js";
 import { type FollowRowsOptions, followRows, type RowBatch } from "./followrows.js";
-import { GroupEndpoints } from "./groups.js";
-import { type Place, part } from "./history.js";
+import { resolveParked } from "./groups.js";
+import { highest, type Place, part } from "./history.js";
 import { complete, newId } from "./ids.js";
 import { stringifyEvents } from "./json.js";
+import {
+  type CountOptions,
+  countEvents,
+  eventCall,
+  eventChanges,
+  type ListOptions,
+  type LookupOptions,
+  listNames,
+  listStreams,
+  readEvent,
+  streamVersion,
+} from "./lookups.js";
 import { checkNames, invalid } from "./names.js";
 import { type NewTimer, timerOf } from "./newtimer.js";
 import { address } from "./nodes.js";
@@ -38,9 +62,33 @@ import { define, type ProcessOptions, work } from "./process.js";
 import type { Process } from "./processapi.js";
 import { processCommand, type StepVerdict } from "./processcommands.js";
 import { type ProcessStatus, processStatus } from "./processstatus.js";
+import { type DefineOptions, isLive, type TryOptions, tryProjection } from "./projections.js";
 import { type RequestOptions, rawCall } from "./rawcall.js";
-import { Found, FoundInStream, type Note, pageSize, withQuery } from "./reading.js";
+import { Found, FoundInStream, type FoundRows, type Note, pageSize, withQuery } from "./reading.js";
+import {
+  type DeleteOptions,
+  deleteCall,
+  deleteStream,
+  type EraseOptions,
+  erasureBody,
+  explainEndProcesses,
+  type PlanErasureOptions,
+  planErasure,
+  type TruncateOptions,
+  truncate,
+} from "./removals.js";
 import { reschedule } from "./reschedule.js";
+import {
+  listRows,
+  type RowOf,
+  type RowsOptions,
+  type RowsPage,
+  readRow,
+  rowHistory,
+  rowsPage,
+  type StateOptions,
+  streamState,
+} from "./rows.js";
 import { answering, type Delivery, latest, settling, tagged } from "./settling.js";
 import { timerTime } from "./times.js";
 import { currentTrace } from "./trace.js";
@@ -111,7 +159,7 @@ export interface AppendOptions {
 }
 
 /** A client of one cluster. It supports concurrent calls, and does not keep the process alive while it is idle. */
-export abstract class Client extends GroupEndpoints {
+export abstract class Client {
   readonly #cluster: Cluster;
   readonly #appends: Appends;
   readonly #platform: Platform;
@@ -127,15 +175,15 @@ export abstract class Client extends GroupEndpoints {
       return base;
     });
     if (nodes.length === 0) throw new TypeError("nodes: at least one address is needed");
-    const cluster = new Cluster(
+    this.#cluster = new Cluster(
       { nodes, token, schemas, fixed, attemptTimeout, retryFor },
       platform.transport(options.ca),
     );
-    super(cluster);
     this.#platform = platform;
-    this.#cluster = cluster;
     this.#appends = new Appends(this.#cluster);
   }
+
+  // Appends and timers.
 
   /**
    * Appends events atomically, and returns once a quorum has synced them to disk. The client's retries never duplicate
@@ -246,7 +294,7 @@ export abstract class Client extends GroupEndpoints {
   ): Promise<api.TimerSet> {
     const { append, key = newId(), place, signal } = this.#appendOf(given, derivedKey);
     const time = timerTime(when);
-    return send(this, {
+    return send(this.#cluster, {
       method: "POST",
       path: withQuery("/v1/append", { schema: schemasOf(this.#cluster) }),
       body: stringifyEvents({ ...append, ...time, ...(replaces !== undefined && { replaces }) }),
@@ -259,18 +307,20 @@ export abstract class Client extends GroupEndpoints {
 
   /** Lists the pending timers, earliest first. */
   timers(signal?: AbortSignal): Found<api.Timer> {
-    return list(this, "timers", { path: "/v1/timers", signal });
+    return list(this.#cluster, "timers", { path: "/v1/timers", signal });
   }
 
   /** Returns a pending or finished timer. */
   timer(id: string): Promise<api.Timer> {
-    return send(this, { path: `/v1/timers/${encodeURIComponent(id)}` });
+    return send(this.#cluster, { path: `/v1/timers/${encodeURIComponent(id)}` });
   }
 
   /** Cancels a timer. It throws {@link AlreadySettled} if the timer has finished. */
   cancelTimer(id: string): Promise<api.Timer> {
-    return send(this, { method: "DELETE", path: `/v1/timers/${encodeURIComponent(id)}`, write: true });
+    return send(this.#cluster, { method: "DELETE", path: `/v1/timers/${encodeURIComponent(id)}`, write: true });
   }
+
+  // Commands to running workflows.
 
   /**
    * Cancels the process with a tag such as `order:71`: no new step starts, and its compensations run. The response
@@ -278,22 +328,22 @@ export abstract class Client extends GroupEndpoints {
    * state.
    */
   cancelProcess(name: string, tag: string, reason: string): Promise<api.ProcessAnswer> {
-    return send(this, processCommand(name, "cancel", { process: tag, reason }));
+    return send(this.#cluster, processCommand(name, "cancel", { process: tag, reason }));
   }
 
   /** Terminates a process permanently, without running its compensations. */
   endProcess(name: string, tag: string, reason = ""): Promise<api.ProcessAnswer> {
-    return send(this, processCommand(name, "end", { process: tag, reason }));
+    return send(this.#cluster, processCommand(name, "end", { process: tag, reason }));
   }
 
   /** Wakes a sleeping process. A wait with a time limit times out. */
   wakeProcess(name: string, tag: string): Promise<api.ProcessAnswer> {
-    return send(this, processCommand(name, "wake", { process: tag }));
+    return send(this.#cluster, processCommand(name, "wake", { process: tag }));
   }
 
   /** Resumes a process that is parked or waiting for a retry. `step` resolves a `doOnce` step with an unknown outcome. */
   retryProcess(name: string, tag: string, step?: StepVerdict): Promise<api.ProcessAnswer> {
-    return send(this, processCommand(name, "retry", { process: tag, ...step }));
+    return send(this.#cluster, processCommand(name, "retry", { process: tag, ...step }));
   }
 
   /**
@@ -310,8 +360,10 @@ export abstract class Client extends GroupEndpoints {
       path: apiPath("processes", name, "cancellations"),
       signal: signalOf("processCancellations", options),
     };
-    return wholeList(this, "cancellations", call);
+    return wholeList(this.#cluster, "cancellations", call);
   }
+
+  // Reads and subscriptions.
 
   /**
    * Reads the events of a stream, starting at version `from`. Iteration throws {@link NotFound} if the stream does not
@@ -391,6 +443,8 @@ export abstract class Client extends GroupEndpoints {
     return typeof checkpoint === "string" ? this.#platform.checkpoint(checkpoint) : checkpoint;
   }
 
+  // Decisions, workers and workflows.
+
   /**
    * Handles a command: folds the selected events into a state, calls `decide`, and appends its events if the selection
    * is unchanged. After a conflict, it reads and decides again.
@@ -454,6 +508,388 @@ export abstract class Client extends GroupEndpoints {
     return work(this, this.#cluster, name, run, options);
   }
 
+  // Reads of single events, names and counts.
+
+  /** Returns the event at a position of the log, or throws `NotFound`. */
+  event<E extends AnyEvent = AnyEvent>(position: number, options?: LookupOptions): Promise<Recorded<E>> {
+    return readEvent(this.#cluster, apiPath("events", position), options, position);
+  }
+
+  /** Returns the event with a version of a stream, or throws `NotFound`. */
+  eventAt<E extends AnyEvent = AnyEvent>(
+    stream: string,
+    version: number,
+    options?: LookupOptions,
+  ): Promise<Recorded<E>> {
+    return readEvent(this.#cluster, apiPath("streams", stream, "events", version), options);
+  }
+
+  /** Returns the event with an id in a stream, or throws `NotFound`. */
+  eventById<E extends AnyEvent = AnyEvent>(stream: string, id: string, options?: LookupOptions): Promise<Recorded<E>> {
+    return readEvent(this.#cluster, apiPath("streams", stream, "ids", id), options);
+  }
+
+  /** Returns all row changes that the event at a position caused. */
+  eventChanges(position: number, options?: CallOptions): Promise<Omit<api.Effects, "next">> {
+    return eventChanges(this.#cluster, position, options);
+  }
+
+  /** Returns the delivery status of the event at a position in each consumer group. */
+  async eventGroups(position: number, options?: CallOptions): Promise<api.Handlings> {
+    return send(
+      this.#cluster,
+      eventCall(apiPath("events", position, "groups"), position, signalOf("eventGroups", options)),
+    );
+  }
+
+  /** Returns a signed proof that the event at a position is in the log. The client does not verify it; the CLI can. */
+  async receipt(position: number, options?: CallOptions): Promise<string> {
+    const call = eventCall(apiPath("receipts", position), position, signalOf("receipt", options));
+    return (await this.#cluster.request(call)).text;
+  }
+
+  /** Returns the current version of a stream, or 0 if the stream does not exist. */
+  head(stream: string, options?: CallOptions): Promise<number> {
+    return streamVersion(this.#cluster, stream, options);
+  }
+
+  /** Lists streams and their versions, ordered by name. */
+  streams(options: ListOptions = {}): Found<api.StreamPage["streams"][number]> {
+    return listStreams(this.#cluster, options);
+  }
+
+  /** Lists the event types, tags or categories in use, with their event counts. */
+  names(kind: "type" | "tag" | "category", options: ListOptions = {}): Found<api.Names["names"][number]> {
+    return listNames(this.#cluster, kind, options);
+  }
+
+  /** Counts the events that match a filter, in total and per time bucket. */
+  count(options: CountOptions = {}): Promise<api.Counts> {
+    return countEvents(this.#cluster, options);
+  }
+
+  /** Returns the name and the permissions of the client's token. */
+  async whoAmI(options?: CallOptions): Promise<api.Identity> {
+    return send(this.#cluster, { path: "/v1/whoami", signal: signalOf("whoAmI", options) });
+  }
+
+  // Reads of projection rows and stream states.
+
+  /**
+   * Returns a row of a projection, or throws `NotFound`. If `failed` is set, the row stopped at an event that could not be
+   * applied, and its state is out of date. `origins` adds the events that set each value.
+   */
+  row<S = unknown>(
+    projection: string,
+    key: string,
+    options: StateOptions & { origins?: boolean } = {},
+  ): Promise<Omit<api.RowState, "state"> & { state: S }> {
+    return readRow(this.#cluster, projection, key, options);
+  }
+
+  /**
+   * Iterates over the rows of a projection in key order, all as of the same position. With `index`, each page is current,
+   * so a row whose indexed fields change meanwhile may be missed or repeated.
+   */
+  rows<S = unknown>(projection: string, options: RowsOptions = {}): FoundRows<RowOf<S>> {
+    return listRows(this.#cluster, projection, options);
+  }
+
+  /** Returns one page of rows, for cursor-based pagination. */
+  rowsPage<S = unknown>(projection: string, options: RowsOptions = {}): Promise<RowsPage<S>> {
+    return rowsPage(this.#cluster, projection, options);
+  }
+
+  /** Iterates over the events of a row, oldest first, each with the state after it. */
+  rowHistory(
+    projection: string,
+    key: string,
+    options: Pick<StateOptions, "minPosition" | "local" | "signal"> & { after?: Place } = {},
+  ): Found<api.RowHistory["history"][number]> {
+    return rowHistory(this.#cluster, projection, key, options);
+  }
+
+  /** Returns the data of a stream's events, merged in order (RFC 7396). It needs no projection. */
+  streamState<S = unknown>(
+    stream: string,
+    options: StateOptions & { origins?: boolean } = {},
+  ): Promise<Omit<api.StreamState, "state"> & { state: S }> {
+    return streamState(this.#cluster, stream, options);
+  }
+
+  // Definition and status of projections.
+
+  /**
+   * Creates or updates a projection, and waits until it is live. It is idempotent. An invalid one throws `BadDefinition`.
+   *
+   * Changing a definition, even the spacing of an expression, rebuilds the rows without deleted events. Totals lose their
+   * contribution, and reverting does not restore it. The result's `trial.deleted` is an upper bound on the number of such
+   * events. To see it beforehand, run `cairn apply --dry-run`.
+   */
+  async defineProjection(name: string, definition: api.Definition, options: DefineOptions = {}): Promise<api.Defined> {
+    checkOptions("defineProjection", options, ["wait", "force", "signal"]);
+    const { wait = true, force, signal } = options;
+    const path = withQuery(apiPath("projections", name), { force: force || undefined });
+    const defined = await send<api.Defined>(this.#cluster, writeCall("PUT", path, definition, signal));
+    if (!wait || defined.state === "live") return defined;
+    await this.waitLive(name, defined.generation, { signal });
+    return { ...defined, state: "live" };
+  }
+
+  /**
+   * Waits until a generation (one build) of a projection serves reads and enforces its guards. It throws a `CairnError` with
+   * the code `not-live` if the generation was replaced, or if an event blocks it.
+   */
+  async waitLive(name: string, generation: number, options?: CallOptions): Promise<void> {
+    const signal = signalOf("waitLive", options);
+    await poll(
+      () => this.projection(name, { signal }),
+      (status) => isLive(status, generation),
+      signal,
+    );
+  }
+
+  /** Applies a definition to stored events for a limited time and returns the first rows. It stores nothing. */
+  tryProjection(definition: api.Definition, options: TryOptions = {}): Promise<api.Attempt> {
+    return tryProjection(this.#cluster, definition, options);
+  }
+
+  /** Returns the definition and the status of a projection. */
+  async projection(name: string, options?: CallOptions): Promise<api.Projection> {
+    return send(this.#cluster, { path: apiPath("projections", name), signal: signalOf("projection", options) });
+  }
+
+  /** Returns all projections, ordered by name. */
+  async projections(options?: CallOptions): Promise<api.Projection[]> {
+    const call = { path: "/v1/projections", signal: signalOf("projections", options) };
+    return (await send<api.Projections>(this.#cluster, call)).projections;
+  }
+
+  /** Deletes a projection with its rows and guards. `NotFound` can also mean that a retried attempt deleted it. */
+  async deleteProjection(name: string, options?: CallOptions): Promise<void> {
+    return send(
+      this.#cluster,
+      writeCall("DELETE", apiPath("projections", name), undefined, signalOf("deleteProjection", options)),
+    );
+  }
+
+  // The schema registry.
+
+  /**
+   * Registers the next schema version of an event type permanently, and waits until it is active, which may require
+   * rebuilding projections. It is idempotent.
+   */
+  async registerSchema(
+    type: string,
+    version: number,
+    registration: api.Registration,
+    options: DefineOptions = {},
+  ): Promise<api.Registered> {
+    checkOptions("registerSchema", options, ["wait", "force", "signal"]);
+    const { wait = true, force, signal } = options;
+    const path = withQuery(apiPath("types", type, "schemas", version), { stop_rows: force || undefined });
+    const registered = await send<api.Registered>(this.#cluster, writeCall("PUT", path, registration, signal));
+    if (!wait || !registered.pending) return registered;
+    await poll(
+      () => this.types({ signal }),
+      (types) => types.some((one) => one.type === type && one.newest >= version),
+      signal,
+    );
+    return { ...registered, pending: false };
+  }
+
+  /** Reports how a schema would affect stored events, projections and writers. It registers nothing. */
+  async trySchema(
+    type: string,
+    version: number,
+    registration: api.Registration,
+    options?: CallOptions,
+  ): Promise<api.SchemaTrial> {
+    const path = `${apiPath("types", type, "schemas", version)}?dry_run=true`;
+    return send(this.#cluster, {
+      ...writeCall("PUT", path, registration, signalOf("trySchema", options)),
+      write: false,
+    });
+  }
+
+  /** Returns a schema version as it was registered. */
+  async schema(type: string, version: number, options?: CallOptions): Promise<api.Registration> {
+    return send(this.#cluster, {
+      path: apiPath("types", type, "schemas", version),
+      signal: signalOf("schema", options),
+    });
+  }
+
+  /** Returns the event types that have schemas, with their versions. */
+  async types(options?: CallOptions): Promise<api.Types["types"]> {
+    const call = { path: "/v1/types", signal: signalOf("types", options) };
+    return (await send<api.Types>(this.#cluster, call)).types;
+  }
+
+  // Deletion and expiry of streams, and erasure of payloads.
+
+  /** Permanently deletes a stream. Use `truncate` to delete only its oldest events. */
+  delete(stream: string, options: DeleteOptions = {}): Promise<api.Deletion> {
+    return deleteStream(this.#cluster, stream, options);
+  }
+
+  /** Permanently deletes the events of a stream whose versions are below `before`. */
+  truncate(stream: string, options: TruncateOptions): Promise<api.Deletion> {
+    return truncate(this.#cluster, stream, options);
+  }
+
+  /** Reports what `delete` or `truncate` would remove. It changes nothing. */
+  async planDeletion(stream: string, options: DeleteOptions = {}): Promise<api.DeletionPlan> {
+    return send(this.#cluster, deleteCall(stream, options, true));
+  }
+
+  /**
+   * Deletes each stream of a category a duration after its last event, such as `"30d"`. `null` removes the rule. It requires
+   * admin permission.
+   */
+  expire(category: string, after: string, options?: CallOptions): Promise<api.ExpiryRule>;
+  expire(category: string, after: null, options?: CallOptions): Promise<undefined>;
+  expire(category: string, after: string | null, options?: CallOptions): Promise<api.ExpiryRule | undefined> {
+    const signal = signalOf("expire", options);
+    const path = apiPath("expiry", category);
+    return send(
+      this.#cluster,
+      after === null ? { method: "DELETE", path, write: true, signal } : slowWriteCall("PUT", path, { after }, signal),
+    );
+  }
+
+  /** Reports how many streams an expiry rule would delete now. It changes nothing. */
+  async planExpiry(category: string, after: string, options?: CallOptions): Promise<api.ExpiryRule> {
+    const path = `${apiPath("expiry", category)}?dry_run=true`;
+    return send(this.#cluster, {
+      ...slowWriteCall("PUT", path, { after }, signalOf("planExpiry", options)),
+      write: false,
+    });
+  }
+
+  /** Returns all expiry rules. */
+  async expiry(options?: CallOptions): Promise<api.Expiry> {
+    return send(this.#cluster, { path: "/v1/expiry", signal: signalOf("expiry", options) });
+  }
+
+  /**
+   * Permanently erases the data and metadata of the selected events. Stream names, types, ids, tags and `reason` remain in
+   * the log, so they must not contain personal data.
+   */
+  async erase(request: api.ErasureRequest, options: EraseOptions = {}): Promise<api.Erasure> {
+    checkOptions("erase", options, ["endProcesses", "wait", "key", "signal"]);
+    const { wait, key = newId(), signal } = options;
+    const body = erasureBody(request, options);
+    const call = slowWriteCall("POST", "/v1/erasures", body, signal);
+    const erasure = await send<api.Erasure>(this.#cluster, {
+      ...call,
+      headers: { "idempotency-key": key },
+      place: highest(request.positions),
+    }).catch(explainEndProcesses);
+    return wait ? awaitErasure(this, body, erasure, signal) : erasure;
+  }
+
+  /** Reports what `erase` would erase, and the affected projections, groups and processes. It changes nothing. */
+  planErasure(request: api.ErasureRequest, options: PlanErasureOptions = {}): Promise<api.ErasurePlan> {
+    return planErasure(this.#cluster, request, options);
+  }
+
+  /** Returns an erasure with the progress of each node. */
+  async erasure(id: string, options?: CallOptions): Promise<api.Erasure> {
+    return send(this.#cluster, { path: apiPath("erasures", id), signal: signalOf("erasure", options) });
+  }
+
+  /** Returns all erasures, oldest first, without their progress. */
+  async erasures(options?: CallOptions): Promise<api.Erasure[]> {
+    const call = { path: "/v1/erasures", signal: signalOf("erasures", options) };
+    return wholeList(this.#cluster, "erasures", call);
+  }
+
+  // Management of consumer groups and their parked (dead-lettered) events.
+
+  /** Creates or updates a consumer group, such as `{ match: { category: "order" }, start: "beginning" }`. */
+  async defineGroup(name: string, definition: api.GroupDefinition, options?: CallOptions): Promise<api.Group> {
+    return send(this.#cluster, writeCall("PUT", apiPath("groups", name), definition, signalOf("defineGroup", options)));
+  }
+
+  /** Returns the definition and the backlog of a group. */
+  async group(name: string, options?: CallOptions): Promise<api.Group> {
+    return send(this.#cluster, { path: apiPath("groups", name), signal: signalOf("group", options) });
+  }
+
+  /** Lists all groups, ordered by name. */
+  groups(options?: CallOptions): Found<api.Group> {
+    return list(this.#cluster, "groups", { path: "/v1/groups", signal: signalOf("groups", options) });
+  }
+
+  /** Deletes a group and its progress. `NotFound` can also mean that a retried attempt deleted it. */
+  async deleteGroup(name: string, options?: CallOptions): Promise<void> {
+    return send(
+      this.#cluster,
+      writeCall("DELETE", apiPath("groups", name), undefined, signalOf("deleteGroup", options)),
+    );
+  }
+
+  /** Stops deliveries. Workers can still acknowledge the events that they have. */
+  async pauseGroup(name: string, options?: CallOptions): Promise<api.Group> {
+    return send(
+      this.#cluster,
+      writeCall("POST", apiPath("groups", name, "pause"), {}, signalOf("pauseGroup", options)),
+    );
+  }
+
+  /** Resumes the deliveries of a paused group. */
+  async resumeGroup(name: string, options?: CallOptions): Promise<api.Group> {
+    return send(
+      this.#cluster,
+      writeCall("POST", apiPath("groups", name, "resume"), {}, signalOf("resumeGroup", options)),
+    );
+  }
+
+  /** Restarts a group after `{ position }` or from `{ time }`, once no event is in flight. It discards the parked events. */
+  async seekGroup(name: string, to: api.GroupSeek, options?: CallOptions): Promise<api.Group> {
+    const call = slowWriteCall("POST", apiPath("groups", name, "seek"), to, signalOf("seekGroup", options));
+    return send(this.#cluster, { ...call, once: true, place: part(to.position) }); // a second seek would redeliver events again
+  }
+
+  /** Lists the parked events of a group with their reasons, in log order. */
+  parked(group: string, options?: CallOptions): Found<api.ParkedEvent> {
+    return list(this.#cluster, "parked", {
+      path: apiPath("groups", group, "parked"),
+      signal: signalOf("parked", options),
+    });
+  }
+
+  /** Lists the events that are waiting for a retry, earliest first. */
+  delayed(group: string, options?: CallOptions): Found<api.DelayedEvent> {
+    return list(this.#cluster, "delayed", {
+      path: apiPath("groups", group, "delayed"),
+      signal: signalOf("delayed", options),
+    });
+  }
+
+  /** Redelivers the parked events at these positions, or `"all"`. Returns their number. */
+  async retryParked(group: string, positions: readonly number[] | "all", options?: CallOptions): Promise<number> {
+    return resolveParked(
+      this.#cluster,
+      apiPath("groups", group, "parked", "retry"),
+      positions,
+      signalOf("retryParked", options),
+    );
+  }
+
+  /** Acknowledges the parked events at these positions, or `"all"`, without handling them. Returns their number. */
+  async dropParked(group: string, positions: readonly number[] | "all", options?: CallOptions): Promise<number> {
+    return resolveParked(
+      this.#cluster,
+      apiPath("groups", group, "parked", "drop"),
+      positions,
+      signalOf("dropParked", options),
+    );
+  }
+
+  // The cluster and the connection.
+
   /** Returns the position of the latest event, as `position@log`. Pass it as `after` to subscribe to new events only. */
   async position(): Promise<string> {
     const { position, log } = await this.#cluster.request({ path: "/v1/types" }); // this route requires no permission
@@ -462,7 +898,7 @@ export abstract class Client extends GroupEndpoints {
 
   /** Returns the status of the cluster, as one node sees it. */
   cluster(): Promise<api.Cluster> {
-    return send(this, { path: "/v1/cluster" });
+    return send(this.#cluster, { path: "/v1/cluster" });
   }
 
   /**
@@ -475,7 +911,7 @@ export abstract class Client extends GroupEndpoints {
     body?: unknown,
     options: RequestOptions = {},
   ): Promise<T> {
-    return send(this, rawCall(this.#cluster, method, path, body, options));
+    return send(this.#cluster, rawCall(this.#cluster, method, path, body, options));
   }
 
   /** Closes idle connections. */

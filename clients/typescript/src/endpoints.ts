@@ -15,20 +15,6 @@ export interface CallOptions {
 /** How long a node may take for a slow request, such as a deletion, in milliseconds. */
 export const writeTimeout = 35_000;
 
-const clusters = new WeakMap<Endpoints, Cluster>();
-
-/** The root of a chain of classes, each of which adds the methods for one area of the API to the client. */
-export abstract class Endpoints {
-  protected constructor(cluster: Cluster) {
-    clusters.set(this, cluster);
-  }
-}
-
-/** Returns the cluster of a client. It is not a property, so that logging a client does not print its token. */
-export function clusterOf(client: Endpoints): Cluster {
-  return clusters.get(client) as Cluster;
-}
-
 /** Returns a path below /v1, with each segment escaped. */
 export function apiPath(...segments: (string | number)[]): string {
   return `/v1/${segments.map((segment) => encodeURIComponent(segment ?? "")).join("/")}`;
@@ -57,16 +43,16 @@ export function slowWriteCall(...call: Parameters<typeof writeCall>): Call {
 }
 
 /** Sends a request and returns its JSON response, or undefined if the response is empty. */
-export async function send<T>(client: Endpoints, call: Call): Promise<T> {
-  const { text } = await clusterOf(client).request(call);
+export async function send<T>(cluster: Cluster, call: Call): Promise<T> {
+  const { text } = await cluster.request(call);
   return (text ? parse(text) : undefined) as T;
 }
 
 /** Iterates over the array `member` of pages that are linked by `next`. */
-export function list<T>(client: Endpoints, member: string, first: Call): Found<T> {
+export function list<T>(cluster: Cluster, member: string, first: Call): Found<T> {
   type Linked = Record<string, unknown> & { next?: string };
   return new Found(async function* (note) {
-    for await (const page of pages<Linked>(clusterOf(client), first, (page) => nextPageCall(first, page))) {
+    for await (const page of pages<Linked>(cluster, first, (page) => nextPageCall(first, page))) {
       note(page.answer.position);
       yield* page[member] as T[];
     }
@@ -74,12 +60,12 @@ export function list<T>(client: Endpoints, member: string, first: Call): Found<T
 }
 
 /** Returns the items of all pages. Nodes up to release 0.5 reject the paging parameters, and send the list in one response. */
-export async function wholeList<T>(client: Endpoints, member: string, call: Call): Promise<T[]> {
+export async function wholeList<T>(cluster: Cluster, member: string, call: Call): Promise<T[]> {
   try {
-    return await list<T>(client, member, { ...call, path: `${call.path}?limit=10000` }).toArray();
+    return await list<T>(cluster, member, { ...call, path: `${call.path}?limit=10000` }).toArray();
   } catch (error) {
     if (!(error instanceof InvalidRequest)) throw error;
-    return list<T>(client, member, call).toArray();
+    return list<T>(cluster, member, call).toArray();
   }
 }
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { type AnyEvent, aggregate, Cairn, ConditionFailed, type Recorded } from "cairn-events";
 import { startCairn, type TestCairn } from "cairn-events/testing";
-import { clusterOf } from "../dist/endpoints.js";
+import { Cluster } from "../dist/cluster.js";
 
 let cairn: TestCairn;
 before(async () => {
@@ -61,16 +61,18 @@ for (const [name, source] of Object.entries(sources))
   });
 
 test("a removal between two requests restarts the read before anything is folded", async (t) => {
-  const cluster = clusterOf(cairn);
-  const request = cluster.request.bind(cluster);
   for (const remove of removals) {
     const streams = [await funded(), await funded()];
-    const { mock } = t.mock.method(cluster, "request", async (...call: Parameters<typeof request>) => {
-      mock.restore();
-      const answer = await request(...call);
-      for (const stream of streams) await remove(stream);
-      return answer;
-    });
+    const { mock } = t.mock.method(
+      Cluster.prototype,
+      "request",
+      async function (this: Cluster, ...call: Parameters<Cluster["request"]>) {
+        mock.restore();
+        const answer = await this.request(...call);
+        for (const stream of streams) await remove(stream);
+        return answer;
+      },
+    );
     await cairn.load(aggregate({ begin: () => undefined, fold: (_, { data }) => void assert.equal(data, null) }), {
       streams,
     });
@@ -89,7 +91,7 @@ test("a class instance as begin survives a conflict", async () => {
 test("a decision gives up if every read is stale", async (t) => {
   using impatient = new Cairn({ nodes: cairn.url, token: "", retryFor: 0 });
   const stale = { text: '{"events":[],"stale":true}', log: "", position: 1 };
-  const { mock } = t.mock.method(clusterOf(impatient), "request", async () => stale);
+  const { mock } = t.mock.method(Cluster.prototype, "request", async () => stale);
   await assert.rejects(impatient.load(cached, { streams: ["a"] }), ConditionFailed);
   assert.equal(mock.callCount(), 30);
 });
