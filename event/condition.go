@@ -20,6 +20,10 @@ const (
 	// Stream, to the row of Stream in Projection, or otherwise to Query. Unlike the other kinds, it also detects erasures,
 	// deletions and schema changes, and it never holds again once it has failed. It requires ClusterVersionBasis.
 	UnchangedSince ConditionKind = 5
+	// NoLaterEvents makes a timer fire only if Stream, or otherwise Query, has received no event since the timer was set.
+	// The events of the append that sets the timer do not count. Deleting Stream also makes the condition fail. It is
+	// valid only in timers, and requires ClusterVersionTimeouts.
+	NoLaterEvents ConditionKind = 6
 )
 
 // Change is the reason why an UnchangedSince condition failed.
@@ -39,9 +43,9 @@ const (
 // log order.
 type Condition struct {
 	Kind    ConditionKind
-	Stream  string // for StreamAtVersion, StreamExists, StreamMissing and UnchangedSince
+	Stream  string // for StreamAtVersion, StreamExists, StreamMissing, UnchangedSince and NoLaterEvents
 	Version uint64 // expected version, for StreamAtVersion
-	Query   Query  // for NoMatch and UnchangedSince, together with After
+	Query   Query  // for NoMatch and UnchangedSince, together with After, and for NoLaterEvents
 	After   uint64
 	// Log is the ID of the log that Version or After was read from; empty means the current log. It is checked before
 	// the append is proposed to Raft, and is not replicated.
@@ -52,7 +56,32 @@ type Condition struct {
 
 // HasQuery reports whether c applies to its Query instead of its Stream.
 func (c *Condition) HasQuery() bool {
-	return c.Kind == NoMatch || c.Kind == UnchangedSince && c.Stream == ""
+	if c.Kind == UnchangedSince || c.Kind == NoLaterEvents {
+		return c.Stream == ""
+	}
+	return c.Kind == NoMatch
+}
+
+// ResolveConditions replaces each NoLaterEvents condition by an expected version or a query after position, and reports
+// whether there was any. version returns the version of a stream at that position, or 0 if it does not exist.
+func ResolveConditions(conditions []Condition, position uint64, version func(stream string) (uint64, error)) (changed bool, err error) {
+	for i := range conditions {
+		c := &conditions[i]
+		if c.Kind != NoLaterEvents {
+			continue
+		}
+		changed = true
+		if c.HasQuery() {
+			*c = Condition{Kind: NoMatch, Query: c.Query, After: position}
+			continue
+		}
+		current, err := version(c.Stream)
+		if err != nil {
+			return false, err
+		}
+		*c = Condition{Kind: StreamAtVersion, Stream: c.Stream, Version: current}
+	}
+	return changed, nil
 }
 
 // Query selects events by type and tags. An event matches if it matches any of Items, or if Items is empty. System

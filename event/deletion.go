@@ -39,6 +39,9 @@ type DeletedStream struct {
 	Whole bool `json:"whole,omitempty"`
 	// Positions holds the ascending positions of the newly deleted events, delta-encoded as uvarints.
 	Positions []byte `json:"positions"`
+	// Timers holds the positions of the timer-append events that contain copies of those events, encoded like Positions.
+	// They stay in their stream, but lose their payloads. It requires ClusterVersionTimeouts.
+	Timers []byte `json:"timers,omitempty"`
 }
 
 // DeletedPositions encodes positions, which must be ascending, for DeletedStream.Positions.
@@ -53,10 +56,15 @@ func DeletedPositions(positions []uint64) []byte {
 }
 
 // Events returns the positions of the deleted events.
-func (d *DeletedStream) Events() ([]uint64, error) {
-	positions := make([]uint64, 0, len(d.Positions)/2+1)
+func (d *DeletedStream) Events() ([]uint64, error) { return d.decode(d.Positions) }
+
+// Copies returns the positions in Timers.
+func (d *DeletedStream) Copies() ([]uint64, error) { return d.decode(d.Timers) }
+
+func (d *DeletedStream) decode(b []byte) ([]uint64, error) {
+	positions := make([]uint64, 0, (len(b)+1)/2)
 	last := uint64(0)
-	for b := d.Positions; len(b) > 0; {
+	for len(b) > 0 {
 		gap, n := binary.Uvarint(b)
 		if n <= 0 || gap == 0 || last+gap < last {
 			return nil, fmt.Errorf("positions of stream %s: %w", d.Stream, ErrMalformed)

@@ -38,7 +38,7 @@ import (
 //     ClusterVersionTraces).
 //
 // Since ClusterVersionAtomicTimers, a client's append may end with an event in StreamTimers that has no type. That event
-// is not stored. Its data is an encoded system command, which sets timers if the append is accepted.
+// is not stored. Its data is an encoded system command, which sets and cancels timers if the append is accepted.
 //
 // The time is the leader's clock in Unix nanoseconds. An entry has no checksum of its own. The Raft log store adds one,
 // which also covers the entry's index.

@@ -194,7 +194,7 @@ func CheckConditions(conditions []Condition) error {
 			if err := c.Query.check(at + "query."); err != nil {
 				return err
 			}
-		case UnchangedSince:
+		case UnchangedSince, NoLaterEvents:
 			if err := c.checkUnchanged(at); err != nil {
 				return err
 			}
@@ -207,7 +207,7 @@ func CheckConditions(conditions []Condition) error {
 
 func (c *Condition) checkUnchanged(at string) error {
 	switch {
-	case c.After == 0:
+	case c.Kind == UnchangedSince && c.After == 0:
 		return &InvalidError{at + "basis", "must be the basis that a read returned"}
 	case c.Stream == "" && c.Projection == "":
 		return c.Query.check(at + "query.")

@@ -21,6 +21,11 @@ const (
 	AppendContent = "application/vnd.cairn.append"
 )
 
+// ClusterVersionTimeouts adds the condition NoLaterEvents and appends that cancel timers. It also rejects a timer that
+// its own append defeats, and a new decision that reuses the ID of a removed event. A deletion then includes the copies of
+// its events in fired timers.
+const ClusterVersionTimeouts = 10
+
 // TimerSet creates a timer. The event's position is the timer's number, and the event's ID is the timer's ID.
 type TimerSet struct {
 	Due int64 `json:"due"` // when to propose the append, in Unix nanoseconds
@@ -28,20 +33,22 @@ type TimerSet struct {
 	Attached bool `json:"attached,omitzero"`
 }
 
-// IsAttachedTimer reports whether e sets a timer that belongs to the next client append in the log.
+// IsAttachedTimer reports whether e sets or cancels a timer atomically with the next client append in the log.
 func IsAttachedTimer(e *Event) bool {
-	if e.Stream != StreamTimers || e.Type != TypeTimerSet {
+	if e.Stream != StreamTimers || e.Type != TypeTimerSet && e.Type != TypeTimerEnded {
 		return false
 	}
-	var body TimerSet
+	var body struct {
+		Attached bool `json:"attached"`
+	}
 	return json.Unmarshal(e.Data, &body) == nil && body.Attached
 }
 
-// MaxAppendTimers is the maximum number of timers that one append can set.
+// MaxAppendTimers is the maximum number of timers that one append can set, and also the number that it can cancel.
 const MaxAppendTimers = 16
 
-// AttachTimers adds timer-set and timer-append events to a validated append, as described at [EntryFormat]. Only nodes
-// call it. It returns a *TooLargeError if the result exceeds MaxAppendBytes.
+// AttachTimers adds pairs of timer-set and timer-append events, followed by timer-ended events, to a validated append, as
+// described at [EntryFormat]. Only nodes call it. It returns a *TooLargeError if the result exceeds MaxAppendBytes.
 func (a *Append) AttachTimers(events []Event) error {
 	data := EncodeCommand(nil, &Command{Kind: KindSystem, Seed: NewSeed(), Append: Append{Events: events}})
 	size := len(data)
@@ -67,6 +74,10 @@ func (a *Append) SplitTimers() (events []Event, attached []byte) {
 type TimerEnded struct {
 	Position uint64 `json:"position"` // position of the timer's TimerSet event
 	Result   string `json:"result"`
+	// Attached means that the timer was cancelled atomically with the next client append in the log.
+	Attached bool `json:"attached,omitzero"`
+	// Unexpected means that the timer was refused for a reason other than its own conditions.
+	Unexpected bool `json:"unexpected,omitzero"`
 }
 
 // These are the final states of a timer. A timer that fires is normally completed by its own append, and gets a

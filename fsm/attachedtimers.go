@@ -10,8 +10,9 @@ import (
 
 // The timers that are attached to a client's append are stored as one system append, directly before the client's
 // events and in the same frame. They come first so that every prefix of the log that has the events also has the timers.
+// That append has a timer-set and a timer-append event for each new timer, and then a timer-ended event for each cancelled one.
 
-// acceptWithTimers is like accept, but also sets the timers in the encoded command attached, if there is one. It
+// acceptWithTimers is like accept, but also sets and cancels the timers in the encoded command attached, if there is one. It
 // accepts both or neither.
 func (d *decider) acceptWithTimers(c *event.Command, attached []byte, now int64, pairs []index.Pair) (event.Outcome, error) {
 	if attached == nil {
@@ -20,6 +21,13 @@ func (d *decider) acceptWithTimers(c *event.Command, attached []byte, now int64,
 	timers, err := event.DecodeCommand(attached)
 	if err != nil {
 		return event.Outcome{}, err
+	}
+	timers.Append.Events, err = d.withoutFinished(timers.Append.Events)
+	if err != nil {
+		return event.Outcome{}, err
+	}
+	if len(timers.Append.Events) == 0 {
+		return d.accept(c, now, pairs)
 	}
 	timers.Append.ByNumber = c.Append.ByNumber
 	if taken, err := d.ids().takenTimer(&timers); err != nil || taken != nil {
@@ -33,11 +41,37 @@ func (d *decider) acceptWithTimers(c *event.Command, attached []byte, now int64,
 	if err != nil || !o.OK() {
 		return o, err
 	}
+	if err := d.resolveTimers(timers.Append.Events, &c.Append, o.Last); err != nil {
+		return unaccepted(err, now)
+	}
 	var work group.Rules // d.work still holds the acknowledgements of c
 	if set, err := d.acceptTimers(&work, &timers, now); err != nil || !set.OK() {
 		return set, err
 	}
 	return o, d.commit(c, pairs)
+}
+
+// withoutFinished removes the cancellations of timers that are no longer pending. They must not fail the append, whose
+// conditions determine whether a fired timer matters.
+func (d *decider) withoutFinished(events []event.Event) ([]event.Event, error) {
+	kept := events[:0]
+	for _, e := range events {
+		if e.Type == event.TypeTimerEnded {
+			body, err := bodyOf[event.TimerEnded](&e)
+			if err != nil {
+				return nil, err
+			}
+			due, _, err := group.TimerState(d.core.image.index, body.Position)
+			if err != nil {
+				return nil, err
+			}
+			if due == 0 {
+				continue
+			}
+		}
+		kept = append(kept, e)
+	}
+	return kept, nil
 }
 
 // takenTimer returns the first ID of the timers in c that another timer already has, as Outcome.Reused, or nil.
@@ -53,7 +87,7 @@ func (s ids) takenTimer(c *event.Command) ([]event.IDAt, error) {
 	return nil, nil
 }
 
-// AttachedTimers returns the timer-set and timer-append events, in pairs, of the append that starts at position first.
+// AttachedTimers returns the events with which the append that starts at position first has set and cancelled timers.
 func (v *View) AttachedTimers(first uint64) ([]event.Event, error) {
 	return v.ids().attachedTimers(first)
 }
@@ -72,12 +106,15 @@ func (s ids) attachedTimers(first uint64) ([]event.Event, error) {
 
 // repeatsTimers reports whether the append that starts at position first scheduled the same events as the encoded
 // command attached. Due times are not compared, because a retry may compute them again. An erased timer matches any.
+// Cancellations are not compared either, because a retry omits those that the first attempt has made.
 func (s ids) repeatsTimers(first uint64, attached []byte) (bool, error) {
 	sent, err := event.DecodeCommand(attached)
 	if err != nil {
 		return false, err
 	}
 	stored, err := s.attachedTimers(first)
+	stored = slices.DeleteFunc(stored, endsTimer)
+	sent.Append.Events = slices.DeleteFunc(sent.Append.Events, endsTimer)
 	if err != nil || len(stored) != len(sent.Append.Events) {
 		return false, err
 	}
@@ -97,3 +134,5 @@ func (s ids) repeatsTimers(first uint64, attached []byte) (bool, error) {
 	}
 	return true, nil
 }
+
+func endsTimer(e event.Event) bool { return e.Type == event.TypeTimerEnded }

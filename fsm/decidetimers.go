@@ -23,6 +23,9 @@ func (d *decider) decideTimer(c *event.Command, now int64) (event.Outcome, error
 	if e.Type == event.TypeTimerSet && replacesErased(c, d.state.Erasures) {
 		return event.Outcome{Code: event.NotOpen}, nil
 	}
+	if err := d.resolveTimers(c.Append.Events, &event.Append{}, d.next()-1); err != nil {
+		return unaccepted(err, now)
+	}
 	return d.acceptTimers(&d.work, c, now)
 }
 
@@ -101,8 +104,10 @@ func timerWork(work *group.Rules, e *event.Event) ([]event.SettleStatus, error) 
 }
 
 // fires reports whether c is a scheduled append, proposed because its timer is firing.
-func fires(c *event.Command) bool {
-	return len(c.Append.Settles) > 0 && c.Append.Settles[0].Group == event.StreamTimers
+func fires(c *event.Command) bool { return firesTimer(&c.Append) }
+
+func firesTimer(a *event.Append) bool {
+	return len(a.Settles) > 0 && a.Settles[0].Group == event.StreamTimers
 }
 
 // mayFire reports whether the timer of a scheduled append is due and its payload has not been erased since the leader

@@ -53,7 +53,27 @@ func (s ids) repetition(a *event.Append, version uint32) (*repetition, error) {
 	}
 	o.Versions = touched.versions
 	key := earlier[0].AppendKey
-	return &repetition{outcome: o, certain: key == "" || a.Key == "" || key == a.Key}, nil
+	sameKey := key == "" || a.Key == "" || key == a.Key
+	if version >= event.ClusterVersionTimeouts && replacesRemoved(a, &o, sameKey) {
+		o, err := s.reused(a, version)
+		return &repetition{outcome: o}, err
+	}
+	return &repetition{outcome: o, certain: sameKey}, nil
+}
+
+// replacesRemoved reports whether a is a new decision that has the IDs of the deleted or erased events in original. To
+// call it a duplicate would report success for values that are not stored. An append without conditions is no decision:
+// it stays a duplicate, so that a redelivered message or a repeated import does not fail after a removal.
+func replacesRemoved(a *event.Append, original *event.Outcome, sameKey bool) bool {
+	// A retry repeats the conditions of the first attempt, which were read before that attempt's events existed.
+	readLater := slices.ContainsFunc(a.Conditions, func(c event.Condition) bool { return c.After >= original.First })
+	switch {
+	case readLater:
+		return original.Deleted || original.Erased
+	case firesTimer(a):
+		return original.Deleted
+	}
+	return original.Deleted && !sameKey && len(a.Conditions) > 0
 }
 
 // firstOf reports whether any client-supplied event ID in a is already in use. If so, first is the position at which

@@ -99,7 +99,7 @@ func (v *View) stripAttached(attached *event.Event, first uint64, known bool) (b
 }
 
 // emptyTimers replaces the scheduled appends in c by empty ones, except those whose original is not erased. originals is
-// nil, or has the stored event for each event of c.
+// nil, or has the stored event for each timer-set and timer-append event of c.
 func emptyTimers(c *event.Command, originals []event.Event) {
 	for i := range c.Append.Events {
 		if e := &c.Append.Events[i]; e.Type == event.TypeTimerAppend && (originals == nil || originals[i].Erased) {

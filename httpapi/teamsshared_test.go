@@ -71,11 +71,11 @@ func TestTeams_TimerKeys(t *testing.T) {
 	ts := serveTeams(t)
 	colleague := ts.Token(t, "colleague", event.Rights{Append: []string{"billing*"}})
 	ts.setTimer(ts.shop, "k", "shop-1").Check(t, 202, `"k/0"`)
-	ts.as(ts.billing, "DELETE /v1/timers/k%2F0", "").Check(t, 403)
+	ts.as(ts.billing, "DELETE /v1/timers/k%2F0", "").Check(t, 404)
 	ts.setTimer(ts.billing, "k", "billing-1").Check(t, 202, `"k/1"`)
 	ts.setTimer(colleague, "k", "billing-1").Check(t, 202, `"k/1"`)
 	ts.setTimer(colleague, "k", "billing-2").Check(t, 409, "id-reused")
-	ts.as(ts.shop, "DELETE /v1/timers/k%2F1", "").Check(t, 403)
+	ts.as(ts.shop, "DELETE /v1/timers/k%2F1", "").Check(t, 404)
 	ts.as(colleague, "DELETE /v1/timers/k%2F0", "").Check(t, 200, `"k/1"`, "cancelled")
 	ts.as(ts.shop, "GET /v1/timers/k%2F0", "").Check(t, 200, "waiting")
 

@@ -1,14 +1,15 @@
-// Package appendjson encodes and decodes the JSON of append requests: events, conditions, queries and settlements. The
-// Go client encodes, and nodes decode. Each part has its encoder and decoder in the same file, except for single
+// Package appendjson encodes and decodes the JSON of append requests: events, conditions, queries, settlements and
+// timers. The Go client encodes, and nodes decode. Each part has its encoder and decoder in the same file, except for single
 // events, which event.DecodeNew decodes.
 //
 // Decoding is strict, and returns an *event.InvalidError or *event.TooLargeError that identifies the field. Semantic
-// validation is left to event.Append.Check. Encoder and List are not safe for concurrent use.
+// validation is left to event.Append.Check. Encoder, Decoder and List are not safe for concurrent use.
 //
 // This package has no compatibility guarantee. Applications should use package client.
 package appendjson
 
 import (
+	"fmt"
 	"slices"
 
 	"cairn/event"
@@ -48,6 +49,11 @@ func (w *Encoder) settles(all []event.Settlement) {
 
 // Decode decodes an append. It calls other for every field except "events", "conditions" and "settles".
 func Decode(body []byte, other func(name string, raw []byte) error) (event.Append, error) {
+	return new(Decoder).Append(body, other)
+}
+
+// Append is like the function Decode, within the limits of d.
+func (d *Decoder) Append(body []byte, other func(name string, raw []byte) error) (event.Append, error) {
 	var a event.Append
 	var seen [3]bool
 	err := EachMember(body, func(name string, raw []byte) (err error) {
@@ -61,11 +67,11 @@ func Decode(body []byte, other func(name string, raw []byte) error) (event.Appen
 		seen[i] = true
 		switch name {
 		case "events":
-			a.Events, err = DecodeArray(name, raw, event.MaxAppendEvents, event.DecodeNew)
+			a.Events, err = d.Events(name, raw)
 		case "conditions":
-			a.Conditions, err = DecodeArray(name, raw, event.MaxConditions, decodeCondition)
+			a.Conditions, err = d.Conditions(name, raw)
 		case "settles":
-			a.Settles, err = DecodeArray(name, raw, event.MaxSettles, event.DecodeSettlement)
+			a.Settles, err = DecodeArray(name, raw, event.MaxSettles, d.settlement)
 		}
 		return err
 	})
@@ -74,3 +80,8 @@ func Decode(body []byte, other func(name string, raw []byte) error) (event.Appen
 
 // Twice returns the error for a duplicate JSON field.
 func Twice(name string) error { return &event.InvalidError{Field: name, Reason: "appears twice"} }
+
+// Unknown returns the error for an unknown JSON field. known lists the valid ones.
+func Unknown(name, known string) error {
+	return &event.InvalidError{Field: "body", Reason: fmt.Sprintf("%.64q is not a known member; they are %s", name, known)}
+}

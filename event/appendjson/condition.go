@@ -27,12 +27,16 @@ func (w *Encoder) condition(c *event.Condition) {
 	case event.NoMatch:
 		w.Raw(`,"after":`)
 		w.numberIn(c.After, c.Log)
-	case event.UnchangedSince:
+	case event.UnchangedSince, event.NoLaterEvents:
 		if !c.HasQuery() && !c.Query.IsZero() { // the node rejects this, instead of the query being ignored
 			w.Raw(`,"query":`)
 			w.Query(c.Query)
 		}
 		w.Member("projection", c.Projection)
+		if c.Kind == event.NoLaterEvents {
+			w.Raw(`,"no_later_events":true`)
+			break
+		}
 		w.Raw(`,"basis":`)
 		w.numberIn(c.After, c.Log)
 	case event.StreamAtVersion:
@@ -59,11 +63,12 @@ func (w *Encoder) numberIn(n uint64, log string) {
 	w.text(strconv.FormatUint(n, 10) + "@" + log)
 }
 
-// decodeCondition decodes an append condition: an expected version, an existence check, a query or a basis.
+// decodeCondition decodes an append condition: an expected version, an existence check, a query, a basis or
+// no_later_events.
 func decodeCondition(raw []byte) (event.Condition, error) {
 	var c event.Condition
-	var exists bool
-	type members struct{ stream, version, exists, query, after, basis, projection bool }
+	var exists, noLater bool
+	type members struct{ stream, version, exists, query, after, basis, projection, noLater bool }
 	var has members
 	err := event.DecodeObject(raw, func(name string, d *event.Decoder) (err error) {
 		switch name {
@@ -86,6 +91,9 @@ func decodeCondition(raw []byte) (event.Condition, error) {
 		case "basis":
 			has.basis = true
 			return d.Place(&c.After, &c.Log)
+		case "no_later_events":
+			has.noLater = true
+			return d.Bool(&noLater)
 		case "projection":
 			has.projection = true
 			return d.Text(&c.Projection)
@@ -107,11 +115,17 @@ func decodeCondition(raw []byte) (event.Condition, error) {
 		c.Kind = event.NoMatch
 	case members{query: true, basis: true}, members{stream: true, basis: true}, members{stream: true, projection: true, basis: true}:
 		c.Kind = event.UnchangedSince
-		if has.stream && c.Stream == "" { // the condition would apply to all events
-			return c, &event.InvalidError{Field: "stream", Reason: "must not be empty"}
+	case members{query: true, noLater: true}, members{stream: true, noLater: true}:
+		c.Kind = event.NoLaterEvents
+		if !noLater {
+			return c, &event.InvalidError{Field: "no_later_events", Reason: "must be true: omit the condition instead"}
 		}
 	default:
-		return c, &event.InvalidError{Field: "body", Reason: "must be stream and version, or stream and exists, or query and after, or basis with either stream or query"}
+		return c, &event.InvalidError{Field: "body", Reason: "must be stream and version, or stream and exists, or query and after, " +
+			"or basis or no_later_events with either stream or query"}
+	}
+	if has.stream && c.HasQuery() { // the condition would apply to all events
+		return c, &event.InvalidError{Field: "stream", Reason: "must not be empty"}
 	}
 	return c, nil
 }

@@ -53,6 +53,9 @@ func DecodeArray[T any](field string, array []byte, most int, decode func([]byte
 
 // within prefixes the field path of a validation error with part.
 func within(part string, err error) error {
+	if err == errTooManyEvents { //nolint:errorlint // this limit belongs to the request, not to a part
+		return err
+	}
 	var invalid *event.InvalidError
 	if large, ok := errors.AsType[*event.TooLargeError](err); ok {
 		return &event.TooLargeError{Field: part + "." + large.Field, Size: large.Size, Limit: large.Limit}

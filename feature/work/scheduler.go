@@ -7,6 +7,8 @@ import (
 	"maps"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"cairn/event"
 	"cairn/feature/task"
 	"cairn/fsm"
@@ -31,12 +33,18 @@ type Scheduler struct {
 	logger  *slog.Logger
 	// postponed maps the positions of temporarily rejected timers to their retry times. They do not block other timers.
 	postponed map[uint64]time.Time
+	// Refusals counts the timers that were refused unexpectedly. The node registers it.
+	Refusals prometheus.Counter
 	*task.Loop
 }
 
 // StartScheduler starts a Scheduler. id is this server's ID.
 func StartScheduler(tasks *task.Runner, machine *fsm.Machine, c Cluster, id string, logger *slog.Logger) *Scheduler {
 	t := &Scheduler{machine: machine, cluster: c, id: id, logger: logger, postponed: map[uint64]time.Time{}}
+	t.Refusals = prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "cairn_timers_refused_total",
+		Help: "Timers that were rejected for a reason other than their own conditions while this node was the leader.",
+	})
 	var pause time.Duration
 	t.Loop = tasks.Start(task.Task{
 		Name: "timers",
@@ -86,34 +94,36 @@ func (t *Scheduler) fire(ctx context.Context, due []DueTimer) (ended int, err er
 		}
 	}
 	for i := range due {
-		result, reason := event.TimerErased, ""
+		var o event.Outcome
 		if due[i].Append != nil {
-			o := &outcomes[0]
-			outcomes = outcomes[1:]
-			again := false
-			if reason, again = FinalRefusal(o); again { // temporary rejection, such as a schema that is not active yet
-				t.postponed[due[i].Position] = time.Now().Add(timersRest)
-				continue
-			}
-			if reason == "" {
-				if o.OK() {
-					ended++
-				}
-				continue
-			}
-			result = event.TimerRefused
-			if o.Code != event.ConditionFailed { // a failed condition is the normal way for an obsolete timer to end
-				t.logger.Warn("a timer's append was refused", "position", due[i].Position)
-			}
+			o, outcomes = outcomes[0], outcomes[1:]
 		}
-		c, err := EndTimerCommand(due[i].Position, result, reason)
-		if err == nil {
-			_, err = t.cluster.ProposeSystem(ctx, c)
+		switch end, again := due[i].After(&o); {
+		case again: // temporary rejection, such as a schema that is not active yet
+			t.postponed[due[i].Position] = time.Now().Add(timersRest)
+		case end != nil:
+			if err := t.end(ctx, end); err != nil {
+				return ended, err
+			}
+			ended++
+		case o.OK():
+			ended++
 		}
-		if err != nil {
-			return ended, err
-		}
-		ended++
 	}
 	return ended, nil
+}
+
+// end ends a timer without its events. It reports an unexpected refusal first, because the command may commit even if
+// proposing it fails.
+func (t *Scheduler) end(ctx context.Context, end *Ending) error {
+	if end.Unexpected {
+		t.Refusals.Inc()
+		t.logger.Warn("a timer's append was refused", "position", end.Position)
+	}
+	c, err := end.Command()
+	if err != nil {
+		return err
+	}
+	_, err = t.cluster.ProposeSystem(ctx, c)
+	return err
 }

@@ -48,10 +48,9 @@ func TestTimers_Fire(t *testing.T) {
 	if warned() > 0 {
 		t.Error("it warns of a condition")
 	}
-	w.Ask(t, "POST", "/v1/append", `{"events":[{"stream":"order-3","id":"a","type":"One","data":{}}]}`, nil)
-	w.Ask(t, "POST", "/v1/append", `{"in":"1ms","events":[{"stream":"order-3","id":"a","type":"Other","data":{}}]}`, &refused)
-	if got := awaitTimer(w, refused.Timer); got.State != api.TimerRefused || warned() == 0 {
-		t.Errorf("a timer with an id that is used: %+v, and %d warnings", got, warned())
+	w.Ask(t, "POST", "/v1/append", `{"in":"1ms","events":[{"stream":"order-3","compensates":"a","type":"Other","data":{}}]}`, &refused)
+	if got := awaitTimer(w, refused.Timer); got.State != api.TimerRefused || !got.Unexpected || warned() == 0 {
+		t.Errorf("a timer that compensates an unknown event: %+v, and %d warnings", got, warned())
 	}
 	if status := w.Ask(t, "DELETE", "/v1/timers/"+url.PathEscape(never.Timer), "", nil); status != 200 {
 		t.Errorf("cancel: status %d", status)

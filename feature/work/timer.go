@@ -1,6 +1,7 @@
 package work
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -56,6 +57,10 @@ type Timer struct {
 	Result string
 	First  uint64 // position of the first event of its append, if it has fired
 	Reason string // why the append was rejected; empty if it was not, or the reason was erased
+	// Unexpected means that the append was rejected for a reason other than its conditions.
+	Unexpected bool
+	// Deleted means that an event which the timer appended was deleted. Append must then not be shown to clients.
+	Deleted bool
 
 	size int // approximate bytes of Append
 }
@@ -126,14 +131,15 @@ func timerOf(v *fsm.View, e *event.Event) (Timer, error) {
 	}
 	if t.Result = event.TimerFired; end.Stream != event.StreamTimers {
 		t.First = by
-		return t, nil
+		err := t.noteDeletion(v, &end)
+		return t, err
 	}
 	var ended event.TimerEnded
 	if err := json.Unmarshal(end.Data, &ended); err != nil {
 		return t, fmt.Errorf("end of a timer at position %d: %w", by, err)
 	}
-	t.Result = ended.Result
-	if end.AppendSize < 2 {
+	t.Result, t.Unexpected = ended.Result, ended.Unexpected
+	if end.AppendPlace+1 >= end.AppendSize {
 		return t, nil
 	}
 	var failed event.Failed
@@ -146,4 +152,25 @@ func timerOf(v *fsm.View, e *event.Event) (Timer, error) {
 		err = nil
 	}
 	return t, err
+}
+
+// noteDeletion sets t.Deleted. first is the first event that the timer appended. If a deletion has removed the timer's
+// copy, the appended events take its place, because they show whose timer it is and which request set it.
+func (t *Timer) noteDeletion(v *fsm.View, first *event.Event) error {
+	for i := range uint64(first.AppendSize) {
+		t.Deleted = t.Deleted || v.Deletions.Deleted(first.Position+i)
+	}
+	if !t.Deleted || t.Append != nil || v.Erasures.Erased(t.Position+1) {
+		return nil
+	}
+	t.Append = &event.Append{}
+	for i := range uint64(first.AppendSize) {
+		e, err := v.Stored(first.Position + i)
+		if err != nil {
+			return err
+		}
+		e.Schema = cmp.Or(e.Schema, event.BeforeSchemas)
+		t.Append.Events = append(t.Append.Events, e)
+	}
+	return nil
 }

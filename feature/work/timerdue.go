@@ -15,6 +15,10 @@ import (
 type DueTimer struct {
 	Position uint64
 	Append   *event.Append // nil if it was erased
+
+	// If one of these is set, the matching rejection is caused by a change after prepare, which must examine it first.
+	rebased    bool // all bases were advanced
+	derivedIDs bool // events still have IDs that are derived from the timer's key
 }
 
 // timersAhead is how far into the future DueTimers looks for the next timer.
@@ -53,6 +57,9 @@ func DueTimers(m *fsm.Machine, now int64, limit, size int, skip func(position ui
 			}
 			t.Append = &c.Append
 			t.Append.Settles = []event.Settlement{{Group: event.StreamTimers, Key: event.FormatTime(at), Position: position}}
+			if err := t.prepare(v, m.ClusterVersion()); err != nil {
+				return false, fmt.Errorf("prepare the timer at position %d: %w", position, err)
+			}
 		}
 		due, next = append(due, t), 0
 		return true, nil
@@ -71,11 +78,15 @@ func DueTimers(m *fsm.Machine, now int64, limit, size int, skip func(position ui
 // EndTimerCommand returns the command that ends a timer without appending its events. result is as in event.TimerEnded. reason optionally
 // explains why the append was rejected.
 func EndTimerCommand(position uint64, result, reason string) (event.Command, error) {
-	c, err := event.SystemCommand(event.StreamTimers, event.TypeTimerEnded, event.TimerEnded{Position: position, Result: result})
+	return endCommand(event.TimerEnded{Position: position, Result: result}, reason)
+}
+
+func endCommand(ended event.TimerEnded, reason string) (event.Command, error) {
+	c, err := event.SystemCommand(event.StreamTimers, event.TypeTimerEnded, ended)
 	if err != nil || reason == "" {
 		return c, err
 	}
-	data, err := json.Marshal(event.Failed{Position: position, Reason: reason})
+	data, err := json.Marshal(event.Failed{Position: ended.Position, Reason: reason})
 	c.Append.Events = append(c.Append.Events, event.Event{Stream: event.StreamTimers, Type: event.TypeFailed, Data: data})
 	return c, err
 }

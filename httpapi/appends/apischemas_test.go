@@ -56,6 +56,17 @@ type Condition struct {
 		Query form.Query `json:"query"`
 		Basis string     `json:"basis"`
 	}
+	// Only in a timer: the stream must not have been appended to or deleted since the timer was set. The events of the
+	// append that sets the timer do not count.
+	Kind6 struct {
+		Stream        form.StreamName `json:"stream"`
+		NoLaterEvents bool            `json:"no_later_events"` // Must be `true`.
+	}
+	// Only in a timer: no event that was appended since the timer was set may match the query.
+	Kind7 struct {
+		Query         form.Query `json:"query"`
+		NoLaterEvents bool       `json:"no_later_events"` // Must be `true`.
+	}
 }
 
 // An atomic append to one or more streams. The data, metadata and string fields of all events may total 2 MiB,
@@ -74,8 +85,12 @@ type AppendRequest struct {
 	// With `at` or `in`, the ID of a pending timer to cancel atomically. If it has finished, was cancelled or erased, or
 	// has a different replacement, the response is 409 `already-settled`. Retries are safe without an `Idempotency-Key`.
 	Replaces string `json:"replaces,omitzero"`
-	// Timers to set if and only if the append is accepted. They count towards its size. Not allowed with `at` or `in`.
+	// Timers to set if and only if the append is accepted. They count towards its size and its 10,000 events. Not
+	// allowed with `at` or `in`.
 	Timers []NewTimer `json:"timers,omitzero" api:"max=16"`
+	// IDs of timers to cancel if and only if the append is accepted. Timers that are unknown or no longer pending are
+	// skipped. Not allowed with `at` or `in`.
+	CancelTimers []string `json:"cancel_timers,omitzero" api:"max=16"`
 }
 
 // A timer that is set atomically with an append. It requires either `at` or `in`.
@@ -94,7 +109,7 @@ type AppendLine struct {
 	Request form.LineRequest `json:"request,omitzero"`
 	// The equivalent of the Idempotency-Key header for this line.
 	IdempotencyKey string `json:"idempotency_key,omitzero" api:"min=1 max=240"`
-	AppendRequest  `api:"-at -in -replaces -timers"`
+	AppendRequest  `api:"-at -in -replaces -timers -cancel_timers"`
 }
 
 // The result of an append. `version` is present if the append was to a single stream.
@@ -115,6 +130,8 @@ type Appended struct {
 	Receipts []string `json:"receipts,omitzero"`
 	// The timers that the append has set, in request order.
 	Timers []api.TimerSet `json:"timers,omitzero"`
+	// The IDs of the timers that the append has cancelled.
+	CancelledTimers []string `json:"cancelled_timers,omitzero"`
 }
 
 // The response to one NDJSON line: the append's result with a status, or a problem document.
@@ -127,7 +144,7 @@ type LineAnswer struct {
 		// `request` ID.
 		Leader   string `json:"leader,omitzero"`
 		Status   uint   `json:"status" api:"enum=200|201"`
-		Appended `api:"-receipts -timers"`
+		Appended `api:"-receipts -timers -cancelled_timers"`
 	}
 	Kind2 form.Problem
 }

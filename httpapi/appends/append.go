@@ -12,10 +12,10 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/event/appendjson"
 	"cairn/event/cloudevent"
 	"cairn/fsm/access"
 	"cairn/httpapi/request"
-	"cairn/httpapi/timers"
 	"cairn/internal/idempotency"
 )
 
@@ -67,7 +67,7 @@ func (s *Service) appendToStream(x *request.Exchange) error {
 	if err := restoreOriginals(x, x.Request.Context(), a.Events); err != nil {
 		return err
 	}
-	return s.appendOne(x, &a, key, http.StatusPreconditionFailed)
+	return s.appendOne(x, &appendjson.Write{Append: a}, key, http.StatusPreconditionFailed)
 }
 
 // appendParams parses and validates the "schema" and "receipt" query parameters of a single append.
@@ -140,17 +140,17 @@ func (s *Service) appendToStreams(x *request.Exchange) error {
 		return err
 	}
 	defer body.Release()
-	t, err := decodeTimed(body.B)
+	t, err := decodeTimed(&appendjson.Decoder{Hold: x.Hold}, body.B)
 	if err != nil {
 		return err
 	}
-	if err := x.Meter.Admit(t.When == nil && len(t.Append.Settles) > 0); err != nil {
+	if err := x.Meter.Admit(!t.due.Given && len(t.Append.Settles) > 0); err != nil {
 		return err
 	}
-	if t.When != nil {
+	if t.due.Given {
 		return s.appendLater(x, t, key)
 	}
-	return s.appendOne(x, &t.Append, key, http.StatusConflict, t.attached...)
+	return s.appendOne(x, &t.Write, key, http.StatusConflict)
 }
 
 // eventPrefix returns the field path prefix, such as "events[2].", for errors about event i of n.
@@ -166,16 +166,26 @@ func eventPrefix(n, i int) string {
 // condition. If the append is rejected, the outcome gives the reason and the error is the problem to send to the
 // client.
 func (s *Service) Append(ctx context.Context, x *request.Exchange, a *event.Append, key string, conflictStatus int) (event.Outcome, error) {
+	return s.Write(ctx, x, &appendjson.Write{Append: *a}, key, conflictStatus)
+}
+
+// Write is like Append, and also sets and cancels timers.
+func (s *Service) Write(ctx context.Context, x *request.Exchange, w *appendjson.Write, key string, conflictStatus int) (event.Outcome, error) {
+	a := &w.Append
 	if err := prepare(x, a, key); err != nil {
 		return event.Outcome{}, err
 	}
 	x.Meter.Charge(len(a.Events) - 1) // charge the rate limit without rejecting, because the request may already have written events
-	return s.appendPrepared(ctx, x, a, conflictStatus)
+	return s.appendPrepared(ctx, x, w, conflictStatus)
 }
 
-// appendPrepared proposes an append that has already been validated, authorized and charged to the rate limit.
-func (s *Service) appendPrepared(ctx context.Context, x *request.Exchange, a *event.Append, conflictStatus int) (event.Outcome, error) {
-	o, p := s.propose(ctx, x, a, conflictStatus)
+// appendPrepared proposes an append that has already been validated, authorized and charged to the rate limit, together
+// with its timers.
+func (s *Service) appendPrepared(ctx context.Context, x *request.Exchange, w *appendjson.Write, conflictStatus int) (event.Outcome, error) {
+	if err := s.attachTimers(ctx, x, w); err != nil {
+		return event.Outcome{}, err
+	}
+	o, p := s.propose(ctx, x, &w.Append, conflictStatus)
 	if p != nil {
 		x.SetPosition(max(s.Applied(), o.AsOf()))
 		return o, p
@@ -183,8 +193,9 @@ func (s *Service) appendPrepared(ctx context.Context, x *request.Exchange, a *ev
 	return o, nil
 }
 
-// appendOne performs a single append, sets the attached timers, and responds with its outcome.
-func (s *Service) appendOne(x *request.Exchange, a *event.Append, key string, conflictStatus int, attached ...timers.Scheduled) error {
+// appendOne performs a single append with its timers, and responds with its outcome.
+func (s *Service) appendOne(x *request.Exchange, w *appendjson.Write, key string, conflictStatus int) error {
+	a := &w.Append
 	if err := prepare(x, a, key); err != nil {
 		return err
 	}
@@ -193,12 +204,7 @@ func (s *Service) appendOne(x *request.Exchange, a *event.Append, key string, co
 	} else if err := x.Meter.AdmitEvents(len(a.Events)); err != nil {
 		return err
 	}
-	if len(attached) > 0 {
-		if err := s.attachTimers(x, a, key, attached); err != nil {
-			return err
-		}
-	}
-	o, err := s.appendPrepared(x.Request.Context(), x, a, conflictStatus)
+	o, err := s.appendPrepared(x.Request.Context(), x, w, conflictStatus)
 	if err != nil {
 		return err
 	}
@@ -215,7 +221,7 @@ func (s *Service) appendOne(x *request.Exchange, a *event.Append, key string, co
 	body := s.Budget.NewBuffer()
 	defer body.Release()
 	body.B = appendOutcome(body.B, &o, 0)
-	if len(attached) > 0 {
+	if w.HasTimers() {
 		if body.B, err = s.encodeTimers(x, body.B, &o); err != nil {
 			return err
 		}
@@ -272,7 +278,7 @@ func (s *Service) propose(ctx context.Context, x *request.Exchange, a *event.App
 	ctx, cancel := context.WithTimeout(ctx, request.AppendTimeout)
 	defer cancel()
 	defer x.Timer.NoteDecided(time.Now(), 1)
-	err := checkConditions(x, ctx, a.Conditions)
+	err := checkImmediate(x, ctx, a.Conditions)
 	if err == nil && len(a.Settles) > 0 {
 		err = s.groups.SetSettledKeys(ctx, a, x.Log)
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"cairn/event"
+	"cairn/event/appendjson"
 	"cairn/event/cloudevent"
 )
 
@@ -56,7 +57,7 @@ func FuzzDecodeCloudEvent(f *testing.F) {
 		var events []event.Event
 		var err error
 		if batch {
-			events, err = decodeBatch(body)
+			events, err = decodeBatch(new(appendjson.Decoder), body)
 		} else {
 			events, err = only(cloudevent.Decode(body))
 		}

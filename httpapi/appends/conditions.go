@@ -10,6 +10,16 @@ import (
 	"cairn/httpapi/request"
 )
 
+// checkImmediate is like checkConditions, for an append that is not scheduled.
+func checkImmediate(x *request.Exchange, ctx context.Context, conditions []event.Condition) error {
+	for i := range conditions {
+		if conditions[i].Kind == event.NoLaterEvents {
+			return request.Problemf(api.CodeInvalidRequest, "conditions[%d].no_later_events: is valid only in a timer: use the version or the basis that you have read", i)
+		}
+	}
+	return checkConditions(x, ctx, conditions)
+}
+
 // checkConditions returns an error for a condition with a position that is not in this log.
 func checkConditions(x *request.Exchange, ctx context.Context, conditions []event.Condition) error {
 	for i := range conditions {

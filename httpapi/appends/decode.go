@@ -2,7 +2,6 @@ package appends
 
 import (
 	"bytes"
-	"fmt"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -14,41 +13,45 @@ import (
 
 // eventDecoder selects the decoder for the body of a single-stream append, based on the request headers.
 func eventDecoder(x *request.Exchange) (func(body []byte) ([]event.Event, error), error) {
+	d := &appendjson.Decoder{Hold: x.Hold}
+	single := func(body []byte) ([]event.Event, error) { return only(d.Event(body)) }
 	if cloudevent.IsBinary(x.Request.Header) {
-		return func(body []byte) ([]event.Event, error) { return only(cloudevent.DecodeBinary(x.Request.Header, body)) }, x.Body.PlainEncoding()
+		d.Format = func(body []byte) (event.Event, error) { return cloudevent.DecodeBinary(x.Request.Header, body) }
+		return single, x.Body.PlainEncoding()
 	}
 	media, err := x.Body.MediaType(request.MediaJSON[0], request.MediaLines[0], request.MediaCloudEvent[0], request.MediaBatch[0])
 	switch media {
 	case request.MediaCloudEvent[0]:
-		return func(body []byte) ([]event.Event, error) { return only(cloudevent.Decode(body)) }, err
+		d.Format = cloudevent.Decode
+		return single, err
 	case request.MediaBatch[0]:
-		return decodeBatch, err
+		return func(body []byte) ([]event.Event, error) { return decodeBatch(d, body) }, err
 	}
-	return func(body []byte) ([]event.Event, error) { return decodeEvents(body, media == request.MediaLines[0]) }, err
+	return func(body []byte) ([]event.Event, error) { return decodeEvents(d, body, media == request.MediaLines[0]) }, err
 }
 
 // only wraps a single decoded event in a slice.
 func only(e event.Event, err error) ([]event.Event, error) { return []event.Event{e}, err }
 
 // decodeEvents decodes the body of an append to one stream: an event, an array of events, or NDJSON.
-func decodeEvents(body []byte, lines bool) ([]event.Event, error) {
+func decodeEvents(d *appendjson.Decoder, body []byte, lines bool) ([]event.Event, error) {
 	if lines {
-		return decodeEventLines(body)
+		return decodeEventLines(d, body)
 	}
 	if err := request.CheckDepth(body); err != nil {
 		return nil, err
 	}
 	switch first := bytes.TrimLeft(body, appendjson.Space); {
 	case len(first) > 0 && first[0] == '{':
-		return only(event.DecodeNew(body))
+		return only(d.Event(body))
 	case len(first) > 0 && first[0] == '[':
-		return appendjson.DecodeArray("events", body, event.MaxAppendEvents, event.DecodeNew)
+		return d.Events("events", body)
 	}
 	return nil, &event.InvalidError{Field: "body", Reason: "must be an event or an array of events"}
 }
 
-func decodeEventLines(body []byte) ([]event.Event, error) {
-	events := appendjson.List[event.Event]{Field: "events", Most: event.MaxAppendEvents, Decode: event.DecodeNew}
+func decodeEventLines(d *appendjson.Decoder, body []byte) ([]event.Event, error) {
+	events := appendjson.List[event.Event]{Field: "events", Most: event.MaxAppendEvents, Decode: d.Event}
 	for line := range bytes.SplitSeq(body, []byte{'\n'}) {
 		if line = bytes.Trim(line, appendjson.Space); len(line) == 0 {
 			continue
@@ -83,8 +86,10 @@ func decodeLine(line []byte) (a event.Append, named []byte, key *string, err err
 		switch {
 		case name == "request":
 			return takeRequest(name, raw)
+		case name == "timers", name == "cancel_timers":
+			return &event.InvalidError{Field: name, Reason: "is not available in NDJSON, whose responses have no timer IDs: send this append as application/json"}
 		case name != keyMember:
-			return &event.InvalidError{Field: "body", Reason: fmt.Sprintf("%q is not a known member; they are events, conditions, settles, request and %s", request.Clip(name), keyMember)}
+			return appendjson.Unknown(name, "events, conditions, settles, request and "+keyMember)
 		case key != nil:
 			return appendjson.Twice(name)
 		}
@@ -126,9 +131,10 @@ func decodeMembers(body []byte, other func(name string, raw []byte) error) (even
 }
 
 // decodeBatch decodes CloudEvents in batched mode.
-func decodeBatch(body []byte) ([]event.Event, error) {
+func decodeBatch(d *appendjson.Decoder, body []byte) ([]event.Event, error) {
 	if err := request.CheckDepth(body); err != nil {
 		return nil, err
 	}
-	return appendjson.DecodeArray("events", body, event.MaxAppendEvents, cloudevent.Decode)
+	d.Format = cloudevent.Decode
+	return d.Events("events", body)
 }

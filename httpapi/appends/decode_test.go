@@ -39,7 +39,7 @@ func FuzzDecodeEvents(f *testing.F) {
 		f.Add([]byte(seed), true)
 	}
 	f.Fuzz(func(t *testing.T, body []byte, lines bool) {
-		events, err := decodeEvents(body, lines)
+		events, err := decodeEvents(new(appendjson.Decoder), body, lines)
 		if err != nil {
 			if !ofForm(err) {
 				t.Fatalf("%v is not an error of form", err)
@@ -75,7 +75,7 @@ func FuzzDecodeAppend(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		timed, err := decodeTimed(body)
+		timed, err := decodeTimed(new(appendjson.Decoder), body)
 		a := &timed.Append
 		if err != nil {
 			if !ofForm(err) {
@@ -107,7 +107,7 @@ func TestDecode_TooManyParts(t *testing.T) {
 		`{"events":[{"tags":` + texts + `}]}`,
 	} {
 		allocs := testing.AllocsPerRun(1, func() {
-			if _, err := decodeTimed([]byte(body)); !errors.As(err, new(*event.TooLargeError)) {
+			if _, err := decodeTimed(new(appendjson.Decoder), []byte(body)); !errors.As(err, new(*event.TooLargeError)) {
 				t.Errorf("%.40s: %v", body, err)
 			}
 		})

@@ -2,13 +2,10 @@ package appends
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/client/api"
 	"cairn/event"
@@ -17,79 +14,38 @@ import (
 	"cairn/httpapi/timers"
 )
 
-// timedAppend is the body of POST /v1/append. When is nil for an immediate append.
+// timedAppend is the body of POST /v1/append.
 type timedAppend struct {
-	timers.Scheduled
-	replaces string             // ID of the timer that a scheduled append replaces
-	attached []timers.Scheduled // timers to set together with an immediate append
+	appendjson.Write
+	due      appendjson.Due // not given for an immediate append
+	replaces string         // ID of the timer that a scheduled append replaces
 }
 
-func decodeTimed(body []byte) (t timedAppend, err error) {
-	hasTimers := false
-	t.Append, err = decodeMembers(body, func(name string, raw []byte) (err error) {
+func (t *timedAppend) when() *timers.Moment { return &timers.Moment{At: t.due.At, In: t.due.In} }
+
+func decodeTimed(d *appendjson.Decoder, body []byte) (t timedAppend, err error) {
+	if err := request.CheckDepth(body); err != nil {
+		return t, err
+	}
+	t.Write, err = d.Write(body, func(name string, raw []byte) error {
 		switch name {
 		case "at", "in":
-			return decodeMoment(name, raw, &t.Scheduled)
+			return t.due.Decode(name, raw)
 		case "replaces":
-			return decodeName(name, raw, &t.replaces)
-		case "timers":
-			if hasTimers {
-				return appendjson.Twice(name)
-			}
-			hasTimers = true
-			t.attached, err = appendjson.DecodeArray(name, raw, event.MaxAppendTimers, decodeAttached)
-			return err
+			return appendjson.DecodeName(name, raw, &t.replaces)
 		}
-		return unknownMember(name, "events, conditions, settles, timers, at, in and replaces")
+		return appendjson.Unknown(name, "events, conditions, settles, timers, cancel_timers, at, in and replaces")
 	})
 	switch {
 	case err != nil:
-	case t.When == nil && t.replaces != "":
+	case !t.due.Given && t.replaces != "":
 		err = request.Problemf(api.CodeInvalidRequest, `replaces: requires the new time in "at" or "in"`)
-	case t.When != nil && len(t.attached) > 0:
+	case t.due.Given && len(t.Timers) > 0:
 		err = request.Problemf(api.CodeInvalidRequest, "timers: a scheduled append cannot set further timers")
+	case t.due.Given && len(t.CancelTimers) > 0:
+		err = request.Problemf(api.CodeInvalidRequest, `cancel_timers: a scheduled append cannot cancel timers: use "replaces", or give them a condition`)
 	}
 	return t, err
-}
-
-// decodeAttached decodes one element of "timers".
-func decodeAttached(body []byte) (t timers.Scheduled, err error) {
-	t.Append, err = appendjson.Decode(body, func(name string, raw []byte) error {
-		switch name {
-		case "at", "in":
-			return decodeMoment(name, raw, &t)
-		case "key":
-			return decodeName(name, raw, &t.Key)
-		}
-		return unknownMember(name, "events, conditions, at, in and key")
-	})
-	if err == nil && t.When == nil {
-		err = &event.InvalidError{Field: "at", Reason: `is missing: a timer requires "at" or "in"`}
-	}
-	return t, err
-}
-
-func unknownMember(name, known string) error {
-	return &event.InvalidError{Field: "body", Reason: fmt.Sprintf("%q is not a known member; they are %s", request.Clip(name), known)}
-}
-
-func decodeMoment(name string, raw []byte, to *timers.Scheduled) error {
-	if to.When != nil {
-		return &event.InvalidError{Field: name, Reason: `can't be combined with another "at" or "in": send only one of them`}
-	}
-	to.When = &timers.Moment{}
-	return to.When.Read(name, raw)
-}
-
-func decodeName(name string, raw []byte, to *string) error {
-	if *to != "" {
-		return appendjson.Twice(name)
-	}
-	text, err := jsontext.AppendUnquote(nil, raw)
-	if *to = string(text); err != nil || *to == "" {
-		return &event.InvalidError{Field: name, Reason: "must be a non-empty string"}
-	}
-	return nil
 }
 
 // appendLater schedules an append and responds with the new timer.
@@ -103,7 +59,7 @@ func (s *Service) appendLater(x *request.Exchange, t timedAppend, key string) er
 	}
 	var set api.TimerSet
 	if t.replaces == "" {
-		set, err = s.SetTimer(x.Request.Context(), x, &t.Append, t.When, key)
+		set, err = s.SetTimer(x.Request.Context(), x, &t.Append, t.when(), key)
 	} else {
 		set, err = s.replaceTimer(x, &t, key)
 	}
@@ -128,14 +84,15 @@ func (s *Service) SetTimer(ctx context.Context, x *request.Exchange, a *event.Ap
 }
 
 func (s *Service) replaceTimer(x *request.Exchange, t *timedAppend, key string) (api.TimerSet, error) {
-	if t.Key = api.DerivedID("", t.replaces, "reschedule", 0); key != "" && key != t.Key {
+	next := timers.Scheduled{Append: t.Append, When: t.when(), Key: api.DerivedID("", t.replaces, "reschedule", 0)}
+	if key != "" && key != next.Key {
 		return api.TimerSet{}, request.Problemf(api.CodeInvalidRequest, "Idempotency-Key: omit it, because rescheduling derives the key from the ID of the old timer")
 	}
 	ctx := x.Within(request.AppendTimeout)
-	if err := s.prepareTimer(ctx, x, &t.Scheduled); err != nil {
+	if err := s.prepareTimer(ctx, x, &next); err != nil {
 		return api.TimerSet{}, err
 	}
-	return s.timers.Replace(ctx, x, t.replaces, &t.Scheduled)
+	return s.timers.Replace(ctx, x, t.replaces, &next)
 }
 
 // prepareTimer validates and authorizes a scheduled append, and sets its due time.
@@ -149,39 +106,59 @@ func (s *Service) prepareTimer(ctx context.Context, x *request.Exchange, t *time
 	if err := prepare(x, &t.Append, t.Key); err != nil {
 		return err
 	}
+	if err := s.timers.CheckConditions(ctx, t.Append.Conditions); err != nil {
+		return err
+	}
 	return checkConditions(x, ctx, t.Append.Conditions)
 }
 
-// attachTimers validates and authorizes timers, and attaches them to the prepared append a. key is a's idempotency key.
-func (s *Service) attachTimers(x *request.Exchange, a *event.Append, key string, all []timers.Scheduled) (err error) {
-	ctx, cancel := context.WithTimeout(x.Request.Context(), request.AppendTimeout)
+// attachTimers validates and authorizes the timers of w, and attaches them to its prepared append.
+func (s *Service) attachTimers(ctx context.Context, x *request.Exchange, w *appendjson.Write) error {
+	if !w.HasTimers() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, request.AppendTimeout)
 	defer cancel()
-	keys := []string{key}
-	for i := range all {
-		t := &all[i]
-		if t.Key != "" {
-			if t.Key, err = s.CheckedKey("key", t.Key); err == nil && slices.Contains(keys, t.Key) {
-				err = request.Problemf(api.CodeInvalidRequest, "key: must differ from the keys of the append and its other timers, because event IDs are derived from it")
-			}
-			keys = append(keys, t.Key)
-		}
+	var all []timers.Scheduled
+	for i, sent := range w.Timers {
+		t := timers.Scheduled{Append: sent.Append, When: &timers.Moment{At: sent.At, In: sent.In}}
+		var err error
+		t.Key, err = s.timerKey(sent.Key, all)
 		if err == nil {
-			err = s.prepareTimer(ctx, x, t)
+			err = s.prepareTimer(ctx, x, &t)
 		}
 		if err != nil {
 			return s.timers.ProblemAt(i, err)
 		}
 		x.Meter.Charge(len(t.Append.Events))
+		all = append(all, t)
 	}
-	return s.timers.Attach(ctx, x.Caller, a, all)
+	x.Meter.Charge(len(w.CancelTimers))
+	return s.timers.Attach(ctx, x, &w.Append, all, w.CancelTimers)
+}
+
+// timerKey validates the optional key of a timer that follows others in one append.
+func (s *Service) timerKey(sent string, others []timers.Scheduled) (string, error) {
+	if sent == "" {
+		return "", nil
+	}
+	key, err := s.CheckedKey("key", sent)
+	if err == nil && slices.ContainsFunc(others, func(t timers.Scheduled) bool { return t.Key == key }) {
+		err = request.Problemf(api.CodeInvalidRequest, "key: must differ from the keys of the other timers, because it determines the timer's ID")
+	}
+	return key, err
 }
 
 // encodeTimers adds the timers of a committed append to its JSON response.
 func (s *Service) encodeTimers(x *request.Exchange, response []byte, o *event.Outcome) ([]byte, error) {
-	set, err := s.timers.Attached(x.Within(request.AppendTimeout), o)
+	changes, err := s.timers.Attached(x.Within(request.AppendTimeout), o)
 	if err != nil { // any other code would claim that nothing was written
 		return response, request.Problemf(api.CodeOutcomeUnknown, "the append was committed at position %d, but this node cannot read its timers: %v", o.First, err)
 	}
-	encoded, err := request.Encode(set)
-	return fmt.Appendf(response[:len(response)-1], `,"timers":%s}`, encoded), err
+	encoded, err := request.Encode(&changes)
+	if err != nil || len(changes.Set)+len(changes.Cancelled) == 0 {
+		return response, err
+	}
+	response[len(response)-1] = ',' // join the two objects
+	return append(response, encoded[1:]...), nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/event/appendjson"
 	"cairn/httpapi/request"
 )
 
@@ -119,7 +120,8 @@ func (s *Service) appendLines(x *request.Exchange) error {
 type pending struct {
 	append  event.Append
 	fault   *request.Problem // why the line failed, during either parsing or proposing
-	size    int64            // bytes reserved from the request's window and the node's memory budget
+	size    int64            // length of the line
+	held    int64            // bytes reserved from the request's window and the node's memory budget
 	after   []*pending
 	simple  bool       // the append can be batched with others: it is valid and has no conditions
 	stream  string     // the append's only stream; empty if it has several or cannot be batched
@@ -224,7 +226,8 @@ func (l *lineAppends) readAll() {
 			return
 		default:
 			p.size = int64(len(line))
-			if err := l.makeRoom(p.size); err != nil {
+			p.held = min(int64(appendjson.Estimate(line)), windowBytes)
+			if err := l.makeRoom(p.held); err != nil {
 				l.end(p, l.s.ProblemOf(err))
 				return
 			}
@@ -244,7 +247,7 @@ func (l *lineAppends) readAll() {
 		p.done = make(chan struct{})
 		l.order(p)
 		if !l.enqueue(p) {
-			l.s.Budget.Sem.Release(p.size)
+			l.s.Budget.Sem.Release(p.held)
 			return
 		}
 		if !l.join(p) {
@@ -304,19 +307,13 @@ func (l *lineAppends) parse(line []byte, p *pending) {
 	var key *string
 	var err error
 	p.append, p.request, key, err = decodeLine(line)
+	checkedKey := ""
 	if err == nil && key != nil {
-		if *key, err = l.s.CheckedKey(keyMember, *key); err == nil {
-			keyIDs(&p.append, *key)
-		}
+		checkedKey, err = l.s.CheckedKey(keyMember, *key)
 	}
 	if err == nil {
-		addTrace(l.lines.x, p.append.Events)
-		err = p.append.Check()
+		err = prepare(l.lines.x, &p.append, checkedKey)
 	}
-	if err == nil {
-		err = authorizeAppend(l.lines.x, &p.append)
-	}
-	l.lines.x.Schemas.Stamp(l.s.Reads, p.append.Events)
 	if err != nil {
 		p.append, p.fault = event.Append{}, l.s.ProblemOf(err)
 	}

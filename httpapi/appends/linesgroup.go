@@ -74,8 +74,8 @@ func (l *lineAppends) run(c *lineGroup, first *pending) {
 	defer func() {
 		for _, p := range lines {
 			p.append, p.after = event.Append{}, nil
-			l.s.Budget.Sem.Release(p.size)
-			l.bytes.Release(p.size) // last, because makeRoom waits for it and then expects the budget to be free
+			l.s.Budget.Sem.Release(p.held)
+			l.bytes.Release(p.held) // last, because makeRoom waits for it and then expects the budget to be free
 			close(p.done)
 		}
 	}()

@@ -83,6 +83,6 @@ func (l *lineAppends) runNamed(lines []*pending) {
 
 // release frees the memory reserved for a line.
 func (l *lineAppends) release(p *pending) {
-	l.s.Budget.Sem.Release(p.size)
-	l.bytes.Release(p.size)
+	l.s.Budget.Sem.Release(p.held)
+	l.bytes.Release(p.held)
 }

@@ -327,19 +327,19 @@ func (n *Node) FireTimers() error {
 }
 
 // fire proposes a timer's append, and ends the timer if the append was erased or is permanently rejected.
-func (n *Node) fire(due *work.DueTimer) error {
-	result, reason := event.TimerErased, ""
+func (n *Node) fire(due *work.DueTimer) (err error) {
+	var o event.Outcome
 	if due.Append != nil {
-		o, err := n.Propose(context.Background(), due.Append)
+		o, err = n.Propose(context.Background(), due.Append)
 		if err != nil {
 			return err
 		}
-		if reason, _ = work.FinalRefusal(&o); reason == "" {
-			return nil
-		}
-		result = event.TimerRefused
 	}
-	c, err := work.EndTimerCommand(due.Position, result, reason)
+	end, _ := due.After(&o)
+	if end == nil {
+		return nil
+	}
+	c, err := end.Command()
 	if err == nil {
 		_, err = n.Apply(n.Now(), c)
 	}

@@ -62,6 +62,10 @@ func (r *Router) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	r.Router.ServeHTTP(w, request)
 }
 
+// withSlashes lets two variables take the rest of the path: the index of a Merkle tree tile, and a timer ID, whose
+// encoded slash a proxy may have decoded.
+var withSlashes = strings.NewReplacer("{tile}", "{tile:.+}", "/timers/{id}", "/timers/{id:.+}")
+
 // NewRouter returns a router that never redirects. It matches the encoded path, so a name may contain a percent-encoded
 // slash. Paths with variables are tried in the order of routes.
 func NewRouter(routes []Route) *Router {
@@ -75,7 +79,7 @@ func NewRouter(routes []Route) *Router {
 		if methods[path] == nil {
 			continue
 		}
-		handler, pattern := handlerOf(methods[path]), strings.Replace(path, "{tile}", "{tile:.+}", 1) // the index of a Merkle tree tile contains slashes
+		handler, pattern := handlerOf(methods[path]), withSlashes.Replace(path)
 		delete(methods, path)
 		switch {
 		case routes[i].Traits&AlsoName != 0:

@@ -110,7 +110,7 @@ func TestAtomic_Permissions(t *testing.T) {
 	toOrder := strings.NewReplacer("expiry-1", "order-1").Replace
 	postUnwritten(t, ts, placed(withKey), orders).Check(t, 403, "timers[0]")
 	ts.Post("/v1/append", placed(withKey), both).Check(t, 201)
-	postUnwritten(t, ts, toOrder(moveK), orders).Check(t, 403)
+	postUnwritten(t, ts, toOrder(moveK), orders).Check(t, 404)
 	ts.Post("/v1/append", toOrder(placed(withKey)), orders).Check(t, 201, `"timer":"k/1"`)
 	postUnwritten(t, ts, moveK, orders).Check(t, 403)
 	ts.Post("/v1/append", toOrder(moveK), orders).Check(t, 202)

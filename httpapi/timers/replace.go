@@ -15,14 +15,14 @@ import (
 // Replace atomically cancels the pending timer id and sets next, which must already be validated and authorized. Its key
 // must be derived from id, so that a retry finds the replacement.
 func (s *Service) Replace(ctx context.Context, x *request.Exchange, id string, next *Scheduled) (api.TimerSet, error) {
-	if err := s.checkAtomic(ctx, "replaces"); err != nil {
+	if err := s.checkVersion(ctx, "replaces", event.ClusterVersionAtomicTimers); err != nil {
 		return api.TimerSet{}, err
 	}
 	old, err := s.timerWithID(ctx, x, id)
 	if err != nil {
 		return api.TimerSet{}, err
 	}
-	if old.Append != nil && wakesWorkflow(old.Append) {
+	if old.Append != nil && work.WakesWorkflow(old.Append) {
 		return api.TimerSet{}, request.Problemf(api.CodeInvalidRequest, "the timeout of a workflow's wait cannot be moved: use 'cairn process wake' to end the wait")
 	}
 	c, err := s.command(x.Caller, next, event.TimerSet{}, false)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -15,11 +14,11 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
-	"cairn/feature/process"
 	"cairn/feature/removal"
 	"cairn/feature/work"
 	"cairn/fsm/access"
 	"cairn/httpapi/request"
+	eventlog "cairn/log"
 )
 
 const (
@@ -33,25 +32,6 @@ const (
 type Moment struct {
 	At time.Time
 	In time.Duration
-}
-
-// Read parses the JSON field "at" or "in" of an append into m.
-func (m *Moment) Read(name string, raw []byte) error {
-	text, err := jsontext.AppendUnquote(nil, raw)
-	if raw[0] != '"' || err != nil {
-		return &event.InvalidError{Field: name, Reason: "must be a string"}
-	}
-	if name == "at" {
-		var ok bool
-		if m.At, ok = event.RFC3339(string(text)); !ok {
-			return &event.InvalidError{Field: name, Reason: "must be a time such as 2027-01-31T09:30:00Z (RFC 3339)"}
-		}
-		return nil
-	}
-	if m.In, err = event.ParseDuration(string(text)); err != nil || m.In < 0 {
-		return &event.InvalidError{Field: name, Reason: `must be a duration such as "90s", "15m" or "2d"`}
-	}
-	return nil
 }
 
 // Due resolves m to an absolute time no earlier than now.
@@ -110,7 +90,8 @@ func (s *Service) Set(ctx context.Context, caller *access.Caller, r *Scheduled) 
 	if o.Code == event.Duplicate && t.Append != nil && !slices.EqualFunc(t.Append.Events, a.Events, sameWaiting) {
 		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "the same Idempotency-Key has set a timer with other events, %s: nothing was written", t.ID)
 	}
-	if o.Code == event.Duplicate && when.moves(&t, &e, s.Now()) && !wakesWorkflow(a) {
+	// Nodes, and workers of earlier releases, recompute a workflow's timeout on replay and rely on getting the first one back.
+	if o.Code == event.Duplicate && when.moves(&t, &e, s.Now()) && !work.WakesWorkflow(a) {
 		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "this Idempotency-Key belongs to timer %s, which is due at %s: nothing was written. "+
 			"To reschedule, send its ID in replaces", t.ID, time.Unix(0, t.Due).UTC().Format(time.RFC3339Nano))
 	}
@@ -152,12 +133,6 @@ func (m *Moment) repeatsDelay(t *work.Timer, set *event.Event, now int64) bool {
 	return !m.At.Before(time.Unix(0, t.Due)) && m.At.Sub(recomputed).Abs() <= time.Minute
 }
 
-// wakesWorkflow reports whether a is the timeout of a workflow's wait. Nodes, and workers of earlier releases, recompute its
-// date on replay and rely on getting the first one back.
-func wakesWorkflow(a *event.Append) bool {
-	return len(a.Events) == 1 && a.Events[0].Type == a.Events[0].Stream+"."+process.TypeWoken
-}
-
 // meant reports whether a request for m that reuses the idempotency key of timer t is a retry. It is if t is still
 // pending, or has fired and was set for the same time. A relative time counts as the same only within RepeatTime. set
 // is the event that created t.
@@ -188,44 +163,6 @@ func sameWaiting(waits, sent event.Event) bool {
 	return waits.Schema != cmp.Or(sent.Schema, event.BeforeSchemas) || event.SameContent(&waits, &sent)
 }
 
-// listTimers handles GET /v1/timers.
-func (s *Service) listTimers(x *request.Exchange) error {
-	p := x.Params()
-	limit := int(p.Number("limit", 100, 1, maxTimers))
-	var due int64
-	var position uint64
-	if p.Has("after") {
-		at, number, _ := strings.Cut(p.Text("after"), "-")
-		var err error
-		if due, err = strconv.ParseInt(at, 10, 64); err == nil {
-			position, err = strconv.ParseUint(number, 10, 64)
-		}
-		if err != nil {
-			p.Fault("after", "must be the cursor from the next URL of the previous page")
-		}
-	}
-	if p.Err != nil {
-		return p.Err
-	}
-	if err := s.AwaitCurrent(x.Request.Context()); err != nil {
-		return err
-	}
-	x.SetPosition(s.Applied())
-	all, full, err := work.Timers(s.Reads, due, position, limit, request.PageBytes)
-	if err != nil {
-		return err
-	}
-	answer := api.Timers{Timers: make([]api.Timer, len(all)), Held: s.Reads.Groups().StoppedByRestore()}
-	for i := range all {
-		answer.Timers[i] = timerOf(&all[i], x.Caller)
-	}
-	if full {
-		last := &all[len(all)-1]
-		answer.Next = x.NextAfter(fmt.Sprintf("%d-%d", last.Due, last.Position))
-	}
-	return x.AnswerJSON(http.StatusOK, &answer)
-}
-
 // mayReadTimer reports whether c may see t's events, which requires that c created t or may read all of their streams.
 func mayReadTimer(t *work.Timer, c *access.Caller) bool {
 	return t.ByNumber == c.Number || !slices.ContainsFunc(t.Append.Events, func(e event.Event) bool { return !c.MayRead(e.Stream) })
@@ -235,11 +172,12 @@ func mayReadTimer(t *work.Timer, c *access.Caller) bool {
 func timerOf(t *work.Timer, c *access.Caller) api.Timer {
 	a := api.Timer{
 		ID: t.ID, At: time.Unix(0, t.Due).UTC(), Set: time.Unix(0, t.Set).UTC(), State: api.TimerWaiting, Position: t.First, Reason: t.Reason, By: t.By,
+		Unexpected: t.Unexpected,
 	}
 	if t.Result != "" {
 		a.State = t.Result
 	}
-	if t.Append != nil && mayReadTimer(t, c) {
+	if t.Append != nil && !t.Deleted && mayReadTimer(t, c) {
 		a.Events = []jsontext.Value{}
 		for i := range t.Append.Events {
 			a.Events = append(a.Events, event.AppendWaiting(nil, &t.Append.Events[i]))
@@ -248,11 +186,21 @@ func timerOf(t *work.Timer, c *access.Caller) api.Timer {
 	return a
 }
 
-// timerNamed returns the timer in the path, if the caller may append its events.
+// timerNamed returns the timer in the URL, if the caller may append its events.
 func (s *Service) timerNamed(ctx context.Context, x *request.Exchange) (work.Timer, error) {
 	id, err := x.PathText("id")
 	if err != nil {
 		return work.Timer{}, err
+	}
+	p := x.Params()
+	if p.Has("id") {
+		if id != "-" {
+			p.Fault("id", "requires the path /v1/timers/-")
+		}
+		id = p.Text("id")
+	}
+	if p.Err != nil {
+		return work.Timer{}, p.Err
 	}
 	return s.timerWithID(ctx, x, id)
 }
@@ -262,9 +210,19 @@ func (s *Service) timerWithID(ctx context.Context, x *request.Exchange, id strin
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return work.Timer{}, err
 	}
-	t, err := work.TimerByID(s.Reads, id)
+	t, err := s.ownTimer(x, id)
 	if err != nil {
 		return t, s.NotFound(err, "there is no timer "+request.Clip(id))
+	}
+	return t, mayChange(x, &t)
+}
+
+// ownTimer returns the timer that id denotes for the caller. Another team's timer is eventlog.ErrNotFound, because a
+// missing permission would name its stream.
+func (s *Service) ownTimer(x *request.Exchange, id string) (work.Timer, error) {
+	t, err := work.TimerByID(s.Reads, id)
+	if err != nil {
+		return t, err
 	}
 	// Clients derive the ID k/0 from their key. An erased timer has no streams, so only its creator shows whose it is.
 	isOwn := x.Caller.Rights.Admin || t.Append == nil && t.By == x.Caller.Name
@@ -277,15 +235,23 @@ func (s *Service) timerWithID(ctx context.Context, x *request.Exchange, id strin
 			return t, err
 		}
 	}
+	if t.IsForeign(x.Caller.MayAppend) {
+		return work.Timer{}, eventlog.ErrNotFound
+	}
+	return t, nil
+}
+
+// mayChange returns an error unless the caller may append all events of t.
+func mayChange(x *request.Exchange, t *work.Timer) error {
 	if t.Append == nil {
-		return t, request.MayAdminister(x)
+		return request.MayAdminister(x)
 	}
 	for i := range t.Append.Events {
 		if err := x.Access.MayAppendEvent(&t.Append.Events[i]); err != nil {
-			return t, err
+			return err
 		}
 	}
-	return t, nil
+	return nil
 }
 
 // readTimer handles GET /v1/timers/{id}.

@@ -35,6 +35,8 @@ class Appended(_Appended, total=False):
     receipts cannot be created in time."""
     timers: list[TimerSet]
     """The timers that the append has set, in request order."""
+    cancelled_timers: list[str]
+    """The IDs of the timers that the append has cancelled."""
 
 
 class RowFailure(TypedDict):
@@ -362,7 +364,22 @@ class ConditionQueryBasis(TypedDict):
     basis: str
 
 
-Condition: TypeAlias = ConditionVersion | ConditionExists | ConditionQuery | ConditionStreamBasis | ConditionQueryBasis
+class ConditionStreamNo_Later_Events(TypedDict):
+    """Only in a timer: the stream must not have been appended to or deleted since the timer was set. The
+    events of the append that sets the timer do not count."""
+    stream: str
+    no_later_events: bool
+    """Must be `true`."""
+
+
+class ConditionQueryNo_Later_Events(TypedDict):
+    """Only in a timer: no event that was appended since the timer was set may match the query."""
+    query: Query
+    no_later_events: bool
+    """Must be `true`."""
+
+
+Condition: TypeAlias = ConditionVersion | ConditionExists | ConditionQuery | ConditionStreamBasis | ConditionQueryBasis | ConditionStreamNo_Later_Events | ConditionQueryNo_Later_Events
 
 
 class CountsParts(TypedDict):
@@ -1621,8 +1638,11 @@ class Timer(_Timer, total=False):
     """Why the scheduled append was rejected."""
     by: str
     """Name of the token that set the timer."""
+    unexpected: bool
+    """Set if the append was rejected for a reason other than its own conditions, such as a guard or a reused
+    event ID."""
     events: list[dict[str, Any]]
-    """The events to append. Omitted if they were erased."""
+    """The events to append. Omitted if any of them was erased or deleted."""
 
 
 class _TypesTypes(TypedDict):

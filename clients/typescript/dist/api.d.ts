@@ -22,6 +22,8 @@ export type Appended = {
     receipts?: string[];
     /** The timers that the append has set, in request order. */
     timers?: TimerSet[];
+    /** The IDs of the timers that the append has cancelled. */
+    cancelled_timers?: string[];
 };
 /** The result of a dry run of a projection definition against existing events. */
 export type Attempt = {
@@ -157,6 +159,15 @@ export type Condition = {
 } | {
     query: Query;
     basis: string;
+    after?: never;
+} | {
+    stream: StreamName;
+    /** Must be `true`. */
+    no_later_events: boolean;
+} | {
+    query: Query;
+    /** Must be `true`. */
+    no_later_events: boolean;
     after?: never;
 };
 /** A histogram of event counts over time. `parts` is empty if the log has no events in the time range. */
@@ -1684,7 +1695,12 @@ export type Timer = {
     reason?: string;
     /** Name of the token that set the timer. */
     by?: string;
-    /** The events to append. Omitted if they were erased. */
+    /**
+     * Set if the append was rejected for a reason other than its own conditions, such as a guard or a reused
+     * event ID.
+     */
+    unexpected?: boolean;
+    /** The events to append. Omitted if any of them was erased or deleted. */
     events?: Array<Record<string, unknown>>;
 };
 /** The response to scheduling an append. */

@@ -1,0 +1,100 @@
+package work
+
+import (
+	"slices"
+	"strings"
+
+	"cairn/event"
+	"cairn/fsm"
+	"cairn/internal/idempotency"
+)
+
+// prepare removes the obstacles to a timer's append that are no real change of its conditions.
+func (t *DueTimer) prepare(v *fsm.View, version uint32) error {
+	t.rebased = true
+	for i := range t.Append.Conditions {
+		if c := &t.Append.Conditions[i]; c.Kind == event.UnchangedSince {
+			holds, err := v.Rebase(c)
+			if err != nil {
+				return err
+			}
+			t.rebased = t.rebased && holds
+		}
+	}
+	return t.avoidTakenIDs(v, version)
+}
+
+// avoidTakenIDs drops the event IDs that are derived from the timer's key if another append has used that key. A timer
+// does not need them to fire only once. They stay if the application has appended the same events ahead of the timer,
+// which then fires as a duplicate.
+func (t *DueTimer) avoidTakenIDs(v *fsm.View, version uint32) error {
+	set, err := v.Stored(t.Position)
+	if err != nil || !set.IDChosen {
+		return err
+	}
+	key := set.ID[:max(0, strings.LastIndexByte(set.ID, '/'))]
+	anonymous := WithoutDerivedIDs(t.Append.Events, key)
+	t.derivedIDs = !slices.EqualFunc(anonymous, t.Append.Events, func(a, b event.Event) bool { return a.ID == b.ID })
+	if !t.derivedIDs {
+		return nil
+	}
+	earlier, err := v.Repeated(t.Append, version)
+	if err != nil || earlier == nil {
+		return err
+	}
+	setAt := set.Position
+	if event.IsAttachedTimer(&set) {
+		setAt += uint64(set.AppendSize - set.AppendPlace) // the first event of the append that set the timer
+	}
+	if earlier.Code != event.Duplicate || earlier.First <= setAt {
+		t.Append.Events = anonymous
+		t.derivedIDs = false
+	}
+	return nil
+}
+
+// WithoutDerivedIDs returns a copy of events without the IDs that are derived from an idempotency key.
+func WithoutDerivedIDs(events []event.Event, key string) []event.Event {
+	events = slices.Clone(events)
+	for i := range events {
+		if e := &events[i]; e.ID == idempotency.ID(key, i) {
+			e.ID, e.IDChosen = "", false
+		}
+	}
+	return events
+}
+
+// Ending describes how a timer ends without appending its events.
+type Ending struct {
+	event.TimerEnded
+	Reason string
+}
+
+// Command returns the command that ends the timer.
+func (e *Ending) Command() (event.Command, error) { return endCommand(e.TimerEnded, e.Reason) }
+
+// After returns what remains to be done once the timer's append has had the outcome o: to end the timer, to try again
+// later, or nothing. It ignores o if the timer was erased.
+func (t *DueTimer) After(o *event.Outcome) (end *Ending, again bool) {
+	if t.Append == nil {
+		return &Ending{TimerEnded: event.TimerEnded{Position: t.Position, Result: event.TimerErased}}, false
+	}
+	basisFailed := o.Code == event.ConditionFailed && o.Conflict.Kind == event.UnchangedSince
+	idTaken := o.Code == event.IDReused
+	switch {
+	case basisFailed && t.rebased, idTaken && t.derivedIDs:
+		return nil, true
+	}
+	reason, again := FinalRefusal(o)
+	if reason == "" {
+		return nil, again
+	}
+	// An obsolete timer normally ends because its condition fails, or because its workflow was woken earlier.
+	isObsolete := o.Code == event.ConditionFailed || idTaken && WakesWorkflow(t.Append)
+	return &Ending{event.TimerEnded{Position: t.Position, Result: event.TimerRefused, Unexpected: !isObsolete}, reason}, false
+}
+
+// WakesWorkflow reports whether a is the timeout of a workflow's wait, which appends one process.TypeWoken event.
+func WakesWorkflow(a *event.Append) bool {
+	return len(a.Events) == 1 && a.Events[0].Type == a.Events[0].Stream+".Woken"
+}
