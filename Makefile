@@ -19,6 +19,7 @@ SEED      ?= 1
 SEEDS     ?= 1000
 SIMFLAGS  ?=
 JEPSENFLAGS ?=
+RELEASESFLAGS ?=
 SCALEFLAGS ?=
 PEERSFLAGS ?=
 BEFORE    ?=
@@ -42,7 +43,7 @@ RACE_ALL := $(RACE) ./server/... ./feature/rows/... ./feature/removal ./httpapi/
 	./jepsen-lite/disk ./jepsen-lite/workload
 
 .DEFAULT_GOAL := help
-.PHONY: help build install dist image run test soak modules race generate lint fuzz bench bench-peers bench-scale jepsen sim torture check clean
+.PHONY: help build install dist image run test soak modules race generate lint fuzz bench bench-peers bench-scale jepsen releases sim torture check clean
 
 help: ## show this list
 	@echo 'make TARGET'
@@ -160,11 +161,14 @@ bench-scale: build ## benchmark up to 20 million events (SCALEFLAGS='-nodes 3 -r
 jepsen: ## inject faults into five real nodes for two minutes and check the history (options in JEPSENFLAGS)
 	@scripts/jepsen.sh $(JEPSENFLAGS)
 
+releases: build ## check that random schema releases change no business result (options in RELEASESFLAGS)
+	go run ./jepsen-lite/releases $(RELEASESFLAGS)
+
 sim: ## simulate failures of SEEDS clusters in virtual time, starting at seed SEED
 	go test -vet=off -c -o bin/sim.test ./jepsen-lite/sim
 	cd jepsen-lite/sim && GOGC=400 GOMEMLIMIT=2GiB ../../bin/sim.test -test.run '^Test(Sim|Liveness)$$' -test.timeout $$((10 + $(SEEDS) / 4))m -seed $(SEED) -seeds $(SEEDS) $(SIMFLAGS)
 
-torture: ## run all fault tests with fresh seeds for MINUTES (default 60), and print how to repeat each failure
+torture: build ## run all fault tests with fresh seeds for MINUTES (default 60), and print how to repeat each failure
 	@scripts/torture.sh '$(MINUTES)' '$(RELEASE)' $(ROUNDS)
 
 check: export TEST_PART := all

@@ -14,7 +14,7 @@ export CAIRN_BIN=$test/cairn # ProcessTest starts it
 python=/usr/bin/python3 # Debian's
 cd clients/python
 mypy cairn_events tests make_types.py
-MYPYPATH=. mypy --strict ../../bench/faults ../../jepsen-lite/apps/app.py
+MYPYPATH=. mypy --strict ../../bench/faults ../../jepsen-lite/apps/app.py ../../jepsen-lite/releases/app/bank.py
 npx --yes pyright@1.1.414
 "$python" -m unittest
 

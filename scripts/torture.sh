@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-known=(damage sim upgrade recover amnesia all decisions erasure overstay partial slow bug)
+known=(damage sim upgrade recover amnesia all decisions releases releases-upgrade erasure overstay partial slow bug)
 rounds=("${@:3}")
 [ ${#rounds[@]} != 0 ] || rounds=("${known[@]}")
 for round in "${rounds[@]}"; do
@@ -26,6 +26,8 @@ plan() {
     recover) command=("${real[@]}" -nemesis 'recover,power,partition' -standby -time 45s) ;;
     all) command=("${real[@]}" -nemesis all -time 3m) ;;
     decisions) command=("${real[@]}" -workload 'decisions,reuse,append' -nemesis 'kill,pause,partition,usurp' -time 45s) ;;
+    releases) command=(go run ./jepsen-lite/releases -seed "$2" -out "$3" -seeds 60 -releases 6) ;;
+    releases-upgrade) command=(go run ./jepsen-lite/releases -seed "$2" -out "$3" -seeds 18 -upgrade-from "$release") ;;
     partial) command=("${real[@]}" -workload 'append,erasure' -nemesis none -time 20s -partial 'random-partial,random-partial') ;;
     slow) command=("${real[@]}" -workload 'append,erasure' -nemesis none -time 20s -partial "${slow[$2 % ${#slow[@]}]}") ;;
     erasure) command=("${sim[@]}" SEEDS=12 SIMFLAGS=-test.run=TestErasure) ;;
@@ -38,7 +40,7 @@ plan() {
   esac
 }
 
-go build -o bin/jepsen-lite ./jepsen-lite
+go build -o bin/ ./jepsen-lite ./jepsen-lite/releases
 out=torture-report/$(date +%F-%H%M%S)
 mkdir -p "$out"
 valid=0 unclear=0 failures=() SECONDS=0
@@ -48,8 +50,8 @@ for ((i = 0; SECONDS < 60 * minutes; i++)); do
   report=$out/$round-$seed
   plan "$round" "$seed" "$report"
   run=("${command[@]}")
-  [ "${run[0]}" != go ] || run=(bin/jepsen-lite "${run[@]:3}") # go run would hide the exit status
-  printf '%-10s seed %-11s' "$round" "$seed"
+  [ "${run[0]}" != go ] || run=("bin/${run[2]##*/}" "${run[@]:3}") # go run would hide the exit status
+  printf '%-16s seed %-11s' "$round" "$seed"
   "${run[@]}" >"$report.txt" 2>&1 </dev/null || status=$?
   if [ "$minutes" = 0 ]; then
     verdict=interrupted

@@ -15,6 +15,7 @@ npm ci --no-audit --no-fund
 npm run types -- --check
 npm run lint
 npx tsc -p ../../jepsen-lite/apps
+npx tsc -p ../../jepsen-lite/releases/app
 rm -rf dist
 CHROMIUM=$(command -v chromium || true) CAIRN_BIN=$bin/cairn CASES_PROXY=$bin/cases-proxy TOOLS=$bin/runtimes/node_modules/.bin RUNTIMES=node,deno,bun PATH=$bin/runtimes/node_modules/.bin:$PATH npm test
 changed=$(git status --porcelain dist)

@@ -34,6 +34,7 @@ func (s *script) finish(ctx context.Context) {
 	s.must("read the reference", err)
 	s.compareNodes(ctx, "final rows", rows)
 	s.compareSQL(ctx)
+	s.requireCatalog(ctx, "the definitions have changed without a successful release", s.definitions)
 }
 
 // rows describes the rows of some projections, with all amounts in euros.

@@ -35,6 +35,7 @@ type batch struct {
 	subject   *cluster // receives the releases
 	reference *cluster // keeps the first definitions
 	version   uint32   // cluster version of subject; changes only while no script runs
+	upgraded  bool     // likewise
 	evidence  string   // directory that is saved after a violation
 	scripts   []*script
 	turns     chan struct{} // holds one value per running release

@@ -41,6 +41,10 @@ func await(ctx context.Context, what string, holds func() (bool, error)) error {
 	return fmt.Errorf("waited %s for %s", patience, what)
 }
 
+// environment returns the variables of nodes and CLIs. Many of them share the processors, so idle threads that spin and
+// frequent garbage collections would take most of the time.
+func environment() []string { return append(launch.Environment(), "GOMAXPROCS=1", "GOGC=400") }
+
 // cluster is a set of node processes on loopback addresses.
 type cluster struct {
 	name     string
@@ -100,7 +104,7 @@ func (c *cluster) launch(node launch.Node) (*launch.Process, error) {
 		join = append(join, other.Gossip)
 	}
 	command := exec.Command(c.programs.node, append(node.Args(len(c.nodes), join), "-disk-reserve", "0")...)
-	command.Env = launch.Environment()
+	command.Env = environment()
 	command.Stdout = output
 	command.Stderr = output
 	return launch.Start(command)
@@ -156,7 +160,7 @@ func (c *cluster) cli(ctx context.Context, dir string, args ...string) (string, 
 	home := c.nodes[0].Data + "-home"
 	command := exec.CommandContext(ctx, c.programs.cli, args...)
 	command.Dir = dir
-	command.Env = append(launch.Environment(), "CAIRN_NODE="+strings.Join(c.urls, ","), "HOME="+home, "XDG_CACHE_HOME="+home, "XDG_CONFIG_HOME="+home)
+	command.Env = append(environment(), "CAIRN_NODE="+strings.Join(c.urls, ","), "HOME="+home, "XDG_CACHE_HOME="+home, "XDG_CONFIG_HOME="+home)
 	var diagnostics bytes.Buffer
 	command.Stderr = &diagnostics
 	out, err := command.Output()

@@ -113,7 +113,14 @@ func (r *rollout) perform(ctx context.Context, release bank.Release) string {
 	r.released = append(r.released, fmt.Sprintf("%s (%s, %s)", release.Summary, release.Steps[0].Args[0], interrupt))
 	r.tracef("release: %s", r.released[len(r.released)-1])
 	for i, step := range release.Steps {
-		if err := r.step(ctx, step, folders[i], planned[i]); err != nil {
+		err := r.step(ctx, step, folders[i], planned[i])
+		if err != nil && planned[i] == erasure {
+			again := r.step(ctx, step, folders[i], none)
+			if again == nil {
+				r.failf("a release failed during an erasure, and succeeded without it: %v", err)
+			}
+		}
+		if err != nil {
 			r.released[len(r.released)-1] += " refused"
 			if r.verbose && !r.failed() {
 				r.report.printf("seed %d refused %s: %v", r.seed, release.Summary, err)

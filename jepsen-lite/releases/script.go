@@ -34,6 +34,7 @@ type script struct {
 	definitions *bank.Definitions // active in the subject
 	deployments []*deployment     // the first one is the reference's, and the second the subject's original code
 	serial      int               // the last number used in a name
+	appends     int               // the last idempotency key
 
 	orders   []order  // workflows whose outcome has not been compared yet
 	timers   []string // IDs of timers, likewise
@@ -127,7 +128,14 @@ func (s *script) do(ctx context.Context, c app.Command) {
 		return
 	}
 	d := s.route(c)
+	if c.Op == app.Append {
+		s.appends++
+		c.Key = fmt.Sprint(s.appends)
+	}
 	got := d.do(ctx, c)
+	for retries := 0; got == app.Unknown && c.Key != "" && retries < 3; retries++ {
+		got = d.do(ctx, c) // a guard's rejection is not conclusive if an earlier attempt was lost with the leader
+	}
 	if slices.Contains(d.mismatched, c.Kind) && app.IsFailure(got) {
 		// The cluster may reject a name that the decision would not read back. If it has stored the event nonetheless, the
 		// repetition differs from the reference.

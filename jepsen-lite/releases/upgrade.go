@@ -17,6 +17,7 @@ import (
 func (b *batch) upgrade(ctx context.Context) error {
 	b.each(func(s *script) { s.beforeUpgrade(ctx) })
 	b.subject.programs = b.current
+	b.upgraded = true
 	for i := range b.nodes {
 		// A killed node replays its log with the new code, whereas a stopped one loads its saved state.
 		signal := []os.Signal{os.Kill, syscall.SIGTERM}[(i+b.scripts[0].seed/batchSize)%2]
@@ -36,7 +37,7 @@ func (b *batch) upgrade(ctx context.Context) error {
 }
 
 // isBeforeUpgrade reports whether the subject still runs the older release.
-func (b *batch) isBeforeUpgrade() bool { return b.subject.programs != b.current }
+func (b *batch) isBeforeUpgrade() bool { return b.upgradeFrom != "" && !b.upgraded }
 
 // beforeUpgrade renames and upcasts types, and records the resulting rows.
 func (s *script) beforeUpgrade(ctx context.Context) {

@@ -50,7 +50,7 @@ type Command struct {
 	Note   int       `json:"note,omitempty"`   // length of a text that no rule reads
 	Omit   string    `json:"omit,omitempty"`   // a field that the event lacks
 	Delay  int       `json:"delay,omitempty"`  // of a timer, in milliseconds
-	Key    string    `json:"key,omitempty"`    // of a timer
+	Key    string    `json:"key,omitempty"`    // idempotency key of an append or a timer
 	Query  bool      `json:"query,omitempty"`  // the decision selects by type and tag instead of by stream
 	Cached bool      `json:"cached,omitempty"` // the decision uses the cached aggregate
 }
@@ -66,6 +66,9 @@ const (
 
 // OK is the result of a command that has succeeded and returns nothing.
 const OK = "ok"
+
+// Unknown is the result of a command that may or may not have committed.
+const Unknown = "error: the outcome is unknown"
 
 // Failure returns the result for an error that is not a business rule's rejection.
 func Failure(err error) string { return "error: " + err.Error() }

@@ -51,6 +51,9 @@ func (a *goApp) Do(ctx context.Context, d *Deployment, c Command) string {
 		return Failure(err)
 	}
 	result, err := in.do(ctx, c)
+	if client.IsUnknown(err) {
+		return Unknown
+	}
 	if problem, ok := errors.AsType[*client.Problem](err); ok && client.IsGuardFailed(err) {
 		return "rejected: " + problem.Message
 	}
@@ -153,7 +156,7 @@ func (in *instance) append(ctx context.Context, c Command) error {
 	if c.Op == Schedule {
 		_, err = in.client.AppendIn(ctx, time.Duration(c.Delay)*time.Millisecond, event.Append{Events: events, Key: c.Key})
 	} else {
-		_, err = in.client.Append(ctx, c.Stream, events)
+		_, err = in.client.Append(ctx, c.Stream, events, client.IdempotencyKey(c.Key))
 	}
 	return err
 }

@@ -1,7 +1,7 @@
 // The application of the release checker for the TypeScript client. It mirrors bank.go, and child.go describes its input
 // and output. Its types are in comments, so that Node.js runs it without a compiler.
 import { createInterface } from "node:readline";
-import { aggregate, Cairn, GuardFailed, Park } from "../../../clients/typescript/dist/index.js";
+import { aggregate, Cairn, GuardFailed, OutcomeUnknown, Park } from "../../../clients/typescript/dist/index.js";
 
 /**
  * @import { NewEvent, Process, Recorded } from "../../../clients/typescript/dist/index.js"
@@ -67,7 +67,7 @@ class Instance {
 
   /** @param {Command} command */
   async append(command) {
-    await this.cairn.append(command.stream, this.encode(command));
+    await this.cairn.append(command.stream, this.encode(command), { key: command.key });
     return "ok";
   }
 
@@ -158,11 +158,18 @@ const perform = async (deployment, command) => {
   return instance[command.op](command);
 };
 
+/** @type {(error: unknown) => string} */
+const failure = (error) => {
+  if (error instanceof OutcomeUnknown) return "error: the outcome is unknown";
+  return error instanceof GuardFailed ? `rejected: ${error.document.message}` : `error: ${error}`;
+};
+
+console.warn = () => {}; // workers are expected to add type names to the workflow
 console.log("{}");
 for await (const line of createInterface({ input: process.stdin })) {
   const { id, deployment, command } = JSON.parse(line);
   void perform(deployment, command)
-    .catch((error) => (error instanceof GuardFailed ? `rejected: ${error.document.message}` : `error: ${error}`))
+    .catch(failure)
     .then((result) => console.log(JSON.stringify({ id, result })));
 }
 process.exit();

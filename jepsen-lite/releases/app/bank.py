@@ -12,7 +12,7 @@ from datetime import timedelta
 from typing import Any
 
 from cairn_events import Aggregate, Cairn, Delivery, Event, Park, Process, Step
-from cairn_events.errors import GuardFailed
+from cairn_events.errors import GuardFailed, OutcomeUnknown
 
 Message = dict[str, Any]
 
@@ -64,7 +64,7 @@ class Instance:
         return (*state, self.describe(event))
 
     def do_append(self, command: Message) -> str:
-        self.cairn.append(command["stream"], self.encode(command))
+        self.cairn.append(command["stream"], self.encode(command), key=command["key"])
         return "ok"
 
     def do_schedule(self, command: Message) -> str:
@@ -145,6 +145,8 @@ def serve() -> None:
     def answer(request: Message) -> None:
         try:
             result = perform(request["deployment"], request["command"])
+        except OutcomeUnknown:
+            result = "error: the outcome is unknown"
         except GuardFailed as error:
             result = f"rejected: {error.message}"
         except Exception as error:  # noqa: BLE001 - the checker reports it
