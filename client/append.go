@@ -21,6 +21,9 @@ type Result struct {
 	Erased      bool     // the append is a duplicate and one of its events has since been erased, so its data was not compared
 	Deleted     bool     // the append is a duplicate and one of its events has since been deleted; it was not written again
 	IDs         []string // event IDs; nil if the server derived them from an idempotency key
+
+	Timers          []TimerSet // the timers that the append set, in the order of the request
+	CancelledTimers []string   // IDs of the pending timers that the append cancelled
 }
 
 // AppendOption configures [Client.Append], for example with an append condition or an idempotency key.
@@ -184,16 +187,17 @@ func haveIDs(events []event.Event) bool {
 
 // resultForm is the JSON encoding of a Result. Status is present only in NDJSON responses.
 type resultForm struct {
-	Status        int               `json:"status"`
-	FirstPosition uint64            `json:"first_position"`
-	LastPosition  uint64            `json:"last_position"`
-	Version       uint64            `json:"version"`
-	Versions      map[string]uint64 `json:"versions"`
-	Time          string            `json:"time"`
-	Duplicate     bool              `json:"duplicate"`
-	Erased        bool              `json:"erased"`
-	Deleted       bool              `json:"deleted"`
-	Timers        []TimerSet        `json:"timers"`
+	Status          int               `json:"status"`
+	FirstPosition   uint64            `json:"first_position"`
+	LastPosition    uint64            `json:"last_position"`
+	Version         uint64            `json:"version"`
+	Versions        map[string]uint64 `json:"versions"`
+	Time            string            `json:"time"`
+	Duplicate       bool              `json:"duplicate"`
+	Erased          bool              `json:"erased"`
+	Deleted         bool              `json:"deleted"`
+	Timers          []TimerSet        `json:"timers"`
+	CancelledTimers []string          `json:"cancelled_timers"`
 }
 
 func (f *resultForm) result() (Result, error) {
@@ -202,5 +206,5 @@ func (f *resultForm) result() (Result, error) {
 		return Result{}, fmt.Errorf("time of an append: %w", err)
 	}
 	return Result{First: f.FirstPosition, Last: f.LastPosition, Version: f.Version, Versions: f.Versions,
-		Time: t, Duplicate: f.Duplicate, Erased: f.Erased, Deleted: f.Deleted}, nil
+		Time: t, Duplicate: f.Duplicate, Erased: f.Erased, Deleted: f.Deleted, Timers: f.Timers, CancelledTimers: f.CancelledTimers}, nil
 }

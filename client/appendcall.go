@@ -26,8 +26,8 @@ type appendCall struct {
 	position uint64         // highest log position that the conditions refer to
 	ids      []string       // event IDs; nil if the server derives them from the idempotency key
 
-	timers []NewTimer // set atomically with the events
-	set    []TimerSet // the timers, once the append has succeeded
+	timers       []NewTimer // set atomically with the events
+	cancelTimers []string   // IDs of the timers to cancel atomically with the events
 
 	final      func(*Problem) bool // see call.final
 	resolveFor time.Duration       // how long to repeat the append while its outcome is unknown
@@ -69,7 +69,7 @@ func (c *Client) appendOnce(ctx context.Context, a *appendCall) (Result, error) 
 		return Result{}, err
 	}
 	var first *failedAttempt
-	if s := c.shared(); s != nil && s.log == log && len(a.timers) == 0 && a.mayShare() {
+	if s := c.shared(); s != nil && s.log == log && !a.changesTimers() && a.mayShare() {
 		begun := time.Now()
 		result, err := s.append(ctx, a.toStreams())
 		if err == nil {
@@ -82,7 +82,7 @@ func (c *Client) appendOnce(ctx context.Context, a *appendCall) (Result, error) 
 		}
 	}
 	var r *call
-	if len(a.timers) > 0 {
+	if a.changesTimers() {
 		r, err = c.timersRequest(ctx, a)
 	} else {
 		r, err = a.request()
@@ -106,7 +106,7 @@ func (c *Client) appendOnce(ctx context.Context, a *appendCall) (Result, error) 
 	if err != nil {
 		return Result{}, &UnknownError{IDs: a.ids, Err: err}
 	}
-	result.IDs, a.set = a.ids, form.Timers
+	result.IDs = a.ids
 	return result, nil
 }
 

@@ -40,6 +40,8 @@ type Decider[S any] struct {
 	// side effects and must not modify the state, into which a retry folds the new events.
 	// Events without a stream are appended to Streams[0], if there is one.
 	Decide func(state *S) ([]event.Event, error)
+	// DecideWithTimers replaces Decide in a command that also sets or cancels timers, atomically with its events.
+	DecideWithTimers func(state *S) (Writes, error)
 
 	// FailOnErased makes [Decide] return an *[ErasedError] when it reads an event whose payload was erased. By default
 	// Fold receives such events with Erased set and null data, and could mistake a missing amount for zero.
@@ -75,10 +77,14 @@ func (e *ErasedError) Error() string {
 type Decision[S any] struct {
 	State    S             // state on which the decision was based, before the new events
 	Events   []event.Event // appended events, with IDs but no positions, versions or times (see Result); empty if there was nothing to do
-	Result   Result        // result of the append; zero if nothing was appended
-	Position uint64        // log position at which State was read
+	Result   Result        // result of the append, including its timers; zero if nothing was appended
+	Position uint64        // log position at which State was read, before the append; see MinPosition
 	Tries    int           // number of calls to Decider.Decide
 }
+
+// MinPosition returns a log position that includes the state and the new events, also if there are none. Pass it as the
+// MinPosition of a read, in any client, to read your writes.
+func (d Decision[S]) MinPosition() uint64 { return max(d.Position, d.Result.Last) }
 
 // Decide handles a command with optimistic concurrency control. It reads the events that d selects, folds them into a
 // state, calls d.Decide, and appends the returned events on the condition that no selected event has been appended,
@@ -150,7 +156,7 @@ func newDeciding[S any](c *Client, d Decider[S]) (*deciding[S], error) {
 // run decides and appends. Only the conditions of an append validate a local read, so any outcome for which the cluster
 // has not evaluated them is confirmed by a linearizable read, and decided again if that changes the state.
 func (d *deciding[S]) run(ctx context.Context) error {
-	var events []event.Event
+	var writes Writes
 	var refusal error // why the command is rejected in the current state
 	for conflicts := 0; ; {
 		begun := time.Now()
@@ -164,12 +170,12 @@ func (d *deciding[S]) run(ctx context.Context) error {
 			if d.Aggregate != nil { // the next read caches the state, so a modification would affect later calls
 				state = new(d.Aggregate.cfg.Clone(*state))
 			}
-			events, refusal = d.Decide(state)
-			events, d.changed = withStream(events, d.Streams), false
+			writes, refusal = d.Writes(state)
+			d.changed = false
 		}
-		done := refusal != nil || len(events) == 0
+		done := refusal != nil || len(writes.Events) == 0
 		// Events with the caller's IDs may duplicate an earlier append, which succeeds regardless of the conditions.
-		if d.model.local && (done || haveIDs(events)) {
+		if d.model.local && (done || haveIDs(writes.Events)) {
 			d.model.local = false
 			continue
 		}
@@ -177,14 +183,14 @@ func (d *deciding[S]) run(ctx context.Context) error {
 			return refusal
 		}
 		if len(d.places) == 0 && d.mayTryAgain() {
-			if key := d.c.turns.contested(d.Streams, d.Query, events); key != "" { // queue behind calls that are already waiting
+			if key := d.c.turns.contested(d.Streams, d.Query, writes.Events); key != "" { // queue behind calls that are already waiting
 				if _, err = d.c.turns.take(ctx, key, &d.places); err != nil {
 					return err
 				}
 				continue
 			}
 		}
-		err = d.append(ctx, events)
+		err = d.append(ctx, writes)
 		if err == nil || IsUnknown(err) || IsUnavailable(err) {
 			return err
 		}
@@ -213,8 +219,9 @@ func (d *deciding[S]) mayTryAgain() bool {
 	return d.made.Tries < d.Tries || time.Now().Before(d.patience)
 }
 
-// append appends the events of a decision, on the condition that the state has not changed since the last read.
-func (d *deciding[S]) append(ctx context.Context, events []event.Event) (err error) {
+// append commits the writes of a decision, on the condition that the state has not changed since the last read.
+func (d *deciding[S]) append(ctx context.Context, writes Writes) error {
+	events := writes.Events
 	a := appendCall{Append: event.Append{Conditions: d.model.conditions()}, log: d.model.log, position: d.model.position, final: d.model.isFinal}
 	if a.resolveFor = d.c.cfg.RetryFor; a.resolveFor < 0 { // a negative RetryFor disables only the retries of each request
 		a.resolveFor = defaultRetryFor
@@ -227,10 +234,18 @@ func (d *deciding[S]) append(ctx context.Context, events []event.Event) (err err
 	}
 	events, a.ids = withIDs(answering(d.Settles, events))
 	a.Events = events
-	if d.made.Result, err = d.c.append(ctx, &a); err == nil {
-		d.made.Events = events
+	a.changeTimers(writes.Timers, writes.CancelTimers)
+	result, err := d.c.append(ctx, &a)
+	if err != nil {
+		return err
 	}
-	return err
+	// Before cluster version 10, nodes take a new decision for a retry if it reuses the IDs of deleted events.
+	if result.Deleted && result.Last <= d.model.position {
+		return &Problem{Type: CodePrefix + CodeIDReused, Code: CodeIDReused, Status: http.StatusConflict,
+			Detail: "the decision reuses the ID of a deleted event, so nothing was written: use a new ID"}
+	}
+	d.made.Result, d.made.Events = result, events
+	return nil
 }
 
 // crowd bounds the backoff after a conflict, as a multiple of the duration of one attempt.

@@ -63,12 +63,25 @@ func (c *Client) Timers(ctx context.Context) iter.Seq2[Timer, error] {
 
 // Timer returns a pending or finished timer. If there is no timer with this ID, the error satisfies [IsNotFound].
 func (c *Client) Timer(ctx context.Context, id string) (Timer, error) {
-	return fetch[Timer](ctx, c, &call{target: "/v1/timers/" + url.PathEscape(id)})
+	return c.sendToTimer(ctx, id, call{})
 }
 
 // CancelTimer cancels a pending timer. If the timer has already finished, it returns a *[Problem] with
 // [CodeAlreadySettled].
 func (c *Client) CancelTimer(ctx context.Context, id string) (Timer, error) {
-	t, err := fetch[Timer](ctx, c, change(http.MethodDelete, "/v1/timers/"+url.PathEscape(id), nil))
+	t, err := c.sendToTimer(ctx, id, *change(http.MethodDelete, "", nil))
 	return t, explainUnknown(err, "the timer was cancelled; it is safe to retry")
+}
+
+// sendToTimer sends a request about one timer. The ID contains a slash, which many proxies decode or reject in a path,
+// so it goes into the query. Nodes up to release 0.7 accept it only in the path.
+func (c *Client) sendToTimer(ctx context.Context, id string, r call) (Timer, error) {
+	byQuery := r
+	byQuery.target = "/v1/timers/-?id=" + url.QueryEscape(id)
+	t, err := fetch[Timer](ctx, c, &byQuery)
+	if codeOf(err) != CodeInvalidRequest {
+		return t, err
+	}
+	r.target = "/v1/timers/" + url.PathEscape(id)
+	return fetch[Timer](ctx, c, &r)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -12,55 +13,79 @@ import (
 	"cairn/event/appendjson"
 )
 
-// NewTimer is a timer for [Client.AppendWithTimers].
+// NewTimer is a timer for [Client.AppendWithTimers] or for [Writes].
 type NewTimer struct {
 	At         time.Time         // when the timer is due
 	In         time.Duration     // the delay by the cluster's clock, if At is zero
-	Events     []event.Event     // each must name its stream
+	Events     []event.Event     // each must name its stream, unless a Decider has a default stream
 	Conditions []event.Condition // checked when the timer fires
 	// Key is optional, and determines the timer's ID as in [Client.AppendAt]. If another timer has this key, the append
 	// fails with [CodeIDReused].
 	Key string
+	// NoLaterEvents lets the timer fire only if the streams of its events receive no other event after this append, and
+	// are not deleted. It adds an [event.NoLaterEvents] condition for each stream, and requires cluster version 10.
+	NoLaterEvents bool
+}
+
+// AllConditions returns t.Conditions, followed by those that t.NoLaterEvents adds.
+func (t NewTimer) AllConditions() []event.Condition {
+	all := slices.Clone(t.Conditions)
+	if !t.NoLaterEvents {
+		return all
+	}
+	seen := map[string]bool{}
+	for i := range t.Events {
+		if stream := t.Events[i].Stream; !seen[stream] {
+			seen[stream] = true
+			all = append(all, event.Condition{Kind: event.NoLaterEvents, Stream: stream})
+		}
+	}
+	return all
 }
 
 // AppendWithTimers is like [Client.AppendMany], but also sets timers, which it returns in the same order. The events and
 // the timers commit together or not at all. A retry returns the original timers. It requires cluster version 9.
 func (c *Client) AppendWithTimers(ctx context.Context, a event.Append, timers ...NewTimer) (Result, []TimerSet, error) {
+	result, err := c.AppendCancellingTimers(ctx, a, nil, timers...)
+	return result, result.Timers, err
+}
+
+// AppendCancellingTimers is like [Client.AppendWithTimers], but also cancels the timers with the given IDs if and only if
+// the append commits. It skips timers that have finished or do not exist. Cancelling requires cluster version 10.
+func (c *Client) AppendCancellingTimers(ctx context.Context, a event.Append, cancel []string, timers ...NewTimer) (Result, error) {
 	call := c.manyCall(a)
-	call.timers = timers
-	for _, t := range timers {
+	call.changeTimers(timers, cancel)
+	return c.append(ctx, call)
+}
+
+// changeTimers makes the append set and cancel timers.
+func (a *appendCall) changeTimers(set []NewTimer, cancel []string) {
+	a.timers, a.cancelTimers = set, cancel
+	for _, t := range set {
 		for i := range t.Conditions {
-			call.position = max(call.position, t.Conditions[i].After)
+			a.position = max(a.position, t.Conditions[i].After)
 		}
 	}
-	result, err := c.append(ctx, call)
-	return result, call.set, err
 }
+
+func (a *appendCall) changesTimers() bool { return len(a.timers) > 0 || len(a.cancelTimers) > 0 }
 
 func (c *Client) timersRequest(ctx context.Context, a *appendCall) (*call, error) {
 	r := change(http.MethodPost, withQuery("/v1/append", c.cfg.readAs(nil, false)), nil)
 	if a.Key != "" {
 		r.header = map[string]string{headerIdempotencyKey: a.Key}
 	}
-	var w appendjson.Encoder
-	c.beginAppend(ctx, &w, r, a.Append)
-	w.Raw(`,"timers":[`)
-	for i, t := range a.timers {
-		if i > 0 {
-			w.Raw(",")
-		}
-		t.Events = c.underWay.tagged(&event.Append{Events: t.Events, Settles: a.Settles})
-		c.beginAppend(ctx, &w, r, event.Append{Events: t.Events, Conditions: t.Conditions})
-		if t.At.IsZero() {
-			optionalMember(&w, "in", max(t.In, 0).String())
-		} else {
-			optionalMember(&w, "at", t.At.UTC().Format(time.RFC3339Nano))
-		}
-		optionalMember(&w, "key", t.Key)
-		w.Raw("}")
+	write := appendjson.Write{Append: a.Append, CancelTimers: a.cancelTimers}
+	for _, t := range a.timers {
+		events := c.underWay.tagged(&event.Append{Events: t.Events, Settles: a.Settles})
+		scheduled := event.Append{Events: c.cfg.Tracing.traced(ctx, events), Conditions: t.AllConditions()}
+		write.Timers = append(write.Timers, appendjson.Timer{Append: scheduled, At: t.At, In: max(t.In, 0), Key: t.Key})
 	}
-	w.Raw("]}")
-	r.body = w.B
+	var w appendjson.Encoder
+	w.Raw("{")
+	w.WriteMembers(&write)
+	w.Raw("}")
+	r.body, r.position = w.B, a.position
 	return r, w.Err
 }
 

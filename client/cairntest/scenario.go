@@ -50,7 +50,13 @@ func Erased(e event.Event) event.Event {
 
 // When sets the command under test. Without it, the test uses the Decide function of the decider.
 func (s Scenario[S]) When(decide func(state *S) ([]event.Event, error)) Scenario[S] {
-	s.decider.Decide = decide
+	s.decider.Decide, s.decider.DecideWithTimers = decide, nil
+	return s
+}
+
+// WhenWithTimers is like [Scenario.When], for a command that sets or cancels timers.
+func (s Scenario[S]) WhenWithTimers(decide func(state *S) (client.Writes, error)) Scenario[S] {
+	s.decider.Decide, s.decider.DecideWithTimers = nil, decide
 	return s
 }
 
@@ -58,16 +64,22 @@ func (s Scenario[S]) When(decide func(state *S) ([]event.Event, error)) Scenario
 var runs = [...]string{"", "a second run had a different result, so Begin, Fold or Decide is not deterministic, or Clone is not a deep copy: "}
 
 // ThenEvents asserts the new events: their type and data, and every other field that the expected event sets.
-// JSON is compared regardless of white space and member order.
+// JSON is compared regardless of white space and member order. The command must not set or cancel timers.
 func (s Scenario[S]) ThenEvents(want ...event.Event) {
 	s.t.Helper()
+	s.ThenWrites(client.Writes{Events: want})
+}
+
+// ThenWrites is like [Scenario.ThenEvents], but also asserts the timers that the command sets and cancels.
+func (s Scenario[S]) ThenWrites(want client.Writes) {
+	s.t.Helper()
 	for i, prefix := range runs {
-		events, err := s.run(i > 0)
+		writes, err := s.run(i > 0)
 		if err != nil {
 			s.t.Errorf("%sunexpected error: %v", prefix, err)
 			return
 		}
-		if got, want := s.describe(events, want), s.describe(want, want); got != want {
+		if got, want := s.describeWrites(writes, want), s.describeWrites(want, want); got != want {
 			s.t.Errorf("%sthe events differ\ngot:\n%swant:\n%s", prefix, got, want)
 			return
 		}
@@ -80,9 +92,9 @@ func (s Scenario[S]) ThenError(want error) {
 	s.t.Helper()
 	isErased := func(err error) bool { return errors.As(err, new(*client.ErasedError)) }
 	for i, prefix := range runs {
-		events, err := s.run(i > 0)
+		writes, err := s.run(i > 0)
 		if matches := errors.Is(err, want) || isErased(err) && isErased(want); !matches {
-			s.t.Errorf("%sgot %d events and error %v, want error %v", prefix, len(events), err, want)
+			s.t.Errorf("%sgot %d events and error %v, want error %v", prefix, len(writes.Events), err, want)
 			return
 		}
 	}
@@ -90,10 +102,10 @@ func (s Scenario[S]) ThenError(want error) {
 
 // run folds the history into a new state, and decides. It does not wrap errors of the test's setup, so that they never
 // satisfy ThenError.
-func (s Scenario[S]) run(cached bool) ([]event.Event, error) {
+func (s Scenario[S]) run(cached bool) (client.Writes, error) {
 	d := &s.decider
 	if err := d.Query.Check(); err != nil {
-		return nil, err
+		return client.Writes{}, err
 	}
 	var state S
 	if d.Begin != nil {
@@ -103,10 +115,10 @@ func (s Scenario[S]) run(cached bool) ([]event.Event, error) {
 	for i, e := range s.history {
 		e.Stream, e.Data = s.streamOf(&e), storedData(&e)
 		if err := validate([]event.Event{e}); err != nil && !event.IsSystem(e.Stream) {
-			return nil, fmt.Errorf("a node would reject given event %d: %v", i, err)
+			return client.Writes{}, fmt.Errorf("a node would reject given event %d: %v", i, err)
 		}
 		if _, used := ids[streamID{e.Stream, e.ID}]; used {
-			return nil, fmt.Errorf("a node would reject given event %d: its stream already has the id %q", i, e.ID)
+			return client.Writes{}, fmt.Errorf("a node would reject given event %d: its stream already has the id %q", i, e.ID)
 		}
 		e.ID = cmp.Or(e.ID, fmt.Sprint("event-", i+1))
 		versions[e.Stream]++
@@ -117,20 +129,23 @@ func (s Scenario[S]) run(cached bool) ([]event.Event, error) {
 			continue
 		}
 		if d.FailOnErased && e.Erased {
-			return nil, &client.ErasedError{Stream: e.Stream, Version: e.Version, Position: e.Position}
+			return client.Writes{}, &client.ErasedError{Stream: e.Stream, Version: e.Version, Position: e.Position}
 		}
 		if err := s.fold(&state, e, cached); err != nil {
-			return nil, fmt.Errorf("fold given event %d: %v", i, err)
+			return client.Writes{}, fmt.Errorf("fold given event %d: %v", i, err)
 		}
 	}
-	events, err := d.Decide(&state)
-	if err != nil || len(events) == 0 {
-		return nil, err
+	writes, err := d.Writes(&state)
+	if err != nil || len(writes.Events) == 0 {
+		return client.Writes{}, err
 	}
-	if err := s.check(events, ids); err != nil {
-		return nil, fmt.Errorf("a node would reject the new events: %v", err)
+	if err := s.check(writes.Events, ids); err != nil {
+		return client.Writes{}, fmt.Errorf("a node would reject the new events: %v", err)
 	}
-	return events, nil
+	if err := s.checkTimers(writes); err != nil {
+		return client.Writes{}, fmt.Errorf("a node would reject the timers: %v", err)
+	}
+	return writes, nil
 }
 
 // fold applies an event. If cached is set, it does so as the second of two calls that start from the same cached state.
@@ -149,14 +164,11 @@ type streamID struct{ stream, id string }
 
 // check validates new events as a node that has the given events does.
 func (s Scenario[S]) check(events []event.Event, given map[streamID]event.Event) error {
-	events = slices.Clone(events)
-	hasDefaultStream := len(s.decider.Streams) > 0 || s.decider.Query.IsZero()
+	events = s.addressed(events)
 	isRepeated, reused := true, ""
 	for i := range events {
 		e := &events[i]
-		if e.Data = storedData(e); hasDefaultStream {
-			e.Stream = s.streamOf(e)
-		}
+		e.Data = storedData(e)
 		if _, known := given[streamID{e.Stream, e.Compensates}]; e.Compensates != "" && !known {
 			return fmt.Errorf("event %d compensates %q, but stream %q has no event with that id", i, e.Compensates, e.Stream)
 		}

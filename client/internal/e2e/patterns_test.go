@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"cairn/client"
+	"cairn/client/cairntest"
 	"cairn/event"
 	"cairn/httpapi/memserver"
 )
@@ -62,6 +63,28 @@ func await(ctx context.Context, c *client.Client, order string, placed event.Eve
 		Conditions: []event.Condition{{Kind: event.NoMatch, Query: paid, After: placed.Position}},
 	})
 	return err
+}
+
+func placeHold(status *string) (client.Writes, error) {
+	if *status != "" {
+		return client.Writes{}, nil
+	}
+	expiry := client.NewTimer{In: 15 * time.Minute, Events: []event.Event{{Type: "HoldExpired"}}, NoLaterEvents: true}
+	return client.Writes{Events: []event.Event{{Type: "HoldPlaced"}}, Timers: []client.NewTimer{expiry}}, nil
+}
+
+func TestPatterns_PlaceHold(t *testing.T) {
+	hold := client.Decider[string]{Streams: []string{"hold-7"}, DecideWithTimers: placeHold, Fold: func(status *string, e *event.Event) error {
+		*status = e.Type
+		return nil
+	}}
+	placed := event.Event{Type: "HoldPlaced"}
+	expiry := client.NewTimer{
+		In: 15 * time.Minute, Events: []event.Event{{Stream: "hold-7", Type: "HoldExpired"}},
+		Conditions: []event.Condition{{Kind: event.NoLaterEvents, Stream: "hold-7"}},
+	}
+	cairntest.Given(t, hold).ThenWrites(client.Writes{Events: []event.Event{placed}, Timers: []client.NewTimer{expiry}})
+	cairntest.Given(t, hold, placed).ThenEvents()
 }
 
 func confirm(ctx context.Context, c *client.Client) error {

@@ -1,0 +1,47 @@
+package client
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+
+	"cairn/event"
+)
+
+// Writes is the outcome of a decision that sets or cancels timers. All of it commits together or not at all. Timers
+// require at least one event, because the cluster recognizes a retry by its events.
+type Writes struct {
+	Events []event.Event
+	Timers []NewTimer // their events have the same default stream as Events
+	// CancelTimers has the IDs of timers to cancel. Those that have finished or do not exist are skipped. It requires
+	// cluster version 10.
+	CancelTimers []string
+}
+
+// Writes returns what [Decide] would append in a state, without contacting a node. It calls d.Decide or
+// d.DecideWithTimers, and assigns events without a stream to d.Streams[0], if there is one.
+func (d Decider[S]) Writes(state *S) (Writes, error) {
+	var w Writes
+	var err error
+	switch {
+	case (d.Decide == nil) == (d.DecideWithTimers == nil):
+		err = errors.New("decide: set either Decide or DecideWithTimers")
+	case d.Decide != nil:
+		w.Events, err = d.Decide(state)
+	default:
+		w, err = d.DecideWithTimers(state)
+	}
+	if err != nil {
+		return Writes{}, err
+	}
+	if len(w.Events) == 0 && len(w.Timers)+len(w.CancelTimers) > 0 {
+		return Writes{}, &Problem{Type: CodePrefix + CodeInvalidRequest, Code: CodeInvalidRequest, Status: http.StatusBadRequest,
+			Detail: "setting or cancelling a timer requires an event, by which retries are recognized: return one too, or call AppendAt or CancelTimer"}
+	}
+	w.Events = withStream(w.Events, d.Streams)
+	w.Timers = slices.Clone(w.Timers)
+	for i := range w.Timers {
+		w.Timers[i].Events = withStream(w.Timers[i].Events, d.Streams)
+	}
+	return w, nil
+}
