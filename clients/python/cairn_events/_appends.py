@@ -6,7 +6,7 @@ import base64
 import random
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from dataclasses import KW_ONLY, dataclass, replace
+from dataclasses import dataclass, replace
 from typing import Any
 
 from ._event import Delivery, Event, new_id
@@ -15,8 +15,9 @@ from ._payload import payload
 from ._reads import Reads, texts
 from ._requests import Request, may_hold_later
 from ._shared import FailedLine, Sharing
-from ._times import When, parse_time
+from ._times import parse_time
 from ._trace import current_trace
+from ._writes import NewTimer, Writes, no_later_events_in
 from .errors import CairnError, DiskFull, LogChanged, OutcomeUnknown, Problem, ProjectionBuilding, Unavailable
 from .types import Appended, Condition
 
@@ -55,20 +56,6 @@ class Held:
         return self.lost or self.ends()
 
 
-@dataclass(frozen=True, slots=True)
-class NewTimer:
-    """A timer to set atomically with an append. Events without a stream, and version, refer to the append's stream.
-
-    version and conditions are checked when the timer fires. key determines the timer's ID as in append_at, and must be unused."""
-
-    when: When
-    events: Event | Sequence[Event]
-    _: KW_ONLY
-    version: int | None = None
-    conditions: Sequence[Condition] = ()
-    key: str = ""
-
-
 def lease_of(event: Delivery) -> tuple[str, int, int]:
     """Identify a lease. If one ends early, two handlers of this program can have the same event."""
     return event.group, event.position, event.fence
@@ -85,7 +72,7 @@ class Appends(Reads):
     async def append(
         self, stream: str | None, events: Event | Iterable[Event], *, version: int | Event | None = None,
         exists: bool | None = None, conditions: Iterable[Condition] = (), key: str = "", settles: Delivery | None = None,
-        timers: Iterable[NewTimer] = (),
+        timers: Iterable[NewTimer] = (), cancel_timers: str | Iterable[str] = (),
     ) -> Appended:
         """Append events, all or none. When it returns, they are on the disks of a majority.
 
@@ -101,41 +88,22 @@ class Appends(Reads):
         cause of the new events, unless they name another one, or the program gives ids or a key.
 
         timers are set if and only if the append commits, and are listed in ["timers"] of the result. They require cluster version 9.
+        cancel_timers are the IDs of timers to cancel in the same step. Finished and unknown ones are skipped, and ["cancelled_timers"]
+        lists the others. That requires cluster version 10.
         """
         last = version if isinstance(version, Event) else Event("")
-        required = self._conditions(stream, version.version if isinstance(version, Event) else version, exists, conditions)
+        required = conditions_of(stream, version.version if isinstance(version, Event) else version, exists, conditions)
         batch = as_list(events)
         if settles and last.log:  # both are checked: here the event, and by the request what it settles
             self._caller.history.log_for(last.log, last.position, True)
-        return await self._append([stream_for(event, stream) for event in batch], batch, required, key, settles, last.log, last.position,
-                                  timers=[self._timer_form(timer, stream) for timer in timers])
-
-    def _timer_form(self, timer: NewTimer, stream: str | None) -> dict[str, Any]:
-        member, due = parse_time(timer.when)
-        events = [self._form(event, event.stream or stream or "") for event in as_list(timer.events)]
-        form: dict[str, Any] = {member: due, "events": events, "conditions": self._conditions(stream, timer.version, None, timer.conditions)}
-        if timer.key:
-            form["key"] = timer.key
-        return form
-
-    @staticmethod
-    def _conditions(stream: str | None, version: int | None, exists: bool | None, more: Iterable[Condition]) -> list[Condition]:
-        required: list[Condition] = []
-        if (version is not None or exists is not None) and not stream:
-            raise ValueError("version and exists require a stream")
-        if stream and version is not None:
-            required.append({"stream": stream, "version": version})
-        if stream and exists is not None:
-            required.append({"stream": stream, "exists": exists})
-        required.extend(more)
-        return required
+        return await self._append([stream_for(event, stream) for event in batch], Writes(batch, list(timers), texts(cancel_timers)), stream,
+                                  required, key, settles, last.log, last.position)
 
     async def _append(
-        self, streams: Sequence[str], events: Sequence[Event], conditions: Sequence[Condition], key: str = "",
+        self, streams: Sequence[str], writes: Writes, stream: str | None, conditions: Sequence[Condition], key: str = "",
         settles: Delivery | None = None, log: str = "", position: int = 0, is_final: Callable[[Problem], bool] | None = None,
-        timers: Sequence[Mapping[str, Any]] = (),
     ) -> Appended:
-        """Append each event to its stream. The versions in the conditions were read in log, up to position.
+        """Append each event to its stream; stream is the default for timers. The versions in the conditions were read in log, up to position.
 
         If that answers an event that a handler has, it goes on until the cluster has decided. The work of the handler
         would be lost otherwise. With is_final, an unknown outcome is retried for retry_for seconds, and remains unknown until the append
@@ -144,8 +112,9 @@ class Appends(Reads):
         try:
             if held and held.settle_earlier:
                 await held.settle_earlier()
-            if not key:
-                events = answers(settles, events)
+            writes.check()
+            events = writes.events if key else answers(settles, writes.events)
+            timers = [timer_form(timer, stream, self._traced_form) for timer in writes.timers]
             if held and held.tags:
                 events = [replace(event, tags=[*dict.fromkeys([*texts(event.tags), *held.tags])]) for event in events]
                 for form in (form for timer in timers for form in timer["events"]):
@@ -154,8 +123,10 @@ class Appends(Reads):
             members = self._members(streams, events, ids, conditions, settles)
             if timers:
                 members += b',"timers":' + encode(timers).encode()
+            if writes.cancel_timers:
+                members += b',"cancel_timers":' + encode(writes.cancel_timers).encode()
             request = self._request(members, [*conditions, *(c for timer in timers for c in timer["conditions"])], settles, log, position)
-            request.alone = bool(timers)
+            request.alone = bool(timers or writes.cancel_timers)
             if key and all(event.id for event in events):  # then it tells a repeated append from that of another program
                 request.header["Idempotency-Key"] = key
             request.is_final = is_final
@@ -232,6 +203,34 @@ class Appends(Reads):
 
     def _form(self, event: Event, stream: str) -> dict[str, Any]:
         return form_of(event, stream, self._caller.options.schemas)
+
+    def _traced_form(self, event: Event, stream: str) -> dict[str, Any]:
+        return ({} if event.traceparent else current_trace()) | self._form(event, stream)
+
+
+def conditions_of(stream: str | None, version: int | None, exists: bool | None, more: Iterable[Condition]) -> list[Condition]:
+    required: list[Condition] = []
+    if (version is not None or exists is not None) and not stream:
+        raise ValueError("version and exists require a stream")
+    if stream and version is not None:
+        required.append({"stream": stream, "version": version})
+    if stream and exists is not None:
+        required.append({"stream": stream, "exists": exists})
+    required.extend(more)
+    return required
+
+
+def timer_form(timer: NewTimer, stream: str | None, event_form: Callable[[Event, str], dict[str, Any]]) -> dict[str, Any]:
+    """Return a timer as a request has it. stream is the stream of the append."""
+    member, due = parse_time(timer.when)
+    events = [event_form(event, event.stream or stream or "") for event in as_list(timer.events)]
+    conditions = conditions_of(stream, timer.version, None, timer.conditions)
+    if timer.no_later_events:
+        conditions += no_later_events_in(event["stream"] for event in events)
+    form: dict[str, Any] = {member: due, "events": events, "conditions": conditions}
+    if timer.key:
+        form["key"] = timer.key
+    return form
 
 
 def form_of(event: Event, stream: str, schemas: Mapping[str, int]) -> dict[str, Any]:

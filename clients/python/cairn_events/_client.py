@@ -33,6 +33,7 @@ from ._schemas import Schemas
 from ._shared import Sharing
 from ._timers import Timers
 from ._work import Answer, Stop
+from ._writes import Write
 from .types import Query, QueryItem
 
 P = ParamSpec("P")
@@ -186,6 +187,7 @@ class Cairn:
     streams = _iterating(Client.streams)
     names = _iterating(Client.names)
     groups = _iterating(Client.groups)
+    refused_timers = _iterating(Client.refused_timers)
     parked = _iterating(Client.parked)
     delayed = _iterating(Client.delayed)
 
@@ -193,7 +195,7 @@ class Cairn:
     @overload  # mypy cannot infer the state from a union of both forms of begin
     def decide(
         self, streams: str | Iterable[str] = (), *, begin: Callable[[], S], fold: Callable[[S, Event], S] | None = None,
-        decide: Callable[[S], Event | Iterable[Event]], query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None,
+        decide: Callable[[S], Event | Iterable[Write]], query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None,
         tries: int | None = None, fail_on_erased: bool = False,
         aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, linearizable: bool = False,
     ) -> Decision[S]: ...
@@ -201,14 +203,14 @@ class Cairn:
     @overload
     def decide(
         self, streams: str | Iterable[str] = (), *, begin: S = OMITTED, fold: Callable[[S, Event], S] | None = None,
-        decide: Callable[[S], Event | Iterable[Event]], query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None,
+        decide: Callable[[S], Event | Iterable[Write]], query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None,
         tries: int | None = None, fail_on_erased: bool = False,
         aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, linearizable: bool = False,
     ) -> Decision[S]: ...
 
     def decide(
         self, streams: str | Iterable[str] = (), *, begin: Any = OMITTED, fold: Callable[[S, Event], S] | None = None,
-        decide: Callable[[S], Event | Iterable[Event]], query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None,
+        decide: Callable[[S], Event | Iterable[Write]], query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None,
         tries: int | None = None, fail_on_erased: bool = False,
         aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, linearizable: bool = False,
     ) -> Decision[S]:
@@ -233,7 +235,7 @@ class Cairn:
         The events that handle returns are appended, and settle the event in the same step: each event is answered
         once. Those without a stream go to that of the event. If they can never be stored, the event is parked at once
         with the reason: a guard or a schema refuses them, for example. If handle returns nothing, or anything else,
-        the event is done.
+        the event is done. Beside events, handle may return NewTimer and CancelTimer, which commit atomically with them.
 
         With inherit_tags, the events that answer an event get its tags, so that an erasure by tag finds them, too. So do
         queries and groups: a group that selects events only by tags gets its own answers.

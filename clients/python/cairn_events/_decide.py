@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from typing import Any, Generic, TypeVar, overload
 
 from ._aggregate import Aggregate
-from ._appends import MAX_PAUSE, Appends, answers, as_list
+from ._appends import MAX_PAUSE, Appends, answers
 from ._event import Delivery, Event, new_id
 from ._model import Model
 from ._objects import watch
@@ -18,7 +18,8 @@ from ._reads import query_of, texts
 from ._sources import Folded, RowSource, Source
 from ._state import preserving
 from ._turns import Place
-from .errors import ConditionFailed, Problem
+from ._writes import Write, Writes, writes_of
+from .errors import ConditionFailed, IdReused, Problem
 from .types import Appended, Query, QueryItem
 
 S = TypeVar("S")
@@ -47,11 +48,13 @@ class Decision(Generic[S]):
     """A position that includes the state and the new events, also if there are none. Pass it as min_position to read your writes."""
 
 
-def decided_events(returned: Event | Iterable[Event] | None) -> list[Event]:
-    """Return the result of a decide callback as a list."""
+def decided_writes(returned: Write | Iterable[Write] | None) -> Writes:
+    """Validate the result of a decide callback, and sort it by kind."""
     if returned is None:
         raise TypeError("decide returned None: return an Event, a list of events, or [] if there is nothing to do")
-    return as_list(returned)
+    writes = writes_of(returned)
+    writes.check()
+    return writes
 
 
 class Decides(Appends):
@@ -69,7 +72,7 @@ class Decides(Appends):
     @overload  # mypy cannot infer the state from a union of both forms of begin
     async def decide(
         self, streams: str | Iterable[str] = (), *, begin: Callable[[], S], fold: Callable[[S, Event], S | Awaitable[S]] | None = None,
-        decide: Callable[[S], Event | Iterable[Event] | Awaitable[Event | Iterable[Event]] | AsyncIterator[Event]],
+        decide: Callable[[S], Event | Iterable[Write] | Awaitable[Event | Iterable[Write]] | AsyncIterator[Write]],
         query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None, tries: int | None = None, fail_on_erased: bool = False,
         aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, linearizable: bool = False,
     ) -> Decision[S]: ...
@@ -77,14 +80,14 @@ class Decides(Appends):
     @overload
     async def decide(
         self, streams: str | Iterable[str] = (), *, begin: S = OMITTED, fold: Callable[[S, Event], S | Awaitable[S]] | None = None,
-        decide: Callable[[S], Event | Iterable[Event] | Awaitable[Event | Iterable[Event]] | AsyncIterator[Event]],
+        decide: Callable[[S], Event | Iterable[Write] | Awaitable[Event | Iterable[Write]] | AsyncIterator[Write]],
         query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None, tries: int | None = None, fail_on_erased: bool = False,
         aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, linearizable: bool = False,
     ) -> Decision[S]: ...
 
     async def decide(
         self, streams: str | Iterable[str] = (), *, begin: Any = OMITTED, fold: Callable[[S, Event], S | Awaitable[S]] | None = None,
-        decide: Callable[[S], Event | Iterable[Event] | Awaitable[Event | Iterable[Event]] | AsyncIterator[Event]],
+        decide: Callable[[S], Event | Iterable[Write] | Awaitable[Event | Iterable[Write]] | AsyncIterator[Write]],
         query: Iterable[QueryItem] | Query = (), settles: Delivery | None = None, tries: int | None = None, fail_on_erased: bool = False,
         aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, linearizable: bool = False,
     ) -> Decision[S]:
@@ -97,6 +100,8 @@ class Decides(Appends):
         another. If another program was faster, the new events are read, and decide is called again. So it must have
         no side effects. After so many tries, ConditionFailed is raised. None = 30, and more until retry_for is over.
         If decide modified the state, the retry reads and folds all events again.
+
+        Beside at least one event, decide may return NewTimer and CancelTimer, which commit atomically with the events.
 
         aggregate replaces begin and fold, and caches the state between calls. row, a projection that is keyed by stream and a key,
         also replaces streams and query: the state is that of the row, or the projection's init. A failed row raises RowStopped.
@@ -137,7 +142,7 @@ class Decides(Appends):
             return made.tries < most or time.monotonic() < patience
 
         place = Place(self._caller.turns)
-        decided: list[Event] | Exception | None = None  # the events or the refusal in the current state
+        decided: Writes | Exception | None = None  # the events or the refusal in the current state
         conflicts = 0
         try:
             while True:
@@ -147,23 +152,23 @@ class Decides(Appends):
                     decided = await self._decided(source, decide)
                     made.state = source.state
                 # Events with the caller's ids may duplicate an earlier append, which succeeds regardless of the conditions.
-                if model.local and (isinstance(decided, Exception) or all(event.id for event in decided)):
+                if model.local and (isinstance(decided, Exception) or all(event.id for event in decided.events)):
                     model.local = False
                     continue
                 if isinstance(decided, Exception):
                     raise decided
-                if not decided:
+                if not decided.events:
                     made.position = model.position
                     return made
                 # Another program may append exactly the same. With ids of its own, only a key tells them apart.
-                key = new_id() if all(event.id for event in decided) else ""
-                events = [replace(event, id=event.id or new_id(), stream=event.stream or model.first) for event in answers(settles, decided)]
+                key = new_id() if all(event.id for event in decided.events) else ""
+                events = [replace(event, id=event.id or new_id(), stream=event.stream or model.first) for event in answers(settles, decided.events)]
                 if not place.has_queued and may_try_again() and (queue := model.contested(events)):
                     await place.take_turn(queue)  # it must not overtake those that wait
                     continue
                 try:
-                    made.appended = await self._append([event.stream for event in events], events, source.conditions(), key, settles,
-                                                       model.log, model.position, model.is_final)
+                    made.appended = await self._append([event.stream for event in events], replace(decided, events=events), model.first,
+                                                       source.conditions(), key, settles, model.log, model.position, model.is_final)
                 except Problem as problem:
                     local, model.local = model.local, False
                     if local and problem.status not in (409, 412):  # rejected before the conditions were evaluated
@@ -176,12 +181,16 @@ class Decides(Appends):
                     if not await place.take_turn(queue) and conflicts > 1:
                         await self._spread_out(conflicts, took)
                     continue
+                # Before cluster version 10, nodes take a new decision for a retry if it reuses the IDs of deleted events.
+                if made.appended.get("deleted") and made.appended["last_position"] <= model.position:
+                    detail = "the decision reuses the ID of a deleted event, so nothing was written: use a new ID"
+                    raise IdReused({"type": "urn:cairn:error:id-reused", "status": 409, "detail": detail})
                 made.events, made.position = events, max(model.position, made.appended["last_position"])
                 return made
         finally:
             place.leave()
 
-    async def _decided(self, source: Source, decide: Callable[[Any], Any]) -> list[Event] | Exception:
+    async def _decided(self, source: Source, decide: Callable[[Any], Any]) -> Writes | Exception:
         """Return the events or the exception of decide, and record in source whether it modified the state."""
         try:
             with source.shared_parts.guard(), preserving(source.shared()) as outcome:
@@ -189,14 +198,14 @@ class Decides(Appends):
                 try:
                     returned = decide(source.state)
                     outcome.awaited = isinstance(returned, (Awaitable, AsyncIterator))
-                    outcome.value = source.state, decided_events(await self._caller.io.result("decide", returned))
+                    outcome.value = source.state, decided_writes(await self._caller.io.result("decide", returned))
                 finally:
                     source.modified = is_modified()
         except Exception as refusal:  # noqa: BLE001 - it is raised once the state is confirmed
             return refusal
-        events: list[Event]
-        source.state, events = outcome.value
-        return events
+        writes: Writes
+        source.state, writes = outcome.value
+        return writes
 
     async def _spread_out(self, conflicts: int, took: float) -> None:
         """Pause after a try that took so long and lost against another program. The pause shrinks with each conflict: if it

@@ -5,11 +5,13 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any
 
-from ._appends import form_of
+from ._appends import as_list, form_of
 from ._event import Event, new_id
 from ._json import decoder, encode
+from ._writes import Writes
 
 _CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f]")
 _TRACEPARENT = re.compile(r"00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}")
@@ -35,6 +37,22 @@ def check_append(events: Sequence[Event], history: Sequence[Event]) -> None:
         if event.id and (event.stream, event.id) in known:
             raise ValueError(f"id: {event.id!r} is already used in stream {event.stream}")
         known.add((event.stream, event.id))
+
+
+def check_timers(writes: Writes, stream: str) -> None:
+    """Raise ValueError if a node would reject the timers that an append to stream sets or cancels. Their conditions are not evaluated."""
+    _within("number of timers", len(writes.timers), 16)
+    _within("number of cancelled timers", len(writes.cancel_timers), 16)
+    keys = [timer.key for timer in writes.timers if timer.key]
+    for name in [*keys, *writes.cancel_timers]:
+        _name("timer key or ID", name)
+    if len(set(keys)) < len(keys):
+        raise ValueError(f"timer keys: remove the duplicate from {keys!r}")
+    for timer in writes.timers:
+        events = [replace(event, stream=event.stream or stream) for event in as_list(timer.events)]
+        if not events:
+            raise ValueError("a timer requires at least one event")
+        _within("bytes of a timer", sum(map(check_event, events)), 64 << 10)
 
 
 def _repeats(events: Sequence[Event], stored: Sequence[Event]) -> bool:

@@ -11,16 +11,18 @@ from datetime import datetime, timedelta, timezone
 from typing import Any, Generic, TypeVar, overload
 
 from ._aggregate import Aggregate
-from ._appends import as_list
-from ._decide import OMITTED, decided_events
+from ._appends import as_list, timer_form
+from ._decide import OMITTED, decided_writes
 from ._event import Event, rfc3339
 from ._factory import SharedParts
 from ._json import decoder, encode
 from ._payload import payload
 from ._reads import query_of, texts
-from ._rules import check_append, check_event, check_selection, comparable
+from ._rules import check_append, check_event, check_selection, check_timers, comparable
 from ._snapshot import snapshot
 from ._state import factory_of, preserving, protected_parts
+from ._times import seconds
+from ._writes import NewTimer, Write, Writes, writes_of
 from .errors import Erased
 from .types import Query, QueryItem
 
@@ -81,11 +83,11 @@ def given(
         meta = decode(encode(payload(event.meta or None)))
         return replace(event, data=data, meta=meta, tags=texts(event.tags), stream=event.stream or default_stream)
 
-    def guarded(decide: Callable[[S], Event | Iterable[Event]]) -> list[Event] | Exception:
+    def guarded(decide: Callable[[S], Event | Iterable[Write]]) -> Writes | Exception:
         with shared.guard():
             return run(decide)
 
-    def run(decide: Callable[[S], Event | Iterable[Event]]) -> list[Event] | Exception:
+    def run(decide: Callable[[S], Event | Iterable[Write]]) -> Writes | Exception:
         """Return the new events or the rejection. An exception that is raised instead is a defect in the code under test."""
         state: Any = create() if create else begin
         for event in map(store, events):
@@ -105,41 +107,45 @@ def given(
                 outcome.value = list(returned) if isinstance(returned, Iterator) else returned
         except Exception as rejection:  # noqa: BLE001 - the assertion examines it
             return rejection
-        decided = [replace(event, stream=event.stream or default_stream) for event in decided_events(outcome.value)]
-        check_append(decided, events)
+        decided = decided_writes(outcome.value)
+        check_append([replace(event, stream=event.stream or default_stream) for event in decided.events], events)
+        check_timers(decided, default_stream)
         return decided
 
-    return Given(guarded, store)
+    return Given(guarded, store, default_stream)
 
 
 @dataclass(frozen=True)
 class Given(Generic[S]):
     """A decider with a history."""
 
-    _run: Callable[[Callable[[S], Event | Iterable[Event]]], list[Event] | Exception]
+    _run: Callable[[Callable[[S], Event | Iterable[Write]]], Writes | Exception]
     _store: Callable[[Event], Event]
+    _stream: str
 
-    def when(self, decide: Callable[[S], Event | Iterable[Event]]) -> Scenario:
+    def when(self, decide: Callable[[S], Event | Iterable[Write]]) -> Scenario:
         """Set the command under test: the decide function of the decider."""
-        return Scenario(lambda: self._run(decide), self._store)
+        return Scenario(lambda: self._run(decide), self._store, self._stream)
 
 
 @dataclass(frozen=True)
 class Scenario:
     """Assertions about a command."""
 
-    _run: Callable[[], list[Event] | Exception]
+    _run: Callable[[], Writes | Exception]
     _store: Callable[[Event], Event]
+    _stream: str
 
-    def then_events(self, expected: Event | Iterable[Event]) -> None:
-        """Assert the new events: their type and data, and any other attribute that the expected event sets, even to an empty value."""
-        patterns = as_list(expected)
-        wanted = [self._compared(event, event) for event in patterns]
+    def then_events(self, expected: Event | Iterable[Write]) -> None:
+        """Assert the new events: their type and data, and any other attribute that the expected event sets, even to an empty value.
+        expected must also list the timers that the command sets or cancels."""
+        patterns = writes_of(expected)
+        wanted = self._compared_writes(patterns, patterns)
         for prefix in _RUNS:
             result = self._run()
             if isinstance(result, Exception):
                 raise result
-            got = [self._compared(event, patterns[i] if i < len(patterns) else event) for i, event in enumerate(result)]
+            got = self._compared_writes(result, patterns)
             if comparable(got) != comparable(wanted):
                 raise AssertionError(f"{prefix}the events differ\n     got: {got}\nexpected: {wanted}")
 
@@ -157,7 +163,23 @@ class Scenario:
                 continue
             if isinstance(result, Exception):
                 raise result
-            raise AssertionError(f"{prefix}expected {expected.__name__}, got the events {[event.type for event in result]}")
+            raise AssertionError(f"{prefix}expected {expected.__name__}, got the events {[event.type for event in result.events]}")
+
+    def _compared_writes(self, writes: Writes, patterns: Writes) -> list[dict[str, Any]]:
+        compared = self._compared_events(writes.events, patterns.events)
+        for i, timer in enumerate(writes.timers):
+            compared.append(self._compared_timer(timer, patterns.timers[i] if i < len(patterns.timers) else timer))
+        return compared + [{"cancel_timer": timer_id} for timer_id in writes.cancel_timers]
+
+    def _compared_timer(self, timer: NewTimer, pattern: NewTimer) -> dict[str, Any]:
+        form = timer_form(timer, self._stream, lambda _, stream: {"stream": stream})
+        if "in" in form:
+            form["in"] = 0 if form["in"].startswith("-") else seconds(form["in"])
+        form["events"] = self._compared_events(as_list(timer.events), as_list(pattern.events))
+        return form
+
+    def _compared_events(self, events: list[Event], patterns: list[Event]) -> list[dict[str, Any]]:
+        return [self._compared(event, patterns[i] if i < len(patterns) else event) for i, event in enumerate(events)]
 
     def _compared(self, event: Event, pattern: Event) -> dict[str, Any]:
         explicit = ("data", *getattr(pattern, "_stated", ()))

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import AsyncGenerator, Iterable
+from dataclasses import replace
 from datetime import datetime, timedelta
-from typing import Any
 
-from ._appends import Appends, as_list, highest, stream_for
+from ._appends import Appends, as_list, conditions_of, highest, stream_for, timer_form
 from ._event import Event, datetime_of, new_id, reaction_id
 from ._json import encode
-from ._requests import Request, path
+from ._requests import Request, path, with_query
 from ._times import When, parse_time, seconds
+from ._writes import NewTimer
 from .errors import AlreadySettled, IdReused, InvalidRequest, NotFound
 from .types import Condition, Timer, TimerSet
 
@@ -34,39 +35,40 @@ def _is_set_for(timer: Timer, when: When) -> bool:
     return at == due or (at < due and delay < _DUE_TOLERANCE)  # a node replaces a past date with the current time
 
 
+def _timer(when: When, stream: str | None, events: Event | Iterable[Event], conditions: list[Condition], no_later_events: bool) -> NewTimer:
+    addressed = [replace(event, stream=stream_for(event, stream)) for event in as_list(events)]
+    return NewTimer(when, addressed, conditions=conditions, no_later_events=no_later_events)
+
+
 class Timers(Appends):
     """The methods about timers."""
 
     async def append_at(
         self, when: When, stream: str | None, events: Event | Iterable[Event], *, version: int | None = None,
-        exists: bool | None = None, conditions: Iterable[Condition] = (), key: str = "",
+        exists: bool | None = None, conditions: Iterable[Condition] = (), key: str = "", no_later_events: bool = False,
     ) -> TimerSet:
         """Have an append wait until a time, or for a while. Its conditions are checked then. Return the timer.
+
+        no_later_events is as in NewTimer.
 
         If the outcome is unknown, repeat it with the same key: then there is one timer. After it has ended,
         the error is AlreadySettled. Reusing the key with a different date raises IdReused: see reschedule_timer.
         A retry that computes now + delay again is an exception: if the new date is not earlier, and the delay is within one
         minute of the first call's, the result is the existing timer with its original date."""
-        return await self._set_timer(when, stream, events, self._conditions(stream, version, exists, conditions), key)
+        return await self._set_timer(_timer(when, stream, events, conditions_of(stream, version, exists, conditions), no_later_events), key)
 
-    async def _set_timer(
-        self, when: When, stream: str | None, events: Event | Iterable[Event], required: list[Condition], key: str, replaces: str | None = None,
-    ) -> TimerSet:
-        form: dict[str, Any] = {"events": [self._form(event, stream_for(event, stream)) for event in as_list(events)]}
-        if required:
-            form["conditions"] = required
+    async def _set_timer(self, new: NewTimer, key: str, replaces: str | None = None) -> TimerSet:
+        form = timer_form(new, None, self._traced_form)
         if replaces is not None:
             form["replaces"] = replaces
-        member, time = parse_time(when)
-        form[member] = time
-        request = Request("/v1/append", "POST", encode(form).encode(), {"Idempotency-Key": key or new_id()}, position=highest(required),
+        request = Request("/v1/append", "POST", encode(form).encode(), {"Idempotency-Key": key or new_id()}, position=highest(new.conditions),
                           leader=True, write=True)
         timer: TimerSet = await self._caller.fetch(request)
         return timer
 
     async def reschedule_timer(
         self, id: str, when: When, stream: str | None, events: Event | Iterable[Event], *, version: int | None = None,
-        exists: bool | None = None, conditions: Iterable[Condition] = (), key: str = "",
+        exists: bool | None = None, conditions: Iterable[Condition] = (), key: str = "", no_later_events: bool = False,
     ) -> TimerSet:
         """Replace the timer id with a new one, and return it for the next change. The arguments are those of append_at, but key
         must be empty: it is derived from id, so a timer has at most one replacement, even with concurrent calls. Raise
@@ -77,9 +79,9 @@ class Timers(Appends):
         if key:
             raise InvalidRequest({"status": 400, "detail": "omit the key: rescheduling derives it from the ID of the old timer"})
         key = reaction_id(Event("", id=id), "reschedule")
-        events, required = as_list(events), self._conditions(stream, version, exists, conditions)
+        timer = _timer(when, stream, events, conditions_of(stream, version, exists, conditions), no_later_events)
         try:
-            return await self._set_timer(when, stream, events, required, key, id)
+            return await self._set_timer(timer, key, id)
         except InvalidRequest as error:
             if '"replaces"' not in error.detail:
                 raise
@@ -90,7 +92,7 @@ class Timers(Appends):
             except NotFound:
                 raise AlreadySettled({"status": 409, "detail": f"timer {id} was {state}: set a new timer instead"}) from None
         try:
-            new = await self._set_timer(when, stream, events, required, key)
+            new = await self._set_timer(timer, key)
         except (IdReused, AlreadySettled):
             new = None  # another call set the replacement, but may have been interrupted before cancelling the old timer
         try:
@@ -106,21 +108,35 @@ class Timers(Appends):
 
     async def timers(self) -> list[Timer]:
         """Return the timers that wait, the earliest first."""
-        timers: list[Timer] = []
-        target = "/v1/timers"
+        return [timer async for timer in self._list_timers("/v1/timers")]
+
+    async def refused_timers(self, *, unexpected: bool = False) -> AsyncGenerator[Timer, None]:
+        """Iterate over the timers whose append was rejected, newest first. unexpected omits those whose own condition failed."""
+        async for timer in self._list_timers(with_query("/v1/timers", {"state": "refused", "unexpected": unexpected})):
+            yield timer
+
+    async def _list_timers(self, target: str) -> AsyncGenerator[Timer, None]:
         while target:
             response = await self._caller.do(Request(target))
             page = self._caller.decode(response.body)
-            timers += page["timers"]
+            for timer in page["timers"]:
+                yield timer
             target = self._caller.next_page(response, page)
-        return timers
 
     async def timer(self, id: str) -> Timer:
         """Return a timer, also one that has ended."""
-        timer: Timer = await self._caller.fetch(Request(path("timers", id)))
-        return timer
+        return await self._send_to_timer(id, Request(path("timers", id)))
 
     async def cancel_timer(self, id: str) -> Timer:
         """Cancel a timer. One that has ended is AlreadySettled."""
-        timer: Timer = await self._caller.fetch(Request(path("timers", id), "DELETE", leader=True, write=True))
+        return await self._send_to_timer(id, Request(path("timers", id), "DELETE", leader=True, write=True))
+
+    async def _send_to_timer(self, id: str, request: Request) -> Timer:
+        """Send a request about one timer. The ID contains a slash, which many proxies decode or reject in a path, so it goes into the
+        query. Nodes up to release 0.7 accept it only in the path."""
+        timer: Timer
+        try:
+            timer = await self._caller.fetch(replace(request, target=with_query("/v1/timers/-", {"id": id})))
+        except InvalidRequest:
+            timer = await self._caller.fetch(request)
         return timer

@@ -10,6 +10,7 @@ from datetime import timedelta
 from typing import Any, TypeGuard
 
 from ._event import Event
+from ._writes import CancelTimer, NewTimer, Write
 from .errors import reduced
 
 # How long a group lets an event wait at most, in seconds.
@@ -79,12 +80,12 @@ def _is_cancelled() -> bool:
     return requests() > 0
 
 
-def events_of(answer: Any, handled: Event) -> tuple[list[Event], list[Any]]:
-    """Return the events of an answer, and what else it has, such as the handled event itself."""
-    events: list[Event] = []
+def events_of(answer: Any, handled: Event) -> tuple[list[Write], list[Any]]:
+    """Return the events and timer changes of an answer, and what else it has, such as the handled event itself."""
+    events: list[Write] = []
     others: list[Any] = []
     for one in _members(answer) if _has_several(answer) else [answer]:
-        if isinstance(one, Event) and one is not handled:
+        if isinstance(one, (Event, NewTimer, CancelTimer)) and one is not handled:
             events.append(one)
         elif inspect.iscoroutine(one):
             one.close()
@@ -102,7 +103,7 @@ def _members(answer: Iterable[Any]) -> list[Any]:
         found.extend(answer)
     except Exception:
         # A generator, or map, runs code of the handler.
-        if type(answer).__module__ in ("builtins", "itertools") or any(isinstance(one, Event) for one in found):
+        if type(answer).__module__ in ("builtins", "itertools") or any(isinstance(one, (Event, NewTimer, CancelTimer)) for one in found):
             raise
         return [answer]
     return found

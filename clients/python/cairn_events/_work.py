@@ -21,6 +21,7 @@ from ._requests import Request, path, with_query
 from ._times import seconds
 from ._trace import in_trace_of
 from ._verdicts import Park, RetryIn, answer_of, events_of, reason_of
+from ._writes import Write, writes_of
 from .errors import (
     AlreadySettled,
     CairnError,
@@ -42,8 +43,8 @@ from .types import Group, GroupDefinition
 
 log = logging.getLogger("cairn_events")
 
-Answer: TypeAlias = "Event | Iterable[Event] | None"
-Handler: TypeAlias = "Callable[[Delivery], Answer | Awaitable[Answer] | AsyncIterator[Event]]"
+Answer: TypeAlias = "Event | Iterable[Write] | None"
+Handler: TypeAlias = "Callable[[Delivery], Answer | Awaitable[Answer] | AsyncIterator[Write]]"
 
 # How long a node waits for events. Stopping takes so much longer at most.
 _WAIT = 2.0
@@ -93,8 +94,9 @@ class Works(Appends):
         if stop is not None and is_async(stop.is_set):
             raise TypeError("stop.is_set is an async function, but it must return immediately: use an asyncio.Event")
 
-        async def answer(event: Delivery, events: list[Event]) -> None:
-            await self._append([one.stream or event.stream for one in events], events, [], settles=event)
+        async def answer(event: Delivery, events: list[Write]) -> None:
+            writes = writes_of(events)
+            await self._append([one.stream or event.stream for one in writes.events], writes, event.stream, [], settles=event)
 
         work = _Work(self._caller, group, handle, answer, self._handled, worker or f"{socket.gethostname()}/{os.getpid()}", stop,
                      max(parallel, 1), erased, most, inherit_tags)
@@ -106,7 +108,7 @@ class _Work:
 
     def __init__(
         self, caller: Caller, group: str, handle: Callable[[Delivery], object],
-        answer: Callable[[Delivery, list[Event]], Awaitable[None]], handled: dict[tuple[str, int, int], Held], worker: str,
+        answer: Callable[[Delivery, list[Write]], Awaitable[None]], handled: dict[tuple[str, int, int], Held], worker: str,
         stop: Stop | None, lanes: int, erased: bool, most: int, inherit_tags: bool,
     ) -> None:
         self._caller = caller
@@ -241,7 +243,7 @@ class _Work:
         self._held.pop(lease_of(event), None)
         return False
 
-    async def _call(self, event: Delivery, held: Held) -> list[Event]:
+    async def _call(self, event: Delivery, held: Held) -> list[Write]:
         """Call the handler, and return the events of its answer."""
         begun = time.monotonic()
         try:

@@ -16,9 +16,10 @@ from typing import Any
 from unittest import mock
 from urllib.error import HTTPError
 
-from cairn_events import Aggregate, AsyncCairn, Cairn, CairnError, Delivery, Event, Park, RetryIn, reaction_id
+from cairn_events import Aggregate, AsyncCairn, Cairn, CairnError, CancelTimer, Delivery, Event, NewTimer, Park, RetryIn, reaction_id
 from cairn_events._blocking import run
 from cairn_events._json import encode
+from cairn_events.testing import given
 from tests.process_cases import Function, seconds
 from tests.proxy import CASES, Proxy, decode
 
@@ -45,6 +46,27 @@ def events(forms: list[dict[str, Any]]) -> list[Event]:
     return [Event(**form) for form in forms]
 
 
+def timers(a: dict[str, Any]) -> list[NewTimer]:
+    return [NewTimer(**form | {"events": events(form["events"])}) for form in a.get("timers", [])]
+
+
+def timer_changes(a: dict[str, Any]) -> list[NewTimer | CancelTimer]:
+    return [*timers(a), *map(CancelTimer, a.get("cancel_timers", []))]
+
+
+def writes(a: dict[str, Any]) -> list[Event | NewTimer | CancelTimer]:
+    return [*events([a["add"]] if "add" in a else []), *timer_changes(a)]
+
+
+def passes(when: dict[str, Any], then: dict[str, Any]) -> bool:
+    """Report whether the test kit accepts a scenario."""
+    try:
+        given([], streams="hold-1", begin=int, fold=lambda n, _: n + 1).when(lambda _: writes(when)).then_events(writes(then))
+    except (AssertionError, ValueError):
+        return False
+    return True
+
+
 def reading(a: dict[str, Any]) -> dict[str, Any]:
     return {"from_version" if name == "from" else name: value for name, value in a.items()
             if name not in ("take", "throw", "checkpoint", "from_now")}
@@ -60,7 +82,7 @@ class Rejected(CairnError):
 
 
 def result(name: str, got: Any) -> Any:
-    return {"state": got.state["n"]} if name == "decide" else {"state": got[0]["n"]} if name == "load" else got
+    return {"state": got.state["n"], "position": got.position} if name == "decide" else {"state": got[0]["n"]} if name == "load" else got
 
 
 class Stop(Exception):
@@ -71,6 +93,8 @@ def answer(a: dict[str, Any], event: Delivery, call: int) -> Any:
     """Do what the handler of a case does, the first time with call 1."""
     if call <= a.get("fail", 0):
         raise Stop("the case says so")
+    if timer_changes(a):
+        return writes(a)
     does = a.get("does", {}).get(event.type, {"return": [a["add"]] if "add" in a else None})
     long = "x" * does.get("size", 0)
     if "throw" in does:
@@ -143,12 +167,12 @@ class Runner:
         return True
 
     def decide(self, a: dict[str, Any], client: Any) -> Any:
-        def decide(state: dict[str, int]) -> list[Event]:
+        def decide(state: dict[str, int]) -> list[Event | NewTimer | CancelTimer]:
             if state["n"] >= a["below"] and a.get("reject"):
                 raise Rejected
-            return [Event(**a["add"])] if state["n"] < a["below"] else []
+            return writes(a) if state["n"] < a["below"] else []
 
-        options = {k: v for k, v in a.items() if k not in ("add", "below", "reject")}
+        options = {k: v for k, v in a.items() if k not in ("add", "below", "reject", "timers", "cancel_timers")}
         if "row" in a:
             options["row"] = a["row"]["projection"], a["row"]["key"]
         elif options.pop("aggregate", False):
@@ -161,6 +185,8 @@ class Runner:
         """Make a call that both clients have. With AsyncCairn, the caller awaits it."""
         if name in ("append", "append_at", "reschedule_timer"):
             more = {k: v for k, v in a.items() if k not in ("stream", "events", "in", "at", "id")}
+            if "timers" in a:
+                more["timers"] = timers(a)
             when = [timedelta(seconds=seconds(a["in"]))] if "in" in a else [a[k] for k in ("id", "at") if k in a]
             return getattr(client, name)(*when, a.get("stream"), events(a["events"]), **more)
         if name == "decide":
@@ -202,7 +228,9 @@ class Blocking(Runner):
             return self.proxy.ask("/do", a)
         if name == "reaction_id":
             return reaction(**a)
-        if name in ("read", "query", "rows"):
+        if name == "given":
+            return passes(**a)
+        if name in ("read", "query", "rows", "refused_timers"):
             return list(getattr(self.client, name)(**reading(a)))
         if name == "follow":
             return self.follow(a, meanwhile)
@@ -254,6 +282,7 @@ class Blocking(Runner):
 
     def work(self, a: dict[str, Any], meanwhile: list[dict[str, Any]]) -> list[Event]:
         seen: list[Event] = []
+        decided: list[Any] = []
         threads: list[threading.Thread] = []
 
         def handle(event: Delivery) -> Any:
@@ -262,13 +291,16 @@ class Blocking(Runner):
                 threads.append(self.beside(meanwhile))
             if len(seen) >= a["take"]:
                 stop.set()
+            if "decide" in a:
+                decided.append(result("decide", self.decide(a["decide"] | {"settles": event}, self.client)))
             return answer(a, event, len(seen))
 
         stop = threading.Event()
         self.client.work(a["group"], handle, stop=stop, parallel=a.get("parallel", 1), erased=a.get("erased", False))
         for thread in threads:
             thread.join()
-        return sorted(seen, key=lambda event: event.position)
+        seen.sort(key=lambda event: event.position)
+        return decided or seen
 
     def process(self, a: dict[str, Any], meanwhile: list[dict[str, Any]]) -> list[dict[str, Any]]:
         function, stop = Function(a), threading.Event()
@@ -316,7 +348,9 @@ class Awaiting(Runner):
             return await asyncio.to_thread(self.proxy.ask, "/do", a)
         if name == "reaction_id":
             return reaction(**a)
-        if name in ("read", "query", "rows"):
+        if name == "given":
+            return passes(**a)
+        if name in ("read", "query", "rows", "refused_timers"):
             return [item async for item in getattr(self.client, name)(**reading(a))]
         if name == "follow":
             return await self.follow(a, meanwhile)
@@ -364,6 +398,7 @@ class Awaiting(Runner):
 
     async def work(self, a: dict[str, Any], meanwhile: list[dict[str, Any]]) -> list[Event]:
         seen: list[Event] = []
+        decided: list[Any] = []
         beside: list[asyncio.Task[None]] = []
         done = asyncio.Event()
 
@@ -373,13 +408,16 @@ class Awaiting(Runner):
                 beside.append(asyncio.create_task(self.steps(meanwhile)))
             if len(seen) >= a["take"]:
                 done.set()
+            if "decide" in a:
+                decided.append(result("decide", await self.decide(a["decide"] | {"settles": event}, self.client)))
             return answer(a, event, len(seen))
 
         working = asyncio.create_task(self.client.work(a["group"], handle, stop=done, parallel=a.get("parallel", 1),
                                                        erased=a.get("erased", False)))
         await working
         await asyncio.gather(*beside)
-        return sorted(seen, key=lambda event: event.position)
+        seen.sort(key=lambda event: event.position)
+        return decided or seen
 
     async def process(self, a: dict[str, Any], meanwhile: list[dict[str, Any]]) -> list[dict[str, Any]]:
         function, stop = Function(a), asyncio.Event()
