@@ -1,11 +1,11 @@
-import type { NewEvent } from "./events.js";
+import { type Write } from "./newtimer.js";
 export interface Returned {
-    readonly events: readonly NewEvent[];
-    /** The first returned value that is not an event, if any. */
+    readonly writes: readonly Write[];
+    /** The first returned value that is neither an event nor a timer change, if any. */
     readonly other: unknown;
 }
-/** Extracts the events from a handler's result. If the result is a generator, this runs it. */
-export declare function eventsIn(value: unknown): Promise<Returned>;
+/** Extracts the events and timer changes from a handler's result. If the result is a generator, this runs it. */
+export declare function writesIn(value: unknown): Promise<Returned>;
 /** Reports whether an error is transient, so that the same request may eventually succeed. */
 export declare function mayStillSucceed(error: unknown): boolean;
 /** Records the error of an append that acknowledges a delivery, if it is permanent. */

@@ -1,26 +1,29 @@
 import { CairnError, DiskFull, OutcomeUnknown, Unavailable } from "./errors.js";
+import { isTimerChange } from "./newtimer.js";
 /** The fields of a new event. */
 const members = new Set([
     ...["stream", "type", "data", "content_type", "data_base64", "id", "tags", "correlation_id", "causation_id"],
     ...["traceparent", "tracestate", "compensates", "meta", "schema"],
 ]);
-/** Extracts the events from a handler's result. If the result is a generator, this runs it. */
-export async function eventsIn(value) {
+/** Extracts the events and timer changes from a handler's result. If the result is a generator, this runs it. */
+export async function writesIn(value) {
     if (!Array.isArray(value) && !isGenerator(value)) {
         // Reject unknown fields, because a handler may accidentally return another call's result that also has a `type`.
         const alone = isEvent(value) && Object.keys(value).every((name) => members.has(name));
-        return alone ? { events: [value], other: undefined } : { events: [], other: value ?? undefined };
+        return alone || isTimerChange(value)
+            ? { writes: [value], other: undefined }
+            : { writes: [], other: value ?? undefined };
     }
-    const events = [];
+    const writes = [];
     let other;
     // All promises are awaited together, because an unhandled rejection would terminate the process.
     for await (const one of Array.isArray(value) ? await Promise.all(value) : value) {
-        if (isEvent(one))
-            events.push(one);
+        if (isEvent(one) || isTimerChange(one))
+            writes.push(one);
         else
             other ??= one ?? undefined;
     }
-    return { events, other };
+    return { writes, other };
 }
 function isEvent(value) {
     return (typeof value === "object" &&

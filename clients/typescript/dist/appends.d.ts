@@ -9,6 +9,7 @@ export interface Append {
     readonly conditions?: readonly api.Condition[];
     readonly settles?: readonly api.Settlement[];
     readonly timers?: readonly api.NewTimer[];
+    readonly cancel_timers?: readonly string[];
 }
 /** The parameters of an append that are not part of its body. */
 export interface AppendContext {

@@ -164,7 +164,7 @@ export class Appends {
     }
     /** Returns the shared connection or batch for an append, or undefined if it needs a separate request. */
     #shared(node, log, append) {
-        if (append.timers)
+        if (append.timers || append.cancel_timers)
             return undefined;
         const lines = this.#lines;
         if (lines?.usable && lines.node === node && lines.log === log)

@@ -8,7 +8,7 @@ import { type FollowOptions } from "./follow.js";
 import { type FollowRowsOptions, type RowBatch } from "./followrows.js";
 import { type Place } from "./history.js";
 import { type CountOptions, type ListOptions, type LookupOptions } from "./lookups.js";
-import { type NewTimer } from "./newtimer.js";
+import { type NewTimer, type TimerChange } from "./newtimer.js";
 import { type ProcessOptions } from "./process.js";
 import type { Process } from "./processapi.js";
 import { type StepVerdict } from "./processcommands.js";
@@ -18,7 +18,7 @@ import { type RequestOptions } from "./rawcall.js";
 import { Found, FoundInStream, type FoundRows } from "./reading.js";
 import { type DeleteOptions, type EraseOptions, type PlanErasureOptions, type TruncateOptions } from "./removals.js";
 import { type RowOf, type RowsOptions, type RowsPage, type StateOptions } from "./rows.js";
-import { type Delivery } from "./settling.js";
+import type { Delivery } from "./settling.js";
 import type { Transport } from "./transport.js";
 import { type Handler, type WorkOptions } from "./work.js";
 /** Connection options. */
@@ -76,10 +76,20 @@ export interface AppendOptions {
     settles?: readonly Delivery[] | undefined;
     /** Timers to set if and only if the append commits. The result lists them. Requires cluster version 9. */
     timers?: readonly NewTimer[] | undefined;
+    /**
+     * IDs of timers to cancel if and only if the append commits. Finished and unknown timers are skipped, and the result lists
+     * the others. Requires cluster version 10.
+     */
+    cancelTimers?: readonly string[] | undefined;
     /** An idempotency key. Repeating the append with the same key, even after a restart, stores the events only once. */
     key?: string | undefined;
     /** Aborting it makes the call throw the signal's reason. An append that was already sent may still commit. */
     signal?: AbortSignal | undefined;
+}
+/** The conditions and options of a scheduled append. */
+export interface TimerOptions extends AppendOptions {
+    /** Fires only if the streams of the events receive no other event first, and are not deleted. Requires cluster version 10. */
+    noLaterEvents?: boolean | undefined;
 }
 /** A client of one cluster. It supports concurrent calls, and does not keep the process alive while it is idle. */
 export declare abstract class Client {
@@ -104,8 +114,8 @@ export declare abstract class Client {
      * an exception: if the new date is not earlier, and the delay is within one minute of the first call's, the result is
      * the existing timer with its original date.
      */
-    appendAt<E extends AnyEvent>(when: Date | string, stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.TimerSet>;
-    appendAt<E extends AnyEvent>(when: Date | string, events: NewEvent<E> | readonly NewEvent<E>[], options?: AppendOptions): Promise<api.TimerSet>;
+    appendAt<E extends AnyEvent>(when: Date | string, stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: TimerOptions): Promise<api.TimerSet>;
+    appendAt<E extends AnyEvent>(when: Date | string, events: NewEvent<E> | readonly NewEvent<E>[], options?: TimerOptions): Promise<api.TimerSet>;
     /**
      * Replaces the timer `id` with a new one, and returns it for the next change. The arguments are those of `appendAt`, except
      * that the key is derived from `id`, so a timer has at most one replacement, even with concurrent calls. It throws
@@ -114,10 +124,14 @@ export declare abstract class Client {
      * The replacement is atomic, and the call is safe to repeat. Below cluster version 9 it takes several requests, so
      * both timers may be pending until an interrupted call is repeated.
      */
-    rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: Omit<AppendOptions, "key">): Promise<api.TimerSet>;
-    rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, events: NewEvent<E> | readonly NewEvent<E>[], options?: Omit<AppendOptions, "key">): Promise<api.TimerSet>;
+    rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, stream: string, events: NewEvent<E> | readonly NewEvent<E>[], options?: Omit<TimerOptions, "key">): Promise<api.TimerSet>;
+    rescheduleTimer<E extends AnyEvent>(id: string, when: Date | string, events: NewEvent<E> | readonly NewEvent<E>[], options?: Omit<TimerOptions, "key">): Promise<api.TimerSet>;
     /** Lists the pending timers, earliest first. */
     timers(signal?: AbortSignal): Found<api.Timer>;
+    /** Lists the timers whose append was rejected, newest first. `unexpected` omits those whose own condition failed. */
+    refusedTimers(options?: CallOptions & {
+        unexpected?: boolean | undefined;
+    }): Found<api.Timer>;
     /** Returns a pending or finished timer. */
     timer(id: string): Promise<api.Timer>;
     /** Cancels a timer. It throws {@link AlreadySettled} if the timer has finished. */
@@ -191,7 +205,7 @@ export declare abstract class Client {
      *
      * The call never returns. It throws the signal's reason, or a permanent error from the cluster.
      */
-    work<E extends AnyEvent = AnyEvent>(group: string, handle: Handler<E>, options?: WorkOptions<E>): Promise<never>;
+    work<E extends AnyEvent = AnyEvent>(group: string, handle: Handler<E, TimerChange>, options?: WorkOptions<E>): Promise<never>;
     /**
      * Defines a durable workflow (process) without running a worker. Only events that are appended after the first
      * definition start a process, so await this before the application accepts requests. It takes the options of

@@ -1,3 +1,4 @@
+import { appendBody } from "./appendbody.js";
 import { Appends } from "./appends.js";
 import { Cluster } from "./cluster.js";
 import { decide, load } from "./decide.js";
@@ -8,11 +9,11 @@ import { follow } from "./follow.js";
 import { followRows } from "./followrows.js";
 import { resolveParked } from "./groups.js";
 import { highest, part } from "./history.js";
-import { complete, newId } from "./ids.js";
+import { newId } from "./ids.js";
 import { stringifyEvents } from "./json.js";
 import { countEvents, eventCall, eventChanges, listNames, listStreams, readEvent, streamVersion, } from "./lookups.js";
 import { checkNames, invalid } from "./names.js";
-import { timerOf } from "./newtimer.js";
+import { noLaterEventsIn } from "./newtimer.js";
 import { address } from "./nodes.js";
 import { checkOptions } from "./options.js";
 import { define, work } from "./process.js";
@@ -24,7 +25,7 @@ import { Found, FoundInStream, pageSize, withQuery } from "./reading.js";
 import { deleteCall, deleteStream, erasureBody, explainEndProcesses, planErasure, truncate, } from "./removals.js";
 import { reschedule } from "./reschedule.js";
 import { listRows, readRow, rowHistory, rowsPage, streamState, } from "./rows.js";
-import { answering, latest, settling, tagged } from "./settling.js";
+import { sendToTimer } from "./timers.js";
 import { timerTime } from "./times.js";
 import { currentTrace } from "./trace.js";
 import { Work, workerOptionNames } from "./work.js";
@@ -57,7 +58,17 @@ export class Client {
     #appendOf(given, defaultKey) {
         const stream = typeof given[0] === "string" ? given.shift() : undefined;
         const [events, options = {}] = given;
-        checkOptions("append", options, ["version", "exists", "conditions", "settles", "timers", "key", "signal"]);
+        checkOptions("append", options, [
+            "version",
+            "exists",
+            "conditions",
+            "settles",
+            "timers",
+            "cancelTimers",
+            "noLaterEvents",
+            "key",
+            "signal",
+        ]);
         const { version, exists, conditions = [], settles = [], key = defaultKey, signal } = options;
         if (stream !== undefined)
             checkNames(streamPath(stream));
@@ -71,17 +82,17 @@ export class Client {
             if (exists !== undefined)
                 all.push({ stream, exists });
         }
-        const timers = (options.timers ?? []).map((timer) => timerOf(this.#cluster, { ...timer, events: tagged(settles, [timer.events].flat()) }, stream));
-        const checked = [...all, ...timers.flatMap((timer) => timer.conditions ?? [])];
-        const positions = checked.map((condition) => ("query" in condition ? part(condition.after).position : 0));
-        const place = latest(this.#cluster.history, { position: Math.max(0, ...positions), log: "" }, settles);
         const listed = [events].flat();
         const addressed = stream === undefined ? listed : listed.map((event) => addressedTo(stream, event));
-        // If the append has an idempotency key, the node derives the event IDs from it.
-        const answers = (key === undefined ? answering : tagged)(settles, addressed);
-        const completed = complete(this.#cluster, answers, stream, key === undefined);
-        const append = { events: completed, ...(all.length > 0 && { conditions: all }), ...settling(settles) };
-        return { append: { ...append, ...(timers.length > 0 && { timers }) }, key, place, signal, settles };
+        const writes = { events: addressed, timers: options.timers ?? [], cancelTimers: options.cancelTimers ?? [] };
+        const { append, place } = appendBody(this.#cluster, writes, {
+            stream,
+            conditions: all,
+            settles,
+            keyed: key !== undefined,
+        });
+        const more = options.noLaterEvents && { conditions: [...all, ...noLaterEventsIn(append.events)] };
+        return { append: { ...append, ...more }, key, place, signal, settles };
     }
     appendAt(when, ...given) {
         return this.#setTimer(when, given);
@@ -108,13 +119,19 @@ export class Client {
     timers(signal) {
         return list(this.#cluster, "timers", { path: "/v1/timers", signal });
     }
+    /** Lists the timers whose append was rejected, newest first. `unexpected` omits those whose own condition failed. */
+    refusedTimers(options = {}) {
+        checkOptions("refusedTimers", options, ["unexpected", "signal"]);
+        const path = withQuery("/v1/timers", { state: "refused", unexpected: options.unexpected || undefined });
+        return list(this.#cluster, "timers", { path, signal: options.signal });
+    }
     /** Returns a pending or finished timer. */
     timer(id) {
-        return send(this.#cluster, { path: `/v1/timers/${encodeURIComponent(id)}` });
+        return sendToTimer(this.#cluster, id, {});
     }
     /** Cancels a timer. It throws {@link AlreadySettled} if the timer has finished. */
     cancelTimer(id) {
-        return send(this.#cluster, { method: "DELETE", path: `/v1/timers/${encodeURIComponent(id)}`, write: true });
+        return sendToTimer(this.#cluster, id, { method: "DELETE", write: true });
     }
     // Commands to running workflows.
     /**

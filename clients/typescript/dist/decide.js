@@ -1,13 +1,14 @@
 import { Aggregate } from "./aggregate.js";
+import { appendBody } from "./appendbody.js";
 import { pause } from "./attempt.js";
 import { RowSource } from "./deciderow.js";
-import { ConditionFailed, OutcomeUnknown, Problem, Unavailable } from "./errors.js";
+import { ConditionFailed, IdReused, OutcomeUnknown, Problem, Unavailable } from "./errors.js";
 import { runCommand } from "./fold.js";
 import { Folded } from "./folded.js";
-import { complete, newId } from "./ids.js";
+import { newId } from "./ids.js";
+import { writesOf } from "./newtimer.js";
 import { watch } from "./objects.js";
 import { checkOptions } from "./options.js";
-import { answering, latest, settling } from "./settling.js";
 import { QueuePlace } from "./turns.js";
 /** Returns the current state of an aggregate, and the position at which it was read. */
 export async function load(cluster, aggregate, options) {
@@ -47,12 +48,12 @@ async function outcomeOf(decider, source) {
     const folded = source.held.state;
     const isModified = watch(folded);
     try {
-        const [state, events] = await runCommand((given) => decider.decide(given), source.held);
+        const [state, decided] = await runCommand((given) => decider.decide(given), source.held);
         source.held.state = state;
-        return { events };
+        return writesOf(decided);
     }
     catch (refusal) {
-        return { events: [], refusal };
+        return { ...writesOf([]), refusal };
     }
     finally {
         source.modified = !Object.is(source.held.state, folded) || isModified(); // the state is replaced by a copy if `decide` modifies a shared object
@@ -98,10 +99,11 @@ export async function decide(cluster, appends, decider) {
             // With explicit IDs, another caller may append identical events. The key distinguishes its append from a retry.
             const key = ownIds ? newId() : undefined;
             try {
-                const added = complete(cluster, answering(settles, decided), model.first, true);
-                const append = { events: added, conditions: source.conditions(), ...settling(settles) };
-                const place = latest(cluster.history, model.place, settles);
+                const circumstances = { stream: model.first, conditions: source.conditions(), settles, read: model.place };
+                const { append, place } = appendBody(cluster, outcome, circumstances);
                 const appended = await appends.untilKnown(append, { key, place, signal, settles }, model.conflictIsFinal);
+                if (appended.deleted && appended.last_position <= model.place.position)
+                    throw deletedIdReused();
                 return { state, appended, position: Math.max(model.place.position, appended.last_position) };
             }
             catch (error) {
@@ -110,7 +112,7 @@ export async function decide(cluster, appends, decider) {
                 if (model.local) {
                     model.local = false;
                     if (!(error instanceof Problem) || error.document.status !== 409) {
-                        outcome = { events: [], refusal: error }; // rejected before the conditions were evaluated
+                        outcome = { ...writesOf([]), refusal: error }; // rejected before the conditions were evaluated
                         continue;
                     }
                 }
@@ -128,6 +130,11 @@ export async function decide(cluster, appends, decider) {
     finally {
         queued.leave();
     }
+}
+/** Before cluster version 10, nodes take a new decision for a retry if it reuses the IDs of events that were deleted before its read. */
+function deletedIdReused() {
+    const detail = "the decision reuses the ID of a deleted event, so nothing was written: use a new ID";
+    return new IdReused({ type: "urn:cairn:error:id-reused", title: "ID reused", status: 409, detail });
 }
 /** The longest backoff, as a multiple of the duration of an attempt. */
 const crowd = 16;

@@ -23,8 +23,8 @@ export declare class Fold<E extends AnyEvent, S> {
     apply(events: readonly Recorded[]): Promise<void>;
 }
 /** Calls `decide`, and returns the possibly modified state and the new events. It undoes changes to the shared initial state. */
-export declare function runCommand<E extends AnyEvent, S>(decide: Decider<E, S>["decide"], { state, shared, guard }: {
+export declare function runCommand<E extends AnyEvent, S, T = never>(decide: Decider<E, S, S, T>["decide"], { state, shared, guard }: {
     state: S;
     shared?: S | undefined;
     guard?: Guard;
-}): Promise<[S, readonly NewEvent<E>[]]>;
+}): Promise<[S, readonly (NewEvent<E> | T)[]]>;

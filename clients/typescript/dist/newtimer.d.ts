@@ -1,11 +1,15 @@
 import type * as api from "./api.js";
-import type { Cluster } from "./cluster.js";
-import type { NewEvent } from "./events.js";
+import type { AnyEvent, NewEvent } from "./events.js";
 /** A timer to set atomically with an append. Events without a stream, and `version`, refer to the append's stream. */
 export interface NewTimer {
     /** A date, or a duration such as `15m`. */
     when: Date | string;
     events: NewEvent | readonly NewEvent[];
+    /**
+     * Fires only if the streams of the timer's events receive no other event after this append, and are not deleted.
+     * Requires cluster version 10.
+     */
+    noLaterEvents?: boolean | undefined;
     /** The version that the stream must have when the timer fires. */
     version?: number | undefined;
     /** Further conditions, which are also checked when the timer fires. */
@@ -13,5 +17,28 @@ export interface NewTimer {
     /** Determines the timer's ID, as in `appendAt`. If another timer has this key, the append throws `IdReused`. */
     key?: string | undefined;
 }
-/** Converts a timer to its request form. */
-export declare function timerOf(cluster: Cluster, timer: NewTimer, stream: string | undefined): api.NewTimer;
+/**
+ * Sets a timer, or cancels the one with an ID, atomically with the events beside which `decide` or a `work` handler returns
+ * it. Cancelling requires cluster version 10, and skips a timer that has finished or does not exist.
+ */
+export type TimerChange = {
+    timer: NewTimer;
+} | {
+    cancelTimer: string;
+};
+/** One element of the result of `decide` or of a `work` handler. */
+export type Write<E extends AnyEvent = AnyEvent> = NewEvent<E> | TimerChange;
+/** Everything that one append writes. */
+export interface Writes {
+    readonly events: readonly NewEvent[];
+    readonly timers: readonly NewTimer[];
+    readonly cancelTimers: readonly string[];
+}
+/** Recognizes a timer change. The result of `appendAt` is none, although it also has the member `timer`. */
+export declare function isTimerChange(value: unknown): value is TimerChange;
+/** Sorts the result of a callback by kind. */
+export declare function writesOf(all: readonly Write[]): Writes;
+/** Validates a timer's options, and returns all its conditions. `events` are its events, and `stream` is the append's stream. */
+export declare function timerConditions(timer: NewTimer, events: readonly api.NewStreamEvent[], stream: string | undefined): api.Condition[];
+/** Returns the conditions that the streams of a timer's events remain unchanged. */
+export declare function noLaterEventsIn(events: readonly api.NewStreamEvent[]): api.Condition[];

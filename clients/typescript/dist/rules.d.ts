@@ -5,3 +5,8 @@ export declare function checkSelection(streams: readonly string[], query: Query)
 export declare function checkEvent(event: NewStreamEvent): number;
 /** Throws if nodes reject an append that follows `history`. All events must have IDs. Schemas and guards are not checked. */
 export declare function checkAppend(events: readonly NewStreamEvent[], history: readonly NewStreamEvent[]): void;
+/** Throws if nodes reject the timers that an append sets or cancels. Their conditions are not evaluated. */
+export declare function checkTimers(timers: readonly {
+    events: readonly NewStreamEvent[];
+    key: string | undefined;
+}[], cancelled: readonly string[]): void;

@@ -129,6 +129,21 @@ export function checkAppend(events, history) {
         used.add(keyOf(stream, id));
     }
 }
+/** Throws if nodes reject the timers that an append sets or cancels. Their conditions are not evaluated. */
+export function checkTimers(timers, cancelled) {
+    checkSize("timers", timers.length, 16);
+    checkSize("cancelTimer", cancelled.length, 16);
+    checkNames("cancelTimer", cancelled);
+    const keys = timers.flatMap((timer) => timer.key ?? []);
+    checkNames("timer key", keys);
+    ensure(new Set(keys).size === keys.length, "timer key", "must differ from the keys of the other timers");
+    for (const { events } of timers) {
+        ensure(events.length > 0, "timer events", "must not be empty");
+        ensure(!events.some(({ stream }) => stream.startsWith("$")), "timer events", "cannot go to a system stream");
+        const size = events.reduce((sum, event) => sum + checkEvent(event), 0);
+        checkSize("timer events", size, 64 << 10);
+    }
+}
 function repeats(event, stored) {
     if (!stored || stored.id !== event.id)
         return false;

@@ -1,15 +1,19 @@
 import { Aggregate } from "./aggregate.js";
 import type { AnyModel, Decider } from "./decider.js";
 import { type AnyEvent, type NewEvent } from "./events.js";
+import { type TimerChange, type Write } from "./newtimer.js";
 /** A command handler under test, with its given events. */
 export interface Given<E extends AnyEvent, S> {
     /** Sets the command under test: the `decide` function of the decider. */
-    when(decide: Decider<E, S>["decide"]): Scenario<E>;
+    when(decide: Decider<E, S, S, TimerChange>["decide"]): Scenario<E>;
 }
 /** Assertions about a command. Await them. */
 export interface Scenario<E extends AnyEvent> {
-    /** Asserts the new events: their type and data, and any other member that the expected event sets. */
-    thenEvents(expected: readonly NewEvent<E>[]): Promise<void>;
+    /**
+     * Asserts the new events: their type and data, and any other member that the expected event sets. `expected` must also
+     * list the timers that the command sets or cancels.
+     */
+    thenEvents(expected: readonly Write<E>[]): Promise<void>;
     /** Asserts that the command, or `failOnErased`, throws an error of this class or with a matching message. */
     thenThrows(expected: RegExp | (new (...args: never[]) => Error)): Promise<void>;
 }

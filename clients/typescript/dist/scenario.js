@@ -6,7 +6,10 @@ import { queryOf, withoutRecordedFields } from "./events.js";
 import { Fold, runCommand } from "./fold.js";
 import { newId } from "./ids.js";
 import { parse, stringifyEvents } from "./json.js";
-import { checkAppend, checkEvent, checkSelection } from "./rules.js";
+import { timerConditions, writesOf } from "./newtimer.js";
+import { checkAppend, checkEvent, checkSelection, checkTimers } from "./rules.js";
+import { milliseconds } from "./settling.js";
+import { timerTime } from "./times.js";
 /** Marks a given event as erased, so that `fold` receives it with `erased` set and null as its data. */
 export function erased(event) {
     return { ...event, erased: true };
@@ -37,9 +40,11 @@ export function given(model, history) {
             if (cached && fold.snapshot)
                 fold.start(fold.snapshot);
             const [, decided] = await runCommand((state) => observing(() => decide(state), note), fold);
-            const events = decided.map((event) => inStream(throughJson(event), stream));
+            const writes = writesOf(decided);
+            const events = writes.events.map((event) => inStream(throughJson(event), stream));
             checkAppend(events.map((event) => ({ ...event, id: event.id ?? newId() })), recorded());
-            return () => events.map(withData);
+            checkTimers(writes.timers.map((timer) => timerForm(timer, stream)), writes.cancelTimers);
+            return () => writes;
         }
         catch (error) {
             if (!rejected && !(error instanceof Erased))
@@ -50,11 +55,10 @@ export function given(model, history) {
     return {
         when: (decide) => ({
             async thenEvents(expected) {
-                const wanted = expected.map(throughJson).map(withData);
+                const wanted = writesOf(expected);
                 for (const second of [false, true]) {
                     const outcome = await run(decide, new Fold(model), second);
-                    const actual = outcome().map((event, i) => withMembersOf(wanted[i] ?? event, event));
-                    assert.deepEqual(actual, wanted, second ? impure : undefined);
+                    assert.deepEqual(comparable(outcome(), wanted, stream), comparable(wanted, wanted, stream), second ? impure : undefined);
                 }
             },
             async thenThrows(expected) {
@@ -86,6 +90,26 @@ function throughJson(event) {
 }
 function withData(event) {
     return event.data_base64 === undefined ? { data: null, ...event } : event;
+}
+/** Returns a timer as a node receives it, with a time that can be compared. */
+function timerForm(timer, stream) {
+    const events = [timer.events].flat().map((event) => inStream(throughJson(event), stream));
+    const time = timerTime(timer.when);
+    const when = "at" in time ? new Date(time.at) : milliseconds(time.in);
+    return { when, events, conditions: timerConditions(timer, events, stream), key: timer.key };
+}
+/** Reduces each event of `writes` to the members that its counterpart in `patterns` sets. */
+function comparable(writes, patterns, stream) {
+    const stated = (events, wanted) => events.map((event, i) => withMembersOf(withData(throughJson(wanted[i] ?? event)), { stream, ...withData(throughJson(event)) }));
+    const timers = writes.timers.map((timer, i) => {
+        const form = timerForm(timer, stream);
+        return { timer: { ...form, events: stated(form.events, [patterns.timers[i]?.events ?? []].flat()) } };
+    });
+    return [
+        ...stated(writes.events, patterns.events),
+        ...timers,
+        ...writes.cancelTimers.map((cancelTimer) => ({ cancelTimer })),
+    ];
 }
 function withMembersOf(pattern, event) {
     return Object.fromEntries(Object.entries(event).filter(([name]) => name in pattern));

@@ -1,14 +1,15 @@
 import type { Appends } from "./appends.js";
 import type { Cluster } from "./cluster.js";
 import { type AnyEvent, type NewEvent, type Recorded } from "./events.js";
+import { type TimerChange } from "./newtimer.js";
 import { type Delivery } from "./settling.js";
 /**
  * Handles an event of a consumer group. Returned events are appended atomically with the acknowledgement, by default to
  * the handled event's stream. Returning nothing also acknowledges the event. Any other value is ignored, with a
- * warning.
+ * warning. `T` is `TimerChange` if the handler also sets or cancels timers.
  */
-export type Handler<E extends AnyEvent> = (event: Recorded<E>, delivery: Delivery) => Answer | Promise<Answer>;
-type Answer = NewEvent | readonly NewEvent[] | undefined | void;
+export type Handler<E extends AnyEvent, T = never> = (event: Recorded<E>, delivery: Delivery) => Answer<T> | Promise<Answer<T>>;
+type Answer<T> = NewEvent | readonly (NewEvent | T)[] | undefined | void;
 export interface WorkOptions<E extends AnyEvent> {
     /** The number of events to handle concurrently. Default: 1. Events with the same key are always handled in order. */
     parallel?: number | undefined;
@@ -35,7 +36,7 @@ export interface WorkOptions<E extends AnyEvent> {
 export declare const workerOptionNames: readonly ["parallel", "worker", "signal", "grace", "failed", "interrupted"];
 export declare class Work<E extends AnyEvent> {
     #private;
-    constructor(cluster: Cluster, appends: Appends, group: string, handle: Handler<E>, options: WorkOptions<E>);
+    constructor(cluster: Cluster, appends: Appends, group: string, handle: Handler<E, TimerChange>, options: WorkOptions<E>);
     /** Runs until the signal is aborted or the cluster returns a permanent error. */
     run(): Promise<never>;
 }

@@ -1,12 +1,14 @@
-import { eventsIn, isRefused, mayStillSucceed } from "./answers.js";
+import { isRefused, mayStillSucceed, noteRefused, writesIn } from "./answers.js";
+import { appendBody } from "./appendbody.js";
 import { pause, startTimer } from "./attempt.js";
 import { AlreadySettled, LeaseLost } from "./errors.js";
 import { schemasOf } from "./events.js";
-import { complete, newId } from "./ids.js";
+import { newId } from "./ids.js";
 import { parse, stringify } from "./json.js";
+import { writesOf } from "./newtimer.js";
 import { Outage } from "./outage.js";
 import { withQuery } from "./reading.js";
-import { answering, deliver, end, isSettled, milliseconds, reasonOf, resultOf, Settling, settling, } from "./settling.js";
+import { deliver, end, isSettled, milliseconds, reasonOf, resultOf, Settling, } from "./settling.js";
 import { inTraceOf } from "./trace.js";
 export const workerOptionNames = ["parallel", "worker", "signal", "grace", "failed", "interrupted"];
 /** How often leases are checked, in milliseconds. */
@@ -281,10 +283,10 @@ export class Work {
             this.#tell(event, what, "erased");
             return [];
         }
-        const { events, other } = await inTraceOf(event, async () => eventsIn(await this.#handle(event, delivery)));
+        const { writes, other } = await inTraceOf(event, async () => writesIn(await this.#handle(event, delivery)));
         if (other !== undefined)
             this.#warn(`a handler of group ${this.#group} returned ${nameOfValue(other)}, which is not an event, so the value is ignored and the delivery is acknowledged: return events such as [{ type: "MailSent" }], or nothing`, "returned");
-        return events;
+        return writes;
     }
     /** Calls `failed`. An exception stops the worker, because it would otherwise be an unhandled rejection. */
     #failed(event, error) {
@@ -312,13 +314,13 @@ export class Work {
     /** Appends the handler's events, which acknowledges the delivery. Returns the error, if any. */
     async #append(event, delivery, answer) {
         const settles = [delivery];
-        const place = { position: delivery.fence, log: delivery.log };
         try {
-            const events = complete(this.#cluster, answering(settles, answer), event.stream, true);
-            await this.#appends.append({ events, ...settling(settles) }, { place, settles, signal: this.#calls.signal });
+            const { append, place } = appendBody(this.#cluster, writesOf(answer), { stream: event.stream, settles });
+            await this.#appends.append(append, { place, settles, signal: this.#calls.signal });
             return undefined;
         }
         catch (error) {
+            noteRefused(error);
             return error;
         }
     }

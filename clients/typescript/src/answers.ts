@@ -1,5 +1,6 @@
 import { CairnError, DiskFull, OutcomeUnknown, Unavailable } from "./errors.js";
 import type { NewEvent } from "./events.js";
+import { isTimerChange, type Write } from "./newtimer.js";
 
 /** The fields of a new event. */
 const members = new Set([
@@ -8,26 +9,28 @@ const members = new Set([
 ]);
 
 export interface Returned {
-  readonly events: readonly NewEvent[];
-  /** The first returned value that is not an event, if any. */
+  readonly writes: readonly Write[];
+  /** The first returned value that is neither an event nor a timer change, if any. */
   readonly other: unknown;
 }
 
-/** Extracts the events from a handler's result. If the result is a generator, this runs it. */
-export async function eventsIn(value: unknown): Promise<Returned> {
+/** Extracts the events and timer changes from a handler's result. If the result is a generator, this runs it. */
+export async function writesIn(value: unknown): Promise<Returned> {
   if (!Array.isArray(value) && !isGenerator(value)) {
     // Reject unknown fields, because a handler may accidentally return another call's result that also has a `type`.
     const alone = isEvent(value) && Object.keys(value).every((name) => members.has(name));
-    return alone ? { events: [value], other: undefined } : { events: [], other: value ?? undefined };
+    return alone || isTimerChange(value)
+      ? { writes: [value], other: undefined }
+      : { writes: [], other: value ?? undefined };
   }
-  const events: NewEvent[] = [];
+  const writes: Write[] = [];
   let other: unknown;
   // All promises are awaited together, because an unhandled rejection would terminate the process.
   for await (const one of Array.isArray(value) ? await Promise.all(value) : value) {
-    if (isEvent(one)) events.push(one);
+    if (isEvent(one) || isTimerChange(one)) writes.push(one);
     else other ??= one ?? undefined;
   }
-  return { events, other };
+  return { writes, other };
 }
 
 function isEvent(value: unknown): value is NewEvent {

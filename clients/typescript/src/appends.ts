@@ -19,6 +19,7 @@ export interface Append {
   readonly conditions?: readonly api.Condition[];
   readonly settles?: readonly api.Settlement[];
   readonly timers?: readonly api.NewTimer[];
+  readonly cancel_timers?: readonly string[];
 }
 
 /** The parameters of an append that are not part of its body. */
@@ -185,7 +186,7 @@ export class Appends {
 
   /** Returns the shared connection or batch for an append, or undefined if it needs a separate request. */
   #shared(node: string, log: string, append: Append): Lines | Batches | undefined {
-    if (append.timers) return undefined;
+    if (append.timers || append.cancel_timers) return undefined;
     const lines = this.#lines;
     if (lines?.usable && lines.node === node && lines.log === log) return lines;
     const concurrent = this.#open > 1;

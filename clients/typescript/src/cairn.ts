@@ -1,6 +1,7 @@
 // The one class that declares and documents every method of the client. Longer implementations are functions in the module of their topic.
 import type { Aggregate } from "./aggregate.js";
 import type * as api from "./api.js";
+import { appendBody } from "./appendbody.js";
 import { Appends } from "./appends.js";
 import type { CheckpointStore } from "./checkpoint.js";
 import { Cluster } from "./cluster.js";
@@ -40,7 +41,7 @@ import { type FollowOptions, follow } from "./follow.js";
 import { type FollowRowsOptions, followRows, type RowBatch } from "./followrows.js";
 import { resolveParked } from "./groups.js";
 import { highest, type Place, part } from "./history.js";
-import { complete, newId } from "./ids.js";
+import { newId } from "./ids.js";
 import { stringifyEvents } from "./json.js";
 import {
   type CountOptions,
@@ -55,7 +56,7 @@ import {
   streamVersion,
 } from "./lookups.js";
 import { checkNames, invalid } from "./names.js";
-import { type NewTimer, timerOf } from "./newtimer.js";
+import { type NewTimer, noLaterEventsIn, type TimerChange } from "./newtimer.js";
 import { address } from "./nodes.js";
 import { checkOptions } from "./options.js";
 import { define, type ProcessOptions, work } from "./process.js";
@@ -89,7 +90,8 @@ import {
   type StateOptions,
   streamState,
 } from "./rows.js";
-import { answering, type Delivery, latest, settling, tagged } from "./settling.js";
+import type { Delivery } from "./settling.js";
+import { sendToTimer } from "./timers.js";
 import { timerTime } from "./times.js";
 import { currentTrace } from "./trace.js";
 import type { Transport } from "./transport.js";
@@ -152,10 +154,21 @@ export interface AppendOptions {
   settles?: readonly Delivery[] | undefined;
   /** Timers to set if and only if the append commits. The result lists them. Requires cluster version 9. */
   timers?: readonly NewTimer[] | undefined;
+  /**
+   * IDs of timers to cancel if and only if the append commits. Finished and unknown timers are skipped, and the result lists
+   * the others. Requires cluster version 10.
+   */
+  cancelTimers?: readonly string[] | undefined;
   /** An idempotency key. Repeating the append with the same key, even after a restart, stores the events only once. */
   key?: string | undefined;
   /** Aborting it makes the call throw the signal's reason. An append that was already sent may still commit. */
   signal?: AbortSignal | undefined;
+}
+
+/** The conditions and options of a scheduled append. */
+export interface TimerOptions extends AppendOptions {
+  /** Fires only if the streams of the events receive no other event first, and are not deleted. Requires cluster version 10. */
+  noLaterEvents?: boolean | undefined;
 }
 
 /** A client of one cluster. It supports concurrent calls, and does not keep the process alive while it is idle. */
@@ -209,8 +222,18 @@ export abstract class Client {
 
   #appendOf(given: unknown[], defaultKey?: string) {
     const stream = typeof given[0] === "string" ? (given.shift() as string) : undefined;
-    const [events, options = {}] = given as [NewEvent | readonly NewEvent[], AppendOptions?];
-    checkOptions("append", options, ["version", "exists", "conditions", "settles", "timers", "key", "signal"]);
+    const [events, options = {}] = given as [NewEvent | readonly NewEvent[], TimerOptions?];
+    checkOptions("append", options, [
+      "version",
+      "exists",
+      "conditions",
+      "settles",
+      "timers",
+      "cancelTimers",
+      "noLaterEvents",
+      "key",
+      "signal",
+    ]);
     const { version, exists, conditions = [], settles = [], key = defaultKey, signal } = options;
     if (stream !== undefined) checkNames(streamPath(stream));
     const all = [...conditions];
@@ -220,19 +243,17 @@ export abstract class Client {
       if (version !== undefined) all.push({ stream, version: version as number });
       if (exists !== undefined) all.push({ stream, exists });
     }
-    const timers = (options.timers ?? []).map((timer) =>
-      timerOf(this.#cluster, { ...timer, events: tagged(settles, [timer.events].flat()) }, stream),
-    );
-    const checked = [...all, ...timers.flatMap((timer) => timer.conditions ?? [])];
-    const positions = checked.map((condition) => ("query" in condition ? part(condition.after).position : 0));
-    const place = latest(this.#cluster.history, { position: Math.max(0, ...positions), log: "" }, settles);
     const listed = [events].flat() as NewEvent[];
     const addressed = stream === undefined ? listed : listed.map((event) => addressedTo(stream, event));
-    // If the append has an idempotency key, the node derives the event IDs from it.
-    const answers = (key === undefined ? answering : tagged)(settles, addressed);
-    const completed = complete(this.#cluster, answers, stream, key === undefined);
-    const append = { events: completed, ...(all.length > 0 && { conditions: all }), ...settling(settles) };
-    return { append: { ...append, ...(timers.length > 0 && { timers }) }, key, place, signal, settles };
+    const writes = { events: addressed, timers: options.timers ?? [], cancelTimers: options.cancelTimers ?? [] };
+    const { append, place } = appendBody(this.#cluster, writes, {
+      stream,
+      conditions: all,
+      settles,
+      keyed: key !== undefined,
+    });
+    const more = options.noLaterEvents && { conditions: [...all, ...noLaterEventsIn(append.events)] };
+    return { append: { ...append, ...more }, key, place, signal, settles };
   }
 
   /**
@@ -248,12 +269,12 @@ export abstract class Client {
     when: Date | string,
     stream: string,
     events: NewEvent<E> | readonly NewEvent<E>[],
-    options?: AppendOptions,
+    options?: TimerOptions,
   ): Promise<api.TimerSet>;
   appendAt<E extends AnyEvent>(
     when: Date | string,
     events: NewEvent<E> | readonly NewEvent<E>[],
-    options?: AppendOptions,
+    options?: TimerOptions,
   ): Promise<api.TimerSet>;
   appendAt(when: Date | string, ...given: unknown[]): Promise<api.TimerSet> {
     return this.#setTimer(when, given);
@@ -272,13 +293,13 @@ export abstract class Client {
     when: Date | string,
     stream: string,
     events: NewEvent<E> | readonly NewEvent<E>[],
-    options?: Omit<AppendOptions, "key">,
+    options?: Omit<TimerOptions, "key">,
   ): Promise<api.TimerSet>;
   rescheduleTimer<E extends AnyEvent>(
     id: string,
     when: Date | string,
     events: NewEvent<E> | readonly NewEvent<E>[],
-    options?: Omit<AppendOptions, "key">,
+    options?: Omit<TimerOptions, "key">,
   ): Promise<api.TimerSet>;
   async rescheduleTimer(id: string, when: Date | string, ...given: unknown[]): Promise<api.TimerSet> {
     if (this.#appendOf([...given]).key !== undefined)
@@ -310,14 +331,21 @@ export abstract class Client {
     return list(this.#cluster, "timers", { path: "/v1/timers", signal });
   }
 
+  /** Lists the timers whose append was rejected, newest first. `unexpected` omits those whose own condition failed. */
+  refusedTimers(options: CallOptions & { unexpected?: boolean | undefined } = {}): Found<api.Timer> {
+    checkOptions("refusedTimers", options, ["unexpected", "signal"]);
+    const path = withQuery("/v1/timers", { state: "refused", unexpected: options.unexpected || undefined });
+    return list(this.#cluster, "timers", { path, signal: options.signal });
+  }
+
   /** Returns a pending or finished timer. */
   timer(id: string): Promise<api.Timer> {
-    return send(this.#cluster, { path: `/v1/timers/${encodeURIComponent(id)}` });
+    return sendToTimer(this.#cluster, id, {});
   }
 
   /** Cancels a timer. It throws {@link AlreadySettled} if the timer has finished. */
   cancelTimer(id: string): Promise<api.Timer> {
-    return send(this.#cluster, { method: "DELETE", path: `/v1/timers/${encodeURIComponent(id)}`, write: true });
+    return sendToTimer(this.#cluster, id, { method: "DELETE", write: true });
   }
 
   // Commands to running workflows.
@@ -473,7 +501,7 @@ export abstract class Client {
    */
   async work<E extends AnyEvent = AnyEvent>(
     group: string,
-    handle: Handler<E>,
+    handle: Handler<E, TimerChange>,
     options: WorkOptions<E> = {},
   ): Promise<never> {
     checkOptions("work", options, [...workerOptionNames, "erased", "inheritTags"]);

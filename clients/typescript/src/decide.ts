@@ -1,17 +1,18 @@
 import { Aggregate } from "./aggregate.js";
+import { appendBody } from "./appendbody.js";
 import type { Appends } from "./appends.js";
 import { pause } from "./attempt.js";
 import type { Cluster } from "./cluster.js";
 import type { AggregateDecider, AnyDecider, Decider, Decision, LoadOptions, RowDecider } from "./decider.js";
 import { RowSource } from "./deciderow.js";
-import { ConditionFailed, OutcomeUnknown, Problem, Unavailable } from "./errors.js";
+import { ConditionFailed, IdReused, OutcomeUnknown, Problem, Unavailable } from "./errors.js";
 import type { AnyEvent, NewEvent } from "./events.js";
 import { runCommand } from "./fold.js";
 import { Folded, type StateSource } from "./folded.js";
-import { complete, newId } from "./ids.js";
+import { newId } from "./ids.js";
+import { type TimerChange, type Writes, writesOf } from "./newtimer.js";
 import { watch } from "./objects.js";
 import { checkOptions } from "./options.js";
-import { answering, latest, settling } from "./settling.js";
 import { QueuePlace } from "./turns.js";
 
 /** Returns the current state of an aggregate, and the position at which it was read. */
@@ -27,7 +28,9 @@ export async function load<E extends AnyEvent, S>(
 }
 
 function sourceOf<E extends AnyEvent, S>(cluster: Cluster, decider: AnyDecider<E, S>): StateSource<S> {
-  const all: Partial<Decider<E, S, unknown> & AggregateDecider<E, S> & RowDecider<E, S>> = decider;
+  const all: Partial<
+    Decider<E, S, unknown, TimerChange> & AggregateDecider<E, S, TimerChange> & RowDecider<E, S, TimerChange>
+  > = decider;
   checkOptions("decide", all, [
     "streams",
     "query",
@@ -56,24 +59,20 @@ function sourceOf<E extends AnyEvent, S>(cluster: Cluster, decider: AnyDecider<E
   return new Folded(cluster, decider as Decider<E, S> | AggregateDecider<E, S>, local);
 }
 
-/** The events of a decision, or why the command is rejected. */
-interface Outcome<E extends AnyEvent> {
-  events: readonly NewEvent<E>[];
+/** The events and timers of a decision, or why the command is rejected. */
+interface Outcome extends Writes {
   refusal?: unknown;
 }
 
-async function outcomeOf<E extends AnyEvent, S>(
-  decider: AnyDecider<E, S>,
-  source: StateSource<S>,
-): Promise<Outcome<E>> {
+async function outcomeOf<E extends AnyEvent, S>(decider: AnyDecider<E, S>, source: StateSource<S>): Promise<Outcome> {
   const folded = source.held.state;
   const isModified = watch(folded);
   try {
-    const [state, events] = await runCommand<E, S>((given) => decider.decide(given), source.held);
+    const [state, decided] = await runCommand<E, S, TimerChange>((given) => decider.decide(given), source.held);
     source.held.state = state;
-    return { events };
+    return writesOf(decided);
   } catch (refusal) {
-    return { events: [], refusal };
+    return { ...writesOf([]), refusal };
   } finally {
     source.modified = !Object.is(source.held.state, folded) || isModified(); // the state is replaced by a copy if `decide` modifies a shared object
   }
@@ -95,7 +94,7 @@ export async function decide<E extends AnyEvent, S>(
   let tried = 0;
   const mayTryAgain = () => tried < tries || Date.now() < patience;
   const queued = new QueuePlace(cluster.turns);
-  let outcome: Outcome<E> | undefined;
+  let outcome: Outcome | undefined;
   try {
     for (let conflicts = 0; ; ) {
       const begun = performance.now();
@@ -104,7 +103,7 @@ export async function decide<E extends AnyEvent, S>(
         outcome = await outcomeOf(decider, source);
       }
       const { state } = source.held;
-      const decided: readonly NewEvent<E>[] = outcome.events;
+      const decided: readonly NewEvent[] = outcome.events;
       const ownIds = decided.every((event) => event.id !== undefined);
       // Reread linearizably if no condition may catch a stale read: without events, or if the IDs may mark a duplicate append.
       if (model.local && (decided.length === 0 || ownIds)) {
@@ -121,17 +120,17 @@ export async function decide<E extends AnyEvent, S>(
       // With explicit IDs, another caller may append identical events. The key distinguishes its append from a retry.
       const key = ownIds ? newId() : undefined;
       try {
-        const added = complete(cluster, answering(settles, decided), model.first, true);
-        const append = { events: added, conditions: source.conditions(), ...settling(settles) };
-        const place = latest(cluster.history, model.place, settles);
+        const circumstances = { stream: model.first, conditions: source.conditions(), settles, read: model.place };
+        const { append, place } = appendBody(cluster, outcome, circumstances);
         const appended = await appends.untilKnown(append, { key, place, signal, settles }, model.conflictIsFinal);
+        if (appended.deleted && appended.last_position <= model.place.position) throw deletedIdReused();
         return { state, appended, position: Math.max(model.place.position, appended.last_position) };
       } catch (error) {
         if (error instanceof OutcomeUnknown || error instanceof Unavailable || signal?.aborted) throw error;
         if (model.local) {
           model.local = false;
           if (!(error instanceof Problem) || error.document.status !== 409) {
-            outcome = { events: [], refusal: error }; // rejected before the conditions were evaluated
+            outcome = { ...writesOf([]), refusal: error }; // rejected before the conditions were evaluated
             continue;
           }
         }
@@ -146,6 +145,12 @@ export async function decide<E extends AnyEvent, S>(
   } finally {
     queued.leave();
   }
+}
+
+/** Before cluster version 10, nodes take a new decision for a retry if it reuses the IDs of events that were deleted before its read. */
+function deletedIdReused(): IdReused {
+  const detail = "the decision reuses the ID of a deleted event, so nothing was written: use a new ID";
+  return new IdReused({ type: "urn:cairn:error:id-reused", title: "ID reused", status: 409, detail });
 }
 
 /** The longest backoff, as a multiple of the duration of an attempt. */

@@ -3,13 +3,14 @@ import type { Aggregate } from "./aggregate.js";
 import type * as api from "./api.js";
 import type { StateFactory } from "./begin.js";
 import type { AnyEvent, NewEvent, Recorded } from "./events.js";
+import type { TimerChange } from "./newtimer.js";
 import type { Delivery } from "./settling.js";
 
 /**
  * A command handler whose state `S` is folded from events. `B` is the type of `begin`, so a decider with a factory is a
- * `Decider<E, S, () => S>`.
+ * `Decider<E, S, () => S>`. `T` is `TimerChange` if `decide` also sets or cancels timers.
  */
-export interface Decider<E extends AnyEvent, S, B = S> {
+export interface Decider<E extends AnyEvent, S, B = S, T = never> {
   /** Selects all events of these streams, which need not exist. The first one is the default stream of new events. */
   streams?: readonly string[];
   /** Also selects the events that match any item. `{ items, streams }` and `{ items, category }` restrict the search. */
@@ -30,8 +31,10 @@ export interface Decider<E extends AnyEvent, S, B = S> {
    * Returns the events to append, or [] if there is nothing to do. It may be called several times, so it must have no side
    * effects. If it modifies the state, a retry reads and folds all events again. It must not modify `#private` fields, because
    * that cannot be detected.
+   *
+   * Beside at least one event, it may return `{ timer }` and `{ cancelTimer }`, which commit atomically with the events.
    */
-  decide: (state: S) => readonly NewEvent<E>[] | Promise<readonly NewEvent<E>[]>;
+  decide: (state: S) => readonly (NewEvent<E> | T)[] | Promise<readonly (NewEvent<E> | T)[]>;
   /** The maximum number of attempts if appends conflict. Default: 30, and more until `retryFor` has elapsed. */
   tries?: number;
   /** Consumer group deliveries to acknowledge atomically with the append. A `work` handler receives its delivery. */
@@ -47,7 +50,8 @@ export interface Decider<E extends AnyEvent, S, B = S> {
 }
 
 /** A decision whose state an aggregate folds and caches. */
-export interface AggregateDecider<E extends AnyEvent, S> extends Omit<Decider<E, S>, "begin" | "fold"> {
+export interface AggregateDecider<E extends AnyEvent, S, T = never>
+  extends Omit<Decider<E, S, S, T>, "begin" | "fold"> {
   aggregate: Aggregate<E, S>;
 }
 
@@ -58,13 +62,14 @@ export interface RowKey {
 }
 
 /** A decision whose state is a row, or the projection's `init` if there is no such row. */
-export interface RowDecider<E extends AnyEvent, S> extends Omit<Decider<E, S>, keyof DecisionModel<E, S>> {
+export interface RowDecider<E extends AnyEvent, S, T = never>
+  extends Omit<Decider<E, S, S, T>, keyof DecisionModel<E, S>> {
   /** The projection must be keyed by stream. The decision depends on that stream, and throws `RowStopped` if the row has failed. */
   row: RowKey;
 }
 
 export type AnyDecider<E extends AnyEvent, S> =
-  Decider<E, S, S | StateFactory<S>> | AggregateDecider<E, S> | RowDecider<E, S>;
+  Decider<E, S, S | StateFactory<S>, TimerChange> | AggregateDecider<E, S, TimerChange> | RowDecider<E, S, TimerChange>;
 
 /** Selects the events that `load` folds. */
 export type LoadOptions = Pick<Decider<AnyEvent, unknown>, "streams" | "query" | "failOnErased" | "signal">;

@@ -31,7 +31,7 @@ export type {
   TimerSet,
 } from "./api.js";
 export type { StateFactory } from "./begin.js";
-export type { AppendOptions, Options } from "./cairn.js";
+export type { AppendOptions, Options, TimerOptions } from "./cairn.js";
 export type { CheckpointStore } from "./checkpoint.js";
 export type { AggregateDecider, Decider, Decision, DecisionModel, LoadOptions, RowDecider, RowKey } from "./decider.js";
 export type { CallOptions } from "./endpoints.js";
@@ -43,7 +43,7 @@ export type { Place } from "./history.js";
 export { reactionId } from "./ids.js";
 export type { Json } from "./json.js";
 export type { CountOptions, ListOptions, LookupOptions } from "./lookups.js";
-export type { NewTimer } from "./newtimer.js";
+export type { NewTimer, TimerChange } from "./newtimer.js";
 export type { ProcessOptions } from "./process.js";
 export type { Process, Step } from "./processapi.js";
 export type { StepVerdict } from "./processcommands.js";

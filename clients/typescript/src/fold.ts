@@ -82,11 +82,11 @@ export class Fold<E extends AnyEvent, S> {
 }
 
 /** Calls `decide`, and returns the possibly modified state and the new events. It undoes changes to the shared initial state. */
-export async function runCommand<E extends AnyEvent, S>(
-  decide: Decider<E, S>["decide"],
+export async function runCommand<E extends AnyEvent, S, T = never>(
+  decide: Decider<E, S, S, T>["decide"],
   { state, shared, guard }: { state: S; shared?: S | undefined; guard?: Guard },
-): Promise<[S, readonly NewEvent<E>[]]> {
-  const withState = (events: readonly NewEvent<E>[]): [S, readonly NewEvent<E>[]] => {
+): Promise<[S, readonly (NewEvent<E> | T)[]]> {
+  const withState = (events: readonly (NewEvent<E> | T)[]): [S, readonly (NewEvent<E> | T)[]] => {
     if (!Array.isArray(events))
       throw new TypeError("decide must return an array of events, or [] if there is nothing to do");
     return [state, events];
@@ -98,7 +98,7 @@ export async function runCommand<E extends AnyEvent, S>(
       const events = decide(state);
       return "then" in Object(events)
         ? Promise.resolve(events).then(withState)
-        : withState(events as readonly NewEvent<E>[]);
+        : withState(events as readonly (NewEvent<E> | T)[]);
     });
     if (!(result instanceof Promise)) return result;
     result.catch(() => undefined); // avoids an unhandled rejection if `check` throws before the await

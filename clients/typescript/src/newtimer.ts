@@ -1,15 +1,18 @@
 import type * as api from "./api.js";
-import type { Cluster } from "./cluster.js";
-import type { NewEvent } from "./events.js";
-import { complete } from "./ids.js";
+import type { AnyEvent, NewEvent } from "./events.js";
+import { invalid } from "./names.js";
 import { checkOptions } from "./options.js";
-import { timerTime } from "./times.js";
 
 /** A timer to set atomically with an append. Events without a stream, and `version`, refer to the append's stream. */
 export interface NewTimer {
   /** A date, or a duration such as `15m`. */
   when: Date | string;
   events: NewEvent | readonly NewEvent[];
+  /**
+   * Fires only if the streams of the timer's events receive no other event after this append, and are not deleted.
+   * Requires cluster version 10.
+   */
+  noLaterEvents?: boolean | undefined;
   /** The version that the stream must have when the timer fires. */
   version?: number | undefined;
   /** Further conditions, which are also checked when the timer fires. */
@@ -18,15 +21,60 @@ export interface NewTimer {
   key?: string | undefined;
 }
 
-/** Converts a timer to its request form. */
-export function timerOf(cluster: Cluster, timer: NewTimer, stream: string | undefined): api.NewTimer {
-  checkOptions("a timer", timer, ["when", "events", "version", "conditions", "key"]);
-  const { when, version, key } = timer;
+/**
+ * Sets a timer, or cancels the one with an ID, atomically with the events beside which `decide` or a `work` handler returns
+ * it. Cancelling requires cluster version 10, and skips a timer that has finished or does not exist.
+ */
+export type TimerChange = { timer: NewTimer } | { cancelTimer: string };
+
+/** One element of the result of `decide` or of a `work` handler. */
+export type Write<E extends AnyEvent = AnyEvent> = NewEvent<E> | TimerChange;
+
+/** Everything that one append writes. */
+export interface Writes {
+  readonly events: readonly NewEvent[];
+  readonly timers: readonly NewTimer[];
+  readonly cancelTimers: readonly string[];
+}
+
+/** Recognizes a timer change. The result of `appendAt` is none, although it also has the member `timer`. */
+export function isTimerChange(value: unknown): value is TimerChange {
+  if (typeof value !== "object" || value === null || "type" in value) return false;
+  return "timer" in value ? typeof value.timer === "object" : Object.hasOwn(value, "cancelTimer");
+}
+
+/** Sorts the result of a callback by kind. */
+export function writesOf(all: readonly Write[]): Writes {
+  const changes = all.filter(isTimerChange);
+  const events = all.filter((one): one is NewEvent => !isTimerChange(one));
+  if (events.length === 0 && changes.length > 0)
+    throw invalid(
+      "setting or cancelling a timer requires an event, by which retries are recognized: return one too, or call appendAt or cancelTimer",
+    );
+  return {
+    events,
+    timers: changes.flatMap((change) => ("timer" in change ? [change.timer] : [])),
+    cancelTimers: changes.flatMap((change) => ("cancelTimer" in change ? [change.cancelTimer] : [])),
+  };
+}
+
+/** Validates a timer's options, and returns all its conditions. `events` are its events, and `stream` is the append's stream. */
+export function timerConditions(
+  timer: NewTimer,
+  events: readonly api.NewStreamEvent[],
+  stream: string | undefined,
+): api.Condition[] {
+  checkOptions("a timer", timer, ["when", "events", "noLaterEvents", "version", "conditions", "key"]);
   const conditions = [...(timer.conditions ?? [])];
-  if (version !== undefined) {
+  if (timer.version !== undefined) {
     if (stream === undefined) throw new TypeError("a timer's version needs a stream; use conditions for several");
-    conditions.push({ stream, version });
+    conditions.push({ stream, version: timer.version });
   }
-  const events = complete(cluster, [timer.events].flat() as NewEvent[], stream, false);
-  return { ...timerTime(when), events, conditions, ...(key !== undefined && { key }) };
+  return timer.noLaterEvents ? [...conditions, ...noLaterEventsIn(events)] : conditions;
+}
+
+/** Returns the conditions that the streams of a timer's events remain unchanged. */
+export function noLaterEventsIn(events: readonly api.NewStreamEvent[]): api.Condition[] {
+  const streams = new Set(events.map((event) => event.stream));
+  return Array.from(streams, (stream) => ({ stream, no_later_events: true }));
 }

@@ -8,18 +8,24 @@ import { type AnyEvent, type NewEvent, queryOf, type Recorded, withoutRecordedFi
 import { Fold, runCommand } from "./fold.js";
 import { newId } from "./ids.js";
 import { parse, stringifyEvents } from "./json.js";
-import { checkAppend, checkEvent, checkSelection } from "./rules.js";
+import { type NewTimer, type TimerChange, timerConditions, type Write, type Writes, writesOf } from "./newtimer.js";
+import { checkAppend, checkEvent, checkSelection, checkTimers } from "./rules.js";
+import { milliseconds } from "./settling.js";
+import { timerTime } from "./times.js";
 
 /** A command handler under test, with its given events. */
 export interface Given<E extends AnyEvent, S> {
   /** Sets the command under test: the `decide` function of the decider. */
-  when(decide: Decider<E, S>["decide"]): Scenario<E>;
+  when(decide: Decider<E, S, S, TimerChange>["decide"]): Scenario<E>;
 }
 
 /** Assertions about a command. Await them. */
 export interface Scenario<E extends AnyEvent> {
-  /** Asserts the new events: their type and data, and any other member that the expected event sets. */
-  thenEvents(expected: readonly NewEvent<E>[]): Promise<void>;
+  /**
+   * Asserts the new events: their type and data, and any other member that the expected event sets. `expected` must also
+   * list the timers that the command sets or cancels.
+   */
+  thenEvents(expected: readonly Write<E>[]): Promise<void>;
   /** Asserts that the command, or `failOnErased`, throws an error of this class or with a matching message. */
   thenThrows(expected: RegExp | (new (...args: never[]) => Error)): Promise<void>;
 }
@@ -45,7 +51,11 @@ export function given<E extends AnyEvent, S>(
   const stream = streams[0] ?? ("length" in query && query.length === 0 ? "test" : undefined);
 
   /** Throws if the test is invalid. Otherwise it returns a function that returns or throws the outcome of the command. */
-  async function run(decide: Decider<E, S>["decide"], fold: Fold<E, S>, cached: boolean): Promise<() => NewEvent[]> {
+  async function run(
+    decide: Decider<E, S, S, TimerChange>["decide"],
+    fold: Fold<E, S>,
+    cached: boolean,
+  ): Promise<() => Writes> {
     const recorded = () => record(history, stream ?? "test");
     let rejected = false;
     const note = (error: unknown): never => {
@@ -56,13 +66,18 @@ export function given<E extends AnyEvent, S>(
       fold.start();
       await fold.apply(recorded().filter((event) => selects({ streams, query }, event)));
       if (cached && fold.snapshot) fold.start(fold.snapshot);
-      const [, decided] = await runCommand<E, S>((state) => observing(() => decide(state), note), fold);
-      const events = decided.map((event) => inStream(throughJson(event), stream));
+      const [, decided] = await runCommand<E, S, TimerChange>((state) => observing(() => decide(state), note), fold);
+      const writes = writesOf(decided);
+      const events = writes.events.map((event) => inStream(throughJson(event), stream));
       checkAppend(
         events.map((event) => ({ ...event, id: event.id ?? newId() })),
         recorded(),
       );
-      return () => events.map(withData);
+      checkTimers(
+        writes.timers.map((timer) => timerForm(timer, stream)),
+        writes.cancelTimers,
+      );
+      return () => writes;
     } catch (error) {
       if (!rejected && !(error instanceof Erased)) throw error;
       return () => note(error);
@@ -72,11 +87,14 @@ export function given<E extends AnyEvent, S>(
   return {
     when: (decide) => ({
       async thenEvents(expected) {
-        const wanted = expected.map(throughJson).map(withData);
+        const wanted = writesOf(expected);
         for (const second of [false, true]) {
           const outcome = await run(decide, new Fold(model), second);
-          const actual = outcome().map((event, i) => withMembersOf(wanted[i] ?? event, event));
-          assert.deepEqual(actual, wanted, second ? impure : undefined);
+          assert.deepEqual(
+            comparable(outcome(), wanted, stream),
+            comparable(wanted, wanted, stream),
+            second ? impure : undefined,
+          );
         }
       },
       async thenThrows(expected) {
@@ -112,6 +130,31 @@ function throughJson(event: NewEvent): NewEvent {
 
 function withData(event: NewEvent): NewEvent {
   return event.data_base64 === undefined ? { data: null, ...event } : event;
+}
+
+/** Returns a timer as a node receives it, with a time that can be compared. */
+function timerForm(timer: NewTimer, stream: string | undefined) {
+  const events = [timer.events].flat().map((event) => inStream(throughJson(event), stream));
+  const time = timerTime(timer.when);
+  const when = "at" in time ? new Date(time.at) : milliseconds(time.in);
+  return { when, events, conditions: timerConditions(timer, events, stream), key: timer.key };
+}
+
+/** Reduces each event of `writes` to the members that its counterpart in `patterns` sets. */
+function comparable(writes: Writes, patterns: Writes, stream: string | undefined): object[] {
+  const stated = (events: readonly NewEvent[], wanted: readonly NewEvent[]) =>
+    events.map((event, i) =>
+      withMembersOf(withData(throughJson(wanted[i] ?? event)), { stream, ...withData(throughJson(event)) }),
+    );
+  const timers = writes.timers.map((timer, i) => {
+    const form = timerForm(timer, stream);
+    return { timer: { ...form, events: stated(form.events, [patterns.timers[i]?.events ?? []].flat()) } };
+  });
+  return [
+    ...stated(writes.events, patterns.events),
+    ...timers,
+    ...writes.cancelTimers.map((cancelTimer) => ({ cancelTimer })),
+  ];
 }
 
 function withMembersOf(pattern: object, event: object): object {

@@ -1,16 +1,17 @@
-import { eventsIn, isRefused, mayStillSucceed } from "./answers.js";
+import { isRefused, mayStillSucceed, noteRefused, writesIn } from "./answers.js";
 import type * as api from "./api.js";
+import { appendBody } from "./appendbody.js";
 import type { Appends } from "./appends.js";
 import { pause, startTimer } from "./attempt.js";
 import type { Cluster } from "./cluster.js";
 import { AlreadySettled, LeaseLost } from "./errors.js";
 import { type AnyEvent, type NewEvent, type Recorded, schemasOf } from "./events.js";
-import { complete, newId } from "./ids.js";
+import { newId } from "./ids.js";
 import { parse, stringify } from "./json.js";
+import { type TimerChange, type Write, writesOf } from "./newtimer.js";
 import { Outage } from "./outage.js";
 import { withQuery } from "./reading.js";
 import {
-  answering,
   type Delivery,
   deliver,
   end,
@@ -20,19 +21,21 @@ import {
   reasonOf,
   resultOf,
   Settling,
-  settling,
 } from "./settling.js";
 import { inTraceOf } from "./trace.js";
 
 /**
  * Handles an event of a consumer group. Returned events are appended atomically with the acknowledgement, by default to
  * the handled event's stream. Returning nothing also acknowledges the event. Any other value is ignored, with a
- * warning.
+ * warning. `T` is `TimerChange` if the handler also sets or cancels timers.
  */
-export type Handler<E extends AnyEvent> = (event: Recorded<E>, delivery: Delivery) => Answer | Promise<Answer>;
+export type Handler<E extends AnyEvent, T = never> = (
+  event: Recorded<E>,
+  delivery: Delivery,
+) => Answer<T> | Promise<Answer<T>>;
 
 // biome-ignore lint/suspicious/noConfusingVoidType: a handler without a return statement returns void
-type Answer = NewEvent | readonly NewEvent[] | undefined | void;
+type Answer<T> = NewEvent | readonly (NewEvent | T)[] | undefined | void;
 
 export interface WorkOptions<E extends AnyEvent> {
   /** The number of events to handle concurrently. Default: 1. Events with the same key are always handled in order. */
@@ -85,7 +88,7 @@ export class Work<E extends AnyEvent> {
   readonly #cluster: Cluster;
   readonly #appends: Appends;
   readonly #group: string;
-  readonly #handle: Handler<E>;
+  readonly #handle: Handler<E, TimerChange>;
   readonly #options: WorkOptions<E>;
   readonly #parallel: number;
   readonly #worker: string;
@@ -109,7 +112,13 @@ export class Work<E extends AnyEvent> {
   /** The kinds of warning that were already logged. */
   readonly #warned = new Set<string>();
 
-  constructor(cluster: Cluster, appends: Appends, group: string, handle: Handler<E>, options: WorkOptions<E>) {
+  constructor(
+    cluster: Cluster,
+    appends: Appends,
+    group: string,
+    handle: Handler<E, TimerChange>,
+    options: WorkOptions<E>,
+  ) {
     this.#cluster = cluster;
     this.#appends = appends;
     this.#group = group;
@@ -345,20 +354,20 @@ export class Work<E extends AnyEvent> {
   }
 
   /** Calls the handler, and returns its events. */
-  async #answer(event: Recorded<E>, delivery: Delivery): Promise<readonly NewEvent[]> {
+  async #answer(event: Recorded<E>, delivery: Delivery): Promise<readonly Write[]> {
     if (event.erased && !this.#options.erased) {
       const what =
         "the data of the event were erased, so the handler was skipped; set the option erased to receive such events";
       this.#tell(event, what, "erased");
       return [];
     }
-    const { events, other } = await inTraceOf(event, async () => eventsIn(await this.#handle(event, delivery)));
+    const { writes, other } = await inTraceOf(event, async () => writesIn(await this.#handle(event, delivery)));
     if (other !== undefined)
       this.#warn(
         `a handler of group ${this.#group} returned ${nameOfValue(other)}, which is not an event, so the value is ignored and the delivery is acknowledged: return events such as [{ type: "MailSent" }], or nothing`,
         "returned",
       );
-    return events;
+    return writes;
   }
 
   /** Calls `failed`. An exception stops the worker, because it would otherwise be an unhandled rejection. */
@@ -384,14 +393,14 @@ export class Work<E extends AnyEvent> {
   }
 
   /** Appends the handler's events, which acknowledges the delivery. Returns the error, if any. */
-  async #append(event: Recorded<E>, delivery: Delivery, answer: readonly NewEvent[]): Promise<unknown> {
+  async #append(event: Recorded<E>, delivery: Delivery, answer: readonly Write[]): Promise<unknown> {
     const settles = [delivery];
-    const place = { position: delivery.fence, log: delivery.log };
     try {
-      const events = complete(this.#cluster, answering(settles, answer), event.stream, true);
-      await this.#appends.append({ events, ...settling(settles) }, { place, settles, signal: this.#calls.signal });
+      const { append, place } = appendBody(this.#cluster, writesOf(answer), { stream: event.stream, settles });
+      await this.#appends.append(append, { place, settles, signal: this.#calls.signal });
       return undefined;
     } catch (error) {
+      noteRefused(error);
       return error;
     }
   }

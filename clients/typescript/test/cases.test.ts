@@ -17,6 +17,7 @@ import {
   RetryIn,
   reactionId,
 } from "cairn-events";
+import { given as givenHistory } from "cairn-events/testing";
 import { parse, stringify } from "../dist/json.js";
 import { FaultyNodes } from "./faulty.js";
 
@@ -52,6 +53,25 @@ function milliseconds(text: string): number {
 function optionsOf(given: Arguments, ...except: string[]): Arguments {
   const entries = Object.entries(given).filter(([name]) => !except.includes(name));
   return Object.fromEntries(entries.map(([name, value]) => [name.replace(/_(.)/g, (_, c) => c.toUpperCase()), value]));
+}
+
+/** Returns the event and the timer changes that the arguments of a step specify. */
+function writesOf(given: Arguments): Arguments[] {
+  const { add, timers = [], cancelTimers = [] } = optionsOf(given);
+  return [
+    ...(add ? [add] : []),
+    ...timers.map((timer: Arguments) => ({ timer: optionsOf(timer) })),
+    ...cancelTimers.map((cancelTimer: string) => ({ cancelTimer })),
+  ];
+}
+
+/** Reports whether the test kit accepts a scenario. */
+function passes({ when, then }: Arguments): Promise<boolean> {
+  const scenario = givenHistory({ streams: ["hold-1"], begin: 0, fold: (n) => n + 1 }, []).when(() => writesOf(when));
+  return scenario.thenEvents(writesOf(then)).then(
+    () => true,
+    () => false,
+  );
 }
 
 /**
@@ -119,7 +139,10 @@ class Program {
     const { stream, events, projection, key } = given;
     const when = given.in ?? given.at;
     const options = optionsOf(given, "stream", "events", "projection", "in", "at", "id");
+    if (given.timers) options.timers = given.timers.map((timer: Arguments) => optionsOf(timer));
     switch (call) {
+      case "given":
+        return passes(given);
       case "do":
         return parse(await this.#nodes.ask("/do", stringify(given)));
       case "reaction_id":
@@ -134,6 +157,8 @@ class Program {
         return cairn.rescheduleTimer(given.id, when, stream, events, options);
       case "timers":
         return cairn.timers().toArray();
+      case "refused_timers":
+        return cairn.refusedTimers(options).toArray();
       case "timer":
         return cairn.timer(given.id);
       case "cancel_timer":
@@ -182,18 +207,26 @@ class Program {
     }
   }
 
-  async #decide({ add, below, reject, aggregate: cached, ...options }: Arguments): Promise<unknown> {
+  async #decide({
+    add,
+    timers,
+    cancelTimers,
+    below,
+    reject,
+    aggregate: cached,
+    ...options
+  }: Arguments): Promise<unknown> {
     const folding = cached ? { aggregate: this.#aggregate } : { begin: this.#begin, fold: summing(() => this.#begin) };
     const decide = ({ n }: { n: number }) => {
       if (n >= below && reject) throw new CairnError("rejected", "the case rejects the command");
-      return n < below ? [add] : [];
+      return n < below ? writesOf({ add, timers, cancelTimers }) : [];
     };
-    const { state } = await this.#cairn.decide<AnyEvent, { n: number }>({
+    const { state, position } = await this.#cairn.decide<AnyEvent, { n: number }>({
       ...options,
       ...(!options.row && folding),
       decide,
     });
-    return { state: state.n };
+    return { state: state.n, position };
   }
 
   async #follow(given: Arguments, meanwhile: readonly Step[]): Promise<unknown[]> {
@@ -234,16 +267,21 @@ class Program {
 
   async #work(given: Arguments, meanwhile: readonly Step[]): Promise<unknown[]> {
     const events: Arguments[] = [];
+    const decided: unknown[] = [];
     let beside = Promise.resolve();
     const stop = new AbortController();
     const end = new Error("the case ends the work");
     const working = this.#cairn.work(
       given.group,
-      (event, { attempt, redelivered }) => {
+      (event, delivery) => {
+        const { attempt, redelivered } = delivery;
         events.push({ ...event, attempt, redelivered });
         if (events.length === 1) beside = this.run(meanwhile);
         if (events.length === given.take) stop.abort(end);
         if (events.length <= (given.fail ?? 0)) throw new Error("the case has the handler fail");
+        if (given.decide)
+          return this.#decide({ ...given.decide, settles: [delivery] }).then((made) => void decided.push(made));
+        if (given.timers || given.cancel_timers) return writesOf(given);
         const does = given.does?.[event.type];
         return does ? handle(does) : given.add && [parse(stringify(given.add).replaceAll("#", event.stream))];
       },
@@ -253,7 +291,7 @@ class Program {
       if (error !== end) throw error;
     });
     await beside;
-    return events.sort((a, b) => a.position - b.position);
+    return given.decide ? decided : events.sort((a, b) => a.position - b.position);
   }
 
   async #process({ name, ...given }: Arguments, meanwhile: readonly Step[]): Promise<unknown[]> {

@@ -1,0 +1,50 @@
+// The one conversion from an application's values to a request, which appends, timers, decisions and workers share.
+import type * as api from "./api.js";
+import type { Append } from "./appends.js";
+import type { Cluster } from "./cluster.js";
+import type { NewEvent } from "./events.js";
+import { type Parted, part } from "./history.js";
+import { complete } from "./ids.js";
+import { type NewTimer, timerConditions, type Writes } from "./newtimer.js";
+import { answering, type Delivery, latest, settling, tagged } from "./settling.js";
+import { timerTime } from "./times.js";
+
+interface Circumstances {
+  /** The stream of events that name none. */
+  readonly stream: string | undefined;
+  readonly conditions?: readonly api.Condition[];
+  readonly settles: readonly Delivery[];
+  /** The position at which the conditions were read, if it is known. */
+  readonly read?: Parted;
+  /** The node derives missing event IDs from an idempotency key. */
+  readonly keyed?: boolean;
+}
+
+/** Returns the body of an append, and the highest position that it refers to. */
+export function appendBody(
+  cluster: Cluster,
+  writes: Writes,
+  circumstances: Circumstances,
+): { append: Append; place: Parted } {
+  const { stream, conditions = [], settles, read = { position: 0, log: "" }, keyed = false } = circumstances;
+  const events = keyed ? tagged(settles, writes.events) : answering(settles, writes.events);
+  const timers = writes.timers.map((timer) => timerBody(cluster, timer, circumstances));
+  const checked = [...conditions, ...timers.flatMap((timer) => timer.conditions ?? [])];
+  const positions = checked.map((condition) => ("after" in condition ? part(condition.after).position : 0));
+  return {
+    append: {
+      events: complete(cluster, events, stream, !keyed),
+      ...(conditions.length > 0 && { conditions }),
+      ...settling(settles),
+      ...(timers.length > 0 && { timers }),
+      ...(writes.cancelTimers.length > 0 && { cancel_timers: writes.cancelTimers }),
+    },
+    place: latest(cluster.history, { position: Math.max(read.position, ...positions), log: read.log }, settles),
+  };
+}
+
+function timerBody(cluster: Cluster, timer: NewTimer, { stream, settles }: Circumstances): api.NewTimer {
+  const events = complete(cluster, tagged(settles, [timer.events ?? []].flat() as NewEvent[]), stream, false);
+  const conditions = timerConditions(timer, events, stream);
+  return { ...timerTime(timer.when), events, conditions, ...(timer.key !== undefined && { key: timer.key }) };
+}
