@@ -97,6 +97,8 @@ type step struct {
 	FollowRows       *rowArguments `json:"follow_rows"`
 	Erase            *client.ErasureRequest
 	Do               *action
+	Given            *scenario
+	RefusedTimers    *struct{ Unexpected bool } `json:"refused_timers"`
 
 	See       any
 	Error     string
@@ -107,6 +109,7 @@ type step struct {
 }
 
 type arguments struct {
+	writes
 	Stream               *string // nil if absent
 	Category, Type, Tag  string
 	Events               []json.RawMessage
@@ -123,7 +126,8 @@ type arguments struct {
 	MinPosition          uint64 `json:"min_position"`
 	AtVersion            uint64 `json:"at_version"`
 	AtPosition           uint64 `json:"at_position"`
-	Add                  json.RawMessage
+	Decide               *decision
+	NoLaterEvents        bool `json:"no_later_events"`
 	Take, Fail, Parallel int
 	Does                 map[string]deed // by event type
 	Erased               bool
@@ -328,7 +332,7 @@ func (p *program) call(ctx context.Context, s *step) (any, error) {
 	case s.Rows != nil:
 		return p.rows(ctx, s.Rows)
 	case s.Decide != nil:
-		return p.decide(ctx, s.Decide)
+		return p.decide(ctx, s.Decide, nil)
 	case s.Load != nil:
 		return p.load(ctx, s.Load)
 	case s.Truncate != nil:
@@ -347,14 +351,11 @@ func (p *program) call(ctx context.Context, s *step) (any, error) {
 		a := s.ReactionID
 		return client.ReactionID(&event.Event{Stream: a.Stream, ID: a.ID}, a.Name, a.N), nil
 	case s.Timers != nil:
-		timers := []client.Timer{}
-		for timer, err := range p.client.Timers(ctx) {
-			if err != nil {
-				return nil, err
-			}
-			timers = append(timers, timer)
-		}
-		return timers, nil
+		return collectTimers(p.client.Timers(ctx))
+	case s.RefusedTimers != nil:
+		return collectTimers(p.client.RefusedTimers(ctx, s.RefusedTimers.Unexpected))
+	case s.Given != nil:
+		return s.Given.passes(p.t)
 	case s.Timer != nil:
 		return p.client.Timer(ctx, s.Timer.ID)
 	case s.CancelTimer != nil:
@@ -376,6 +377,9 @@ func (p *program) setTimer(ctx context.Context, a *arguments) (any, error) {
 		events[i].Stream = cmp.Or(events[i].Stream, *a.Stream)
 	}
 	scheduled := event.Append{Events: events, Key: a.Key}
+	if a.NoLaterEvents {
+		scheduled.Conditions = []event.Condition{{Kind: event.NoLaterEvents, Stream: *a.Stream}}
+	}
 	switch {
 	case a.ID != "":
 		return p.client.RescheduleTimer(ctx, a.ID, a.At, scheduled)
@@ -413,7 +417,12 @@ func (p *program) append(ctx context.Context, a *arguments) (any, error) {
 		options = append(options, client.IdempotencyKey(a.Key))
 	}
 	var done client.Result
-	if a.Stream != nil {
+	if a.changesTimers() {
+		if a.Version != nil {
+			request.Conditions = []event.Condition{{Kind: event.StreamAtVersion, Stream: *a.Stream, Version: *a.Version}}
+		}
+		done, err = p.appendWithTimers(ctx, request, &a.writes)
+	} else if a.Stream != nil {
 		done, err = p.client.Append(ctx, *a.Stream, request.Events, options...)
 	} else {
 		for _, b := range a.Conditions {
@@ -431,6 +440,15 @@ func (p *program) append(ctx context.Context, a *arguments) (any, error) {
 	return map[string]any{
 		"first_position": done.First, "last_position": done.Last, "version": done.Version, "versions": done.Versions, "duplicate": done.Duplicate, "deleted": done.Deleted,
 	}, err
+}
+
+func (p *program) appendWithTimers(ctx context.Context, a event.Append, more *writes) (client.Result, error) {
+	w, err := more.decode()
+	if err != nil {
+		return client.Result{}, err
+	}
+	a.Events = append(a.Events, w.Events...)
+	return p.client.AppendCancellingTimers(ctx, a, w.CancelTimers, w.Timers...)
 }
 
 func (p *program) read(ctx context.Context, a *arguments) (any, error) {
@@ -516,6 +534,7 @@ func (p *program) work(ctx context.Context, a *arguments, meanwhile []step) (any
 	working, stop := context.WithCancelCause(ctx)
 	var mu sync.Mutex
 	var events []*client.Delivery
+	var decided []any
 	err := p.client.Work(working, a.Group, func(ctx context.Context, d *client.Delivery) error {
 		mu.Lock()
 		events = append(events, d)
@@ -533,10 +552,24 @@ func (p *program) work(ctx context.Context, a *arguments, meanwhile []step) (any
 		if does, ok := a.Does[d.Event.Type]; ok {
 			return p.handle(ctx, d, &does)
 		}
+		if a.Decide != nil {
+			made, err := p.decide(ctx, a.Decide, d)
+			mu.Lock()
+			defer mu.Unlock()
+			decided = append(decided, made)
+			return err
+		}
+		if a.changesTimers() {
+			_, err := p.appendWithTimers(ctx, event.Append{Settles: []event.Settlement{d.Settlement()}}, &a.writes)
+			return err
+		}
 		return p.answer(ctx, d, a.Add)
 	}, client.WorkOptions{Parallel: a.Parallel, Erased: a.Erased})
 	if errors.Is(err, errStop) {
 		err = nil
+	}
+	if a.Decide != nil {
+		return decided, err
 	}
 	slices.SortStableFunc(events, func(a, b *client.Delivery) int { return cmp.Compare(a.Event.Position, b.Event.Position) })
 	seen := make([]any, len(events))

@@ -173,6 +173,7 @@ type request struct {
 	Method string         `json:"method"`
 	Path   string         `json:"path"`
 	Body   jsontext.Value `json:"body"`
+	Status int            `json:"status"` // the expected status; zero means any success
 }
 
 // do does what a case does behind the client's back.
@@ -226,7 +227,7 @@ func (c *cluster) advance(by string) error {
 	return n.FireTimers()
 }
 
-// ask has the node answer a request, which must succeed.
+// ask has the node answer a request, which must have the expected status.
 func (c *cluster) ask(r *request) (jsontext.Value, error) {
 	req := httptest.NewRequest(r.Method, r.Path, bytes.NewReader(r.Body))
 	req.Host = "localhost"
@@ -242,7 +243,7 @@ func (c *cluster) ask(r *request) (jsontext.Value, error) {
 	c.mu.Unlock()
 	api.ServeHTTP(w, req)
 	node.Enforce() // what the request may have defined
-	if w.Code >= 300 {
+	if w.Code != r.Status && (r.Status != 0 || w.Code >= 300) {
 		return nil, fmt.Errorf("%s %s: status %d: %s", r.Method, r.Path, w.Code, w.Body)
 	}
 	return w.Body.Bytes(), nil

@@ -32,10 +32,10 @@ func TestGeneratedCases(t *testing.T) {
 
 // decision has the arguments of decide and load.
 type decision struct {
+	writes
 	Streams                         []string
 	Query                           []event.QueryItem
 	Row                             client.RowKey
-	Add                             json.RawMessage
 	Below, Tries                    int
 	Aggregate, Linearizable, Reject bool
 	FailOnErased                    bool `json:"fail_on_erased"`
@@ -66,22 +66,22 @@ func (p *program) load(ctx context.Context, a *decision) (any, error) {
 	return map[string]int{"state": state.N}, err
 }
 
-func (p *program) decide(ctx context.Context, a *decision) (any, error) {
-	add, err := event.DecodeEvent(a.Add)
+func (p *program) decide(ctx context.Context, a *decision, settles *client.Delivery) (any, error) {
+	add, err := a.decode()
 	if err != nil {
 		return nil, err
 	}
 	d := client.Decider[sum]{
 		Streams: a.Streams, Query: event.Query{Items: a.Query}, Row: a.Row,
-		Tries: a.Tries, Linearizable: a.Linearizable, FailOnErased: a.FailOnErased,
-		Decide: func(s *sum) ([]event.Event, error) {
+		Tries: a.Tries, Linearizable: a.Linearizable, FailOnErased: a.FailOnErased, Settles: settles,
+		DecideWithTimers: func(s *sum) (client.Writes, error) {
 			switch {
 			case s.N < a.Below:
-				return []event.Event{add}, nil
+				return add, nil
 			case a.Reject:
-				return nil, errors.New("rejected")
+				return client.Writes{}, errors.New("rejected")
 			}
-			return nil, nil
+			return client.Writes{}, nil
 		},
 	}
 	if a.Aggregate {
@@ -90,5 +90,5 @@ func (p *program) decide(ctx context.Context, a *decision) (any, error) {
 		d.Fold = (*sum).fold
 	}
 	made, err := client.Decide(ctx, p.client, d)
-	return map[string]int{"state": made.State.N}, err
+	return object{"state": made.State.N, "position": made.MinPosition()}, err
 }

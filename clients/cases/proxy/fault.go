@@ -21,6 +21,7 @@ import (
 //	cut     the request arrives, and the connection is closed after so many responses: events, or
 //	        responses to lines
 //	delay   the request arrives later
+//	decode  the request arrives with a decoded path, as behind nginx with a path prefix
 //	double  the request, or each of its lines, arrives twice
 //	hold    the request arrives when its body has ended
 //	mix     the request arrives, and the client gets the response to another one
@@ -98,6 +99,8 @@ func (f *fault) meddle(c *cluster, x *passage, r *http.Request, node http.Handle
 		x.cutting, x.left = true, f.After
 	case "delay":
 		time.Sleep(f.time())
+	case "decode":
+		r.URL.RawPath = ""
 	case "double":
 		if isLines(r) {
 			r.Body = struct {

@@ -20,11 +20,11 @@ func (o object) with(more object) object {
 // versionWithoutBasis is the last cluster version at which clients must validate their reads themselves.
 const versionWithoutBasis = 8
 
-// generatedCases returns the decision cases that are too many to list in a file.
+// generatedCases returns the cases that are too many to list in a file.
 func generatedCases() []object {
-	cases := unknownOutcomeCases()
+	cases := slices.Concat(unknownOutcomeCases(), writeTableCases())
 	for _, version := range []uint32{event.ClusterVersionNewest, versionWithoutBasis} {
-		for _, c := range slices.Concat(changeCases(), tornReadCases()) {
+		for _, c := range slices.Concat(changeCases(), tornReadCases(), []object{deletedIDCase()}) {
 			cases = append(cases, c.with(object{"name": fmt.Sprintf("%s, at cluster version %d", c["name"], version), "cluster_version": version}))
 		}
 	}
