@@ -10,6 +10,7 @@ import (
 
 	"cairn/event"
 	"cairn/fsm/removed"
+	"cairn/internal/eventtype"
 	eventlog "cairn/log"
 )
 
@@ -26,14 +27,17 @@ type ids struct {
 	}
 	read      func(position uint64) (event.Event, error) // also returns deleted events
 	deletions *removed.Deletions
+	types     eventtype.Resolver
 }
 
-func (v *View) ids() ids { return ids{v.lineage, v.index, v.Stored, v.Deletions} }
+func (v *View) ids() ids {
+	return ids{v.lineage, v.index, v.Stored, v.Deletions, retryTypes(v.catalog, v.version)}
+}
 
 // ids returns the ID lookup for use in Apply. IDs generated before event.ClusterVersionPlaceIDs contain no position, so
 // replaying entries from that time yields their original outcomes.
 func (d *decider) ids() ids {
-	return ids{lineage{d.state.logID, d.state.ancestors}, d.core.image.index, d.stored, d.state.Deletions}
+	return ids{lineage{d.state.logID, d.state.ancestors}, d.core.image.index, d.stored, d.state.Deletions, retryTypes(d.state.catalog, d.state.version)}
 }
 
 // find returns the position of the event with an id in a stream. It returns 0 if there is none, or

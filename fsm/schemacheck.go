@@ -140,7 +140,7 @@ func (m *Machine) conforms(c *projection.Catalog, e *event.Event, place int) (*e
 	if e.Erased { // an erased event has no data to validate
 		return nil, nil
 	}
-	switch err := types.Validate(e.Type, e.Schema, e.Data); {
+	switch err := types.ValidateEvent(e, e.Schema); {
 	case errors.As(err, &v):
 		return violated(place, v.Type, v.Schema, v.Errors), nil
 	default:

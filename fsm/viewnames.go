@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"cairn/event"
 	"cairn/fsm/access"
@@ -19,6 +20,8 @@ type NameKind struct {
 	list func(v *index.View, prefix, after string, limit int) ([]Name, error)
 	find func(v *index.View, text string) (Name, error)
 	of   func(e *event.Event) []string
+	// isType means that several names may belong to one renamed type, which is listed once.
+	isType bool
 }
 
 // Names maps the API's word for each kind of name to its NameKind.
@@ -28,16 +31,16 @@ var Names = map[string]*NameKind{
 			return nil
 		}
 		return []string{e.Type}
-	}},
+	}, true},
 	"tag": {(*index.View).Tags, (*index.View).Tag, func(e *event.Event) []string {
 		if event.IsSystem(e.Stream) {
 			return nil
 		}
 		return e.Tags
-	}},
+	}, false},
 	"category": {(*index.View).Categories, (*index.View).Category, func(e *event.Event) []string {
 		return []string{event.Category(e.Stream)}
-	}},
+	}, false},
 }
 
 // NamesQuery selects names of one kind.
@@ -83,6 +86,64 @@ func (k *NameKind) List(ctx context.Context, v *View, q *NamesQuery) (page Names
 
 // each calls visit for the names of a query, until it returns false.
 func (k *NameKind) each(ctx context.Context, v *View, q *NamesQuery, visit func(*Name) bool) error {
+	renamed, err := k.renamedTypes(v, q)
+	if err != nil {
+		return err
+	}
+	more := true
+	visitRenamed := func() {
+		more = visit(&renamed[0])
+		renamed = renamed[1:]
+	}
+	err = k.eachStored(ctx, v, q, func(n *Name) bool {
+		for more && len(renamed) > 0 && renamed[0].Text < n.Text {
+			visitRenamed()
+		}
+		if more && !k.isRenamed(v, n.Text) {
+			more = visit(n)
+		}
+		return more
+	})
+	for err == nil && more && len(renamed) > 0 {
+		visitRenamed()
+	}
+	return err
+}
+
+func (k *NameKind) isRenamed(v *View, name string) bool {
+	return k.isType && len(v.catalog.Types().Names(name)) > 1
+}
+
+// renamedTypes returns one entry for each renamed type that q selects, sorted by name. It counts the events of all the
+// type's names, and has the name that clients read by default, unless only another one has q.Prefix.
+func (k *NameKind) renamedTypes(v *View, q *NamesQuery) (all []Name, err error) {
+	if !k.isType {
+		return nil, nil
+	}
+	types := v.catalog.Types()
+	for _, id := range types.RenamedTypes() {
+		var total Name
+		for _, name := range types.Names(id.Original()) {
+			stored, err := k.find(v.index, name)
+			if err != nil {
+				return nil, err
+			}
+			total.Events += stored.Events
+			total.Last = max(total.Last, stored.Last)
+			if strings.HasPrefix(name, q.Prefix) && total.Text != types.DefaultName(name) {
+				total.Text = name
+			}
+		}
+		if total.Text > q.After {
+			all = append(all, total)
+		}
+	}
+	slices.SortFunc(all, func(a, b Name) int { return cmp.Compare(a.Text, b.Text) })
+	return all, nil
+}
+
+// eachStored is like each, but visits the names as they are stored.
+func (k *NameKind) eachStored(ctx context.Context, v *View, q *NamesQuery, visit func(*Name) bool) error {
 	for _, among := range q.Among {
 		prefix, any := among.Under(q.Prefix)
 		if !any {
@@ -131,6 +192,12 @@ func (k *NameKind) Largest(ctx context.Context, v *View, q NamesQuery) ([]Name, 
 	}
 	found := page.Names
 	if page.Next != "" {
+		q.After = page.Next
+		renamed, err := k.renamedTypes(v, &q)
+		if err != nil {
+			return nil, err
+		}
+		found = append(found, slices.DeleteFunc(renamed, func(n Name) bool { return n.Events == 0 || !q.May(n.Text) })...)
 		known := make(map[string]bool, maxRanked+samples)
 		for i := range found {
 			known[found[i].Text] = true
@@ -147,7 +214,7 @@ func (k *NameKind) Largest(ctx context.Context, v *View, q NamesQuery) ([]Name, 
 				return nil, err
 			}
 			for _, text := range k.of(&e) {
-				if known[text] || !q.May(text) {
+				if known[text] || !q.May(text) || k.isRenamed(v, text) {
 					continue
 				}
 				known[text] = true

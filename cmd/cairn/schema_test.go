@@ -87,7 +87,7 @@ func TestSchema_PutListGet(t *testing.T) {
 		t.Errorf("get for people: %s", got)
 	}
 	f.ok(t, "", "schema", "put", "ItemAdded", "3", "-f", file[2])
-	if got := f.ok(t, "", "schema", "list"); got != `{"type":"ItemAdded","newest":3,"schemas":[1,2,3],"renamed":"ItemPut"}`+"\n" {
+	if got := f.ok(t, "", "schema", "list"); got != `{"type":"ItemAdded","newest":3,"schemas":[1,2,3],"renamed":"ItemPut","names":["ItemAdded","ItemPut"],"read_as":"ItemPut"}`+"\n" {
 		t.Errorf("list: %q", got)
 	}
 	if got := f.ok(t, "", "schema", "list", "-o", "text"); !strings.Contains(got, "ItemAdded       3  ItemPut") {

@@ -222,14 +222,18 @@ func (b *toolset) about(ctx context.Context, name string) (*answer, error) {
 	out := new(answer)
 	if types, err := b.c.Types(ctx); err == nil {
 		for _, t := range types {
-			if t.Type != name {
+			if t.Type != name && !slices.Contains(t.Names, name) {
 				continue
 			}
-			schema, err := b.c.Schema(ctx, name, t.Newest)
+			schema, err := b.c.Schema(ctx, t.Type, t.Newest)
 			if err != nil {
 				return nil, err
 			}
-			out.printf("Schema %d of the type:", t.Newest)
+			if t.Type == name {
+				out.printf("Schema %d of the type:", t.Newest)
+			} else {
+				out.printf("Schema %d of %s, another name of the type:", t.Newest, word(t.Type))
+			}
 			out.quoteText("", string(schema), 0, maxAnswer/2)
 		}
 	}
@@ -245,6 +249,7 @@ func (b *toolset) about(ctx context.Context, name string) (*answer, error) {
 		}
 	}
 	w := selectEvents("", []string{name}, nil, "")
+	w.wanted = event.Filter{} // the node selects the events, and may present them under another name of the type
 	if n, err := b.newest(ctx, &w, logPosition{}); err == nil && len(n.lines) > 0 {
 		out.printf("The newest events of the type:")
 		out.newest(&n)

@@ -77,7 +77,11 @@ func (b *toolset) findEvents(ctx context.Context, a findArguments) (*answer, err
 	case a.After.given && a.Before.given:
 		return nil, argumentErrorf("specify after or before, not both")
 	}
-	w := selectEvents(a.Stream, a.Types, a.Tags, a.Case)
+	types, err := b.allNames(ctx, a.Types)
+	if err != nil {
+		return nil, err
+	}
+	w := selectEvents(a.Stream, types, a.Tags, a.Case)
 	if a.After.given {
 		return b.next(ctx, new(answer), &w, a.After, wait)
 	}
@@ -102,6 +106,22 @@ func (b *toolset) findEvents(ctx context.Context, a findArguments) (*answer, err
 	}
 	out.looked(n.looked)
 	return out, nil
+}
+
+// allNames adds the other names of renamed types, because the node may present their events under any of them.
+func (b *toolset) allNames(ctx context.Context, types []string) ([]string, error) {
+	if len(types) == 0 {
+		return nil, nil
+	}
+	known, err := b.c.Types(ctx)
+	all := slices.Clone(types)
+	for _, t := range known {
+		if slices.ContainsFunc(t.Names, func(name string) bool { return slices.Contains(types, name) }) {
+			all = append(all, t.Names...)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all), err
 }
 
 func waiting(seconds int) (time.Duration, error) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/client"
 	"cairn/event"
 )
 
@@ -25,6 +26,31 @@ func TestFind_ReportsUnsearchedEvents(t *testing.T) {
 		args["before"] = hint[1]
 		if got := a.ask("find_events", args); !strings.Contains(got, "hello") || strings.Contains(got, "before=") {
 			t.Errorf("after following the hint: %s", got)
+		}
+	}
+}
+
+func TestFind_RenamedType(t *testing.T) {
+	n := node(t)
+	n.Add(event.Event{Stream: "a-1", Type: "Done", Data: []byte(`{"text":"hello"}`)})
+	c, err := client.New(client.Config{Nodes: []string{n.URL}, Fixed: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	const rename = `{"schema":{},"renamed":"Completed","upcast":"data","examples":[{"old":{},"new":{}}]}`
+	if _, err := c.RegisterSchema(t.Context(), "Done", 1, []byte(rename)); err != nil {
+		t.Fatal(err)
+	}
+	a := overHTTP(t, n, "")
+	for _, name := range []string{"Done", "Completed"} {
+		for _, stream := range []string{"a-1", "a-*"} {
+			if got := a.ask("find_events", arguments{"stream": stream, "types": []string{name}}); !strings.Contains(got, "hello") {
+				t.Errorf("%s in %s: got %s, want the event", name, stream, got)
+			}
+		}
+		if got := a.ask("describe_log", arguments{"about": name}); !strings.Contains(got, "hello") || !strings.Contains(got, "Schema 1") {
+			t.Errorf("about %s: got %s, want the schema and the event", name, got)
 		}
 	}
 }

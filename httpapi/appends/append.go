@@ -279,6 +279,9 @@ func (s *Service) propose(ctx context.Context, x *request.Exchange, a *event.App
 	defer cancel()
 	defer x.Timer.NoteDecided(time.Now(), 1)
 	err := checkImmediate(x, ctx, a.Conditions)
+	if err == nil {
+		err = checkReadBack(ctx, x, a)
+	}
 	if err == nil && len(a.Settles) > 0 {
 		err = s.groups.SetSettledKeys(ctx, a, x.Log)
 	}
@@ -325,6 +328,7 @@ func (s *Service) recordOutcome(ctx context.Context, x *request.Exchange, a *eve
 		p = request.OutcomeProblem(o, len(a.Events), conflictStatus)
 		if c := o.Conflict; c != nil && c.IsMatch() && mayRead {
 			if typ := s.typeAt(ctx, c.Position); typ != "" {
+				typ = x.TypeName(typ)
 				p.Text("conflicting_type", typ)
 				p.Detail += fmt.Sprintf(", of type %q", typ)
 			}

@@ -16,6 +16,7 @@ import (
 	"cairn/fsm"
 	"cairn/fsm/group"
 	"cairn/fsm/projection"
+	"cairn/fsm/projection/schema"
 	"cairn/httpapi/request"
 	"cairn/internal/pattern"
 )
@@ -117,7 +118,7 @@ func (s *Service) PutWorkflow(ctx context.Context, x *request.Exchange, name str
 			return true, unchangeable(name, "key", g.Key)
 		case !bytes.Equal(g.MatchForm(), def.MatchForm()) && s.Reads.ClusterVersion() < event.ClusterVersionMatches:
 			return true, unchangeable(name, "match", string(g.MatchForm()))
-		case start.Replaces == nil && narrows(&g.Match, &def.Match):
+		case start.Replaces == nil && narrows(s.Reads.Catalog().Types(), &g.Match, &def.Match):
 			return true, &group.Error{Path: "match", Message: fmt.Sprintf("may leave out events that group %s matches now, with %s. An outdated application may be redefining it. If this is intended, "+
 				"use 'cairn group put', or specify which definition it 'replaces'", name, g.MatchForm())}
 		}
@@ -184,7 +185,7 @@ func (s *Service) wasGroup(name string) (bool, error) {
 }
 
 // narrows reports whether the filter next may exclude events that old matches.
-func narrows(old, next *projection.Match) bool {
+func narrows(types *schema.Registry, old, next *projection.Match) bool {
 	within := func(some, all []string) bool {
 		return !slices.ContainsFunc(some, func(text string) bool { return !slices.Contains(all, text) })
 	}
@@ -193,7 +194,7 @@ func narrows(old, next *projection.Match) bool {
 		return true
 	}
 	return next.Category != "" && next.Category != old.Category || !strings.HasPrefix(old.StreamPrefix, next.StreamPrefix) ||
-		!within(next.Tags, old.Tags) || fewer(old.Types, next.Types) || fewer(old.Streams, next.Streams)
+		!within(next.Tags, old.Tags) || fewer(old.Types, types.StoredNames(next.Types)) || fewer(old.Streams, next.Streams)
 }
 
 // unchangeable returns the error for an attempt to change an immutable field of a group definition.

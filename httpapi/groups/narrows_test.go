@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"cairn/fsm/projection"
+	"cairn/fsm/projection/schema"
 )
 
 func TestNarrows(t *testing.T) {
@@ -17,7 +18,7 @@ func TestNarrows(t *testing.T) {
 		{projection.Match{Category: "cart"}, true}, {projection.Match{Types: []string{"B"}}, true}, {projection.Match{Tags: []string{"z"}}, true},
 		{projection.Match{Streams: []string{"order-1"}}, true}, {projection.Match{StreamPrefix: "order-"}, true},
 	} {
-		if got := narrows(&old, &m.next); got != m.want {
+		if got := narrows(schema.Empty(), &old, &m.next); got != m.want {
 			t.Errorf("%+v: %v", m.next, got)
 		}
 	}

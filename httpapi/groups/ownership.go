@@ -147,7 +147,8 @@ func (s *Service) keptBy(ctx context.Context, name string, d *group.Definition, 
 	}
 	v := s.Reads.View(0)
 	defer v.Close()
-	subscribed := event.Filter{Category: category, Query: event.Query{Items: []event.QueryItem{{Types: d.Match.Types}}}}
+	names := s.Reads.Catalog().Types().StoredNames(d.Match.Types)
+	subscribed := event.Filter{Category: category, Query: event.Query{Items: []event.QueryItem{{Types: names}}}}
 	err = v.Each(ctx, fsm.Selection{Filter: subscribed, Backward: true}, func(e *event.Event) (bool, error) {
 		if pattern.AnyCovers(reached, e.Stream) {
 			kept = reached

@@ -12,6 +12,7 @@ import (
 	"cairn/fsm"
 	"cairn/fsm/group"
 	"cairn/httpapi/request"
+	"cairn/internal/eventtype"
 )
 
 const stallReason = "a consumer acknowledged this event without running its workflow: give that consumer a group of its own"
@@ -72,7 +73,10 @@ func (s *Service) AcknowledgeForWorkflow(ctx context.Context, g *group.Group, po
 // SetStartType stores which of g's event types starts its workflows. The work permission is sufficient, because workers
 // determine that type with each report. If g is outdated, the error has the code api.CodeConditionFailed.
 func (s *Service) SetStartType(ctx context.Context, g *group.Group, typ string) error {
-	if g.StartType == typ || !slices.Contains(g.Match.Types, typ) || s.Reads.ClusterVersion() < event.ClusterVersionStartTypes {
+	types := s.Reads.Catalog().Types()
+	isMatched := eventtype.NewSet(types, g.Match.Types...).Has(types.Identity(typ))
+	// Another name of the start type is stored too, because the group's status reports the name of the latest definition.
+	if g.StartType == typ || !isMatched || s.Reads.ClusterVersion() < event.ClusterVersionStartTypes {
 		return nil
 	}
 	body := event.GroupDefined{Name: g.Name, Definition: g.Canonical(), Replaces: &g.Defined, Begins: typ}

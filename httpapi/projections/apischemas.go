@@ -228,11 +228,15 @@ type Types struct {
 		Type    TypeName       `json:"type"`
 		Newest  uint64         `json:"newest"`                       // The latest active schema version, or 0 while the first one is pending.
 		Schemas []SchemaNumber `json:"schemas"`                      // All active schema versions.
-		Renamed string         `json:"renamed,omitzero"`             // The new type name under which these events are read.
+		Renamed string         `json:"renamed,omitzero"`             // The new name of the type.
 		Unnamed uint64         `json:"unnamed,omitzero" api:"min=1"` // The schema version for clients that specify none, if it is not the latest.
 		// A schema version that is registered but not yet active, because the projections that use the type are being
 		// rebuilt.
 		Pending uint64 `json:"pending,omitzero" api:"min=1"`
+		// All names of a renamed type, oldest first. Each selects the events of all. Omitted if the type has one name.
+		Names []TypeName `json:"names,omitzero"`
+		// The name under which clients that specify no version read the type. Omitted if it was never renamed.
+		ReadAs string `json:"read_as,omitzero"`
 	} `json:"types"`
 }
 

@@ -92,6 +92,12 @@ func typesOf(catalog *projection.Catalog) []api.TypeSchemas {
 			t.Schemas = append(t.Schemas, n)
 		}
 		t.Renamed, _ = registry.Renamed(typ)
+		if names := registry.Names(typ); len(names) > 1 {
+			t.Names = names
+		}
+		if t.Renamed != "" || t.Names != nil {
+			t.ReadAs = registry.DefaultName(typ)
+		}
 		if n := registry.Unnamed(typ); n != t.Newest {
 			t.Unnamed = n
 		}

@@ -50,7 +50,7 @@ func TestRegisterSchema(t *testing.T) {
 	ts.Get(path).Check(t, 200, apitest.Registration)
 	const renamed = `{"schema":{},"upcast":"{'n': data}","renamed":"NewA","examples":[{"old":1,"new":{"n":1}}]}`
 	ts.Do("PUT", "/v1/types/A/schemas/1", renamed, apitest.IsJSON).Check(t, 201)
-	ts.Get("/v1/types").Check(t, 200, `{"types":[{"type":"A","newest":1,"schemas":[1],"renamed":"NewA"},{"type":"Order/Placed","newest":1,"schemas":[1]}]}`)
+	ts.Get("/v1/types").Check(t, 200, `{"types":[{"type":"A","newest":1,"schemas":[1],"renamed":"NewA","names":["A","NewA"],"read_as":"NewA"},{"type":"Order/Placed","newest":1,"schemas":[1]}]}`)
 	for _, c := range []struct {
 		name, method, path, body string
 		header                   string

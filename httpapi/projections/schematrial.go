@@ -61,7 +61,7 @@ func (s *Service) previewSchema(ctx context.Context, own *ownSchema, typ string,
 	if err != nil {
 		return nil, err
 	}
-	t.Readers = s.Readers.Of(typ)
+	t.Readers = s.Readers.Of(s.Reads.Catalog().Types(), typ)
 	_, t.Refusal = t.Faults.Refusal()
 	t.Refusal = cmp.Or(t.Refusal, own.harmToOthers(&t))
 	own.siftPreview(&t.SchemaTrial)

@@ -8,6 +8,7 @@ import (
 	"cairn/event"
 	"cairn/event/appendjson"
 	"cairn/httpapi/request"
+	"cairn/internal/eventtype"
 )
 
 // query handles POST /v1/query.
@@ -51,8 +52,10 @@ func worksFor(x *request.Exchange, q *event.Query) bool {
 			types = append(types, m.Types...)
 		}
 	}
+	registry := x.Node.Reads.Catalog().Types()
+	delivered := eventtype.NewSet(registry, types...)
 	return !slices.ContainsFunc(q.Items, func(item event.QueryItem) bool {
-		return len(item.Types) == 0 || slices.ContainsFunc(item.Types, func(typ string) bool { return !slices.Contains(types, typ) })
+		return len(item.Types) == 0 || slices.ContainsFunc(item.Types, func(typ string) bool { return !delivered.Has(registry.Identity(typ)) })
 	})
 }
 

@@ -91,7 +91,7 @@ func (s *Service) try(x *request.Exchange) error {
 			found.Refusal = p.Detail
 		}
 		if found.SchemaTrial != nil && x.Caller.Rights.Admin {
-			found.SchemaTrial.Readers = s.Readers.Of(steps[i].Name)
+			found.SchemaTrial.Readers = s.Readers.Of(s.Reads.Catalog().Types(), steps[i].Name)
 		}
 		if result.Steps = append(result.Steps, found); found.Refusal != "" || time.Now().After(end) || s.Ending.Err() != nil {
 			break

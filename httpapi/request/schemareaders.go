@@ -9,6 +9,7 @@ import (
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/fsm/access"
+	"cairn/internal/eventtype"
 )
 
 const (
@@ -65,25 +66,37 @@ func (r *Readers) Add(by *access.Caller, q event.Query, asked ReadOptions) {
 	}
 }
 
-// Of returns the callers that recently read events of type typ, most recent first.
-func (r *Readers) Of(typ string) []api.SchemaReader {
+// Of returns the callers that recently read events of type typ under any of its names, most recent first. It omits those
+// that requested a version of another name, because version numbers belong to one name.
+func (r *Readers) Of(types eventtype.Resolver, typ string) []api.SchemaReader {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var numbers []uint32
-	for key := range r.last {
-		if key.typ == typ && key.schema > 0 {
-			numbers = append(numbers, key.schema)
+	id := types.Identity(typ)
+	type read struct {
+		by string
+		at int64
+	}
+	pinned := make(map[read]bool)
+	for key, last := range r.last {
+		if key.schema > 0 && types.Identity(key.typ) == id {
+			pinned[read{key.by, last.UnixNano()}] = true
+		}
+	}
+	latest := make(map[api.SchemaReader]time.Time)
+	for key, last := range r.last {
+		isListed := key.typ == typ
+		if key.schema == 0 { // the same read may have a more specific entry with a schema version
+			isListed = (key.typ == "" || types.Identity(key.typ) == id) && !pinned[read{key.by, last.UnixNano()}]
+		}
+		one := api.SchemaReader{By: key.by, Schema: key.schema, AllTypes: key.typ == ""}
+		if isListed && time.Since(last) < recently && last.After(latest[one]) {
+			latest[one] = last
 		}
 	}
 	var list []api.SchemaReader
-	for key, last := range r.last {
-		same := func(number uint32) bool { return r.last[reader{key.by, typ, number}].Equal(last) }
-		if key.typ == "" && slices.ContainsFunc(numbers, same) {
-			continue // the same read also has a more specific entry with a schema version
-		}
-		if (key.typ == typ || key.typ == "") && time.Since(last) < recently {
-			list = append(list, api.SchemaReader{By: key.by, Schema: key.schema, AllTypes: key.typ == "", Last: last.UTC()})
-		}
+	for one, last := range latest {
+		one.Last = last.UTC()
+		list = append(list, one)
 	}
 	slices.SortFunc(list, func(a, b api.SchemaReader) int { return cmp.Or(b.Last.Compare(a.Last), cmp.Compare(a.By, b.By)) })
 	return list[:min(shownReader, len(list))]

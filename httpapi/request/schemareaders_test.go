@@ -5,6 +5,7 @@ import (
 
 	"cairn/event"
 	"cairn/fsm/access"
+	"cairn/internal/eventtype"
 )
 
 func TestReaders(t *testing.T) {
@@ -16,13 +17,13 @@ func TestReaders(t *testing.T) {
 	r.Add(&access.Caller{Name: "another"}, event.Query{Items: []event.QueryItem{{Types: []string{"Placed"}}}}, ReadOptions{})
 	r.Add(&access.Caller{Name: "as stored"}, paid, ReadOptions{Raw: true})
 	schemas := map[string]uint32{}
-	for _, one := range r.Of("Paid") {
+	for _, one := range r.Of(eventtype.NoRenames{}, "Paid") {
 		schemas[one.By] = one.Schema
 	}
-	if len(r.Of("Paid")) != 3 || schemas["typed"] != 2 || schemas["all named"] != 1 || schemas["all"] != 0 {
-		t.Errorf("%+v", r.Of("Paid"))
+	if len(r.Of(eventtype.NoRenames{}, "Paid")) != 3 || schemas["typed"] != 2 || schemas["all named"] != 1 || schemas["all"] != 0 {
+		t.Errorf("%+v", r.Of(eventtype.NoRenames{}, "Paid"))
 	}
-	if got := r.Of("Placed"); len(got) != 3 {
+	if got := r.Of(eventtype.NoRenames{}, "Placed"); len(got) != 3 {
 		t.Errorf("%+v", got)
 	}
 }

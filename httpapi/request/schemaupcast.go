@@ -105,6 +105,15 @@ func (n *Node) SchemaReader(ctx context.Context, numbers SchemaNumbers) (reader 
 	return reader, err
 }
 
+// TypeName returns the name under which x's client reads a type.
+func (x *Exchange) TypeName(stored string) string {
+	reader, err := x.Node.Reads.Catalog().Types().Reader(x.Schemas)
+	if err != nil { // the client requests a version that does not exist, so it reads no name
+		return stored
+	}
+	return reader.Name(stored)
+}
+
 // SentEvent is an event after schema conversion and truncation, ready to be sent to a client.
 type SentEvent struct {
 	*event.Event
@@ -189,8 +198,9 @@ func (f *Converter) upcast(e *event.Event) (SentEvent, error) {
 	var err error
 	if !e.Erased || f.Stops {
 		err = f.Upcasts.Upcast(&f.copy, 0)
-	} else if f.Types != nil {
-		f.Types.RenameErased(&f.copy)
+	}
+	if err == nil && !f.Stops && f.Types != nil { // a schema.Reader has already chosen the name
+		f.Types.RenameUnconverted(&f.copy)
 	}
 	if errors.As(err, new(*schema.BeyondError)) {
 		return SentEvent{}, err

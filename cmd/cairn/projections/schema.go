@@ -193,13 +193,17 @@ func schemaList(ctx context.Context, a *cli.App, c *client.Client, _ []string) e
 	if err != nil {
 		return err
 	}
-	t := a.NewTable("TYPE", "NEWEST", "READ AS", "BEING BUILT")
+	t := a.NewTable("TYPE", "NEWEST", "READ AS", "BEING BUILT", "RENAMED TO")
 	for _, s := range types {
 		pending := ""
 		if s.Pending > 0 {
 			pending = fmt.Sprintf("schema %d", s.Pending)
 		}
-		t.Add(&s, cli.Styled(s.Type, cli.Cyan), s.Newest, cmp.Or(s.Renamed, s.Type), cli.Styled(pending, cli.Yellow))
+		readAs := cmp.Or(s.ReadAs, s.Renamed, s.Type)
+		if s.ReadAs == "" && s.Unnamed > 0 { // nodes before 0.8 do not report the name
+			readAs = s.Type
+		}
+		t.Add(&s, cli.Styled(s.Type, cli.Cyan), s.Newest, readAs, cli.Styled(pending, cli.Yellow), s.Renamed)
 	}
 	return t.End()
 }

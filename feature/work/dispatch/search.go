@@ -98,12 +98,8 @@ func withAllNames(m fsm.Reader, g *group.Group) *group.Definition {
 		return g.Definition
 	}
 	d := *g.Definition
-	types, all := m.Catalog().Types(), []string(nil)
-	for _, typ := range d.Match.Types {
-		all = append(all, types.Names(typ)...)
-	}
-	slices.Sort(all)
-	d.Match.Types = slices.Compact(all)
+	d.Match.Types = m.Catalog().Types().StoredNames(d.Match.Types)
+	slices.Sort(d.Match.Types)
 	return &d
 }
 

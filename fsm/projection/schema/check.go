@@ -13,6 +13,9 @@ func (g *Registry) Check(e *event.Event) error {
 		return nil
 	}
 	if e.ContentType != "" {
+		if g.acceptsBinary(e.Type) {
+			return nil
+		}
 		return fmt.Errorf("has content of type %s, which schemas don't describe", e.ContentType)
 	}
 	brought := *e

@@ -21,6 +21,8 @@
 // type's latest at registration time, or 0 if it had none. Later versions of the new type apply from there. A renamed
 // type accepts no further schemas, and accepts new events only at an older version. If the new name was unused, the
 // renaming version describes version 0 of that name, and a client can request it like any other version.
+// Both names then have one Registry.Identity, by which the server compares types, and a Reader chooses the name that a
+// client sees.
 //
 // # Validation of registrations
 //

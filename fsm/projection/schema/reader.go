@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"slices"
 
 	"cairn/event"
 )
@@ -88,41 +87,6 @@ func (r *Reader) Registry() *Registry { return r.registry }
 // every type, for which Registry.Upcast suffices. A Registry always returns the same Reader.
 func (g *Registry) Unaware() *Reader { return g.unaware }
 
-// Widen extends a query to all names of its renamed event types, so that a query for the old name also matches the new
-// name, and vice versa.
-func (g *Registry) Widen(q event.Query) event.Query {
-	if len(g.older) == 0 {
-		return q
-	}
-	wide := q
-	wide.Items = slices.Clone(q.Items)
-	for i := range wide.Items {
-		var types []string
-		for _, typ := range wide.Items[i].Types {
-			for _, name := range g.Names(typ) {
-				if !slices.Contains(types, name) {
-					types = append(types, name)
-				}
-			}
-		}
-		wide.Items[i].Types = types
-	}
-	return wide
-}
-
-// Names returns all names of an event type, oldest first. Only renames with Registration.Continues count, so most types
-// have one name.
-func (g *Registry) Names(typ string) []string {
-	names := []string{g.Identity(typ).Original()}
-	for {
-		next, _ := g.Renamed(names[len(names)-1])
-		if next == "" || g.older[next] != names[len(names)-1] {
-			return names
-		}
-		names = append(names, next)
-	}
-}
-
 // place returns the type name and schema version to which the reader converts events of the given type. An empty typ
 // means the latest version.
 func (r *Reader) place(of string) (typ string, number uint32) {
@@ -161,12 +125,18 @@ func (r *Reader) Upcast(e *event.Event, _ uint32) error {
 	case event.IsSystem(e.Stream):
 		return nil
 	case e.Erased && known == "":
-		g.RenameErased(e)
+		g.RenameUnconverted(e)
 		return nil
 	case known == "":
-		return g.Upcast(e, 0)
+		err := g.Upcast(e, 0)
+		if err == nil {
+			g.RenameUnconverted(e)
+		}
+		return err
 	case e.ContentType != "" || e.Erased:
-		if !g.leads(e.Type, known) || e.Erased && e.Type != known && g.IsAlias(known) {
+		if g.leads(e.Type, known) {
+			g.renameUnconverted(e, known, number)
+		} else {
 			e.Type, e.Schema = known, number
 		}
 		return nil
@@ -185,7 +155,8 @@ func (r *Reader) Upcast(e *event.Event, _ uint32) error {
 		return err
 	}
 	if g.leads(now.Type, known) && now.Type != known {
-		return nil // the event predates the first schema and has no upcast, so leave it unchanged
+		g.renameUnconverted(e, known, number) // the event predates the first schema and has no upcast
+		return nil
 	}
 	if stored := now; !g.down(&now, known, number) {
 		now = stored

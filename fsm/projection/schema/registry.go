@@ -209,7 +209,7 @@ func (g *Registry) IsNew(name string) bool {
 // unchanged, under the old name if the type was renamed.
 func (g *Registry) KeepsOldest(typ string) bool {
 	c := g.types[typ]
-	return c != nil && c.next(0, c.newest()) == nil
+	return c != nil && c.next(0, c.newest()) == nil && !c.onlyRenames()
 }
 
 // Current returns the current name of a type that may have been renamed.

@@ -2,12 +2,17 @@ package schema
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"cairn/event"
 )
+
+// ClusterVersionPlainRenames is the first cluster version in which a rename that keeps the data also covers events that no
+// schema describes: those with binary data, and those that predate the first schema and violate it.
+const ClusterVersionPlainRenames = 10
 
 // Renaming returns the schema version that introduced name as the new name of a type (Registration.Continues), or nil.
 // It describes version 0 of that name.
@@ -60,11 +65,65 @@ func (g *Registry) Pinned(e *event.Event, named map[string]uint32) uint32 {
 	return named[e.Type]
 }
 
-// RenameErased gives an erased event the latest name of its type, which Upcast cannot do without the data.
-func (g *Registry) RenameErased(e *event.Event) {
-	if name := g.Current(e.Type); name != e.Type && g.IsAlias(name) {
-		e.Type, e.Schema = name, g.Newest(name)
+// RenameUnconverted gives the latest name of its type to an event that Upcast left under an older one. See renameUnconverted.
+func (g *Registry) RenameUnconverted(e *event.Event) {
+	name := g.Current(e.Type)
+	g.renameUnconverted(e, name, g.Newest(name))
+}
+
+// renameUnconverted presents an event that no upcast converts under a later name of its type, so that a client which
+// handles that name does not ignore it. An erased event has no data, and so fits version number of that name. Data that is
+// binary or violates the first schema gets no version, and does not pass a rename that converts data.
+func (g *Registry) renameUnconverted(e *event.Event, name string, number uint32) {
+	if event.IsSystem(e.Stream) {
+		return
 	}
+	if e.Erased && e.Type != name && g.IsAlias(name) {
+		e.Type, e.Schema = name, number
+	}
+	for e.Type != name {
+		r := g.Registration(e.Type, g.Newest(e.Type))
+		if !r.Continues || !r.KeepsData() || !g.IsAlias(r.Renamed) {
+			return
+		}
+		e.Type, e.Schema = r.Renamed, 0
+	}
+}
+
+// DefaultName returns the name under which clients that request no version read a type.
+func (g *Registry) DefaultName(typ string) string { return (&Reader{registry: g}).Name(typ) }
+
+// CheckName returns nil if r presents a type under the given name. Otherwise it tells a decision that appends this name
+// what to change.
+func (r *Reader) CheckName(name string) *Violation {
+	g, read := r.registry, r.Name(name)
+	if read == name {
+		return nil
+	}
+	message := fmt.Sprintf("this client reads %s events under the name %s, so the decision would not recognize its own event: append %[2]s", name, read)
+	if pin := g.describing(name, g.defaultVersion(name)); pin != nil {
+		message += fmt.Sprintf(", or pin %s:%d with the client's schemas option", pin.Type, pin.Number)
+	}
+	known, number := r.place(name)
+	if known == "" {
+		number = g.Newest(read)
+	}
+	reads := cmp.Or(g.describing(read, number), g.Registration(name, g.Newest(name)))
+	return &Violation{reads.Type, reads.Number, []event.ViolationError{{Message: message}}}
+}
+
+// describing returns the registration that describes a version of a name, or nil. For version 0, that is the rename.
+func (g *Registry) describing(name string, number uint32) *Registration {
+	return cmp.Or(g.Registration(name, number), g.Renaming(name))
+}
+
+// defaultVersion returns the default among the versions in which a type has the given name.
+func (g *Registry) defaultVersion(name string) uint32 {
+	number := g.Unnamed(name)
+	if r := g.Registration(name, number); r != nil && r.Renamed != "" {
+		return number - 1
+	}
+	return number
 }
 
 // Name returns the name under which r presents a type.
@@ -84,11 +143,8 @@ func (r *Reader) Knowing(known []string) (_ *Reader, adopted []string) {
 		if names := g.Names(name); len(names) == 1 || slices.Contains(known, r.Name(name)) || slices.ContainsFunc(names, isPinned) {
 			continue
 		}
-		number := g.Unnamed(name)
-		if last := g.Registration(name, number); last != nil && last.Renamed != "" {
-			number--
-		}
-		next.named[name], adopted = number, append(adopted, name)
+		next.named[name] = g.defaultVersion(name)
+		adopted = append(adopted, name)
 	}
 	return next, adopted
 }

@@ -18,7 +18,7 @@ func (g *Registry) Unnamed(typ string) uint32 {
 // returns the error from validating against the default version.
 func (g *Registry) Choose(e *event.Event) (uint32, error) {
 	unnamed := g.Unnamed(e.Type)
-	err := g.Validate(e.Type, unnamed, e.Data)
+	err := g.ValidateEvent(e, unnamed)
 	if err == nil || e.Erased {
 		return unnamed, nil
 	}
@@ -32,7 +32,7 @@ func (g *Registry) Choose(e *event.Event) (uint32, error) {
 		return g.Check(&as) == nil
 	}
 	for n := c.newest(); n > 0; n-- {
-		if n != unnamed && g.Validate(e.Type, n, e.Data) == nil && readable(n) {
+		if n != unnamed && g.ValidateEvent(e, n) == nil && readable(n) {
 			return n, nil
 		}
 	}

@@ -3,6 +3,7 @@ package schema
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"cairn/event"
 )
@@ -56,6 +57,7 @@ func (g *Registry) UpcastTo(e *event.Event, numbers map[string]uint32, steps int
 // Each step jumps to the latest version that has an upcast from the current one. Data that predates the first schema is
 // treated as version 1 if it conforms and version 1 has no upcast. That rule applies only if the target version was
 // registered at event.ClusterVersionForms or later, because existing projections must keep producing the same rows.
+// If such data does not conform, it still follows a chain that only renames the type.
 func (g *Registry) upcastThrough(e *event.Event, steps int, goal func(typ string, newest uint32) uint32) (took int, err error) {
 	if e.ContentType != "" || event.IsSystem(e.Stream) {
 		return 0, nil
@@ -77,6 +79,10 @@ func (g *Registry) upcastThrough(e *event.Event, steps int, goal func(typ string
 			}
 		}
 		s := c.next(now.Schema, last)
+		if s == nil && last == c.newest() && c.onlyRenames() {
+			now.Type, now.Schema = c.renamed, c.entry
+			continue
+		}
 		if s == nil {
 			break
 		}
@@ -106,4 +112,12 @@ func (c *chain) next(older, last uint32) *step {
 		}
 	}
 	return nil
+}
+
+// onlyRenames reports whether c gives its type a new name under the rules of ClusterVersionPlainRenames, and none of its
+// upcasts changes the data.
+func (c *chain) onlyRenames() bool {
+	last := c.steps[len(c.steps)-1]
+	changesData := func(s *step) bool { return s.Converts() && !s.KeepsData() }
+	return last.Continues && last.Version >= ClusterVersionPlainRenames && !slices.ContainsFunc(c.steps, changesData)
 }

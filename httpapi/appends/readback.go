@@ -1,0 +1,111 @@
+package appends
+
+import (
+	"context"
+	"slices"
+
+	"cairn/event"
+	"cairn/fsm/projection/schema"
+	"cairn/httpapi/request"
+)
+
+// A decision folds the events that it selects, and appends on the condition that they are unchanged. If it appended one
+// name of a renamed type and read another, its fold would ignore its own event, and the command could succeed repeatedly.
+
+// checkReadBack rejects a decision with an event that its client would read back under another type name. It accepts plain
+// appends, decisions from a row, and events that the decision does not select.
+func checkReadBack(ctx context.Context, x *request.Exchange, a *event.Append) error {
+	if len(a.Conditions) == 0 || !x.Node.Reads.Catalog().Types().Any() {
+		return nil
+	}
+	folded := foldedBy(a.Conditions)
+	if len(folded) == 0 {
+		return nil
+	}
+	events, err := withScheduled(a)
+	if err != nil {
+		return err
+	}
+	return x.Node.Confirmed(ctx, func() error {
+		reader, err := x.Node.SchemaReader(ctx, x.Schemas)
+		if err != nil {
+			return err
+		}
+		violation := misread(reader, folded, events)
+		if violation == nil {
+			return nil
+		}
+		// An earlier attempt may have committed before the rename. An append with a stored ID writes nothing.
+		if known, err := hasStoredID(x, a); err != nil || known {
+			return err
+		}
+		return request.OutcomeProblem(&event.Outcome{Code: event.SchemaViolation, Violation: violation}, len(events), 0)
+	})
+}
+
+// foldedBy returns the selections that a client has folded, if conditions are those of a decision.
+func foldedBy(conditions []event.Condition) (folded []event.Query) {
+	// A client without a basis marks a decision by depending on the version of the schema stream.
+	withoutBasis := slices.ContainsFunc(conditions, func(c event.Condition) bool { return c.Stream == event.StreamTypes })
+	for i := range conditions {
+		c := &conditions[i]
+		isFolded := c.Kind == event.UnchangedSince && c.Projection == "" || withoutBasis && !mayBeRow(c)
+		switch {
+		case !isFolded:
+		case c.HasQuery():
+			folded = append(folded, c.Query)
+		default:
+			folded = append(folded, event.Query{Streams: []string{c.Stream}})
+		}
+	}
+	return folded
+}
+
+// mayBeRow reports whether c has a form with which a client without a basis depends on a row.
+func mayBeRow(c *event.Condition) bool {
+	return c.Kind == event.StreamExists || len(c.Query.Streams) == 1 && len(c.Query.Items) == 0
+}
+
+// withScheduled returns the events of a, followed by those of the timers that it sets.
+func withScheduled(a *event.Append) ([]event.Event, error) {
+	events, attached := a.SplitTimers()
+	if attached == nil {
+		return events, nil
+	}
+	timers, err := event.DecodeCommand(attached)
+	if err != nil {
+		return nil, err
+	}
+	for i := range timers.Append.Events {
+		e := &timers.Append.Events[i]
+		if e.Type != event.TypeTimerAppend {
+			continue
+		}
+		scheduled, err := event.DecodeCommand(e.Data)
+		if err != nil {
+			return nil, err
+		}
+		events = slices.Concat(events, scheduled.Append.Events)
+	}
+	return events, nil
+}
+
+// misread describes the first event that one of the selections would return under another name. It returns nil if there is none.
+func misread(reader *schema.Reader, folded []event.Query, events []event.Event) *event.Violation {
+	types := reader.Registry()
+	for i := range events {
+		e := &events[i]
+		selects := func(q event.Query) bool { return types.Widen(q).Matches(e) }
+		if v := reader.CheckName(e.Type); v != nil && slices.ContainsFunc(folded, selects) {
+			return &event.Violation{Event: i, Type: v.Type, Schema: v.Schema, Errors: v.Errors}
+		}
+	}
+	return nil
+}
+
+func hasStoredID(x *request.Exchange, a *event.Append) (bool, error) {
+	v := x.Node.Reads.View(0)
+	defer v.Close()
+	ids, err := v.Reused(a, x.Node.Reads.ClusterVersion())
+	return slices.ContainsFunc(ids, func(id event.IDAt) bool { return id.Position > 0 }), err
+}
