@@ -183,7 +183,10 @@ func (t *tables) run(ctx context.Context, conn *sql.Conn) (rows *sql.Rows, colum
 		all = append(all, sqlplan.Table{Name: name, IsField: func(column string) bool { return column != "key" }})
 	}
 	if t.events != "" {
-		all = append(all, sqlplan.Table{Name: eventsTable, IsField: func(column string) bool { return column == "data" || column == "meta" }, CheckText: t.checkName, TimeColumn: "time"})
+		all = append(all, sqlplan.Table{
+			Name: eventsTable, IsField: func(column string) bool { return column == "data" || column == "meta" },
+			CheckText: t.checkText, TimeColumn: "time", TypeColumn: "type", Aliases: t.aliases(),
+		})
 	} else if t.Events.Category != "" || t.Events.FromTime > 0 {
 		t.Warn("--category and --since have no effect: they filter only the events table, which the query does not use")
 	}

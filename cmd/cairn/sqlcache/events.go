@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -66,6 +68,38 @@ func (q *Question) checkName(column, name string) (err error) {
 	return err
 }
 
+// checkText is checkName, and also reports a rename that aliases omits: a merge into an existing type, or any rename on a node
+// before 0.8.
+func (t *tables) checkText(column, text string) error {
+	for _, s := range t.types {
+		if column != "type" || s.Renamed == "" || slices.Contains(s.Names, s.Renamed) {
+			continue
+		}
+		absent := s.Type
+		if s.ReadAs == "" && s.Unnamed > 0 {
+			absent = s.Renamed
+		}
+		if text == absent && text != s.ReadAs {
+			return fmt.Errorf("type: %q may miss events, because %s was renamed to %s: ask for both names", text, s.Type, s.Renamed)
+		}
+	}
+	return t.checkName(column, text)
+}
+
+// aliases maps each name of a renamed type to its name in the events table.
+func (t *tables) aliases() map[string]string {
+	all := make(map[string]string)
+	for _, s := range t.types {
+		if !slices.Contains(s.Names, s.ReadAs) { // the type was merged into one that has other events too
+			continue
+		}
+		for _, name := range s.Names {
+			all[name] = s.ReadAs
+		}
+	}
+	return all
+}
+
 // fillEvents brings the table of events up to date.
 func (t *tables) fillEvents(ctx context.Context) error {
 	if t.at.Position == 0 {
@@ -76,11 +110,34 @@ func (t *tables) fillEvents(ctx context.Context) error {
 	if err := t.checkAmount(ctx); err != nil {
 		return err
 	}
+	for range loadTries {
+		if err := t.loadEvents(ctx); !errors.Is(err, errSchemasChanged) {
+			return err
+		}
+	}
+	return errSchemasChanged
+}
+
+const loadTries = 10
+
+var errSchemasChanged = errors.New("schemas kept changing while the events were loaded: run the query again")
+
+// activeTypes returns the types with active schemas, which determine how events are read.
+func (t *tables) activeTypes(ctx context.Context) ([]client.TypeSchemas, error) {
 	types, err := t.Client.Types(ctx)
-	if err != nil {
+	for i := range types {
+		types[i].Pending = 0
+	}
+	return slices.DeleteFunc(types, func(s client.TypeSchemas) bool { return s.Newest == 0 }), err
+}
+
+// loadEvents adds the missing events to the table. If a schema becomes active meanwhile, the table could mix two versions
+// or names of a type, so loadEvents leaves it unchanged and returns errSchemasChanged.
+func (t *tables) loadEvents(ctx context.Context) (err error) {
+	if t.types, err = t.activeTypes(ctx); err != nil {
 		return err
 	}
-	forms, err := json.Marshal(types)
+	forms, err := json.Marshal(t.types)
 	if err != nil {
 		return err
 	}
@@ -109,6 +166,13 @@ func (t *tables) fillEvents(ctx context.Context) error {
 	o := client.ReadOptions{After: after, AtPosition: t.at.Position, Log: t.at.Log}
 	if err = insertEvents(ctx, tx, t.events, t.Client.AllEvents(ctx, t.filter(), o)); err != nil {
 		return err
+	}
+	types, err := t.activeTypes(ctx)
+	if err != nil {
+		return err
+	}
+	if !reflect.DeepEqual(types, t.types) {
+		return errSchemasChanged
 	}
 	if isNew { // creating indexes after the bulk load is much faster
 		for i, columns := range []string{"stream, version", "type, time", "time", "correlation_id", "id"} {

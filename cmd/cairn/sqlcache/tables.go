@@ -19,12 +19,13 @@ import (
 type tables struct {
 	*Question
 	file        *file
-	at          client.Checkpoint // position of all tables; set when the first one is filled
-	named       map[string]bool   // projection tables that the query uses
-	projections []string          // projections that the token can read; nil until listed
-	events      string            // name of the cached event table; empty if the query does not use events
-	removed     bool              // unused tables may contain data erased or deleted since the last query
-	forgotten   uint64            // erasures and deletions through this position are purged from all files
+	at          client.Checkpoint    // position of all tables; set when the first one is filled
+	named       map[string]bool      // projection tables that the query uses
+	projections []string             // projections that the token can read; nil until listed
+	events      string               // name of the cached event table; empty if the query does not use events
+	types       []client.TypeSchemas // the schemas with which the event table was filled
+	removed     bool                 // unused tables may contain data erased or deleted since the last query
+	forgotten   uint64               // erasures and deletions through this position are purged from all files
 }
 
 // prepare finds and fills the tables that the query uses. It repeatedly compiles the query, without running it, in an

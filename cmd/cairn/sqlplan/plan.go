@@ -20,6 +20,9 @@ type Table struct {
 	CheckText func(column, text string) error
 	// TimeColumn optionally names a column of UTC times with nine fractional digits, which saves scanning it.
 	TimeColumn string
+	// TypeColumn optionally names a column of event types. Aliases maps each name of a renamed type to its name in that column.
+	TypeColumn string
+	Aliases    map[string]string
 }
 
 // Plan is a rewritten query with its warnings.
@@ -63,6 +66,15 @@ func Make(ctx context.Context, conn *sql.Conn, query string, tables []Table) (Pl
 	c := checker{program: p, conn: conn, plan: &plan, examples: make(map[string]sql.NullString)}
 	for _, in := range p.all {
 		if err := c.check(ctx, in); err != nil {
+			return Plan{}, err
+		}
+	}
+	for _, t := range copies {
+		if len(t.Aliases) == 0 {
+			continue
+		}
+		names := aliaser{conn: conn, empty: empty, tables: copies, of: t}
+		if err := names.resolve(ctx, &plan); err != nil {
 			return Plan{}, err
 		}
 	}

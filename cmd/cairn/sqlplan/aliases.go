@@ -1,0 +1,158 @@
+package sqlplan
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// aliaser makes a query find a renamed event type under any of its names, although the table has only one of them.
+//
+// It replaces a string literal if the bytecode shows that it is tested for equality with the type column. It warns
+// wherever else the query may depend on a name that the table lacks.
+type aliaser struct {
+	conn   *sql.Conn // has the rows
+	empty  *sql.DB   // has the tables without rows
+	tables map[int]*table
+	of     *table // the table with Aliases
+}
+
+// probe temporarily replaces a literal, to identify it in the bytecode.
+const probe = "\x01probe"
+
+// resolve rewrites the plan's query.
+func (a *aliaser) resolve(ctx context.Context, plan *Plan) error {
+	literals, err := a.literals(ctx, plan.Query)
+	if err != nil {
+		return err
+	}
+	// A query that uses several names of a type may treat them differently, so only one of them may match.
+	matching := make(map[string]string) // by the name in the table
+	for _, l := range literals {
+		if l.isCompared && (matching[l.shown] == "" || l.text == l.shown) {
+			matching[l.shown] = l.text
+		}
+	}
+	for _, l := range slices.Backward(literals) {
+		if l.text == l.shown {
+			continue
+		}
+		var hasRows bool // an event that cannot be converted keeps its stored name
+		exists := "SELECT EXISTS (SELECT 1 FROM " + quote(a.of.Name) + " WHERE " + quote(a.of.TypeColumn) + " = ?)"
+		if err := a.conn.QueryRowContext(ctx, exists, l.text).Scan(&hasRows); err != nil {
+			return err
+		}
+		if !l.isCompared || matching[l.shown] != l.text || hasRows {
+			a.warnMissed(plan, l.text, l.shown)
+			continue
+		}
+		plan.Query = plan.Query[:l.from] + literal(l.shown) + plan.Query[l.to:]
+		plan.warn(fmt.Sprintf("table %s: %s selects the events of that type, which have the name and the data format of %s here", a.of.Name, literal(l.text), l.shown))
+	}
+	return a.checkPatterns(ctx, plan)
+}
+
+func (a *aliaser) warnMissed(plan *Plan, text, shown string) {
+	plan.warn(fmt.Sprintf("table %s: %s does not match the events of a renamed type, which have the name %s here", a.of.Name, literal(text), shown))
+}
+
+// typeLiteral is a string literal that spells a name of a renamed type.
+type typeLiteral struct {
+	from, to   int // offsets in the query
+	text       string
+	shown      string // the name of the type in the table
+	isCompared bool   // the query tests it for equality with the type column
+}
+
+func (a *aliaser) literals(ctx context.Context, query string) (all []typeLiteral, err error) {
+	for _, match := range tokens.FindAllStringIndex(query, -1) {
+		from, to := match[0], match[1]
+		if query[from] != '\'' {
+			continue
+		}
+		text := strings.ReplaceAll(query[from+1:to-1], "''", "'")
+		shown, ok := a.of.Aliases[text]
+		if !ok {
+			continue
+		}
+		p, err := compile(ctx, a.empty, query[:from]+literal(probe)+query[to:], 0, a.tables)
+		if err != nil {
+			continue // SQLite took the string as an identifier
+		}
+		all = append(all, typeLiteral{from, to, text, shown, a.comparesProbe(p)})
+	}
+	return all, ctx.Err()
+}
+
+func (a *aliaser) comparesProbe(p *program) bool {
+	isProbe := func(in *instruction) bool { return in.op == "String8" && in.p4 == probe }
+	compares := func(one, other []*instruction) bool {
+		return slices.ContainsFunc(one, isProbe) && a.readsType(p, other)
+	}
+	for _, in := range p.all {
+		for _, c := range p.comparisonsOf(in) {
+			if c.isEquality && (compares(c.left, c.right) || compares(c.right, c.left)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (a *aliaser) readsType(p *program, sources []*instruction) bool {
+	return slices.ContainsFunc(sources, func(in *instruction) bool {
+		c := p.column(in)
+		return c != nil && c.table == a.of && c.name == a.of.TypeColumn
+	})
+}
+
+// checkPatterns warns about each constant that could match an alias, but not the name in the table: a LIKE or GLOB pattern
+// for the type column, or an alias in another case, as in lower(type) = 'paid'.
+func (a *aliaser) checkPatterns(ctx context.Context, plan *Plan) error {
+	p, err := compile(ctx, a.empty, plan.Query, 0, a.tables)
+	if err != nil {
+		return err
+	}
+	for _, in := range p.all {
+		test, constants := a.looseTest(p, in)
+		for _, constant := range constants {
+			if constant.op != "String8" {
+				continue
+			}
+			for _, alias := range slices.Sorted(maps.Keys(a.of.Aliases)) {
+				shown, misses := a.of.Aliases[alias], false
+				query := fmt.Sprintf("SELECT %[1]s(?1, ?2) AND NOT %[1]s(?1, ?3)", test)
+				if err := a.empty.QueryRowContext(ctx, query, constant.p4, alias, shown).Scan(&misses); err != nil {
+					return err
+				}
+				if misses {
+					a.warnMissed(plan, constant.p4, shown)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// looseTest returns the values with which an instruction matches the type column inexactly, and the SQL function that
+// imitates the match.
+func (a *aliaser) looseTest(p *program, in *instruction) (function string, values []*instruction) {
+	changesCase := func(in *instruction) bool {
+		return (in.function() == "lower" || in.function() == "upper") && a.readsType(p, p.sources(p.inputs(in)...))
+	}
+	if name := in.function(); name == "like" || name == "glob" {
+		subject := p.sources(operand{in, in.p2 + 1})
+		if a.readsType(p, subject) || slices.ContainsFunc(subject, changesCase) {
+			return name, p.sources(operand{in, in.p2})
+		}
+	}
+	for _, c := range p.comparisonsOf(in) {
+		if both := slices.Concat(c.left, c.right); c.isEquality && slices.ContainsFunc(both, changesCase) {
+			values = append(values, both...)
+		}
+	}
+	return "like", values
+}
