@@ -1655,12 +1655,17 @@ class _TypesTypes(TypedDict):
 
 class TypesTypes(_TypesTypes, total=False):
     renamed: str
-    """The new type name under which these events are read."""
+    """The new name of the type."""
     unnamed: int
     """The schema version for clients that specify none, if it is not the latest."""
     pending: int
     """A schema version that is registered but not yet active, because the projections that use the type are
     being rebuilt."""
+    names: list[str]
+    """All names of a renamed type, oldest first. Each selects the events of all. Omitted if the type has one
+    name."""
+    read_as: str
+    """The name under which clients that specify no version read the type. Omitted if it was never renamed."""
 
 
 class Types(TypedDict):

@@ -1717,7 +1717,7 @@ export type Types = {
         newest: number;
         /** All active schema versions. */
         schemas: SchemaNumber[];
-        /** The new type name under which these events are read. */
+        /** The new name of the type. */
         renamed?: string;
         /** The schema version for clients that specify none, if it is not the latest. */
         unnamed?: number;
@@ -1726,6 +1726,13 @@ export type Types = {
          * being rebuilt.
          */
         pending?: number;
+        /**
+         * All names of a renamed type, oldest first. Each selects the events of all. Omitted if the type has one
+         * name.
+         */
+        names?: TypeName[];
+        /** The name under which clients that specify no version read the type. Omitted if it was never renamed. */
+        read_as?: string;
     }>;
 };
 /** An event's global position in the log. Positions start at 1, have no gaps and are the same on every node. */

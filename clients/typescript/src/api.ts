@@ -1778,7 +1778,7 @@ export type Types = {
     newest: number;
     /** All active schema versions. */
     schemas: SchemaNumber[];
-    /** The new type name under which these events are read. */
+    /** The new name of the type. */
     renamed?: string;
     /** The schema version for clients that specify none, if it is not the latest. */
     unnamed?: number;
@@ -1787,6 +1787,13 @@ export type Types = {
      * being rebuilt.
      */
     pending?: number;
+    /**
+     * All names of a renamed type, oldest first. Each selects the events of all. Omitted if the type has one
+     * name.
+     */
+    names?: TypeName[];
+    /** The name under which clients that specify no version read the type. Omitted if it was never renamed. */
+    read_as?: string;
   }>;
 };
 
