@@ -38,6 +38,8 @@ func TestAsk_RenamedType(t *testing.T) {
 			{"select count(*) from events where type not in ('OTHER', 'A', 'B', 'C')", "1;", "selects"},
 			{"select sum(case t when 'OTHER' then 1 end) from (select type t from events order by id limit 9)", "2;", "selects"},
 			{"select 'OTHER', count(*) from events where type = 'OTHER' and data->>'status' = 'OTHER'", "OTHER 1;", "selects"},
+			{"select (select count(*) from events where type = 'OTHER'), (select count(*) from events where type = 'SHOWN')", "2 2;", "selects"},
+			{"select count(*) from (select 1 from events where type = 'OTHER' union all select 1 from events where type = 'SHOWN')", "2;", "does not match"},
 			{"select sum(type = 'OTHER') + sum(type = 'SHOWN') from events", "2;", "does not match"},
 			{"select count(*) from events where type like 'OTHER%'", "0;", "does not match"},
 			{"select count(*) from events where lower(type) = 'other'", "0;", "does not match"},

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -29,11 +30,11 @@ func (a *aliaser) resolve(ctx context.Context, plan *Plan) error {
 	if err != nil {
 		return err
 	}
-	// A query that uses several names of a type may treat them differently, so only one of them may match.
-	matching := make(map[string]string) // by the name in the table
+	// A SELECT that tests for several names of a type may handle each differently, or add them up, so only one may match.
+	matching := make(map[typeScan]string)
 	for _, l := range literals {
-		if l.isCompared && (matching[l.shown] == "" || l.text == l.shown) {
-			matching[l.shown] = l.text
+		if l.isCompared && (matching[l.typeScan] == "" || l.text == l.shown) {
+			matching[l.typeScan] = l.text
 		}
 	}
 	for _, l := range slices.Backward(literals) {
@@ -45,7 +46,7 @@ func (a *aliaser) resolve(ctx context.Context, plan *Plan) error {
 		if err := a.conn.QueryRowContext(ctx, exists, l.text).Scan(&hasRows); err != nil {
 			return err
 		}
-		if !l.isCompared || matching[l.shown] != l.text || hasRows {
+		if !l.isCompared || matching[l.typeScan] != l.text || hasRows {
 			a.warnMissed(plan, l.text, l.shown)
 			continue
 		}
@@ -59,12 +60,20 @@ func (a *aliaser) warnMissed(plan *Plan, text, shown string) {
 	plan.warn(fmt.Sprintf("table %s: %s does not match the events of a renamed type, which have the name %s here", a.of.Name, literal(text), shown))
 }
 
+// typeScan identifies the tests for one type in one pass over the table.
+type typeScan struct {
+	shown  string // the name of the type in the table
+	cursor int    // 0 throughout a query with UNION, whose parts count as one pass
+}
+
+var union = regexp.MustCompile(`(?i)\bunion\b`)
+
 // typeLiteral is a string literal that spells a name of a renamed type.
 type typeLiteral struct {
-	from, to   int // offsets in the query
-	text       string
-	shown      string // the name of the type in the table
-	isCompared bool   // the query tests it for equality with the type column
+	from, to int // offsets in the query
+	text     string
+	typeScan
+	isCompared bool // the query tests it for equality with the type column
 }
 
 func (a *aliaser) literals(ctx context.Context, query string) (all []typeLiteral, err error) {
@@ -82,31 +91,39 @@ func (a *aliaser) literals(ctx context.Context, query string) (all []typeLiteral
 		if err != nil {
 			continue // SQLite took the string as an identifier
 		}
-		all = append(all, typeLiteral{from, to, text, shown, a.comparesProbe(p)})
+		read := a.comparedWithProbe(p)
+		l := typeLiteral{from: from, to: to, text: text, typeScan: typeScan{shown: shown}, isCompared: read != nil}
+		if l.isCompared && !union.MatchString(query) {
+			l.cursor = read.p1
+		}
+		all = append(all, l)
 	}
 	return all, ctx.Err()
 }
 
-func (a *aliaser) comparesProbe(p *program) bool {
+// comparedWithProbe returns the read of the type column that p tests for equality with the probe, or nil.
+func (a *aliaser) comparedWithProbe(p *program) *instruction {
 	isProbe := func(in *instruction) bool { return in.op == "String8" && in.p4 == probe }
-	compares := func(one, other []*instruction) bool {
-		return slices.ContainsFunc(one, isProbe) && a.readsType(p, other)
-	}
 	for _, in := range p.all {
 		for _, c := range p.comparisonsOf(in) {
-			if c.isEquality && (compares(c.left, c.right) || compares(c.right, c.left)) {
-				return true
+			for _, sides := range [][2][]*instruction{{c.left, c.right}, {c.right, c.left}} {
+				if read := a.typeRead(p, sides[0]); read != nil && c.isEquality && slices.ContainsFunc(sides[1], isProbe) {
+					return read
+				}
 			}
 		}
 	}
-	return false
+	return nil
 }
 
-func (a *aliaser) readsType(p *program, sources []*instruction) bool {
-	return slices.ContainsFunc(sources, func(in *instruction) bool {
-		c := p.column(in)
-		return c != nil && c.table == a.of && c.name == a.of.TypeColumn
-	})
+// typeRead returns the first of sources that reads the type column, or nil.
+func (a *aliaser) typeRead(p *program, sources []*instruction) *instruction {
+	for _, in := range sources {
+		if c := p.column(in); c != nil && c.table == a.of && c.name == a.of.TypeColumn {
+			return in
+		}
+	}
+	return nil
 }
 
 // checkPatterns warns about each constant that could match an alias, but not the name in the table: a LIKE or GLOB pattern
@@ -141,11 +158,11 @@ func (a *aliaser) checkPatterns(ctx context.Context, plan *Plan) error {
 // imitates the match.
 func (a *aliaser) looseTest(p *program, in *instruction) (function string, values []*instruction) {
 	changesCase := func(in *instruction) bool {
-		return (in.function() == "lower" || in.function() == "upper") && a.readsType(p, p.sources(p.inputs(in)...))
+		return (in.function() == "lower" || in.function() == "upper") && a.typeRead(p, p.sources(p.inputs(in)...)) != nil
 	}
 	if name := in.function(); name == "like" || name == "glob" {
 		subject := p.sources(operand{in, in.p2 + 1})
-		if a.readsType(p, subject) || slices.ContainsFunc(subject, changesCase) {
+		if a.typeRead(p, subject) != nil || slices.ContainsFunc(subject, changesCase) {
 			return name, p.sources(operand{in, in.p2})
 		}
 	}
