@@ -12,7 +12,11 @@ import (
 
 const LongAbsence = longAbsence
 
-var ErrHidden = errHidden
+var (
+	ErrHidden = errHidden
+	CursorsOf = (*Reader).cursorsOf
+	CipherOf  = cipherOf
+)
 
 // DefineUnchecked is DefineCommand without its checks.
 func DefineUnchecked(m *fsm.Machine, d *projection.Definition, body event.ProjectionDefined) (event.Command, error) {
