@@ -20,6 +20,8 @@ const (
 	// FreeBytes is the size that a buffer may have without counting against the budget. The limits
 	// on requests and streams bound how many buffers there are.
 	FreeBytes = 8 << 10
+	// valueBytes is the approximate memory of one decoded list element or object field, without its strings.
+	valueBytes = 128
 )
 
 // Body reads the body of a request, within its size and time limits.
@@ -154,12 +156,24 @@ func (b *Body) MediaType(allowed ...string) (string, error) {
 	return "", Problemf(api.CodeMediaType, "Content-Type: must be %s, not %q", strings.Join(allowed, " or "), values[0])
 }
 
-// ReadJSON is like ReadAll, but requires the Content-Type application/json.
+// ReadJSON is like ReadAll, but requires the Content-Type application/json. It also counts the decoded form of the
+// body against the memory budget, because a list of tiny values takes many times its JSON size.
 func (b *Body) ReadJSON(limit int) (*Buffer, error) {
 	if _, err := b.MediaType(MediaJSON[0]); err != nil {
 		return nil, err
 	}
-	return b.ReadAll(limit)
+	body, err := b.ReadAll(limit)
+	if err != nil {
+		return nil, err
+	}
+	// The estimate is too high for values that are not decoded, such as event data. It is capped so that a valid request
+	// always fits on an idle node.
+	decoded := len(body.B) + valueBytes*bytes.Count(body.B, []byte(","))
+	if err := b.x.Hold(min(decoded, int(b.x.Node.MaxHeldBytes/4))); err != nil {
+		body.Release()
+		return nil, err
+	}
+	return body, nil
 }
 
 // ReadObject reads a JSON object body, limited to most bytes, and calls member for each field. The body may be empty.
