@@ -127,7 +127,7 @@ func (s ids) repeatsTimers(first uint64, attached []byte) (bool, error) {
 			return false, err
 		}
 		retry, err := event.DecodeCommand(sent.Append.Events[i].Data)
-		same := func(a, b event.Event) bool { return event.SameContent(&a, &b) }
+		same := func(a, b event.Event) bool { return s.sameContent(&a, &b) }
 		if err != nil || !slices.EqualFunc(original.Append.Events, retry.Append.Events, same) {
 			return false, err
 		}

@@ -39,7 +39,11 @@ func (d *decider) decideDeletion(c *event.Command, now int64) (event.Outcome, er
 		return event.Outcome{}, err
 	}
 	for i := range check.body.Streams {
-		d.streams.Deleted(check.body.Streams[i].Stream, e.Position)
+		deleted := &check.body.Streams[i]
+		d.streams.Deleted(deleted.Stream, e.Position)
+		if len(deleted.Timers) > 0 {
+			d.core.image.log.Hide(d.state.Hidden)
+		}
 	}
 	rows := &d.guarded
 	rows.Reset(d.state.catalog, d.core.image.index, e.Position)
@@ -122,6 +126,13 @@ func (s *deletionCheck) validateStream(d *event.DeletedStream, all []uint64) err
 	}
 	if !fits {
 		return event.RefuseForNow("stream %q has changed at the same time: it is at version %d", d.Stream, head.Version)
+	}
+	copies, err := d.Copies()
+	if err != nil {
+		return event.Refuse("%v", err)
+	}
+	if slices.ContainsFunc(copies, s.deletions.IsCopy) { // each copy must belong to one deletion, which releases it
+		return event.RefuseForNow("other events of a timer of stream %q were deleted at the same time", d.Stream)
 	}
 	first := d.Through - uint64(len(all)) + 1 // this version must not be deleted yet, and all earlier ones must be
 	for _, v := range []struct{ version, position uint64 }{{first, all[0]}, {d.Through, all[len(all)-1]}} {

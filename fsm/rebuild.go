@@ -349,7 +349,7 @@ func foldFrames(ctx context.Context, log *eventlog.Log, st *state, into sink, ro
 		if err != nil {
 			return fmt.Errorf("fold position %d: %w", e.Position, err)
 		}
-		if removed.IsRemoval(e) {
+		if removed.IsRemoval(e) || event.IsDeletion(e) {
 			log.Hide(st.Hidden)
 		}
 		if e.Stream == event.StreamLog { // the early events of a restored log carry its ancestor's ID

@@ -30,7 +30,8 @@ type deletions struct {
 	all      map[uint64]*event.StreamsDeleted // by position
 	released map[uint64]uint64                // position of a deletion → position of the event that permitted wiping its payloads
 	releases []release
-	ended    map[string]end // streams whose restored events stay deleted, because a later deletion may have wiped them
+	copies   map[uint64]uint64 // position of a timer's append that may be wiped → position of the deletion of its events
+	ended    map[string]end    // streams whose restored events stay deleted, because a later deletion may have wiped them
 }
 
 // end identifies the last deletion that may have wiped the payloads of a stream's restored events from the backup.
@@ -89,7 +90,31 @@ func readDeletions(own []event.Event, last uint64) (*deletions, error) {
 			d.ended[s.Stream] = last
 		}
 	}
-	return d, nil
+	return d, d.findCopies()
+}
+
+// findCopies sets d.copies from the deletions that were released, or that the new log must repeat.
+func (d *deletions) findCopies() error {
+	d.copies = map[uint64]uint64{}
+	for at, deletion := range d.all {
+		if deletion == nil { // it is corrupt, and follows the restore point
+			continue
+		}
+		for _, s := range deletion.Streams {
+			isRepeated := at > d.last && at <= d.ended[s.Stream].at
+			if d.released[at] == 0 && !isRepeated {
+				continue
+			}
+			copies, err := s.Copies()
+			if err != nil {
+				return err
+			}
+			for _, position := range copies {
+				d.copies[position] = at
+			}
+		}
+	}
+	return nil
 }
 
 // later returns the positions of the deletions after the restore point, in ascending order.
@@ -133,6 +158,12 @@ func (d *deletions) restored(s *event.DeletedStream) (version uint64, events []u
 // projection cannot be rebuilt without that payload, isGone returns an *UncoveredError or, with WithoutLost, records e as lost.
 func (c *copying) isGone(e *event.Event) (gone bool, err error) {
 	d, uncovered := c.removed, ""
+	if at, isCopy := d.copies[e.Position]; isCopy {
+		if at > d.last { // the new log may lack the deleted events, so it erases the copy instead
+			c.lost = append(c.lost, e.Position)
+		}
+		return true, nil
+	}
 	i := slices.IndexFunc(d.releases, func(r release) bool { return r.events.Has(e.Position) })
 	switch {
 	case i < 0 && !e.Erased:

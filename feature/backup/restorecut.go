@@ -99,7 +99,8 @@ func changesEarlier(later []event.Event, last uint64) (bool, error) {
 			}
 			harmless[e.Position] = !slices.ContainsFunc(body.Streams, func(s event.DeletedStream) bool {
 				events, err := s.Events()
-				return err != nil || len(events) > 0 && events[0] <= last
+				copies, copiesErr := s.Copies()
+				return err != nil || copiesErr != nil || slices.ContainsFunc(append(copies, events...), func(p uint64) bool { return p <= last })
 			})
 		case e.Type == event.TypeDeletionsReleased:
 			body, err := event.DecodeRelease(e)

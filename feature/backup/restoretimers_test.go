@@ -7,6 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/event"
+	"cairn/feature/work"
 )
 
 func TestRestore_KeepsAppendAndTimersTogether(t *testing.T) {
@@ -29,6 +30,59 @@ func TestRestore_KeepsAppendAndTimersTogether(t *testing.T) {
 		must(t, err)
 		if r.Position != want {
 			t.Errorf("a restore to position %d ended at %d, want %d", at, r.Position, want)
+		}
+	}
+}
+
+// fireTimer proposes the append of the only due timer, unless it is erased, and reports whether it was accepted.
+func fireTimer(t *testing.T, n *source) bool {
+	t.Helper()
+	due, _, err := work.DueTimers(n.machine, testNow().UnixNano(), 1, 1<<20, nil)
+	must(t, err)
+	if len(due) == 0 || due[0].Append == nil {
+		return false
+	}
+	return n.apply(t, entryTime(2), event.Command{Kind: event.KindAppend, Append: *due[0].Append})[0].OK()
+}
+
+// A timer fires again after a restore although its basis precedes the restore, unless a deletion has wiped its copy.
+func TestRestore_TimerOfDeletedEvent(t *testing.T) {
+	for _, released := range []bool{false, true} {
+		s := &shop{source: newSourceAt(t, testLogID, event.ClusterVersionNewest), t: t, then: map[uint64]map[string]string{}}
+		scheduled := event.Append{
+			Events:     []event.Event{{Stream: "session-1", Type: "Reminded", Data: []byte(`"secret"`)}},
+			Conditions: []event.Condition{{Kind: event.UnchangedSince, Stream: "session-1", After: s.last()}},
+		}
+		pending := s.do(s.own(work.TimerCommand(&scheduled, "k/0", event.TimerSet{Due: entryTime(1).UnixNano()})))
+		if !fireTimer(t, s.source) {
+			t.Fatal("the timer did not fire")
+		}
+		fired := s.last()
+		s.delete("session-1")
+		if released {
+			s.release()
+		}
+		fs := vfs.NewMem()
+		_, err := runBackup(fs, s.source)
+		must(t, err)
+		for at := pending.Last; at <= s.last(); at++ {
+			dir := fmt.Sprint("/srv/", at)
+			r, err := restoreTo(fs, dir, RestoreOptions{Position: at})
+			must(t, err)
+			must(t, checkDir(fs, dir))
+			restored, err := openData(fs, dir)
+			must(t, err)
+			v := restored.machine.View(0)
+			stored, err := v.Stored(pending.First + 1)
+			v.Close()
+			must(t, err)
+			if want := released || at > fired; stored.Erased != want || r.Lost > 0 {
+				t.Errorf("released %v, position %d: copy removed = %v with %d lost events, want %v with none", released, at, stored.Erased, r.Lost, want)
+			}
+			if got, want := fireTimer(t, restored), !released && at < fired; got != want {
+				t.Errorf("released %v, position %d: timer fired = %v, want %v", released, at, got, want)
+			}
+			must(t, restored.close())
 		}
 	}
 }

@@ -193,3 +193,18 @@ func TestDelete_RetriesStoreNothing(t *testing.T) {
 	}
 	nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
 }
+
+func TestDelete_WipesCopyInFiredTimer(t *testing.T) {
+	t.Parallel()
+	w := nodetest.Start(t, "n1", nodetest.OnFiles)
+	w.Append(1)
+	var set api.TimerSet
+	w.Ask(t, "POST", "/v1/append", `{"in":"0s","events":[{"stream":"other","type":"T"},{"stream":"person-1","type":"Named","data":"Secretia"}]}`, &set)
+	eventually.True(t, "the timer to fire", func() bool {
+		timer, err := work.TimerByID(w.Machine(), set.Timer)
+		return err == nil && timer.Result == event.TimerFired
+	})
+	w.Delete("person-1")
+	w.AwaitRemoved()
+	nodetest.ExpectNowhere(t, w.Options.Dir, "Secretia")
+}

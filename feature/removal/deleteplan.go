@@ -30,12 +30,15 @@ type DeletePlan struct {
 	Ending  []string // projections whose per-stream rows are removed with the streams
 
 	parts []deletionPart
+	// copies holds the appends of fired timers that the parts list. It is nil if the deletion need not search for any.
+	copies map[uint64]bool
 }
 
 // deletionPart is the portion of a deletion that fits in one streams-deleted event.
 type deletionPart struct {
 	event.StreamsDeleted
 	events, size int     // number of deleted events; approximate encoded size in bytes
+	copies       int     // number of their copies in timers
 	cost         float64 // work to remove the streams' projection rows, as a share of what one append may cost
 }
 
@@ -43,12 +46,15 @@ type deletionPart struct {
 // event.MaxData.
 const partBytes = 256 << 10
 
-// PlanDeletion finds the events to delete, skipping streams that have none. It reads only the index, so it is fast. It
-// returns an *event.InvalidError if a target cannot be deleted.
+// PlanDeletion finds the events to delete, skipping streams that have none. It reads only the index, unless the log
+// has timers. It returns an *event.InvalidError if a target cannot be deleted.
 func PlanDeletion(ctx context.Context, m fsm.Reader, targets ...DeleteTarget) (DeletePlan, error) {
 	v := m.View(0)
 	defer v.Close()
 	var p DeletePlan
+	if m.Groups().Timers() && m.ClusterVersion() >= event.ClusterVersionTimeouts {
+		p.copies = map[uint64]bool{}
+	}
 	for _, t := range targets {
 		if err := p.add(ctx, v, m.Catalog(), t); err != nil {
 			return DeletePlan{}, err
@@ -77,38 +83,84 @@ func (p *DeletePlan) add(ctx context.Context, v *fsm.View, c *projection.Catalog
 	if err != nil || through < first {
 		return err
 	}
-	it := v.Index().Stream(t.Stream, first, false)
-	defer it.Close()
 	p.Streams++
 	for version := first; version <= through; {
 		part := p.part()
-		positions := make([]uint64, min(event.MaxDeleted-uint64(part.events), through-version+1))
-		for i := range positions {
-			var ok bool
-			if positions[i], ok = it.Next(); !ok {
-				return cmp.Or(it.Err(), error(&index.CorruptError{Key: []byte(t.Stream), Reason: "versions are missing"}))
-			}
+		positions, err := positionsOf(v, t.Stream, version, min(uint64(part.room()), through-version+1))
+		if err != nil {
+			return err
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
+		copies, fitting, err := p.findCopies(v, positions, part.room())
+		if err != nil {
+			return err
+		}
+		positions = positions[:fitting]
 		version += uint64(len(positions))
 		p.Events += uint64(len(positions))
 		part.add(event.DeletedStream{
 			Stream: t.Stream, Through: version - 1, Whole: t.Before == 0 && version > through,
-			Positions: event.DeletedPositions(positions),
+			Positions: event.DeletedPositions(positions), Timers: event.DeletedPositions(copies),
 		}, len(positions))
+		part.copies += len(copies)
 	}
 	cost, err := fold.EndCost(c, v.State(), t.Stream)
 	p.parts[len(p.parts)-1].cost += cost
 	return err
 }
 
+// positionsOf returns the positions of count events of a stream, from a version on.
+func positionsOf(v *fsm.View, stream string, from, count uint64) ([]uint64, error) {
+	it := v.Index().Stream(stream, from, false)
+	defer it.Close()
+	positions := make([]uint64, count)
+	for i := range positions {
+		position, ok := it.Next()
+		if !ok {
+			return nil, cmp.Or(it.Err(), error(&index.CorruptError{Key: []byte(stream), Reason: "versions are missing"}))
+		}
+		positions[i] = position
+	}
+	return positions, nil
+}
+
+// findCopies returns the positions of the timer-append events that hold copies of events[:fitting], in ascending order.
+// It stops once these events and their copies fill room.
+func (p *DeletePlan) findCopies(v *fsm.View, events []uint64, room int) (copies []uint64, fitting int, err error) {
+	if p.copies == nil {
+		return nil, len(events), nil
+	}
+	var next uint64 // the position after the append that was examined last
+	for ; fitting < len(events) && fitting+len(copies) < room; fitting++ {
+		if events[fitting] < next {
+			continue
+		}
+		first, err := v.Stored(events[fitting])
+		if err == nil && first.AppendPlace > 0 {
+			first, err = v.Stored(first.Position - uint64(first.AppendPlace))
+		}
+		if err != nil {
+			return nil, 0, err
+		}
+		next = first.Position + uint64(first.AppendSize)
+		for _, s := range first.Settles {
+			if at := s.Position + 1; s.Group == event.StreamTimers && !v.Hidden(at) && !p.copies[at] {
+				p.copies[at] = true
+				copies = append(copies, at)
+			}
+		}
+	}
+	slices.Sort(copies)
+	return copies, fitting, nil
+}
+
 // part returns the last part, or a new one if the last is full.
 func (p *DeletePlan) part() *deletionPart {
 	if n := len(p.parts); n > 0 {
 		last := &p.parts[n-1]
-		fits := last.events < event.MaxDeleted && last.size < partBytes && len(last.Streams) < event.MaxDeletedStreams
+		fits := last.room() > 0 && last.size < partBytes && len(last.Streams) < event.MaxDeletedStreams
 		if fits && last.cost < 1 {
 			return last
 		}
@@ -117,11 +169,14 @@ func (p *DeletePlan) part() *deletionPart {
 	return &p.parts[len(p.parts)-1]
 }
 
+// room returns how many more positions the part can list.
+func (p *deletionPart) room() int { return event.MaxDeleted - p.events - p.copies }
+
 func (p *deletionPart) add(d event.DeletedStream, events int) {
 	const escaped, others = 6, 64 // worst-case JSON bytes per byte of the name; bytes of the other fields
 	p.Streams = append(p.Streams, d)
 	p.events += events
-	p.size += len(d.Positions)*4/3 + escaped*len(d.Stream) + others
+	p.size += (len(d.Positions)+len(d.Timers))*4/3 + escaped*len(d.Stream) + others
 }
 
 // Commands returns the commands that execute the plan, which must be proposed in order. If a stream has changed since

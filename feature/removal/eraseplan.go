@@ -124,7 +124,7 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 	p := planning{
 		ErasePlan: ErasePlan{Through: v.Position(), asked: target, target: target, hits: map[string]uint64{}, seen: map[uint64]uint64{}},
 		partial:   map[string]bool{}, maxEvents: planner.maxEvents,
-		erasures: planner.m.Erasures(), generations: planner.m.Catalog().Generations(),
+		erasures: planner.m.Erasures(), deletions: planner.m.Deletions(), generations: planner.m.Catalog().Generations(),
 		extracts: v.State(), workflows: workflowGroups(planner.m), concerned: map[string]StartedProcess{},
 	}
 	p.catalog = planner.m.Catalog()
@@ -272,6 +272,7 @@ type planning struct {
 	partial     map[string]bool // for WholeStreams: all streams of the selected events
 	removed     []uint64        // selected events whose payloads a deletion has removed; timers and failure reasons may still have copies
 	erasures    *removed.Erasures
+	deletions   *removed.Deletions
 	generations []*projection.Generation
 	extracts    fold.Source
 	maxEvents   int
@@ -312,7 +313,9 @@ func (p *planning) add(e *event.Event) {
 	if e.Erased && !erased {
 		extract = p.extract(e.Position)
 	}
-	if erased || e.Erased && extract == 0 {
+	// A deletion hides a timer's copy at once, but may keep it on disk for long.
+	isOnDisk := !e.Erased || e.Stream == event.StreamTimers && !p.deletions.Gone(e.Position)
+	if erased || !isOnDisk && extract == 0 {
 		if p.Erased++; !erased {
 			p.removed = append(p.removed, e.Position)
 		}

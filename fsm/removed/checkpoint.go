@@ -17,7 +17,8 @@ import (
 //	└────────────┴──────────────┴────────┴───────┴───────────────────────────────────────┘
 //
 // The lists are: the scalar fields; latestByName; the layers of namesSeen; for each list of recentDeletions, its positions
-// and then the events of each; the keys of Unseen; and the result of positions.Pack.
+// and then the events of each; the keys of Unseen; and the result of positions.Pack. The packed sets end with
+// the copies in timers if there are any, which requires event.ClusterVersionTimeouts.
 const checkpointHeader = "cairndel\x01"
 
 // Checkpoint is a stored copy of a Deletions, from which a node starts without replaying them.
@@ -62,6 +63,9 @@ func (c Checkpoint) Encoder(logID string) func() []byte {
 		for _, key := range keys {
 			sets = append(sets, c.Unseen[key])
 		}
+		if c.copies != nil {
+			sets = append(sets, c.copies)
+		}
 		b := []byte(checkpointHeader + logID)
 		for _, list := range append(append(lists, keys), positions.Pack(sets)...) {
 			b = binary.AppendUvarint(b, uint64(len(list)))
@@ -105,8 +109,11 @@ func DecodeCheckpoint(b []byte, logID string) Checkpoint {
 	}
 	c, sets := Checkpoint{s, map[uint64]*positions.Set{}}, positions.Unpack(packed)
 	s.events, s.streamEnds, s.deletions, s.releases, s.released, s.gone = sets[0], sets[1], sets[2], sets[3], sets[4], sets[5]
-	for i, set := range sets[6:] {
-		c.Unseen[keys[i]] = set
+	for i, key := range keys {
+		c.Unseen[key] = sets[6+i]
+	}
+	if rest := sets[6+len(keys):]; len(rest) > 0 {
+		s.copies = rest[0]
 	}
 	return c
 }

@@ -73,3 +73,11 @@ func TestCheckpoint_Format(t *testing.T) {
 		damaged[i] = b[i]
 	}
 }
+
+func TestCheckpoint_Copies(t *testing.T) {
+	c := randomCheckpoint(t, 4, 3)
+	c.Deletions = c.WithDecoded(&Deletion{position: 1002, events: []uint64{1001}, copies: []uint64{1000}})
+	if got := DecodeCheckpoint(c.Encoder("log")(), "log"); !got.IsCopy(1000) || len(got.Unseen) != len(c.Unseen) {
+		t.Errorf("got the copies %v and %d unseen sets, want [1000] and %d", got.copies.Members(), len(got.Unseen), len(c.Unseen))
+	}
+}

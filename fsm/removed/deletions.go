@@ -24,7 +24,8 @@ type Deletions struct {
 	deletions   *positions.Set // the system events that record deletions
 	releases    *positions.Set // the system events that release deletions
 	released    *positions.Set // the deletions whose payloads may be overwritten
-	gone        *positions.Set // the events deleted by released deletions
+	gone        *positions.Set // the events deleted by released deletions, and their copies
+	copies      *positions.Set // the appends of fired timers that contain deleted events
 	lastRelease uint64         // position of the latest event that released deletions, or 0
 	newest      uint64         // position of the latest deletion event
 	names       *namesSeen     // streams with deleted events; shared with earlier values, so only Apply may use it
@@ -34,6 +35,10 @@ type Deletions struct {
 
 // Deleted reports whether the event at a position is deleted.
 func (s *Deletions) Deleted(position uint64) bool { return s.Events().Has(position) }
+
+// IsCopy reports whether the event at a position is the append of a fired timer, and contains a deleted event. It stays in
+// its stream. Its payload is hidden immediately, because no projection reads it, and is released with the deletion.
+func (s *Deletions) IsCopy(position uint64) bool { return s != nil && s.copies.Has(position) }
 
 // Count returns the number of deleted events.
 func (s *Deletions) Count() uint64 { return s.Events().Len() }
@@ -98,6 +103,7 @@ type Deletion struct {
 	position     uint64
 	streams      []event.DeletedStream
 	events, ends []uint64 // the deleted events in ascending order, and the last ones of fully deleted streams
+	copies       []uint64
 }
 
 // DecodeDeletion decodes and validates a deletion event.
@@ -113,7 +119,13 @@ func DecodeDeletion(e *event.Event) (*Deletion, error) {
 			empty := fmt.Errorf("%s at position %d deletes nothing of stream %s: %w", e.Type, e.Position, s.Stream, event.ErrMalformed)
 			return nil, errors.Join(err, empty)
 		}
-		if d.events = append(d.events, all...); s.Whole {
+		copies, err := s.Copies()
+		if err != nil {
+			return nil, err
+		}
+		d.copies = append(d.copies, copies...)
+		d.events = append(d.events, all...)
+		if s.Whole {
 			d.ends = append(d.ends, all[len(all)-1])
 		}
 	}
@@ -142,6 +154,7 @@ func (s *Deletions) WithDecoded(d *Deletion) *Deletions {
 	}
 	next.events, next.streamEnds = next.events.With(d.events), next.streamEnds.With(d.ends)
 	next.deletions, next.newest = next.deletions.With([]uint64{d.position}), d.position
+	next.copies = next.copies.With(d.copies)
 	next.recent = next.recent.with(d)
 	return &next
 }
@@ -185,7 +198,7 @@ func (s *Deletions) Replayed(log eventReader) (*Deletions, error) {
 	}
 	next, change, subtract := *s, (*positions.Set).With, 2*s.released.Len() > s.deletions.Len()
 	if subtract {
-		next.gone, change = s.events, (*positions.Set).Without
+		next.gone, change = s.events.With(s.copies.Members()), (*positions.Set).Without
 	}
 	for at, ok := s.Next(1); ok; at, ok = s.Next(at + 1) {
 		if s.Released(at) == subtract {
@@ -204,14 +217,18 @@ func (s *Deletions) Replayed(log eventReader) (*Deletions, error) {
 	return &next, nil
 }
 
-// eventsOf returns the positions of the events that a deletion deletes, in no particular order.
+// eventsOf returns the positions of the events that a deletion deletes and of their copies, in no particular order.
 func eventsOf(deletion *event.StreamsDeleted) (events []uint64, err error) {
 	for i := range deletion.Streams {
 		all, err := deletion.Streams[i].Events()
 		if err != nil {
 			return nil, err
 		}
-		events = append(events, all...)
+		copies, err := deletion.Streams[i].Copies()
+		if err != nil {
+			return nil, err
+		}
+		events = append(append(events, all...), copies...)
 	}
 	return events, nil
 }

@@ -28,7 +28,7 @@ type Removals struct {
 // Hidden reports whether the payload at a position must be treated as removed, even if it is still on disk. Pass it to
 // eventlog.Log.Hide.
 func (r Removals) Hidden(position uint64) bool {
-	return r.Erasures.Erased(position) || r.Deletions.Gone(position)
+	return r.Erasures.Erased(position) || r.Deletions.Gone(position) || r.Deletions.IsCopy(position)
 }
 
 // IsRemoval reports whether e erases payloads, or releases erased or deleted payloads for overwriting.

@@ -106,7 +106,7 @@ func TestDelete_DuringDescendingRead(t *testing.T) {
 	ts.Get(next[1]).Check(t, 200, `"events":[]`, `"stale":true`)
 }
 
-// A timer keeps its copy while only some of its events are deleted. Erasing such an event by position must still find it.
+// A deletion only hides a timer's copy until its release. Erasing the event by position must therefore include the copy.
 func TestErase_TimerOfRemovedEvent(t *testing.T) {
 	w := apitest.ServeWork(t, "")
 	w.Post("/v1/append", `{"in":"1m","events":[{"stream":"a-1","type":"T","data":"secret"},{"stream":"a-2","type":"T"}]}`, "Idempotency-Key: k").Check(t, 202)
@@ -119,11 +119,11 @@ func TestErase_TimerOfRemovedEvent(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.Do("DELETE", "/v1/streams/a-1", "").Check(t, 200)
-	releaseDeleted(t, w.Server)
-	w.Get("/v1/timers/k%2F0").Check(t, 200, "secret")
 	erased := w.Post("/v1/erasures", fmt.Sprintf(`{"positions":[%d],"reason":"r"}`, timer.Position))
-	if a := w.Get("/v1/timers/k%2F0"); strings.Contains(a.Body, "secret") {
-		t.Errorf("the timer still has the payload after the erasure %s", erased.Body)
+	for _, e := range w.Store.All() {
+		if e.Type == event.TypeTimerAppend && !w.Store.Machine.Erasures().Erased(e.Position) {
+			t.Errorf("got the erasure %s, want it to include the timer's copy at position %d", erased.Body, e.Position)
+		}
 	}
 }
 

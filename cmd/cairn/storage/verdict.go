@@ -222,7 +222,11 @@ func (m *missingData) add(e *event.Event) error {
 			if err != nil {
 				return err
 			}
-			m.deleted = m.deleted.With(deleted)
+			copies, err := body.Streams[i].Copies()
+			if err != nil {
+				return err
+			}
+			m.deleted = m.deleted.With(deleted).With(copies)
 		}
 	}
 	return nil
