@@ -15,6 +15,7 @@ import (
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
 	"cairn/event"
+	"cairn/internal/eventually"
 )
 
 // lockedBuffer is a buffer that is safe for concurrent writers.
@@ -137,6 +138,51 @@ func TestWork_Settles(t *testing.T) {
 	}
 	if code, _, errs := n.run(t, "", answer...); code != cli.ExitConflict || !strings.Contains(errs, "settled") {
 		t.Errorf("exit %d, %s", code, errs)
+	}
+}
+
+// A result is accepted even if its token was paused during the job, which would otherwise run again.
+func TestWork_SettlesWhilePaused(t *testing.T) {
+	n := newTestNode(t)
+	n.append(event.Event{Stream: "order-a", Type: "OrderPlaced"})
+	n.ok(t, "", "group", "put", "mailer", "--category", "order", "--start", "beginning", "--lease", "24h")
+	admin := operatorToken(t, n)
+	c, err := client.New(client.Config{Nodes: []string{n.url}, Fixed: true, Token: admin})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	worker := strings.TrimSpace(n.ok(t, "", "token", "create", "worker", "--append", "mail-*", "--work", "mailer", "--token", admin))
+	n.append(event.Event{Stream: event.StreamAccess, Type: event.TypeAuthRequired, Data: []byte("{}")})
+	leased, err := c.Lease(t.Context(), "mailer", client.LeaseOptions{})
+	if err != nil || len(leased) != 1 {
+		t.Fatalf("got %v, %v, want one delivery", leased, err)
+	}
+	t.Setenv(cli.EnvGroup, "mailer")
+	t.Setenv(cli.EnvPosition, fmt.Sprint(leased[0].Event.Position))
+	t.Setenv(cli.EnvFence, fmt.Sprint(leased[0].Fence))
+	t.Setenv(cli.EnvLog, leased[0].Log)
+	n.ok(t, "", "token", "pause", "worker", "--token", admin)
+	answer := []string{"append", "mail-a", "--type", "MailSent", "--token", worker}
+	if code, _, errs := n.run(t, "", append(answer, "--timeout", "2s")...); code == 0 {
+		t.Fatalf("an ordinary append of the paused token succeeded, want a failure: %s", errs)
+	}
+	n.ok(t, "", append(answer, "--settles")...)
+}
+
+func TestTimer_ListsRefused(t *testing.T) {
+	t.Parallel()
+	n := newTestNode(t)
+	n.ok(t, "", "append", "hold-1", "--type", "Expired", "--at", "1ms", "--no-later-events", "--idempotency-key", "k")
+	n.append(event.Event{Stream: "hold-1", Type: "Paid"})
+	eventually.True(t, "the refusal to be listed", func() bool {
+		if err := n.cluster.FireTimers(); err != nil {
+			t.Fatal(err)
+		}
+		return strings.Contains(n.ok(t, "", "timer", "list", "--refused"), "at version 1")
+	})
+	if got := n.ok(t, "", "timer", "list", "--unexpected"); strings.Contains(got, "k/0") {
+		t.Errorf("unexpected refusals = %s, want none", got)
 	}
 }
 

@@ -17,6 +17,10 @@ import (
 
 // App holds the I/O streams and global flags that all commands share.
 type App struct {
+	// EndsWork means that the command reports the result of a delivery, which nodes accept even from a paused token. Connect
+	// then succeeds without the cluster's status.
+	EndsWork bool
+
 	Version        string // version of this program
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer

@@ -36,6 +36,9 @@ func (a *App) Connect(ctx context.Context) (*client.Client, client.Cluster, erro
 			return c, s, nil
 		}
 		if p, ok := errors.AsType[*client.Problem](err); ok && p.Code != "" && p.Status < 500 {
+			if p.Code == client.CodeRateLimited && a.EndsWork {
+				return c, client.Cluster{}, nil
+			}
 			if deadline, _ := ctx.Deadline(); p.Code == client.CodeRateLimited && time.Until(deadline) > 2*time.Second && sleep.For(ctx, time.Second) == nil {
 				continue
 			}

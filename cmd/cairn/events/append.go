@@ -27,6 +27,7 @@ type appendFlags struct {
 	exists, missing bool
 	key             string
 	at              string
+	noLaterEvents   bool
 	settles         bool
 	answers         *client.Delivery // the delivery that --settles acknowledges; otherwise nil
 }
@@ -45,7 +46,7 @@ The cluster deduplicates the retry.`,
   cairn append account-42 --type FundsWithdrawn --data @withdrawal.json --expect-version 1
   cairn append photo-7 --type PhotoTaken --content-type image/png --data @photo.png
   cairn append account-43 --missing < opening-events.ndjson
-  cairn append order-7 --type PaymentTimedOut --at 15m`,
+  cairn append order-7 --type PaymentTimedOut --at 15m --no-later-events`,
 		Args: oneStream,
 		RunE: func(cmd *cobra.Command, args []string) error { return runAppend(a, cmd, args[0], &f) },
 	}
@@ -64,6 +65,7 @@ The cluster deduplicates the retry.`,
 	flags.BoolVar(&f.missing, "missing", false, "append only if the stream does not exist")
 	flags.StringVar(&f.key, "idempotency-key", "", "assign the IDs KEY/0, KEY/1, … to events that have no ID")
 	flags.StringVar(&f.at, "at", "", "schedule the append: after 15m or 2d, at the start of 2026-01-31, or at 2026-01-31T09:30:00Z")
+	flags.BoolVar(&f.noLaterEvents, "no-later-events", false, "with --at: append only if the stream receives no event until then")
 	flags.BoolVar(&f.settles, "settles", false, "in a 'cairn work' handler: also acknowledge the event being handled")
 	cli.RequireValues(flags, "id", "idempotency-key", "at")
 	a.SchemaFlag(cmd)
@@ -90,21 +92,13 @@ func runAppend(a *cli.App, cmd *cobra.Command, stream string, f *appendFlags) er
 	if err != nil && f.answers == nil {
 		return err
 	}
+	a.EndsWork = f.settles
 	return a.WithClient(cmd.Context(), func(ctx context.Context, c *client.Client) error {
 		if err != nil {
 			return parkRefused(ctx, a, c, f.answers, err)
 		}
 		if f.at != "" {
 			return appendAt(ctx, a, c, when, stream, events, f, cmd.Flags().Changed("expect-version"))
-		}
-		if d := f.answers; d != nil {
-			cluster, err := c.Cluster(ctx)
-			if err == nil {
-				err = cli.Position{Position: d.Fence, Log: d.Log}.CheckWithin(&cluster)
-			}
-			if err != nil {
-				return err
-			}
 		}
 		r, err := c.Append(ctx, stream, events, options...)
 		if err != nil {
@@ -129,6 +123,9 @@ func (f *appendFlags) options(cmd *cobra.Command) ([]client.AppendOption, error)
 	if len(list) > 1 {
 		return nil, cli.Usagef(cmd, "specify only one of --expect-version, --exists and --missing")
 	}
+	if f.noLaterEvents && f.at == "" {
+		return nil, cli.Usagef(cmd, "--no-later-events applies to a timer, which needs --at")
+	}
 	if f.key != "" {
 		list = append(list, client.IdempotencyKey(f.key))
 	}
@@ -140,7 +137,7 @@ func (f *appendFlags) options(cmd *cobra.Command) ([]client.AppendOption, error)
 		if f.answers, err = cli.DeliveryFromEnv(os.Getenv); err != nil {
 			return nil, cli.Usagef(cmd, "--settles: %v", err)
 		}
-		list = append(list, client.Settles(f.answers))
+		list = append(list, client.Settles(f.answers), client.ReadIn(f.answers.Log)) // the node checks that the fence belongs to its log
 	}
 	return list, nil
 }
@@ -268,6 +265,9 @@ func appendAt(ctx context.Context, a *cli.App, c *client.Client, when cli.Future
 		w.Conditions = []event.Condition{{Kind: event.StreamExists, Stream: stream}}
 	case f.missing || expects:
 		w.Conditions = []event.Condition{{Kind: event.StreamMissing, Stream: stream}}
+	}
+	if f.noLaterEvents {
+		w.Conditions = append(w.Conditions, event.Condition{Kind: event.NoLaterEvents, Stream: stream})
 	}
 	var set client.TimerSet
 	var err error

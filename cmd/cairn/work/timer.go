@@ -28,14 +28,7 @@ finished timer is rejected with already-settled.`,
   cairn timer list`,
 	}
 	one := cli.ExactArgs(1, "the id of one timer; 'cairn timer list' lists them")
-	return cli.AsParent(cmd, &cobra.Command{
-		Use:     "list",
-		Short:   "List pending timers",
-		Long:    "List pending timers, earliest first.",
-		Example: `  cairn timer list`,
-		Args:    cli.NoArgs,
-		RunE:    a.Handler(timerList),
-	}, &cobra.Command{
+	return cli.AsParent(cmd, newTimerList(a), &cobra.Command{
 		Use:     "show ID",
 		Short:   "Show a timer and its outcome",
 		Long:    "Show a timer's events, due time and outcome.",
@@ -53,7 +46,38 @@ process instead wakes the process immediately, as if its deadline had passed.`,
 	})
 }
 
-func timerList(ctx context.Context, a *cli.App, c *client.Client, _ []string) error {
+func newTimerList(a *cli.App) *cobra.Command {
+	var refused, unexpected bool
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List pending or refused timers",
+		Long: `List pending timers, earliest first, or refused timers, latest refusal first.
+
+A timer is refused if its append is rejected when it is due. That is expected if one of its
+conditions has failed, and unexpected otherwise, for example if a guard rejects its events.`,
+		Example: `  cairn timer list
+  cairn timer list --unexpected`,
+		Args: cli.NoArgs,
+		RunE: a.Handler(func(ctx context.Context, a *cli.App, c *client.Client, _ []string) error {
+			if refused || unexpected {
+				return listRefused(ctx, a, c, unexpected)
+			}
+			return listPending(ctx, a, c)
+		}),
+	}
+	cmd.Flags().BoolVar(&refused, "refused", false, "list refused timers, with the reason")
+	cmd.Flags().BoolVar(&unexpected, "unexpected", false, "like --refused, but omit timers whose conditions failed")
+	return cmd
+}
+
+func listRefused(ctx context.Context, a *cli.App, c *client.Client, onlyUnexpected bool) error {
+	t := a.NewTable("DUE", "TIMER", "EVENTS", "REASON")
+	return cli.AddAll(t, c.RefusedTimers(ctx, onlyUnexpected), func(timer client.Timer) {
+		t.Add(&timer, timer.At.UTC().Format(time.RFC3339), cli.Styled(timer.ID, cli.Cyan), eventsOf(&timer), words.Printable(timer.Reason))
+	})
+}
+
+func listPending(ctx context.Context, a *cli.App, c *client.Client) error {
 	t := a.NewTable("DUE", "TIMER", "EVENTS")
 	return cli.AddAll(t, c.Timers(ctx), func(timer client.Timer) {
 		t.Add(&timer, timer.At.UTC().Format(time.RFC3339), cli.Styled(timer.ID, cli.Cyan), eventsOf(&timer))
@@ -73,7 +97,10 @@ func eventsOf(t *client.Timer) string {
 		}
 		all = append(all, words.Printable(e.Type+" of "+e.Stream))
 	}
-	if len(all) == 0 {
+	switch {
+	case len(all) == 0 && t.Position > 0:
+		return "erased or deleted"
+	case len(all) == 0:
 		return "erased"
 	}
 	return strings.Join(all, ", ")
