@@ -122,7 +122,7 @@ var hints = map[string]string{
 	"not activated: one event would make its guards reject every append":                            badDefinition,
 	"a blocked definition is withdrawn, because an erasure waits for the old one to be built again": badDefinition,
 	"processes that lack removed events were not woken":                                             "they stay suspended until their next event; use 'cairn process wake' or 'cairn process end' to resolve them",
-	"a timer's append was refused":                                                                  "the $timers stream records the reason",
+	"a timer's append was refused":                                                                  "'cairn timer list --refused' shows the reason",
 	"workflow start ignored because its tag was already used":                                       "each tag runs once; use a new tag for each run",
 
 	// The archive.

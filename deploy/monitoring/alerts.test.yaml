@@ -212,6 +212,15 @@ tests:
           - {labels: '{alertname="CairnWorkHeld"}', value: 1}
           - {labels: '{alertname="CairnWorkLate",group="mailer"}', value: 1}
 
+  - name: a timer is refused unexpectedly
+    interval: 1m
+    input_series:
+      - {series: 'cairn_timers_refused_total{job="a",instance="1"}', values: '0x4 1x80'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="CairnTimersRefused"}', eval_time: 3m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertname="CairnTimersRefused"})', eval_time: 10m, exp_samples: [{labels: '{alertname="CairnTimersRefused"}', value: 1}]}
+      - {expr: 'ALERTS{alertname="CairnTimersRefused"}', eval_time: 80m, exp_samples: []}
+
   - name: a disk is full in a day
     interval: 1m
     input_series:

@@ -138,7 +138,7 @@ groups:
         annotations:
           summary: "{{ $value }} rows of projection {{ $labels.projection }} stopped because an expression failed for an event. Correct the definition."
           description: >-
-            An expression failed for an event. `cairn projection status NAME` lists the rows and errors. Until you correct the
+            `cairn projection status NAME` lists the rows and errors. Until you correct the
             definition, guards reject further events for these rows. See docs/projections.md#when-something-fails.
           runbook: docs/watch.md#cairnrowsstopped
 
@@ -184,6 +184,17 @@ groups:
             paused group, and for a new group that starts with old events.
           runbook: docs/watch.md#cairnworklate
 
+      - alert: CairnTimersRefused
+        expr: sum by (job) (increase(cairn_timers_refused_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A timer was refused for a reason other than its own conditions, so its events were not appended. See 'cairn timer list --unexpected'."
+          description: >-
+            Usually a guard rejected the events, or another event has taken their ID. A refused timer is not retried: fix the cause,
+            and append the events from `cairn timer show ID -o json` if they are still needed. If the timer was merely obsolete,
+            give such timers a condition. The alert ends an hour after the last refusal.
+          runbook: docs/watch.md#cairntimersrefused
+
       - alert: CairnWorkHeld
         expr: max by (job) (cairn_work_held) == 1
         for: 5m
@@ -191,7 +202,7 @@ groups:
         annotations:
           summary: "Consumer groups and timers have been paused since a restore or recovery. Resume them only if this is the production cluster."
           description: >-
-            After a restore or recovery, consumer groups, timers and stream expiry are paused, so that a test copy causes no
+            The pause also covers stream expiry, and keeps a test copy from causing
             external side effects. If this is your production cluster, review `cairn resume --dry-run`, and run `cairn resume`. If
             you restored to undo an expiry rule, remove that rule first.
           runbook: docs/watch.md#cairnworkheld

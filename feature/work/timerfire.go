@@ -81,8 +81,8 @@ func (t *DueTimer) After(o *event.Outcome) (end *Ending, again bool) {
 	}
 	basisFailed := o.Code == event.ConditionFailed && o.Conflict.Kind == event.UnchangedSince
 	idTaken := o.Code == event.IDReused
-	switch {
-	case basisFailed && t.rebased, idTaken && t.derivedIDs:
+	isUnexamined := basisFailed && t.rebased || idTaken && t.derivedIDs
+	if isUnexamined {
 		return nil, true
 	}
 	reason, again := FinalRefusal(o)

@@ -55,7 +55,7 @@ func (s *Service) Replace(ctx context.Context, x *request.Exchange, id string, n
 		}
 	}
 	set := api.TimerSet{Timer: t.ID, At: time.Unix(0, t.Due).UTC()}
-	if !next.repeats(&t) {
+	if !s.repeats(next, &t) {
 		return api.TimerSet{}, request.Problemf(api.CodeAlreadySettled, "timer %s was already replaced by %s (due at %s): use that ID",
 			id, set.Timer, set.At.Format(time.RFC3339))
 	}
@@ -86,8 +86,8 @@ func (s *Service) keepOne(ctx context.Context, old work.Timer, replacement *work
 }
 
 // repeats reports whether r is a retry of the request that set the replacement t, and t was neither cancelled nor erased.
-func (r *Scheduled) repeats(t *work.Timer) bool {
-	if t.Append == nil || t.Result == event.TimerCancelled || !slices.EqualFunc(t.Append.Events, r.Append.Events, sameWaiting) {
+func (s *Service) repeats(r *Scheduled, t *work.Timer) bool {
+	if t.Append == nil || t.Result == event.TimerCancelled || !slices.EqualFunc(t.Append.Events, r.Append.Events, s.sameWaiting) {
 		return false
 	}
 	sameDelay := r.When.At.IsZero() && (time.Duration(t.Due-t.Set)-r.When.In).Abs() < time.Minute

@@ -87,7 +87,7 @@ func (s *Service) Set(ctx context.Context, caller *access.Caller, r *Scheduled) 
 	if isOthers := t.ByNumber != 0 && t.By != caller.Name; o.Code == event.Duplicate && t.Append == nil && isOthers {
 		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "another token used this Idempotency-Key for a timer that was erased: nothing was written")
 	}
-	if o.Code == event.Duplicate && t.Append != nil && !slices.EqualFunc(t.Append.Events, a.Events, sameWaiting) {
+	if o.Code == event.Duplicate && t.Append != nil && !slices.EqualFunc(t.Append.Events, a.Events, s.sameWaiting) {
 		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "the same Idempotency-Key has set a timer with other events, %s: nothing was written", t.ID)
 	}
 	// Nodes, and workers of earlier releases, recompute a workflow's timeout on replay and rely on getting the first one back.
@@ -159,7 +159,10 @@ func (m *Moment) meant(t *work.Timer, set *event.Event, now int64) bool {
 
 // sameWaiting reports whether sent could be a retry of the scheduled event waits. Events with different schema versions
 // cannot be compared and are assumed to match.
-func sameWaiting(waits, sent event.Event) bool {
+func (s *Service) sameWaiting(waits, sent event.Event) bool {
+	if types := s.Reads.Catalog().Types(); types.Identity(waits.Type) == types.Identity(sent.Type) {
+		sent.Type = waits.Type
+	}
 	return waits.Schema != cmp.Or(sent.Schema, event.BeforeSchemas) || event.SameContent(&waits, &sent)
 }
 

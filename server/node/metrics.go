@@ -16,6 +16,7 @@ import (
 // still starts.
 func (n *Node) register() {
 	own := []prometheus.Collector{
+		n.scheduler.Refusals,
 		task.Gauge("cairn_snapshot_pinned_bytes", "Bytes kept only because a snapshot is being sent.", func() float64 { return float64(n.store.PinnedBytes()) }),
 		task.Gauge("cairn_catch_up_fetched_bytes", "Bytes downloaded so far of the snapshot that this node is fetching; 0 if it is fetching none.", func() float64 { fetched, _ := n.catchUp.bytes(); return float64(fetched) }),
 		task.Gauge("cairn_catch_up_missing_bytes", "Total bytes to download for the snapshot that this node is fetching.", func() float64 { _, total := n.catchUp.bytes(); return float64(total) }),

@@ -104,6 +104,7 @@ type Node struct {
 	comparer      *integrity.Comparer
 	eraser        *removal.Eraser
 	packer        *packer
+	scheduler     *work.Scheduler
 	release       func() error // closes Options.Stores
 	heads         *integrity.Heads
 	archiver      *archiver.Archiver        // nil without an archive
@@ -271,10 +272,10 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 	n.background = append(n.background, n.tasks.Start(task.Task{Name: "moved-aside", Step: n.eraser.CheckMovedAside, Every: task.Grace}))
 	n.leases = work.StartLeaseQueue(n.tasks, n.machine, n.cluster, dispatcher, n.dir.Server())
 	n.packer = startPacker(n.tasks, &packer{machine: n.machine, cluster: n.cluster, room: n.disk.Room, logger: o.Logger})
-	scheduler := work.StartScheduler(n.tasks, n.machine, n.cluster, n.dir.Server(), o.Logger)
+	n.scheduler = work.StartScheduler(n.tasks, n.machine, n.cluster, n.dir.Server(), o.Logger)
 	expirer := removal.StartExpirer(n.tasks, n.machine, n.cluster, n.dir.Server(), o.Logger)
 	activator := rows.StartActivator(n.tasks, n.machine, n.cluster, n.dir.Server(), n.peerClient, o.Logger)
-	n.background = append(n.background, n.tidying, n.comparer, n.scrubber, n.peerClient, n.eraser, n.leases, n.packer, scheduler, expirer, activator)
+	n.background = append(n.background, n.tidying, n.comparer, n.scrubber, n.peerClient, n.eraser, n.leases, n.packer, n.scheduler, expirer, activator)
 	return nil
 }
 
