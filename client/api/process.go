@@ -26,8 +26,8 @@ type ProcessReport struct {
 	Left     []uint64  `json:"left,omitempty"`  // Positions (`at`) of the stored outcomes that the replay has not reached yet.
 	At       uint64    `json:"at,omitzero"`     // Position (`at`) of the last stored outcome that the function received.
 	Now      time.Time `json:"now,omitzero"`    // Time of the last outcome that the function received, or of the starting event.
-	// Position (`at`) of the `late` outcome from which the function last read the current time. Omitted if that outcome
-	// was not late.
+	// For a wait until a date: the position (`at`) of the `late` outcome from whose time the function computed that date.
+	// Without it, the date is absolute and the node never moves it.
 	NowAt uint64 `json:"now_at,omitzero"`
 
 	Opens    bool            `json:"opens,omitzero"` // The worker is about to run the workflow function and requests its history.
@@ -46,6 +46,11 @@ type ProcessStep struct {
 	N      uint32 `json:"n"`               // Number of earlier steps of this type in the workflow.
 	Once   bool   `json:"once,omitzero"`   // The step must run at most once.
 	Undoes bool   `json:"undoes,omitzero"` // The step is a compensation, run because the workflow has failed.
+	// The step has no effect other than its events in `also`, so it can run again after a conflict. Requires cluster version 10.
+	Decides bool   `json:"decides,omitzero"`
+	Key     string `json:"key,omitzero"` // Idempotency key of the step, if the worker derived it from `key_names`.
+	// Append conditions of a step with `decides`. If one fails, nothing is stored and the reply has `conflict`.
+	Conditions []jsontext.Value `json:"conditions,omitempty" api:"Condition"`
 
 	Data       jsontext.Value   `json:"data,omitzero"`       // Result of the step.
 	Also       []jsontext.Value `json:"also,omitempty"`      // Events to append to other streams atomically with the result.
@@ -101,9 +106,16 @@ type ProcessReply struct {
 	Changes map[string]uint32 `json:"changes,omitempty"` // For each named code change, the first check (`n`) to which it applies.
 	Outcome *ProcessOutcome   `json:"outcome,omitzero"`
 	Leave   *ProcessLeave     `json:"leave,omitzero"`
+
+	Conflict bool   `json:"conflict,omitzero"` // A condition of the step failed. The worker reads and decides again.
+	Position uint64 `json:"position,omitzero"` // A log position that includes everything that the workflow has appended or received.
+	// Active cluster version, which determines the fields that all nodes accept and send. Nodes before release 0.8 omit it.
+	ClusterVersion uint32 `json:"cluster_version,omitzero"`
+	// In the reply to `opens`: for each new name of a renamed event type, the name from which steps derive their idempotency keys.
+	KeyNames map[string]string `json:"key_names,omitempty"`
 }
 
-// ProcessOutcome is the result of a workflow step or wait. A wait with neither `event` nor `row` has timed out.
+// ProcessOutcome is the result of a workflow step or wait. A wait has one of `event`, `row` and `timed_out`.
 type ProcessOutcome struct {
 	At   uint64    `json:"at,omitzero"` // Position of the event that stores the outcome. Omitted if none is needed.
 	Time time.Time `json:"time"`
@@ -119,6 +131,8 @@ type ProcessOutcome struct {
 	Name  string         `json:"name,omitzero"`  // Name of the wait.
 	Event jsontext.Value `json:"event,omitzero" api:"Event"`
 	Row   jsontext.Value `json:"row,omitzero"` // State of the projection row that satisfied the wait.
+	// The wait reached its deadline. Nodes before release 0.8 indicate that only by omitting `event` and `row`.
+	TimedOut bool `json:"timed_out,omitzero"`
 }
 
 // These are the values of ProcessLeave.How.

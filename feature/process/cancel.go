@@ -72,8 +72,10 @@ func (t *turn) obeyCancellation(s *api.ProcessStep) error {
 		return nil // the step ran but its result was not stored, so it must run again to give its compensation that result
 	}
 	// A worker may have started the step before the cancellation and then crashed, so the step may need compensation. An at-most-once
-	// step would have left a Started event. Other steps store nothing before they run, so the only evidence is an expired lease.
-	if !s.Once && !t.allowed[id] && t.undoing() == nil {
+	// step would have left a Started event, and a deciding step has no effect until it is stored. Other steps store nothing before they
+	// run, so the only evidence is an expired lease.
+	mayHaveEffect := !s.Once && !s.Decides
+	if mayHaveEffect && !t.allowed[id] && t.undoing() == nil {
 		backlog, err := t.log.Backlog(t.ctx, t.tag)
 		if err != nil {
 			return err

@@ -287,8 +287,8 @@ func wakeNow(c *command) error {
 	switch {
 	case c.cancelPending:
 		id, c.done = "", "is cancelled already: it fails, and its steps are undone"
-	case c.awaited != nil && c.sleeps.Until != nil && !time.Unix(0, c.awaited.time).After(*c.sleeps.Until):
-		c.done = fmt.Sprintf("goes on with %s, which has come already", c.awaited.typ)
+	case c.awaited != nil && c.sleeps.Until != nil && !time.Unix(0, c.awaited.Time).After(*c.sleeps.Until):
+		c.done = fmt.Sprintf("goes on with %s, which has come already", c.awaited.Type)
 	case c.sleeps.Until == nil:
 		id, c.done = "", "runs up to its wait again"
 	case c.timeIsUp:

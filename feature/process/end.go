@@ -82,7 +82,7 @@ func (t *turn) restart(r *api.ProcessRestart) error {
 	}
 	for _, in := range t.heard {
 		b.After = max(b.After, in.position)
-		if !t.taken[in.position] && in.typ != t.Own(TypeWoken) {
+		if !t.taken[in.position] && in.typ != t.Identity(t.Own(TypeWoken)) {
 			b.Early = append(b.Early, in.position)
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -28,6 +27,9 @@ type Reader interface {
 	Time() (log, clock time.Time)
 	// Event returns the event at position, or nil if the consumer group does not match it. A deleted event has no data.
 	Event(ctx context.Context, position uint64) (e *event.Event, deleted bool, err error)
+	// Named rereads the event at position for code that uses the given name of its type. It returns nil if the conversion
+	// fails. An event that predates its type's schemas may be returned unchanged.
+	Named(ctx context.Context, position uint64, name string) (*event.Event, error)
 	// Stream visits the events of a workflow's stream after a position, in log order. It skips those before the last
 	// Begun or Ended event.
 	Stream(ctx context.Context, name string, after uint64, visit func(*event.Event) error) error
@@ -95,6 +97,7 @@ type Refusal struct {
 	Reason string
 	Guard  bool // a guard rejected the event at index Event of the append
 	Event  int
+	Stale  bool  // a condition failed, other than the first one, which is on the workflow's own stream
 	Cause  error // underlying error, to be passed to the client; may be nil
 }
 
@@ -111,8 +114,8 @@ type Group struct {
 	// StartType is the start event type of the latest definition, or "" if the cluster has not stored it.
 	StartType string
 	// Within restricts the subscription to streams that match these patterns. Nil means all streams.
-	Within []string
-	names  func(typ string) []string // set by FollowRenames; may be nil
+	Within  []string
+	renames Renames // set by FollowRenames; may be nil
 	// IgnoredStart, if set, is called for a start event that starts nothing because its tag already has an instance.
 	IgnoredStart func(position uint64)
 }
@@ -232,15 +235,13 @@ func (t *turn) isSecondStart(caughtUp error) bool {
 	if caughtUp != nil {
 		return errors.Is(caughtUp, done) // the instance has ended
 	}
-	return t.delivered.Position > t.after && !slices.Contains(r.Hears, r.Begins)
+	return t.delivered.Position > t.after && !t.isAmong(r.Begins, r.Hears...)
 }
 
 // owner returns the tag of the workflow that the delivered event belongs to.
 func (t *turn) owner(g *Group) (string, error) {
 	e := t.delivered
 	switch tags := g.Tags(e); {
-	case !t.hears(g, e.Type) && slices.ContainsFunc(g.namesOf(e.Type), func(name string) bool { return t.hears(g, name) }):
-		return "", t.later(e, "this worker reads the event as %s, but its program uses another name of that type: check the schema version that it pins, and that the event can be upcast", e.Type)
 	case !t.hears(g, e.Type):
 		return "", t.later(e, "this worker's program doesn't hear %s: a newer version has added it to group %s. If none hears it any more, take it out of the group", e.Type, g.Name)
 	case len(tags) > 1:
@@ -254,7 +255,7 @@ func (t *turn) owner(g *Group) (string, error) {
 }
 
 func (t *turn) hears(g *Group, typ string) bool {
-	return typ == t.report.Begins || typ == g.Own(TypeWoken) || slices.Contains(t.report.Hears, typ)
+	return g.isAmong(typ, t.report.Begins, g.Own(TypeWoken)) || g.isAmong(typ, t.report.Hears...)
 }
 
 func (t *turn) follow() (api.ProcessReply, error) {
@@ -306,20 +307,26 @@ func (t *turn) open() (api.ProcessReply, error) {
 	if spent && t.sleeps != nil {
 		return api.ProcessReply{}, done
 	}
-	reply := api.ProcessReply{Begun: event.AppendJSON(nil, &t.begun), Changes: t.inForce(), Ahead: t.last == 0 && t.cancelled == nil}
+	begun, err := t.present(&t.begun, t.report.Begins)
+	if err != nil {
+		return api.ProcessReply{}, err
+	}
+	reply := api.ProcessReply{Begun: begun, Changes: t.inForce(), Ahead: t.last == 0 && t.cancelled == nil}
 	isAside := func(o *outcome) bool { return o.late || o.From > 0 }
 	for i, o := range t.outcomes {
+		if o.step != "" {
+			forms, err := t.presentStep(o)
+			if err != nil {
+				return api.ProcessReply{}, err
+			}
+			reply.Past = append(reply.Past, forms...)
+			continue
+		}
 		f := t.form(o)
 		if isAside(o) || i > 0 && isAside(t.outcomes[i-1]) { // a deploy inserted a call here, so only the node can match waits to results
 			f.For, f.Limit, f.Name, f.Event = nil, "", "", nil
 		}
 		reply.Past = append(reply.Past, f)
-		for _, name := range t.namesOf(o.step) { // the function may use any name of a renamed step
-			if name != o.step && t.byID[t.id(name, o.n)] == nil {
-				f.Step = name
-				reply.Past = append(reply.Past, f)
-			}
-		}
 	}
 	return reply, nil
 }

@@ -81,10 +81,11 @@ type notes struct {
 	From   uint64 `json:"from,omitempty"`
 	Undoes bool   `json:"undoes,omitempty"`
 
-	// The following four fields are set on Started events, which record a step whose outcome is not known yet.
+	// The following five fields are set on Started events, which record a step whose outcome is not known yet.
 	Fence      uint64 `json:"fence,omitempty"`
 	Reason     string `json:"reason,omitempty"`     // why an operator must intervene; empty if the step is about to run
 	Repeatable bool   `json:"repeatable,omitempty"` // the step may run again without confirmation that it had no effect
+	Ran        bool   `json:"ran,omitempty"`        // the step is known to have run, but its result was rejected
 	Doubt      bool   `json:"doubt,omitempty"`      // the step has not run, and an operator must decide whether it should
 
 	Told *told `json:"told,omitempty"` // the operator command that appended this event

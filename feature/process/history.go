@@ -11,6 +11,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/internal/eventtype"
 )
 
 // history holds a workflow's outcomes and incoming events since it started or last restarted. Only one report uses it
@@ -32,13 +33,13 @@ type history struct {
 
 	outcomes []*outcome // in log order
 	byID     map[string]*outcome
-	counts   map[string]uint32   // number of step outcomes, by step type
-	used     map[string]uint32   // where the search for an unused wait ID starts, by question.idName
-	waits    map[string]*waiting // the latest suspension at each wait, by wait ID
-	pending  *waiting            // the latest suspension, if its wait has not completed
-	sleeps   *waiting            // the latest suspension, if it is the stream's last event
-	started  map[string]*started // steps that have started and whose outcome is unknown, by step ID
-	allowed  map[string]bool     // steps that may run because they were confirmed as not done, by step ID
+	counts   map[eventtype.ID]uint32 // number of step outcomes, by step type
+	used     map[string]uint32       // where the search for an unused wait ID starts, by question.idName
+	waits    map[string]*waiting     // the latest suspension at each wait, by wait ID
+	pending  *waiting                // the latest suspension, if its wait has not completed
+	sleeps   *waiting                // the latest suspension, if it is the stream's last event
+	started  map[string]*started     // steps that have started and whose outcome is unknown, by step ID
+	allowed  map[string]bool         // steps that may run because they were confirmed as not done, by step ID
 	changes  map[string]uint32
 
 	heard   []incoming      // events sent to the workflow, in log order, including those that waits have consumed
@@ -81,7 +82,7 @@ type started struct {
 
 func newHistory(g *Group, tag string) *history {
 	return &history{
-		Group: g, tag: tag, stream: g.Stream(tag), byID: map[string]*outcome{}, counts: map[string]uint32{}, used: map[string]uint32{}, waits: map[string]*waiting{},
+		Group: g, tag: tag, stream: g.Stream(tag), byID: map[string]*outcome{}, counts: map[eventtype.ID]uint32{}, used: map[string]uint32{}, waits: map[string]*waiting{},
 		started: map[string]*started{}, allowed: map[string]bool{}, changes: map[string]uint32{}, taken: map[uint64]bool{},
 	}
 }
@@ -241,9 +242,8 @@ func (h *history) addStep(o *outcome) {
 	if !h.identify(o) {
 		return
 	}
-	for _, name := range h.namesOf(o.step) {
-		h.counts[name] = max(h.counts[name], o.n+1)
-	}
+	typ := h.Identity(o.step)
+	h.counts[typ] = max(h.counts[typ], o.n+1)
 	if s := h.started[o.ID]; s != nil { // an outcome supplied by an operator lacks this metadata
 		o.Late, o.Now, o.Undoes = cmp.Or(o.Late, s.Late), cmp.Or(o.Now, s.Now), o.Undoes || s.Undoes
 		delete(h.started, o.ID)
@@ -258,7 +258,7 @@ func (h *history) addStep(o *outcome) {
 // also be lower, because releases before 0.7 counted each name separately.
 func (h *history) identify(o *outcome) bool {
 	names := h.namesOf(o.step)
-	for o.n = h.counts[o.step]; ; o.n-- {
+	for o.n = h.counts[h.Identity(o.step)]; ; o.n-- {
 		if at := slices.IndexFunc(names, func(typ string) bool { return o.ID == h.id(typ, o.n) }); at >= 0 {
 			o.step = names[at]
 			return true
@@ -321,6 +321,14 @@ func (h *history) stepID(s *api.ProcessStep) string {
 			return id
 		}
 	}
+	return h.keyOf(s)
+}
+
+// keyOf returns the idempotency key with which the worker runs a step. It derives from one of the names of the step's type.
+func (h *history) keyOf(s *api.ProcessStep) string {
+	if s.Key != "" && slices.ContainsFunc(h.namesOf(s.Type), func(name string) bool { return s.Key == h.id(name, s.N) }) {
+		return s.Key
+	}
 	return h.id(s.Type, s.N)
 }
 
@@ -336,9 +344,10 @@ func (h *history) freeID(key string) string {
 func (h *history) inForce() map[string]uint32 { return maps.Clone(h.changes) }
 
 // form converts o to its API representation. If the worker cannot safely replay a wait by itself, form omits the wait's
-// arguments, which forces the worker to ask the node.
+// arguments, which forces the worker to ask the node. A reply to a wait gets its event from turn.present.
 func (h *history) form(o *outcome) api.ProcessOutcome {
 	f := api.ProcessOutcome{At: o.Position, Time: cmp.Or(o.Now, timeOf(&o.Event)), Late: o.Late > 0, Step: o.step, N: o.n, Failure: o.failure, Row: []byte(o.waitedData.Row)}
+	f.TimedOut = o.step == "" && o.wasUp()
 	switch e := h.returned(o); {
 	case o.step != "" && o.failure == nil:
 		f.Data = o.Data
@@ -348,7 +357,7 @@ func (h *history) form(o *outcome) api.ProcessOutcome {
 	case o.step != "" || o.notes.Row != nil:
 	case o.Heard == 0 && !o.old:
 		f.For, f.Limit, f.Name = o.For, o.Limit, o.Name
-	case e != nil && !e.Erased && h.isAmong(e.Type, o.For...):
+	case e != nil && !e.Erased && isNamed(e, o.For):
 		f.For, f.Limit, f.Name, f.Event = o.For, o.Limit, o.Name, event.AppendJSON(nil, e)
 	}
 	return f

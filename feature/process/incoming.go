@@ -8,13 +8,14 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/internal/eventtype"
 )
 
 // incoming identifies an event that a wait can consume. A backlog can be long, so the payload stays in the log until then.
 type incoming struct {
 	position uint64
 	time     int64
-	typ      string
+	typ      eventtype.ID
 	wakes    string       // the ID of a Woken event; empty for other types
 	whole    *event.Event // the event with its payload; nil until history.load reads it
 }
@@ -29,18 +30,18 @@ func (h *history) hear(ctx context.Context, log Reader) error {
 		if e.Position < h.after && h.last == 0 && !afterStart && h.cancelsAhead(e) {
 			h.cancelled = h.cancellationOf(e)
 		}
-		h.through, afterStart = e.Position, afterStart || e.Type == h.begun.Type
+		h.through, afterStart = e.Position, afterStart || h.isAmong(e.Type, h.begun.Type)
 		if len(h.Tags(e)) != 1 || e.Position <= h.after && !hasPosition(h.early, e.Position) {
 			return true, nil
 		}
-		in := incoming{position: e.Position, time: e.Time, typ: strings.Clone(e.Type)}
+		in := incoming{position: e.Position, time: e.Time, typ: h.Identity(strings.Clone(e.Type))}
 		if e.Type == h.Own(TypeWoken) {
 			in.wakes = strings.Clone(e.ID)
 		}
 		if strings.HasPrefix(e.ID, lostPrefix) {
 			h.lost = e.Position
 		}
-		size := incomingSize + len(in.typ) + len(in.wakes)
+		size := incomingSize + len(e.Type) + len(in.wakes)
 		h.heard, h.size, h.cancelled = append(h.heard, in), h.size+size, cmp.Or(h.cancelled, h.cancellationOf(e))
 		return true, log.Hold(size)
 	})

@@ -121,7 +121,7 @@ func (n *Needs) Data(ctx context.Context, g *Group, e *event.Event) ([]string, e
 			return tags, err
 		}
 	}
-	if heard := slices.Contains(g.Types, e.Type) && g.HearsIn(e.Stream); !heard {
+	if heard := g.isAmong(e.Type, g.Types...) && g.HearsIn(e.Stream); !heard {
 		return nil, nil
 	}
 	if onlyWakes := e.Type == g.Own(TypeWoken) && g.cancellationOf(e) == nil; onlyWakes {
@@ -204,7 +204,7 @@ func (g *Group) heardBy(tag string) event.Filter {
 
 // lacks returns the first of types that the group does not deliver, or "".
 func (g *Group) lacks(types []string) string {
-	if at := slices.IndexFunc(types, func(typ string) bool { return !slices.Contains(g.Types, typ) }); at >= 0 {
+	if at := slices.IndexFunc(types, func(typ string) bool { return !g.isAmong(typ, g.Types...) }); at >= 0 {
 		return types[at]
 	}
 	return ""

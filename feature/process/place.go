@@ -106,7 +106,8 @@ func (t *turn) sleepBegins() time.Time {
 //
 // Steps and waits that a deploy inserted do not advance the workflow's clock, because a different time could send the replay down
 // another branch than the recorded one. They still take real time, so the clock lags afterwards. A deadline computed from that clock
-// would be too early by this lag.
+// would be too early by this lag. The worker states in NowAt from which reading of the clock it computed the deadline. NowAt is 0 for an
+// absolute deadline, which therefore has no lag.
 func (t *turn) lagOf(q *question) time.Duration {
 	if !q.isRound() {
 		return 0

@@ -7,17 +7,25 @@ import (
 
 	"cairn/client/api"
 	"cairn/feature/process"
+	"cairn/internal/eventtype"
 )
 
 func (w *world) rename(names ...string) {
 	w.cache = process.Cache{}
-	w.group.FollowRenames(func(typ string) []string {
-		if slices.Contains(names, typ) {
-			return names
-		}
-		return []string{typ}
-	})
+	w.group.FollowRenames(renamed(names))
 }
+
+// renamed lists the names of the only renamed type, oldest first.
+type renamed []string
+
+func (r renamed) Names(name string) []string {
+	if slices.Contains(r, name) {
+		return r
+	}
+	return []string{name}
+}
+
+func (r renamed) Identity(name string) eventtype.ID { return eventtype.FromOriginal(r.Names(name)[0]) }
 
 func daily(step string) func(calls) {
 	return func(p calls) {

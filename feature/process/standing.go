@@ -41,7 +41,7 @@ type standing struct {
 	lost          uint64                   // position of the latest event that records a worker's expired lease
 	cancelled     *api.ProcessCancellation // first cancellation since the workflow started
 	cancelPending bool                     // a cancellation is neither acknowledged nor parked
-	awaited       *incoming                // first pending event that would end the current wait
+	awaited       *event.Event             // type and time of the first pending event that would end the current wait
 	timeIsUp      bool                     // the timer of the current wait has fired
 }
 
@@ -90,7 +90,7 @@ func (s *standing) hear(e *event.Event) (more bool, err error) {
 	if s.sleeps != nil {
 		s.timeIsUp = s.timeIsUp || e.ID == s.sleeps.ID
 		if s.awaited == nil && pending && s.isAmong(e.Type, s.sleeps.For...) {
-			s.awaited = &incoming{time: e.Time, typ: e.Type}
+			s.awaited = &event.Event{Time: e.Time, Type: e.Type}
 		}
 	}
 	return true, nil

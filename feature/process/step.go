@@ -15,7 +15,7 @@ import (
 // start decides whether a step without a stored outcome may run.
 func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 	id := t.stepID(s)
-	if err := t.checkType(s); err != nil {
+	if err := cmp.Or(t.checkType(s), t.checkRenamed(s)); err != nil {
 		return none, err
 	}
 	if err := t.keepsWay(); err != nil && !s.Undoes {
@@ -27,7 +27,7 @@ func (t *turn) start(s *api.ProcessStep) (none api.ProcessReply, err error) {
 		}
 		return none, t.unsure(s, fmt.Sprintf("it began at %s, and its worker ended", time.Unix(0, before.Time).UTC().Format(time.RFC3339)))
 	}
-	if before := t.started[id]; before != nil && !before.Doubt && before.step != s.Type {
+	if before := t.started[id]; before != nil && !before.Doubt && id != t.keyOf(s) {
 		return none, t.unsure(s, "it ran as "+before.step+", with another idempotency key")
 	}
 	if err := t.obeyCancellation(s); err != nil {
@@ -106,7 +106,7 @@ func (t *turn) leaveToPerson(s *api.ProcessStep, n notes) error {
 	reason := n.Reason
 	n.Reason = strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "")
 	if before := t.started[t.stepID(s)]; before == nil || before.Reason != n.Reason {
-		if _, err := t.store(false, t.startedEvent(s, n)); err != nil && refusalOf(err) == nil {
+		if _, err := t.store(false, nil, t.startedEvent(s, n)); err != nil && refusalOf(err) == nil {
 			return err
 		}
 	}
@@ -133,42 +133,7 @@ func (t *turn) did(s *api.ProcessStep) (none api.ProcessReply, err error) {
 	case s.Unstorable != nil:
 		return none, t.unstorable(s, *s.Unstorable)
 	}
-	data := []byte("null")
-	if len(s.Data) > 0 {
-		if err := s.Data.Compact(); err != nil {
-			return none, t.unstorable(s, err.Error())
-		}
-		data = s.Data
-	}
-	id, n := t.stepID(s), t.lateness()
-	n.Undoes = s.Undoes
-	events := []event.Event{t.eventOf(s.Type, id, data, n)}
-	for i, raw := range s.Also {
-		e, err := event.DecodeNew(raw)
-		if err != nil {
-			return none, t.unstorable(s, fmt.Sprintf("also[%d]: %v", i, err))
-		}
-		e.ID = cmp.Or(e.ID, api.DerivedID(t.stream, id, "also", uint64(i)))
-		events = append(events, e)
-	}
-	reply, err := t.storeStep(events, api.ProcessOutcome{Step: s.Type, N: s.N, Data: data})
-	onlyAppends := string(data) == "null" && !s.Once // the events are the whole effect of the step
-	switch refusal := refusalOf(err); {
-	case refusal == nil:
-		return reply, err
-	case refusal.Guard && refusal.Event > 0 && onlyAppends:
-		return t.fail(s, refusal.Reason)
-	}
-	return none, t.unstorable(s, err.Error())
-}
-
-func (t *turn) unstorable(s *api.ProcessStep, why string) error {
-	then := "to have the step done again with the same key"
-	if s.Once {
-		then = "with a --result that can be stored: the step isn't done again"
-	}
-	reason := fmt.Sprintf("%s was done, and its result can't be stored: %s. Correct the program, and type %s %s", s.Type, why, t.retryCommand(t.tag), then)
-	return t.leaveToPerson(s, notes{Reason: reason, Repeatable: !s.Once})
+	return t.succeed(s)
 }
 
 // fail records the permanent failure of a step.
@@ -179,7 +144,7 @@ func (t *turn) fail(s *api.ProcessStep, why string) (api.ProcessReply, error) {
 		return api.ProcessReply{}, t.leaveToPerson(s, notes{Reason: reason, Repeatable: true})
 	}
 	e := t.event(TypeFailed, id, failedData{s.Type, why}, t.lateness())
-	reply, err := t.storeStep([]event.Event{e}, api.ProcessOutcome{Step: s.Type, N: s.N, Failure: &why})
+	reply, err := t.storeStep(event.Append{Events: []event.Event{e}}, api.ProcessOutcome{Step: s.Type, N: s.N, Failure: &why})
 	if refusalOf(err) != nil {
 		err = park("an event of the process can't be stored: %v", err)
 	}
@@ -188,13 +153,13 @@ func (t *turn) fail(s *api.ProcessStep, why string) (api.ProcessReply, error) {
 
 // storeStep appends a step's outcome. If the step took several attempts, it also acknowledges the delivery and appends
 // a Woken event, so that the next step gets a full retry budget.
-func (t *turn) storeStep(events []event.Event, o api.ProcessOutcome) (api.ProcessReply, error) {
+func (t *turn) storeStep(a event.Append, o api.ProcessOutcome) (api.ProcessReply, error) {
 	anew := t.report.Attempt > 1
 	if anew {
-		events = append(events, t.Woken(t.tag, ""))
+		a.Events = append(a.Events, t.Woken(t.tag, ""))
 	}
 	ahead, late := t.isAhead() && !t.isBehind(), t.lateness()
-	e, err := t.store(anew, events...)
+	e, err := t.store(anew, a.Conditions, a.Events...)
 	if err == nil && anew {
 		err = settled
 	}

@@ -34,10 +34,10 @@ func (t *turn) link(e *event.Event, cause string) {
 	e.CausationID = cmp.Or(e.CausationID, cause)
 }
 
-// store appends events, provided that the workflow's stream is unchanged, and returns the first one with its position
-// and time. If settles is true, it atomically acknowledges the delivery. Refusal.Event in a returned error is an index
-// into events.
-func (t *turn) store(settles bool, events ...event.Event) (event.Event, error) {
+// store appends events, provided that the workflow's stream is unchanged and that conditions hold. It returns the first
+// event with its position and time. If settles is true, it atomically acknowledges the delivery. Refusal.Event in a
+// returned error is an index into events.
+func (t *turn) store(settles bool, conditions []event.Condition, events ...event.Event) (event.Event, error) {
 	at := event.Condition{Kind: event.StreamAtVersion, Stream: t.stream, Version: t.version}
 	first := 0
 	if t.version == 0 {
@@ -48,7 +48,7 @@ func (t *turn) store(settles bool, events ...event.Event) (event.Event, error) {
 		t.link(&events[i], t.delivered.ID)
 	}
 	e := events[first]
-	a := event.Append{Events: slices.Clone(events), Conditions: []event.Condition{at}}
+	a := event.Append{Events: slices.Clone(events), Conditions: append([]event.Condition{at}, conditions...)}
 	if settles {
 		a.Settles = []event.Settlement{{Group: t.Name, Position: t.report.Position, Fence: t.report.Fence}}
 	}
@@ -80,7 +80,7 @@ func (t *turn) store(settles bool, events ...event.Event) (event.Event, error) {
 // mustStore is like store, but parks the delivery if the append is rejected. If the append also acknowledged the delivery, it returns the
 // sentinel error settled, which makes the worker exit the workflow function.
 func (t *turn) mustStore(settles bool, events ...event.Event) (event.Event, error) {
-	e, err := t.store(settles, events...)
+	e, err := t.store(settles, nil, events...)
 	switch {
 	case refusalOf(err) != nil:
 		return e, park("an event of the process can't be stored: %v", err)

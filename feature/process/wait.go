@@ -7,6 +7,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/internal/eventtype"
 )
 
 // wait returns the outcome of a wait, or suspends the workflow if there is none yet.
@@ -126,12 +127,13 @@ func (t *turn) isOver(c *current) (data waitedData, over bool, err error) {
 	if t.cancelled != nil && !t.catchesUp(c) {
 		return data, false, t.cancelled.undo()
 	}
+	awaited := eventtype.NewSet(t.Group, c.For...)
 	timeUp := uint64(0) // position of the Woken event that signals the timeout
 	for i := 0; i < len(t.heard) && timeUp == 0; i++ {
 		switch in := &t.heard[i]; {
 		case in.wakes == c.id && c.given:
 			timeUp = in.position
-		case t.taken[in.position] || !t.isAmong(in.typ, c.For...):
+		case t.taken[in.position] || !awaited.Has(in.typ):
 		case c.isDate && time.Unix(0, in.time).After(c.until):
 		default:
 			switch err := t.load(t.ctx, t.log, in); {
@@ -196,7 +198,14 @@ func (t *turn) fulfilling(c *current, through uint64) ([]byte, error) {
 }
 
 // note stores the outcome of a wait.
-func (t *turn) note(c *current, data waitedData) (api.ProcessReply, error) {
+func (t *turn) note(c *current, data waitedData) (none api.ProcessReply, err error) {
+	var heard []byte
+	if data.Heard > 0 { // convert the event first, so that a wait never consumes one that it cannot return
+		heard, err = t.present(t.heardAt(data.Heard).whole, c.For...)
+		if err != nil {
+			return none, err
+		}
+	}
 	id, n := c.id, c.notes()
 	n.Late, n.Passes = c.late, c.passes
 	if c.late > 0 { // a wait inserted by a deploy leaves the workflow's clock unchanged, unless it is a sleep
@@ -212,12 +221,13 @@ func (t *turn) note(c *current, data waitedData) (api.ProcessReply, error) {
 	}
 	e, err := t.mustStore(false, t.event(TypeWaited, id, data, n))
 	if err != nil {
-		return api.ProcessReply{}, err
+		return none, err
 	}
 	if c.slept != nil && !c.passes {
 		t.cancelTimer(c.slept)
 	}
 	f := t.form(&outcome{Event: e, notes: n, waitedData: data})
+	f.Event = heard
 	return api.ProcessReply{Outcome: &f, Ahead: n.Late == 0 && t.isAhead() && t.staysAhead()}, nil
 }
 

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"cairn/client/api"
-	"cairn/event"
 )
 
 // past returns the stored outcome of q from an earlier run, or nil if there is none.
@@ -32,8 +31,9 @@ func (t *turn) past(q *question) (*api.ProcessOutcome, error) {
 	case e.Erased:
 		return nil, erased(e)
 	case t.isAmong(e.Type, q.For...):
-		f.Event = event.AppendJSON(nil, e)
-		return &f, nil
+		heard, err := t.present(e, q.For...)
+		f.Event = heard
+		return &f, err
 	}
 	return nil, t.otherVersion(o, "a wait for %q has returned the %s at position %d, and now it lacks its type", q.For, e.Type, o.Heard)
 }
@@ -136,7 +136,7 @@ func (t *turn) pastSleep(q *question) *api.ProcessOutcome {
 		case !beside && (q.isRound() || stored.isRound()):
 		case stored.isShorter(q.limit) && over.After(t.clock):
 		case q.isShorter(stored) && !over.After(timeOf(&o.Event)):
-			return &api.ProcessOutcome{Time: over}
+			return &api.ProcessOutcome{Time: over, TimedOut: true}
 		default:
 			return found(o)
 		}

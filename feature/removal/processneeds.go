@@ -163,7 +163,7 @@ func WorkflowOf(m fsm.Reader, g *group.Group) *process.Group {
 	w := process.GroupOf(g.Name, g.Key, g.Match.Types)
 	if w != nil {
 		w.Within, w.StartType = g.Match.Within, g.StartType
-		w.FollowRenames(m.Catalog().Types().Names)
+		w.FollowRenames(m.Catalog().Types())
 	}
 	return w
 }

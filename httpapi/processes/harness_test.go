@@ -43,6 +43,9 @@ type run struct {
 	shop
 	apitest.Delivered
 	last uint64 // echoed from the node's previous reply
+
+	query string // parameters of each report, such as "?schema=Paid:1"
+	hears string // further subscribed types as JSON, each preceded by a comma
 }
 
 // lease takes the next delivery, and waits for it if necessary.
@@ -59,8 +62,8 @@ func (s shop) lease() *run {
 // report sends a worker's report with the given fields, such as `"opens":true`.
 func (r *run) report(what string, headers ...string) apitest.Answer {
 	r.t.Helper()
-	a := r.Post(fulfil+"/report", fmt.Sprintf(`{"begins":"Placed","hears":["Paid"],"worker":"w","position":%d,"fence":%d,"attempt":%d,"last":%d,%s}`,
-		r.Event.Position, r.Fence, r.Attempt, r.last, what), headers...)
+	a := r.Post(fulfil+"/report"+r.query, fmt.Sprintf(`{"begins":"Placed","hears":["Paid"%s],"worker":"w","position":%d,"fence":%d,"attempt":%d,"last":%d,%s}`,
+		r.hears, r.Event.Position, r.Fence, r.Attempt, r.last, what), headers...)
 	if a.Status == 200 {
 		var reply api.ProcessReply
 		if err := json.Unmarshal([]byte(a.Body), &reply); err != nil {

@@ -72,12 +72,17 @@ func (l *nodeLog) Append(ctx context.Context, a *event.Append) (event.Outcome, e
 	if err == nil {
 		return o, l.Reads.WaitPosition(ctx, o.Last)
 	}
-	if o.Code == event.NotOpen {
+	switch refusal := l.refusal(err); {
+	case o.Code == event.NotOpen:
 		err = process.ErrLeaseLost
-	} else if refusal := l.refusal(err); refusal == nil {
+	case refusal == nil:
 		return o, err
-	} else if err = refusal; o.Code == event.GuardFailed {
+	case o.Code == event.GuardFailed:
 		refusal.Guard, refusal.Event = true, o.Guard.Event
+		err = refusal
+	default:
+		refusal.Stale = o.Conflict != nil && o.Conflict.Condition > 0
+		err = refusal
 	}
 	if behind := l.Cluster.ReadIndex(ctx); behind != nil {
 		return o, behind

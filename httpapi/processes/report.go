@@ -3,35 +3,12 @@ package processes
 import (
 	"fmt"
 	"net/http"
-	"reflect"
-	"strings"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/client/api"
-	"cairn/event"
 	"cairn/feature/process"
 	"cairn/httpapi/groups"
 	"cairn/httpapi/request"
 )
-
-// readForm decodes a JSON request body into the struct that to points to. It rejects unknown fields.
-func readForm(x *request.Exchange, limit int, to any) error {
-	form := reflect.ValueOf(to).Elem()
-	return x.Body.ReadObject(limit, func(member string, d *event.Decoder) error {
-		for i := range form.NumField() {
-			if name, _, _ := strings.Cut(form.Type().Field(i).Tag.Get("json"), ","); name != member {
-				continue
-			}
-			raw, err := d.Raw()
-			if err != nil {
-				return err
-			}
-			return json.Unmarshal(raw, form.Field(i).Addr().Interface(), json.RejectUnknownMembers(true))
-		}
-		return event.ErrUnknownMember
-	})
-}
 
 // report handles POST /v1/processes/{name}/report.
 func (s *Service) report(x *request.Exchange, name string) error {
@@ -105,6 +82,10 @@ func (s *Service) report(x *request.Exchange, name string) error {
 		return s.ChangeError(err)
 	}
 	reply.Ahead = reply.Ahead && !isLimited // a limited worker must ask before its next step, and is rejected then
-	x.SetPosition(max(s.Applied(), reply.Last))
+	reply.Position, reply.ClusterVersion = max(s.Applied(), reply.Last), s.Reads.ClusterVersion()
+	if r.Opens && reply.Leave == nil {
+		reply.KeyNames = keyNames(log.form.Types)
+	}
+	x.SetPosition(reply.Position)
 	return x.AnswerJSON(http.StatusOK, &reply)
 }

@@ -122,6 +122,7 @@ func (c *Cluster) Report(r *api.ProcessReport) (api.ProcessReply, error) {
 	if o := reply.Outcome; o != nil && o.At > uint64(before) && c.Log[o.At-1].Version <= crashUpTo {
 		reply = api.ProcessReply{Leave: &api.ProcessLeave{How: api.LeaveRetry, In: "0s", Reason: Crashed}}
 	}
+	reply.Position, reply.ClusterVersion = uint64(len(c.Log)), event.ClusterVersionNewest
 	return reply, err
 }
 
@@ -133,6 +134,12 @@ func (c *Cluster) Event(_ context.Context, position uint64) (e *event.Event, del
 		return nil, false, nil
 	}
 	return new(c.Log[position-1]), false, nil
+}
+
+func (c *Cluster) Named(_ context.Context, position uint64, name string) (*event.Event, error) {
+	e := c.Log[position-1]
+	e.Type = name
+	return &e, nil
 }
 
 func (c *Cluster) Stream(_ context.Context, name string, after uint64, visit func(*event.Event) error) (err error) {
@@ -187,10 +194,8 @@ func (c *Cluster) Append(_ context.Context, a *event.Append) (event.Outcome, err
 		}
 		return event.Outcome{}, &process.Refusal{Reason: fmt.Sprintf("%s: %v", code, err)}
 	}
-	for _, on := range a.Conditions {
-		if version := uint64(len(c.streams[on.Stream])); version != on.Version {
-			return event.Outcome{}, &process.Refusal{Reason: fmt.Sprintf("stream %s has version %d", on.Stream, version)}
-		}
+	if err := c.checkConditions(a.Conditions); err != nil {
+		return event.Outcome{}, err
 	}
 	for _, e := range a.Events {
 		if c.ids[[2]string{e.Stream, e.ID}] {

@@ -12,6 +12,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/event/appendjson"
 	"cairn/feature/process"
 )
 
@@ -36,6 +37,14 @@ type request struct {
 		Key        string         `json:"key"`
 		State      jsontext.Value `json:"state"`
 	} `json:"row"`
+	Select jsontext.Value `json:"select"`
+}
+
+// selected is the JSON form of a Selection.
+type selected struct {
+	Events     []jsontext.Value `json:"events"`
+	Row        jsontext.Value   `json:"row,omitzero"`
+	Conditions []jsontext.Value `json:"conditions"`
 }
 
 type answer struct {
@@ -46,6 +55,7 @@ type answer struct {
 	Left     string            `json:"left,omitzero"`
 	Problems []Problem         `json:"problems,omitempty"`
 	Reply    *api.ProcessReply `json:"reply,omitzero"`
+	Selected *selected         `json:"selected,omitzero"`
 }
 
 // server serves one test.
@@ -118,6 +128,8 @@ func (s *server) do(r *request, a *answer) error {
 			in = &d
 		}
 		s.Settle(r.Settle.Position, r.Settle.How, in, r.Settle.Reason)
+	case r.Select != nil:
+		return s.read(r.Select, a)
 	case r.Retry:
 		s.Retry()
 	case r.Row != nil:
@@ -149,5 +161,48 @@ func (s *server) next(within string, a *answer) error {
 	} else {
 		a.Left = end.Sub(s.Clock).String()
 	}
+	return err
+}
+
+// read answers a select request.
+func (s *server) read(request []byte, a *answer) error {
+	var streams []string
+	var query event.Query
+	var projection, key string
+	err := event.DecodeObject(request, func(name string, d *event.Decoder) (err error) {
+		switch name {
+		case "streams":
+			raw, err := d.Raw()
+			if err != nil {
+				return err
+			}
+			return json.Unmarshal(raw, &streams)
+		case "query":
+			query, err = appendjson.DecodeQuery(d)
+			return err
+		case "projection":
+			return d.Text(&projection)
+		case "key":
+			return d.Text(&key)
+		}
+		return event.ErrUnknownMember
+	})
+	if err != nil {
+		return err
+	}
+	var read Selection
+	if projection != "" {
+		read, err = s.SelectRow(projection, key)
+	} else {
+		read, err = s.Select(streams, query)
+	}
+	if err != nil {
+		return err
+	}
+	a.Selected = &selected{Row: read.Row}
+	for i := range read.Events {
+		a.Selected.Events = append(a.Selected.Events, event.AppendJSON(nil, &read.Events[i]))
+	}
+	a.Selected.Conditions, err = appendjson.EncodeConditions(read.Conditions)
 	return err
 }

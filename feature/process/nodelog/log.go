@@ -74,6 +74,17 @@ func (l *Log) Event(_ context.Context, position uint64) (*event.Event, bool, err
 	return &e, deleted, err
 }
 
+// At returns the event at a position that an earlier read of l's workflow has returned.
+func (l *Log) At(position uint64) (event.Event, error) {
+	v := l.all.Reads.View(0)
+	defer v.Close()
+	e, err := v.Event(position)
+	if err != nil {
+		return event.Event{}, err
+	}
+	return l.kept(&e)
+}
+
 func (l *Log) Stream(ctx context.Context, name string, after uint64, visit func(*event.Event) error) error {
 	v := l.all.Reads.View(0)
 	defer v.Close()
