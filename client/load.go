@@ -23,6 +23,19 @@ func Load[S any](ctx context.Context, c *Client, d Decider[S]) (state S, positio
 	return r.made.State, r.made.Position, nil
 }
 
+// LoadWithConditions is like [Load], but returns append conditions that fail once the state is outdated. Use it if something other
+// than [Decide] appends the events, as a workflow step does.
+func LoadWithConditions[S any](ctx context.Context, c *Client, d Decider[S]) (state S, conditions []event.Condition, err error) {
+	r, err := newDeciding(c, d)
+	if err == nil {
+		err = r.read(ctx)
+	}
+	if err != nil {
+		return state, nil, err
+	}
+	return r.made.State, r.model.conditions(), nil
+}
+
 // resume starts from the cached state, or from the initial state if there is none.
 func (d *deciding[S]) resume() {
 	if a := d.Aggregate; a != nil {

@@ -2,9 +2,12 @@ package process_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
+	"time"
 
+	"cairn/client"
 	"cairn/client/process"
 	"cairn/event"
 )
@@ -42,4 +45,48 @@ func ExampleTest() {
 	// Output:
 	// SeatBooked "14A"
 	// TicketSent "ticket for 14A"
+}
+
+func expire(p *process.Process) error {
+	if p.WaitFor(15*time.Minute, "HoldPaid") != nil {
+		return nil
+	}
+	_, err := process.Decide(p, "HoldChecked", client.Decider[bool]{
+		Streams: []string{p.Begun.Stream},
+		Fold: func(ended *bool, e *event.Event) error {
+			*ended = *ended || e.Type == "HoldPaid" || e.Type == "HoldExpired"
+			return nil
+		},
+		Decide: func(ended *bool) ([]event.Event, error) {
+			if *ended {
+				return nil, nil
+			}
+			return []event.Event{{Type: "HoldExpired"}}, nil
+		},
+	})
+	return err
+}
+
+func ExampleDecide() {
+	holds, err := process.NewTest(process.Definition{Name: "expire", Key: "hold", Begins: "HoldPlaced", Hears: []string{"HoldPaid"}, Run: expire})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	err = holds.Append(
+		event.Event{Stream: "hold-1", Type: "HoldPlaced", Tags: []string{"hold:1"}},
+		event.Event{Stream: "hold-2", Type: "HoldPlaced", Tags: []string{"hold:2"}},
+		event.Event{Stream: "hold-2", Type: "HoldPaid"}, // without the tag, the wait misses it like a payment at the deadline
+	)
+	if err := errors.Join(err, holds.Advance(time.Hour)); err != nil {
+		fmt.Println(err)
+	}
+	for _, e := range append(holds.Events("hold-1"), holds.Events("hold-2")...) {
+		fmt.Println(e.Stream, e.Type)
+	}
+	// Output:
+	// hold-1 HoldPlaced
+	// hold-1 HoldExpired
+	// hold-2 HoldPlaced
+	// hold-2 HoldPaid
 }

@@ -3,8 +3,8 @@
 // months.
 //
 // Describe a workflow with a [Definition] and run it with [Definition.Work]. Inside the function, perform side effects
-// with [Do], register compensations with [OnFailure], and wait with [Process.Wait] or [Process.Sleep]. [Test] runs
-// workflows without a cluster.
+// with [Do], append conditionally with [Decide], register compensations with [OnFailure], and wait with [Process.Wait] or
+// [Process.Sleep]. [Test] runs workflows without a cluster.
 //
 // # Replay and determinism
 //
@@ -66,10 +66,7 @@ type Process struct {
 
 // Now returns the workflow's deterministic time: the time of the last completed step or wait, or initially that of
 // Begun. It is the same on every replay, so use it instead of time.Now. In tests it follows [Test.Advance].
-func (p *Process) Now() time.Time {
-	p.nowAt.Store(p.lateAt)
-	return p.report.Now
-}
+func (p *Process) Now() time.Time { return p.origins.mark(p.report.Now, p.lateAt) }
 
 // FromNowOn gates a code change for instances that are already running. It returns false while replaying history from
 // before the change was deployed, and true from then on. For example, a bonus added to a monthly loop is not paid for

@@ -34,6 +34,10 @@ type run struct {
 	lateAt  uint64          // position of the last outcome if it did not advance workflow time, or 0
 	changes map[string]uint32
 
+	keyNames       map[string]string // for each renamed step type, the name from which its idempotency keys derive
+	clusterVersion uint32            // from the node's last reply; 0 if the node is older than release 0.8
+	position       uint64            // includes everything that the workflow has appended or received
+
 	counts  map[string]uint32 // number of steps reached so far, by event type
 	asked   map[string]uint32 // number of calls to FromNowOn, by name
 	undo    []undoStep
@@ -46,7 +50,7 @@ type run struct {
 	// These fields are synchronized, because a workflow function may mistakenly use several goroutines.
 	busy    atomic.Bool            // a step or wait is in progress
 	inStep  atomic.Pointer[string] // the type of the running step, or nil
-	nowAt   atomic.Uint64          // lateAt at the last call of Now
+	origins origins
 	calls   sync.WaitGroup
 	mu      sync.Mutex
 	name    string // name for the next wait; guarded by mu
@@ -122,6 +126,7 @@ func (p *Process) open() {
 		p.leave(err)
 	}
 	p.past, p.changes, p.report.Now = reply.Past, reply.Changes, time.Unix(0, p.Begun.Time).UTC()
+	p.keyNames = reply.KeyNames
 	p.steps, p.left, p.counts, p.asked = map[stepID]int{}, map[uint64]bool{}, map[string]uint32{}, map[string]uint32{}
 	for i := range p.past {
 		o := &p.past[i]
@@ -146,7 +151,7 @@ func (p *Process) end(failure error) {
 			p.tell(api.ProcessReport{Fails: &fails})
 		}()
 		for _, s := range slices.Backward(p.undo) {
-			p.step(s.typ, false, s.do)
+			p.step(api.ProcessStep{Type: s.typ}, s.do)
 		}
 	}
 	defer p.call("its end")()
@@ -243,18 +248,20 @@ func (p *Process) tell(r api.ProcessReport) api.ProcessReply {
 	all := &p.report
 	r.Begins, r.Hears, r.Worker, r.Position, r.Fence, r.Attempt = all.Begins, all.Hears, all.Worker, all.Position, all.Fence, all.Attempt
 	r.Last, r.At, r.Now, r.Left = all.Last, all.At, all.Now, slices.Collect(maps.Keys(p.left))
-	r.NowAt = p.nowAt.Load()
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		reply, err := p.send(&r)
 		var refused *client.Problem
 		switch {
 		case err == nil:
 			all.Last, p.ahead = reply.Last, reply.Ahead
+			p.clusterVersion = reply.ClusterVersion
+			p.position = max(p.position, reply.Position, reply.Last, r.Fence)
 			p.follow(reply.Leave)
 			return reply
 		case client.IsUnknown(err) || client.IsUnavailable(err) || client.IsDiskFull(err):
 		case r.Did != nil && r.Did.Data != nil && errors.As(err, &refused) && (refused.Code == client.CodeTooLarge || refused.Code == client.CodeInvalidRequest):
-			r.Did.Data, r.Did.Also, r.Did.Unstorable = nil, nil, text(err)
+			r.Did.Data, r.Did.Also, r.Did.Conditions = nil, nil, nil
+			r.Did.Unstorable = text(err)
 		default:
 			p.leave(err)
 		}

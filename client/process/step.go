@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,37 +13,42 @@ import (
 	"cairn/client"
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/event/appendjson"
 )
 
 // Step describes one attempt to execute a workflow step.
 type Step struct {
 	// Key is an idempotency key that is the same for every attempt of the step. Pass it to external systems so that
-	// they can deduplicate retries. It is also the ID of the step's result event.
+	// they can deduplicate retries. It is also the ID of the step's result event, and it survives a rename of the step's type.
 	Key string
 	// Attempt is the attempt number, which is 1 unless an earlier attempt has failed.
 	Attempt int
 	// Also can be set by the step to events for other streams, which are appended atomically with its result.
 	Also []event.Event
+	// Position includes everything that the workflow has appended or received so far. Pass it as MinPosition to read those events.
+	Position uint64
+
+	conditions []event.Condition // set by Decide
 }
 
 // Do executes a workflow step (an activity, in Temporal's terms) and stores its result as an event of type typ. On
 // replay it returns the stored result without calling do.
 //
 // If do returns a [Failure], Do stores and returns it, also on replay. Do likewise returns a Failure if the step's
-// result is nil and a guard rejects an event in [Step.Also]. Any other rejection of the step's events parks the
+// result is nil or struct{} and a guard rejects an event in [Step.Also]. Any other rejection of the step's events parks the
 // instance for manual intervention.
 //
 // After any other error or a panic, the step is retried with increasing backoff. Return [client.RetryIn] to choose the
 // delay, or [client.Park] to park the instance.
 func Do[T any](p *Process, typ string, do func(ctx context.Context, s *Step) (T, error)) (T, error) {
-	return decode[T](p, p.step(typ, false, untyped(do)))
+	return decode[T](p, p.step(api.ProcessStep{Type: typ}, untyped(do)))
 }
 
 // DoOnce is like [Do], but executes the step at most once, by appending a marker event before it starts. If the outcome
 // is unknown, because the worker crashed or do panicked or returned an error other than a [Failure], the instance is
 // parked for manual intervention. Return [client.RetryIn] to declare that the step had no effect and may be retried.
 func DoOnce[T any](p *Process, typ string, do func(ctx context.Context, s *Step) (T, error)) (T, error) {
-	return decode[T](p, p.step(typ, true, untyped(do)))
+	return decode[T](p, p.step(api.ProcessStep{Type: typ, Once: true}, untyped(do)))
 }
 
 // OnFailure registers a compensation for an earlier step. If the workflow function returns a [Failure], the
@@ -83,22 +89,40 @@ func decode[T any](p *Process, o *api.ProcessOutcome) (result T, err error) {
 }
 
 // step returns the stored outcome of a step, executing the step first if there is none.
-func (p *Process) step(typ string, once bool, do func(context.Context, *Step) (any, error)) *api.ProcessOutcome {
+func (p *Process) step(form api.ProcessStep, do func(context.Context, *Step) (any, error)) *api.ProcessOutcome {
+	typ := form.Type
 	defer p.call(typ)()
-	form := api.ProcessStep{Type: typ, N: p.counts[typ], Once: once, Undoes: p.undoing}
+	form.N, form.Undoes = p.counts[typ], p.undoing
 	p.counts[typ]++
 	if at, known := p.steps[stepID{typ, form.N}]; known {
 		return p.got(&p.past[at])
 	}
-	if once || !p.ahead || strings.HasPrefix(typ, p.w.def.Name+".") {
+	if form.Decides && p.clusterVersion < event.ClusterVersionSteps {
+		p.leave(client.RetryIn(time.Minute, typ+": a deciding step requires cluster version 10: upgrade all nodes, then run 'cairn cluster upgrade'"))
+	}
+	key := client.ReactionID(&p.Begun, p.w.def.Name+"/"+cmp.Or(p.keyNames[typ], typ), int(form.N))
+	if p.keyNames[typ] != "" {
+		form.Key = key
+	}
+	if form.Once || !p.ahead || strings.HasPrefix(typ, p.w.def.Name+".") {
 		p.tell(api.ProcessReport{Starts: &form})
 	}
+	for {
+		reply := p.attempt(form, key, do)
+		if !reply.Conflict {
+			return p.got(reply.Outcome)
+		}
+	}
+}
+
+// attempt executes a step once, reports its result and returns the node's reply.
+func (p *Process) attempt(form api.ProcessStep, key string, do func(context.Context, *Step) (any, error)) api.ProcessReply {
 	if p.ctx.Err() != nil { // the lease may be lost, so do not run side effects concurrently with another worker
 		p.leave(context.Cause(p.ctx))
 	}
-	s := &Step{Key: client.ReactionID(&p.Begun, p.w.def.Name+"/"+typ, int(form.N)), Attempt: p.delivery.Attempt}
+	s := &Step{Key: key, Attempt: p.delivery.Attempt, Position: p.position}
 	p.unsure = &form
-	p.inStep.Store(&typ)
+	p.inStep.Store(&form.Type)
 	defer p.inStep.Store(nil)
 	made, err := do(p.ctx, s)
 	p.unsure = nil
@@ -106,37 +130,38 @@ func (p *Process) step(typ string, once bool, do func(context.Context, *Step) (a
 	switch {
 	case errors.As(err, new(Failure)):
 		did.Failure = text(err)
-	case err != nil && once:
+	case err != nil && form.Once:
 		var v verdict
 		did.Error, did.Again = text(err), errors.As(err, &v) && !parks(v)
 		p.tell(api.ProcessReport{Did: &did})
 		p.leave(err)
 	case err != nil:
-		p.leave(fmt.Errorf("%s: %w", typ, err))
+		p.leave(fmt.Errorf("%s: %w", form.Type, err))
 	default:
-		if err := encodeResult(&did, made, s.Also); err != nil {
+		if err := encodeResult(&did, made, s); err != nil {
 			did = form
 			did.Unstorable = text(err)
 		}
 	}
-	return p.got(p.tell(api.ProcessReport{Did: &did}).Outcome)
+	return p.tell(api.ProcessReport{Did: &did})
 }
 
-func encodeResult(to *api.ProcessStep, made any, also []event.Event) (err error) {
+func encodeResult(to *api.ProcessStep, made any, s *Step) (err error) {
 	if to.Data, err = json.Marshal(made); err != nil {
 		return err
 	}
 	if !to.Data.IsValid() {
 		return errors.New("its JSON has a member twice, or a text that is not UTF-8")
 	}
-	for i := range also {
-		b, err := client.EncodeEvent(nil, &also[i])
+	for i := range s.Also {
+		b, err := client.EncodeEvent(nil, &s.Also[i])
 		if err != nil {
 			return err
 		}
 		to.Also = append(to.Also, b)
 	}
-	return nil
+	to.Conditions, err = appendjson.EncodeConditions(s.conditions)
+	return err
 }
 
 func text(err error) *string { return new(strings.ToValidUTF8(err.Error(), "?")) }

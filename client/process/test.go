@@ -46,8 +46,7 @@ func NewTest(d Definition) (*Test, error) {
 		return nil, err
 	}
 	t := &Test{cluster: memory.New(d.Name, d.form()), asked: map[crashID]bool{}, restarts: map[string]int{}, errs: map[uint64]error{}}
-	t.worker = newWorker(&d, t.report)
-	return t, nil
+	return t, t.Deploy(d)
 }
 
 // Deploy simulates deploying a new version of the workflow. Running instances use d the next time they wake.
@@ -59,6 +58,7 @@ func (t *Test) Deploy(d Definition) error {
 		return err
 	}
 	t.worker = newWorker(&d, t.report)
+	t.worker.simulated = t.cluster
 	return nil
 }
 
@@ -97,7 +97,8 @@ func (t *Test) Advance(d time.Duration) error {
 func (t *Test) Now() time.Time { return t.cluster.Clock }
 
 // SetRow stubs a projection row. A non-nil state satisfies every wait for that row and a nil state satisfies none,
-// because Test neither runs projections nor evaluates conditions. It reports errors like [Test.Append].
+// because Test neither runs projections nor evaluates conditions. [Decide] reads the same state. SetRow reports errors
+// like [Test.Append].
 func (t *Test) SetRow(projection, key string, state any) (err error) {
 	var b []byte
 	if state != nil {

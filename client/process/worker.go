@@ -11,6 +11,7 @@ import (
 	"cairn/client/api"
 	"cairn/event"
 	rules "cairn/feature/process"
+	"cairn/feature/process/memory"
 )
 
 // worker executes the instances of one workflow definition.
@@ -19,6 +20,10 @@ type worker struct {
 	report reporter
 	id     string // random ID that lets nodes distinguish a deployment from a nondeterministic function
 	ways   *ways
+
+	// Deciding steps read from one of these.
+	client    *client.Client
+	simulated *memory.Cluster
 }
 
 // reporter sends a report to a node, or to the cluster of a [Test].
@@ -41,7 +46,9 @@ func (d Definition) Work(ctx context.Context, c *client.Client, o client.WorkOpt
 		return err
 	}
 	o.Erased = true // the node decides how to handle erased events
-	return c.Work(ctx, d.Name, newWorker(&d, c.ReportProcess).handle, o)
+	w := newWorker(&d, c.ReportProcess)
+	w.client = c
+	return c.Work(ctx, d.Name, w.handle, o)
 }
 
 // Define creates the workflow's consumer group and the projection that lists its instances. If the group exists, Define

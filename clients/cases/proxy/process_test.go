@@ -34,6 +34,9 @@ type act struct {
 	Once      bool
 	Catch     bool
 
+	Decide, Stream, Unless, Event string
+	Timer                         bool
+
 	Wait   []string
 	Within string
 	Until  time.Time
@@ -110,6 +113,8 @@ func (f *function) run(p *process.Process) error {
 			start, last = p.Now(), fmt.Append(nil, p.Now().Unix())
 		case a.Row != nil:
 			last = waitRow(p, a)
+		case a.Decide != "":
+			last, err = decideInStep(p, a)
 		case a.Registers != "":
 			_, err = process.Do(p, a.Do, func(context.Context, *process.Step) (any, error) {
 				process.OnFailure(p, a.Registers, f.step(a.Registers, a, last))
@@ -141,6 +146,26 @@ func (f *function) run(p *process.Process) error {
 		}
 	}
 	return nil
+}
+
+func decideInStep(p *process.Process, a *act) (json.RawMessage, error) {
+	appended, err := process.Decide(p, a.Decide, client.Decider[bool]{
+		Streams: []string{a.Stream},
+		Fold: func(found *bool, e *event.Event) error {
+			*found = *found || e.Type == a.Unless
+			return nil
+		},
+		DecideWithTimers: func(found *bool) (w client.Writes, _ error) {
+			if !*found {
+				w.Events = []event.Event{{Type: a.Event}}
+			}
+			if a.Timer {
+				w.Timers = []client.NewTimer{{In: time.Hour, Events: w.Events}}
+			}
+			return w, nil
+		},
+	})
+	return fmt.Append(nil, appended), err
 }
 
 func quoted(text string) json.RawMessage {

@@ -15,7 +15,7 @@ from ._aggregate import Aggregate
 from ._aio import AsyncIO
 from ._blocking import BlockingIO, iterate, run
 from ._calls import Caller
-from ._decide import OMITTED, Decides, Decision, S
+from ._decide import OMITTED, Decision, S
 from ._deletions import Deletions
 from ._erase import Erases
 from ._event import Delivery, Event
@@ -40,7 +40,7 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 
-class Client(Decides, Deletions, Erases, Follows, FollowsRows, ProcessStatuses, Groups, Lookups, Processes, ProcessCommands, Projections, Schemas, Timers):
+class Client(Deletions, Erases, Follows, FollowsRows, ProcessStatuses, Groups, Lookups, Processes, ProcessCommands, Projections, Schemas, Timers):
     def __init__(self, io: IO, options: Options) -> None:
         super().__init__(Caller(io, options))
         self._sharing = Sharing(self._caller)

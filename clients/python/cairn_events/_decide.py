@@ -117,19 +117,24 @@ class Decides(Appends):
         came. If one takes longer than a second, the others go on without it.
         """
         self._caller.io.check_callable("decide", decide)
+        local = not linearizable and settles is None and (tries is None or tries > 1)
+        source = self._source(streams, query, begin, fold, aggregate, row, fail_on_erased=fail_on_erased, local=local)
+        return await self._run_decision(source, decide, settles, tries)
+
+    def _source(
+        self, streams: str | Iterable[str], query: Iterable[QueryItem] | Query, begin: object, fold: Callable[[Any, Event], Any] | None,
+        aggregate: Aggregate[Any] | None, row: tuple[str, str] | None, *, fail_on_erased: bool, local: bool,
+    ) -> Source:
+        """Validate the arguments of a decision, and return where its state comes from."""
         if (fold is None) != (begin is OMITTED) or sum(given is not None for given in (fold, aggregate, row)) != 1:
             raise TypeError("decide requires exactly one of: begin and fold, aggregate, or row")
         fold = aggregate.fold if aggregate else fold
-        source: Source
         if fold is not None:
-            local = not linearizable and settles is None and (tries is None or tries > 1)
             model = Model(self._caller, texts(streams), query_of(query))
-            source = Folded(model, None if aggregate else begin, fold, aggregate, fail_on_erased=fail_on_erased, local=local)
-        elif not isinstance(row, tuple) or streams or query or fail_on_erased:
+            return Folded(model, None if aggregate else begin, fold, aggregate, fail_on_erased=fail_on_erased, local=local)
+        if not isinstance(row, tuple) or streams or query or fail_on_erased:
             raise TypeError("row must be a tuple (projection, key), and cannot be combined with streams, query or fail_on_erased")
-        else:
-            source = RowSource(self._caller, *row)
-        return await self._run_decision(source, decide, settles, tries)
+        return RowSource(self._caller, *row)
 
     async def _run_decision(self, source: Source, decide: Callable[[Any], Any], settles: Delivery | None, tries: int | None) -> Decision[Any]:
         """Decide and append. Only the conditions of an append validate a local read, so any outcome for which the cluster has not

@@ -7,19 +7,25 @@ from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from datetime import datetime
 from typing import Any, NoReturn, TypeVar, overload
 
+from ._aggregate import Aggregate
 from ._appends import MAX_PAUSE, PASSING, Held, lease_of
 from ._blocking import run
-from ._event import Delivery, Event, datetime_of, rfc3339
+from ._decide import OMITTED, Decides
+from ._event import Delivery, Event, rfc3339
 from ._json import encode
+from ._process_decide import Decider
 from ._process_run import Document, Run, Step, Worker
-from ._reads import texts
+from ._reads import query_of, texts
 from ._requests import CHANGE_LIMIT, Request, path, with_query
 from ._times import When, parse_time
 from ._trace import current_trace
 from ._verdicts import RetryIn
 from ._work import Stop, Works, log
+from ._writes import Write, Writes
 from .errors import AlreadySettled, Forbidden, InvalidRequest, LeaseLost, LogChanged, NotFound
+from .types import Condition, Query, QueryItem
 
+S = TypeVar("S")
 T = TypeVar("T")
 
 
@@ -35,13 +41,35 @@ class AsyncProcess:
         return self._run.begun
 
     def now(self) -> datetime:
-        return datetime_of(self._run.read_time())
+        return self._run.read_time()
 
     def do(self, type: str, step: Callable[[Step], Awaitable[T]]) -> Coroutine[Any, Any, T]:
         return self._run.turn(type, lambda: self._run.do(type, step))
 
     def do_once(self, type: str, step: Callable[[Step], Awaitable[T]]) -> Coroutine[Any, Any, T]:
         return self._run.turn(type, lambda: self._run.do(type, step, once=True))
+
+    @overload  # mypy cannot infer the state from a union of both forms of begin
+    def decide(
+        self, type: str, streams: str | Iterable[str] = (), *, begin: Callable[[], S], fold: Callable[[S, Event], S | Awaitable[S]] | None = None,
+        decide: Callable[[S], Event | Iterable[Write] | Awaitable[Event | Iterable[Write]]], query: Iterable[QueryItem] | Query = (),
+        aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, fail_on_erased: bool = False,
+    ) -> Coroutine[Any, Any, bool]: ...
+
+    @overload
+    def decide(
+        self, type: str, streams: str | Iterable[str] = (), *, begin: S = OMITTED, fold: Callable[[S, Event], S | Awaitable[S]] | None = None,
+        decide: Callable[[S], Event | Iterable[Write] | Awaitable[Event | Iterable[Write]]], query: Iterable[QueryItem] | Query = (),
+        aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, fail_on_erased: bool = False,
+    ) -> Coroutine[Any, Any, bool]: ...
+
+    def decide(
+        self, type: str, streams: str | Iterable[str] = (), *, begin: Any = OMITTED, fold: Callable[[S, Event], S | Awaitable[S]] | None = None,
+        decide: Callable[[S], Event | Iterable[Write] | Awaitable[Event | Iterable[Write]]], query: Iterable[QueryItem] | Query = (),
+        aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, fail_on_erased: bool = False,
+    ) -> Coroutine[Any, Any, bool]:
+        decider = Decider(texts(streams), query_of(query or {}), begin, fold, aggregate, row, fail_on_erased, decide)
+        return self._run.turn(type, lambda: self._run.decide(type, decider))
 
     def on_failure(self, type: str, step: Callable[[Step], Awaitable[object]]) -> None:
         self._run.undo(type, step)
@@ -57,19 +85,19 @@ class AsyncProcess:
     def wait(self, *types: str, within: When) -> Coroutine[Any, Any, Event | None]: ...
 
     def wait(self, *types: str, within: When | None = None) -> Coroutine[Any, Any, Any]:
-        return self._run.turn("a wait", lambda: self._run.wait(types, _limit(within)))
+        return self._run.turn("a wait", lambda: self._run.wait(types, _limit(within), within))
 
     def wait_until(self, date: datetime, *types: str) -> Coroutine[Any, Any, Event | None]:
-        return self._run.turn("a wait", lambda: self._run.wait(types, rfc3339(date)))
+        return self._run.turn("a wait", lambda: self._run.wait(types, rfc3339(date), date))
 
     def wait_row(self, projection: str, key: str, where: str, *, within: When | None = None) -> Coroutine[Any, Any, Any]:
-        return self._run.turn("a wait", lambda: self._run.wait_row(projection, key, where, _limit(within)))
+        return self._run.turn("a wait", lambda: self._run.wait_row(projection, key, where, _limit(within), within))
 
     def sleep(self, time: When) -> Coroutine[Any, Any, None]:
-        return self._run.turn("a wait", lambda: self._run.sleep(parse_time(time)[1]))
+        return self._run.turn("a wait", lambda: self._run.sleep(parse_time(time)[1], time))
 
     def sleep_until(self, date: datetime) -> Coroutine[Any, Any, None]:
-        return self._run.turn("a wait", lambda: self._run.sleep(rfc3339(date)))
+        return self._run.turn("a wait", lambda: self._run.sleep(rfc3339(date), date))
 
     def from_now_on(self, name: str) -> Coroutine[Any, Any, bool]:
         return self._run.turn("from_now_on", lambda: self._run.from_now_on(name))
@@ -96,13 +124,14 @@ class Process:
 
     def do(self, type: str, step: Callable[[Step], T]) -> T:
         """Do a step, and append what it returns as an event of this type. If the step has an event already, only return its
-        data. They are as JSON has them: a tuple becomes a list.
+        data. The step may return whatever an event's data may be, and do returns it as JSON has it: a tuple becomes a list, and a
+        dataclass or a Pydantic model becomes a dict.
 
         If step raises a Failure, do raises one with the same class and text, now and when the function runs again. After any other
         error the step is done again, later each time. RetryIn names the pause, and Park leaves the process to a person.
 
         If a guard or a schema refuses the result, the process waits for a person, because the step was done. A step that returns None
-        has no other effect than its events of also: if a guard refuses these, do raises a Failure."""
+        or {} has no other effect than its events of also: if a guard refuses these, do raises a Failure."""
         return run(self._process.do(type, _awaitable(step)))
 
     def do_once(self, type: str, step: Callable[[Step], T]) -> T:
@@ -110,6 +139,35 @@ class Process:
         because its worker crashed or step raised an error, the process waits for a person. RetryIn says that it has not
         happened, and can be done again."""
         return run(self._process.do_once(type, _awaitable(step)))
+
+    @overload  # mypy cannot infer the state from a union of both forms of begin
+    def decide(
+        self, type: str, streams: str | Iterable[str] = (), *, begin: Callable[[], S], fold: Callable[[S, Event], S] | None = None,
+        decide: Callable[[S], Event | Iterable[Write]], query: Iterable[QueryItem] | Query = (),
+        aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, fail_on_erased: bool = False,
+    ) -> bool: ...
+
+    @overload
+    def decide(
+        self, type: str, streams: str | Iterable[str] = (), *, begin: S = OMITTED, fold: Callable[[S, Event], S] | None = None,
+        decide: Callable[[S], Event | Iterable[Write]], query: Iterable[QueryItem] | Query = (),
+        aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, fail_on_erased: bool = False,
+    ) -> bool: ...
+
+    def decide(
+        self, type: str, streams: str | Iterable[str] = (), *, begin: Any = OMITTED, fold: Callable[[S, Event], S] | None = None,
+        decide: Callable[[S], Event | Iterable[Write]], query: Iterable[QueryItem] | Query = (),
+        aggregate: Aggregate[S] | None = None, row: tuple[str, str] | None = None, fail_on_erased: bool = False,
+    ) -> bool:
+        """Do a step that handles a command, with the arguments of Cairn.decide. The events that decide returns are appended atomically
+        with the step's result, and only if the state is unchanged. After a conflict, the step reads and decides again. Return whether
+        it appended any events, also on replay.
+
+        The result is stored as an event of this type whatever the decision is, so type must differ from the types of the decided events.
+        A Failure of decide, or a guard's rejection, raises a Failure. Other errors are handled as in do. decide cannot return timers,
+        because a process has waits for that. It requires cluster version 10."""
+        return run(self._process.decide(type, streams, begin=begin, fold=fold, decide=decide, query=query, aggregate=aggregate, row=row,
+                                        fail_on_erased=fail_on_erased))
 
     def on_failure(self, type: str, step: Callable[[Step], object]) -> None:
         """Name a step that undoes an earlier one. If the function ends with a Failure, these steps are done, the last one first.
@@ -175,7 +233,7 @@ def _limit(within: When | None) -> str:
     return "" if within is None else parse_time(within)[1]
 
 
-class Processes(Works):
+class Processes(Works, Decides):
     """The methods about processes."""
 
     async def define_process(self, name: str, *, key: str, begins: str, hears: str | Iterable[str] = ()) -> None:
@@ -204,7 +262,8 @@ class Processes(Works):
         parallel: int = 1, worker: str = "", stop: Stop | None = None,
     ) -> None:
         """Run processes, as Cairn.process does. function is an async function, and gets an AsyncProcess."""
-        itself = Worker(name, begins, texts(hears), lambda run: function(AsyncProcess(run)), self._caller.io, self._caller.options.schemas)
+        itself = Worker(name, begins, texts(hears), lambda run: function(AsyncProcess(run)), self._caller.io, self._caller.options.schemas,
+                        self._evaluate)
         await self.define_process(name, key=key, begins=begins, hears=itself.hears)
 
         async def handle(event: Delivery) -> None:
@@ -213,6 +272,14 @@ class Processes(Works):
 
         # Most events only have a process wait on. One whose step takes minutes must not hold up others.
         await self._work(name, handle, parallel, worker, stop, erased=True, most=1)
+
+    async def _evaluate(self, d: Decider) -> tuple[Writes, list[Condition]]:
+        source = self._source(d.streams, d.query, d.begin, d.fold, d.aggregate, d.row, fail_on_erased=d.fail_on_erased, local=False)
+        await source.refresh(True)
+        decided = await self._decided(source, d.decide)
+        if isinstance(decided, Exception):
+            raise decided
+        return decided, source.conditions()
 
     async def _report(self, held: Held, report: Document) -> Document:
         """Send a report until the cluster has decided: the effect of a step would be repeated otherwise."""

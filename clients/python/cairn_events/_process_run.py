@@ -7,11 +7,14 @@ import inspect
 from collections import Counter
 from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from dataclasses import dataclass, field
+from datetime import datetime, timedelta, timezone
 from typing import Any, NoReturn, TypeAlias, TypeVar
 
 from ._appends import form_of
-from ._event import Delivery, Event, new_id, reaction_id
+from ._event import Delivery, Event, datetime_of, new_id, reaction_id
 from ._io import IO
+from ._payload import payload
+from ._process_decide import Decider, Deciding, Evaluate
 from ._process_failure import Failure, restored, stored
 from ._process_way import Ways
 from ._reads import read_event
@@ -34,9 +37,14 @@ class Step:
     """1 if no earlier attempt has failed."""
     also: list[Event] = field(default_factory=lambda: [])
     """Events for other streams, which are appended together with the result."""
+    position: int = 0
+    """Includes everything that the process has appended or received so far. Pass it as min_position to read those events."""
 
 
 Effect = Callable[[Step], Any]
+
+# From this cluster version on, steps can have conditions, and all nodes mark the timeout of a wait.
+_STEPS_VERSION = 10
 
 # The same report would always get one of these: it has no JSON form, or no node can read it.
 _WRONG = (TypeError, ValueError, RecursionError, InvalidRequest, InvalidEvent, TooLarge)
@@ -52,6 +60,7 @@ class Worker:
     function: Callable[[Run], object]
     io: IO
     schemas: Mapping[str, int]
+    evaluate: Evaluate
     id: str = field(default_factory=new_id)
     ways: Ways = field(default_factory=Ways)
 
@@ -90,8 +99,10 @@ class Run:
         self._at = 0
         self._late_at = 0
         """The position of the last outcome if it did not advance workflow time, or 0."""
-        self._now_at = 0
-        """The value of _late_at when the function last read the time."""
+        self._zones: dict[int, timezone] = {}
+        """The time zone object that read_time gave to the time of each such outcome, by its position."""
+        self._key_names: dict[str, str] = {}
+        """For each renamed step type, the name from which its idempotency keys derive."""
         self._changes: dict[str, int] = {}
         self._counts: Counter[tuple[str, str]] = Counter()
         self._undo: list[tuple[str, Effect]] = []
@@ -138,6 +149,7 @@ class Run:
         self.begun = read_event(reply["begun"], reply["log"], Event)
         self.now = self.begun.time
         self._past, self._changes = reply.get("past", []), reply.get("changes", {})
+        self._key_names = reply.get("key_names", {})
         self._steps = {(outcome["step"], outcome.get("n", 0)): outcome for outcome in self._past if "step" in outcome}
         self._pending = {outcome["at"]: i for i, outcome in enumerate(self._past)}
         self._way = self._worker.ways.find(self.begun)
@@ -190,15 +202,19 @@ class Run:
         if not self._left:
             self._undo.append((type, do))
 
-    async def do(self, type: str, do: Effect, once: bool = False) -> Any:
+    async def decide(self, type: str, decider: Decider) -> bool:
+        deciding = Deciding(decider, self._worker.evaluate, self._worker.io)
+        return bool(await self.do(type, lambda step: deciding.attempt(step.also), deciding=deciding))
+
+    async def do(self, type: str, do: Effect, once: bool = False, deciding: Deciding | None = None) -> Any:
         """Return the result of a step. It is that of its event also if the step was done just now: the function gets the same
         each time."""
-        outcome = await self._step(type, do, once=once)
+        outcome = await self._step(type, do, once=once, deciding=deciding)
         if "failure" in outcome:
             raise restored(outcome["failure"])
         return outcome.get("data")
 
-    async def _step(self, type: str, do: Effect, once: bool = False, undoes: bool = False) -> Document:
+    async def _step(self, type: str, do: Effect, once: bool = False, undoes: bool = False, deciding: Deciding | None = None) -> Document:
         """Return the outcome of a step, and do the step if it has none."""
         self._go(type)
         n = self._count("step", type)
@@ -208,14 +224,30 @@ class Run:
         if self._is_over():
             self._leave(RetryIn(0, f"the worker stopped or lost its lease before {type}"))
         which: Document = {"type": type, "n": n, "once": once, "undoes": undoes}
+        if deciding:
+            if self._reply.get("cluster_version", 0) < _STEPS_VERSION:
+                self._leave(RetryIn(60, f"{type}: a deciding step requires cluster version 10: upgrade all nodes, then run 'cairn cluster upgrade'"))
+            which["decides"] = True
+        key = reaction_id(self.begun, f"{self._worker.name}/{self._key_names.get(type, type)}", n)
+        if type in self._key_names:
+            which["key"] = key
         if once or not self._reply.get("ahead") or type.startswith(self._worker.name + "."):  # the node refuses such a type
             await self._tell({"starts": which})
-        step = Step(reaction_id(self.begun, f"{self._worker.name}/{type}", n), self._delivery.attempt)
+        while True:
+            reply = await self._attempt(which, key, do, deciding)
+            if not reply.get("conflict"):
+                return self._got(reply["outcome"])
+
+    async def _attempt(self, which: Document, key: str, do: Effect, deciding: Deciding | None) -> Document:
+        """Execute a step once, report its result and return the node's reply."""
+        type, once = which["type"], which["once"]
+        position = max(self._reply.get("position", 0), self._reply["last"], self._delivery.fence)
+        step = Step(key, self._delivery.attempt, position=position)
         try:
             self._in_step = type
             data = await answer_of(do(step))
         except Failure as failure:
-            return self._got((await self._tell({"did": which | {"failure": stored(failure)}}))["outcome"])
+            return await self._tell({"did": which | {"failure": stored(failure)}})
         except Exception as error:
             if once:
                 await self._tell({"did": which | {"error": reason_of(error), "again": isinstance(error, RetryIn)}})
@@ -228,34 +260,49 @@ class Run:
             self._in_step = ""
         try:
             also = [form_of(event, event.stream, self._worker.schemas) for event in step.also]
-            reply = await self._report({"did": which | {"data": data, "also": also}})
+            did = which | {"data": payload(data), "also": also}
+            if deciding:
+                did["conditions"] = deciding.conditions
+            return await self._report({"did": did})
         except (*_WRONG, AttributeError) as refused:  # the last one: also has something else than events
-            reply = await self._tell({"did": which | {"unstorable": reason_of(refused, False)}})
-        return self._got(reply["outcome"])
+            return await self._tell({"did": which | {"unstorable": reason_of(refused, False)}})
 
-    async def wait(self, types: Sequence[str], limit: str) -> Event | None:
-        """Return the next event of these types, or None when the time is up. limit is a duration or a date; "" = there is none."""
+    async def wait(self, types: Sequence[str], limit: str, when: object) -> Event | None:
+        """Return the next event of these types, or None when the time is up. limit is a duration or a date; "" = there is none.
+        when is the argument from which limit was formatted."""
         self._go("wait/" + "".join(types[:1]))
         next = self._past[self._next] if self._next < len(self._past) else {}
         if ((types or limit) and next.get("at") in self._pending and "step" not in next
                 and (next.get("for", []), next.get("limit", ""), next.get("name", "")) == ([*types], limit, self.name)):
             outcome, self.name = self._got(next), ""
         else:
-            outcome = await self._ask({"for": types, "limit": limit})
-        return read_event(outcome["event"], self._reply["log"], Event) if "event" in outcome else None
+            outcome = await self._ask({"for": types, "limit": limit}, when)
+        return None if self._timed_out(outcome) else read_event(outcome["event"], self._reply["log"], Event)
 
-    async def sleep(self, limit: str) -> None:
-        await self.wait((), limit)
+    async def sleep(self, limit: str, when: object) -> None:
+        await self.wait((), limit, when)
 
-    async def wait_row(self, projection: str, key: str, where: str, limit: str) -> Any:
+    async def wait_row(self, projection: str, key: str, where: str, limit: str, when: object) -> Any:
         self._go("a row of " + projection)
-        return (await self._ask({"row": {"projection": projection, "key": key, "where": where}, "limit": limit})).get("row")
+        outcome = await self._ask({"row": {"projection": projection, "key": key, "where": where}, "limit": limit}, when)
+        return None if self._timed_out(outcome) else outcome["row"]
 
-    async def _ask(self, wait: Document) -> Document:
+    def _timed_out(self, outcome: Document) -> bool:
+        if "event" in outcome or "row" in outcome:
+            return False
+        if not outcome.get("timed_out") and self._reply.get("cluster_version", 0) >= _STEPS_VERSION:
+            raise RuntimeError("the node ended a wait without an event, a row or a timeout")
+        return True
+
+    async def _ask(self, wait: Document, when: object) -> Document:
         if self.name:  # older nodes refuse the member
             wait, self.name = wait | {"name": self.name}, ""
         await self._yield()
-        return self._got((await self._tell({"waits": wait}))["outcome"])
+        report: Document = {"waits": wait}
+        for late_at, zone in self._zones.items():
+            if isinstance(when, datetime) and when.tzinfo is zone:  # any other deadline is absolute
+                report["now_at"] = late_at
+        return self._got((await self._tell(report))["outcome"])
 
     async def from_now_on(self, name: str) -> bool:
         n = self._count("change", name)
@@ -266,6 +313,10 @@ class Run:
     async def restart(self, state: object) -> NoReturn:
         self._go("a restart")
         await self._yield()
+        try:
+            state = payload(state)
+        except _WRONG as refused:
+            self._leave(Park(f"the state of the restart can't be stored: {refused}"))
         await self._finish({"restarts": {"state": state}})
 
     # Where the function is.
@@ -275,9 +326,13 @@ class Run:
         self._counts[kind, name] += 1
         return self._counts[kind, name] - 1
 
-    def read_time(self) -> str:
-        self._now_at = self._late_at
-        return self.now
+    def read_time(self) -> datetime:
+        """Return workflow time. It lags after a step that a deployment inserted, so the node postpones deadlines that are computed from
+        it. Such a time gets its own UTC object, which arithmetic passes on and by which _ask recognizes those deadlines."""
+        now = datetime_of(self.now)
+        if not self._late_at:
+            return now
+        return now.replace(tzinfo=self._zones.setdefault(self._late_at, timezone(timedelta(0), "UTC")))
 
     def _got(self, outcome: Document) -> Document:
         self._late_at = outcome["at"] if outcome.get("late") else 0
@@ -345,8 +400,6 @@ class Run:
                             "fence": delivery.fence, "attempt": delivery.attempt}
         if self._reply:
             report |= {"last": self._reply["last"], "left": [*self._pending], "at": self._at, "now": self.now}
-        if self._now_at:  # nodes before release 0.7 reject the field
-            report["now_at"] = self._now_at
         self._reply = await self._send(report | what)
         if leave := self._reply.get("leave"):
             reason = leave.get("reason", "")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import contextvars
+import functools
 import inspect
 import subprocess
 import weakref
@@ -19,7 +20,9 @@ from ._appends import form_of
 from ._blocking import BlockingIO, run
 from ._event import Delivery, Event, datetime_of
 from ._json import decoder, encode
+from ._payload import payload
 from ._process import AsyncProcess, Process
+from ._process_decide import evaluate_in_test
 from ._process_run import Document, Run, Worker
 from ._reads import read_event, texts
 from ._test_binary import cairn_binary
@@ -61,10 +64,12 @@ class _Test:
         self._rules.ask({"define": {"name": self._name, "key": self._key, "begins": begins, "hears": hears}})
         call = cast("Callable[[Any], object]", function)
         self._worker: Worker
-        if inspect.iscoroutinefunction(function):
-            self._worker = Worker(self._name, begins, hears, lambda run: call(AsyncProcess(run)), AsyncIO(), {})
+        io: AsyncIO | BlockingIO = AsyncIO() if inspect.iscoroutinefunction(function) else BlockingIO()
+        evaluate = functools.partial(evaluate_in_test, self._rules.ask, io)
+        if isinstance(io, AsyncIO):
+            self._worker = Worker(self._name, begins, hears, lambda run: call(AsyncProcess(run)), io, {}, evaluate)
         else:
-            self._worker = Worker(self._name, begins, hears, lambda run: call(Process(AsyncProcess(run))), BlockingIO(), {})
+            self._worker = Worker(self._name, begins, hears, lambda run: call(Process(AsyncProcess(run))), io, {}, evaluate)
 
     def now(self) -> datetime:
         """Return the time of the test's clock."""
@@ -87,7 +92,7 @@ class _Test:
         await self._retry()
 
     async def _set_row(self, projection: str, key: str, state: object) -> None:
-        self._rules.ask({"row": {"projection": projection, "key": key, "state": state}})
+        self._rules.ask({"row": {"projection": projection, "key": key, "state": payload(state)}})
         await self._retry()
 
     async def _retry(self) -> None:

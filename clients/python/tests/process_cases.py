@@ -5,7 +5,7 @@ import threading
 from datetime import timedelta
 from typing import Any
 
-from cairn_events import Event, Failure, Park, RetryIn, Step
+from cairn_events import Event, Failure, NewTimer, Park, RetryIn, Step
 from cairn_events._event import datetime_of
 
 UNITS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600, "d": 86400}
@@ -47,7 +47,9 @@ class Function:
             if "now" in act:
                 start = p.now()
             if "after" in act:
-                act = act | {"until": (start + timedelta(seconds=seconds(act["after"]))).strftime("%Y-%m-%dT%H:%M:%S.%fZ")}
+                act = act | {"until": start + timedelta(seconds=seconds(act["after"]))}
+            elif "until" in act:
+                act = act | {"until": datetime_of(act["until"])}
             if "name" in act:
                 p.named(act["name"])
             last = await self._act(p, act, last)
@@ -61,6 +63,10 @@ class Function:
             return int(p.now().timestamp())
         if "row" in act:
             return await awaited(p.wait_row(**act["row"], **within))
+        if "decide" in act:
+            writes = [Event(act["event"]), *([NewTimer("1h", Event(act["event"]))] if act.get("timer") else [])]
+            return await awaited(p.decide(act["decide"], act["stream"], begin=False, fold=lambda found, event: found or event.type == act["unless"],
+                                          decide=lambda found: [] if found else writes))
         if "registers" in act:
             return await awaited(p.do(act["do"], lambda _: p.on_failure(act["registers"], str)))
         if "do" in act:
@@ -74,7 +80,7 @@ class Function:
         if "undo" in act:
             p.on_failure(act["undo"], self._step(act["undo"], act, last))
         elif "wait" in act:
-            event = await awaited(p.wait_until(datetime_of(act["until"]), *act["wait"]) if "until" in act else p.wait(*act["wait"], **within))
+            event = await awaited(p.wait_until(act["until"], *act["wait"]) if "until" in act else p.wait(*act["wait"], **within))
             if not event and "else" in act:
                 raise Failure(act["else"])
             return event.data if event else None

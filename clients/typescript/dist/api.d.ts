@@ -1153,7 +1153,7 @@ export type ProcessDefinition = {
     /** Event types that an instance subscribes to and can wait for. */
     hears?: string[];
 };
-/** The result of a workflow step or wait. A wait with neither `event` nor `row` has timed out. */
+/** The result of a workflow step or wait. A wait has one of `event`, `row` and `timed_out`. */
 export type ProcessOutcome = {
     /** Position of the event that stores the outcome. Omitted if none is needed. */
     at?: number;
@@ -1174,6 +1174,11 @@ export type ProcessOutcome = {
     event?: Event;
     /** State of the projection row that satisfied the wait. */
     row?: unknown;
+    /**
+     * The wait reached its deadline. Nodes before release 0.8 indicate that only by omitting `event` and
+     * `row`.
+     */
+    timed_out?: boolean;
 };
 /** The node's response to a report, which tells the worker how to continue the workflow. */
 export type ProcessReply = {
@@ -1188,6 +1193,20 @@ export type ProcessReply = {
     changes?: Record<string, number>;
     outcome?: ProcessOutcome;
     leave?: ProcessLeave;
+    /** A condition of the step failed. The worker reads and decides again. */
+    conflict?: boolean;
+    /** A log position that includes everything that the workflow has appended or received. */
+    position?: number;
+    /**
+     * Active cluster version, which determines the fields that all nodes accept and send. Nodes before release
+     * 0.8 omit it.
+     */
+    cluster_version?: number;
+    /**
+     * In the reply to `opens`: for each new name of a renamed event type, the name from which steps derive
+     * their idempotency keys.
+     */
+    key_names?: Record<string, string>;
 };
 /**
  * A worker's report of the point that a workflow function has reached. It has exactly one of `opens`,
@@ -1215,8 +1234,8 @@ export type ProcessReport = {
     /** Time of the last outcome that the function received, or of the starting event. */
     now?: string;
     /**
-     * Position (`at`) of the `late` outcome from which the function last read the current time. Omitted if
-     * that outcome was not late.
+     * For a wait until a date: the position (`at`) of the `late` outcome from whose time the function computed
+     * that date. Without it, the date is absolute and the node never moves it.
      */
     now_at?: number;
     /** The worker is about to run the workflow function and requests its history. */
@@ -1238,6 +1257,18 @@ export type ProcessStep = {
     once?: boolean;
     /** The step is a compensation, run because the workflow has failed. */
     undoes?: boolean;
+    /**
+     * The step has no effect other than its events in `also`, so it can run again after a conflict. Requires
+     * cluster version 10.
+     */
+    decides?: boolean;
+    /** Idempotency key of the step, if the worker derived it from `key_names`. */
+    key?: string;
+    /**
+     * Append conditions of a step with `decides`. If one fails, nothing is stored and the reply has
+     * `conflict`.
+     */
+    conditions?: Condition[];
     /** Result of the step. */
     data?: unknown;
     /** Events to append to other streams atomically with the result. */

@@ -17,7 +17,7 @@ export async function load(cluster, aggregate, options) {
     await source.refresh(true);
     return { state: source.held.state, position: source.model.place.position };
 }
-function sourceOf(cluster, decider) {
+export function sourceOf(cluster, decider) {
     const all = decider;
     checkOptions("decide", all, [
         "streams",
@@ -44,7 +44,7 @@ function sourceOf(cluster, decider) {
     const local = !all.linearizable && !all.settles?.length && (all.tries ?? 2) > 1;
     return new Folded(cluster, decider, local);
 }
-async function outcomeOf(decider, source) {
+export async function outcomeOf(decider, source) {
     const folded = source.held.state;
     const isModified = watch(folded);
     try {

@@ -5,6 +5,7 @@ import { schemasOf } from "./events.js";
 import { complete, newId } from "./ids.js";
 import { parse, stringify } from "./json.js";
 import { checkOptions } from "./options.js";
+import { evaluateIn } from "./processdecide.js";
 import { Run } from "./processrun.js";
 import { Ways } from "./processways.js";
 import { withQuery } from "./reading.js";
@@ -36,7 +37,8 @@ export async function work(cairn, cluster, name, run, options) {
     await define(cairn, name, options);
     const path = pathOf(name);
     const handle = async (_, delivery) => {
-        const how = await new Run(worker, delivery, (report) => send(cluster, `${path}/report`, delivery, report)).run();
+        const report = (what) => send(cluster, `${path}/report`, delivery, what);
+        const how = await new Run(worker, delivery, report, evaluateIn(cluster)).run();
         if (how === "settled")
             noteSettled(delivery);
     };

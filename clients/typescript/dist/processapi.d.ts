@@ -1,3 +1,4 @@
+import type { AnyDecider } from "./decider.js";
 import type { AnyEvent, NewEvent, Recorded } from "./events.js";
 import type { IfJsonChanges, Json } from "./json.js";
 /** One attempt of a step. */
@@ -8,6 +9,8 @@ export interface Step {
     readonly attempt: number;
     /** Add events for other streams here to append them atomically with the result. */
     readonly also: NewEvent[];
+    /** Includes everything that the process has appended or received so far. Pass it as `minPosition` to read those events. */
+    readonly position: number;
     /** Aborted when the worker stops or loses its lease. */
     readonly signal: AbortSignal;
 }
@@ -44,6 +47,16 @@ export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
     /** Like `do`, but runs the step at most once. If its outcome is unknown, the process is parked. */
     doOnce<T>(type: string, step: (step: Step) => T | Promise<T>): Promise<T>;
     /**
+     * Runs a step that handles a command, as the client's `decide` does. The decided events are appended atomically with the
+     * step's result, and only if the state is unchanged. After a conflict, the step reads and decides again. It returns
+     * whether it appended any events, also in a replay.
+     *
+     * The result is stored as an event of this type whatever the decision is, so the type must differ from those of the
+     * decided events. A {@link Failure} of the decider, or a guard's rejection, throws a `Failure`. The decider cannot return
+     * timers, because a process has waits for that. It requires cluster version 10.
+     */
+    decide<E extends AnyEvent, S>(type: string, decider: AnyDecider<E, S>): Promise<boolean>;
+    /**
      * Registers a compensation. If the function throws a {@link Failure}, compensations run in reverse order. Calling this
      * inside a step parks the process, because a replay skips completed steps and would lose the registration.
      */
@@ -61,7 +74,11 @@ export interface Process<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
     wait<T extends H["type"]>(types: T | readonly T[]): Promise<OfType<H, T>>;
     /** Returns the next event of these types, or undefined after a duration such as `15m` or at a date. */
     wait<T extends H["type"]>(types: T | readonly T[], time: string | Date): Promise<OfType<H, T> | undefined>;
-    /** Waits for a duration such as `15m`, or until a date. */
+    /**
+     * Waits for a duration such as `15m`, or until a date. In every wait, an RFC 3339 string is an absolute deadline. A `Date`
+     * that is whole seconds after the last result of `now` is relative: it counts from the end of any steps that a deployment
+     * inserted before that call.
+     */
     sleep(time: string | Date): Promise<void>;
     /** Waits until a projection's row satisfies a condition such as `state.left > 0`, and returns its state. */
     waitRow<S = unknown>(projection: string, key: string, where: string): Promise<S>;

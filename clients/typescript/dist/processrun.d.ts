@@ -1,6 +1,8 @@
 import type * as api from "./api.js";
-import type { Recorded } from "./events.js";
+import type { AnyDecider } from "./decider.js";
+import type { AnyEvent, Recorded } from "./events.js";
 import type { Process, Step } from "./processapi.js";
+import { type Evaluate } from "./processdecide.js";
 import type { Ways } from "./processways.js";
 import { type Delivery } from "./settling.js";
 /** The state that all runs of one process definition share. */
@@ -19,7 +21,7 @@ type Result = Promise<any>;
 export declare class Run implements Process {
     #private;
     begun: Recorded;
-    constructor(worker: Worker, delivery: Delivery, send: Send);
+    constructor(worker: Worker, delivery: Delivery, send: Send, evaluate: Evaluate);
     /**
      * Runs the function until it finishes or sleeps. Returns "settled" if the node has acknowledged the delivery, and
      * throws like a handler.
@@ -28,6 +30,7 @@ export declare class Run implements Process {
     now(): Date;
     do(type: string, effect: Effect): Result;
     doOnce(type: string, effect: Effect): Result;
+    decide<E extends AnyEvent, S>(type: string, decider: AnyDecider<E, S>): Result;
     onFailure(type: string, effect: Effect): void;
     named(name: string): this;
     wait(types: string | readonly string[], time?: string | Date): Result;

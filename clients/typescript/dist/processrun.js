@@ -1,9 +1,12 @@
 import { InvalidEvent, InvalidRequest, TooLarge } from "./errors.js";
 import { reactionId } from "./ids.js";
 import { stringify, stringifyEvents } from "./json.js";
+import { deciding } from "./processdecide.js";
 import { Failure, restored, stored } from "./processfailure.js";
 import { Park, RetryIn, reasonOf, textOf } from "./settling.js";
 import { parseTime, timeFormats } from "./times.js";
+/** From this cluster version on, steps can have conditions, and all nodes mark the timeout of a wait. */
+const stepsVersion = 10;
 /** The node's instruction to stop running the function. It does not indicate an error. */
 class Leave extends Error {
     how;
@@ -24,6 +27,7 @@ export class Run {
     #worker;
     #delivery;
     #send;
+    #evaluate;
     #reply = { last: 0 };
     #past = [];
     /** Indexes into `#past`: `#steps` finds a step's result by number and type, and `#ahead` an unreplayed result by position. */
@@ -40,6 +44,8 @@ export class Run {
      */
     #lateAt = 0;
     #nowAt = 0;
+    /** For each renamed step type, the name from which its idempotency keys derive. */
+    #keyNames = new Map();
     /** The name of the next wait. */
     #name = "";
     #changes = new Map();
@@ -60,10 +66,11 @@ export class Run {
     #timer;
     /** Makes the worker stop waiting for the function. */
     #letGo = () => undefined;
-    constructor(worker, delivery, send) {
+    constructor(worker, delivery, send, evaluate) {
         this.#worker = worker;
         this.#delivery = delivery;
         this.#send = send;
+        this.#evaluate = evaluate;
     }
     /**
      * Runs the function until it finishes or sleeps. Returns "settled" if the node has acknowledged the delivery, and
@@ -105,7 +112,8 @@ export class Run {
         return this.#left.why;
     }
     async #open() {
-        const { begun, past = [] } = await this.#report({ opens: true });
+        const { begun, past = [], key_names = {} } = await this.#report({ opens: true });
+        this.#keyNames = new Map(Object.entries(key_names));
         this.begun = begun;
         this.#time = this.begun.time;
         this.#past = past;
@@ -132,7 +140,6 @@ export class Run {
             left: [...this.#ahead.keys()],
             at: this.#at,
             now: this.#time,
-            ...(this.#nowAt > 0 && { now_at: this.#nowAt }), // nodes before release 0.7 reject the field
         };
         this.#reply = await this.#send({ begins, hears, worker, position, fence, attempt, ...place, ...what });
         const { leave, changes = {} } = this.#reply;
@@ -219,10 +226,13 @@ export class Run {
         return new Date(this.#time);
     }
     do(type, effect) {
-        return this.#call(type, () => this.#step({ type }, effect));
+        return this.#call(type, () => this.#step({ type }, (step) => effect(step)));
     }
     doOnce(type, effect) {
-        return this.#call(type, () => this.#step({ type, once: true }, effect));
+        return this.#call(type, () => this.#step({ type, once: true }, (step) => effect(step)));
+    }
+    decide(type, decider) {
+        return this.#call(type, () => this.#step({ type, decides: true }, deciding(decider, this.#evaluate)));
     }
     onFailure(type, effect) {
         if (this.#left || this.#over)
@@ -243,21 +253,36 @@ export class Run {
         return data;
     }
     /** Runs a step that has no stored outcome, and reports its result. */
-    async #do(which, effect) {
+    async #do(reached, effect) {
         const { name } = this.#worker;
-        const { type, n, once } = which;
-        const { attempt, signal } = this.#delivery;
-        const step = { key: await reactionId(this.begun, `${name}/${type}`, n), attempt, also: [], signal };
+        const { type, n, once, decides } = reached;
+        if (decides && (this.#reply.cluster_version ?? 0) < stepsVersion)
+            throw new RetryIn("1m", `${type}: a deciding step requires cluster version 10: upgrade all nodes, then run 'cairn cluster upgrade'`);
+        const key = await reactionId(this.begun, `${name}/${this.#keyNames.get(type) ?? type}`, n);
+        const which = this.#keyNames.has(type) ? { ...reached, key } : reached;
         // Ask the node before the side effect if the step is at-most-once, is not yet permitted, or may have a reserved type.
         if (once || !this.#reply.ahead || type.startsWith(`${name}.`))
             await this.#report({ starts: which });
+        for (;;) {
+            const reply = await this.#attempt(which, key, effect);
+            if (!reply.conflict)
+                return reply;
+        }
+    }
+    /** Executes a step once, and returns the node's reply to its result. */
+    async #attempt(which, key, effect) {
+        const { type, once } = which;
+        const { attempt, fence, signal } = this.#delivery;
+        const position = Math.max(this.#reply.position ?? 0, this.#reply.last, fence);
+        const step = { key, attempt, also: [], position, signal };
+        const conditions = [];
         if (this.#left)
             throw this.#left.why;
         signal.throwIfAborted(); // another worker may be running the step
         let data;
         try {
             this.#inStep = type;
-            data = (await effect(step)) ?? null;
+            data = (await effect(step, conditions)) ?? null;
         }
         catch (error) {
             if (error instanceof Failure)
@@ -276,7 +301,7 @@ export class Run {
         const unstorable = whyNoJson(data) ?? whyNoJson(step.also, stringifyEvents);
         if (unstorable)
             return this.#report({ did: { ...which, unstorable } });
-        return this.#report({ did: { ...which, data, also: step.also } }).catch((error) => {
+        return this.#report({ did: { ...which, data, also: step.also, ...(which.decides && { conditions }) } }).catch((error) => {
             if (![TypeError, InvalidRequest, InvalidEvent, TooLarge].some((kind) => error instanceof kind))
                 throw error;
             return this.#report({ did: { ...which, unstorable: reasonOf(error) } }); // records that the step ran
@@ -306,7 +331,12 @@ export class Run {
         this.#name = "";
         const next = this.#past[this.#next];
         const known = next && this.#ahead.has(next.at ?? 0) && fits(next, waits);
-        return this.#take(known ? next : (await this.#report({ waits })).outcome);
+        const relative = time instanceof Date && this.#nowAt > 0 && { now_at: this.#nowAt };
+        const outcome = this.#take(known ? next : (await this.#report({ waits, ...relative })).outcome);
+        const isExplicit = outcome.timed_out || "event" in outcome || "row" in outcome;
+        if (!isExplicit && (this.#reply.cluster_version ?? 0) >= stepsVersion)
+            throw new Error("the node ended a wait without an event, a row or a timeout");
+        return outcome;
     }
     fromNowOn(name) {
         return this.#call(`the change ${name}`, async () => {
@@ -318,7 +348,7 @@ export class Run {
     }
     restart(state) {
         return this.#call("a restart", () => {
-            const why = whyNoJson(state ?? null);
+            const why = whyNoJson(state ?? null, stringifyEvents);
             if (why)
                 throw new Park(`the state of the restart can't be stored: ${why}`);
             return this.#end({ restarts: { state: state ?? null } });
@@ -330,7 +360,7 @@ export class Run {
         return this.#come(`a failure with [${undo}] to undo`, async () => {
             await this.#report({ fails: { undo } });
             for (const { type, effect } of this.#undo)
-                await this.#step({ type, undoes: true }, effect).catch((error) => {
+                await this.#step({ type, undoes: true }, (step) => effect(step)).catch((error) => {
                     if (!(error instanceof Failure))
                         throw error; // a `Failure` here means that an operator skipped this compensation
                 });

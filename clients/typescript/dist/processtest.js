@@ -1,4 +1,5 @@
 import { workerOf } from "./process.js";
+import { evaluateInTest } from "./processdecide.js";
 import { Program } from "./processprogram.js";
 import { Run } from "./processrun.js";
 import { Park, resultOf } from "./settling.js";
@@ -97,8 +98,9 @@ export class ProcessTest {
         const { signal } = new AbortController();
         const delivery = { group: this.#worker.name, position, fence, attempt, key, log: "", signal };
         const send = async (report) => (await this.#ask({ report })).reply;
+        const evaluate = evaluateInTest(async (select) => (await this.#ask({ select })).selected);
         this.#errors.delete(position);
-        const outcome = await new Run(this.#worker, delivery, send).run().then((how) => ({ how }), (error) => {
+        const outcome = await new Run(this.#worker, delivery, send, evaluate).run().then((how) => ({ how }), (error) => {
             this.#errors.set(position, error);
             const { result: how, ...rest } = resultOf(error);
             return { how, ...rest };

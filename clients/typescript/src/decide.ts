@@ -27,7 +27,7 @@ export async function load<E extends AnyEvent, S>(
   return { state: source.held.state, position: source.model.place.position };
 }
 
-function sourceOf<E extends AnyEvent, S>(cluster: Cluster, decider: AnyDecider<E, S>): StateSource<S> {
+export function sourceOf<E extends AnyEvent, S>(cluster: Cluster, decider: AnyDecider<E, S>): StateSource<S> {
   const all: Partial<
     Decider<E, S, unknown, TimerChange> & AggregateDecider<E, S, TimerChange> & RowDecider<E, S, TimerChange>
   > = decider;
@@ -64,7 +64,10 @@ interface Outcome extends Writes {
   refusal?: unknown;
 }
 
-async function outcomeOf<E extends AnyEvent, S>(decider: AnyDecider<E, S>, source: StateSource<S>): Promise<Outcome> {
+export async function outcomeOf<E extends AnyEvent, S>(
+  decider: AnyDecider<E, S>,
+  source: StateSource<S>,
+): Promise<Outcome> {
   const folded = source.held.state;
   const isModified = watch(folded);
   try {

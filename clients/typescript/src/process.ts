@@ -8,6 +8,7 @@ import { complete, newId } from "./ids.js";
 import { parse, stringify } from "./json.js";
 import { checkOptions } from "./options.js";
 import type { Process } from "./processapi.js";
+import { evaluateIn } from "./processdecide.js";
 import { Run, type Worker } from "./processrun.js";
 import { Ways } from "./processways.js";
 import { withQuery } from "./reading.js";
@@ -72,7 +73,8 @@ export async function work<B extends AnyEvent, H extends AnyEvent>(
   await define(cairn, name, options);
   const path = pathOf(name);
   const handle = async (_: Recorded, delivery: Delivery) => {
-    const how = await new Run(worker, delivery, (report) => send(cluster, `${path}/report`, delivery, report)).run();
+    const report = (what: api.ProcessReport) => send(cluster, `${path}/report`, delivery, what);
+    const how = await new Run(worker, delivery, report, evaluateIn(cluster)).run();
     if (how === "settled") noteSettled(delivery);
   };
   const { key: _key, begins: _begins, hears: _hears, ...workOptions } = options;

@@ -1,9 +1,11 @@
 import type * as api from "./api.js";
+import type { AnyDecider } from "./decider.js";
 import { InvalidEvent, InvalidRequest, TooLarge } from "./errors.js";
-import type { Recorded } from "./events.js";
+import type { AnyEvent, Recorded } from "./events.js";
 import { reactionId } from "./ids.js";
 import { stringify, stringifyEvents } from "./json.js";
 import type { Process, Step } from "./processapi.js";
+import { deciding, type Evaluate } from "./processdecide.js";
 import { Failure, restored, stored } from "./processfailure.js";
 import type { Ways } from "./processways.js";
 import { type Delivery, Park, RetryIn, reasonOf, textOf } from "./settling.js";
@@ -21,6 +23,11 @@ export interface Worker {
 
 type Send = (report: api.ProcessReport) => Promise<api.ProcessReply>;
 type Effect = (step: Step) => unknown;
+/** The callback of any step. That of a deciding step also adds the conditions of its events. */
+type Attempt = (step: Step, conditions: api.Condition[]) => unknown;
+
+/** From this cluster version on, steps can have conditions, and all nodes mark the timeout of a wait. */
+const stepsVersion = 10;
 
 // biome-ignore lint/suspicious/noExplicitAny: the interface has the types of results and events
 type Result = Promise<any>;
@@ -48,6 +55,7 @@ export class Run implements Process {
   readonly #worker: Worker;
   readonly #delivery: Delivery;
   readonly #send: Send;
+  readonly #evaluate: Evaluate;
 
   #reply: api.ProcessReply = { last: 0 };
   #past: readonly api.ProcessOutcome[] = [];
@@ -65,6 +73,8 @@ export class Run implements Process {
    */
   #lateAt = 0;
   #nowAt = 0;
+  /** For each renamed step type, the name from which its idempotency keys derive. */
+  #keyNames = new Map<string, string>();
   /** The name of the next wait. */
   #name = "";
   readonly #changes = new Map<string, number>();
@@ -87,10 +97,11 @@ export class Run implements Process {
   /** Makes the worker stop waiting for the function. */
   #letGo: () => void = () => undefined;
 
-  constructor(worker: Worker, delivery: Delivery, send: Send) {
+  constructor(worker: Worker, delivery: Delivery, send: Send, evaluate: Evaluate) {
     this.#worker = worker;
     this.#delivery = delivery;
     this.#send = send;
+    this.#evaluate = evaluate;
   }
 
   /**
@@ -131,7 +142,8 @@ export class Run implements Process {
   }
 
   async #open(): Promise<void> {
-    const { begun, past = [] } = await this.#report({ opens: true });
+    const { begun, past = [], key_names = {} } = await this.#report({ opens: true });
+    this.#keyNames = new Map(Object.entries(key_names));
     this.begun = begun as Recorded;
     this.#time = this.begun.time;
     this.#past = past;
@@ -158,7 +170,6 @@ export class Run implements Process {
       left: [...this.#ahead.keys()],
       at: this.#at,
       now: this.#time,
-      ...(this.#nowAt > 0 && { now_at: this.#nowAt }), // nodes before release 0.7 reject the field
     };
     this.#reply = await this.#send({ begins, hears, worker, position, fence, attempt, ...place, ...what });
     const { leave, changes = {} } = this.#reply;
@@ -247,11 +258,15 @@ export class Run implements Process {
   }
 
   do(type: string, effect: Effect): Result {
-    return this.#call(type, () => this.#step({ type }, effect));
+    return this.#call(type, () => this.#step({ type }, (step) => effect(step)));
   }
 
   doOnce(type: string, effect: Effect): Result {
-    return this.#call(type, () => this.#step({ type, once: true }, effect));
+    return this.#call(type, () => this.#step({ type, once: true }, (step) => effect(step)));
+  }
+
+  decide<E extends AnyEvent, S>(type: string, decider: AnyDecider<E, S>): Result {
+    return this.#call(type, () => this.#step({ type, decides: true }, deciding(decider, this.#evaluate)));
   }
 
   onFailure(type: string, effect: Effect): void {
@@ -264,7 +279,7 @@ export class Run implements Process {
     this.#undo.unshift({ type, effect });
   }
 
-  async #step(kind: Omit<api.ProcessStep, "n">, effect: Effect): Promise<unknown> {
+  async #step(kind: Omit<api.ProcessStep, "n">, effect: Attempt): Promise<unknown> {
     const which = { ...kind, n: this.#count(`step ${kind.type}`) };
     const known = this.#past[this.#steps.get(`${which.n} ${which.type}`) ?? -1];
     const { data = null, failure } = this.#take(known ?? (await this.#do(which, effect)).outcome);
@@ -273,19 +288,37 @@ export class Run implements Process {
   }
 
   /** Runs a step that has no stored outcome, and reports its result. */
-  async #do(which: api.ProcessStep, effect: Effect): Promise<api.ProcessReply> {
+  async #do(reached: api.ProcessStep, effect: Attempt): Promise<api.ProcessReply> {
     const { name } = this.#worker;
-    const { type, n, once } = which;
-    const { attempt, signal } = this.#delivery;
-    const step: Step = { key: await reactionId(this.begun, `${name}/${type}`, n), attempt, also: [], signal };
+    const { type, n, once, decides } = reached;
+    if (decides && (this.#reply.cluster_version ?? 0) < stepsVersion)
+      throw new RetryIn(
+        "1m",
+        `${type}: a deciding step requires cluster version 10: upgrade all nodes, then run 'cairn cluster upgrade'`,
+      );
+    const key = await reactionId(this.begun, `${name}/${this.#keyNames.get(type) ?? type}`, n);
+    const which = this.#keyNames.has(type) ? { ...reached, key } : reached;
     // Ask the node before the side effect if the step is at-most-once, is not yet permitted, or may have a reserved type.
     if (once || !this.#reply.ahead || type.startsWith(`${name}.`)) await this.#report({ starts: which });
+    for (;;) {
+      const reply = await this.#attempt(which, key, effect);
+      if (!reply.conflict) return reply;
+    }
+  }
+
+  /** Executes a step once, and returns the node's reply to its result. */
+  async #attempt(which: api.ProcessStep, key: string, effect: Attempt): Promise<api.ProcessReply> {
+    const { type, once } = which;
+    const { attempt, fence, signal } = this.#delivery;
+    const position = Math.max(this.#reply.position ?? 0, this.#reply.last, fence);
+    const step: Step = { key, attempt, also: [], position, signal };
+    const conditions: api.Condition[] = [];
     if (this.#left) throw this.#left.why;
     signal.throwIfAborted(); // another worker may be running the step
     let data: unknown;
     try {
       this.#inStep = type;
-      data = (await effect(step)) ?? null;
+      data = (await effect(step, conditions)) ?? null;
     } catch (error) {
       if (error instanceof Failure) return this.#report({ did: { ...which, failure: stored(error) } });
       if (once) await this.#report({ did: { ...which, error: reasonOf(error), again: error instanceof RetryIn } });
@@ -297,10 +330,12 @@ export class Run implements Process {
     }
     const unstorable = whyNoJson(data) ?? whyNoJson(step.also, stringifyEvents);
     if (unstorable) return this.#report({ did: { ...which, unstorable } });
-    return this.#report({ did: { ...which, data, also: step.also } }).catch((error: unknown) => {
-      if (![TypeError, InvalidRequest, InvalidEvent, TooLarge].some((kind) => error instanceof kind)) throw error;
-      return this.#report({ did: { ...which, unstorable: reasonOf(error) } }); // records that the step ran
-    });
+    return this.#report({ did: { ...which, data, also: step.also, ...(which.decides && { conditions }) } }).catch(
+      (error: unknown) => {
+        if (![TypeError, InvalidRequest, InvalidEvent, TooLarge].some((kind) => error instanceof kind)) throw error;
+        return this.#report({ did: { ...which, unstorable: reasonOf(error) } }); // records that the step ran
+      },
+    );
   }
 
   named(name: string): this {
@@ -331,7 +366,12 @@ export class Run implements Process {
     this.#name = "";
     const next = this.#past[this.#next];
     const known = next && this.#ahead.has(next.at ?? 0) && fits(next, waits);
-    return this.#take(known ? next : (await this.#report({ waits })).outcome);
+    const relative = time instanceof Date && this.#nowAt > 0 && { now_at: this.#nowAt };
+    const outcome = this.#take(known ? next : (await this.#report({ waits, ...relative })).outcome);
+    const isExplicit = outcome.timed_out || "event" in outcome || "row" in outcome;
+    if (!isExplicit && (this.#reply.cluster_version ?? 0) >= stepsVersion)
+      throw new Error("the node ended a wait without an event, a row or a timeout");
+    return outcome;
   }
 
   fromNowOn(name: string): Promise<boolean> {
@@ -344,7 +384,7 @@ export class Run implements Process {
 
   restart(state: unknown): Promise<never> {
     return this.#call("a restart", () => {
-      const why = whyNoJson(state ?? null);
+      const why = whyNoJson(state ?? null, stringifyEvents);
       if (why) throw new Park(`the state of the restart can't be stored: ${why}`);
       return this.#end({ restarts: { state: state ?? null } });
     });
@@ -356,7 +396,7 @@ export class Run implements Process {
     return this.#come(`a failure with [${undo}] to undo`, async () => {
       await this.#report({ fails: { undo } });
       for (const { type, effect } of this.#undo)
-        await this.#step({ type, undoes: true }, effect).catch((error: unknown) => {
+        await this.#step({ type, undoes: true }, (step) => effect(step)).catch((error: unknown) => {
           if (!(error instanceof Failure)) throw error; // a `Failure` here means that an operator skipped this compensation
         });
       return this.#end({ ends: { failure } });

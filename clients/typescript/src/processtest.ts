@@ -2,6 +2,7 @@ import type * as api from "./api.js";
 import type { AnyEvent, NewEvent, Recorded } from "./events.js";
 import { type ProcessOptions, workerOf } from "./process.js";
 import type { Process } from "./processapi.js";
+import { evaluateInTest, type Selected } from "./processdecide.js";
 import { Program } from "./processprogram.js";
 import { Run, type Worker } from "./processrun.js";
 import { Park, resultOf } from "./settling.js";
@@ -15,6 +16,7 @@ interface Answer {
   left?: string;
   problems?: { position: number; reason: string }[];
   reply?: api.ProcessReply;
+  selected?: Selected;
 }
 
 /** Stops the child processes of tests that were not closed. */
@@ -127,8 +129,9 @@ export class ProcessTest<B extends AnyEvent = AnyEvent, H extends AnyEvent = Any
     const { signal } = new AbortController();
     const delivery = { group: this.#worker.name, position, fence, attempt, key, log: "", signal };
     const send = async (report: api.ProcessReport) => (await this.#ask({ report })).reply as api.ProcessReply;
+    const evaluate = evaluateInTest(async (select) => (await this.#ask({ select })).selected as Selected);
     this.#errors.delete(position);
-    const outcome = await new Run(this.#worker, delivery, send).run().then(
+    const outcome = await new Run(this.#worker, delivery, send, evaluate).run().then(
       (how) => ({ how }),
       (error: unknown) => {
         this.#errors.set(position, error);

@@ -346,6 +346,14 @@ function functionOf({ crash, run }: Arguments): [(p: Process) => Promise<void>, 
           if (!act.catch || !(error instanceof Failure)) throw error;
           last = error.message;
         }
+      } else if (act.decide) {
+        const event = { type: act.event };
+        last = await p.decide(act.decide, {
+          streams: [act.stream],
+          begin: false,
+          fold: (found: boolean, { type }) => found || type === act.unless,
+          decide: (found) => (found ? [] : [event, ...(act.timer ? [{ timer: { when: "1h", events: event } }] : [])]),
+        });
       } else if (act.undo) p.onFailure(act.undo, does(act.undo, act, last));
       else if (act.wait) {
         const event = await (limit ? p.wait(act.wait, limit) : p.wait(act.wait));

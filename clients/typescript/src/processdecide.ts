@@ -1,0 +1,82 @@
+// Steps of a process that decide: their events commit only on the state that they read.
+import type * as api from "./api.js";
+import { pause } from "./attempt.js";
+import type { Cluster } from "./cluster.js";
+import { outcomeOf, sourceOf } from "./decide.js";
+import type { AnyDecider } from "./decider.js";
+import { type AnyEvent, queryOf, type Recorded } from "./events.js";
+import { Fold, runCommand } from "./fold.js";
+import { type TimerChange, type Writes, writesOf } from "./newtimer.js";
+import type { Step } from "./processapi.js";
+import { Park, RetryIn } from "./settling.js";
+
+/** Reads linearizably and decides once. It also returns conditions that fail once the state is outdated. */
+export type Evaluate = <E extends AnyEvent, S>(
+  decider: AnyDecider<E, S>,
+) => Promise<Writes & { conditions: api.Condition[] }>;
+
+/** Evaluates deciders against a cluster. */
+export function evaluateIn(cluster: Cluster): Evaluate {
+  return async (decider) => {
+    const source = sourceOf(cluster, decider);
+    source.model.local = false;
+    await source.refresh(true);
+    const outcome = await outcomeOf(decider, source);
+    if ("refusal" in outcome) throw outcome.refusal;
+    return { ...outcome, conditions: source.conditions() };
+  };
+}
+
+/** The response of `cairn process test` to a `select` request. */
+export interface Selected {
+  events: Recorded[];
+  row?: unknown;
+  conditions: api.Condition[];
+}
+
+/** Evaluates deciders against `cairn process test`. */
+export function evaluateInTest(select: (what: object) => Promise<Selected>): Evaluate {
+  return async <E extends AnyEvent, S>(decider: AnyDecider<E, S>) => {
+    const decide = async (held: { state: S }, { conditions }: Selected) => {
+      const [, decided] = await runCommand<E, S, TimerChange>((state) => decider.decide(state), held);
+      return { ...writesOf(decided), conditions };
+    };
+    if ("row" in decider) {
+      const selected = await select(decider.row);
+      return decide({ state: selected.row as S }, selected);
+    }
+    const selected = await select({ streams: decider.streams, query: decider.query && queryOf(decider.query) });
+    const held = new Fold<E, S>(decider);
+    held.start();
+    await held.apply(selected.events);
+    return decide(held, selected);
+  };
+}
+
+const longestPause = 50;
+
+/**
+ * Returns the callback of a deciding step, which adds the decided events to the step and their conditions to `conditions`. Every call
+ * but the first follows a conflict.
+ */
+export function deciding<E extends AnyEvent, S>(decider: AnyDecider<E, S>, evaluate: Evaluate) {
+  let tries = 0;
+  return async (step: Step, conditions: api.Condition[]): Promise<boolean> => {
+    if (decider.settles?.length)
+      throw new Park("a step cannot settle deliveries, because the node acknowledges those of the workflow");
+    if (tries >= Math.max(decider.tries ?? 30, 1))
+      throw new RetryIn("1s", `the selected events changed during each of ${tries} tries`);
+    if (tries > 1) await pause(Math.random() * longestPause, step.signal); // competing workflows spread out
+    tries++;
+    const decided = await evaluate(decider);
+    if (decided.timers.length > 0 || decided.cancelTimers.length > 0)
+      throw new Park(
+        "a step cannot set or cancel timers, because they would outlive a cancelled workflow: use a wait with a timeout",
+      );
+    if (decided.events.length === 0) return false;
+    const first = "row" in decider ? decider.row.key : decider.streams?.[0];
+    for (const event of decided.events) step.also.push({ ...event, stream: event.stream ?? first ?? "" });
+    conditions.push(...decided.conditions);
+    return true;
+  };
+}
