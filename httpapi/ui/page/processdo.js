@@ -27,7 +27,7 @@ function resultOf(text) {
  * @param {boolean} [isAlone] true on the process's own page, which also has a reason field
  */
 export function processButtons(process, current, changed, isAlone) {
-  const { key: about, group, tag, state, needs, open } = process;
+  const { key: about, group, tag, state, needs, open, unresolved } = process;
   /**
    * Returns a handler that sends a command, unless the process has changed since the page displayed it.
    * @param {"cancel" | "end" | "wake" | "retry"} to
@@ -46,27 +46,35 @@ export function processButtons(process, current, changed, isAlone) {
   const field = (/** @type {string} */ name) =>
     h("input", { name, placeholder: name, "aria-label": `${name}: ${about}`, autocomplete: "off" });
   const [result, reason] = [field("Step result, as JSON"), field("Reason")];
-  const unsure = needs === undefined ? undefined : state.doing;
+  const step = state.doing?.step;
+  const needsOutcome = unresolved === "unknown" || unresolved === "ran"; // the node rejects a plain retry
   const notDone = telling("retry", () => ({ not_done: true }));
   const done = telling("retry", () => ({ result: resultOf(result.value) }));
   const cancel = telling("cancel", () => ({ reason: reason.value.trim() || "cancelled by an operator" }));
   const end = telling("end", () => ({ reason: reason.value.trim() }));
   const buttons = [
     needs === undefined && state.waiting && act("Wake", telling("wake"), { about, ...waking(state.waiting) }),
-    unsure && [
+    unresolved === "unknown" &&
       act("Step did not run", notDone, {
         about,
-        sure: `Run ${unsure.step} again`,
-        effect: `A worker runs ${unsure.step} now. If the step already ran, its effect is duplicated.`,
+        sure: `Run ${step} again`,
+        effect: `A worker runs ${step} now. If the step already ran, its effect is duplicated.`,
       }),
+    unresolved === "doubtful" &&
+      act("Run anyway", notDone, {
+        about,
+        sure: `Run ${step}`,
+        effect: `A worker runs ${step} at this point of the process.`,
+      }),
+    (needsOutcome || unresolved === "compensation") && [
       result,
       act("Step ran", done, {
         about,
-        sure: `Continue without running ${unsure.step}`,
-        effect: `The process continues as if ${unsure.step} had returned this result.`,
+        sure: `Continue without running ${step}`,
+        effect: `The process continues as if ${step} had returned this result.`,
       }),
     ],
-    !unsure &&
+    !needsOutcome &&
       open.length > 0 &&
       act("Retry", telling("retry"), {
         about,

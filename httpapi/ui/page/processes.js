@@ -12,11 +12,35 @@ import { at, count, distance, exactly, shortened } from "./words.js";
  * @typedef {{ begun: string, since: string, steps: number, did?: string[], failure?: string, doing?: { id: string, step: string },
  *   waiting?: { id: string, for?: string[], until?: string } }} State
  * @typedef {{ key: string, state: State, group: string, tag: string, open: number[], needs?: string | undefined,
- *   again?: string | undefined, isIdle: boolean, mayBeParked: boolean, cancelled?: string }} Process key: its stream; open: positions of its events that are parked or delayed; needs: why it needs
+ *   again?: string | undefined, isIdle: boolean, mayBeParked: boolean, cancelled?: string, unresolved?: Unresolved }} Process key: its stream; open: positions of its events that are parked or delayed; needs: why it needs
  *   intervention; again: when and why a step is retried; isIdle: its group has no worker, or is paused or held;
  *   mayBeParked: its group has parked events that were not loaded, for example for lack of permission;
- *   cancelled: the reason of a cancellation that workers have yet to carry out
+ *   cancelled: the reason of a cancellation that workers have yet to carry out; unresolved: set if it is parked at `state.doing`
+ * @typedef {keyof typeof remedies} Unresolved
  */
+
+/** The ways in which a started step can lack an outcome, and what the operator should do about each. */
+const remedies = {
+  unknown: "Find out whether the step ran, and record that.",
+  repeatable: "Fix the cause and retry, which runs the step again with the same idempotency key.",
+  ran: "The step cannot be repeated, so enter a result that can be stored.",
+  doubtful: "Correct the program and retry, or run the step anyway.",
+  compensation: "Fix the cause and retry, or compensate manually and enter the result.",
+};
+
+/**
+ * Classifies a started step by the metadata of its Started event, which feature/process/format.go describes.
+ * @param {{ doubt?: boolean, repeatable?: boolean, ran?: boolean, undoes?: boolean }} meta
+ * @returns {Unresolved}
+ */
+function unresolvedOf({ doubt, repeatable, ran, undoes }) {
+  if (doubt) return "doubtful";
+  if (repeatable) return undoes && !ran ? "compensation" : "repeatable";
+  return ran ? "ran" : "unknown";
+}
+
+/** Matches the CLI instructions that end a node's reason. The page has buttons instead. */
+const instructions = /\. (Correct the program|Find out|Do it by hand), and type cairn process retry .*$/s;
 
 const beyond = 50; // maximum number of parked processes added from beyond the first page
 
@@ -81,7 +105,10 @@ export async function processesOf({ name, key = "", unattended, paused, held, pa
       const tag = `${key.replace("tag:", "")}:${stream.slice(name.length + 1)}`;
       const [waits, fails] = [parked.filter((one) => one.key === tag), delayed.filter((one) => one.key === tag)];
       const why = (/** @type {{ reason?: string }} */ { reason }) =>
-        shortened(reason ?? "the worker gave no reason", 200);
+        shortened(
+          (state.doing ? reason?.replace(instructions, "") : reason) ?? "the worker gave no reason",
+          only ? 2000 : 200,
+        );
       const open = [...waits, ...fails].map(({ position }) => position);
       const again = fails[0] && `will be retried at ${at(fails[0].until ?? "")}: ${why(fails[0])}`;
       return {
@@ -97,6 +124,14 @@ export async function processesOf({ name, key = "", unattended, paused, held, pa
         mayBeParked: allParked > 0 && !hasAllParked,
       };
     });
+  const atStep = running.filter(({ needs, state }) => needs !== undefined && state.doing);
+  await Promise.all(
+    atStep.map(async (process) => {
+      const query = { type: `${name}.Started`, order: "desc", limit: 1 };
+      const { events: [started] = [] } = await read(path`/v1/streams/${process.key}/events`, query);
+      process.unresolved = unresolvedOf(started?.meta ?? {});
+    }),
+  );
   // Sort parked processes first, followed by those that are retrying.
   running.sort(
     (a, b) =>
@@ -144,10 +179,10 @@ export async function statusLine(name, stream, state, signal) {
  * @param {string} [subject] with which the sentence begins
  * @returns {{ word: string, tone: import("./badge.js").Tone, text: string }}
  */
-export function standing({ state, needs, again, isIdle, mayBeParked }, subject = "") {
+export function standing({ state, needs, again, isIdle, mayBeParked, unresolved }, subject = "") {
   if (needs !== undefined) {
-    const question = state.doing ? `. Did ${state.doing.step} run?` : "";
-    return { word: "parked", tone: "warn", text: `${subject}needs intervention: ${needs}${question}` };
+    const remedy = unresolved ? `. ${remedies[unresolved]}` : "";
+    return { word: "parked", tone: "warn", text: `${subject}needs intervention: ${needs}${remedy}` };
   }
   if (again) return { word: "retrying", tone: "warn", text: `${subject}${again}` };
   if (mayBeParked) {
