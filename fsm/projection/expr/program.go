@@ -51,6 +51,8 @@ type Program struct {
 	nodes     int
 	patterns  int
 	frames    sync.Pool
+	fields    func() []Field // computed on first use, like constants
+	constants func() []any
 }
 
 // reads records which fields of a variable an expression reads.
@@ -102,6 +104,10 @@ func Compile(engine int, source string, variables ...string) (*Program, error) {
 	if err != nil {
 		return nil, err
 	}
+	return compileTree(engine, source, tree, variables)
+}
+
+func compileTree(engine int, source string, tree *ast.AST, variables []string) (*Program, error) {
 	c := &compiler{
 		engine: engine, arithmetic: arithmeticOf(engine), functions: functionsOf(engine),
 		source: []rune(source), info: tree.SourceInfo(), reads: map[string]*reads{}, slots: len(variables),
@@ -119,6 +125,8 @@ func Compile(engine int, source string, variables ...string) (*Program, error) {
 		reads: c.reads, nodes: c.nodes, patterns: c.patterns,
 	}
 	p.frames.New = func() any { return &frame{program: p, slots: make([]Value, p.slots), args: make([]Value, 0, 8)} }
+	p.fields = sync.OnceValue(func() []Field { return p.splitFields(variables) })
+	p.constants = sync.OnceValue(p.findConstants)
 	return p, nil
 }
 

@@ -1,0 +1,83 @@
+package expr
+
+import (
+	"maps"
+	"slices"
+
+	"cel.dev/cel-go/common/ast"
+	"cel.dev/cel-go/common/types"
+)
+
+// This file lets callers reason about an expression without evaluating all of it.
+
+// Field is one entry of a map literal. Its program yields a map with only that entry, or an empty map if the entry is
+// optional and has no value.
+type Field struct {
+	Name string
+	*Program
+}
+
+// Fields splits an expression that is a map literal with constant keys into its entries. It returns nil for any other
+// expression, and for an empty map.
+func (p *Program) Fields() []Field { return p.fields() }
+
+func (p *Program) splitFields(variables []string) []Field {
+	tree, err := parse(p.source)
+	if err != nil || tree.Expr().Kind() != ast.MapKind {
+		return nil
+	}
+	var fields []Field
+	for _, entry := range tree.Expr().AsMap().Entries() {
+		name, isConstant := entry.AsMapEntry().Key().AsLiteral().(types.String)
+		if !isConstant {
+			return nil
+		}
+		alone := ast.NewExprFactory().NewMap(tree.Expr().ID(), []ast.EntryExpr{entry})
+		program, err := compileTree(p.engine, p.source, ast.NewAST(alone, tree.SourceInfo()), variables)
+		if err != nil {
+			return nil
+		}
+		fields = append(fields, Field{string(name), program})
+	}
+	return fields
+}
+
+// MembersRead returns the members of a variable that the expression names. whole is true if it may also read any other.
+func (p *Program) MembersRead(variable string) (names []string, whole bool) {
+	r := p.reads[variable]
+	if r == nil {
+		return nil, false
+	}
+	return slices.Collect(maps.Keys(r.members)), r.whole
+}
+
+// Constants returns the string and number literals with which the expression may compare a value, as Go values. It omits
+// literals that are only the value of a map entry. The caller must not modify the result.
+func (p *Program) Constants() []any { return p.constants() }
+
+func (p *Program) findConstants() (constants []any) {
+	tree, err := parse(p.source)
+	if err != nil {
+		return nil
+	}
+	isEntryValue := map[int64]bool{}
+	ast.PreOrderVisit(tree.Expr(), ast.NewExprVisitor(func(e ast.Expr) {
+		if e.Kind() == ast.MapKind {
+			for _, entry := range e.AsMap().Entries() {
+				isEntryValue[entry.AsMapEntry().Value().ID()] = true
+			}
+		}
+		if e.Kind() != ast.LiteralKind || isEntryValue[e.ID()] {
+			return
+		}
+		switch literal := e.AsLiteral().(type) {
+		case types.String:
+			constants = append(constants, string(literal))
+		case types.Int:
+			constants = append(constants, float64(literal))
+		case types.Double:
+			constants = append(constants, float64(literal))
+		}
+	}))
+	return constants
+}

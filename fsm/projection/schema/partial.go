@@ -1,0 +1,247 @@
+package schema
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+	"strings"
+
+	"cairn/event"
+	"cairn/fsm/projection/expr"
+)
+
+// An ordinary upcast needs the whole payload in a known version. Two kinds of event lack that: a wiped event retains only
+// the fields that projections read, and an event from before its type's first schema may conform to no version. This file
+// evaluates upcasts field by field, to find out what they would make of the fields that matter.
+//
+// It considers only schemas from event.ClusterVersionReleases on. Earlier ones never applied to such events, and
+// applying them now would change existing rows.
+
+// maxPartialSteps limits the evaluation steps of one upcast, for all its fields together.
+const maxPartialSteps = 1 << 19
+
+// Conversion is the sequence of upcasts from one schema version to a later one.
+type Conversion struct {
+	Type string // name of the type after the conversion
+	// OnlyRenames is true if no upcast changes the data, except possibly the one that gives the type its next name.
+	OnlyRenames bool
+	upcasts     []*lazy[*upcast] // omits those that return their input
+}
+
+// KeepsData reports whether every upcast of the conversion returns its input.
+func (c *Conversion) KeepsData() bool { return len(c.upcasts) == 0 }
+
+// Conversion returns the upcasts from a version of typ to the versions that goal returns for each name. Data that
+// predates a first schema without an upcast may or may not conform to it. If conforms is false, the conversion prefers an
+// upcast from version 0 to those for version 1.
+func (g *Registry) Conversion(typ string, version uint32, conforms bool, goal func(typ string) uint32) Conversion {
+	result := Conversion{Type: typ, OnlyRenames: true}
+	for name := typ; g.types[name] != nil; {
+		c := g.types[name]
+		last := min(goal(name), c.newest())
+		version = max(version, c.newestBeforeReleases())
+		if version == 0 && c.steps[0].upcasts[0] == nil && (conforms || c.next(0, last) == nil) {
+			version = 1
+		}
+		followsRename := version < last
+		for s := c.next(version, last); s != nil; s = c.next(version, last) {
+			if _, source := s.upcastFrom(version); strings.TrimSpace(source) != "data" {
+				result.upcasts = append(result.upcasts, s.upcasts[version])
+				result.OnlyRenames = result.OnlyRenames && name == typ && s.Renamed != ""
+			}
+			version = s.Number
+			result.Type = name
+			if s.Renamed != "" {
+				result.Type = s.Renamed
+			}
+		}
+		if c.renamed == "" || last < c.newest() {
+			break
+		}
+		if !followsRename && !c.steps[last-1].KeepsData() {
+			break // the data was never converted for the new name, so that name's upcasts do not fit it
+		}
+		name, version = c.renamed, c.entry
+	}
+	return result
+}
+
+// newestBeforeReleases returns the latest version that was registered before event.ClusterVersionReleases, or 0.
+func (c *chain) newestBeforeReleases() uint32 {
+	n := c.newest()
+	for n > 0 && c.steps[n-1].Version >= event.ClusterVersionReleases {
+		n--
+	}
+	return n
+}
+
+// Partial is event data of which only some top-level fields are known. A known field may be known to be absent.
+type Partial struct {
+	value expr.Value
+	known map[string]bool // whether each of these fields is known
+	rest  bool            // whether all other fields are known
+}
+
+// Whole returns complete data as a Partial. Nothing is known of invalid JSON.
+func Whole(data []byte) Partial {
+	value, err := expr.Parse(data)
+	return Partial{value: value, rest: err == nil}
+}
+
+// Retained returns the fields that remain of a wiped payload. Those in asked were retained if they existed.
+func Retained(data []byte, asked map[string]bool) Partial {
+	p := Partial{value: Whole(data).value, known: map[string]bool{}}
+	if p.value.Kind() != expr.Map {
+		return p
+	}
+	maps.Copy(p.known, asked)
+	for name := range p.value.Members() {
+		p.known[name] = true
+	}
+	return p
+}
+
+// knows reports whether the named fields are known, or all fields if all is true.
+func (p Partial) knows(names []string, all bool) bool {
+	if all {
+		return p.rest && !slices.Contains(slices.Collect(maps.Values(p.known)), false)
+	}
+	for _, name := range names {
+		known, listed := p.known[name]
+		if !known && (listed || !p.rest) {
+			return false
+		}
+	}
+	return true
+}
+
+// Select returns the canonical JSON of the named fields, or of all data if all is true. It returns nil if one of them is
+// unknown.
+func (p Partial) Select(names []string, all bool) []byte {
+	if !p.knows(names, all) {
+		return nil
+	}
+	selected := p.value
+	if !all && (len(names) == 0 || p.value.Kind() == expr.Map) {
+		fields := maps.Collect(p.value.Members())
+		maps.DeleteFunc(fields, func(name string, _ expr.Value) bool { return !slices.Contains(names, name) })
+		selected = mapOf(fields)
+	}
+	data, err := selected.AppendJSON(nil, event.MaxData)
+	if err != nil {
+		return nil
+	}
+	return data
+}
+
+// Agrees reports whether the fields that Select would return are known and equal in p and other.
+func (p Partial) Agrees(other Partial, names []string, all bool) bool {
+	data := p.Select(names, all)
+	return data != nil && bytes.Equal(data, other.Select(names, all))
+}
+
+func mapOf(fields map[string]expr.Value) expr.Value {
+	names := slices.Sorted(maps.Keys(fields))
+	values := make([]expr.Value, len(names))
+	for i, name := range names {
+		values[i] = fields[name]
+	}
+	return expr.MapOf(names, values)
+}
+
+// Apply converts data, which belongs to e, and returns the evaluation steps that it took. A field of the result is unknown
+// if its expression fails, or if it reads an unknown field.
+func (c *Conversion) Apply(e *event.Event, data Partial) (_ Partial, took int) {
+	for _, compiled := range c.upcasts {
+		u, err := compiled.get()
+		if err != nil {
+			return Partial{}, took
+		}
+		run := partialRun{event: e, data: data}
+		data = run.upcast(u.program)
+		took += run.took
+	}
+	return data, took
+}
+
+// partialRun evaluates one upcast for partly known data.
+type partialRun struct {
+	event *event.Event
+	data  Partial
+	took  int
+}
+
+func (r *partialRun) upcast(p *expr.Program) Partial {
+	if p.Fields() == nil {
+		return r.eval(p)
+	}
+	values, known := map[string]expr.Value{}, map[string]bool{}
+	for _, field := range p.Fields() {
+		result := r.eval(field.Program)
+		known[field.Name] = result.rest
+		maps.Insert(values, result.value.Members())
+	}
+	return Partial{value: mapOf(values), known: known, rest: true}
+}
+
+// eval returns the result of p, which is either entirely known or entirely unknown.
+func (r *partialRun) eval(p *expr.Program) Partial {
+	// These members may be wiped, or may have been changed by an earlier upcast.
+	unknownMember := p.Reads("event", "data") || p.Reads("event", "meta") || p.Reads("event", "type")
+	if unknownMember || !r.data.knows(p.MembersRead("data")) {
+		return Partial{}
+	}
+	members := expr.EventMembers(r.event)
+	value, took, err := p.EvalWithin(maxPartialSteps-r.took, r.data.value, expr.MapOf(expr.EventNames, members[:]))
+	r.took += took
+	if err != nil {
+		return Partial{}
+	}
+	data, err := value.AppendJSON(nil, event.MaxData) // as in an ordinary upcast, this turns times into strings
+	if err != nil {
+		return Partial{}
+	}
+	r.took += len(data) >> 4
+	return Whole(data)
+}
+
+// Converts reports whether readers of the latest version receive the stored event e with all upcasts applied that would
+// change its data.
+func (g *Registry) Converts(e *event.Event) bool {
+	converted := *e
+	if g.Upcast(&converted, 0) != nil {
+		return false
+	}
+	if converted.Schema > 0 || e.ContentType != "" {
+		return true
+	}
+	missed := g.Conversion(converted.Type, 0, true, g.Newest)
+	return missed.KeepsData()
+}
+
+// Misreads reports whether readers of the latest version receive the stored event e without any error, although it misses
+// an upcast that would change or move one of its fields.
+func (g *Registry) Misreads(e *event.Event) bool {
+	read := *e
+	if g.Upcast(&read, 0) != nil || read.Schema > 0 || e.ContentType != "" {
+		return false
+	}
+	missed := g.Conversion(read.Type, 0, true, g.Newest)
+	stored := Whole(read.Data)
+	var inputs []string
+	for name := range stored.value.Members() {
+		if missed.reads(name) {
+			inputs = append(inputs, name)
+		}
+	}
+	converted, _ := missed.Apply(&read, stored)
+	return !stored.Agrees(converted, inputs, false)
+}
+
+// reads reports whether one of the upcasts may read a field.
+func (c *Conversion) reads(field string) bool {
+	return slices.ContainsFunc(c.upcasts, func(compiled *lazy[*upcast]) bool {
+		u, err := compiled.get()
+		return err != nil || u.program.Reads("data", field)
+	})
+}
