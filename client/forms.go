@@ -151,6 +151,8 @@ const (
 	CodeGuardFailed      = api.CodeGuardFailed
 	CodeLogChanged       = api.CodeLogChanged
 	CodeBeyondEnd        = api.CodeBeyondEnd
+	CodeDropsDeleted     = api.CodeDropsDeleted
+	CodeReleasePending   = api.CodeReleasePending
 	CodeSchemaConflict   = api.CodeSchemaConflict
 	CodeClusterConflict  = api.CodeClusterConflict
 	CodeTooLarge         = api.CodeTooLarge

@@ -23,11 +23,28 @@ func (c *Client) DefineProjection(ctx context.Context, name string, definition [
 // ApplyProjection is like [Client.DefineProjection], but also returns the result of testing the definition against
 // existing events. If force is true, the definition is accepted even if it fails for all of them.
 func (c *Client) ApplyProjection(ctx context.Context, name string, definition []byte, force bool) (Defined, Trial, error) {
-	target := projectionPath(name)
-	if force {
-		target += "?force=true"
+	return c.DefineProjectionWith(ctx, name, definition, DefineOptions{Force: force})
+}
+
+// DefineOptions lists the risks that [Client.DefineProjectionWith] accepts.
+type DefineOptions struct {
+	// Force accepts a definition that fails for all existing events.
+	Force bool
+	// DropDeleted accepts that the rows permanently lose the effects of deleted events. From cluster version 10 on, such
+	// a change otherwise fails with [CodeDropsDeleted].
+	DropDeleted bool
+}
+
+// DefineProjectionWith is like [Client.ApplyProjection], with more options.
+func (c *Client) DefineProjectionWith(ctx context.Context, name string, definition []byte, o DefineOptions) (Defined, Trial, error) {
+	query := url.Values{}
+	if o.Force {
+		query.Set("force", "true")
 	}
-	a, err := c.do(ctx, putDocument(target, definition))
+	if o.DropDeleted {
+		query.Set("drop_deleted", "true")
+	}
+	a, err := c.do(ctx, putDocument(withOptions(projectionPath(name), query), definition))
 	if err != nil {
 		return Defined{}, Trial{}, explainUnknown(err, "the projection was defined; it is safe to retry")
 	}
@@ -98,7 +115,8 @@ const (
 // WaitLive blocks until a generation of a projection is live, meaning that its rows can be read and its guards are
 // enforced. A generation is one build of the projection; [Client.DefineProjection] returns its number. WaitLive polls
 // the status and passes it to the callback each, if that is non-nil. It fails if the projection is deleted or
-// redefined, or if an event prevents it from going live (Projection.Blocked).
+// redefined, or if an event prevents it from going live (Projection.Blocked). A rebuild of the same definition, as
+// after an erasure, counts as the same generation.
 func (c *Client) WaitLive(ctx context.Context, name string, generation uint64, each func(*Projection)) error {
 	for wait := waitLiveMin; ; wait = min(2*wait, waitLiveMax) {
 		p, err := c.Projection(ctx, name)
@@ -106,14 +124,14 @@ func (c *Client) WaitLive(ctx context.Context, name string, generation uint64, e
 			return err
 		}
 		found := &p
-		if p.Generation != generation && p.Next != nil {
+		if !continues(&p, generation) && p.Next != nil {
 			found = p.Next
 		}
 		if w := found.Withdrawn; w != nil && w.Generation == generation {
 			return fmt.Errorf("projection %q keeps its old definition: the event at position %d may belong to any row, so the new guards would refuse every append; "+
 				"change the definition so that the event has a key, or null if it belongs to no row", name, w.BlockedBy)
 		}
-		if found.Generation != generation {
+		if !continues(found, generation) {
 			return fmt.Errorf("projection %q has a new definition: its generation is %d now, not %d", name, found.Generation, generation)
 		}
 		if each != nil {
@@ -130,6 +148,19 @@ func (c *Client) WaitLive(ctx context.Context, name string, generation uint64, e
 			return fmt.Errorf("projection %q is built to %.0f %%: %w", name, 100*found.Progress, ctx.Err())
 		}
 	}
+}
+
+// continues reports whether p is the given generation, or a later build of the same definition.
+func continues(p *Projection, generation uint64) bool {
+	return cmp.Or(p.Defined, p.Generation) <= generation && generation <= p.Generation
+}
+
+// withOptions appends a query string to path, unless it is empty.
+func withOptions(path string, query url.Values) string {
+	if len(query) == 0 {
+		return path
+	}
+	return path + "?" + query.Encode()
 }
 
 func projectionPath(name string) string { return "/v1/projections/" + url.PathEscape(name) }

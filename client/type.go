@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -21,13 +22,13 @@ import (
 //   - [IsSchemaConflict]: number is not the next version. [Problem].Newest is the latest version.
 //   - *[SchemaPendingError]: the schema is registered, but ctx was done before it became active.
 func (c *Client) RegisterSchema(ctx context.Context, typ string, number uint32, registration []byte) (created bool, err error) {
-	return c.register(ctx, schemaPath(typ, number), typ, number, registration)
+	return c.RegisterSchemaWith(ctx, typ, number, registration, SchemaOptions{})
 }
 
 // ForceSchema is like [Client.RegisterSchema], but accepts a schema that makes projection rows fail. If such a
 // projection has guards, further appends that affect those rows are rejected.
 func (c *Client) ForceSchema(ctx context.Context, typ string, number uint32, registration []byte) (created bool, err error) {
-	return c.register(ctx, schemaPath(typ, number)+"?stop_rows=true", typ, number, registration)
+	return c.RegisterSchemaWith(ctx, typ, number, registration, SchemaOptions{StopRows: true})
 }
 
 // TrySchema is a dry run of [Client.RegisterSchema] and returns the same errors. It reports how the schema would affect
@@ -38,8 +39,25 @@ func (c *Client) TrySchema(ctx context.Context, typ string, number uint32, regis
 	return fetch[SchemaTrial](ctx, c, r)
 }
 
-func (c *Client) register(ctx context.Context, target, typ string, number uint32, registration []byte) (created bool, err error) {
-	a, err := c.do(ctx, putDocument(target, registration))
+// SchemaOptions lists the risks that [Client.RegisterSchemaWith] accepts.
+type SchemaOptions struct {
+	// StopRows has the effect of [Client.ForceSchema].
+	StopRows bool
+	// DropDeleted names the projections that may lose the effects of deleted events that the schema cannot convert. Such
+	// a schema otherwise fails with [CodeDropsDeleted].
+	DropDeleted []string
+}
+
+// RegisterSchemaWith is like [Client.RegisterSchema], with options.
+func (c *Client) RegisterSchemaWith(ctx context.Context, typ string, number uint32, registration []byte, o SchemaOptions) (created bool, err error) {
+	query := url.Values{}
+	if o.StopRows {
+		query.Set("stop_rows", "true")
+	}
+	if len(o.DropDeleted) > 0 {
+		query.Set("drop_deleted", strings.Join(o.DropDeleted, ","))
+	}
+	a, err := c.do(ctx, putDocument(withOptions(schemaPath(typ, number), query), registration))
 	if err != nil {
 		return false, explainUnknown(err, "the schema was registered; it is safe to retry")
 	}
@@ -77,6 +95,9 @@ func (c *Client) waitSchema(ctx context.Context, typ string, number uint32) erro
 		}
 		if slices.ContainsFunc(types, func(t TypeSchemas) bool { return t.Type == typ && t.Newest >= number }) {
 			return nil
+		}
+		if !slices.ContainsFunc(types, func(t TypeSchemas) bool { return t.Type == typ && t.Pending >= number }) {
+			return fmt.Errorf("schema %d of type %q is not registered, because its release was abandoned: stream $types has the reason", number, typ)
 		}
 		if sleep(ctx, wait) != nil {
 			return &SchemaPendingError{typ, number, ctx.Err()}

@@ -28,6 +28,8 @@ type Extract struct {
 	Type     string          `json:"type,omitempty"` // type name after upcasting; empty if unchanged
 	// OfRow is true if the extract also applies to the projection row that is keyed by the event's own stream.
 	OfRow bool `json:"of_row,omitzero"`
+	// Schema is the schema version of Data. It is 0 unless that version was registered from ClusterVersionReleases on.
+	Schema uint32 `json:"schema,omitzero"`
 }
 
 // IsExtraction reports whether e is an EventsExtracted system event.

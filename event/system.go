@@ -261,6 +261,18 @@ type ProjectionDefined struct {
 	// Refolds is set if the generation keeps the rows of the live one, and recomputes only those with erased events. It
 	// is the position of the newest erasure that the proposing node knew. It requires ClusterVersionRefolds.
 	Refolds uint64 `json:"refolds,omitempty"`
+
+	// The remaining fields require ClusterVersionReleases.
+
+	// Release is the position of the staged release to which the definition belongs.
+	Release uint64 `json:"release,omitempty"`
+	// DropsDeleted makes the generation skip all deleted events, even if its rules are unchanged.
+	DropsDeleted bool `json:"drops_deleted,omitempty"`
+	// DeletionsBefore, if set, makes nodes reject the event if a deletion at or after this position may affect the live
+	// rows. The proposing node has checked that the rows lose nothing by skipping the events of earlier deletions.
+	DeletionsBefore uint64 `json:"deletions_before,omitempty"`
+	// Resumes is set if an abandoned release had taken over a build. It is the first generation of that definition.
+	Resumes uint64 `json:"resumes,omitempty"`
 }
 
 // ProjectionLive activates a generation (build) of a projection. From this event on, reads use it and its guards check
@@ -318,7 +330,10 @@ func IsDefinition(e *Event) bool {
 	case StreamProjections:
 		return e.Type == TypeProjectionDefined || e.Type == TypeProjectionLive || e.Type == TypeProjectionDeleted
 	case StreamTypes:
-		return e.Type == TypeSchemaRegistered || e.Type == TypeSchemaLive
+		switch e.Type {
+		case TypeSchemaRegistered, TypeSchemaLive, TypeReleaseStaged, TypeSchemaStaged, TypeReleaseLive, TypeReleaseAbandoned:
+			return true
+		}
 	}
 	return false
 }

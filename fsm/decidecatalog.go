@@ -3,9 +3,11 @@ package fsm
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
 
 	"cairn/event"
+	"cairn/fsm/index"
 	"cairn/fsm/projection"
 	"cairn/fsm/projection/schema"
 )
@@ -22,11 +24,11 @@ func (c *core) Catalog() *projection.Catalog { return c.published.get().catalog 
 func (d *decider) decideCatalog(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	e.Position = d.next()
-	next, err := d.state.catalog.Decide(e, d.state.version)
+	next, events, err := d.state.catalog.Decide(e, d.state.version)
 	if err != nil {
 		return unaccepted(err, now)
 	}
-	went := next.WentLive(e.Position)
+	went := next.WentLive(events[len(events)-1].Position)
 	built, ok := builtTo(e)
 	if ok && e.Position-min(built, e.Position) > maxTakeOver {
 		return refused(fmt.Sprintf(
@@ -37,7 +39,12 @@ func (d *decider) decideCatalog(c *event.Command, now int64) (event.Outcome, err
 	if reason != "" || err != nil {
 		return refused(reason), err
 	}
-	if reason, err = d.checkContinues(e); reason != "" || err != nil {
+	for i := range events {
+		if reason, err := d.checkContinues(&events[i]); reason != "" || err != nil {
+			return notNow(reason), err
+		}
+	}
+	if reason, err = d.checkDeletedSince(e, next); reason != "" || err != nil {
 		return notNow(reason), err
 	}
 	pairs, reason, err := d.takeOverAll(next, went)
@@ -45,6 +52,7 @@ func (d *decider) decideCatalog(c *event.Command, now int64) (event.Outcome, err
 		return refused(reason), err
 	}
 	d.state.catalog = next
+	c.Append.Events = events
 	return d.accept(c, now, pairs)
 }
 
@@ -64,8 +72,8 @@ func builtTo(e *event.Event) (position uint64, ok bool) {
 // correct only if the schema's upcast changes none of their events. The proposing node has checked the events up to
 // position built, and checkKeeps checks the later ones. It returns the reason for a rejection, or "".
 func (d *decider) checkKeeps(e *event.Event, built uint64) (refusal string, err error) {
-	var body event.SchemaLiveKeeps
-	if e.Type != event.TypeSchemaLive {
+	var body event.SchemaLiveKeeps // an event.ReleaseLive has the same lists
+	if e.Type != event.TypeSchemaLive && e.Type != event.TypeReleaseLive {
 		return "", nil
 	}
 	if err := json.Unmarshal(e.Data, &body); err != nil {
@@ -83,7 +91,7 @@ func (d *decider) checkKeeps(e *event.Event, built uint64) (refusal string, err 
 	types := make(map[*projection.Generation][]string)
 	for _, g := range d.state.catalog.Generations() {
 		if slices.Contains(body.Keeps, g.Name) {
-			types[g] = d.state.catalog.AffectedTypes(g, body.Type)
+			types[g] = d.state.catalog.AffectedTypes(g)
 		}
 	}
 	look := func(e *event.Event) bool {
@@ -118,7 +126,7 @@ func (d *decider) checkKeeps(e *event.Event, built uint64) (refusal string, err 
 // "".
 func (d *decider) checkContinues(e *event.Event) (refusal string, err error) {
 	var body event.SchemaRegistered
-	if e.Type != event.TypeSchemaRegistered {
+	if e.Type != event.TypeSchemaRegistered && e.Type != event.TypeSchemaStaged {
 		return "", nil
 	}
 	if err := json.Unmarshal(e.Data, &body); err != nil || !body.Continues {
@@ -133,6 +141,37 @@ func (d *decider) checkContinues(e *event.Event) (refusal string, err error) {
 		return "", err
 	}
 	return fmt.Sprintf("an event of type %q was appended at the same time", r.Renamed), nil
+}
+
+// checkDeletedSince validates a projection definition that must not drop deleted events from the live rows. The proposing
+// node has checked the earlier deletions. next is the catalog with the definition. It returns the reason for a rejection, or "".
+func (d *decider) checkDeletedSince(e *event.Event, next *projection.Catalog) (refusal string, err error) {
+	var body event.ProjectionDefined
+	if e.Type != event.TypeProjectionDefined {
+		return "", nil
+	}
+	if err := json.Unmarshal(e.Data, &body); err != nil || body.DeletionsBefore == 0 {
+		return "", err
+	}
+	live, defined := next.Find(body.Name)
+	if live == nil || defined.UnseenThrough < body.DeletionsBefore {
+		return "", nil
+	}
+	const concurrent = "events of the projection were deleted at the same time"
+	checked := body.DeletionsBefore - 1
+	if !d.state.Deletions.Remembers(checked) {
+		return concurrent, nil
+	}
+	lists := d.state.Deletions.After(checked)
+	x := d.core.image.index.View(math.MaxUint64)
+	defer x.Close()
+	x.Hide(nil)
+	filter := live.Filter()
+	filter.Query.Category = filter.Category
+	if found, err := x.Intersects(filter.Query, index.Events{Lists: lists}); !found || err != nil {
+		return "", err
+	}
+	return concurrent, nil
 }
 
 // hasType reports whether an index has any event of a type.

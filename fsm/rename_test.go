@@ -169,7 +169,7 @@ func TestRename_EarlierVersionKeepsRows(t *testing.T) {
 	r.commit(fsmtest.Enforced(t, r.m, "sum"), nil)
 	r.wantSum("sum", "New", 2)
 	fsmtest.Define(t, r.l, r.m, "other", sumOf("New", 0))
-	if got := fmt.Sprint(r.m.Catalog().Warnings(r.m.Catalog().Newest("other").Definition())); !strings.Contains(got, "other name Old") {
+	if got := fmt.Sprint(r.m.Catalog().Warnings(r.m.Catalog().Newest("other"))); !strings.Contains(got, "other name Old") {
 		t.Errorf("a new definition that skips events: got warnings %s", got)
 	}
 }

@@ -101,7 +101,7 @@ func TestSchema_GoesLiveWithItsProjections(t *testing.T) {
 		t.Fatalf("schema 2: %+v", o)
 	}
 	pending, lacking, _ := m.Catalog().Pending()
-	if pending == nil || pending.Number != 2 || len(lacking) != 1 || m.Catalog().Types().Newest("Paid") != 1 {
+	if !pending.Has("Paid", 2) || len(lacking) != 1 || m.Catalog().Types().Newest("Paid") != 1 {
 		t.Fatalf("pending %+v, lacking %v, newest %d", pending, lacking, m.Catalog().Types().Newest("Paid"))
 	}
 	if o := Register(t, l, m, "Other", 1, FirstSchema); o.Code != event.NotNow {

@@ -132,8 +132,8 @@ func (m *Machine) conforms(c *projection.Catalog, e *event.Event, place int) (*e
 		return m.fromBefore(c, e, place), err
 	}
 	if newest := types.Newest(e.Type); e.Schema > newest {
-		if p, _, _ := c.Pending(); p != nil && p.Type == e.Type && p.Number == e.Schema {
-			return &event.Outcome{Code: event.NotNow, Reason: fmt.Sprintf("schema %d of type %q is not active yet", p.Number, p.Type)}, nil
+		if p, _, _ := c.Pending(); p.Has(e.Type, e.Schema) {
+			return &event.Outcome{Code: event.NotNow, Reason: fmt.Sprintf("schema %d of type %q is not active yet", e.Schema, e.Type)}, nil
 		}
 		return schemaUnknown(e, place, newest), nil
 	}

@@ -16,7 +16,7 @@ type systemType struct {
 	since  uint32 // cluster version that introduced the type; 0 if it has always existed
 	tooOld tooOld // how a cluster below that version rejects the event
 
-	// decide accepts or rejects a command with such an event. It is nil for types that only offline tools write.
+	// decide accepts or rejects a command with such an event. It is nil for types that are never proposed.
 	decide func(d *decider, c *event.Command, now int64) (event.Outcome, error)
 	// apply applies an accepted event to the in-memory state, in both Apply and Fold. It is nil if there is nothing to
 	// update.
@@ -40,6 +40,7 @@ type tooOld struct {
 
 var (
 	tooOldForProjections = tooOld{"projections and schemas need", true}
+	tooOldForReleases    = tooOld{"releases need", false}
 	tooOldForTokens      = tooOld{"tokens need", true}
 	tooOldForWork        = tooOld{"groups and timers need", true}
 	tooOldToErase        = tooOld{"erasing payloads needs", false}
@@ -64,6 +65,11 @@ var systemTypes = map[[2]string]systemType{
 	{event.StreamProjections, event.TypeProjectionDeleted}: {caller, false, event.ClusterVersionProjections, tooOldForProjections, (*decider).decideCatalog, (*state).withCatalog},
 	{event.StreamTypes, event.TypeSchemaRegistered}:        {caller, true, event.ClusterVersionProjections, tooOldForProjections, (*decider).decideCatalog, (*state).withCatalog},
 	{event.StreamTypes, event.TypeSchemaLive}:              {node, false, event.ClusterVersionProjections, tooOldForProjections, (*decider).decideCatalog, (*state).withCatalog},
+
+	{event.StreamTypes, event.TypeReleaseStaged}:    {caller, true, event.ClusterVersionReleases, tooOldForReleases, (*decider).decideCatalog, (*state).withCatalog},
+	{event.StreamTypes, event.TypeSchemaStaged}:     {leader, true, event.ClusterVersionReleases, tooOldForReleases, nil, (*state).withCatalog},
+	{event.StreamTypes, event.TypeReleaseLive}:      {node, false, event.ClusterVersionReleases, tooOldForReleases, (*decider).decideCatalog, (*state).withCatalog},
+	{event.StreamTypes, event.TypeReleaseAbandoned}: {node, false, event.ClusterVersionReleases, tooOldForReleases, (*decider).decideCatalog, (*state).withCatalog},
 
 	{event.StreamAccess, event.TypeAuthRequired}: {node, false, event.ClusterVersionAccess, tooOldForTokens, (*decider).decideAccess, (*state).withAccess},
 	{event.StreamAccess, event.TypeTokenCreated}: {caller, false, event.ClusterVersionAccess, tooOldForTokens, (*decider).decideAccess, (*state).withAccess},

@@ -113,3 +113,18 @@ func (v *View) CountUnseen(g *projection.Generation) (uint64, error) {
 	}
 	return counts[0] - counts[1], nil
 }
+
+// StreamEnded reports whether a stream was deleted entirely, not just truncated, at or after version, which must be a deleted version.
+func (v *View) StreamEnded(stream string, version uint64) (bool, error) {
+	hidden := v.Index().Hidden()
+	v.Index().Hide(nil)
+	defer v.Index().Hide(hidden)
+	it := v.Index().Stream(stream, version, false)
+	defer it.Close()
+	for position, ok := it.Next(); ok && v.Deletions.Deleted(position); position, ok = it.Next() {
+		if v.Deletions.EndsStream(position) {
+			return true, nil
+		}
+	}
+	return false, it.Err()
+}

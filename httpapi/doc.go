@@ -27,7 +27,7 @@
 //	appends/, timers/                   appends and scheduled appends
 //	reads/                              reads and subscriptions
 //	groups/, processes/                 consumer groups and durable workflows
-//	releases/                           dry runs of several definitions
+//	releases/                           releases of several definitions, and their dry runs
 //	projections/                        projections, read models, stream state and event schemas
 //	removals/                           erasure, deletion and expiry
 //	proofs/, tokens/                    Merkle proofs; tokens and permissions

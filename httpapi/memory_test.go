@@ -55,7 +55,13 @@ func serveLargeStore(t *testing.T) *largeStore {
 	data := fmt.Appendf(nil, `{"text":%q}`, strings.Repeat("x", largeItem))
 	erasure := s.addRecords(t, data)
 
-	put("/v1/types/Noted/schemas/1", `{"schema":{"type":"object"}}`, 201)
+	var release struct {
+		ID uint64 `json:"id"`
+	}
+	staged := s.Post("/v1/releases", `{"steps":[{"kind":"schema","name":"Noted","number":1,"definition":{"schema":{"type":"object"}}}]}`)
+	if err := json.Unmarshal([]byte(staged.Body), &release); err != nil {
+		t.Fatal(err)
+	}
 	put("/v1/expiry/item", `{"after":"720h"}`, 200)
 	put("/v1/expiry/order", `{"after":"720h"}`, 200)
 	put("/v1/projections/items", `{"match":{"category":"item"},"init":{},"when":{"Paid":"{'text': event.data.text}"}}`, 202)
@@ -82,6 +88,7 @@ func serveLargeStore(t *testing.T) *largeStore {
 	s.addGroups(t)
 	stateFile, _ := s.StateFile(t)
 	s.targets = largeTargets(placed, last, erasure, stateFile)
+	s.targets["/v1/releases/{release}"] = []string{fmt.Sprint("/v1/releases/", release.ID)}
 	return s
 }
 

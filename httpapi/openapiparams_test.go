@@ -29,6 +29,7 @@ var pathParams = map[string]request.Param{
 	"rows/{key}":          paramPathRow,
 	"types/{type}":        paramType,
 	"schemas/{number}":    paramPathSchema,
+	"releases/{release}":  {Name: "release", Form: "/string", Text: "ID of a release, or `pending` for the one that is being built."},
 	"members/{id}":        {Name: "id", Form: "/string"},
 	"tile/{level}":        {Name: "level", Form: "/string", Text: "0 to 7, or `entries`."},
 	"{level}/{tile}":      {Name: "tile", Form: "/string", Text: "Tile index in C2SP tlog-tiles notation, including slashes: `x001/x234/067`. Append `.p/5` for its first 5 hashes."},

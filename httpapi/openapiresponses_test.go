@@ -145,6 +145,11 @@ func checkTypes(check func(method, path, target, body string, headers ...string)
 	check("GET", "/v1/types", "/v1/types", "")
 	check("POST", "/v1/releases/try", "/v1/releases/try", `{"steps":[{"kind":"schema","name":"V","number":1,"definition":{"schema":{}}},
 		{"kind":"projection","name":"p","definition":{}},{"kind":"group","name":"g","definition":{"attempts":0}}]}`, apitest.IsJSON)
+	for range 2 {
+		check("POST", "/v1/releases", "/v1/releases", `{"steps":[{"kind":"schema","name":"V","number":1,"definition":{"schema":{}}}]}`, apitest.IsJSON)
+	}
+	check("GET", "/v1/releases/{release}", "/v1/releases/pending", "")
+	check("DELETE", "/v1/releases/{release}", "/v1/releases/1", "")
 }
 
 // checkTree exercises the Merkle tree routes.

@@ -17,6 +17,8 @@ const (
 	CodeLeaseLost        = "lease-lost"             // the event was redelivered, or its lease was revoked
 	CodeLogChanged       = "log-changed"            // a position belongs to another log, from before a restore or a recovery
 	CodeBeyondEnd        = "beyond-end"             // a position is higher than that of the last event
+	CodeDropsDeleted     = "drops-deleted"          // the change would remove the effects of deleted events from rows, and needs consent
+	CodeReleasePending   = "release-pending"        // another release or schema is being built, or definitions changed meanwhile
 	CodeSchemaConflict   = "schema-conflict"        // the schema version is already taken or is not the next in sequence
 	CodeClusterConflict  = "cluster-conflict"       // the cluster's current state does not allow the requested change
 	CodeTooLarge         = "too-large"              // a size or count limit was exceeded

@@ -57,7 +57,9 @@ type Projection struct {
 	// field of null as a missing field. Reapplying an unchanged definition upgrades it to the latest engine.
 	Engine     int            `json:"engine,omitzero" api:"min=1"`
 	Definition jsontext.Value `json:"definition" api:"Definition"`
-	Next       *Projection    `json:"next,omitzero"`
+	// The first generation with this definition, if a rebuild has replaced that generation.
+	Defined uint64      `json:"defined,omitzero"`
+	Next    *Projection `json:"next,omitzero"`
 	// The event that prevents this generation from going live. Its key cannot be computed, so it could belong to any
 	// row and the guards would have to reject every append. Change the definition so that the event's key is valid or
 	// null.

@@ -2,9 +2,27 @@ package api
 
 import "github.com/go-json-experiment/json/jsontext"
 
-// Release is a sequence of definitions, each of which becomes active before the next is stored.
+// Release is a set of definitions that belong together.
 type Release struct {
 	Steps []ReleaseStep `json:"steps"`
+	// For a dry run: treat all schemas and projections as taking effect together, before the other steps. Otherwise each
+	// step is active before the next. This and the following fields need cluster version 10.
+	Atomic bool `json:"atomic,omitzero"`
+	// Projections whose rows may permanently lose the effects of deleted events.
+	DropDeleted []string `json:"drop_deleted,omitempty"`
+	// Accept schemas that stop rows, change the verdicts of guards, or cannot convert some events.
+	StopRows bool `json:"stop_rows,omitzero"`
+}
+
+// StateAbandoned is the state of a release that was discarded before it changed anything.
+const StateAbandoned = "abandoned"
+
+// ReleaseStatus is the state of a release.
+type ReleaseStatus struct {
+	ID       uint64 `json:"id,omitzero"` // Position at which the release was staged. Omitted if there was nothing to change.
+	State    string `json:"state" api:"enum=building|live|abandoned"`
+	Position uint64 `json:"position,omitzero"` // Position at which the release took effect or was abandoned.
+	Reason   string `json:"reason,omitzero"`   // Why the release was abandoned, and the remedy.
 }
 
 // ReleaseStep is one definition of a release.
@@ -30,4 +48,6 @@ type StepTrial struct {
 	SchemaTrial *SchemaTrial   `json:"schema_trial,omitzero"`           // The effect of a schema.
 	// The schema renames its type to a name that is already in use, so filters keep selecting by stored name.
 	Merges bool `json:"merges,omitzero"`
+	// Likely mistakes in a projection, such as an index that matches no row.
+	Warnings []string `json:"warnings,omitempty"`
 }

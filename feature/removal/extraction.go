@@ -98,7 +98,7 @@ func (x *extraction) counting(d *event.DeletedStream) (all []*projection.Generat
 			continue
 		}
 		if g.ByStream() {
-			if ended, err := hasEnded(x.view, d.Stream, d.Through); err != nil {
+			if ended, err := x.view.StreamEnded(d.Stream, d.Through); err != nil {
 				return nil, err
 			} else if ended {
 				continue
@@ -149,6 +149,11 @@ func (x *extraction) add(e *event.Event, some []*projection.Generation) {
 		return
 	}
 	found := event.Extract{Position: e.Position, Data: data, Meta: meta, Size: len(e.Data), OfRow: ofRow}
+	found.Schema, ok = x.catalog.ExtractVersion(folded)
+	if !ok {
+		x.hold(counting)
+		return
+	}
 	isFormerName := func(g *projection.Generation) bool { return g.IsFormerName(e.Type) } // e's type has since been renamed
 	if folded.Type != e.Type || slices.ContainsFunc(counting, isFormerName) {
 		found.Type = folded.Type
@@ -234,21 +239,6 @@ func batchWithErased(v *fsm.View, position, by uint64) ([]event.Extract, error) 
 		return all, err
 	}
 	return nil, err
-}
-
-// hasEnded reports whether a stream was deleted entirely, not just truncated, at or after version, which must be a deleted version.
-func hasEnded(v *fsm.View, stream string, version uint64) (bool, error) {
-	hidden := v.Index().Hidden()
-	v.Index().Hide(nil)
-	defer v.Index().Hide(hidden)
-	it := v.Index().Stream(stream, version, false)
-	defer it.Close()
-	for position, ok := it.Next(); ok && v.Deletions.Deleted(position); position, ok = it.Next() {
-		if v.Deletions.EndsStream(position) {
-			return true, nil
-		}
-	}
-	return false, it.Err()
 }
 
 // sameForm reports whether two upcasts of an event have the same result.

@@ -38,7 +38,7 @@ type Cluster interface {
 	Leader() (id, httpURL string)
 }
 
-// Activator activates new schemas and new generations (builds) of projections. It runs on the leader and waits until
+// Activator activates releases, new schemas and new generations (builds) of projections. It runs on the leader and waits until
 // the live voters have built them. It ignores unresponsive voters as long as a majority responds.
 type Activator struct {
 	machine   *fsm.Machine
@@ -46,8 +46,9 @@ type Activator struct {
 	id        string
 	peers     *task.PeerClient
 	logger    *slog.Logger
-	delays    delays    // accessed only by the loop goroutine
-	unchanged unchanged // accessed only by the loop goroutine
+	delays    delays       // accessed only by the loop goroutine
+	unchanged unchanged    // accessed only by the loop goroutine
+	release   ReleaseCheck // accessed only by the loop goroutine
 	*task.Loop
 }
 
@@ -124,25 +125,9 @@ func (l *Activator) putInForce(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("activate %s: %w", what, err))
 		}
 	}
-	pending, lacking, with := catalog.Pending()
-	until := ctx // no timeout, because scanning the log may take longer than one attempt
+	pending, _, with := catalog.Pending()
 	if pending != nil {
-		try(fmt.Sprintf("schema %d of type %s", pending.Number, pending.Type), pending.ID, func(ctx context.Context) error {
-			checked, reformed, err := l.unchanged.check(until, l.machine, pending.ID, lacking)
-			if err != nil {
-				return err
-			}
-			if len(reformed) > 0 {
-				return l.again(ctx, catalog, reformed)
-			}
-			ready, later, err := l.later(with)
-			if err != nil {
-				return err
-			}
-			return l.enforce(ctx, ready, func(built uint64) (event.Command, error) {
-				return SchemaLiveCommand(pending, min(built, checked), lacking, later)
-			})
-		})
+		try(pending.String(), pending.ID, func(context.Context) error { return l.activatePending(ctx, catalog) })
 	}
 	for _, g := range catalog.Generations() {
 		if g.Live > 0 || slices.Contains(with, g) {
@@ -163,6 +148,47 @@ func (l *Activator) putInForce(ctx context.Context) error {
 	}
 	l.delays.keep(ids)
 	return errors.Join(errs...)
+}
+
+// activatePending takes the next step towards activating the pending schema or release of c, or abandons the release. ctx
+// must have no timeout, because scanning the log may take longer than one attempt.
+func (l *Activator) activatePending(ctx context.Context, c *projection.Catalog) error {
+	pending, lacking, with := c.Pending()
+	checked, reformed, err := l.unchanged.check(ctx, l.machine, pending.ID, lacking)
+	var fault string
+	if err == nil && len(reformed) == 0 && pending.Release != nil {
+		fault, err = l.release.Run(ctx, l.machine, c)
+	}
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, liveTimeout)
+	defer cancel()
+	switch {
+	case len(reformed) > 0:
+		return l.again(ctx, c, reformed)
+	case fault != "":
+		return l.abandon(ctx, pending.ID, fault)
+	}
+	ready, later, err := l.later(with)
+	if err != nil {
+		return err
+	}
+	return l.enforce(ctx, ready, func(built uint64) (event.Command, error) {
+		return SchemaLiveCommand(pending, min(built, checked), lacking, later)
+	})
+}
+
+func (l *Activator) abandon(ctx context.Context, release uint64, reason string) error {
+	command, err := AbandonCommand(release, reason)
+	if err != nil {
+		return err
+	}
+	if _, err := task.Propose(ctx, l.cluster, command); err != nil {
+		return err
+	}
+	l.logger.Info("release is abandoned", "release", release, "reason", reason)
+	return nil
 }
 
 // again resubmits the unchanged definitions of the named projections, to rebuild them for the pending schema or without

@@ -17,15 +17,24 @@ import (
 // the newest expression engine that all nodes have. If the definition is not valid, the error is a
 // *projection.Error.
 func DefineCommand(m fsm.Reader, name string, body []byte) (event.Command, error) {
+	defined, err := Definition(m, name, body)
+	if err != nil {
+		return event.Command{}, err
+	}
+	return event.SystemCommand(event.StreamProjections, event.TypeProjectionDefined, defined)
+}
+
+// Definition returns the payload of the event in DefineCommand.
+func Definition(m fsm.Reader, name string, body []byte) (event.ProjectionDefined, error) {
 	d, err := m.Catalog().Parse(name, body)
 	if err == nil {
 		err = cmp.Or(d.CheckVersion(m.ClusterVersion()), m.Catalog().CheckNames(d), m.Catalog().CheckTotal(d))
 	}
 	if err != nil {
-		return event.Command{}, err
+		return event.ProjectionDefined{}, err
 	}
 	engine, version := m.Catalog().RulesFor(d, m.ClusterVersion())
-	return defineCommand(m, d, event.ProjectionDefined{Engine: engine, Version: version})
+	return withDefinition(m, d, event.ProjectionDefined{Engine: engine, Version: version})
 }
 
 // RedefineCommand returns the command that defines a projection again with the same definition, and
@@ -64,17 +73,27 @@ func WithdrawCommand(m fsm.Reader, live, blocked *projection.Generation, by *fol
 	})
 }
 
-// defineCommand fills in the definition and its schemas.
 func defineCommand(m fsm.Reader, d *projection.Definition, body event.ProjectionDefined) (event.Command, error) {
-	p, err := projection.Compile(d, body.Engine)
+	body, err := withDefinition(m, d, body)
 	if err != nil {
 		return event.Command{}, err
+	}
+	return event.SystemCommand(event.StreamProjections, event.TypeProjectionDefined, body)
+}
+
+// withDefinition fills in the definition and its schemas.
+func withDefinition(m fsm.Reader, d *projection.Definition, body event.ProjectionDefined) (event.ProjectionDefined, error) {
+	p, err := projection.Compile(d, body.Engine)
+	if err != nil {
+		return body, err
 	}
 	if body.Version < event.ClusterVersionStranded {
 		body.Version = 0
 	}
-	body.Name, body.Definition, body.Schemas = d.Name, json.RawMessage(d.Canonical()), m.Catalog().Pins(p)
-	return event.SystemCommand(event.StreamProjections, event.TypeProjectionDefined, body)
+	body.Name = d.Name
+	body.Definition = json.RawMessage(d.Canonical())
+	body.Schemas = m.Catalog().Pins(p)
+	return body, nil
 }
 
 // LiveCommand returns the command that activates a projection generation. built is the position to which the voters
@@ -85,12 +104,15 @@ func LiveCommand(g *projection.Generation, built uint64) (event.Command, error) 
 	})
 }
 
-// SchemaLiveCommand returns the command that activates a pending schema and the generations built for it. keeps lists
+// SchemaLiveCommand returns the command that activates a pending schema or release, and the generations built for it. keeps lists
 // the projections that need no rebuild, because the upcast changes none of their events up to position built (see
 // UpcastAffects). later lists new projections that are not activated with the schema.
 func SchemaLiveCommand(p *projection.Pending, built uint64, keeps, later []string) (event.Command, error) {
+	if p.Release != nil {
+		return event.SystemCommand(event.StreamTypes, event.TypeReleaseLive, event.ReleaseLive{Release: p.ID, Built: built, Keeps: keeps, Later: later})
+	}
 	return event.SystemCommand(event.StreamTypes, event.TypeSchemaLive, event.SchemaLiveKeeps{
-		SchemaLive: event.SchemaLive{Type: p.Type, Number: p.Number, Built: built}, Keeps: keeps, Later: later,
+		SchemaLive: event.SchemaLive{Type: p.Schemas[0].Type, Number: p.Schemas[0].Number, Built: built}, Keeps: keeps, Later: later,
 	})
 }
 

@@ -120,7 +120,7 @@ func anySchemaStep(t *rapid.T, l *Ledger, m *Node) {
 			}
 			looked = min(looked, through)
 		}
-		between := Stamped(t, m, Amount(rapid.SampledFrom([]string{"a-1", "b-1", "c"}).Draw(t, "stream"), pending.Type, "7"))
+		between := Stamped(t, m, Amount(rapid.SampledFrom([]string{"a-1", "b-1", "c"}).Draw(t, "stream"), pending.Schemas[0].Type, "7"))
 		c, err := rows.SchemaLiveCommand(pending, looked, lacking, nil)
 		if err != nil {
 			t.Fatalf("%v", err)

@@ -5,7 +5,6 @@ import (
 
 	"cairn/event"
 	"cairn/fsm"
-	"cairn/fsm/fold"
 	"cairn/fsm/projection"
 )
 
@@ -28,7 +27,7 @@ func UpcastAffects(ctx context.Context, m fsm.Reader, name string, after uint64)
 		if g == nil {
 			continue
 		}
-		if found, err := upcastAffects(ctx, v, g, c.AffectedTypes(g, pending.Type), after); found || err != nil {
+		if found, err := upcastAffects(ctx, v, g, c.AffectedTypes(g), after); found || err != nil {
 			return found, after, err
 		}
 	}
@@ -59,25 +58,4 @@ func eachFolded(
 		}
 		return visit(e)
 	})
-}
-
-// FirstExtract returns the position of the first deleted event of the given types for which projection g has only the retained fields
-// instead of the payload, or 0 if there is none. A later schema cannot upcast such an event.
-func FirstExtract(ctx context.Context, m fsm.Reader, g *projection.Generation, types []string) (position uint64, err error) {
-	v := m.View(0)
-	defer v.Close()
-	if !v.Deletions.AnyGone() {
-		return 0, nil
-	}
-	err = eachFolded(ctx, v, g, types, 0, func(e *event.Event) (bool, error) {
-		if !v.Deletions.Gone(e.Position) {
-			return true, nil
-		}
-		left, err := fold.WithExtract(v.State(), v.Deletions, g, e)
-		if err == nil && !left.Erased {
-			position = e.Position
-		}
-		return position == 0, err
-	})
-	return position, err
 }

@@ -16,8 +16,9 @@ import (
 
 // Flags in the first byte of an extract's index record.
 const (
-	extractOfRow   = 1 << iota // the extract also applies to projections keyed by stream
-	extractRenamed             // the record includes the new name of a renamed event type
+	extractOfRow     = 1 << iota // the extract also applies to projections keyed by stream
+	extractRenamed               // the record includes the new name of a renamed event type
+	extractVersioned             // the record includes the schema version of the data
 )
 
 // extractKey returns the index key for the extract (the retained fields) of the deleted event at position. Extracts are
@@ -37,6 +38,10 @@ func ExtractPairs(all []event.Extract) []index.Pair {
 		if x.Type != "" {
 			value[0] |= extractRenamed
 			value = append(binary.AppendUvarint(value, uint64(len(x.Type))), x.Type...)
+		}
+		if x.Schema > 0 {
+			value[0] |= extractVersioned
+			value = binary.LittleEndian.AppendUint32(value, x.Schema)
 		}
 		value = binary.AppendUvarint(binary.AppendUvarint(value, uint64(x.Size)), uint64(len(x.Data)))
 		pairs[i] = index.Pair{Key: extractKey(x.Position), Value: append(append(value, x.Data...), x.Meta...)}
@@ -93,6 +98,13 @@ func WithExtract(rows Source, deletions *removed.Deletions, g *projection.Genera
 		name, rest, whole = cutPart(rest)
 		left.Type = string(name)
 	}
+	var version uint32
+	if value[0]&extractVersioned != 0 {
+		whole = whole && len(rest) >= 4
+		if whole {
+			version, rest = binary.LittleEndian.Uint32(rest), rest[4:]
+		}
+	}
 	size, n := binary.Uvarint(rest)
 	data, meta, ok := cutPart(rest[max(n, 0):])
 	if !whole || n <= 0 || !ok {
@@ -105,7 +117,7 @@ func WithExtract(rows Source, deletions *removed.Deletions, g *projection.Genera
 		return &left, nil
 	}
 	left.Erased, left.DataSize, left.Data, left.Meta = false, uint32(size), data, meta
-	left.Schema = event.BeforeSchemas // an extract is already upcast, so prevent a second upcast
+	left.Schema = projection.ExtractSchema(version)
 	return &left, nil
 }
 
@@ -151,7 +163,10 @@ func Uncovered(then, later *projection.Catalog, e *event.Event, ended bool) stri
 			continue
 		}
 		same := func(l *projection.Generation) bool {
-			seesSameForm := l.Schemas[e.Type] == g.Schemas[e.Type] && !l.Unseen.Has(e.Position)
+			seesSameForm := !l.Unseen.Has(e.Position)
+			for name := e.Type; name != ""; name, _ = later.Types().Renamed(name) {
+				seesSameForm = seesSameForm && l.Schemas[name] == g.Schemas[name]
+			}
 			if l.Name != g.Name || !seesSameForm {
 				return false
 			}

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"cairn/fsm/projection/expr"
 	"cairn/fsm/projection/schema"
 )
 
@@ -72,11 +71,20 @@ func aliased[V any](byType map[string]V, listed map[string]string) map[string]V 
 // WithAliases returns p as a generation that is defined now would run it. The result is p itself if nothing differs.
 func (c *Catalog) WithAliases(p *Projection) *Projection {
 	match, listed := p.def.aliases(c.coming)
-	if slices.Equal(match.Types, p.match.Types) && maps.Equal(listed, p.listed) {
+	next := *p
+	next.match, next.listed = match, listed
+	if p.written == nil {
+		next.written = c.coming
+		if same := c.names[p.def.Name].withSameRows(p.def); same != nil {
+			next.written = same.written
+		}
+	}
+	next.shown = next.shownNames(c.coming)
+	sameNames := maps.Equal(listed, p.listed) && maps.Equal(next.shown, p.shown)
+	if p.written != nil && sameNames && slices.Equal(match.Types, p.match.Types) {
 		return p
 	}
-	next := *p
-	next.match, next.listed, next.former = match, listed, map[string]bool{}
+	next.former = map[string]bool{}
 	for alias, name := range listed {
 		names := c.coming.Names(name)
 		for i := slices.Index(names, name); i > slices.Index(names, alias); i-- {
@@ -106,15 +114,17 @@ func (p *Projection) IsFormerName(typ string) bool {
 	return former
 }
 
-// nameFor sets event.type to the name that p lists. Projections share an Input, so each must set it.
-func (in *Input) nameFor(p *Projection) {
-	in.members[expr.EventType] = expr.TextOf(p.Listed(in.event.Type))
-}
-
-// Warnings returns d.Warnings, and one for each name of a renamed type that match.types omits although it lists another.
-// That is possible only for renames from before event.ClusterVersionAliases.
-func (c *Catalog) Warnings(d *Definition) []string {
+// Warnings returns those of the definition of g, and one for each place where it lacks a name of a renamed type. That is
+// possible only for renames from earlier cluster versions.
+func (c *Catalog) Warnings(g *Generation) []string {
+	d, types := g.def, c.coming
+	if g.Live > 0 {
+		types = c.types
+	}
 	warnings := d.Warnings()
+	if why := g.deadName(types, 0); why != "" {
+		warnings = append(warnings, "The definition "+why+".")
+	}
 	match, _ := d.aliases(c.coming)
 	for _, typ := range d.Match.Types {
 		for _, name := range c.coming.Names(typ) {

@@ -26,13 +26,15 @@ type Catalog struct {
 	names       map[string]named
 	guarding    []*Generation // live generations with guards, sorted by name
 	types       *schema.Registry
-	coming      *schema.Registry     // the active schemas plus the pending one
-	pending     *Pending             // schema that is registered but not yet active, or nil
+	coming      *schema.Registry     // the active schemas plus the pending ones
+	pending     *Pending             // schema or release that is not yet active, or nil
 	schemas     int                  // number of schemas of all types
-	newest      *schema.Registration // the schema just registered, if the last event was a registration
+	newest      *schema.Registration // the schema that was added last
 	neededUntil uint64               // position of the last event that retired a generation built from since-erased payloads
 	changed     *activation          // the last schema activation, or nil
 	deleted     deletedEvents        // events of deleted streams
+	ended       *EndedRelease        // the last release that was activated or abandoned, or nil
+	edited      uint64               // see Edited
 }
 
 // named is the catalog entry of one projection. It has a live generation, one that is being built (next), or both.
@@ -55,6 +57,7 @@ func (n named) newest() *Generation {
 type Generation struct {
 	*Projection
 	ID      uint64            // position of the event that defined the generation
+	Defined uint64            // ID of the first generation with this definition; differs from ID after a rebuild
 	Name    string            // name of the projection
 	Engine  int               // version of the expression engine
 	Schemas map[string]uint32 // schema version, by event type, to which events are upcast before they are applied
@@ -119,6 +122,14 @@ func (c *Catalog) apply(e *event.Event) (*Catalog, error) {
 		return withBody(c, e, (*Catalog).register)
 	case e.Stream == event.StreamTypes && e.Type == event.TypeSchemaLive:
 		return withBody(c, e, (*Catalog).enforceSchema)
+	case e.Stream == event.StreamTypes && e.Type == event.TypeReleaseStaged:
+		return withBody(c, e, (*Catalog).stage)
+	case e.Stream == event.StreamTypes && e.Type == event.TypeSchemaStaged:
+		return withBody(c, e, (*Catalog).stageSchema)
+	case e.Stream == event.StreamTypes && e.Type == event.TypeReleaseLive:
+		return withBody(c, e, (*Catalog).enforceRelease)
+	case e.Stream == event.StreamTypes && e.Type == event.TypeReleaseAbandoned:
+		return withBody(c, e, (*Catalog).abandon)
 	case event.IsErasure(e):
 		return withBody(c, e, (*Catalog).erase)
 	case e.Stream == event.StreamErasures && e.Type == event.TypeErasuresReleased:
@@ -147,11 +158,20 @@ func (c *Catalog) define(body *event.ProjectionDefined, position uint64) (*Catal
 	n, known := c.names[body.Name]
 	g.ID, g.deletedEvents = position, n.unseen(g.Definition(), c.deleted)
 	newest, same := n.newest(), c.Defines(g.Definition())
-	if same && body.BlockedBy == 0 && (newest.Withdrawn == nil || body.Replaces > 0) {
+	g.Defined = cmp.Or(body.Resumes, position)
+	if same && newest.Engine == g.Engine {
+		g.Defined = newest.Defined
+	}
+	if body.DropsDeleted {
+		g.deletedEvents = c.deleted
+	} else if same && body.BlockedBy == 0 && (newest.Withdrawn == nil || body.Replaces > 0) {
 		// A newer cluster version justifies a rebuild only if the projection's event types have schemas.
 		if newest.Engine >= g.Engine && (newest.Version >= g.Version || len(g.Schemas) == 0) && !c.outdated(newest) {
 			return nil, &event.Unchanged{Position: newest.ID}
 		}
+	}
+	if !same && c.release().Defines(body.Name) {
+		return nil, event.RefuseForNow("projection %s belongs to %s, which is not active yet", body.Name, c.pending)
 	}
 	if body.Replaces > 0 {
 		if newest == nil || newest.ID != body.Replaces {
@@ -176,7 +196,17 @@ func (c *Catalog) define(body *event.ProjectionDefined, position uint64) (*Catal
 		}
 		g.Refolds, g.origin = n.erased, newest.Origin()
 	}
-	return c.with(body.Name, named{live: n.live, next: g}), nil
+	next := c.with(body.Name, named{live: n.live, next: g})
+	if !same || body.Release > 0 {
+		next.edited = position
+	}
+	if body.Release > 0 {
+		if err := c.checkEnd(body.Release, false); err != nil {
+			return nil, err
+		}
+		next.pending = c.pending.withMember(body.Name, n.next)
+	}
+	return next, nil
 }
 
 // NewGeneration compiles the definition in a ProjectionDefined. It does not set the ID.
@@ -249,18 +279,20 @@ func (c *Catalog) enforce(body *event.ProjectionLive, position uint64) (*Catalog
 	case n.next == nil || n.next.ID != body.Generation:
 		return nil, event.Refuse("projection %s is not building a generation %d", body.Name, body.Generation)
 	case c.waits(n.next):
-		return nil, event.Refuse("generation %d of projection %s goes live together with schema %d of type %s", body.Generation, body.Name, c.pending.Number, c.pending.Type)
+		return nil, event.Refuse("generation %d of projection %s goes live together with %s", body.Generation, body.Name, c.pending)
 	}
 	g := *n.next
 	g.Live = position
 	return c.with(body.Name, named{live: &g}), nil
 }
 
-func (c *Catalog) remove(body *event.ProjectionDeleted, _ uint64) (*Catalog, error) {
+func (c *Catalog) remove(body *event.ProjectionDeleted, position uint64) (*Catalog, error) {
 	if _, ok := c.names[body.Name]; !ok {
 		return nil, event.Refuse("there is no projection %s", body.Name)
 	}
-	return c.with(body.Name, named{}), nil
+	next := c.with(body.Name, named{})
+	next.edited = position
+	return next, nil
 }
 
 // CheckEvent performs the validation of a '$projections' or '$types' event that does not depend on the catalog. The
@@ -300,8 +332,10 @@ func (c *Catalog) with(name string, n named) *Catalog {
 		n.erased = max(n.erased, c.names[name].erased)
 		n.redefined = c.names[name].redefinedWith(n.live)
 	}
-	next := &Catalog{names: maps.Clone(c.names), types: c.types, coming: c.coming, pending: c.pending, schemas: c.schemas, neededUntil: c.neededUntil, changed: c.changed, deleted: c.deleted}
-	if next.names[name] = n; n == (named{}) {
+	next := new(*c)
+	next.names = maps.Clone(c.names)
+	next.names[name] = n
+	if n == (named{}) {
 		delete(next.names, name)
 	}
 	next.guarding = slices.DeleteFunc(next.Generations(), func(g *Generation) bool { return g.Live == 0 || !g.Guarding() })
@@ -342,49 +376,6 @@ func (c *Catalog) Guarding() []*Generation { return c.guarding }
 // WentLive returns the generations with guards that the event at position made live.
 func (c *Catalog) WentLive(position uint64) []*Generation {
 	return slices.DeleteFunc(slices.Clone(c.guarding), func(g *Generation) bool { return g.Live != position })
-}
-
-// Upcast returns e converted to the schema version that g expects. The result is e itself if no conversion is needed,
-// and a copy otherwise.
-func (c *Catalog) Upcast(g *Generation, e *event.Event) (*event.Event, error) {
-	return c.UpcastWithin(g, e, nil)
-}
-
-// UpcastWithin is Upcast with a budget. When it is used up, UpcastWithin fails with ErrBudget.
-func (c *Catalog) UpcastWithin(g *Generation, e *event.Event, b *Budget) (*event.Event, error) {
-	if c.coming.NeedsUpcast(e.Type, e.Schema) {
-		e = new(*e)
-		took, err := c.coming.UpcastTo(e, g.Schemas, b.most())
-		if err := cmp.Or(b.spend(took), err); err != nil {
-			return nil, err
-		}
-	}
-	if g.former[e.Type] { // rows store this text, so it must never change
-		return nil, fmt.Errorf("no upcast converts this event of type %s to type %s: add rules for %[1]s to the projection", e.Type, g.Listed(e.Type))
-	}
-	return e, nil
-}
-
-// Stranded returns the keys of the rows affected by an event that could not be upcast. It computes them from the stored
-// event, and uses "" for a key that cannot be computed. The result is empty only if g has no rule for the event's type.
-func (c *Catalog) Stranded(g *Generation, e *event.Event) (keys []string) {
-	if g.Version < event.ClusterVersionStranded {
-		return []string{""}
-	}
-	typ := e.Type
-	for r := c.coming.Registration(typ, g.Schemas[typ]); r != nil && r.Renamed != ""; r = c.coming.Registration(typ, g.Schemas[typ]) {
-		typ = r.Renamed
-	}
-	if !g.rulesOf(typ).folds() {
-		return nil
-	}
-	in := NewInput(e)
-	for more := true; more; more = in.NextPart() {
-		if key, _, _ := g.Key(in); !slices.Contains(keys, key) {
-			keys = append(keys, key)
-		}
-	}
-	return keys
 }
 
 // MayMatchType reports whether an event of a type can match.

@@ -17,10 +17,14 @@ type activation struct {
 // activated returns the list of activations after the event at position has changed the active schemas from those of c
 // to those of next.
 func (c *Catalog) activated(next *Catalog, position uint64) *activation {
-	if c.pending != nil { // no other schema is accepted while one is pending
-		return &activation{position, c.pending.Type, c.changed}
+	if c.pending == nil { // no other schema is accepted while one is pending
+		return &activation{position, next.newest.Type, c.changed}
 	}
-	return &activation{position, next.newest.Type, c.changed}
+	list := c.changed
+	for _, r := range c.pending.Schemas {
+		list = &activation{position, r.Type, list}
+	}
+	return list
 }
 
 // Changed returns the position of the last event that activated a schema. A query evaluated before it may have matched

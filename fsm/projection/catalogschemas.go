@@ -11,15 +11,54 @@ import (
 
 // This file contains the catalog's handling of schemas.
 
-// Pending is a schema that is registered but not yet active. It waits until the projections affected by its upcast have
-// been rebuilt.
+// Pending is a registered schema or a staged release that is not yet active. It waits until the projections that it affects
+// have been rebuilt. There is at most one at a time.
 type Pending struct {
-	Type   string
-	Number uint32
-	ID     uint64 // position of the event that registered the schema
+	ID      uint64                 // position of the event that registered the schema or staged the release
+	Schemas []*schema.Registration // exactly one if Release is nil
+	Release *Release
+}
+
+// Has reports whether a schema version is pending. It is false for nil.
+func (p *Pending) Has(typ string, number uint32) bool {
+	return p != nil && slices.ContainsFunc(p.Schemas, func(r *schema.Registration) bool { return r.Type == typ && r.Number == number })
+}
+
+// Converts reports whether g may fold events that a pending schema upcasts. g may be nil.
+func (p *Pending) Converts(g *Generation) bool {
+	return slices.ContainsFunc(p.Schemas, func(r *schema.Registration) bool { return r.Converts() && g.folds(r.Type) })
+}
+
+// KeepsData reports whether no pending schema changes the data of stored events.
+func (p *Pending) KeepsData() bool {
+	return !slices.ContainsFunc(p.Schemas, func(r *schema.Registration) bool { return r.Converts() && !r.KeepsData() })
 }
 
 func (c *Catalog) register(body *event.SchemaRegistered, position uint64) (*Catalog, error) {
+	if c.release() != nil && c.pending.Has(body.Type, body.Number) {
+		return c, nil // the last event of this append activates the schema
+	}
+	next, err := c.withSchema(body, position)
+	if err != nil {
+		return nil, err
+	}
+	if c.pending != nil {
+		return nil, event.RefuseForNow("%s is not active yet", c.pending)
+	}
+	r := next.newest
+	if name := c.losesRules(r, next.coming); name != "" {
+		return nil, event.Refuse("projection %s has rules for type %s, but its events would be read as type %s, which has none: "+
+			"add rules for %s to the projection first, or release both together with 'cairn apply'", name, r.Type, r.Renamed, r.Renamed)
+	}
+	next.pending = &Pending{ID: position, Schemas: []*schema.Registration{r}}
+	if !r.Converts() || !slices.ContainsFunc(c.Names(), next.isAffected) {
+		next.types, next.pending = next.coming, nil
+	}
+	return next, nil
+}
+
+// withSchema returns a copy of c with a schema that is not active.
+func (c *Catalog) withSchema(body *event.SchemaRegistered, position uint64) (*Catalog, error) {
 	if err := checkEngine(body.Engine); err != nil {
 		return nil, fmt.Errorf("schema %d of type %s: %w", body.Number, body.Type, err)
 	}
@@ -33,25 +72,17 @@ func (c *Catalog) register(body *event.SchemaRegistered, position uint64) (*Cata
 		return nil, &event.Unchanged{Position: position - 1}
 	case err != nil:
 		return nil, event.Refuse("schema %d of type %s: %v", body.Number, body.Type, err)
-	case c.pending != nil:
-		return nil, event.RefuseForNow("schema %d of type %s is not active yet", c.pending.Number, c.pending.Type)
 	case c.schemas >= maxSchemas:
 		return nil, event.Refuse("there are already %d schemas, which is the limit", maxSchemas)
-	}
-	if name := c.losesRules(r, coming); name != "" {
-		return nil, event.Refuse("projection %s has rules for type %s, but its events would be read as type %s, which has none: add rules for %s to the projection first",
-			name, r.Type, r.Renamed, r.Renamed)
 	}
 	if r.Continues && !c.coming.IsNew(r.Renamed) {
 		return nil, event.Refuse("type %s is not a new name", r.Renamed)
 	}
 	next := *c
-	next.coming, next.schemas, next.newest = coming, c.schemas+1, r
-	if r.Converts() && len(next.folding(body.Type)) > 0 {
-		next.pending = &Pending{Type: body.Type, Number: body.Number, ID: position}
-	} else {
-		next.types = coming
-	}
+	next.coming = coming
+	next.schemas++
+	next.newest = r
+	next.edited = position
 	return &next, nil
 }
 
@@ -78,54 +109,61 @@ func (c *Catalog) losesRules(r *schema.Registration, coming *schema.Registry) st
 	return ""
 }
 
-// folding returns the names of the projections that may fold events of a type.
-func (c *Catalog) folding(typ string) []string {
-	return slices.DeleteFunc(c.Names(), func(name string) bool {
-		n := c.names[name]
-		return !n.live.folds(typ) && !n.next.folds(typ) && !c.LacksAliases(name)
-	})
+// isAffected reports whether the pending schemas may change the rows of the named projection.
+func (c *Catalog) isAffected(name string) bool {
+	n := c.names[name]
+	return c.pending.Converts(n.live) || c.pending.Converts(n.next) || c.LacksAliases(name)
 }
 
-// Pending returns the schema that is registered but not yet active, or nil. lacking lists the affected projections that
+// Pending returns the schema or release that is not yet active, or nil. lacking lists the affected projections that
 // have no generation for it, and with lists the generations that will go live together with it.
 func (c *Catalog) Pending() (p *Pending, lacking []string, with []*Generation) {
 	if c.pending == nil {
 		return nil, nil, nil
 	}
-	for _, name := range c.folding(c.pending.Type) {
-		n := c.names[name]
-		if n.next != nil && c.waits(n.next) {
-			with = append(with, n.next)
-		} else {
+	for _, name := range c.Names() {
+		if next := c.names[name].next; next != nil && c.waits(next) {
+			with = append(with, next)
+		} else if c.isAffected(name) {
 			lacking = append(lacking, name)
 		}
 	}
 	return c.pending, lacking, with
 }
 
-// waits reports whether a generation was defined for the pending schema.
+// waits reports whether a generation that is being built was defined for the pending schema or release.
 func (c *Catalog) waits(g *Generation) bool {
-	return c.pending != nil && g.Schemas[c.pending.Type] == c.pending.Number
+	if c.pending == nil {
+		return false
+	}
+	isPinned := func(r *schema.Registration) bool { return g.Schemas[r.Type] == r.Number }
+	return c.release().Defines(g.Name) || slices.ContainsFunc(c.pending.Schemas, isPinned)
 }
 
 func (c *Catalog) enforceSchema(body *event.SchemaLiveKeeps, position uint64) (*Catalog, error) {
-	p, lacking, with := c.Pending()
 	switch {
 	case c.types.Newest(body.Type) >= body.Number:
 		return nil, &event.Unchanged{Position: position - 1}
-	case p == nil || p.Type != body.Type || p.Number != body.Number:
+	case !c.pending.Has(body.Type, body.Number) || c.release() != nil:
 		return nil, event.Refuse("schema %d of type %s is not registered", body.Number, body.Type)
 	}
+	return c.activate(body.Keeps, body.Later, position)
+}
+
+// activate returns a copy of c in which the pending schemas and their generations are active. keeps and later are as in
+// event.SchemaLiveKeeps.
+func (c *Catalog) activate(keeps, later []string, position uint64) (*Catalog, error) {
+	p, lacking, with := c.Pending()
 	for _, name := range lacking {
-		if !slices.Contains(body.Keeps, name) || c.LacksAliases(name) {
-			return nil, event.Refuse("projection %s has no generation for schema %d of type %s", name, body.Number, body.Type)
+		if !slices.Contains(keeps, name) || c.LacksAliases(name) {
+			return nil, event.Refuse("projection %s has no generation for %s", name, p)
 		}
 	}
 	next := *c
 	next.types, next.pending = c.coming, nil
 	result := &next
 	for _, g := range with {
-		if c.names[g.Name].live == nil && slices.Contains(body.Later, g.Name) {
+		if c.names[g.Name].live == nil && slices.Contains(later, g.Name) {
 			continue
 		}
 		live := *g
@@ -138,19 +176,19 @@ func (c *Catalog) enforceSchema(body *event.SchemaLiveKeeps, position uint64) (*
 	return result, nil
 }
 
-// Awaits returns the pending schema if it renames its event type to name, and nil otherwise. Appends of that name must
+// Awaits returns the pending schema that renames its event type to name, or nil. Appends of that name must
 // wait for the schema, because clients that query the old name would miss them.
-func (c *Catalog) Awaits(name string) *Pending {
+func (c *Catalog) Awaits(name string) *schema.Registration {
 	if c.pending == nil {
 		return nil
 	}
-	if r := c.coming.Registration(c.pending.Type, c.pending.Number); !r.Continues || r.Renamed != name {
-		return nil
+	if r := c.coming.Renaming(name); r != nil && c.types.Renaming(name) == nil {
+		return r
 	}
-	return c.pending
+	return nil
 }
 
-// Coming returns all registered schemas, including the pending one.
+// Coming returns all schemas, including the pending ones, which are discarded if their release is abandoned.
 func (c *Catalog) Coming() *schema.Registry { return c.coming }
 
 // Types returns the active schemas.

@@ -20,14 +20,8 @@ func ReadsOf(typ string, all []*Generation) *Reads {
 	r := &Reads{data: map[string]bool{}, meta: map[string]bool{}}
 	for _, g := range all {
 		rules := g.rulesOf(typ)
-		programs := []*program{g.key, rules.when, rules.ends, rules.parts}
-		for _, guard := range rules.guards {
-			programs = append(programs, guard.holds)
-		}
-		for _, p := range programs {
-			if p != nil {
-				r.all = p.AddReads(r.data, "event", "data") || p.AddReads(r.meta, "event", "meta") || r.all
-			}
+		for _, p := range g.programs(rules) {
+			r.all = p.AddReads(r.data, "event", "data") || p.AddReads(r.meta, "event", "meta") || r.all
 		}
 		r.all = r.all || g.Parted() && rules.parts == nil // without a parts rule, the part variable exposes all of event.data
 	}

@@ -2,7 +2,9 @@ package projection
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -129,13 +131,49 @@ func (p *Projection) StateOf(row *Row) (expr.Value, error) {
 func (x *Index) AppendEntry(dst []byte, key string, state expr.Value) []byte {
 	dst = append(dst, x.number)
 	for _, f := range x.fields {
-		v := state
-		for name := range strings.SplitSeq(f.name, ".") {
-			v, _ = v.Member(name)
-		}
-		dst = f.appendKey(dst, v)
+		dst = f.appendKey(dst, f.valueIn(state))
 	}
 	return append(dst, key...)
+}
+
+func (f indexField) valueIn(state expr.Value) expr.Value {
+	for name := range strings.SplitSeq(f.name, ".") {
+		state, _ = state.Member(name)
+	}
+	return state
+}
+
+// Warnings returns a message for each field of the index that has no usable value in any of the given row states.
+func (x *Index) Warnings(states iter.Seq[expr.Value]) (warnings []string) {
+	for _, f := range x.fields {
+		if why := f.whyUnusable(states); why != "" {
+			warnings = append(warnings, fmt.Sprintf("indexes.%s: matches none of the tested rows, because %s.", x.Name, why))
+		}
+	}
+	return warnings
+}
+
+func (f indexField) whyUnusable(states iter.Seq[expr.Value]) (why string) {
+	for state := range states {
+		v := f.valueIn(state)
+		_, isTime := sortkey.ParseTime(v.Text())
+		parsed, _ := expr.Parse([]byte(v.Text())) // null if the text is not JSON
+		switch {
+		case v.Kind() == expr.Null:
+			why = cmp.Or(why, "they have no field "+f.name)
+		case v.Kind() == expr.List:
+			why = f.name + " is a list: use parts to get one row for each element"
+		case v.Kind() == expr.Map:
+			why = f.name + " is an object: index one of its fields"
+		case f.collation == asTime && !isTime:
+			why = f.name + " is not a date or time in text form: index a number without time()"
+		case f.collation == asNumber && v.Kind() != expr.Number && parsed.Kind() != expr.Number:
+			why = f.name + " is not a number"
+		default:
+			return ""
+		}
+	}
+	return why
 }
 
 // appendKey appends the sort key of a value that was parsed from JSON.

@@ -6,25 +6,42 @@ import "cairn/event"
 // no such event would get the same rows if it were rebuilt. So it keeps its rows, and uses the new
 // schema for later events.
 
-// AffectedTypes returns the stored event types that g may have applied to its rows and whose upcast result is changed
-// by the latest schema of typ.
-func (c *Catalog) AffectedTypes(g *Generation, typ string) []string {
-	var types []string
+// ConvertedTypes returns the stored event types whose upcast result the pending schemas change.
+func (c *Catalog) ConvertedTypes() (types []string) {
+	if c.pending == nil {
+		return nil
+	}
+	converts := map[string]bool{}
+	for _, r := range c.pending.Schemas {
+		converts[r.Type] = converts[r.Type] || r.Converts()
+	}
 	for _, stored := range c.coming.Types() {
-		through, folds := false, g.Version < event.ClusterVersionStranded
 		for t := stored; t != ""; t, _ = c.coming.Renamed(t) {
-			through = through || t == typ
+			if converts[t] {
+				types = append(types, stored)
+				break
+			}
+		}
+	}
+	return types
+}
+
+// AffectedTypes returns those of ConvertedTypes that g may have applied to its rows.
+func (c *Catalog) AffectedTypes(g *Generation) (types []string) {
+	for _, stored := range c.ConvertedTypes() {
+		folds := g.Version < event.ClusterVersionStranded
+		for t := stored; t != ""; t, _ = c.coming.Renamed(t) {
 			changes, _ := g.Concerns(t)
 			folds = folds || changes
 		}
-		if through && folds && g.MayMatchType(stored) {
+		if folds && g.MayMatchType(stored) {
 			types = append(types, stored)
 		}
 	}
 	return types
 }
 
-// keepingRows returns a projection that uses the pending schema from now on, and keeps its rows.
+// keepingRows returns a projection that uses the pending schemas from now on, and keeps its rows.
 func (c *Catalog) keepingRows(n named) named {
 	return named{live: c.keepRows(n.live), next: c.keepRows(n.next)}
 }
@@ -36,7 +53,7 @@ func (c *Catalog) keepRows(g *Generation) *Generation {
 	next := *g
 	next.Schemas = c.Pins(g.Projection)
 	for typ, number := range g.Schemas {
-		if typ != c.pending.Type {
+		if c.types.Newest(typ) == c.coming.Newest(typ) {
 			next.Schemas[typ] = number
 		}
 	}

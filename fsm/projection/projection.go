@@ -21,9 +21,11 @@ type Projection struct {
 	rules    map[string]*rules // rules for each event type that the definition lists
 	others   *rules            // rules for all other event types
 
-	match  Match             // the filter of def, extended to aliases
-	listed map[string]string // the name that def lists, by alias
-	former map[string]bool   // for each alias that is older than its listed name, whether a rename between them converts the data
+	match   Match             // the filter of def, extended to aliases
+	listed  map[string]string // the name that def lists, by alias
+	former  map[string]bool   // for each alias that is older than its listed name, whether a rename between them converts the data
+	shown   map[string]string // the value of event.type, by name, where it is not the listed name
+	written *schema.Registry  // the schemas when these rules were first defined; nil until Catalog.WithAliases
 }
 
 // rules are the rules for the events of one type.
@@ -170,6 +172,23 @@ func (p *Projection) rulesOf(typ string) *rules {
 		return r
 	}
 	return p.others
+}
+
+// programs returns all expressions that run for events with the given rules.
+func (p *Projection) programs(r *rules) []*program {
+	all := []*program{p.key, r.when, r.ends, r.parts}
+	for _, g := range r.guards {
+		all = append(all, g.holds)
+	}
+	return slices.DeleteFunc(all, func(one *program) bool { return one == nil })
+}
+
+// GuardConstants returns the strings and numbers in the guards for events of a type.
+func (p *Projection) GuardConstants(typ string) (constants []any) {
+	for _, g := range p.rulesOf(typ).guards {
+		constants = append(constants, g.holds.Constants()...)
+	}
+	return constants
 }
 
 // Concerns reports whether events of a type may change a row, and whether guards check them.

@@ -10,32 +10,35 @@ import (
 	"cairn/fsm/projection/schema"
 )
 
-// Decide is like With, but adds the validation for an event that is not in the log yet.
+// checkDefinitions validates c, which results from applying a new command to the catalog before.
 //
-// From event.ClusterVersionRenamed on, it also rejects an event that would leave a projection with rules for the old
-// name of a renamed type but none for the new name, because those rules would never run. Projections that already had
-// this defect are exempt.
-func (c *Catalog) Decide(e *event.Event, version uint32) (*Catalog, error) {
-	next, err := c.With(e)
-	if err == nil {
-		err = next.checkVersion(version)
+// From event.ClusterVersionRenamed on, it rejects a projection with rules for the old name of a renamed type but none for
+// the new name, because those rules would never run. Projections that already had this defect are exempt.
+func (c *Catalog) checkDefinitions(before *Catalog, version uint32) error {
+	if err := c.checkVersion(version); err != nil || version < event.ClusterVersionRenamed {
+		return err
 	}
-	if err == nil && next.schemas > c.schemas {
-		err = next.checkNewest(c)
-	}
-	if err != nil || version < event.ClusterVersionRenamed {
-		return next, err
-	}
-	for _, g := range next.Generations() {
-		why := g.Definition().strays(next.coming)
-		if why == "" || slices.ContainsFunc(c.Generations(), func(old *Generation) bool {
-			return old.Name == g.Name && bytes.Equal(old.Definition().Canonical(), g.Definition().Canonical()) && old.Definition().strays(c.coming) == why
-		}) {
-			continue
+	for _, g := range c.Generations() {
+		if g.Live > 0 && c.release().Defines(g.Name) {
+			continue // the release replaces this generation when it activates its schemas
 		}
-		return nil, event.Refuse("projection %s %s", g.Name, why)
+		why := c.strays(g)
+		hadDefect := func(old *Generation) bool {
+			return old.Name == g.Name && bytes.Equal(old.def.Canonical(), g.def.Canonical()) && before.strays(old) == why
+		}
+		if why != "" && !slices.ContainsFunc(before.Generations(), hadDefect) {
+			return event.Refuse("projection %s %s", g.Name, why)
+		}
 	}
-	return next, nil
+	return nil
+}
+
+// strays returns a message if events of a renamed type would bypass a rule or an expression of g, and "" otherwise.
+func (c *Catalog) strays(g *Generation) string {
+	if why := g.def.strays(c.coming); why != "" {
+		return why
+	}
+	return c.WithAliases(g.Projection).deadName(c.coming, event.ClusterVersionReleases)
 }
 
 // checkVersion refuses definitions that need a newer cluster version.
@@ -60,7 +63,7 @@ func (d *Definition) strays(types *schema.Registry) string {
 		if now == old {
 			continue
 		}
-		const both = " for type %s, but its events are now read as type %s, which has none: define it with rules for both types"
+		const both = " for type %s, but its events are now read as type %s, which has none: write the rules for the new name, and release them together with the rename"
 		for _, rules := range d.byType() {
 			if _, has := rules[old]; has && rules[now] == "" {
 				return fmt.Sprintf("has a rule"+both, old, now)

@@ -26,7 +26,7 @@ func (h *history) take(stream, typ string, body any) error {
 	h.at++
 	e := command.Append.Events[0]
 	e.Position = h.at
-	next, err := h.catalog.Decide(&e, h.version)
+	next, _, err := h.catalog.Decide(&e, h.version)
 	if err == nil {
 		h.catalog = next
 	}

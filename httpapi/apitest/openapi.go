@@ -118,7 +118,7 @@ func (d Document) validate(what string, schema any, value string) error {
 
 // Concrete replaces the variables in a path template with example values.
 func Concrete(path string) string {
-	return strings.NewReplacer("{stream}", "b", "ids/{id}", "ids/9", "{position}", "2", "{version}", "1", "{id}", "node-2", "{name}", FirstSegment, "{key}", "a-1", "{type}", "T", "{number}", "1", "{level}", "0", "{tile}", "000.p/20", "{file}", "cairn-events.tgz", "{profile}", "goroutine").Replace(path)
+	return strings.NewReplacer("{stream}", "b", "ids/{id}", "ids/9", "{position}", "2", "{version}", "1", "{id}", "node-2", "{name}", FirstSegment, "{key}", "a-1", "{type}", "T", "{number}", "1", "{release}", "1", "{level}", "0", "{tile}", "000.p/20", "{file}", "cairn-events.tgz", "{profile}", "goroutine").Replace(path)
 }
 
 // response returns the OpenAPI response object for a's status code.

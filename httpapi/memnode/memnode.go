@@ -377,7 +377,7 @@ func (n *Node) enforceBuilt() (more bool) {
 			propose(rows.RedefineCommand(n.Machine, catalog.Newest(name)))
 		}
 		if len(lacking) == 0 && !slices.ContainsFunc(with, func(g *projection.Generation) bool { return !isBuilt(g) }) {
-			propose(rows.SchemaLiveCommand(pending, n.Machine.Folds().Folded(0).Head, nil, nil))
+			propose(n.endOf(catalog, pending))
 		}
 	}
 	for _, g := range catalog.Generations() {
@@ -390,6 +390,20 @@ func (n *Node) enforceBuilt() (more bool) {
 		}
 	}
 	return more
+}
+
+// endOf returns the command that activates a built schema or release, or that abandons a faulty release.
+func (n *Node) endOf(catalog *projection.Catalog, pending *projection.Pending) (event.Command, error) {
+	if pending.Release != nil {
+		fault, err := new(rows.ReleaseCheck).Run(context.Background(), n.Machine, catalog)
+		if err != nil {
+			return event.Command{}, err
+		}
+		if fault != "" {
+			return rows.AbandonCommand(pending.ID, fault)
+		}
+	}
+	return rows.SchemaLiveCommand(pending, n.Machine.Folds().Folded(0).Head, nil, nil)
 }
 
 // The following methods behave like the leader of a healthy single-node cluster.

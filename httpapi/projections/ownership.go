@@ -9,7 +9,9 @@ import (
 	"cairn/feature/rows"
 	"cairn/feature/rows/trial"
 	"cairn/fsm/projection"
+	"cairn/fsm/projection/schema"
 	"cairn/httpapi/request"
+	"cairn/internal/eventtype"
 )
 
 // This file checks what a caller with the define permission may do with projections. Package request defines which
@@ -119,20 +121,26 @@ func (s *Service) checkDefinition(ctx context.Context, x *request.Exchange, name
 }
 
 // holdsUp returns another team's pending schema whose activation would have to wait for d to be built, or nil.
-func holdsUp(x *request.Exchange, c *projection.Catalog, d *projection.Definition) *projection.Pending {
+func holdsUp(x *request.Exchange, c *projection.Catalog, d *projection.Definition) *schema.Registration {
 	p, _, with := c.Pending()
-	if p == nil || x.Caller.MayDefine(p.Type) || c.Defines(d) || slices.Contains(with, c.Newest(d.Name)) {
+	if p == nil || c.Defines(d) || slices.Contains(with, c.Newest(d.Name)) {
 		return nil
 	}
-	isMatched := func(typ string) bool { return slices.Contains(d.Match.Types, typ) }
-	if len(d.Match.Types) > 0 && !slices.ContainsFunc(c.Coming().Names(p.Type), isMatched) {
-		return nil
+	matched := eventtype.NewSet(c.Coming(), d.Match.Types...)
+	for _, r := range p.Schemas {
+		if !x.Caller.MayDefine(r.Type) && (matched.Len() == 0 || matched.Has(c.Coming().Identity(r.Type))) {
+			return r
+		}
 	}
-	return p
+	return nil
 }
 
-// DefineFor checks the permissions and quota of x's caller and then calls Define.
+// DefineFor checks the permissions and quota of x's caller and then commits a projection definition.
 func (s *Service) DefineFor(ctx context.Context, x *request.Exchange, name string, body []byte) (event.Outcome, error) {
+	return s.defineFor(ctx, x, name, body, consent{})
+}
+
+func (s *Service) defineFor(ctx context.Context, x *request.Exchange, name string, body []byte, accepts consent) (event.Outcome, error) {
 	done, err := s.definers.Turn(ctx, x, name)
 	if err != nil {
 		return event.Outcome{}, err
@@ -141,7 +149,7 @@ func (s *Service) DefineFor(ctx context.Context, x *request.Exchange, name strin
 	if err := s.checkDefinition(ctx, x, name, body); err != nil {
 		return event.Outcome{}, err
 	}
-	return s.Define(ctx, name, body)
+	return s.define(ctx, name, body, accepts)
 }
 
 // checkAttempt returns an error if the definition in a dry run matches streams that the caller may not read.

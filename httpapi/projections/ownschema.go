@@ -87,6 +87,9 @@ func (s *Service) ownSchemaOf(ctx context.Context, x *request.Exchange, typ stri
 func (o *ownSchema) check(ctx context.Context) error {
 	types := o.Reads.Catalog().Coming()
 	count, bytes := 1, len(o.r.Canonical())
+	if types.Registration(o.r.Type, o.r.Number) != nil { // the draft of a release already includes the schema
+		count, bytes = 0, 0
+	}
 	for _, typ := range o.x.Access.SharingWith(o.names[0], types.Types()) {
 		for n := uint32(1); n <= types.Newest(typ); n++ {
 			count, bytes = count+1, bytes+len(types.Registration(typ, n).Canonical())
@@ -139,6 +142,15 @@ func (o *ownSchema) sift(ctx context.Context, faults *trial.SchemaFaults) error 
 		if slices.ContainsFunc(stops, func(row api.FailedRow) bool { return row.Key == "" }) {
 			return o.x.Access.Lacks("admin", "Projection %s would have an event without a key. That would block this schema and all later ones. Fix the projection or the "+
 				"upcast first", name)
+		}
+	}
+	for i, hazard := range faults.Hazards {
+		switch g := c.Newest(hazard.Projection); {
+		case hazard.Projection == "" || g != nil && owns(o.x, c, g.Name):
+		case g == nil || g.Guarding():
+			return foreign
+		default:
+			faults.Hazards[i] = trial.Hazard{Reason: "it would stop rows of other teams' projections: " + g.Name + ". Ask the owner or an admin to release both together"}
 		}
 	}
 	var own []api.FailedExample

@@ -26,7 +26,7 @@ const (
 // defineProjection handles PUT /v1/projections/{name}.
 func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	p := x.Params()
-	force := p.Flag("force")
+	accepts := consent{force: p.Flag("force"), dropDeleted: p.Flag("drop_deleted")}
 	if p.Err != nil {
 		return p.Err
 	}
@@ -39,11 +39,11 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	if err := s.checkDefinition(ctx, x, name, body.B); err != nil { // authorize before the dry run, whose errors quote event data
 		return err
 	}
-	tried, err := s.tryDefinition(ctx, x, name, body.B, force)
+	tried, err := s.tryDefinition(ctx, x, name, body.B, accepts)
 	if err != nil {
 		return err
 	}
-	o, err := s.DefineFor(ctx, x, name, body.B)
+	o, err := s.defineFor(ctx, x, name, body.B, accepts)
 	if err != nil {
 		return s.ChangeError(err)
 	}
@@ -54,9 +54,9 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	x.Header()["Location"] = []string{x.Prefixed("/v1/projections/" + name)}
 	state := s.AwaitLive(ctx, name, o.First)
 	x.SetPosition(max(s.Applied(), o.First))
-	var warnings []string
-	if g := s.Reads.Catalog().Newest(name); g != nil && g.ID == o.First {
-		warnings = s.Reads.Catalog().Warnings(g.Definition())
+	warnings := tried.Warnings
+	if g := s.Reads.Catalog().Newest(name); g != nil && g.ID == o.First && len(warnings) == 0 {
+		warnings = s.Reads.Catalog().Warnings(g)
 	}
 	return x.AnswerJSON(status, struct {
 		Name       string     `json:"name"`
@@ -68,17 +68,17 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 }
 
 // defineTries is the maximum number of attempts to commit a definition that conflicts with concurrent schema
-// registrations.
-const defineTries = 3
+// registrations or deletions.
+const defineTries = 10
 
-// Define commits the projection definition in body and waits until reads on this node can see it. It is idempotent.
-func (s *Service) Define(ctx context.Context, name string, body []byte) (event.Outcome, error) {
+// define commits the projection definition in body and waits until reads on this node can see it. It is idempotent.
+func (s *Service) define(ctx context.Context, name string, body []byte, accepts consent) (event.Outcome, error) {
 	for try := 1; ; try++ {
 		// The definition must be compiled against the latest schemas.
 		if err := s.AwaitCurrent(ctx); err != nil {
 			return event.Outcome{}, err
 		}
-		c, err := rows.DefineCommand(s.Reads, name, body)
+		c, err := s.defineCommand(ctx, name, body, accepts)
 		if err != nil {
 			return event.Outcome{}, err
 		}
@@ -87,6 +87,24 @@ func (s *Service) Define(ctx context.Context, name string, body []byte) (event.O
 			return o, err
 		}
 	}
+}
+
+// defineCommand repeats the dry run's search for deleted events, so that it also covers those deleted since.
+func (s *Service) defineCommand(ctx context.Context, name string, body []byte, accepts consent) (none event.Command, err error) {
+	defined, err := rows.Definition(s.Reads, name, body)
+	if err != nil {
+		return none, err
+	}
+	if s.mustKeepDeleted(accepts) {
+		keeps, err := rows.KeepDeleted(ctx, s.Reads, &defined)
+		if err != nil {
+			return none, err
+		}
+		if !keeps {
+			return none, request.Problemf(api.CodeDropsDeleted, "%s", rows.DropsDeletedText(name))
+		}
+	}
+	return event.SystemCommand(event.StreamProjections, event.TypeProjectionDefined, defined)
 }
 
 // LiveWait is how long a define request waits for the projection to go live, so that with a short log its rows are
@@ -100,7 +118,7 @@ func (s *Service) AwaitLive(ctx context.Context, name string, generation uint64)
 	state := api.StateBuilding
 	s.WaitUntil(ctx, func() bool {
 		live, next := s.Reads.Catalog().Find(name)
-		if live != nil && live.ID == generation {
+		if live != nil && live.Defined <= generation && generation <= live.ID {
 			state = api.StateLive
 		}
 		return state == api.StateLive || live == nil && next == nil // stop waiting if the projection has been deleted
@@ -182,6 +200,7 @@ func (s *Service) projection(x *request.Exchange, name string) error {
 type ProjectionStatus struct {
 	Name       string          `json:"name"`
 	Generation uint64          `json:"generation"`
+	Defined    uint64          `json:"defined,omitzero"`
 	State      string          `json:"state"`
 	Guarding   bool            `json:"guarding"`
 	Since      uint64          `json:"since,omitzero"`
@@ -224,7 +243,10 @@ func (s *Service) generationStatus(g *projection.Generation, failures int) (Proj
 	status := ProjectionStatus{
 		Name: g.Name, Generation: g.ID, State: api.StateBuilding, Guarding: g.Guarding(), Since: g.Live,
 		Position: folded.Position, Head: folded.Head, Progress: math.Floor(folded.Progress()*10_000) / 10_000,
-		Engine: g.Engine, Definition: jsontext.Value(g.Definition().Canonical()), Warnings: s.Reads.Catalog().Warnings(g.Definition()),
+		Engine: g.Engine, Definition: jsontext.Value(g.Definition().Canonical()), Warnings: s.Reads.Catalog().Warnings(g),
+	}
+	if g.Defined != g.ID {
+		status.Defined = g.Defined
 	}
 	if w := g.Withdrawn; w != nil {
 		status.Withdrawn = &api.WithdrawnDefinition{Generation: w.Generation, BlockedBy: w.BlockedBy}

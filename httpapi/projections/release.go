@@ -13,7 +13,7 @@ func (s *Service) ReleaseProjection(ctx context.Context, x *request.Exchange, st
 	if err := s.checkDefinition(ctx, x, step.Name, step.Definition); err != nil {
 		return found, err
 	}
-	if found, err = s.tryDefinition(ctx, x, step.Name, step.Definition, false); err == nil {
+	if found, err = s.tryDefinition(ctx, x, step.Name, step.Definition, consent{}); err == nil {
 		_, err = s.DefineFor(ctx, x, step.Name, step.Definition)
 	}
 	return found, err

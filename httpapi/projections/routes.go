@@ -91,6 +91,7 @@ func (s *Service) Routes() []request.Route {
 			Params: []request.Param{
 				{Name: "force", Form: "Flag", Text: "If `true`, accept a definition that would otherwise get 422 because it fails for every tested event, or because it has " +
 					"guards and an event's row key cannot be computed. In the latter case it does not go live."},
+				{Name: "drop_deleted", Form: "Flag", Text: "If `true`, accept that the rows permanently lose the effects of deleted events. Otherwise such a change gets 409 `drops-deleted`."},
 			},
 			Body:     "Definition application/yaml=DefinitionYaml",
 			BodyText: "The definition. A replacement is built in the background as a new generation, and the live one keeps serving until the switch.",
@@ -124,7 +125,10 @@ func (s *Service) Routes() []request.Route {
 			Method: "PUT", Path: "/v1/types/{type}/schemas/{number}", Handle: s.registerSchema, May: mayRegister, Traits: request.Writes | request.TakesParams,
 			ID: "registerSchema", Summary: "Register the next schema version of an event type",
 			Params: []request.Param{
-				{Name: "stop_rows", Form: "Flag", Text: "If `true`, register the schema even if rows of projections with guards, or of other teams' projections without guards, fail on the upcast events. Otherwise that is rejected with 422."},
+				{Name: "stop_rows", Form: "Flag", Text: "If `true`, register the schema even if rows of projections with guards, or of other teams' projections without guards, fail on the upcast events, " +
+					"if guards would decide differently, or if events would miss the upcast. Otherwise that is rejected with 422."},
+				{Name: "drop_deleted", Form: "string", Text: "Projections, separated by commas, that may lose the effects of deleted events that the schema cannot convert. " +
+					"Otherwise such a schema gets 409 `drops-deleted`. The schema is then submitted as a release, which nodes may still abandon."},
 				{Name: "dry_run", Form: "Flag", Text: "If `true`, report the effect on events, projections and clients without registering anything."},
 			},
 			Body:     "Registration",

@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"cairn/client/api"
@@ -30,15 +31,18 @@ func (s *Service) register(ctx context.Context, typ string, number uint32, body 
 	waited, cancel := context.WithTimeout(ctx, enforceWait)
 	defer cancel()
 	exists, err := s.checkRegistration(r)
-	if err != nil || exists {
-		return false, err == nil && !s.schemasInForce(waited), err
+	if err != nil {
+		return false, false, err
 	}
-	s.schemasInForce(waited) // the state machine rejects a registration while another schema is pending
+	isActive := func() bool { return s.Reads.Catalog().Types().Newest(typ) >= number }
+	if exists {
+		return false, !s.WaitUntil(waited, isActive), nil
+	}
 	o, err := s.Commit(ctx, command)
 	if err != nil {
 		return false, false, err
 	}
-	return o.Code == event.Accepted, !s.schemasInForce(waited), nil
+	return o.Code == event.Accepted, !s.WaitUntil(waited, isActive), nil
 }
 
 // registration parses and prepares a schema against the current state, and returns the command that would register it.
@@ -73,18 +77,43 @@ func (s *Service) checkRegistration(r *schema.Registration) (exists bool, err er
 	return false, r.CheckFormats()
 }
 
-// schemasInForce waits until no schema is pending activation. It returns false if ctx is done first.
-func (s *Service) schemasInForce(ctx context.Context) bool {
-	return s.WaitUntil(ctx, func() bool {
-		pending, _, _ := s.Reads.Catalog().Pending()
-		return pending == nil
-	})
+// awaitTurn waits briefly until no other schema or release is pending, because a schema can be checked only against active
+// definitions. It does not wait if the version is already registered.
+func (s *Service) awaitTurn(ctx context.Context, typ string, number uint32) error {
+	if err := s.AwaitCurrent(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, enforceWait)
+	defer cancel()
+	var pending *projection.Pending
+	mayProceed := func() bool {
+		c := s.Reads.Catalog()
+		pending, _, _ = c.Pending()
+		return pending == nil || c.Types().Newest(typ) >= number || pending.Release == nil && pending.Has(typ, number)
+	}
+	if !s.WaitUntil(ctx, mayProceed) {
+		return request.Problemf(api.CodeOverloaded, "%s is not active yet; nothing was written, so try again", pending)
+	}
+	return nil
+}
+
+// registerChecked is register after the dry run.
+func (s *Service) registerChecked(ctx context.Context, own *ownSchema, typ string, number uint32, body []byte, stopRows bool) (created, pending bool, err error) {
+	if !stopRows || own != nil {
+		if err := s.trySchema(ctx, own, typ, number, body, stopRows); err != nil {
+			return false, false, err
+		}
+	}
+	created, pending, err = s.register(ctx, typ, number, body)
+	if err != nil {
+		return false, false, s.ChangeError(err)
+	}
+	return created, pending, nil
 }
 
 // typesOf lists the types that have schemas, in the order of their names.
 func typesOf(catalog *projection.Catalog) []api.TypeSchemas {
 	registry := catalog.Types()
-	pending, _, _ := catalog.Pending()
 	all := []api.TypeSchemas{}
 	for _, typ := range catalog.Coming().Types() { // include types whose only schema is still pending
 		t := api.TypeSchemas{Type: typ, Newest: registry.Newest(typ), Schemas: []uint32{}}
@@ -101,8 +130,8 @@ func typesOf(catalog *projection.Catalog) []api.TypeSchemas {
 		if n := registry.Unnamed(typ); n != t.Newest {
 			t.Unnamed = n
 		}
-		if pending != nil && pending.Type == typ {
-			t.Pending = pending.Number
+		if coming := catalog.Coming().Newest(typ); coming > t.Newest {
+			t.Pending = coming
 		}
 		all = append(all, t)
 	}
@@ -136,6 +165,7 @@ func (s *Service) registerSchema(x *request.Exchange) error {
 	p := x.Params()
 	stopRows := p.Flag("stop_rows")
 	dryRun := p.Flag("dry_run")
+	dropDeleted := p.Bounded("drop_deleted", request.MaxDefinition)
 	if p.Err != nil {
 		return p.Err
 	}
@@ -150,6 +180,11 @@ func (s *Service) registerSchema(x *request.Exchange) error {
 		return err
 	}
 	defer done()
+	if !dryRun {
+		if err := s.awaitTurn(ctx, typ, number); err != nil {
+			return err
+		}
+	}
 	own, err := s.ownSchemaOf(ctx, x, typ, number, body.B)
 	if err != nil {
 		return err
@@ -161,14 +196,15 @@ func (s *Service) registerSchema(x *request.Exchange) error {
 		}
 		return x.AnswerApplied(http.StatusOK, t)
 	}
-	if !stopRows || own != nil {
-		if err := s.trySchema(ctx, own, typ, number, body.B, stopRows); err != nil {
-			return err
-		}
+	var created, pending bool
+	if dropDeleted == "" {
+		created, pending, err = s.registerChecked(ctx, own, typ, number, body.B, stopRows)
+	} else {
+		steps := []api.ReleaseStep{{Kind: "schema", Name: typ, Number: number, Definition: body.B}}
+		created, pending, err = s.stageSchema(x, &api.Release{Steps: steps, StopRows: stopRows, DropDeleted: strings.Split(dropDeleted, ",")})
 	}
-	created, pending, err := s.register(ctx, typ, number, body.B)
 	if err != nil {
-		return s.ChangeError(err)
+		return err
 	}
 	status := http.StatusOK
 	switch {

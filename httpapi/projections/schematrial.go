@@ -7,6 +7,7 @@ import (
 	"cairn/client/api"
 	"cairn/feature/rows/trial"
 	"cairn/fsm/projection/schema"
+	"cairn/httpapi/request"
 )
 
 // Projection definitions and schemas are tested against existing events before they are committed, because a commit
@@ -26,19 +27,34 @@ func (s *Service) trySchema(ctx context.Context, own *ownSchema, typ string, num
 	} else {
 		t.Faults, err = trial.Schema(ctx, s.Reads, &c.Append.Events[0], r)
 	}
-	if err == nil {
-		err = own.sift(ctx, &t.Faults)
-	}
 	if err != nil {
 		return err
 	}
-	if path, why := t.Faults.Refusal(); why != "" && !stopRows {
-		return &schema.Error{Path: path, Message: why}
+	refusal, err := own.judge(ctx, &t, stopRows)
+	return cmp.Or(err, refusal)
+}
+
+// judge sets t.Refusal from the faults that the caller may know of, and returns it as an error, unless stopRows overrides
+// it. err is set if the caller lacks a permission.
+func (o *ownSchema) judge(ctx context.Context, t *trial.SchemaPreview, stopRows bool) (refusal, err error) {
+	if err := o.sift(ctx, &t.Faults); err != nil {
+		return nil, err
 	}
-	if why := own.harmToOthers(&t); why != "" {
-		return &schema.Error{Path: "upcast", Message: why}
+	if stopRows {
+		return nil, nil
 	}
-	return nil
+	for _, hazard := range t.Faults.Hazards {
+		if hazard.Deleted {
+			t.Refusal = hazard.Reason
+			return request.Problemf(api.CodeDropsDeleted, "%s", hazard.Reason), nil
+		}
+	}
+	path, why := t.Faults.Refusal()
+	t.Refusal = cmp.Or(why, o.harmToOthers(t))
+	if t.Refusal == "" {
+		return nil, nil
+	}
+	return &schema.Error{Path: cmp.Or(path, "upcast"), Message: t.Refusal}, nil
 }
 
 // previewSchema reports the effect of a schema without registering it. It returns an error if the schema is invalid.
@@ -56,14 +72,12 @@ func (s *Service) previewSchema(ctx context.Context, own *ownSchema, typ string,
 	}
 	t, err := trial.PreviewSchema(ctx, s.Reads, &c.Append.Events[0], r)
 	if err == nil {
-		err = own.sift(ctx, &t.Faults)
+		_, err = own.judge(ctx, &t, false)
 	}
 	if err != nil {
 		return nil, err
 	}
 	t.Readers = s.Readers.Of(s.Reads.Catalog().Types(), typ)
-	_, t.Refusal = t.Faults.Refusal()
-	t.Refusal = cmp.Or(t.Refusal, own.harmToOthers(&t))
 	own.siftPreview(&t.SchemaTrial)
 	return &t.SchemaTrial, nil
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"cairn/client/api"
+	"cairn/event"
+	"cairn/feature/rows"
 	"cairn/feature/rows/trial"
 	"cairn/fsm/projection/schema"
 	"cairn/httpapi/request"
@@ -96,23 +98,38 @@ func (s *Service) foldAttempt(ctx context.Context, a *trial.Attempt, most time.D
 	return nil
 }
 
-// tryDefinition tests a new projection definition against existing events. Unless force is set, it rejects a definition
-// that fails for all of them or whose guards would reject every append.
-func (s *Service) tryDefinition(ctx context.Context, x *request.Exchange, name string, body []byte, force bool) (none api.StepTrial, err error) {
+// consent lists the findings of a dry run that the caller accepts.
+type consent struct {
+	force       bool // the definition fails for all events, or its guards would reject every append
+	dropDeleted bool // the rows lose the effects of deleted events
+}
+
+// mustKeepDeleted reports whether a definition that drops deleted events is refused. In an older cluster a client cannot
+// give its consent, because some nodes may not know the parameter.
+func (s *Service) mustKeepDeleted(accepts consent) bool {
+	return !accepts.dropDeleted && s.Reads.ClusterVersion() >= event.ClusterVersionReleases
+}
+
+// tryDefinition tests a new projection definition against existing events, and rejects it if it needs more consent.
+func (s *Service) tryDefinition(ctx context.Context, x *request.Exchange, name string, body []byte, accepts consent) (none api.StepTrial, err error) {
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return none, err
 	}
 	t, err := trial.Definition(ctx, s.Reads, name, body)
 	seesAll := t.Unseen == 0 && !t.Drops
 	if err != nil || t.Tried == 0 && len(t.Examples) == 0 && seesAll {
-		return none, err
+		return api.StepTrial{Warnings: t.Warnings}, err
 	}
-	if path, why := t.Refusal(); why != "" && !force {
+	if path, why := t.Refusal(); why != "" && !accepts.force {
 		return none, &schema.Error{Path: path, Message: why}
 	}
 	if t.Lost != nil && !x.Caller.Rights.Admin {
 		return none, x.Access.Lacks("admin", "The event at position %d has no key, so the guards could never go live, and schemas and deletions of others "+
 			"would wait for them. Give it a key, or null if it belongs to no row", t.Lost.Position)
 	}
-	return api.StepTrial{Trial: new(t.Summary()), Refusals: t.GuardRefusals()}, nil
+	found := api.StepTrial{Trial: new(t.Summary()), Refusals: t.GuardRefusals(), Warnings: t.Warnings}
+	if t.Drops && s.mustKeepDeleted(accepts) {
+		return found, request.Problemf(api.CodeDropsDeleted, "%s", rows.DropsDeletedText(name))
+	}
+	return found, nil
 }

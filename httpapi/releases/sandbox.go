@@ -19,6 +19,7 @@ import (
 
 // sandbox holds services whose definitions go to a trial.Sandbox. They lack the dependencies for any other request.
 type sandbox struct {
+	state       *trial.Sandbox
 	projections *projections.Service
 	groups      *groups.Service
 	processes   *processes.Service
@@ -50,7 +51,7 @@ func newSandbox(real *request.Node) (*sandbox, error) {
 	n := &request.Node{Options: real.Options, Metrics: real.Metrics, Ending: real.Ending}
 	n.Reads, n.Cluster = state, diverted{readOnly: real.Cluster, to: state}
 	p, g := projections.New(n), groups.New(n, nil)
-	return &sandbox{p, g, processes.New(n, nil, g, nil, nil, p)}, nil
+	return &sandbox{state, p, g, processes.New(n, nil, g, nil, nil, p)}, nil
 }
 
 // perform authorizes a step and stores its definition in the sandbox.

@@ -1,13 +1,12 @@
-// Package releases implements the dry run of a release: a sequence of schemas, projections, workflows and consumer groups.
-// It runs the code that stores these definitions against a sandbox, so each step sees the earlier ones and gets the
-// checks of the real request. It writes nothing.
+// Package releases implements the routes that stage, inspect and abandon a release of schemas and projections, and its dry
+// run. The dry run also covers workflows and consumer groups. It runs the code that stores these definitions against a
+// sandbox, so each step sees the earlier ones and gets the checks of the real request.
 //
 // Package httpapi creates a Service with New and serves its Routes. A Service is safe for concurrent use.
 package releases
 
 import (
 	"cmp"
-	"net/http"
 	"sync"
 	"time"
 
@@ -25,7 +24,7 @@ const (
 	maxSteps  = 2_000
 )
 
-// Service handles dry runs of releases.
+// Service handles releases and their dry runs.
 type Service struct {
 	*request.Node
 	trials  *semaphore.Weighted
@@ -40,87 +39,88 @@ func New(n *request.Node) *Service {
 // Routes returns the routes of this package.
 func (s *Service) Routes() []request.Route {
 	return []request.Route{{
-		Method: "POST", Path: "/v1/releases/try", Handle: s.try, May: mayTry,
+		Method: "POST", Path: "/v1/releases/try", Handle: s.try, May: mayRelease,
 		ID: "tryRelease", Summary: "Dry-run a sequence of definitions",
 		More:    "Checks up to 2,000 steps with the caller's permissions, each as if the earlier ones were active. No step starts after one minute.",
 		Body:    "Release",
 		Answers: []request.Given{{Status: 200, Form: "ReleaseTrial", Text: "The predicted results. Nothing is stored."}},
+	}, {
+		Method: "POST", Path: "/v1/releases", Handle: s.stage, May: mayRelease, Traits: request.Writes,
+		ID: "stageRelease", Summary: "Release schemas and projections together",
+		More: "Checks the definitions as the dry run does, and builds them beside the active ones. They take effect at one position, " +
+			"unless the build finds a fault and nodes abandon the release. One release is built at a time; another gets 409 `release-pending`. " +
+			"The request is idempotent.",
+		Body: "Release",
+		Answers: []request.Given{
+			{Status: 202, Form: "ReleaseStatus", Text: "The release is staged. Poll its status while the state is `building`."},
+			{Status: 200, Form: "ReleaseStatus", Text: "The cluster already has all definitions."},
+		},
+	}, {
+		Method: "GET", Path: "/v1/releases/{release}", Handle: s.read, May: mayRelease, Traits: request.TakesParams,
+		ID: "readRelease", Summary: "Get the status of a release",
+		Params:  request.Reads(),
+		Answers: []request.Given{{Status: 200, Form: "ReleaseStatus", Text: "The status."}},
+	}, {
+		Method: "DELETE", Path: "/v1/releases/{release}", Handle: s.abandon, May: mayRelease, Traits: request.Writes,
+		ID: "abandonRelease", Summary: "Abandon a release that is still being built",
+		Answers: []request.Given{{Status: 204, Text: "The release is abandoned, and has changed nothing."}},
 	}}
 }
 
-func mayTry(x *request.Exchange) error {
+func mayRelease(x *request.Exchange) error {
 	if x.Caller.DefinesSome() {
 		return nil
 	}
 	return request.MayAdminister(x)
 }
 
-// try handles POST /v1/releases/try.
-func (s *Service) try(x *request.Exchange) error {
-	steps, err := readSteps(x)
-	if err != nil {
-		return err
-	}
-	if caller := cmp.Or(x.Caller.User, x.Caller.Number); caller != 0 {
+// takeTurn waits until the caller may run the dry run of a release. The caller must then call done.
+func (s *Service) takeTurn(x *request.Exchange) (done func(), err error) {
+	caller := cmp.Or(x.Caller.User, x.Caller.Number)
+	if caller != 0 {
 		if _, busy := s.callers.LoadOrStore(caller, nil); busy {
-			return request.Problemf(api.CodeOverloaded, "this token is already running a release dry run: try again when it has finished")
-		}
-		defer s.callers.Delete(caller)
-	}
-	end, ctx := time.Now().Add(maxTime), x.Within(request.DefaultTimeout)
-	if s.trials.Acquire(ctx, 1) != nil {
-		return request.Problemf(api.CodeOverloaded, "the node has reached its limit of concurrent release dry runs")
-	}
-	defer s.trials.Release(1)
-	if err := s.AwaitCurrent(ctx); err != nil {
-		return err
-	}
-	sandbox, err := newSandbox(s.Node)
-	if err != nil {
-		return err
-	}
-	x.LiftDeadline()
-	var result api.ReleaseTrial
-	for i := range steps {
-		found, err := sandbox.perform(x, &steps[i])
-		if err != nil {
-			p := s.ProblemOf(err)
-			if p.StatusCode() >= http.StatusInternalServerError || p.Code.IsRetryable() || p.Code == api.CodeUnauthenticated {
-				return p // this says nothing about the step
-			}
-			found.Refusal = p.Detail
-		}
-		if found.SchemaTrial != nil && x.Caller.Rights.Admin {
-			found.SchemaTrial.Readers = s.Readers.Of(s.Reads.Catalog().Types(), steps[i].Name)
-		}
-		if result.Steps = append(result.Steps, found); found.Refusal != "" || time.Now().After(end) || s.Ending.Err() != nil {
-			break
+			return nil, request.Problemf(api.CodeOverloaded, "this token is already running a release dry run: try again when it has finished")
 		}
 	}
-	x.SetPosition(s.Applied())
-	return x.AnswerJSON(http.StatusOK, &result)
+	if s.trials.Acquire(x.Within(request.DefaultTimeout), 1) != nil {
+		s.callers.Delete(caller)
+		return nil, request.Problemf(api.CodeOverloaded, "the node has reached its limit of concurrent release dry runs")
+	}
+	return func() {
+		s.trials.Release(1)
+		s.callers.Delete(caller)
+	}, nil
 }
 
-func readSteps(x *request.Exchange) (steps []api.ReleaseStep, err error) {
-	size := 0
-	err = x.Body.ReadObject(request.MaxBody, func(member string, d *event.Decoder) error {
-		if member != "steps" {
-			return event.ErrUnknownMember
+func readRelease(x *request.Exchange) (*api.Release, error) {
+	release, size := new(api.Release), 0
+	readStep := func(d *event.Decoder) error {
+		raw, err := d.Raw()
+		if err != nil || len(release.Steps) > maxSteps {
+			return err
 		}
-		return d.Array("must be an array of steps", func() error {
-			raw, err := d.Raw()
-			if err != nil || len(steps) > maxSteps {
-				return err
-			}
-			steps, size = append(steps, api.ReleaseStep{}), size+len(raw)
-			return json.Unmarshal(raw, &steps[len(steps)-1], json.RejectUnknownMembers(true))
-		})
+		size += len(raw)
+		release.Steps = append(release.Steps, api.ReleaseStep{})
+		return json.Unmarshal(raw, &release.Steps[len(release.Steps)-1], json.RejectUnknownMembers(true))
+	}
+	err := x.Body.ReadObject(request.MaxBody, func(member string, d *event.Decoder) error {
+		switch member {
+		case "steps":
+			return d.Array("must be an array of steps", func() error { return readStep(d) })
+		case "atomic":
+			return d.Bool(&release.Atomic)
+		case "stop_rows":
+			return d.Bool(&release.StopRows)
+		case "drop_deleted":
+			return d.Texts(&release.DropDeleted, maxSteps)
+		}
+		return event.ErrUnknownMember
 	})
 	if err != nil {
 		return nil, err
 	}
-	if len(steps) > maxSteps {
+	if len(release.Steps) > maxSteps {
 		return nil, request.Problemf(api.CodeTooLarge, "steps: the limit is %d; split the release", maxSteps)
 	}
-	return steps, x.Hold(size)
+	return release, x.Hold(size)
 }

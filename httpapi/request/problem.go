@@ -37,6 +37,8 @@ var Problems = map[Code]struct {
 	api.CodeGuardFailed:      {http.StatusConflict, "A projection guard rejected the append"},
 	api.CodeAlreadySettled:   {http.StatusConflict, "The delivered event is already settled"},
 	api.CodeLeaseLost:        {http.StatusConflict, "The worker no longer holds the lease on the event"},
+	api.CodeDropsDeleted:     {http.StatusConflict, "The change would permanently remove the effects of deleted events from a projection"},
+	api.CodeReleasePending:   {http.StatusConflict, "Another change of definitions is in progress"},
 	api.CodeSchemaConflict:   {http.StatusConflict, "The schema version already exists with different content, or skips a version"},
 	api.CodeSchemaUnknown:    {http.StatusConflict, "The schema version does not exist, or the client does not support it"},
 	api.CodeClusterConflict:  {http.StatusConflict, "The cluster's current state does not allow this change"},

@@ -97,7 +97,7 @@ func (n *Node) SchemaReader(ctx context.Context, numbers SchemaNumbers) (reader 
 		catalog := n.Reads.Catalog()
 		reader, err = catalog.Types().Reader(numbers)
 		var missing *schema.MissingError
-		if pending, _, _ := catalog.Pending(); errors.As(err, &missing) && pending != nil && pending.Type == missing.Type && pending.Number == missing.Schema {
+		if pending, _, _ := catalog.Pending(); errors.As(err, &missing) && pending.Has(missing.Type, missing.Schema) {
 			return Problemf(api.CodeOverloaded, "schema %d of type %q is not active yet: projections are being built for it", missing.Schema, missing.Type)
 		}
 		return err

@@ -101,6 +101,8 @@ func TestFixture_New(t *testing.T) {
 			teamInFixture(t, n, fmt.Sprint("team", i))
 		case 33:
 			deleteInFixture(t, n)
+		case 34:
+			releaseInFixture(t, n)
 		case 35:
 			eraseInFixture(t, n, "order-20")
 		case 37: // makes a projection with guards recompute some rows

@@ -17,7 +17,7 @@ func (n *Node) logWarnings() {
 	}
 	catalog := n.machine.Catalog()
 	for _, name := range catalog.Names() {
-		warn("projection", name, catalog.Warnings(catalog.Newest(name).Definition()))
+		warn("projection", name, catalog.Warnings(catalog.Newest(name)))
 	}
 	for _, g := range n.machine.Groups().All() {
 		warn("group", g.Name, g.Warnings())

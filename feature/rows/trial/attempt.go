@@ -50,7 +50,7 @@ func Begin(m fsm.Reader, body []byte, after, at uint64) (*Attempt, error) {
 }
 
 // Warnings returns the likely mistakes in the definition.
-func (a *Attempt) Warnings() []string { return a.catalog.Warnings(a.gen.Definition()) }
+func (a *Attempt) Warnings() []string { return append(a.catalog.Warnings(a.gen), a.indexWarnings()...) }
 
 // Fold processes events for roughly the duration most. It returns false at the end of the range or when the rows exceed
 // the memory limit.

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"cairn/client/api"
@@ -53,6 +53,7 @@ func (t *trial) compare(e *event.Event, now, then folded) {
 	if now.err != nil || then.err != nil {
 		return
 	}
+	t.noteVerdict(e, now, then)
 	if then.violation != nil && now.violation == nil {
 		t.refuse(e, &then)
 	}
@@ -70,39 +71,53 @@ func (t *trial) compare(e *event.Event, now, then folded) {
 	t.Changed = &api.ChangedValues{Projection: t.gen.Name, Position: e.Position, Reason: reason}
 }
 
-// SchemaFaults lists reasons to reject a schema. They all concern projections with guards, because an event that such a
+// SchemaFaults lists reasons to reject a schema. Stops and Examples concern projections with guards, because an event that such a
 // projection cannot apply can no longer be appended.
 type SchemaFaults struct {
 	Stops    map[string][]api.FailedRow // rows that would newly fail, by projection
 	Examples []api.FailedExample        // projections that can't fold an example of the schema: all such events would be refused
+	Hazards  []Hazard
 }
 
 // Schema returns the reasons to reject a schema. registration is the event that would register it.
 func Schema(ctx context.Context, m fsm.Reader, registration *event.Event, r *schema.Registration) (SchemaFaults, error) {
 	c := m.Catalog()
 	next, err := c.With(registration)
+	if refusal, ok := errors.AsType[*event.Refusal](err); ok && refusal.NotNow {
+		return SchemaFaults{}, fsm.Refusal(&event.Outcome{Code: event.NotNow, Reason: refusal.Reason}) // Apply might accept it unchecked
+	}
 	if err != nil {
 		return SchemaFaults{}, nil // Apply will reject the registration, or has already applied it
 	}
 	tried, err := tryForms(ctx, m, c, next, false)
-	return schemaFaults(m, c, next, r, tried), err
+	if err != nil {
+		return SchemaFaults{}, err
+	}
+	return schemaFaults(ctx, m, c, next, []*schema.Registration{r}, tried)
 }
 
-func schemaFaults(m fsm.Reader, c, next *projection.Catalog, r *schema.Registration, tried map[string]Result) SchemaFaults {
-	stops := map[string][]api.FailedRow{}
+func schemaFaults(
+	ctx context.Context, m fsm.Reader, c, next *projection.Catalog, added []*schema.Registration, tried map[string]Result,
+) (faults SchemaFaults, err error) {
+	faults.Stops = map[string][]api.FailedRow{}
 	for name, t := range tried {
-		if c.Newest(name).Guarding() && len(t.Stops) > 0 {
-			stops[name] = t.Stops
+		if next.Newest(name).Guarding() && len(t.Stops) > 0 {
+			faults.Stops[name] = t.Stops
 		}
 	}
-	return SchemaFaults{stops, failedExamples(m, c, next, r, true)}
+	for _, r := range added {
+		faults.Examples = append(faults.Examples, failedExamples(m, c, next, r, true)...)
+	}
+	faults.Hazards, err = findHazards(ctx, m, c, next, tried)
+	return faults, err
 }
 
 // tryForms dry-runs the projections that a schema affects, and returns the results by name. next is the catalog after
 // the registration. Projections with guards run first, because they determine whether the schema is rejected. The
 // others run only if all is true.
 func tryForms(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, all bool) (map[string]Result, error) {
-	if pending, _, _ := next.Pending(); pending == nil {
+	pending, _, _ := next.Pending()
+	if pending == nil {
 		return nil, nil // no projection is affected
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*trialTime) // for all projections together
@@ -118,8 +133,8 @@ func tryForms(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, al
 	slices.SortStableFunc(names, func(a, b string) int { return turn(a) - turn(b) })
 	for _, name := range names {
 		g := c.Newest(name)
-		then := generation(m, next, name, g.Projection, g.Engine)
-		if !all && !g.Guarding() || maps.Equal(then.Schemas, c.Pins(g.Projection)) {
+		then := successor(m, next, name)
+		if !all && !g.Guarding() || !pending.Converts(then) {
 			continue
 		}
 		now := newTrial(c, g)
@@ -127,9 +142,7 @@ func tryForms(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, al
 		if err != nil {
 			return nil, err
 		}
-		if g.ID > simulated { // g exists only in a Sandbox, so its existing failures come from the dry run with the active schema
-			result.Stops = slices.DeleteFunc(result.Stops, now.hasFailed)
-		}
+		result.Stops = slices.DeleteFunc(result.Stops, now.hasFailed) // the schema has not caused these
 		result.Stops, err = newStops(m, g, result.Stops)
 		if err != nil {
 			return nil, err
@@ -142,6 +155,7 @@ func tryForms(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, al
 // tryForm dry-runs a projection with the new schema (then) and the active schema (now) side by side.
 func tryForm(ctx context.Context, m fsm.Reader, then, now *trial) (Result, error) {
 	then.beside(now)
+	then.probeExamples()
 	tried, err := try(ctx, m, then)
 	return tried, cmp.Or(err, then.unread, now.unread)
 }
@@ -149,7 +163,11 @@ func tryForm(ctx context.Context, m fsm.Reader, then, now *trial) (Result, error
 // beside makes the dry run t compare its results with now, the dry run with the active schemas. When they skip to the end of a long log,
 // both start from the currently stored rows, as if the latest events were appended again.
 func (t *trial) beside(now *trial) {
-	t.now, t.stored, now.stored = now, now.gen, now.gen
+	t.now = now
+	t.stored, now.stored = now.gen, now.gen
+	if t.gen.Guarding() && t.gen.Definition().SameRows(now.gen.Definition()) {
+		t.probed = map[string]int{}
+	}
 }
 
 // hasFailed reports whether this dry run has encountered the failure f too.

@@ -15,6 +15,9 @@ const ShownFailures = 10
 // Refusal returns the field of a schema registration that is at fault and the reason, or empty strings if the dry run
 // passed.
 func (faults *SchemaFaults) Refusal() (path, why string) {
+	if len(faults.Hazards) > 0 && len(faults.Stops)+len(faults.Examples) == 0 {
+		return "upcast", faults.Hazards[0].Reason + "; with stop_rows (--stop-rows) it is registered anyway"
+	}
 	if len(faults.Stops) > 0 {
 		var texts []string
 		for _, name := range slices.Sorted(maps.Keys(faults.Stops)) {
@@ -22,12 +25,12 @@ func (faults *SchemaFaults) Refusal() (path, why string) {
 				texts = append(texts, "projection "+name+", "+rowText(row))
 			}
 		}
-		return "upcast", fmt.Sprintf("it would stop rows of projections with guards, which then accept no more events: %s. Define the projections so that they "+
-			"fold both schema versions, or fix the upcast; with stop_rows it is registered anyway", someOf(texts))
+		return "upcast", fmt.Sprintf("it would stop rows of projections with guards, which then accept no more events: %s. Write the projections for the "+
+			"new version and release them with the schema ('cairn apply'), or fix the upcast; with stop_rows it is registered anyway", someOf(texts))
 	}
 	if failed := faults.Examples; len(failed) > 0 {
-		return "examples", fmt.Sprintf("projection %s has guards and can't fold the new schema version, so it would refuse every such event: %s. Define the "+
-			"projection so that it folds both versions; with stop_rows the schema is registered anyway", failed[0].Projection, failed[0].Reason)
+		return "examples", fmt.Sprintf("projection %s has guards and can't fold the new schema version, so it would refuse every such event: %s. Write the "+
+			"projection for the new version and release it with the schema ('cairn apply'); with stop_rows the schema is registered anyway", failed[0].Projection, failed[0].Reason)
 	}
 	return "", ""
 }

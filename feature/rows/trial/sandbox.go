@@ -20,14 +20,19 @@ type Sandbox struct {
 	fsm.Reader
 	catalog  *projection.Catalog
 	groups   *group.Registry
-	position uint64 // position of the last simulated event
+	pending  *projection.Pending // see Pending
+	position uint64              // position of the last simulated event
 }
 
 // NewSandbox returns a Sandbox with the definitions of m, as they will be once all are active.
 func NewSandbox(m fsm.Reader) (*Sandbox, error) {
 	s := &Sandbox{Reader: m, catalog: m.Catalog(), groups: m.Groups(), position: simulated}
+	s.pending, _, _ = s.catalog.Pending()
 	return s, s.activate()
 }
+
+// Pending returns the schema or release that the Sandbox treats as active although it is not, or nil.
+func (s *Sandbox) Pending() *projection.Pending { return s.pending }
 
 // Catalog returns the simulated schemas and projections.
 func (s *Sandbox) Catalog() *projection.Catalog { return s.catalog }
@@ -57,10 +62,13 @@ func (s *Sandbox) apply(c event.Command, err error) error {
 	}
 	e, next := c.Append.Events[0], *s
 	next.position++
-	if e.Position = next.position; e.Stream == event.StreamGroups {
+	e.Position = next.position
+	if e.Stream == event.StreamGroups {
 		next.groups, err = s.groups.With(&e)
 	} else {
-		next.catalog, err = s.catalog.Decide(&e, s.ClusterVersion())
+		var events []event.Event
+		next.catalog, events, err = s.catalog.Decide(&e, s.ClusterVersion())
+		next.position = s.position + uint64(len(events))
 	}
 	if err == nil {
 		*s = next

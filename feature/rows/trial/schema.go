@@ -11,7 +11,6 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
-	"cairn/feature/rows"
 	"cairn/fsm"
 	"cairn/fsm/projection"
 	"cairn/fsm/projection/schema"
@@ -32,18 +31,58 @@ func PreviewSchema(ctx context.Context, m fsm.Reader, registration *event.Event,
 	t.Type, t.Number = r.Type, r.Number
 	c := m.Catalog()
 	next, err := c.With(registration)
-	if err != nil {
+	if err != nil || next == c {
 		return t, nil // Apply will reject the registration, or has already applied it
 	}
-	t.Examples = failedExamples(m, c, next, r, false)
-	tried, err := tryForms(ctx, m, c, next, true)
+	all, err := preview(ctx, m, c, next, []*schema.Registration{r})
 	if err != nil {
 		return t, err
 	}
-	t.Faults = schemaFaults(m, c, next, r, tried)
+	return all[0], nil
+}
+
+// preview finds what the schemas that next adds to c would change, and returns one result for each. They take effect
+// together, so the findings about projections go to the last schema that has an upcast.
+func preview(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, added []*schema.Registration) ([]SchemaPreview, error) {
+	if len(added) == 0 {
+		return nil, nil
+	}
+	all := make([]SchemaPreview, len(added))
+	shared := &all[len(all)-1]
+	for i, r := range added {
+		all[i].Type, all[i].Number = r.Type, r.Number
+		all[i].Examples = failedExamples(m, c, next, r, false)
+		if r.Converts() {
+			shared = &all[i]
+		}
+	}
+	tried, err := tryForms(ctx, m, c, next, true)
+	if err != nil {
+		return nil, err
+	}
+	shared.Faults, err = schemaFaults(ctx, m, c, next, added, tried)
+	if err != nil {
+		return nil, err
+	}
+	refused := shared.addProjections(next, tried)
+	for i, r := range added {
+		if r.Number < next.Coming().Newest(r.Type) {
+			continue // no client sees this version as the latest
+		}
+		reasons := refused
+		if &all[i] != shared {
+			reasons = nil // a caller's permission to see a reason is checked together with the list of refusals
+		}
+		if err := tryWriters(ctx, m, c.Types(), next.Coming(), r.Type, reasons, &all[i]); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// addProjections adds the findings of the projections' dry runs. It returns why guards would reject stored events, by position.
+func (t *SchemaPreview) addProjections(c *projection.Catalog, tried map[string]Result) map[uint64]string {
 	refused := map[uint64]string{}
-	limited, cancel := context.WithTimeout(ctx, trialTime)
-	defer cancel()
 	for _, name := range slices.Sorted(maps.Keys(tried)) {
 		p := tried[name]
 		for _, row := range p.Stops[:min(maxSchemaFindings, len(p.Stops))] {
@@ -51,9 +90,6 @@ func PreviewSchema(ctx context.Context, m fsm.Reader, registration *event.Event,
 		}
 		if p.Changed != nil {
 			t.Changed = append(t.Changed, *p.Changed)
-			if err := t.keepsForm(limited, m, c.Newest(name), next.AffectedTypes(c.Newest(name), r.Type)); err != nil && limited.Err() == nil {
-				return t, err
-			}
 		}
 		slices.Reverse(p.Refused)
 		t.Refused = append(t.Refused, p.Refused[:min(maxSchemaFindings, len(p.Refused))]...)
@@ -61,16 +97,7 @@ func PreviewSchema(ctx context.Context, m fsm.Reader, registration *event.Event,
 			refused[e.Position] = cmp.Or(refused[e.Position], "projection "+name+": "+e.Reason)
 		}
 	}
-	return t, tryWriters(ctx, m, c.Types(), next.Coming(), r.Type, refused, &t)
-}
-
-// keepsForm warns if projection g would mix schema versions, because the fields that it retains from deleted events cannot be upcast.
-func (t *SchemaPreview) keepsForm(ctx context.Context, m fsm.Reader, g *projection.Generation, types []string) error {
-	position, err := rows.FirstExtract(ctx, m, g, types)
-	if position > 0 {
-		t.Changed = append(t.Changed, api.ChangedValues{Projection: g.Name, Position: position, Reason: "this event was deleted, and still counts with its current values"})
-	}
-	return err
+	return refused
 }
 
 // tryWriters reads the latest events of a type with the new schema, and simulates appending them again. refused maps
@@ -211,10 +238,13 @@ func clipData(data []byte) string {
 func failedExamples(m fsm.Reader, c, next *projection.Catalog, r *schema.Registration, guards bool) (failed []api.FailedExample) {
 	for _, name := range c.Names() {
 		g := c.Newest(name)
-		if guards && !g.Guarding() {
+		if len(r.Examples) == 0 || guards && !g.Guarding() {
 			continue
 		}
-		then := generation(m, next, name, g.Projection, g.Engine)
+		then := successor(m, next, name)
+		if !then.Definition().SameRows(g.Definition()) {
+			continue // the dry run of the new definition has tried the examples
+		}
 		for i := range r.Examples {
 			ex := &r.Examples[i]
 			older := r.Number - 1
@@ -249,7 +279,7 @@ func failedExamples(m fsm.Reader, c, next *projection.Catalog, r *schema.Registr
 func newExample(c *projection.Catalog, g *projection.Generation, r *schema.Registration, ex *schema.Example) *event.Event {
 	typ, number := r.Type, r.Number
 	if r.Renamed != "" {
-		typ, number = r.Renamed, c.Coming().Newest(r.Renamed)
+		typ, number = c.Coming().Renamed(r.Type)
 	}
 	return exampleOf(g, typ, number, ex.New)
 }

@@ -129,7 +129,7 @@ func TestPreviewSchema_ComparesProjections(t *testing.T) {
 	}
 }
 
-// Deleted events cannot be upcast, but still count in totals. The preview must report that a total would add euros to cents.
+// A wiped event still counts in totals, so an upcast must not depend on the fields that it has lost.
 func TestPreviewSchema_DeletedEvents(t *testing.T) {
 	m := newNode(t)
 	m.register("Paid", 1, inEuros)
@@ -168,9 +168,13 @@ func TestPreviewSchema_DeletedEvents(t *testing.T) {
 	}
 	commit(commands[0], nil)
 	commit(found.Release())
+	if got, err := PreviewSchema(t.Context(), m.Machine, e, r); err != nil || len(got.Faults.Hazards) > 0 {
+		t.Errorf("hazards of an upcast of the retained field = %+v, %v; want none", got.Faults.Hazards, err)
+	}
+	e, r = schemaEvent(t, m, "Paid", 2, strings.Replace(inCents, "* 100", "* (has(data.text) ? 1 : 100)", 1)+"}")
 	got, err := PreviewSchema(t.Context(), m.Machine, e, r)
-	if err != nil || len(got.Changed) != 2 || got.Changed[1].Position != deleted || !strings.Contains(got.Changed[1].Reason, "was deleted") {
-		t.Errorf("%+v, %v", got.Changed, err)
+	if _, why := got.Faults.Refusal(); err != nil || !strings.Contains(why, fmt.Sprint("deleted event at position ", deleted)) {
+		t.Errorf("refusal of an upcast that reads a wiped field = %q, %v; want position %d", why, err, deleted)
 	}
 }
 

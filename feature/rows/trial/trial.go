@@ -12,9 +12,11 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/feature/rows"
 	"cairn/fsm"
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
+	"cairn/fsm/projection/expr"
 )
 
 // A definition is tested with existing events before it is proposed. It is tested with the oldest
@@ -42,6 +44,9 @@ type Result struct {
 	Refused []api.RefusedEvent
 	Changed *api.ChangedValues
 	Lost    *api.FailedRow // first failed event without a row key, which would make the guards reject all appends; nil without guards
+	// Verdict describes an event that unchanged guards would judge differently because of a schema, or is "".
+	Verdict  string
+	Warnings []string // likely mistakes in a definition
 }
 
 // trial holds the state of one dry run. It is not safe for concurrent use.
@@ -55,6 +60,7 @@ type trial struct {
 	stored  *projection.Generation // supplies the starting state of rows whose earlier events were skipped; if nil, they start empty
 	unread  error                  // first error from reading a stored row
 	now     *trial                 // baseline run with the active schemas, or nil
+	probed  map[string]int         // number of events varied by probeGuards, by type; nil unless both runs have the same guards
 	tried   uint64                 // position of the last event counted in Result.Tried
 	failed  uint64                 // position of the last event counted in Result.Failed
 }
@@ -165,6 +171,9 @@ func (t *trial) take(e *event.Event, unknown bool) {
 			}
 		}
 		return
+	}
+	if !unknown {
+		t.probeGuards(e)
 	}
 	now := t.now.step(e, unknown, nil)
 	then := t.step(e, unknown, now)
@@ -296,16 +305,41 @@ func Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Re
 	if err != nil {
 		return Result{}, err
 	}
-	t, err := try(ctx, m, newTrial(c, g))
-	if t.Guarding, t.Examples = g.Guarding(), tryExamples(m, c, g); err == nil {
-		v := m.View(0)
-		defer v.Close()
-		g.Unseen = c.Unseen(d)
-		if t.Unseen, err = v.CountUnseen(g); err == nil {
-			t.Drops, err = dropsDeleted(ctx, v, c, g)
+	run := newTrial(c, g)
+	t, err := try(ctx, m, run)
+	if err != nil {
+		return t, err
+	}
+	t.Guarding = g.Guarding()
+	t.Examples = tryExamples(m, c, g)
+	t.Warnings = append(c.Warnings(g), run.indexWarnings()...)
+	v := m.View(0)
+	defer v.Close()
+	g.Unseen = m.Catalog().Unseen(d) // includes the deletions during the dry run
+	t.Unseen, err = v.CountUnseen(g)
+	if err != nil {
+		return t, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*trialTime)
+	defer cancel()
+	t.Drops, err = rows.DropsDeleted(ctx, v, c, g)
+	return t, err
+}
+
+// indexWarnings describes the index fields for which no row of the dry run has a usable value.
+func (t *trial) indexWarnings() (warnings []string) {
+	states := func(yield func(expr.Value) bool) {
+		for _, row := range t.rows {
+			state, err := expr.Parse(row.state)
+			if err == nil && !yield(state) {
+				return
+			}
 		}
 	}
-	return t, err
+	for _, index := range t.gen.Indexes() {
+		warnings = append(warnings, index.Warnings(states)...)
+	}
+	return warnings
 }
 
 // defined compiles d into a temporary generation for a dry run.
@@ -326,6 +360,14 @@ func defined(m fsm.Reader, c *projection.Catalog, d *projection.Definition) (*pr
 // generation returns the generation that a projection would get if it were defined now.
 func generation(m fsm.Reader, c *projection.Catalog, name string, p *projection.Projection, engine int) *projection.Generation {
 	return &projection.Generation{Projection: c.WithAliases(p), Name: name, Engine: engine, Schemas: c.Pins(p), Version: m.ClusterVersion()}
+}
+
+// successor returns the generation that an existing projection has once the pending schemas of c are active.
+func successor(m fsm.Reader, c *projection.Catalog, name string) *projection.Generation {
+	newest := c.Newest(name)
+	g := generation(m, c, name, newest.Projection, newest.Engine)
+	g.Unseen = newest.Unseen
+	return g
 }
 
 // checkOldNames refuses a definition that has rules only for the new name of a renamed type, if

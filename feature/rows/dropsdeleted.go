@@ -1,8 +1,9 @@
-package trial
+package rows
 
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"cairn/event"
 	"cairn/fsm"
@@ -10,9 +11,9 @@ import (
 	"cairn/fsm/projection"
 )
 
-// dropsDeleted reports whether replacing a projection with the definition next would lose the effect of deleted events, which a rebuild
-// skips. It searches the deletions newest first, and returns true if it runs out of time.
-func dropsDeleted(ctx context.Context, v *fsm.View, c *projection.Catalog, next *projection.Generation) (drops bool, err error) {
+// DropsDeleted reports whether replacing a projection with the definition next would lose the effect of deleted events, which a rebuild
+// skips. It searches the deletions newest first, and returns true if the deadline of ctx passes first.
+func DropsDeleted(ctx context.Context, v *fsm.View, c *projection.Catalog, next *projection.Generation) (drops bool, err error) {
 	live, _ := c.Find(next.Name)
 	if live == nil || live.Unseen.Len() == next.Unseen.Len() {
 		return false, nil
@@ -22,8 +23,6 @@ func dropsDeleted(ctx context.Context, v *fsm.View, c *projection.Catalog, next 
 	if n, err := v.CountUnseen(&without); err != nil || n == 0 {
 		return false, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, trialTime)
-	defer cancel()
 	streams, ended := live.Filter(), map[string]bool{}
 	streams.Query = event.Query{}
 	err = v.Each(ctx, fsm.Selection{Filter: event.Filter{Stream: event.StreamDeletions}, Backward: true}, func(e *event.Event) (bool, error) {
@@ -56,4 +55,29 @@ func dropsDeleted(ctx context.Context, v *fsm.View, c *projection.Catalog, next 
 		return true, nil
 	}
 	return drops, err
+}
+
+// DropsDeletedText explains why a change for which DropsDeleted is true needs consent.
+func DropsDeletedText(name string) string {
+	return fmt.Sprintf("the change permanently removes any effects of deleted events from the rows of projection %s: "+
+		"put the new rules in another projection, or accept the loss with --drop-deleted %[1]s (drop_deleted in the API)", name)
+}
+
+// KeepDeleted makes a definition conditional on there being no further deletion of its events. It returns false if the definition
+// would already drop deleted events, as DropsDeleted does.
+func KeepDeleted(ctx context.Context, m fsm.Reader, body *event.ProjectionDefined) (ok bool, err error) {
+	g, err := projection.NewGeneration(body)
+	if err != nil {
+		return false, err
+	}
+	v := m.View(0)
+	defer v.Close()
+	c := m.Catalog()
+	if c.Defines(g.Definition()) {
+		return true, nil
+	}
+	body.DeletionsBefore = v.Position() + 1
+	g.Unseen = c.Unseen(g.Definition())
+	drops, err := DropsDeleted(ctx, v, c, g)
+	return !drops, err
 }

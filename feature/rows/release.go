@@ -1,0 +1,153 @@
+package rows
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"cairn/event"
+	"cairn/fsm"
+	"cairn/fsm/fold"
+	"cairn/fsm/projection"
+)
+
+// releaseSlice limits the time for which one call of ReleaseCheck.Run searches the log.
+const releaseSlice = 500 * time.Millisecond
+
+// ReleaseCheck decides whether a staged release may be activated. The dry run before staging has a time limit, whereas this
+// check covers the whole log. The zero value is ready to use. It is not safe for concurrent use.
+type ReleaseCheck struct {
+	release   uint64 // the release to which the other fields refer
+	converted uint64 // all events up to this position can be converted
+	head      uint64 // see areBuilt
+	keeps     bool   // no projection drops deleted events without consent
+}
+
+// Run continues the check of the staged release of c, all of whose generations must be defined. It returns the reason to
+// abandon the release, or "" if it may be activated. An error means that the check is not finished.
+func (k *ReleaseCheck) Run(ctx context.Context, m fsm.Reader, c *projection.Catalog) (why string, err error) {
+	pending, _, with := c.Pending()
+	v := m.View(0)
+	defer v.Close()
+	if k.release != pending.ID {
+		*k = ReleaseCheck{release: pending.ID}
+	}
+	if !k.keeps {
+		if why, err := droppedWithoutConsent(ctx, v, c); why != "" || err != nil {
+			return why, err
+		}
+		k.keeps = true
+	}
+	if !pending.Release.StopRows {
+		limited, cancel := context.WithTimeout(ctx, releaseSlice)
+		defer cancel()
+		why, k.converted, err = UnconvertibleEvent(limited, v, c, k.converted)
+		if why != "" || err != nil {
+			return why, err
+		}
+		if k.converted < v.Position() {
+			return "", errNotBuilt
+		}
+	}
+	if !k.areBuilt(m, with, v.Position()) {
+		return "", errNotBuilt
+	}
+	if !pending.Release.StopRows {
+		if why, err := UnconvertibleTimer(ctx, v, c.Types(), c.Coming()); why != "" || err != nil {
+			return why, err
+		}
+	}
+	for _, g := range with {
+		if why, err := faultOfBuild(m, v, c, g); why != "" || err != nil {
+			return why, err
+		}
+	}
+	return "", nil
+}
+
+// areBuilt reports whether the generations have reached the position at which the previous call found the log. Under
+// constant appends they never reach the current one.
+func (k *ReleaseCheck) areBuilt(m fsm.Reader, all []*projection.Generation, head uint64) bool {
+	target := cmp.Or(k.head, head)
+	k.head = head
+	return !slices.ContainsFunc(all, func(g *projection.Generation) bool { return m.Folds().Folded(g.ID).Position < target })
+}
+
+// droppedWithoutConsent repeats a check of the dry run, because events may have been deleted before the release was staged.
+func droppedWithoutConsent(ctx context.Context, v *fsm.View, c *projection.Catalog) (string, error) {
+	pending, _, with := c.Pending()
+	for _, g := range with {
+		if !pending.Release.Defines(g.Name) || slices.Contains(pending.Release.DropDeleted, g.Name) {
+			continue
+		}
+		drops, err := DropsDeleted(ctx, v, c, g)
+		if err != nil {
+			return "", err
+		}
+		if drops {
+			return DropsDeletedText(g.Name), nil
+		}
+	}
+	return "", nil
+}
+
+// faultOfBuild returns why the rows of g must not replace the live ones, or "".
+func faultOfBuild(m fsm.Reader, v *fsm.View, c *projection.Catalog, g *projection.Generation) (string, error) {
+	pending := c.Staged()
+	live, _ := c.Find(g.Name)
+	if live == nil && !pending.Release.Defines(g.Name) {
+		return "", nil // the first build of another client's projection does not hold up the release
+	}
+	blocked, err := Blocked(m, g)
+	if err != nil {
+		return "", err
+	}
+	if blocked != nil {
+		return fmt.Sprintf("projection %s cannot compute a key for the event at position %d, so its guards would refuse every append: "+
+			"give the event a key, or null if it belongs to no row", g.Name, blocked.Position), nil
+	}
+	if live == nil || pending.Release.StopRows || !pending.Converts(g) {
+		return "", nil
+	}
+	position, err := newFailure(m, v, live, g)
+	if position == 0 || err != nil {
+		return "", err
+	}
+	if v.Deletions.Deleted(position) {
+		return UnconvertibleDeletedText(g.Name, position), nil
+	}
+	return fmt.Sprintf("the event at position %d would stop a row of projection %s: correct the upcast or the projection", position, g.Name), nil
+}
+
+// newFailure returns the position of the first event that has stopped a row of g but not of live, or 0.
+func newFailure(m fsm.Reader, v *fsm.View, live, g *projection.Generation) (uint64, error) {
+	reached := m.Folds().Folded(live.ID).Position
+	failures, _, _, err := Failures(m, g, fold.MaxFailures)
+	if err != nil {
+		return 0, err
+	}
+	for _, f := range failures {
+		if !live.Guarding() && f.Position > reached {
+			return 0, errNotBuilt // the event may stop the live row too
+		}
+		stopped, err := HasFailed(v, g, &f) // false if the row has been removed since
+		if err != nil {
+			return 0, err
+		}
+		known, err := HasFailed(v, live, &f)
+		if err != nil {
+			return 0, err
+		}
+		if stopped && !known {
+			return f.Position, nil
+		}
+	}
+	return 0, nil
+}
+
+// AbandonCommand returns the command that abandons a release.
+func AbandonCommand(release uint64, reason string) (event.Command, error) {
+	return event.SystemCommand(event.StreamTypes, event.TypeReleaseAbandoned, event.ReleaseAbandoned{Release: release, Reason: reason})
+}

@@ -1,0 +1,124 @@
+package trial
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"cairn/event"
+	"cairn/feature/rows"
+	"cairn/fsm"
+	"cairn/fsm/projection/schema"
+)
+
+// Draft assembles a release. It is a reader whose catalog has the definitions added so far, so that each is checked
+// against the earlier ones. Schemas must be added before projections. A Draft is not safe for concurrent use.
+//
+// Its methods return a *fsm.RefusedError for a definition that the state machine would refuse.
+type Draft struct {
+	*Sandbox
+	before  *Sandbox
+	release event.ReleaseStaged
+}
+
+// NewDraft returns an empty release on top of the definitions in s, which only Activate changes.
+func NewDraft(s *Sandbox, stopRows bool, dropDeleted []string) (*Draft, error) {
+	d := &Draft{Sandbox: new(*s), before: s}
+	d.release = event.ReleaseStaged{Checked: s.catalog.Edited(), StopRows: stopRows, DropDeleted: dropDeleted}
+	return d, d.add(event.StreamTypes, event.TypeReleaseStaged, d.release)
+}
+
+// add applies one event of the release. The checks that concern several definitions are left to Preview.
+func (d *Draft) add(stream, typ string, body any) error {
+	data, err := json.Marshal(body)
+	if err != nil {
+		return err
+	}
+	d.position++
+	next, err := d.catalog.With(&event.Event{Position: d.position, Stream: stream, Type: typ, Data: data})
+	if err == nil {
+		d.catalog = next
+	}
+	return asRefused(err)
+}
+
+func asRefused(err error) error {
+	if refusal, ok := errors.AsType[*event.Refusal](err); ok {
+		return fsm.Refusal(&event.Outcome{Code: event.Refused, Reason: refusal.Reason})
+	}
+	return err
+}
+
+// AddSchema adds a schema that does not exist yet.
+func (d *Draft) AddSchema(r *schema.Registration) error {
+	d.release.Schemas = append(d.release.Schemas, r.Event())
+	return d.add(event.StreamTypes, event.TypeSchemaStaged, r.Event())
+}
+
+// AddProjection adds a projection, unless it needs no new generation.
+func (d *Draft) AddProjection(name string, definition []byte) error {
+	body, err := rows.Definition(d, name, definition)
+	if err != nil {
+		return err
+	}
+	return d.define(body)
+}
+
+// DropUnconvertible makes the release rebuild a projection without its deleted events, if the new schemas cannot convert
+// one of them. The loss is permanent, so the search has no time limit of its own.
+func (d *Draft) DropUnconvertible(ctx context.Context, name string) error {
+	now, g := d.before.catalog.Newest(name), successor(d, d.catalog, name)
+	if now == nil {
+		return nil
+	}
+	v := d.View(0)
+	defer v.Close()
+	position, err := rows.UnconvertibleFor(ctx, v, d.before.catalog, d.catalog, now, g)
+	if err != nil || position == 0 || !v.Deletions.Deleted(position) {
+		return err
+	}
+	d.release.Projections = slices.DeleteFunc(d.release.Projections, func(p event.ProjectionDefined) bool { return p.Name == name })
+	return d.define(event.ProjectionDefined{
+		Name: name, Definition: g.Definition().Canonical(), Engine: g.Engine, Version: d.ClusterVersion(),
+		Schemas: d.catalog.Pins(g.Projection), DropsDeleted: true,
+	})
+}
+
+func (d *Draft) define(body event.ProjectionDefined) error {
+	body.Release = d.catalog.Staged().ID
+	err := d.add(event.StreamProjections, event.TypeProjectionDefined, body)
+	if errors.As(err, new(*event.Unchanged)) {
+		return nil
+	}
+	body.Release, body.Schemas = 0, nil // the state machine sets both
+	d.release.Projections = append(d.release.Projections, body)
+	return err
+}
+
+// IsEmpty reports whether the release would change nothing.
+func (d *Draft) IsEmpty() bool { return len(d.release.Schemas)+len(d.release.Projections) == 0 }
+
+// Command returns the command that stages the release. The state machine refuses it if definitions have changed since the
+// sandbox was created.
+func (d *Draft) Command() (event.Command, error) {
+	return event.SystemCommand(event.StreamTypes, event.TypeReleaseStaged, d.release)
+}
+
+// Preview validates the release as a whole, and finds what its schemas would change. It returns one result for each.
+func (d *Draft) Preview(ctx context.Context) ([]SchemaPreview, error) {
+	staged := new(*d.before)
+	if err := staged.apply(d.Command()); err != nil {
+		return nil, asRefused(err)
+	}
+	next := staged.catalog
+	return preview(ctx, d.before, d.before.catalog, next, next.Staged().Schemas)
+}
+
+// Activate makes the release take effect in the sandbox on which it is based.
+func (d *Draft) Activate() error {
+	if err := d.before.apply(d.Command()); err != nil {
+		return asRefused(err)
+	}
+	return asRefused(d.before.activate())
+}

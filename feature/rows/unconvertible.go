@@ -1,0 +1,134 @@
+package rows
+
+import (
+	"context"
+	"fmt"
+
+	"cairn/event"
+	"cairn/fsm"
+	"cairn/fsm/fold"
+	"cairn/fsm/projection"
+	"cairn/fsm/projection/schema"
+)
+
+// The functions in this file search for events that would miss an upcast of the pending schemas of a catalog. Their
+// messages name the event and the remedy. They quote no data, because an abandoned release stores its reason in the log.
+
+// UnconvertibleEvent describes the first stored event after a position that readers can convert now, but could not with the
+// pending schemas. If there is none, it returns "" and the position that it reached before ctx was done.
+func UnconvertibleEvent(ctx context.Context, v *fsm.View, c *projection.Catalog, after uint64) (why string, through uint64, err error) {
+	pending, _, _ := c.Pending()
+	if pending == nil || pending.KeepsData() {
+		return "", v.Position(), nil
+	}
+	through = after
+	filter := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: c.ConvertedTypes()}}}}
+	err = v.Each(ctx, fsm.Selection{Filter: filter, After: after}, func(e *event.Event) (bool, error) {
+		if missesUpcast(c.Types(), c.Coming(), e) {
+			why = unconvertibleText(c.Coming(), e)
+			return false, nil
+		}
+		through = e.Position
+		return true, nil
+	})
+	if why != "" || err != nil && ctx.Err() != nil {
+		return why, through, nil
+	}
+	if err != nil {
+		return "", after, err
+	}
+	return "", v.Position(), nil
+}
+
+// MisreadEvent describes an event from before its type's first schema that readers would silently receive in the wrong
+// format because of the schemas that after adds to before, or returns "".
+func MisreadEvent(ctx context.Context, v *fsm.View, before, after *schema.Registry) (why string, err error) {
+	for _, typ := range after.Types() {
+		if name := before.Current(typ); after.Newest(name) == before.Newest(name) || after.Newest(typ) < 2 {
+			continue
+		}
+		filter := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: []string{typ}}}}}
+		err := v.Each(ctx, fsm.Selection{Filter: filter}, func(e *event.Event) (bool, error) {
+			if e.Schema == 0 && !e.Erased && after.Misreads(e) && !before.Misreads(e) {
+				why = unconvertibleText(after, e)
+			}
+			return why == "", nil
+		})
+		if why != "" || err != nil {
+			return why, err
+		}
+	}
+	return "", nil
+}
+
+func unconvertibleText(types *schema.Registry, e *event.Event) string {
+	return fmt.Sprintf("the event at position %d cannot be converted: %s", e.Position, remedy(types, e))
+}
+
+// UnconvertibleTimer describes a pending timer with an event that only the schemas before can convert, or returns "".
+func UnconvertibleTimer(ctx context.Context, v *fsm.View, before, after *schema.Registry) (why string, err error) {
+	if after == before || !after.Upcasting() {
+		return "", nil
+	}
+	err = v.EachPendingTimer(func(id string, a *event.Append) error {
+		for _, e := range a.Events {
+			if e.Schema == event.BeforeSchemas {
+				e.Schema = 0
+			}
+			if why == "" && after.NeedsUpcast(e.Type, e.Schema) && missesUpcast(before, after, &e) {
+				why = fmt.Sprintf("pending timer %s has an event that cannot be converted: %s, or cancel the timer", id, remedy(after, &e))
+			}
+		}
+		return ctx.Err()
+	})
+	return why, err
+}
+
+func missesUpcast(before, after *schema.Registry, e *event.Event) bool {
+	return !e.Erased && !after.Converts(e) && before.Converts(e)
+}
+
+func remedy(types *schema.Registry, e *event.Event) string {
+	if types.Upcast(new(*e), 0) != nil {
+		return fmt.Sprintf("an upcast of type %s fails for its data, so make the upcast handle it", e.Type)
+	}
+	return fmt.Sprintf("it violates the first schema of type %s, so give the new version a \"from\" upcast for version 0", e.Type)
+}
+
+// UnconvertibleFor returns the position of the first event that generation now of catalog c can apply, but that misses an
+// upcast for its successor then of catalog next. It searches the events that a dry run does not judge: deleted ones, and
+// those from before their type's first schema. It returns 0 if there is none, and an error if ctx is done first.
+func UnconvertibleFor(ctx context.Context, v *fsm.View, c, next *projection.Catalog, now, then *projection.Generation) (position uint64, err error) {
+	err = eachFolded(ctx, v, then, next.AffectedTypes(then), 0, func(e *event.Event) (bool, error) {
+		deleted := v.Deletions.Deleted(e.Position)
+		if !deleted && e.Schema > 0 || v.Erasures.Erased(e.Position) {
+			return true, nil
+		}
+		folded, err := fold.WithExtract(v.State(), v.Deletions, then, e)
+		if err != nil || folded.Erased {
+			return true, err
+		}
+		_, failure := next.Upcast(then, folded)
+		if _, missed := failure.(*projection.UnconvertedError); failure == nil || !missed && !deleted {
+			return true, nil
+		}
+		if _, failsNow := c.Upcast(now, folded); failsNow != nil || len(next.Stranded(then, folded)) == 0 {
+			return true, nil
+		}
+		if deleted && then.ByStream() {
+			if ended, err := v.StreamEnded(e.Stream, e.Version); ended || err != nil {
+				return true, err // the row was removed with its stream
+			}
+		}
+		position = e.Position
+		return false, nil
+	})
+	return position, err
+}
+
+// UnconvertibleDeletedText explains that a projection includes a deleted event that a new schema cannot convert.
+func UnconvertibleDeletedText(name string, position uint64) string {
+	return fmt.Sprintf("the rows of projection %s include the deleted event at position %d, which cannot be converted: write the upcast as "+
+		"a map in which the fields that the projection reads depend on no others, or accept the loss of its deleted events "+
+		"with --drop-deleted %[1]s (drop_deleted in the API)", name, position)
+}

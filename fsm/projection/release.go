@@ -1,0 +1,159 @@
+package projection
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"cairn/event"
+)
+
+// A release is a Pending that has any number of schemas and projections, and that can be abandoned. Its generations are
+// built beside the live ones, which decide everything until one event activates the whole release. This file applies the
+// events of a release; releasecommands.go derives them from commands.
+
+// Release is the part of a Pending that only a release has.
+type Release struct {
+	StopRows    bool     // see event.ReleaseStaged
+	DropDeleted []string // see event.ReleaseStaged
+	// members holds the projections that the release defines, each with the unfinished build that it replaced, or nil.
+	members map[string]*Generation
+}
+
+// Defines reports whether the release has a definition of the named projection. It is false for nil.
+func (r *Release) Defines(name string) bool {
+	if r == nil {
+		return false
+	}
+	_, ok := r.members[name]
+	return ok
+}
+
+// Projections returns the names of the projections that the release defines, sorted.
+func (r *Release) Projections() []string { return slices.Sorted(maps.Keys(r.members)) }
+
+// EndedRelease is an entry in the immutable list of activated and abandoned releases, newest first.
+type EndedRelease struct {
+	ID        uint64
+	Position  uint64 // position of the event that ended the release
+	Abandoned bool
+	Reason    string // why the release was abandoned
+	older     *EndedRelease
+}
+
+// Ended returns the outcome of a release, or nil if it is pending or does not exist.
+func (c *Catalog) Ended(id uint64) *EndedRelease {
+	r := c.ended
+	for r != nil && r.ID != id {
+		r = r.older
+	}
+	return r
+}
+
+// Staged returns the pending release, or nil.
+func (c *Catalog) Staged() *Pending {
+	if c.release() == nil {
+		return nil
+	}
+	return c.pending
+}
+
+func (c *Catalog) release() *Release {
+	if c.pending == nil {
+		return nil
+	}
+	return c.pending.Release
+}
+
+// Edited returns the position of the last event that changed definitions. Rebuilds and activations do not count.
+func (c *Catalog) Edited() uint64 { return c.edited }
+
+func (c *Catalog) stage(body *event.ReleaseStaged, position uint64) (*Catalog, error) {
+	if c.pending != nil {
+		return nil, event.RefuseForNow("%s is not active yet", c.pending)
+	}
+	next := *c
+	release := &Release{StopRows: body.StopRows, DropDeleted: body.DropDeleted, members: map[string]*Generation{}}
+	next.pending = &Pending{ID: position, Release: release}
+	return &next, nil
+}
+
+func (c *Catalog) stageSchema(body *event.SchemaRegistered, position uint64) (*Catalog, error) {
+	if c.release() == nil {
+		return nil, event.Refuse("no release is staged")
+	}
+	next, err := c.withSchema(body, position)
+	if err != nil {
+		return nil, err
+	}
+	pending := *c.pending
+	pending.Schemas = append(slices.Clip(pending.Schemas), next.newest)
+	next.pending = &pending
+	return next, nil
+}
+
+// withMember returns p with a projection added to its release.
+func (p *Pending) withMember(name string, replaced *Generation) *Pending {
+	release := *p.Release
+	release.members = maps.Clone(release.members)
+	release.members[name] = replaced
+	next := *p
+	next.Release = &release
+	return &next
+}
+
+// checkEnd returns an error unless the release is pending. It is an *event.Unchanged if the release has already ended in
+// the requested way.
+func (c *Catalog) checkEnd(id uint64, abandons bool) error {
+	switch ended := c.Ended(id); {
+	case c.release() != nil && c.pending.ID == id:
+		return nil
+	case ended == nil:
+		return event.Refuse("there is no release %d", id)
+	case ended.Abandoned == abandons:
+		return &event.Unchanged{Position: ended.Position}
+	case ended.Abandoned:
+		return event.Refuse("release %d was abandoned", id)
+	}
+	return event.Refuse("release %d is already active: release new definitions to revert it", id)
+}
+
+func (c *Catalog) enforceRelease(body *event.ReleaseLive, position uint64) (*Catalog, error) {
+	if err := c.checkEnd(body.Release, false); err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(body.Later, c.release().Defines) {
+		return nil, event.Refuse("all projections of %s must go live together", c.pending)
+	}
+	next, err := c.activate(body.Keeps, body.Later, position)
+	if err != nil {
+		return nil, err
+	}
+	next.ended = &EndedRelease{ID: body.Release, Position: position, older: c.ended}
+	return next, nil
+}
+
+// abandon discards the staged schemas and every generation that was defined for them.
+func (c *Catalog) abandon(body *event.ReleaseAbandoned, position uint64) (*Catalog, error) {
+	if err := c.checkEnd(body.Release, true); err != nil {
+		return nil, err
+	}
+	next := new(*c)
+	_, _, with := c.Pending()
+	for _, g := range with {
+		next = next.with(g.Name, named{live: c.names[g.Name].live})
+	}
+	next.coming = c.types
+	next.pending = nil
+	next.schemas -= len(c.pending.Schemas)
+	next.edited = position
+	next.ended = &EndedRelease{ID: body.Release, Position: position, Abandoned: true, Reason: body.Reason, older: c.ended}
+	return next, nil
+}
+
+func (p *Pending) String() string {
+	if p.Release != nil {
+		return fmt.Sprintf("release %d", p.ID)
+	}
+	return fmt.Sprintf("schema %d of type %s", p.Schemas[0].Number, p.Schemas[0].Type)
+}

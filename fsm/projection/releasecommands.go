@@ -1,0 +1,152 @@
+package projection
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"cairn/event"
+)
+
+// Decide validates a proposed '$projections' or '$types' event, whose position must be set. It returns the events to
+// append from that position on, and the catalog after them. Only the commands of a release yield several events. Errors
+// are those of With.
+func (c *Catalog) Decide(e *event.Event, version uint32) (*Catalog, []event.Event, error) {
+	s := &sequence{catalog: c, first: e.Position}
+	var err error
+	switch e.Type {
+	case event.TypeReleaseStaged:
+		err = s.stage(e)
+	case event.TypeReleaseLive:
+		err = s.activate(e)
+	case event.TypeReleaseAbandoned:
+		if err := s.abandon(e); err != nil {
+			return nil, nil, err
+		}
+		return s.catalog, s.events, nil // no check may keep a release from being abandoned
+	case event.TypeSchemaRegistered:
+		err = s.add(*e)
+		if err == nil && c.release() != nil {
+			err = event.RefuseForNow("%s is not active yet", c.pending) // only its activation registers its schemas
+		}
+	default:
+		err = s.add(*e)
+	}
+	if err == nil {
+		err = s.catalog.checkDefinitions(c, version)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return s.catalog, s.events, nil
+}
+
+// sequence collects the events of one command, and applies each to the catalog.
+type sequence struct {
+	catalog *Catalog
+	first   uint64 // position of the first event
+	events  []event.Event
+}
+
+func (s *sequence) add(e event.Event) error {
+	e.Position = s.first + uint64(len(s.events))
+	next, err := s.catalog.With(&e)
+	if err == nil && next.schemas > s.catalog.schemas {
+		err = next.checkNewest(s.catalog)
+	}
+	if err != nil {
+		return err
+	}
+	s.catalog = next
+	s.events = append(s.events, e)
+	return nil
+}
+
+// derive adds an event with the given payload, unless it would change nothing.
+func (s *sequence) derive(stream, typ string, body any) error {
+	data, err := json.Marshal(body)
+	if err != nil {
+		return fmt.Errorf("encode %s: %w", typ, err)
+	}
+	err = s.add(event.Event{Stream: stream, Type: typ, Data: data})
+	if errors.As(err, new(*event.Unchanged)) {
+		return nil
+	}
+	return err
+}
+
+// define adds a projection definition, pinned to the schemas at its position.
+func (s *sequence) define(body event.ProjectionDefined) error {
+	g, err := NewGeneration(&body)
+	if err != nil {
+		return event.Refuse("projection %s: %v", body.Name, err)
+	}
+	body.Schemas = s.catalog.Pins(g.Projection)
+	return s.derive(event.StreamProjections, event.TypeProjectionDefined, body)
+}
+
+func (s *sequence) stage(e *event.Event) error {
+	var body event.ReleaseStaged
+	if err := json.Unmarshal(e.Data, &body); err != nil {
+		return fmt.Errorf("%s: %w", e.Type, err)
+	}
+	if body.Checked != s.catalog.edited {
+		return event.RefuseForNow("definitions were changed at the same time")
+	}
+	header := body
+	header.Schemas, header.Projections = nil, nil
+	if err := s.derive(e.Stream, e.Type, header); err != nil {
+		return err
+	}
+	for _, schema := range body.Schemas {
+		if err := s.derive(event.StreamTypes, event.TypeSchemaStaged, schema); err != nil {
+			return err
+		}
+	}
+	for _, projection := range body.Projections {
+		projection.Release = s.first
+		if err := s.define(projection); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *sequence) activate(e *event.Event) error {
+	if staged := s.catalog.Staged(); staged != nil {
+		for _, r := range staged.Schemas {
+			if err := s.derive(event.StreamTypes, event.TypeSchemaRegistered, r.Event()); err != nil {
+				return err
+			}
+		}
+	}
+	return s.add(*e)
+}
+
+// abandon also restarts the builds that do not belong to the release, but that it had replaced or that were waiting for it.
+func (s *sequence) abandon(e *event.Event) error {
+	release := s.catalog.release()
+	_, _, with := s.catalog.Pending()
+	if err := s.add(*e); err != nil {
+		return err
+	}
+	for _, g := range with {
+		if release.Defines(g.Name) {
+			g = release.members[g.Name]
+		}
+		if g == nil || s.catalog.isRedundant(g) {
+			continue
+		}
+		body := event.ProjectionDefined{Name: g.Name, Definition: g.def.Canonical(), Engine: g.Engine, Version: g.Version, Resumes: g.Defined}
+		if err := s.define(body); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isRedundant reports whether a build of the definition of g would only reproduce the live rows.
+func (c *Catalog) isRedundant(g *Generation) bool {
+	live := c.names[g.Name].live
+	return c.Defines(g.def) && live.Engine == g.Engine && !c.HasErased(live)
+}

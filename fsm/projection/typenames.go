@@ -1,0 +1,113 @@
+package projection
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"cairn/event"
+	"cairn/fsm/projection/expr"
+	"cairn/fsm/projection/schema"
+)
+
+// Expressions compare event.type with strings, so a rename must not change its value behind their back. For the renames
+// from event.ClusterVersionReleases on, event.type is the first of these names that exists:
+//
+//  1. The name for which the definition has rules (see aliases.go).
+//  2. The name that its expressions mention.
+//  3. The name that match.types lists, or else the name that the type had when the rules were first defined.
+//
+// A definition whose expressions would never see the name that they mention is refused.
+
+// shownNames returns the value of event.type for each name of a renamed type where it differs from p.Listed.
+func (p *Projection) shownNames(types *schema.Registry) map[string]string {
+	shown := map[string]string{}
+	readers := p.typeReaders(p.others)
+	if len(readers) == 0 {
+		return shown
+	}
+	isMentioned := func(name string) bool {
+		return slices.ContainsFunc(readers, func(r *program) bool { return r.mentions(name) })
+	}
+	for _, names := range types.Aliases() {
+		first := slices.IndexFunc(names[1:], func(name string) bool { return types.Renaming(name).Version >= event.ClusterVersionReleases })
+		if first < 0 || slices.ContainsFunc(names, p.def.Rules) || !p.MayMatchType(names[0]) {
+			continue
+		}
+		names = names[first:]
+		for i, name := range names {
+			as := p.nameWhenWritten(names)
+			if slices.ContainsFunc(names, isMentioned) {
+				as = nearestMentioned(types, names, i, isMentioned)
+			}
+			if as != p.Listed(name) {
+				shown[name] = as
+			}
+		}
+	}
+	return shown
+}
+
+// nameWhenWritten returns the latest of a type's names that the definition's author can have known.
+func (p *Projection) nameWhenWritten(names []string) string {
+	known := names[0]
+	for _, name := range names[1:] {
+		if p.written.Renaming(name) != nil || slices.Contains(p.def.Match.Types, name) {
+			known = name
+		}
+	}
+	return p.Listed(known)
+}
+
+// nearestMentioned returns the latest mentioned name whose data has the format of names[i], or else names[i]. It does not
+// cross a rename that converts the data, because an expression may use the name to tell the two formats apart.
+func nearestMentioned(types *schema.Registry, names []string, i int, isMentioned func(string) bool) string {
+	from, to := i, i
+	for from > 0 && types.Renaming(names[from]).KeepsData() {
+		from--
+	}
+	for to+1 < len(names) && types.Renaming(names[to+1]).KeepsData() {
+		to++
+	}
+	for _, name := range slices.Backward(names[from : to+1]) {
+		if isMentioned(name) {
+			return name
+		}
+	}
+	return names[i]
+}
+
+// nameOf returns the value of event.type for an event of a type.
+func (p *Projection) nameOf(typ string) string { return cmp.Or(p.shown[typ], p.Listed(typ)) }
+
+// nameFor sets event.type for p. Projections share an Input, so each must set it.
+func (in *Input) nameFor(p *Projection) {
+	in.members[expr.EventType] = expr.TextOf(p.nameOf(in.event.Type))
+}
+
+// typeReaders returns the expressions that read event.type for events with the given rules.
+func (p *Projection) typeReaders(r *rules) []*program {
+	return slices.DeleteFunc(p.programs(r), func(one *program) bool { return !one.Reads("event", "type") })
+}
+
+func (p *program) mentions(name string) bool { return slices.Contains(p.Constants(), any(name)) }
+
+// deadName describes an expression that mentions a renamed type only under a name that event.type never has, or returns
+// "". It ignores the renames from before the cluster version since.
+func (p *Projection) deadName(types *schema.Registry, since uint32) string {
+	for _, old := range types.Types() {
+		now := types.Current(old)
+		if now == old || !p.MayMatchType(old) || types.Registration(old, types.Newest(old)).Version < since {
+			continue
+		}
+		seen := p.nameOf(now)
+		for _, r := range p.typeReaders(p.rulesOf(now)) {
+			for _, name := range []string{old, now} {
+				if r.mentions(name) && !r.mentions(seen) {
+					return fmt.Sprintf("mentions type %s in %s, but event.type is %s for those events: use that name there", name, r.path, seen)
+				}
+			}
+		}
+	}
+	return ""
+}

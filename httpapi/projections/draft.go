@@ -1,0 +1,148 @@
+package projections
+
+import (
+	"cmp"
+	"slices"
+
+	"cairn/client/api"
+	"cairn/event"
+	"cairn/feature/rows/trial"
+	"cairn/fsm/projection/schema"
+	"cairn/httpapi/request"
+)
+
+// Draft checks the schemas and projections of a release, with the permissions and dry runs of their own routes.
+type Draft struct {
+	*trial.Draft
+	Trials []api.StepTrial // the findings for each step
+	Failed int             // the step to which the error of Check refers
+
+	service *Service // reads the definitions of the draft, and must not propose
+	x       *request.Exchange
+	release *api.Release
+	schemas []draftSchema
+}
+
+// draftSchema is a schema that the release adds.
+type draftSchema struct {
+	step int
+	own  *ownSchema
+}
+
+// NewDraft returns an unchecked draft of a release on top of the definitions in base. It ignores steps of other kinds.
+func NewDraft(x *request.Exchange, base *trial.Sandbox, release *api.Release) (*Draft, error) {
+	if version := base.ClusterVersion(); version < event.ClusterVersionReleases {
+		return nil, request.Problemf(api.CodeInvalidRequest, "releases need cluster version %d, and this cluster has version %d: see 'cairn cluster upgrade'",
+			event.ClusterVersionReleases, version)
+	}
+	draft, err := trial.NewDraft(base, release.StopRows, release.DropDeleted)
+	if err != nil {
+		return nil, err
+	}
+	n := &request.Node{Options: x.Node.Options, Metrics: x.Node.Metrics, Ending: x.Node.Ending}
+	n.Reads = draft
+	return &Draft{Draft: draft, Trials: make([]api.StepTrial, len(release.Steps)), service: New(n), x: x, release: release}, nil
+}
+
+// Check adds the steps to the draft, and returns an error if the release must be refused.
+func (d *Draft) Check() error {
+	if err := d.addAll("schema", d.addSchema); err != nil {
+		return err
+	}
+	if err := d.addAll("projection", d.addProjection); err != nil {
+		return err
+	}
+	if len(d.schemas) > 0 {
+		d.Failed = d.schemas[len(d.schemas)-1].step
+	}
+	previews, err := d.preview()
+	if err != nil {
+		return err
+	}
+	for i, added := range d.schemas {
+		d.Failed = added.step
+		refusal, err := added.own.judge(d.x.Within(request.AppendTimeout), &previews[i], d.release.StopRows)
+		if err != nil {
+			return err
+		}
+		added.own.siftPreview(&previews[i].SchemaTrial)
+		d.Trials[added.step].SchemaTrial = &previews[i].SchemaTrial
+		if refusal != nil {
+			return refusal
+		}
+	}
+	return nil
+}
+
+func (d *Draft) addAll(kind string, add func(i int, step *api.ReleaseStep) error) error {
+	for i := range d.release.Steps {
+		step := &d.release.Steps[i]
+		if step.Kind != kind {
+			continue
+		}
+		d.Failed = i
+		if err := cmp.Or(d.x.Access.NeedsName(step.Name), d.x.Request.Context().Err()); err != nil {
+			return err
+		}
+		if err := add(i, step); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *Draft) addSchema(i int, step *api.ReleaseStep) error {
+	ctx := d.x.Within(request.AppendTimeout)
+	own, err := d.service.ownSchemaOf(ctx, d.x, step.Name, step.Number, step.Definition)
+	if err != nil {
+		return err
+	}
+	r, _, err := d.service.registration(ctx, step.Name, step.Number, step.Definition)
+	if err != nil {
+		return err
+	}
+	if exists, err := d.service.checkRegistration(r); exists || err != nil {
+		return err
+	}
+	d.Trials[i].Merges = r.Renamed != "" && !r.Continues
+	d.schemas = append(d.schemas, draftSchema{i, own})
+	return d.AddSchema(r)
+}
+
+func (d *Draft) addProjection(i int, step *api.ReleaseStep) (err error) {
+	isSame := func(other api.ReleaseStep) bool { return other.Kind == step.Kind && other.Name == step.Name }
+	if slices.ContainsFunc(d.release.Steps[:i], isSame) {
+		return &schema.Error{Path: "name", Message: "the release defines this projection twice"}
+	}
+	ctx := d.x.Within(request.AppendTimeout)
+	if err := d.service.checkDefinition(ctx, d.x, step.Name, step.Definition); err != nil {
+		return err
+	}
+	accepts := consent{dropDeleted: slices.Contains(d.release.DropDeleted, step.Name)}
+	d.Trials[i], err = d.service.tryDefinition(ctx, d.x, step.Name, step.Definition, accepts)
+	if err != nil {
+		return err
+	}
+	return d.AddProjection(step.Name, step.Definition)
+}
+
+// preview dry-runs the whole release. A projection that may drop its deleted events does so only if they cannot be
+// converted.
+func (d *Draft) preview() ([]trial.SchemaPreview, error) {
+	ctx := d.x.Request.Context()
+	for _, name := range d.release.DropDeleted {
+		if d.Catalog().Newest(name) == nil {
+			continue
+		}
+		if !owns(d.x, d.Catalog(), name) {
+			return nil, d.x.Access.Beyond("admin", "projection", name)
+		}
+		if err := d.DropUnconvertible(ctx, name); err != nil {
+			return nil, err
+		}
+	}
+	if err := checkSize(d.Draft); err != nil {
+		return nil, err
+	}
+	return d.Preview(ctx)
+}

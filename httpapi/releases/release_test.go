@@ -1,0 +1,298 @@
+package releases_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"cairn/client/api"
+	"cairn/event"
+	"cairn/httpapi/apitest"
+)
+
+const (
+	euros   = `{"schema":{"required":["amount"]}}`
+	scaled  = `{"schema":{},"unnamed":1,"upcast":"{'amount': data.amount * 100}","examples":[{"old":{"amount":5},"new":{"amount":500}}]}`
+	moved   = `{"schema":{},"unnamed":1,"upcast":"{'cents': data.amount * 100}","examples":[{"old":{"amount":5},"new":{"cents":500}}]}`
+	renamed = `{"schema":{},"unnamed":1,"renamed":"Debited","upcast":"data","examples":[{"old":{"amount":5},"new":{"amount":5}}]}`
+
+	account = `{"match":{"category":"account"},"init":{"sum":0},
+		"when":{"Deposited":"{'sum': state.sum + event.data.amount}","Withdrawn":"{'sum': state.sum - event.data.amount}"},
+		"guards":{"Withdrawn":[{"rule":"state.sum >= event.data.amount"}]}}`
+	deposits = `{"key":"'all'","init":{"sum":0},"when":{"Deposited":"{'sum': state.sum + event.data.amount}"}}`
+)
+
+// newAccount is account for the schemas moved and renamed.
+var newAccount = strings.NewReplacer("+ event.data.amount", "+ event.data.cents / 100", "Withdrawn", "Debited").Replace(account)
+
+func second(typ, definition string) string {
+	return fmt.Sprintf(`{"kind":"schema","name":%q,"number":2,"definition":%s}`, typ, definition)
+}
+
+func releaseOf(steps ...string) string {
+	return `{"atomic":true,"steps":[` + strings.Join(steps, ",") + `]}`
+}
+
+var wholeRelease = releaseOf(second("Deposited", moved), second("Withdrawn", renamed), step("projection", "account", newAccount))
+
+// bank is a node in virtual time, with the first schemas of two types and a deposit of 100.
+type bank struct {
+	*apitest.Server
+	t *testing.T
+}
+
+func withBank(t *testing.T, test func(t *testing.T, b bank)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		b := bank{apitest.ServeInBubble(t, apitest.NewNode()), t}
+		b.Registers(t, "Deposited", euros)
+		b.Registers(t, "Withdrawn", euros)
+		b.append("Deposited", 100).Check(t, 201)
+		test(t, b)
+	})
+}
+
+func (b bank) append(typ string, amount any) apitest.Answer {
+	return b.Post("/v1/streams/account-1/events", fmt.Sprintf(`{"type":%q,"data":{"amount":%v}}`, typ, amount))
+}
+
+func (b bank) put(path, body string) apitest.Answer { return b.Do("PUT", path, body, apitest.IsJSON) }
+
+func (b bank) define(name, definition string) {
+	b.t.Helper()
+	b.put("/v1/projections/"+name, definition).Check(b.t, 202)
+}
+
+// stage submits a release that stays pending until finish, and returns its path.
+func (b bank) stage(release string, headers ...string) string {
+	b.t.Helper()
+	b.Store.Paused.Store(true)
+	answer := b.Post("/v1/releases", release, headers...)
+	answer.Check(b.t, 202, "building")
+	var status api.ReleaseStatus
+	if err := json.Unmarshal([]byte(answer.Body), &status); err != nil {
+		b.t.Fatal(err)
+	}
+	return fmt.Sprint("/v1/releases/", status.ID)
+}
+
+func (b bank) finish() {
+	b.Store.Paused.Store(false)
+	b.Store.Enforce()
+}
+
+// expectRefused checks that the dry run and the release agree, and that nothing is written.
+func (b bank) expectRefused(release string, status int, parts ...string) {
+	b.t.Helper()
+	before := b.Store.Last()
+	b.Post("/v1/releases/try", release).Check(b.t, 200, append(parts, `"refusal"`)...)
+	b.Post("/v1/releases", release).Check(b.t, status, parts...)
+	if got := b.Store.Last(); got != before {
+		b.t.Errorf("last position after a refused release = %d, want %d", got, before)
+	}
+}
+
+func TestRelease_TakesEffectAtOnePosition(t *testing.T) {
+	withBank(t, func(t *testing.T, b bank) {
+		b.define("account", account)
+		path := b.stage(wholeRelease)
+		if again := b.stage(wholeRelease); again != path {
+			t.Errorf("a retry staged %s, want %s", again, path)
+		}
+		b.append("Withdrawn", 30).Check(t, 201)
+		b.append("Withdrawn", 71).Check(t, 409, "guard")
+		b.append("Debited", 71).Check(t, 503, "not active yet")
+		b.put("/v1/projections/account", `{}`).Check(t, 503, "belongs to release")
+		b.put("/v1/types/Deposited/schemas/2", moved).Check(t, 503, "not active yet")
+		b.Post("/v1/releases", releaseOf(step("schema", "Other", euros))).Check(t, 409, "release-pending")
+
+		b.finish()
+		position := b.Store.Last()
+		b.Get(path).Check(t, 200, `"live"`, fmt.Sprint(`"position":`, position))
+		b.Get("/v1/projections/account").Check(t, 200, fmt.Sprint(`"since":`, position), "Debited")
+		if got := b.Store.Machine.Catalog().TypesChangedAfter(position - 1); len(got) != 3 {
+			t.Errorf("types changed at the activation = %v, want Debited, Deposited and Withdrawn", got)
+		}
+		b.Get("/v1/projections/account/rows/account-1").Check(t, 200, `{"sum":70}`)
+		b.append("Withdrawn", 71).Check(t, 409, "guard")
+		b.append("Debited", 71).Check(t, 409, "guard")
+		b.Post("/v1/releases", wholeRelease).Check(t, 200, `"live"`)
+		b.Do("DELETE", path, "").Check(t, 400, "already active")
+	})
+}
+
+func TestRelease_AbandonedChangesNothing(t *testing.T) {
+	withBank(t, func(t *testing.T, b bank) {
+		b.define("account", account)
+		types := b.Get("/v1/types").Body
+		b.Store.Paused.Store(true)
+		b.define("account", strings.Replace(account, `"init"`, `"indexes":{"by_sum":["sum"]},"init"`, 1))
+		path := b.stage(wholeRelease)
+		b.define("count", `{"key":"'all'","init":{"n":0},"when":{"Deposited":"{'n': state.n + 1}"}}`)
+		b.Do("DELETE", "/v1/releases/pending", "").Check(t, 204)
+		b.Do("DELETE", path, "").Check(t, 204)
+
+		b.finish()
+		b.Get(path).Check(t, 200, "abandoned")
+		b.Get("/v1/types").Check(t, 200, types)
+		// Both builds that the release had taken over complete without it.
+		b.Get("/v1/projections/account/rows?index=by_sum").Check(t, 200, `{"sum":100}`)
+		b.Get("/v1/projections/count/rows/all").Check(t, 200, `{"n":1}`)
+		b.Post("/v1/releases", releaseOf(second("Deposited", scaled), second("Withdrawn", scaled))).Check(t, 202, `"live"`)
+		b.Get("/v1/projections/account/rows/account-1").Check(t, 200, `{"sum":10000}`)
+	})
+}
+
+// The dry run cannot see what clients write during the build.
+func TestRelease_AbandonedForLaterFault(t *testing.T) {
+	dividing := strings.Replace(newAccount, "event.data.cents / 100", "100 / event.data.cents", 1)
+	for want, request := range map[string]string{
+		"cannot be converted": `{"events":[{"stream":"other-1","type":"Deposited","data":{"amount":"secret"}}]}`,
+		"pending timer":       `{"events":[{"stream":"other-1","type":"Deposited","data":{"amount":"secret"}}],"at":"2090-01-01T00:00:00Z"}`,
+		"would stop a row":    `{"events":[{"stream":"account-secret","type":"Deposited","data":{"amount":0}}]}`,
+	} {
+		withBank(t, func(t *testing.T, b bank) {
+			b.define("account", account)
+			path := b.stage(releaseOf(second("Deposited", moved), second("Withdrawn", renamed), step("projection", "account", dividing)))
+			if got := b.Post("/v1/append", request); got.Status >= 300 {
+				t.Fatalf("append during the build: got %s, want success", got.Body)
+			}
+			b.finish()
+			status := b.Get(path)
+			status.Check(t, 200, "abandoned", want)
+			if strings.Contains(status.Body, "secret") {
+				t.Errorf("got %s, want a reason without data", status.Body)
+			}
+			b.append("Withdrawn", 100).Check(t, 201)
+		})
+	}
+}
+
+func TestRelease_RefusesChangedVerdict(t *testing.T) {
+	guard := func(rule string) string { return `{"when":{},"guards":{"Deposited":[{"rule":"` + rule + `"}]}}` }
+	for definition, want := range map[string]string{
+		guard("event.data.amount <= 1000"): "is accepted now",
+		guard("event.data.amount >= 5"):    "would be accepted",
+		account:                            "would be accepted", // only deposits are in cents
+	} {
+		withBank(t, func(t *testing.T, b bank) {
+			b.define("rule", definition)
+			b.append("Withdrawn", 1).Check(t, 201)
+			b.expectRefused(releaseOf(second("Deposited", scaled)), 422, want)
+			b.put("/v1/types/Deposited/schemas/2", scaled).Check(t, 422, want)
+			b.put("/v1/types/Deposited/schemas/2?stop_rows=true", scaled).Check(t, 201)
+		})
+	}
+}
+
+func TestRelease_RefusesForgottenProjection(t *testing.T) {
+	withBank(t, func(t *testing.T, b bank) {
+		b.define("deposits", deposits)
+		b.expectRefused(releaseOf(second("Deposited", moved)), 422, "would stop rows of projection deposits")
+	})
+}
+
+func TestRelease_RenameKeepsGuardsOverEventType(t *testing.T) {
+	frozen := func(test string) string {
+		return `{"init":{"frozen":false},"when":{"Frozen":"{'frozen': true}"},"guards":{"*":[{"rule":"!state.frozen || !(` + test + `)"}]}}`
+	}
+	for _, test := range []string{"event.type in ['Withdrawn','Sent']", "event.type.startsWith('Withd')", "event.type == 'Debited'"} {
+		withBank(t, func(t *testing.T, b bank) {
+			b.define("frozen", frozen(test))
+			b.append("Frozen", 0).Check(t, 201)
+			again := step("schema", "Debited", `{"schema":{},"renamed":"Taken","upcast":"data","examples":[{"old":{},"new":{}}]}`)
+			b.Post("/v1/releases", releaseOf(second("Withdrawn", renamed), again)).Check(t, 202, `"live"`)
+			for _, name := range []string{"Withdrawn", "Debited", "Taken"} {
+				b.append(name, 1).Check(t, 409, "guard")
+			}
+			b.append("Deposited", 1).Check(t, 201)
+		})
+	}
+	withBank(t, func(t *testing.T, b bank) {
+		halfUpdated := strings.Replace(frozen("event.type == 'Withdrawn'"), `"when":{`, `"when":{"Debited":"{}",`, 1)
+		b.expectRefused(releaseOf(second("Withdrawn", renamed), step("projection", "frozen", halfUpdated)), 400, "event.type is Debited")
+	})
+}
+
+func TestRelease_EventThatViolatesFirstSchema(t *testing.T) {
+	const examples = `"examples":[{"old":{"amount":1,"cur":"EUR"},"new":{"amount":100}}`
+	const cents = `{"schema":{},"upcast":"{'amount': data.amount * 100}",` + examples + `]}`
+	const complete = `{"schema":{},"upcast":"{'amount': data.amount * 100}","from":{"0":"{'amount': data.amount * 100}"},` + examples +
+		`,{"schema":0,"old":{"amount":1},"new":{"amount":100}}]}`
+	const harmless = `{"schema":{},"upcast":"{'amount': data.amount, 'unit': data.cur}","examples":[{"old":{"amount":1,"cur":"EUR"},"new":{"amount":1,"unit":"EUR"}}]}`
+	for _, c := range []struct{ query, schema, want string }{
+		{"", complete, `{"sum":600}`},
+		{"", harmless, `{"sum":6}`},
+		{"?stop_rows=true", cents, "violates the first schema"},
+	} {
+		withBank(t, func(t *testing.T, b bank) {
+			b.append("Paid", 5).Check(t, 201)
+			b.Registers(t, "Paid", `{"schema":{"required":["cur"]}}`)
+			b.append("Paid", `1,"cur":"EUR"`).Check(t, 201)
+			b.expectRefused(releaseOf(second("Paid", cents)), 422, "for version 0")
+			b.put("/v1/types/Paid/schemas/2", cents).Check(t, 422, "for version 0")
+			b.define("paid", strings.Replace(deposits, "Deposited", "Paid", 1))
+			b.put("/v1/types/Paid/schemas/2", cents).Check(t, 422, "for version 0")
+			b.put("/v1/types/Paid/schemas/2"+c.query, c.schema).Check(t, 201)
+			b.Get("/v1/projections/paid/rows/all").Check(t, 200, c.want)
+		})
+	}
+}
+
+func TestSchema_RefusedForTimersAndBinaryWriters(t *testing.T) {
+	withBank(t, func(t *testing.T, b bank) {
+		b.Post("/v1/append", `{"events":[{"stream":"a-1","type":"Withdrawn","data":{"amount":"all"}}],"at":"2090-01-01T00:00:00Z"}`).Check(t, 202)
+		b.put("/v1/types/Withdrawn/schemas/2", scaled).Check(t, 422, "pending timer")
+		b.Store.AddEvents(event.Event{Stream: "scan-1", Type: "Scanned", ContentType: "image/png", Data: []byte{0}})
+		b.put("/v1/types/Scanned/schemas/1", euros).Check(t, 422, "would be rejected")
+		b.expectRefused(releaseOf(step("schema", "Scanned", euros)), 422, "would be rejected")
+	})
+}
+
+func TestDefinition_NeedsConsentToDropDeleted(t *testing.T) {
+	withBank(t, func(t *testing.T, b bank) {
+		b.define("deposits", deposits)
+		b.define("account", account)
+		b.Post("/v1/streams/account-2/events", `{"type":"Deposited","data":{"amount":5}}`).Check(t, 201)
+		b.Do("DELETE", "/v1/streams/account-1", "").Check(t, 200)
+		extend := strings.NewReplacer(`"when":{`, `"when":{"Other":"{}",`).Replace
+		b.define("account", extend(account)) // its row went with the stream
+		b.put("/v1/projections/deposits?force=true", extend(deposits)).Check(t, 409, "drops-deleted")
+		b.expectRefused(releaseOf(step("projection", "deposits", extend(deposits))), 409, "--drop-deleted deposits")
+		b.Get("/v1/projections/deposits/rows/all").Check(t, 200, `{"sum":105}`)
+		b.define("deposits?drop_deleted=true", extend(deposits))
+		b.Get("/v1/projections/deposits/rows/all").Check(t, 200, `{"sum":5}`)
+	})
+}
+
+func TestTry_WarnsAboutUselessIndexes(t *testing.T) {
+	withBank(t, func(t *testing.T, b bank) {
+		definition := `{"when":{"*":"{'labels': ['red'], 'placed': 1700000000000}"},"indexes":{"a":["lables"],"b":["labels"],"c":["time(placed)"],"fine":["placed"]}}`
+		got := b.Post("/v1/releases/try", releaseOf(step("projection", "list", definition)))
+		got.Check(t, 200, "no field lables", "use parts", "without time()")
+		if strings.Contains(got.Body, "indexes.fine") {
+			t.Errorf("got %s, want no warning for the usable index", got.Body)
+		}
+	})
+}
+
+func TestRelease_OtherTeams(t *testing.T) {
+	withBank(t, func(t *testing.T, b bank) {
+		b.define("deposits", deposits)
+		token := func(name string) string {
+			own := []string{name + "*"}
+			return b.Token(t, name, event.Rights{Define: own, Read: own, Append: own})
+		}
+		billing, shop := token("billing"), token("shop")
+		b.Require()
+		steps := step("schema", "billing.Paid", euros)
+		b.Post("/v1/releases", releaseOf(steps), shop).Check(t, 403)
+		b.Post("/v1/releases", `{"drop_deleted":["deposits"],"steps":[`+steps+`]}`, billing).Check(t, 403)
+		path := b.stage(releaseOf(steps), billing)
+		b.Do("DELETE", path, "", shop).Check(t, 403)
+		b.finish()
+		b.Get(path, billing).Check(t, 200, `"live"`)
+	})
+}

@@ -1,0 +1,91 @@
+package releases
+
+import (
+	"net/http"
+	"time"
+
+	"cairn/client/api"
+	"cairn/httpapi/projections"
+	"cairn/httpapi/request"
+)
+
+// try handles POST /v1/releases/try.
+func (s *Service) try(x *request.Exchange) error {
+	release, err := readRelease(x)
+	if err != nil {
+		return err
+	}
+	if !release.Atomic && (release.StopRows || len(release.DropDeleted) > 0) {
+		return request.Problemf(api.CodeInvalidRequest, "atomic: must be true if stop_rows or drop_deleted is set")
+	}
+	end := time.Now().Add(maxTime)
+	done, err := s.takeTurn(x)
+	if err != nil {
+		return err
+	}
+	defer done()
+	if err := s.AwaitCurrent(x.Within(request.DefaultTimeout)); err != nil {
+		return err
+	}
+	sandbox, err := newSandbox(s.Node)
+	if err != nil {
+		return err
+	}
+	x.LiftDeadline()
+	trials, err := s.trySteps(x, sandbox, release, end)
+	if err != nil {
+		return err
+	}
+	for i, found := range trials {
+		if found.SchemaTrial != nil && x.Caller.Rights.Admin {
+			found.SchemaTrial.Readers = s.Readers.Of(s.Reads.Catalog().Types(), release.Steps[i].Name)
+		}
+	}
+	x.SetPosition(s.Applied())
+	return x.AnswerJSON(http.StatusOK, &api.ReleaseTrial{Steps: trials})
+}
+
+// trySteps returns the results up to the first step that is refused, or that finishes after end.
+func (s *Service) trySteps(x *request.Exchange, sandbox *sandbox, release *api.Release, end time.Time) (trials []api.StepTrial, err error) {
+	trials = make([]api.StepTrial, len(release.Steps))
+	if release.Atomic && len(trials) > 0 {
+		draft, err := projections.NewDraft(x, sandbox.state, release)
+		if err != nil {
+			return nil, err
+		}
+		trials = draft.Trials
+		err = draft.Check()
+		if err == nil {
+			err = draft.Activate()
+		}
+		if err != nil {
+			if p := s.ProblemOf(err); p.Code == api.CodeTooLarge {
+				return nil, p
+			}
+			return s.refuseLast(trials[:draft.Failed+1], err)
+		}
+	}
+	for i, step := range release.Steps {
+		if release.Atomic && isAtomic(step) {
+			continue
+		}
+		trials[i], err = sandbox.perform(x, &step)
+		if err != nil {
+			return s.refuseLast(trials[:i+1], err)
+		}
+		if trials[i].Refusal != "" || time.Now().After(end) || s.Ending.Err() != nil {
+			return trials[:i+1], nil
+		}
+	}
+	return trials, nil
+}
+
+// refuseLast records cause as the refusal of the last step. It returns an error instead if cause is no fault of that step.
+func (s *Service) refuseLast(trials []api.StepTrial, cause error) ([]api.StepTrial, error) {
+	p := s.ProblemOf(cause)
+	if p.StatusCode() >= http.StatusInternalServerError || p.Code.IsRetryable() || p.Code == api.CodeUnauthenticated {
+		return nil, p
+	}
+	trials[len(trials)-1].Refusal = p.Detail
+	return trials, nil
+}
