@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/client"
+	"cairn/client/api"
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/definitions"
 	"cairn/cmd/cairn/jsondiff"
@@ -25,7 +26,8 @@ const ExitChanges = 4
 type releaseFlags struct {
 	dir                   string
 	dryRun, exitCode, yes bool
-	dropDeleted           []string
+	abandon               bool
+	consent               release.Consent
 }
 
 func NewApply(a *cli.App) *cobra.Command {
@@ -41,14 +43,16 @@ after confirmation. Hidden files and *.test.yaml are ignored.
   groups/*.yaml             as for 'cairn group put'; omitted settings keep their values
   processes/*.yaml          name, key, begins and hears, as for 'cairn process define'
 
-Existing projections are updated first, so they must handle both the current and the new
-schema versions. Schemas, new projections, processes and groups follow. The command waits
-until all are active, indefinitely unless you set --timeout.
+All schemas and projections take effect at one position, so write the projections for the
+latest schema versions only. Until then, the old definitions decide everything. Processes and
+groups follow. The command waits until all are active, indefinitely unless you set --timeout.
 
-A node simulates the steps in order, and nothing is written if it refuses one. The steps are
-not atomic: after a failure or an interruption, run the command again to resume. Definitions
-that exist only in the cluster are listed as unmanaged, and are never deleted. An edit that a
-release does not apply, such as an existing group's start, is listed as kept.`,
+A node simulates the release, and nothing is written if it refuses a step. If the build finds
+a fault later, the nodes abandon the release, which then has changed nothing. After Ctrl-C the
+build continues: run the command again to resume, or discard the release with --abandon.
+
+Definitions that exist only in the cluster are listed as unmanaged, and are never deleted. An
+edit that a release does not apply, such as an existing group's start, is listed as kept.`,
 		Example: `  cairn apply -f definitions --dry-run --exit-code
   cairn apply -f definitions --context prod --yes`,
 		Args: cli.NoArgs,
@@ -59,12 +63,17 @@ release does not apply, such as an existing group's start, is listed as kept.`,
 	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan and change nothing")
 	flags.BoolVar(&f.exitCode, "exit-code", false, "with --dry-run, exit with 4 if there are changes")
 	flags.BoolVar(&f.yes, "yes", false, "don't ask for confirmation")
-	flags.StringSliceVar(&f.dropDeleted, "drop-deleted", nil, "let a change drop deleted events from the totals of this `projection`; repeatable")
+	flags.StringSliceVar(&f.consent.DropDeleted, "drop-deleted", nil, "let a change drop deleted events from the totals of this `projection`; repeatable")
+	flags.BoolVar(&f.consent.StopRows, "stop-rows", false, "accept schemas that stop rows, change the verdicts of guards, or cannot convert some events")
+	flags.BoolVar(&f.abandon, "abandon", false, "discard the release that is being built, instead of applying a folder")
 	cli.RequireValues(flags, "file")
 	return cmd
 }
 
 func applyFolder(a *cli.App, cmd *cobra.Command, f *releaseFlags) error {
+	if f.abandon {
+		return abandonRelease(a, cmd, f)
+	}
 	if info, err := os.Stat(f.dir); f.dir == "" || err == nil && !info.IsDir() {
 		return cli.Usagef(cmd, "name a folder with --file")
 	}
@@ -84,7 +93,7 @@ func applyFolder(a *cli.App, cmd *cobra.Command, f *releaseFlags) error {
 		return err
 	}
 	defer c.Close()
-	plan, err := release.NewPlan(ctx, c, cluster.ClusterVersion, set, f.dropDeleted)
+	plan, err := release.NewPlan(ctx, c, cluster.ClusterVersion, set, f.consent)
 	if err != nil {
 		return err
 	}
@@ -105,6 +114,32 @@ func applyFolder(a *cli.App, cmd *cobra.Command, f *releaseFlags) error {
 	return runRelease(ctx, a, c, plan, f.yes)
 }
 
+func abandonRelease(a *cli.App, cmd *cobra.Command, f *releaseFlags) error {
+	if f.dir != "" || f.dryRun {
+		return cli.Usagef(cmd, "--abandon cannot be combined with --file or --dry-run")
+	}
+	ctx := cmd.Context()
+	c, _, err := a.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	status, err := c.PendingRelease(ctx)
+	if err != nil {
+		return err
+	}
+	if !f.yes {
+		if err := a.Confirm(a.Resolved.Label(), fmt.Sprintf("abandon release %d?", status.ID)); err != nil {
+			return err
+		}
+	}
+	if err := c.AbandonRelease(ctx, status.ID); err != nil {
+		return err
+	}
+	status.State = api.StateAbandoned
+	return a.PrintDone(status, "release %d is abandoned; it has changed nothing\n", status.ID)
+}
+
 // releaseForm is the JSON output of `cairn apply`.
 type releaseForm struct {
 	Steps []*release.Step `json:"steps"`
@@ -123,7 +158,10 @@ func printReleasePlan(a *cli.App, plan *release.Plan, exitCode bool) error {
 
 func runRelease(ctx context.Context, a *cli.App, c *client.Client, plan *release.Plan, yes bool) error {
 	total, stopProgress := plan.Pending(), func() {}
-	err := plan.Apply(ctx, func(s *release.Step, unseen bool) error {
+	showProgress := func() {
+		stopProgress = cli.NewProgress(a.Stderr).Poll(time.Second, func() cli.ProgressState { return slowestBuild(ctx, c) })
+	}
+	before := func(s *release.Step, unseen bool) error {
 		stopProgress()
 		stopProgress = func() {}
 		fmt.Fprintf(a.Stderr, "applying %s\n", words.Printable(s.String()))
@@ -133,9 +171,15 @@ func runRelease(ctx context.Context, a *cli.App, c *client.Client, plan *release
 				return errors.New("not confirmed")
 			}
 		}
-		stopProgress = cli.NewProgress(a.Stderr).Poll(time.Second, func() cli.ProgressState { return slowestBuild(ctx, c) })
+		showProgress()
 		return nil
-	})
+	}
+	waiting := func(reason string) {
+		stopProgress()
+		fmt.Fprintf(a.Stderr, "waiting: %s\n", words.Printable(reason))
+		showProgress()
+	}
+	err := plan.Apply(ctx, release.Progress{Before: before, Waiting: waiting})
 	stopProgress()
 	if err == nil {
 		return a.PrintDone(releaseForm{plan.Steps}, "applied %s; the cluster is up to date\n", words.Counted(total, "step"))
@@ -147,6 +191,9 @@ func runRelease(ctx context.Context, a *cli.App, c *client.Client, plan *release
 		}
 	}
 	err = errors.Join(err, a.Print(releaseForm{plan.Steps}, ""))
+	if errors.Is(err, client.ErrReleaseAbandoned) {
+		return err
+	}
 	return fmt.Errorf("applied %d of %s (%s); run the command again to resume", done, words.Counted(total, "step"), cli.Explain(err))
 }
 

@@ -3,8 +3,10 @@ package projections
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -12,13 +14,16 @@ import (
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/definitions"
 	"cairn/cmd/cairn/words"
+	"cairn/event"
+	"cairn/feature/rows"
 	"cairn/fsm/projection/expr"
 )
 
 type applyFlags struct {
-	files  []string
-	noWait bool
-	force  bool
+	files       []string
+	noWait      bool
+	force       bool
+	dropDeleted []string
 }
 
 func newProjectionApply(a *cli.App) *cobra.Command {
@@ -31,7 +36,8 @@ Unchanged definitions are left alone. A changed definition is built as a new gen
 the old generation stays live until the new one is ready.
 
 New and changed definitions are tested against existing events, and failures are shown. If
-every event fails, the definition is rejected unless you use --force.
+every event fails, the definition is rejected unless you use --force. A change that would remove
+the effects of deleted events from the rows is rejected unless you use --drop-deleted.
 
 The command waits until all projections are live. Ctrl-C stops waiting; the build continues.`,
 		Example: `  cairn projection apply -f account.yaml
@@ -44,6 +50,7 @@ The command waits until all projections are live. Ctrl-C stops waiting; the buil
 	flags.StringArrayVarP(&f.files, "file", "f", nil, "file with definitions, '-' is stdin; repeatable")
 	flags.BoolVar(&f.noWait, "no-wait", false, "don't wait until the projections are live")
 	flags.BoolVar(&f.force, "force", false, "accept a definition that fails for every existing event")
+	flags.StringSliceVar(&f.dropDeleted, "drop-deleted", nil, "let a change drop deleted events from the totals of this `projection`; repeatable")
 	return cmd
 }
 
@@ -63,7 +70,7 @@ func projectionApply(a *cli.App, cmd *cobra.Command, f *applyFlags) error {
 		}
 	}
 	ctx := cmd.Context()
-	c, _, err := a.Connect(ctx)
+	c, cluster, err := a.Connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -71,7 +78,7 @@ func projectionApply(a *cli.App, cmd *cobra.Command, f *applyFlags) error {
 	for i := range all {
 		d := &all[i]
 		before := newestOf(ctx, c, d.Name).Engine
-		if d.defined, d.trial, err = c.ApplyProjection(ctx, d.Name, d.JSON, f.force); err != nil {
+		if err := d.define(ctx, c, cluster.ClusterVersion, f); err != nil {
 			return fmt.Errorf("%s: %w", d.Source, err)
 		}
 		printTrial(a.Stderr, d.Name, &d.trial)
@@ -94,6 +101,20 @@ func projectionApply(a *cli.App, cmd *cobra.Command, f *applyFlags) error {
 		}
 	}
 	return nil
+}
+
+// define stores the definition. Older clusters do not ask for consent before they drop deleted events, so it checks that first.
+func (d *definition) define(ctx context.Context, c *client.Client, version uint32, f *applyFlags) (err error) {
+	mayDrop := slices.Contains(f.dropDeleted, d.Name)
+	nodeAsks := version >= event.ClusterVersionReleases
+	if !mayDrop && !nodeAsks {
+		// If the dry run fails, storing the definition reports the cause.
+		if _, t, err := c.TryProjection(ctx, d.JSON, client.TryOptions{Limit: 1}); err == nil && t.DropsDeleted {
+			return errors.New(rows.DropsDeletedText(d.Name))
+		}
+	}
+	d.defined, d.trial, err = c.DefineProjectionWith(ctx, d.Name, d.JSON, client.DefineOptions{Force: f.force, DropDeleted: mayDrop && nodeAsks})
+	return err
 }
 
 // inDoubles is the expression engine up to cluster version 2, which calculates with floating-point

@@ -38,7 +38,8 @@ stored events never change.`,
 
 func newSchemaPut(a *cli.App) *cobra.Command {
 	var file string
-	var stopRows, yes bool
+	var yes bool
+	var options client.SchemaOptions
 	cmd := &cobra.Command{
 		Use:   "put TYPE NUMBER -f FILE",
 		Short: "Register the next schema version of an event type",
@@ -51,7 +52,7 @@ and, after the first version, an "upcast" and "examples" that test it. Optional 
                  predate schema 1
   renamed        the type's new name, which clients that pin this version read. Filters on
                  either name match both, unless the new name was already in use. If the
-                 upcast is not "data", first give projections rules for both names
+                 upcast is not "data", projections need rules for the new name
   assert_format  true enforces "format": date, date-time, time, duration, email, hostname,
                  ipv4, ipv6, uri, uri-reference, iri, iri-reference, uri-template, uuid,
                  json-pointer and relative-json-pointer
@@ -63,8 +64,9 @@ accepts it. If an upcast fails, readers get the event as stored, with "upcast_er
 The command first prints the schema's impact on stored events, projections and clients that
 append this type. If it finds problems and runs on a terminal, it asks for confirmation.
 
-A schema is rejected if it would stop rows of a projection with guards, because all appends
-to those rows would then fail. The command lists the rows. --stop-rows registers it anyway.
+A schema is rejected if it would stop rows of a projection with guards, change what a guard
+accepts, or miss an event that a row or a pending timer includes. Use 'cairn apply' to release
+it together with the projections that it affects. --stop-rows registers it anyway.
 A team also needs that flag to stop rows of another team's projection without guards.
 
 The command waits until the projections that use the type are rebuilt, indefinitely unless
@@ -97,16 +99,17 @@ A registered schema is immutable. Registering the same schema again is not an er
 				return err
 			}
 			defer c.Close()
-			found, err := previewSchema(ctx, a, c, args[0], number, body, yes, stopRows)
+			found, err := previewSchema(ctx, a, c, args[0], number, body, yes, options.StopRows || len(options.DropDeleted) > 0)
 			if err != nil {
 				return err
 			}
-			return schemaPut(ctx, a, c, args[0], number, body, stopRows, found)
+			return schemaPut(ctx, a, c, args[0], number, body, options, found)
 		},
 	}
 	registrationFlag(cmd, &file)
 	cmd.Flags().BoolVar(&yes, "yes", false, "don't ask for confirmation")
-	cmd.Flags().BoolVar(&stopRows, "stop-rows", false, "register the schema even if it stops rows of guarded projections, or of other teams' unguarded ones")
+	cmd.Flags().BoolVar(&options.StopRows, "stop-rows", false, "register the schema even if it stops rows, changes the verdicts of guards, or cannot convert some events")
+	cmd.Flags().StringSliceVar(&options.DropDeleted, "drop-deleted", nil, "let this `projection` drop deleted events that the schema cannot convert; repeatable")
 	return cmd
 }
 
@@ -141,13 +144,9 @@ func readRegistration(a *cli.App, cmd *cobra.Command, typ, file string) ([]byte,
 	return documents[0], nil
 }
 
-func schemaPut(ctx context.Context, a *cli.App, c *client.Client, typ string, number uint32, body []byte, stopRows bool, found *client.SchemaTrial) error {
-	register := c.RegisterSchema
-	if stopRows {
-		register = c.ForceSchema
-	}
+func schemaPut(ctx context.Context, a *cli.App, c *client.Client, typ string, number uint32, body []byte, options client.SchemaOptions, found *client.SchemaTrial) error {
 	stop := cli.NewProgress(a.Stderr).Poll(time.Second, func() cli.ProgressState { return slowestBuild(ctx, c) })
-	created, err := register(ctx, typ, number, body)
+	created, err := c.RegisterSchemaWith(ctx, typ, number, body, options)
 	stop()
 	if err != nil {
 		return err

@@ -43,13 +43,13 @@ func printSchemaTrial(w io.Writer, t *client.SchemaTrial) {
 	cli.PrintEach(w, "these events can't be upcast to the new schema:", t.Unreadable, func(e api.UnreadEvent) string {
 		return fmt.Sprintf("position %s, stream %s: %s", words.Thousands(e.Position), e.Stream, e.Reason)
 	})
-	cli.PrintEach(w, "these projections would fail on or reject events of the new schema; update them to accept both versions:", t.Examples,
+	cli.PrintEach(w, "these projections would fail on or reject events of the new schema; update them in the same release:", t.Examples,
 		func(p api.FailedExample) string { return p.Projection + ": " + p.Reason })
 	cli.PrintEach(w, "these rows would stop:", t.Stops, cli.StoppedRowText)
 	cli.PrintEach(w, "guards would refuse these events if they were sent again:", t.Refused, func(e api.RefusedEvent) string {
 		return fmt.Sprintf("position %s, stream %s, by projection %s: %s", words.Thousands(e.Position), e.Stream, e.Projection, e.Reason)
 	})
-	cli.PrintEach(w, "these projections would compute different values; if that is unintended, update them to handle both versions:", t.Changed, func(p api.ChangedValues) string {
+	cli.PrintEach(w, "these projections would compute different values; if that is unintended, update them in the same release:", t.Changed, func(p api.ChangedValues) string {
 		return fmt.Sprintf("%s, from position %s on: %s", p.Projection, words.Thousands(p.Position), p.Reason)
 	})
 	if t.Unnamed != nil {

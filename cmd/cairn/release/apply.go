@@ -8,20 +8,31 @@ import (
 	"cairn/cmd/cairn/jsondiff"
 )
 
-// Apply performs the pending steps in order and stops at the first error. If it returns nil, it has read all
-// definitions back and found them active.
-//
-// Each step is planned again just before it runs. before receives the result, and may stop Apply by returning an error.
-// unseen is true if the trial found problems that the plan may not have shown.
-func (p *Plan) Apply(ctx context.Context, before func(s *Step, unseen bool) error) error {
+// Progress receives the reports of Apply.
+type Progress struct {
+	// Before receives each step just before it runs, and may stop Apply by returning an error. unseen is true if a new
+	// trial found problems that the plan may not have shown.
+	Before func(s *Step, unseen bool) error
+	// Waiting receives the reason why the release cannot be submitted yet.
+	Waiting func(reason string)
+}
+
+// Apply performs the pending steps and stops at the first error. Each step is planned again just before it runs. If Apply
+// returns nil, it has read all definitions back and found them active.
+func (p *Plan) Apply(ctx context.Context, progress Progress) error {
 	if err := p.Err(); err != nil {
 		return err
+	}
+	if steps := p.atomicSteps(); len(steps) > 0 {
+		if err := p.release(ctx, steps, progress); err != nil {
+			return err
+		}
 	}
 	for _, s := range p.Steps {
 		if !s.Pending() {
 			continue
 		}
-		if err := p.perform(ctx, s, before); err != nil {
+		if err := p.perform(ctx, s, progress.Before); err != nil {
 			return fmt.Errorf("%s: %w", s, err)
 		}
 		s.Done = true

@@ -1,6 +1,7 @@
 // Package release compares a set of definitions with a cluster and applies the differences, for 'cairn apply'.
 //
-// Planning writes nothing. Applying is idempotent but not atomic, and never deletes a definition. The cluster holds the
+// Planning writes nothing. Applying is idempotent, and never deletes a definition. All schemas and projections take effect
+// at one position; workflows and consumer groups follow one by one. The cluster holds the
 // only record of progress, so a new plan resumes an interrupted one. A Plan is not safe for concurrent use.
 package release
 
@@ -52,6 +53,7 @@ type Step struct {
 	Done        bool `json:"done,omitzero"`        // Apply has completed the step
 
 	request     api.ReleaseStep // the step as a node simulates it
+	converts    bool            // the step adds a schema with an upcast
 	ofProcess   bool            // the step adjusts a group that an earlier step creates
 	mayDrop     bool            // the user accepts that the rows lose the effects of deleted events
 	keepsEngine bool            // the projection keeps an outdated expression engine
@@ -98,11 +100,17 @@ func (s *Step) judge(reason string) error {
 // refusal is the reason why a definition cannot be applied, as opposed to a failure to find out.
 type refusal struct{ error }
 
+// Consent lists the risks that the user accepts.
+type Consent struct {
+	DropDeleted []string // projections whose rows may lose the effects of deleted events
+	StopRows    bool     // see api.Release
+}
+
 // target is the cluster that a plan changes.
 type target struct {
 	c       *client.Client
-	version uint32   // cluster version
-	mayDrop []string // projections whose rows may lose the effects of deleted events
+	version uint32 // cluster version
+	Consent
 }
 
 // planner plans consecutive steps, and remembers how they affect later ones.
@@ -111,7 +119,6 @@ type planner struct {
 	simulates bool // a node will simulate the steps, so provisional ones need no trial
 
 	registered, coming *schema.Registry // schemas before and after the planned steps; nil until needed
-	redefines          bool             // a planned step changes an existing projection
 	converts           bool             // a planned schema changes how stored events are read
 }
 
@@ -133,12 +140,13 @@ type Plan struct {
 	Steps []*Step
 
 	target
-	simulated bool // a node can simulate the steps
+	hasProjections bool // the cluster had projections when the plan was made
+	atomic         bool // the schemas and projections are submitted as one release
+	simulated      bool // a node can simulate the steps
 }
 
-// NewPlan compares set with a cluster of the given cluster version. It refuses to drop deleted events from the rows of
-// a projection that is not in mayDrop.
-func NewPlan(ctx context.Context, c *client.Client, version uint32, set *definitions.Set, mayDrop []string) (*Plan, error) {
+// NewPlan compares set with a cluster of the given cluster version.
+func NewPlan(ctx context.Context, c *client.Client, version uint32, set *definitions.Set, consent Consent) (*Plan, error) {
 	existing, err := inventory(ctx, c)
 	if err != nil {
 		return nil, fmt.Errorf("list the cluster's definitions: %w", err)
@@ -146,18 +154,10 @@ func NewPlan(ctx context.Context, c *client.Client, version uint32, set *definit
 	if err := set.CheckProcessNames(func(name string) bool { return contains(existing, "process", name) }); err != nil {
 		return nil, fmt.Errorf("nothing was changed, because a file conflicts with a process in the cluster: %w", err)
 	}
-	// A projection that switches to a new name should follow the rename. That fails if its current definition cannot
-	// handle the new schemas.
-	plan, switching := &Plan{target: target{c, version, mayDrop}}, switchingNames(set, existing)
-	if err = plan.fill(ctx, order(set, existing, switching)); err == nil && len(switching) > 0 && (plan.Err() != nil || !plan.simulated) {
-		err = plan.fill(ctx, order(set, existing, nil))
-		for _, s := range plan.Steps {
-			if old := switching[s.Name]; old != "" && s.Kind == "projection" && s.Pending() {
-				s.notef("warning: its rules and guards skip %s events until the rename is active; list both names to avoid that", old)
-			}
-		}
-	}
-	if err != nil {
+	plan := &Plan{target: target{c, version, consent}}
+	plan.hasProjections = slices.ContainsFunc(existing, func(s *Step) bool { return s.Kind == "projection" })
+	plan.atomic = plan.hasReleases()
+	if err := plan.fill(ctx, stepsOf(set)); err != nil {
 		return nil, err
 	}
 	plan.Steps = append(plan.Steps, unmanaged(existing, plan.Steps)...)
@@ -166,23 +166,45 @@ func NewPlan(ctx context.Context, c *client.Client, version uint32, set *definit
 
 // fill plans the given steps, and simulates them if the cluster, the token and their size allow it.
 func (p *Plan) fill(ctx context.Context, steps []*Step) error {
-	why := fmt.Sprintf("that needs cluster version %d", event.ClusterVersionAliases)
-	if p.simulated = p.version >= event.ClusterVersionAliases; p.simulated {
+	why := fmt.Sprintf("that needs cluster version %d; see 'cairn cluster upgrade'", event.ClusterVersionReleases)
+	p.simulated = p.version >= event.ClusterVersionAliases
+	if p.simulated {
 		if err := p.planSteps(ctx, steps); err != nil {
 			return err
 		}
+		p.refuseUnordered(why)
 		err := p.simulate(ctx)
 		problem, ok := errors.AsType[*client.Problem](err)
 		if !ok || problem.Code != client.CodeForbidden && problem.Code != client.CodeTooLarge {
 			return err
 		}
-		p.simulated, why = false, problem.Detail
+		p.simulated, p.atomic = false, false
+		why = problem.Detail
 	}
-	err := p.planSteps(ctx, steps)
+	if err := p.planSteps(ctx, steps); err != nil {
+		return err
+	}
+	p.refuseUnordered(why)
 	if first := slices.IndexFunc(p.Steps, (*Step).Pending); first >= 0 {
 		p.Steps[first].notef("warning: the release was not simulated, so any step may still be rejected: %s", why)
 	}
-	return err
+	return nil
+}
+
+// refuseUnordered refuses a plan that is not atomic although no order of its steps is safe: between an upcast and another
+// upcast or a changed projection, rules would receive a version that they were not written for.
+func (p *Plan) refuseUnordered(why string) {
+	first := slices.IndexFunc(p.Steps, func(s *Step) bool { return s.converts })
+	if p.atomic || first < 0 || !p.hasProjections {
+		return
+	}
+	for _, s := range p.Steps[first+1:] {
+		if s.converts || s.Kind == "projection" && s.Action == Change {
+			s.Action = Refused
+			s.Reason = fmt.Sprintf("it must take effect together with %s, but %s. "+
+				"If the projections handle every version, use 'cairn projection apply' and then 'cairn schema put'", p.Steps[first], why)
+		}
+	}
 }
 
 func (p *Plan) planSteps(ctx context.Context, steps []*Step) error {
@@ -195,54 +217,28 @@ func (p *Plan) planSteps(ctx context.Context, steps []*Step) error {
 		}
 		p.Steps = append(p.Steps, s)
 	}
+	planner.noteRenames(p.Steps)
 	return nil
 }
 
-// switchingNames maps each existing projection whose file lists only the new name of a planned rename to the old name.
-func switchingNames(set *definitions.Set, existing []*Step) map[string]string {
-	old := map[string]string{}
-	for _, s := range set.Schemas {
-		r := &s.Registration
-		if r.Renamed == "" || contains(existing, "schema", s.Name) {
-			continue
-		}
-		for _, p := range set.Projections {
-			d := p.Definition
-			byRules := d.Rules(r.Renamed) && !d.Rules(r.Type)
-			byMatch := slices.Contains(d.Match.Types, r.Renamed) && !slices.Contains(d.Match.Types, r.Type)
-			if (byRules || byMatch) && contains(existing, "projection", p.Name) {
-				old[p.Name] = r.Type
-			}
-		}
-	}
-	return old
-}
-
-// order returns the unplanned steps. Existing projections precede schemas, so that they can handle the new versions
-// when these become active. New projections follow them, so that they need to handle only the latest. Processes precede
-// groups, because a group's file may adjust the group of a process. late holds existing projections to treat as new.
-func order(set *definitions.Set, existing []*Step, late map[string]string) []*Step {
-	var first, rest []*Step
-	add := func(to *[]*Step, kind string, d definitions.Document, plan planFunc) {
-		*to = append(*to, &Step{Kind: kind, Name: d.Name, Source: d.Source, plan: plan})
+// stepsOf returns the unplanned steps. Processes precede groups, because a group's file may adjust the group of a process.
+func stepsOf(set *definitions.Set) (steps []*Step) {
+	add := func(kind string, d definitions.Document, plan planFunc) {
+		steps = append(steps, &Step{Kind: kind, Name: d.Name, Source: d.Source, plan: plan})
 	}
 	for _, d := range set.Schemas {
-		add(&rest, "schema", d.Document, planSchema(d))
+		add("schema", d.Document, planSchema(d))
 	}
 	for _, d := range set.Projections {
-		to := &rest
-		if contains(existing, "projection", d.Name) && late[d.Name] == "" {
-			to = &first
-		}
-		add(to, "projection", d.Document, planProjection(d))
+		add("projection", d.Document, planProjection(d))
 	}
 	for _, d := range set.Processes {
-		add(&rest, "process", d.Document, planProcess(d))
+		add("process", d.Document, planProcess(d))
 	}
 	for _, d := range set.Groups {
-		add(&rest, "group", d.Document, planGroup(d, set.HasProcess(d.Name)))
+		add("group", d.Document, planGroup(d, set.HasProcess(d.Name)))
 	}
-	return append(first, rest...)
+	return steps
 }
 
 // Pending returns the number of steps that have work left.

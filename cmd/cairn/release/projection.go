@@ -12,15 +12,16 @@ import (
 	"cairn/cmd/cairn/definitions"
 	"cairn/cmd/cairn/jsondiff"
 	"cairn/event"
+	"cairn/feature/rows"
 	"cairn/fsm/projection"
 )
 
 func planProjection(d definitions.Projection) planFunc {
 	return func(ctx context.Context, p *planner, s *Step) error {
 		s.request = api.ReleaseStep{Kind: s.Kind, Name: d.Name, Definition: d.JSON}
-		s.mayDrop = slices.Contains(p.mayDrop, d.Name)
+		s.mayDrop = slices.Contains(p.DropDeleted, d.Name)
 		s.run = func(ctx context.Context) error {
-			defined, err := p.c.DefineProjection(ctx, d.Name, d.JSON)
+			defined, _, err := p.c.DefineProjectionWith(ctx, d.Name, d.JSON, client.DefineOptions{DropDeleted: s.mayDrop && p.hasReleases()})
 			if err != nil {
 				return err
 			}
@@ -54,7 +55,7 @@ func planProjection(d definitions.Projection) planFunc {
 		if len(s.Changes) == 0 {
 			return p.awaitProjection(s, &now)
 		}
-		s.Action, s.Provisional, p.redefines = Change, p.converts, true
+		s.Action, s.Provisional = Change, p.converts
 		s.notef("all rows are rebuilt")
 		return p.tryProjection(ctx, s, &d)
 	}
@@ -66,7 +67,7 @@ func (p *planner) awaitProjection(s *Step, now *client.Projection) error {
 		return refusal{fmt.Errorf("it can't go live, because the event at position %d has no key: %s; give the event a key, or null", b.Position, b.Reason)}
 	}
 	if now.State != client.StateLive {
-		s.Action, p.redefines = Wait, true
+		s.Action = Wait
 		s.run = func(ctx context.Context) error { return p.c.WaitLive(ctx, now.Name, now.Generation, nil) }
 	}
 	return nil
@@ -81,7 +82,7 @@ func (p *planner) tryProjection(ctx context.Context, s *Step, d *definitions.Pro
 	if err != nil {
 		return err
 	}
-	s.Notes = append(s.Notes, slices.DeleteFunc(t.Warnings, func(w string) bool { return slices.Contains(s.Notes, w) })...)
+	s.noteNew(t.Warnings)
 	if p.version < event.ClusterVersionIndexes && s.Action == Change && t.Deleted > 0 {
 		t.DropsDeleted = true // the node may be too old to tell
 	}
@@ -95,6 +96,15 @@ func (p *planner) tryProjection(ctx context.Context, s *Step, d *definitions.Pro
 	return nil
 }
 
+// noteNew adds the warnings that s does not have yet.
+func (s *Step) noteNew(warnings []string) {
+	for _, warning := range warnings {
+		if !slices.Contains(s.Notes, warning) {
+			s.Notes = append(s.Notes, warning)
+		}
+	}
+}
+
 // recordTrial adds the findings of a projection's trial to s. t may be nil.
 func (s *Step) recordTrial(t *client.Trial, refusals []api.GuardRefusal) {
 	if t != nil && (t.Failed > 0 || t.Deleted > 0 || len(t.Examples) > 0) {
@@ -102,8 +112,7 @@ func (s *Step) recordTrial(t *client.Trial, refusals []api.GuardRefusal) {
 	}
 	if t != nil && t.DropsDeleted && !s.mayDrop {
 		s.Action = Refused
-		s.Reason = "the change permanently removes any effects of deleted events from its rows: put the new rules in another projection, " +
-			"or accept the loss with --drop-deleted " + s.Name
+		s.Reason = rows.DropsDeletedText(s.Name)
 	}
 	for _, e := range refusals {
 		s.notef("a guard would refuse the event at position %d of %s: %s", e.Position, e.Stream, e.Reason)

@@ -77,9 +77,10 @@ func planSchema(d definitions.Schema) planFunc {
 		r.Engine, r.Version = projection.EngineAt(p.version), projection.SchemaVersionAt(p.version)
 		s.request = api.ReleaseStep{Kind: s.Kind, Name: r.Type, Number: r.Number, Definition: body}
 		s.run = func(ctx context.Context) error {
-			_, err := p.c.RegisterSchema(ctx, r.Type, r.Number, body)
+			_, err := p.c.RegisterSchemaWith(ctx, r.Type, r.Number, body, client.SchemaOptions{StopRows: p.StopRows})
 			return err
 		}
+		r.Continues = r.Renamed != "" && p.coming.IsNew(r.Renamed) // the simulation reports it if events use the name
 		next, invalid := p.coming.With(&r)
 		if errors.Is(invalid, schema.ErrUnchanged) {
 			types, err := p.c.Types(ctx)
@@ -94,12 +95,10 @@ func planSchema(d definitions.Schema) planFunc {
 		if invalid != nil {
 			return refusal{invalid}
 		}
-		s.Action, s.Provisional = Create, p.redefines || p.converts
+		s.Action, s.converts = Create, r.Converts()
+		s.Provisional = p.converts || p.simulates && p.hasReleases() // in a release, its effect depends on the projections
 		p.coming, p.converts = next, p.converts || r.Converts()
-		if s.Renamed = r.Renamed; r.Renamed != "" {
-			unpinned, _ := next.Reader(nil) // only a requested version can be missing
-			s.notef("renames %s to %s; clients that pin no version read %s", r.Type, r.Renamed, unpinned.Name(r.Type))
-		}
+		s.Renamed = r.Renamed
 		for _, warning := range r.Warnings() {
 			s.notef("warning: %s", warning)
 		}
@@ -117,6 +116,16 @@ func planSchema(d definitions.Schema) planFunc {
 	}
 }
 
+// noteRenames describes each rename by its effect once all planned schemas are active.
+func (p *planner) noteRenames(steps []*Step) {
+	for _, s := range steps {
+		if s.Renamed != "" {
+			unpinned, _ := p.coming.Reader(nil) // only a requested version can be missing
+			s.notef("renames %s to %s; clients that pin no version read %s", s.request.Name, s.Renamed, unpinned.Name(s.request.Name))
+		}
+	}
+}
+
 func (p *planner) trySchema(ctx context.Context, s *Step, d *definitions.Schema) error {
 	t, err := p.c.TrySchema(ctx, d.Registration.Type, d.Registration.Number, d.JSON)
 	if problem, ok := errors.AsType[*client.Problem](err); ok && client.IsBadDefinition(err) {
@@ -128,8 +137,8 @@ func (p *planner) trySchema(ctx context.Context, s *Step, d *definitions.Schema)
 	if t.Found() {
 		s.SchemaTrial = &t
 	}
-	if t.Refusal != "" {
-		return s.judge(t.Refusal + " ('cairn schema put --stop-rows')")
+	if t.Refusal != "" && !p.StopRows {
+		return s.judge(t.Refusal)
 	}
 	return nil
 }

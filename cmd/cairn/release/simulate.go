@@ -14,11 +14,7 @@ func (p *Plan) simulate(ctx context.Context) error {
 	if len(steps) == 0 || p.Err() != nil {
 		return nil
 	}
-	var release api.Release
-	for _, s := range steps {
-		release.Steps = append(release.Steps, s.request)
-	}
-	result, err := p.c.TryRelease(ctx, release)
+	result, err := p.c.TryRelease(ctx, p.request(steps))
 	if err != nil {
 		return fmt.Errorf("simulate the release: %w", err)
 	}
@@ -40,6 +36,7 @@ func (s *Step) record(t *api.StepTrial) {
 			s.SchemaTrial = t.SchemaTrial
 		}
 	}
+	s.noteNew(t.Warnings)
 	s.Provisional = false
 	switch {
 	case t.Refusal != "":

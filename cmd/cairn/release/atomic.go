@@ -1,0 +1,106 @@
+package release
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"cairn/client"
+	"cairn/client/api"
+	"cairn/event"
+	"cairn/internal/sleep"
+)
+
+// maxTurnWait is the longest pause between attempts while another release is being built.
+const maxTurnWait = 5 * time.Second
+
+// hasReleases reports whether the cluster can activate several definitions at one position.
+func (t *target) hasReleases() bool { return t.version >= event.ClusterVersionReleases }
+
+func (s *Step) isSchemaOrProjection() bool { return s.Kind == "schema" || s.Kind == "projection" }
+
+// atomicSteps returns the pending steps that must be submitted as one release. A lone projection needs none, because it
+// takes effect at one position anyway, and so it does not wait for other releases.
+func (p *Plan) atomicSteps() []*Step {
+	steps := slices.DeleteFunc(slices.Clone(p.Steps), func(s *Step) bool { return !s.Pending() || !s.isSchemaOrProjection() })
+	if !p.atomic || len(steps) == 1 && steps[0].Kind == "projection" {
+		return nil
+	}
+	return steps
+}
+
+// request returns the body with which a node simulates or stages the steps.
+func (p *Plan) request(steps []*Step) api.Release {
+	var release api.Release
+	if p.atomic {
+		release = api.Release{Atomic: true, StopRows: p.StopRows, DropDeleted: p.DropDeleted}
+	}
+	for _, s := range steps {
+		release.Steps = append(release.Steps, s.request)
+	}
+	return release
+}
+
+// release submits the steps as one release, and waits until it is active.
+func (p *Plan) release(ctx context.Context, steps []*Step, progress Progress) error {
+	for _, s := range steps {
+		if err := progress.Before(s, false); err != nil {
+			return err
+		}
+	}
+	status, err := p.stage(ctx, steps, progress)
+	if err == nil {
+		_, err = p.c.WaitRelease(ctx, status)
+	}
+	if err != nil {
+		return err
+	}
+	for _, s := range steps {
+		s.Done = true
+	}
+	return nil
+}
+
+// stage submits the steps as soon as no other release is being built.
+func (p *Plan) stage(ctx context.Context, steps []*Step, progress Progress) (none api.ReleaseStatus, err error) {
+	var reported string
+	for wait := 50 * time.Millisecond; ; wait = min(2*wait, maxTurnWait) {
+		if err := p.checkUnchanged(ctx, steps); err != nil {
+			return none, err
+		}
+		status, err := p.c.StageRelease(ctx, p.request(steps))
+		problem, ok := errors.AsType[*client.Problem](err)
+		if !ok || problem.Code != api.CodeReleasePending {
+			return status, err
+		}
+		if problem.Detail != reported {
+			reported = problem.Detail
+			progress.Waiting(reported)
+		}
+		if sleep.For(ctx, wait) != nil {
+			return none, fmt.Errorf("%s: %w", reported, ctx.Err())
+		}
+	}
+}
+
+// checkUnchanged returns an error if the steps would now make other changes than those that the user has approved.
+func (p *Plan) checkUnchanged(ctx context.Context, steps []*Step) error {
+	planner := &planner{target: p.target, simulates: true, converts: true} // no trials: the node checks the release
+	for _, s := range steps {
+		now, err := planner.step(ctx, s)
+		switch {
+		case err != nil:
+		case now.Action == Refused:
+			*s = *now
+			err = errors.New(now.Reason)
+		case !now.isSettled() && !s.covers(now):
+			err = errConcurrent
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", s, err)
+		}
+	}
+	return nil
+}
