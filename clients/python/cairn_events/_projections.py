@@ -14,22 +14,27 @@ from .types import Attempt, Defined, Projection
 class Projections(Endpoints):
     """The methods that manage projections."""
 
-    async def define_projection(self, name: str, definition: Mapping[str, object], *, wait: bool = True, force: bool = False) -> Defined:
+    async def define_projection(
+        self, name: str, definition: Mapping[str, object], *, wait: bool = True, force: bool = False, drop_deleted: bool = False,
+    ) -> Defined:
         """Create or update a projection, and by default wait until it is live. The call is idempotent.
 
         An invalid definition raises BadDefinition. force accepts one that fails for every event tried.
 
-        Changing a definition, even the spacing of an expression, rebuilds the rows without deleted events. Totals lose their
-        contribution, and reverting does not restore it. The result's ["trial"]["deleted"], if present, is an upper bound on the
-        number of such events. To see it beforehand, run `cairn apply --dry-run`."""
-        defined: Defined = await self._caller.fetch(write_request("PUT", with_query(path("projections", name), {"force": force}), dict(definition)))
+        Changing a definition, even the spacing of an expression, rebuilds the rows without deleted events. If totals would
+        lose their contribution, the call raises DropsDeleted. drop_deleted accepts that loss, which
+        reverting does not undo. Nodes before 0.8 do not ask."""
+        target = with_query(path("projections", name), {"force": force, "drop_deleted": drop_deleted})
+        defined: Defined = await self._caller.fetch(write_request("PUT", target, dict(definition)))
         if wait and defined["state"] != "live":
             await self.wait_live(name, defined["generation"])
             defined["state"] = "live"
         return defined
 
     async def wait_live(self, name: str, generation: int) -> None:
-        """Wait until a generation (one build) of a projection serves reads and enforces its guards. Raise NotLive if it never will."""
+        """Wait until a generation (one build) of a projection serves reads and enforces its guards. Raise NotLive if it never will.
+
+        A later build of the same definition, such as the one that an erasure starts, counts as that generation."""
         await self._poll(lambda: self.projection(name), lambda status: _is_live(status, generation))
 
     async def try_projection(
@@ -55,13 +60,18 @@ class Projections(Endpoints):
         await self._caller.fetch(write_request("DELETE", path("projections", name)))
 
 
+def _continues(build: Projection, generation: int) -> bool:
+    """Report whether a build is the given generation, or a successor with the same definition."""
+    return (build.get("defined") or build["generation"]) <= generation <= build["generation"]
+
+
 def _is_live(status: Projection, generation: int) -> bool:
     """Report whether a generation is live, and raise NotLive if it never will be."""
-    build = status if status["generation"] == generation else status.get("next", status)
+    build = status if _continues(status, generation) else status.get("next", status)
     failure = f"projection {status['name']} cannot go live"
     if "withdrawn" in build and build["withdrawn"]["generation"] == generation:
         position = build["withdrawn"]["blocked_by"]
-    elif build["generation"] != generation:
+    elif not _continues(build, generation):
         raise NotLive(f"{failure}: generation {generation} was replaced by {build['generation']}")
     elif build["state"] != "live" and "blocked" in build:
         position = build["blocked"]["position"]

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ._endpoints import Endpoints, write_request
 from ._requests import Request, path, with_query
+from .errors import NotLive
 from .types import Registered, SchemaTrial, TypesTypes
 
 
@@ -17,14 +18,22 @@ def _schema_path(type: str, version: int) -> str:
 class Schemas(Endpoints):
     """The methods that manage the schemas of event types."""
 
-    async def register_schema(self, type: str, version: int, registration: Mapping[str, object], *, wait: bool = True, force: bool = False) -> Registered:
+    async def register_schema(
+        self, type: str, version: int, registration: Mapping[str, object], *, wait: bool = True, force: bool = False, drop_deleted: Sequence[str] = (),
+    ) -> Registered:
         """Register the next schema version of an event type permanently, and by default wait until it is active, which may require
-        rebuilding projections. The call is idempotent. force accepts a schema that stops rows of projections with guards."""
+        rebuilding projections. The call is idempotent. force accepts a schema that stops rows of projections with guards.
+
+        If rebuilt projections would lose the contribution of deleted events, the call raises DropsDeleted.
+        drop_deleted names the projections that may lose it permanently."""
 
         def is_active(types: list[TypesTypes]) -> bool:
+            if not any(one["type"] == type and max(one["newest"], one.get("pending", 0)) >= version for one in types):
+                raise NotLive(f"schema {version} of type {type} is not registered, because its release was abandoned: stream $types has the reason")
             return any(one["type"] == type and one["newest"] >= version for one in types)
 
-        target = with_query(_schema_path(type, version), {"stop_rows": force})
+        dropped = drop_deleted if isinstance(drop_deleted, str) else ",".join(drop_deleted)
+        target = with_query(_schema_path(type, version), {"stop_rows": force, "drop_deleted": dropped})
         registered: Registered = await self._caller.fetch(write_request("PUT", target, dict(registration)))
         if wait and registered.get("pending"):
             await self._poll(self.types, is_active)

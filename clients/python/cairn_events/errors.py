@@ -91,7 +91,7 @@ class RowStopped(CairnError):
 
 
 class NotLive(CairnError):
-    """The awaited generation of a projection will never be live: it was replaced, or an event blocks it."""
+    """The awaited projection or schema will never be live: it was replaced or abandoned, or an event blocks it."""
 
     code = "not-live"
 
@@ -224,6 +224,18 @@ class SchemaConflict(Problem):
     """The number of a schema is taken, or is not the next one."""
 
     code = "schema-conflict"
+
+
+class DropsDeleted(Problem):
+    """The change would remove the contribution of deleted events from rows. Pass drop_deleted to accept that."""
+
+    code = "drops-deleted"
+
+
+class ReleasePending(Problem):
+    """Another release or schema is being built. Repeat the call when it has finished."""
+
+    code = "release-pending"
 
 
 class FoldFailed(Problem):

@@ -1221,6 +1221,8 @@ class Projection(_Projection, total=False):
     """Version of the expression engine: 1 calculates in doubles, 2 in decimals, and 3 also treats optional
     access to a field of null as a missing field. Reapplying an unchanged definition upgrades it to the latest
     engine."""
+    defined: int
+    """The first generation with this definition, if a rebuild has replaced that generation."""
     next: "Projection"
     blocked: ProjectionBlocked
     """The event that prevents this generation from going live. Its key cannot be computed, so it could belong

@@ -1003,7 +1003,7 @@ export type ParkedEvent = {
  * IDs. Other changes are safe to retry unless `detail` advises otherwise.
  */
 export type Problem = {
-    type: "urn:cairn:error:invalid-request" | "urn:cairn:error:invalid-event" | "urn:cairn:error:unauthenticated" | "urn:cairn:error:forbidden" | "urn:cairn:error:not-found" | "urn:cairn:error:deleted" | "urn:cairn:error:method-not-allowed" | "urn:cairn:error:condition-failed" | "urn:cairn:error:id-reused" | "urn:cairn:error:guard-failed" | "urn:cairn:error:lease-lost" | "urn:cairn:error:already-settled" | "urn:cairn:error:schema-conflict" | "urn:cairn:error:cluster-conflict" | "urn:cairn:error:log-changed" | "urn:cairn:error:beyond-end" | "urn:cairn:error:too-large" | "urn:cairn:error:unsupported-media-type" | "urn:cairn:error:schema-unknown" | "urn:cairn:error:schema-violation" | "urn:cairn:error:fold-failed" | "urn:cairn:error:bad-definition" | "urn:cairn:error:overloaded" | "urn:cairn:error:rate-limited" | "urn:cairn:error:disk-full" | "urn:cairn:error:no-leader" | "urn:cairn:error:timeout" | "urn:cairn:error:projection-building" | "urn:cairn:error:not-attempted" | "urn:cairn:error:outcome-unknown" | "urn:cairn:error:corrupt" | "urn:cairn:error:internal";
+    type: "urn:cairn:error:invalid-request" | "urn:cairn:error:invalid-event" | "urn:cairn:error:unauthenticated" | "urn:cairn:error:forbidden" | "urn:cairn:error:not-found" | "urn:cairn:error:deleted" | "urn:cairn:error:method-not-allowed" | "urn:cairn:error:condition-failed" | "urn:cairn:error:id-reused" | "urn:cairn:error:guard-failed" | "urn:cairn:error:lease-lost" | "urn:cairn:error:already-settled" | "urn:cairn:error:schema-conflict" | "urn:cairn:error:drops-deleted" | "urn:cairn:error:release-pending" | "urn:cairn:error:cluster-conflict" | "urn:cairn:error:log-changed" | "urn:cairn:error:beyond-end" | "urn:cairn:error:too-large" | "urn:cairn:error:unsupported-media-type" | "urn:cairn:error:schema-unknown" | "urn:cairn:error:schema-violation" | "urn:cairn:error:fold-failed" | "urn:cairn:error:bad-definition" | "urn:cairn:error:overloaded" | "urn:cairn:error:rate-limited" | "urn:cairn:error:disk-full" | "urn:cairn:error:no-leader" | "urn:cairn:error:timeout" | "urn:cairn:error:projection-building" | "urn:cairn:error:not-attempted" | "urn:cairn:error:outcome-unknown" | "urn:cairn:error:corrupt" | "urn:cairn:error:internal";
     /** A human-readable summary of the problem type. */
     title: string;
     status: number;
@@ -1326,6 +1326,8 @@ export type Projection = {
      */
     engine?: number;
     definition: Definition;
+    /** The first generation with this definition, if a rebuild has replaced that generation. */
+    defined?: number;
     next?: Projection;
     /**
      * The event that prevents this generation from going live. Its key cannot be computed, so it could belong

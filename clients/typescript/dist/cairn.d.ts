@@ -13,7 +13,7 @@ import { type ProcessOptions } from "./process.js";
 import type { Process } from "./processapi.js";
 import { type StepVerdict } from "./processcommands.js";
 import { type ProcessStatus } from "./processstatus.js";
-import { type DefineOptions, type TryOptions } from "./projections.js";
+import { type DefineProjectionOptions, type RegisterSchemaOptions, type TryOptions } from "./projections.js";
 import { type RequestOptions } from "./rawcall.js";
 import { Found, FoundInStream, type FoundRows } from "./reading.js";
 import { type DeleteOptions, type EraseOptions, type PlanErasureOptions, type TruncateOptions } from "./removals.js";
@@ -272,14 +272,15 @@ export declare abstract class Client {
     /**
      * Creates or updates a projection, and waits until it is live. It is idempotent. An invalid one throws `BadDefinition`.
      *
-     * Changing a definition, even the spacing of an expression, rebuilds the rows without deleted events. Totals lose their
-     * contribution, and reverting does not restore it. The result's `trial.deleted` is an upper bound on the number of such
-     * events. To see it beforehand, run `cairn apply --dry-run`.
+     * Changing a definition, even the spacing of an expression, rebuilds the rows without deleted events. If totals would
+     * lose their contribution, the node rejects the change with the code `drops-deleted`, unless `dropDeleted` is set. Nodes
+     * before 0.8 do not ask.
      */
-    defineProjection(name: string, definition: api.Definition, options?: DefineOptions): Promise<api.Defined>;
+    defineProjection(name: string, definition: api.Definition, options?: DefineProjectionOptions): Promise<api.Defined>;
     /**
      * Waits until a generation (one build) of a projection serves reads and enforces its guards. It throws a `CairnError` with
-     * the code `not-live` if the generation was replaced, or if an event blocks it.
+     * the code `not-live` if another definition has replaced it, or if an event blocks it. A later build of the same
+     * definition, such as the one that an erasure starts, counts as that generation.
      */
     waitLive(name: string, generation: number, options?: CallOptions): Promise<void>;
     /** Applies a definition to stored events for a limited time and returns the first rows. It stores nothing. */
@@ -294,7 +295,7 @@ export declare abstract class Client {
      * Registers the next schema version of an event type permanently, and waits until it is active, which may require
      * rebuilding projections. It is idempotent.
      */
-    registerSchema(type: string, version: number, registration: api.Registration, options?: DefineOptions): Promise<api.Registered>;
+    registerSchema(type: string, version: number, registration: api.Registration, options?: RegisterSchemaOptions): Promise<api.Registered>;
     /** Reports how a schema would affect stored events, projections and writers. It registers nothing. */
     trySchema(type: string, version: number, registration: api.Registration, options?: CallOptions): Promise<api.SchemaTrial>;
     /** Returns a schema version as it was registered. */

@@ -19,7 +19,7 @@ import { checkOptions } from "./options.js";
 import { define, work } from "./process.js";
 import { processCommand } from "./processcommands.js";
 import { processStatus } from "./processstatus.js";
-import { isLive, tryProjection } from "./projections.js";
+import { isActive, isLive, tryProjection, } from "./projections.js";
 import { rawCall } from "./rawcall.js";
 import { Found, FoundInStream, pageSize, withQuery } from "./reading.js";
 import { deleteCall, deleteStream, erasureBody, explainEndProcesses, planErasure, truncate, } from "./removals.js";
@@ -336,14 +336,17 @@ export class Client {
     /**
      * Creates or updates a projection, and waits until it is live. It is idempotent. An invalid one throws `BadDefinition`.
      *
-     * Changing a definition, even the spacing of an expression, rebuilds the rows without deleted events. Totals lose their
-     * contribution, and reverting does not restore it. The result's `trial.deleted` is an upper bound on the number of such
-     * events. To see it beforehand, run `cairn apply --dry-run`.
+     * Changing a definition, even the spacing of an expression, rebuilds the rows without deleted events. If totals would
+     * lose their contribution, the node rejects the change with the code `drops-deleted`, unless `dropDeleted` is set. Nodes
+     * before 0.8 do not ask.
      */
     async defineProjection(name, definition, options = {}) {
-        checkOptions("defineProjection", options, ["wait", "force", "signal"]);
-        const { wait = true, force, signal } = options;
-        const path = withQuery(apiPath("projections", name), { force: force || undefined });
+        checkOptions("defineProjection", options, ["wait", "force", "dropDeleted", "signal"]);
+        const { wait = true, force, dropDeleted, signal } = options;
+        const path = withQuery(apiPath("projections", name), {
+            force: force || undefined,
+            drop_deleted: dropDeleted || undefined,
+        });
         const defined = await send(this.#cluster, writeCall("PUT", path, definition, signal));
         if (!wait || defined.state === "live")
             return defined;
@@ -352,7 +355,8 @@ export class Client {
     }
     /**
      * Waits until a generation (one build) of a projection serves reads and enforces its guards. It throws a `CairnError` with
-     * the code `not-live` if the generation was replaced, or if an event blocks it.
+     * the code `not-live` if another definition has replaced it, or if an event blocks it. A later build of the same
+     * definition, such as the one that an erasure starts, counts as that generation.
      */
     async waitLive(name, generation, options) {
         const signal = signalOf("waitLive", options);
@@ -381,13 +385,16 @@ export class Client {
      * rebuilding projections. It is idempotent.
      */
     async registerSchema(type, version, registration, options = {}) {
-        checkOptions("registerSchema", options, ["wait", "force", "signal"]);
-        const { wait = true, force, signal } = options;
-        const path = withQuery(apiPath("types", type, "schemas", version), { stop_rows: force || undefined });
+        checkOptions("registerSchema", options, ["wait", "force", "dropDeleted", "signal"]);
+        const { wait = true, force, dropDeleted, signal } = options;
+        const path = withQuery(apiPath("types", type, "schemas", version), {
+            stop_rows: force || undefined,
+            drop_deleted: dropDeleted?.join(",") || undefined,
+        });
         const registered = await send(this.#cluster, writeCall("PUT", path, registration, signal));
         if (!wait || !registered.pending)
             return registered;
-        await poll(() => this.types({ signal }), (types) => types.some((one) => one.type === type && one.newest >= version), signal);
+        await poll(() => this.types({ signal }), (types) => isActive(types, type, version), signal);
         return { ...registered, pending: false };
     }
     /** Reports how a schema would affect stored events, projections and writers. It registers nothing. */

@@ -20,7 +20,7 @@ export type { StepVerdict } from "./processcommands.js";
 export { Failure } from "./processfailure.js";
 export type { ProcessStatus } from "./processstatus.js";
 export { ProcessTest } from "./processtest.js";
-export type { DefineOptions, TryOptions } from "./projections.js";
+export type { DefineOptions, DefineProjectionOptions, RegisterSchemaOptions, TryOptions } from "./projections.js";
 export type { RequestOptions } from "./rawcall.js";
 export type { DeletedRows, FailedRows, Found, FoundInStream, FoundRows } from "./reading.js";
 export type { DeleteOptions, EraseOptions, PlanErasureOptions, TruncateOptions } from "./removals.js";

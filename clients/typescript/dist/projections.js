@@ -10,14 +10,25 @@ export async function tryProjection(cluster, definition, options) {
     const path = withQuery("/v1/projections/try", { after, prefix, limit, timeout: duration });
     return send(cluster, { ...slowWriteCall("POST", path, definition, signal), write: false });
 }
+/** Reports whether a schema version is active, and throws if it never will be. */
+export function isActive(types, type, version) {
+    const { newest = 0, pending = 0 } = types.find((one) => one.type === type) ?? {};
+    if (Math.max(newest, pending) >= version)
+        return newest >= version;
+    throw new CairnError("not-live", `schema ${version} of type ${type} is not registered, because its release was abandoned: stream $types has the reason`);
+}
+/** Reports whether a build is the given generation, or a successor with the same definition. */
+function continues(build, generation) {
+    return (build.defined || build.generation) <= generation && generation <= build.generation;
+}
 /** Reports whether a generation is live, and throws if it never will be. */
 export function isLive(status, generation) {
-    const build = status.generation === generation ? status : (status.next ?? status);
+    const build = continues(status, generation) ? status : (status.next ?? status);
     const notLive = (reason) => new CairnError("not-live", `projection ${status.name} cannot go live: ${reason}`);
     const blocked = (position) => notLive(`no key can be computed for the event at position ${position}, so the guards would reject every append`);
     if (build.withdrawn?.generation === generation)
         throw blocked(build.withdrawn.blocked_by);
-    if (build.generation !== generation)
+    if (!continues(build, generation))
         throw notLive(`generation ${generation} was replaced by ${build.generation}`);
     if (build.state !== "live" && build.blocked)
         throw blocked(build.blocked.position);

@@ -63,7 +63,14 @@ import { define, type ProcessOptions, work } from "./process.js";
 import type { Process } from "./processapi.js";
 import { processCommand, type StepVerdict } from "./processcommands.js";
 import { type ProcessStatus, processStatus } from "./processstatus.js";
-import { type DefineOptions, isLive, type TryOptions, tryProjection } from "./projections.js";
+import {
+  type DefineProjectionOptions,
+  isActive,
+  isLive,
+  type RegisterSchemaOptions,
+  type TryOptions,
+  tryProjection,
+} from "./projections.js";
 import { type RequestOptions, rawCall } from "./rawcall.js";
 import { Found, FoundInStream, type FoundRows, type Note, pageSize, withQuery } from "./reading.js";
 import {
@@ -650,14 +657,21 @@ export abstract class Client {
   /**
    * Creates or updates a projection, and waits until it is live. It is idempotent. An invalid one throws `BadDefinition`.
    *
-   * Changing a definition, even the spacing of an expression, rebuilds the rows without deleted events. Totals lose their
-   * contribution, and reverting does not restore it. The result's `trial.deleted` is an upper bound on the number of such
-   * events. To see it beforehand, run `cairn apply --dry-run`.
+   * Changing a definition, even the spacing of an expression, rebuilds the rows without deleted events. If totals would
+   * lose their contribution, the node rejects the change with the code `drops-deleted`, unless `dropDeleted` is set. Nodes
+   * before 0.8 do not ask.
    */
-  async defineProjection(name: string, definition: api.Definition, options: DefineOptions = {}): Promise<api.Defined> {
-    checkOptions("defineProjection", options, ["wait", "force", "signal"]);
-    const { wait = true, force, signal } = options;
-    const path = withQuery(apiPath("projections", name), { force: force || undefined });
+  async defineProjection(
+    name: string,
+    definition: api.Definition,
+    options: DefineProjectionOptions = {},
+  ): Promise<api.Defined> {
+    checkOptions("defineProjection", options, ["wait", "force", "dropDeleted", "signal"]);
+    const { wait = true, force, dropDeleted, signal } = options;
+    const path = withQuery(apiPath("projections", name), {
+      force: force || undefined,
+      drop_deleted: dropDeleted || undefined,
+    });
     const defined = await send<api.Defined>(this.#cluster, writeCall("PUT", path, definition, signal));
     if (!wait || defined.state === "live") return defined;
     await this.waitLive(name, defined.generation, { signal });
@@ -666,7 +680,8 @@ export abstract class Client {
 
   /**
    * Waits until a generation (one build) of a projection serves reads and enforces its guards. It throws a `CairnError` with
-   * the code `not-live` if the generation was replaced, or if an event blocks it.
+   * the code `not-live` if another definition has replaced it, or if an event blocks it. A later build of the same
+   * definition, such as the one that an erasure starts, counts as that generation.
    */
   async waitLive(name: string, generation: number, options?: CallOptions): Promise<void> {
     const signal = signalOf("waitLive", options);
@@ -711,16 +726,19 @@ export abstract class Client {
     type: string,
     version: number,
     registration: api.Registration,
-    options: DefineOptions = {},
+    options: RegisterSchemaOptions = {},
   ): Promise<api.Registered> {
-    checkOptions("registerSchema", options, ["wait", "force", "signal"]);
-    const { wait = true, force, signal } = options;
-    const path = withQuery(apiPath("types", type, "schemas", version), { stop_rows: force || undefined });
+    checkOptions("registerSchema", options, ["wait", "force", "dropDeleted", "signal"]);
+    const { wait = true, force, dropDeleted, signal } = options;
+    const path = withQuery(apiPath("types", type, "schemas", version), {
+      stop_rows: force || undefined,
+      drop_deleted: dropDeleted?.join(",") || undefined,
+    });
     const registered = await send<api.Registered>(this.#cluster, writeCall("PUT", path, registration, signal));
     if (!wait || !registered.pending) return registered;
     await poll(
       () => this.types({ signal }),
-      (types) => types.some((one) => one.type === type && one.newest >= version),
+      (types) => isActive(types, type, version),
       signal,
     );
     return { ...registered, pending: false };

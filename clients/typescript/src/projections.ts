@@ -15,6 +15,21 @@ export interface DefineOptions extends CallOptions {
   force?: boolean | undefined;
 }
 
+/** Options of `defineProjection`. */
+export interface DefineProjectionOptions extends DefineOptions {
+  /** Accepts that the rows permanently lose the contribution of deleted events. */
+  dropDeleted?: boolean | undefined;
+}
+
+/** Options of `registerSchema`. */
+export interface RegisterSchemaOptions extends DefineOptions {
+  /**
+   * The projections that may permanently lose the contribution of deleted events. If another one would, the node rejects
+   * the schema with the code `drops-deleted`.
+   */
+  dropDeleted?: readonly string[] | undefined;
+}
+
 /** Options of `tryProjection`. */
 export interface TryOptions extends CallOptions {
   /** Starts after this position. */
@@ -38,14 +53,29 @@ export async function tryProjection(
   return send(cluster, { ...slowWriteCall("POST", path, definition, signal), write: false });
 }
 
+/** Reports whether a schema version is active, and throws if it never will be. */
+export function isActive(types: api.Types["types"], type: string, version: number): boolean {
+  const { newest = 0, pending = 0 } = types.find((one) => one.type === type) ?? {};
+  if (Math.max(newest, pending) >= version) return newest >= version;
+  throw new CairnError(
+    "not-live",
+    `schema ${version} of type ${type} is not registered, because its release was abandoned: stream $types has the reason`,
+  );
+}
+
+/** Reports whether a build is the given generation, or a successor with the same definition. */
+function continues(build: api.Projection, generation: number): boolean {
+  return (build.defined || build.generation) <= generation && generation <= build.generation;
+}
+
 /** Reports whether a generation is live, and throws if it never will be. */
 export function isLive(status: api.Projection, generation: number): boolean {
-  const build = status.generation === generation ? status : (status.next ?? status);
+  const build = continues(status, generation) ? status : (status.next ?? status);
   const notLive = (reason: string) => new CairnError("not-live", `projection ${status.name} cannot go live: ${reason}`);
   const blocked = (position: number) =>
     notLive(`no key can be computed for the event at position ${position}, so the guards would reject every append`);
   if (build.withdrawn?.generation === generation) throw blocked(build.withdrawn.blocked_by);
-  if (build.generation !== generation) throw notLive(`generation ${generation} was replaced by ${build.generation}`);
+  if (!continues(build, generation)) throw notLive(`generation ${generation} was replaced by ${build.generation}`);
   if (build.state !== "live" && build.blocked) throw blocked(build.blocked.position);
   return build.state === "live";
 }

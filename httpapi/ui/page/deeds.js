@@ -253,6 +253,10 @@ function setting({ type, data, position }) {
       return deed("Definitions", () => `Group ${data.name} deleted`);
     case "schema-registered":
       return deed("Definitions", () => `Schema ${data.number} of ${data.type} registered`);
+    case "release-live":
+      return deed("Definitions", () => `Release ${data.release} took effect`);
+    case "release-abandoned":
+      return deed("Definitions", () => `Release ${data.release} abandoned: ${data.reason}`);
     case "group-paused":
       return deed("Operations", () => [group(), data.paused ? " paused" : " resumed"]);
     case "group-moved":

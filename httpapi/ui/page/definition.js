@@ -62,6 +62,7 @@ export function definition({ signal, who }, place, name) {
     class: "mono",
     input: () => {
       naming.hidden = nameIn(text.value) !== "";
+      drop.hidden = true; // the consent would be for another text
       clearTimeout(typing);
       typing = window.setTimeout(look, 250);
     },
@@ -72,8 +73,14 @@ export function definition({ signal, who }, place, name) {
   const naming = h("div", { class: "naming", hidden: true }, h("label", { for: "name" }, "Name"), named);
   const define = act(name ? "Replace the definition" : "Create", put, { done: "The definition is stored." });
   define.querySelector("button")?.classList.add("primary");
+  const drop = act("Replace without deleted events", () => put(true), {
+    sure: "Yes, drop them permanently",
+    effect: "Totals lose what deleted events contributed. Restoring the old definition does not bring it back.",
+    done: "The definition is stored.",
+  });
+  drop.hidden = true;
   const label = h("label", { for: "definition" }, mayTry ? "Definition, with live preview" : "Definition");
-  const form = mayPut && [differences, !name && naming, h("p", { class: "buttons" }, define)];
+  const form = mayPut && [differences, !name && naming, h("p", { class: "buttons" }, define, drop)];
   show(place, label, text, status, form, rows);
   begin();
 
@@ -119,7 +126,7 @@ export function definition({ signal, who }, place, name) {
   }
 
   /** Stores the edited definition, unless it has changed on the server since it was last read. */
-  async function put() {
+  async function put(dropDeleted = false) {
     const chosen = name || nameIn(text.value) || named.value.trim();
     if (chosen === "") throw new Error("Enter a name first.");
     if (!name && (await each([chosen], (one) => path`/v1/projections/${one}`, { signal })).length > 0)
@@ -132,7 +139,17 @@ export function definition({ signal, who }, place, name) {
       look();
       throw new Error("The definition has changed on the server. Review the differences and try again.");
     }
-    await ask(path`/v1/projections/${chosen}`, { method: "PUT", body: text.value, media, signal });
+    const body = text.value;
+    const query = dropDeleted ? { drop_deleted: true } : {};
+    try {
+      await ask(path`/v1/projections/${chosen}`, { method: "PUT", query, body, media, signal });
+    } catch (error) {
+      if (!(error instanceof Problem) || error.code !== "drops-deleted") throw error;
+      drop.hidden = text.value !== body;
+      throw new Error("Nothing was changed: the rows include deleted events, which the new definition cannot read.");
+    }
+    drop.hidden = true;
+    define.querySelector(".problem")?.remove();
     if (!name) return go(links.projection(chosen));
     text.value = known = await read();
     await look();

@@ -39,6 +39,26 @@ test("what somebody looks at in a definition is all of it, and one click replace
   assert.equal(/"definition":.*/.exec(await stored())?.[0], before);
 });
 
+test("a definition that would lose deleted events needs a confirmation", async () => {
+  const definition = { match: { category: "till" }, key: "'all'", init: { sum: 0 } };
+  const when = { Sold: "{'sum': state.sum + event.data.amount}" };
+  await ui.ask("/v1/projections/takings", { ...definition, when }, "PUT");
+  await ui.append("till-1", "Sold", { amount: 5, net: 4 });
+  await ui.ask("/v1/projections/takings/rows/all");
+  assert((await fetch(`${ui.node}/v1/streams/till-1`, { method: "DELETE" })).ok);
+  const stored = async () => JSON.stringify(await ui.ask("/v1/projections/takings"));
+  const page = await ui.open("#/projection/takings?tab=definition");
+  await page.getByText("This is the stored definition.").waitFor();
+  const field = page.getByRole("textbox", { name: "Definition" });
+  await field.fill((await field.inputValue()).replace("data.amount", "data.net"));
+  await page.getByRole("button", { name: "Replace the definition" }).click();
+  await page.getByRole("button", { name: "Replace without deleted events" }).click();
+  assert.doesNotMatch(await stored(), /data\.net/);
+  await page.getByRole("button", { name: "Yes, drop them permanently" }).click();
+  await page.getByText("This is the stored definition.").waitFor();
+  assert.match(await stored(), /data\.net/);
+});
+
 test("a new projection never takes the place of one with its name", async () => {
   await ui.ask("/v1/projections/kept", { match: { category: "kept" } }, "PUT");
   const page = await ui.open("#/projection");
