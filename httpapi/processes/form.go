@@ -13,7 +13,7 @@ import (
 )
 
 // readForm decodes a JSON request body into the struct that to points to. It rejects unknown fields. Decoded lists can be many times
-// larger than their JSON, so it checks their lengths and reserves their memory first.
+// larger than their JSON, so it checks their lengths first. Reading the body reserves their memory.
 func readForm(x *request.Exchange, limit int, to any) error {
 	form := reflect.ValueOf(to).Elem()
 	var refused error // ReadObject would report it as malformed JSON
@@ -26,7 +26,7 @@ func readForm(x *request.Exchange, limit int, to any) error {
 		if err != nil {
 			return err
 		}
-		refused = reserve(x, member, field.Type, raw)
+		refused = checkLists(member, field.Type, raw)
 		if refused != nil {
 			return refused
 		}
@@ -48,24 +48,21 @@ func fieldOf(form reflect.Type, member string) (reflect.StructField, bool) {
 	return reflect.StructField{}, false
 }
 
-// listCopies bounds how many copies of a list a request allocates, as the list grows and is sorted or indexed.
-const listCopies = 6
-
-// reserve counts the memory for decoding the valid JSON raw into a value of type typ against the request budget. It rejects a list with
-// more elements than an append has events, except for a list of positions, which grows with the workflow's history.
-func reserve(x *request.Exchange, path string, typ reflect.Type, raw []byte) error {
+// checkLists rejects the valid JSON raw, a value of type typ, if one of its lists has more elements than an append has events. A list of
+// positions is exempt, because it grows with the workflow's history.
+func checkLists(path string, typ reflect.Type, raw []byte) error {
 	isObject := typ.Kind() == reflect.Pointer && typ.Elem().Kind() == reflect.Struct && bytes.HasPrefix(raw, []byte("{"))
 	if isObject {
 		return appendjson.EachMember(raw, func(member string, raw []byte) error {
 			if field, ok := fieldOf(typ.Elem(), member); ok {
-				return reserve(x, path+"."+member, field.Type, raw)
+				return checkLists(path+"."+member, field.Type, raw)
 			}
 			return nil // decoding rejects the member
 		})
 	}
 	isList := typ.Kind() == reflect.Slice && typ.Elem().Kind() != reflect.Uint8 && bytes.HasPrefix(raw, []byte("["))
 	if !isList {
-		return x.Hold(len(raw))
+		return nil
 	}
 	count := 0
 	err := appendjson.EachElement(path, raw, func([]byte) error {
@@ -78,5 +75,5 @@ func reserve(x *request.Exchange, path string, typ reflect.Type, raw []byte) err
 	if count > event.MaxAppendEvents && typ.Elem().Kind() != reflect.Uint64 {
 		return request.OverLimit(path, count, event.MaxAppendEvents, "elements")
 	}
-	return x.Hold(len(raw) + listCopies*count*int(typ.Elem().Size()))
+	return nil
 }
