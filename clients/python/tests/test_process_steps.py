@@ -7,6 +7,7 @@ from datetime import date, timedelta
 from typing import Any
 
 from cairn_events import AsyncProcess, Cairn, Event, Process, ProcessTest
+
 from tests.proxy import Proxy, need_cairn
 
 DAY = timedelta(days=1)
@@ -70,7 +71,7 @@ class Steps(unittest.TestCase):
             client.append("hold-7", PLACED)
             client.process("expire", function, key="hold", begins="Placed", stop=stop)
             self.assertEqual(["Placed", "Paid"], [event.type for event in client.read("hold-7")])
-            self.assertIs(False, [*client.read("expire-7")][1].data)
+            self.assertIs(False, list(client.read("expire-7"))[1].data)
 
     def test_results_and_states_are_converted_like_event_data(self) -> None:
         def function(p: Process) -> None:
