@@ -32,6 +32,7 @@ func main() {
 type settings struct {
 	nodes     int
 	standby   bool // add one more node, which never votes
+	naive     bool // the decisions workload expires holds without a condition
 	workloads []string
 	nemeses   []string
 	partial   []string
@@ -90,6 +91,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	f := flag.NewFlagSet("jepsen-lite", flag.ContinueOnError)
 	f.SetOutput(stderr)
 	f.IntVar(&s.nodes, "nodes", 5, "number of nodes, 1 to 9")
+	f.BoolVar(&s.naive, "naive-timeouts", false, "let the decisions workload expire holds without a condition; the run must then be invalid")
 	f.BoolVar(&s.standby, "standby", false, "add a node with -standby, and check that it never votes")
 	f.StringVar(&workloads, "workload", "all", "comma-separated workloads; all excludes reuse and decisions")
 	f.StringVar(&nemeses, "nemesis", "kill,pause,partition", "comma-separated fault types, all or none")
@@ -209,6 +211,9 @@ func (s *settings) command() string {
 		s.nodes, strings.Join(s.workloads, ","), cmp.Or(strings.Join(s.nemeses, ","), "none"), s.length, s.rate, s.seed)
 	if len(s.partial) > 0 {
 		text += " -partial " + strings.Join(s.partial, ",")
+	}
+	if s.naive {
+		text += " -naive-timeouts"
 	}
 	if s.standby {
 		text += " -standby"

@@ -141,7 +141,7 @@ func (e *trial) run(ctx context.Context) (h *history.History, err error) {
 	defer e.counters.stop()
 	e.heads = watchHeads(e.lab)
 	defer e.heads.stop()
-	var deciding decisions.Workload
+	deciding := decisions.Workload{NaiveTimeouts: e.naive}
 	options := workload.Options{Names: e.workloads, Rate: e.rate, Seed: e.seed, Recorder: e.recorder, Decisions: deciding.Start}
 	for _, n := range e.lab.Nodes() {
 		options.Nodes = append(options.Nodes, n.Endpoint())

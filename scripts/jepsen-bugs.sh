@@ -100,6 +100,7 @@ old-streams -nodes 3 -workload deletion -nemesis none -time 10s
 kept-bytes -nodes 3 -workload deletion -nemesis none -time 10s
 revived-basis -nodes 3 -workload decisions -nemesis none -time 15s
 upcast-basis -nodes 3 -workload decisions -nemesis none -time 15s
+naive-timeouts -nodes 3 -workload decisions -nemesis none -time 15s -bug= -naive-timeouts
 torn-reads -nodes 3 -workload decisions -nemesis none -time 15s
 no-conditions -drill --time 10s
 double-retry -drill --time 10s

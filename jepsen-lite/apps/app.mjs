@@ -1,15 +1,17 @@
 // The application of the decisions workload for the TypeScript client. child.go describes its input and output.
 // Its types are in comments, so that Node.js runs it without a compiler.
 import { createInterface } from "node:readline";
+import { setTimeout } from "node:timers/promises";
 import { aggregate, Cairn, CairnError, Erased, OutcomeUnknown } from "../../clients/typescript/dist/index.js";
 
 /**
- * @import { Delivery, NewEvent, Recorded } from "../../clients/typescript/dist/index.js"
+ * @import { Delivery, NewEvent, Process, Recorded, TimerChange } from "../../clients/typescript/dist/index.js"
  * @typedef {{ type: string, data: { note: string } }} Entry
  * @typedef {{ notes: string[] }} State
  * @typedef {{ events?: NewEvent<Entry>[], reject?: boolean }} Choice
  * @typedef {Partial<Record<"load" | "cached" | "linearizable" | "fail_on_erased", boolean>>} Flags
- * @typedef {Flags & { streams?: string[], tag?: string, types?: string[], row?: string }} Call
+ * @typedef {{ stream: string, after: number, type: string, tag: string, timer: string, cancels_timer: boolean }} HoldCommand
+ * @typedef {Flags & { streams?: string[], tag?: string, types?: string[], row?: string, hold?: HoldCommand }} Call
  * @typedef {{ id: number, call: Call }} Request
  * @typedef {{ result: string, state?: string[], position?: number, error?: string }} Returned
  */
@@ -42,8 +44,47 @@ const choices = new Map();
 /** @type {Request[]} */
 const waiting = [];
 
+const holdTime = `${settings.hold_time}s`;
+/** The state of a hold is the number of its events. An open hold has one. */
+const counting = { begin: () => 0, fold: (/** @type {number} */ events) => events + 1 };
+
+/**
+ * Places or pays a hold.
+ * @type {(hold: HoldCommand) => Promise<Returned>}
+ */
+const command = async (hold) => {
+  /** @type {(NewEvent | TimerChange)[]} */
+  const writes = [{ type: hold.type, tags: [hold.tag] }];
+  const timer = { when: hold.timer, events: { type: "HoldExpired" }, key: hold.stream, noLaterEvents: !settings.naive };
+  if (hold.timer) writes.push({ timer });
+  if (hold.cancels_timer) writes.push({ cancelTimer: `${hold.stream}/0` });
+  const decide = (/** @type {number} */ events) => {
+    if (events !== hold.after) throw new Rejected();
+    return writes;
+  };
+  const { position } = await cairn.decide({ ...counting, streams: [hold.stream], decide });
+  return { result: "committed", position };
+};
+
+/**
+ * Expires a hold unless it is paid.
+ * @type {(p: Process) => Promise<void>}
+ */
+const timeout = async (p) => {
+  const { stream } = p.begun;
+  const expire = async (/** @type {number} */ events) => {
+    if (events !== 1) return [];
+    await setTimeout(settings.step_time * 1000);
+    return [{ stream, type: "HoldExpired" }];
+  };
+  if (await p.wait(["HoldPaid.typescript"], holdTime)) return;
+  if (settings.naive) await p.do("HoldChecked", async (step) => void step.also.push(...(await expire(1))));
+  else await p.decide("HoldChecked", { ...counting, streams: [stream], decide: expire });
+};
+
 /** @type {(request: Request, settles: Delivery[]) => Promise<Returned>} */
 const perform = async ({ id, call }, settles) => {
+  if (call.hold) return command(call.hold);
   /** @type {(state: State) => Promise<NewEvent<Entry>[]>} */
   const decide = async (state) => {
     send({ id, state: state.notes });
@@ -86,6 +127,8 @@ const run = async (request, settles) => {
 // Outages and lost leases are expected. If the worker ends, the unhandled rejection ends the process.
 const options = { parallel: settings.handlers, interrupted: () => {}, failed: () => {} };
 void cairn.work(settings.group, (_, delivery) => run(waiting.shift(), [delivery]), options);
+const holds = { key: "hold", begins: "HoldPlaced.typescript", hears: ["HoldPaid.typescript"] };
+void cairn.process("timeouttypescript", timeout, { ...options, ...holds });
 send({});
 for await (const line of lines) {
   const message = JSON.parse(line);

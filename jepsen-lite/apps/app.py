@@ -7,11 +7,14 @@ import logging
 import os
 import sys
 import threading
+import time
 import traceback
+from collections.abc import Callable
+from datetime import timedelta
 from queue import Empty, SimpleQueue
 from typing import Any
 
-from cairn_events import Aggregate, Cairn, Delivery, Event
+from cairn_events import Aggregate, Cairn, CancelTimer, Delivery, Event, NewTimer, Process, Step
 from cairn_events.errors import CairnError, Erased, OutcomeUnknown
 
 Message = dict[str, Any]
@@ -31,6 +34,20 @@ def fold(state: State, event: Event) -> State:
     return state
 
 
+def count(events: int, _: Event) -> int:
+    """Fold the events of a hold. An open hold has one."""
+    return events + 1
+
+
+def run_worker(work: Callable[[], None]) -> None:
+    """End the process if a worker ends."""
+    try:
+        work()
+    except Exception:  # noqa: BLE001 - the checker reports the exit
+        traceback.print_exc()
+    os._exit(1)
+
+
 class App:
     """Runs each call in a thread of its own, or in a handler of the consumer group."""
 
@@ -38,6 +55,7 @@ class App:
         self.settings = settings
         self.cairn = Cairn(settings["nodes"], token=settings.get("token"), attempt_timeout=settings["attempt_timeout"], retry_for=settings["retry_for"])
         self.aggregate = Aggregate(begin=begin, fold=fold)
+        self.hold_time = timedelta(seconds=settings["hold_time"])
         self.choices: dict[int, SimpleQueue[Message]] = {}
         self.waiting: SimpleQueue[Message] = SimpleQueue()
         self.output = threading.Lock()
@@ -47,7 +65,8 @@ class App:
             print(json.dumps(message), flush=True)
 
     def serve(self) -> None:
-        threading.Thread(target=self.work, daemon=True).start()
+        for work in (self.work, self.work_on_timeouts):
+            threading.Thread(target=run_worker, args=(work,), daemon=True).start()
         self.send({})
         for line in sys.stdin:
             message = json.loads(line)
@@ -59,11 +78,42 @@ class App:
                 threading.Thread(target=self.run, args=(message, None), daemon=True).start()
 
     def work(self) -> None:
-        try:
-            self.cairn.work(self.settings["group"], self.handle, parallel=self.settings["handlers"])
-        finally:
-            traceback.print_exc()
-            os._exit(1)
+        self.cairn.work(self.settings["group"], self.handle, parallel=self.settings["handlers"])
+
+    def work_on_timeouts(self) -> None:
+        self.cairn.process("timeoutpython", self.timeout, key="hold", begins="HoldPlaced.python", hears="HoldPaid.python", parallel=self.settings["handlers"])
+
+    def timeout(self, p: Process) -> None:
+        """Expire a hold unless it is paid."""
+        def expire(events: int) -> list[Event]:
+            if events != 1:
+                return []
+            time.sleep(self.settings["step_time"])
+            return [Event("HoldExpired", stream=p.begun.stream)]
+
+        def expire_naively(step: Step) -> None:
+            step.also += expire(1)
+
+        if p.wait("HoldPaid.python", within=self.hold_time):
+            return
+        if self.settings["naive"]:
+            p.do("HoldChecked", expire_naively)
+        else:
+            p.decide("HoldChecked", p.begun.stream, begin=int, fold=count, decide=expire)
+
+    def command(self, hold: Message) -> Message:
+        """Place or pay a hold."""
+        def decide(events: int) -> list[Event | NewTimer | CancelTimer]:
+            if events != hold["after"]:
+                raise Rejected
+            writes: list[Event | NewTimer | CancelTimer] = [Event(hold["type"], tags=[hold["tag"]])]
+            if hold["timer"]:
+                writes.append(NewTimer(hold["timer"], Event("HoldExpired"), key=hold["stream"], no_later_events=not self.settings["naive"]))
+            if hold["cancels_timer"]:
+                writes.append(CancelTimer(hold["stream"] + "/0"))
+            return writes
+
+        return {"result": "committed", "position": self.cairn.decide(hold["stream"], begin=int, fold=count, decide=decide).position}
 
     def handle(self, delivery: Delivery) -> None:
         try:
@@ -74,7 +124,8 @@ class App:
 
     def run(self, message: Message, delivery: Delivery | None) -> None:
         try:
-            returned = self.call(message["id"], message["call"], delivery)
+            call = message["call"]
+            returned = self.command(call["hold"]) if "hold" in call else self.call(message["id"], call, delivery)
         except Rejected:
             returned = {"result": "rejected"}
         except Erased as error:

@@ -1,13 +1,15 @@
 // Package apps runs one small application for each public client: Go in this process, and Python and TypeScript as child
 // processes. An application calls decide or load on request, and leaves the decision itself to its caller. It has one client,
-// one cached aggregate and one consumer group worker, which all calls share.
+// one cached aggregate and one consumer group worker, which all calls share. It also implements both of the manual's
+// recipes for a timeout: a timer that a decision sets, and a workflow.
 //
-// Only the client API of release 0.6 is used. All methods may be called concurrently.
+// All methods may be called concurrently.
 package apps
 
 import (
 	"context"
 	"encoding/json"
+	"time"
 
 	"cairn/jepsen-lite/history"
 )
@@ -43,7 +45,12 @@ type Config struct {
 	Nodes []string `json:"nodes"`
 	Token string   `json:"token,omitempty"`
 	Group string   `json:"group"`
+	// Naive expires holds without a condition. The checker must detect this mistake.
+	Naive bool `json:"naive"`
 }
+
+// StepTime is how long a workflow pauses between finding a hold unpaid and expiring it, so that payments arrive in between.
+const StepTime = 100 * time.Millisecond
 
 // handlers is the number of deliveries that an application handles concurrently.
 const handlers = 4

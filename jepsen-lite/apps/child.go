@@ -32,8 +32,10 @@ type child struct {
 type settings struct {
 	Config
 	Handlers       int     `json:"handlers"`
-	AttemptTimeout float64 `json:"attempt_timeout"` // in seconds, as is RetryFor
+	AttemptTimeout float64 `json:"attempt_timeout"` // in seconds, as are the following
 	RetryFor       float64 `json:"retry_for"`
+	HoldTime       float64 `json:"hold_time"`
+	StepTime       float64 `json:"step_time"`
 }
 
 type message struct {
@@ -56,7 +58,7 @@ func startChild(config Config, program string, args ...string) (App, error) {
 		return nil, err
 	}
 	c, output := &child{command: command, exited: make(chan struct{}), input: json.NewEncoder(stdin)}, json.NewDecoder(stdout)
-	c.send(settings{config, handlers, history.DecisionAttemptTimeout.Seconds(), history.DecisionRetryFor.Seconds()})
+	c.send(settings{config, handlers, history.DecisionAttemptTimeout.Seconds(), history.DecisionRetryFor.Seconds(), history.HoldTime.Seconds(), StepTime.Seconds()})
 	err := output.Decode(new(message))
 	go c.receive(output)
 	if err != nil {

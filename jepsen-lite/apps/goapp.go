@@ -32,9 +32,10 @@ var errRejected = errors.New("the command is rejected")
 
 type goApp struct {
 	client    *client.Client
+	naive     bool
 	aggregate *client.Aggregate[state]
 	waiting   chan func(*client.Delivery) // calls that wait for a delivery
-	working   context.Context             // done, with the reason, when the worker has ended
+	working   context.Context             // done, with the reason, when a worker has ended
 	stop      context.CancelCauseFunc
 	worker    sync.WaitGroup
 }
@@ -47,10 +48,11 @@ func startGo(config Config) (App, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &goApp{client: c, waiting: make(chan func(*client.Delivery))}
+	a := &goApp{client: c, naive: config.Naive, waiting: make(chan func(*client.Delivery))}
 	a.aggregate = client.NewAggregate(client.AggregateConfig[state]{Fold: fold, Clone: func(s state) state { return state{slices.Clone(s.Notes)} }})
 	a.working, a.stop = context.WithCancelCause(context.Background())
 	a.worker.Go(func() { a.stop(c.Work(a.working, config.Group, a.handle, client.WorkOptions{Parallel: handlers})) })
+	a.worker.Go(func() { a.stop(a.timeouts().Work(a.working, c, client.WorkOptions{Parallel: handlers})) })
 	return a, nil
 }
 
@@ -70,6 +72,9 @@ func (a *goApp) handle(_ context.Context, d *client.Delivery) error {
 }
 
 func (a *goApp) Call(ctx context.Context, call history.Call, decide Callback) history.Return {
+	if call.Hold != nil {
+		return a.command(ctx, call.Hold)
+	}
 	d := a.decider(call, decide)
 	if !call.Settles {
 		return a.run(ctx, d, call.Load)

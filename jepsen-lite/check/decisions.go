@@ -11,7 +11,7 @@ import (
 
 var decisions = checker{
 	"decisions",
-	"A call to decide commits at most once, and on exactly the state that precedes its append. Rejections, empty decisions and loads saw a state that existed during the call. The reported outcome is true, and unknown only if the client could not learn it.",
+	"A call to decide commits at most once, and on exactly the state that precedes its append. Rejections, empty decisions and loads saw a state that existed during the call. The reported outcome is true, and unknown only if the client could not learn it. Each hold with a timeout ends exactly once, as paid or as expired.",
 	checkDecisions,
 }
 
@@ -68,6 +68,7 @@ func checkDecisions(v *evidence, _ Options, verdict *Verdict) {
 	if slices.Contains(v.h.Workloads, decisionsWorkload) {
 		v.checkExercised(verdict)
 	}
+	v.checkHolds(verdict)
 }
 
 func (v *evidence) committedTwice(op *history.Op) string {

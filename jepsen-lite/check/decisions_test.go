@@ -202,8 +202,8 @@ func TestDecisions_ReportsWhatWasNotExercised(t *testing.T) {
 	s.h.Workloads = []string{decisionsWorkload}
 	s.decide(oneStream, history.Committed, "a.1").Decision.Faults = []string{history.LostResponse}
 	v := s.checkDecisions()
-	if !v.Undecided || len(v.Problems) != len(history.Languages) {
-		t.Fatalf("got %q, want an undecided verdict for each client", v.Problems)
+	if !v.Undecided || len(v.Problems) != len(history.Languages)+1 {
+		t.Fatalf("got %q, want an undecided verdict for each client, and one for the holds", v.Problems)
 	}
 	for name, exercised := range map[string]bool{
 		"one stream": true, byTruncation: true, history.LostResponse: true, "query": false, byErasure: false, history.DelayedRequest: false,

@@ -36,6 +36,9 @@ func checkFinalLog(v *evidence, _ Options, verdict *Verdict) {
 		if own(e.Stream) || event.Category(e.Stream) == orderGroup { // the orders checker covers workflow events
 			continue
 		}
+		if event.Category(e.Stream) == history.HoldCategory || history.IsHoldWorkflow(e.Stream) { // the decisions checker covers holds
+			continue
+		}
 		if other, ok := streamOf[e.ID]; ok && other != e.Stream {
 			verdict.problem("%s at position %d has the same id as an event of stream %q", eventName(e), position, other)
 		}

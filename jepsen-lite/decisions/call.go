@@ -145,15 +145,18 @@ func (c *call) warmCache(ctx context.Context) {
 
 func (c *call) save(op history.Op, d *history.Decision) {
 	op.Client, op.Workload, op.Node, op.Detail, op.Decision = c.actor.Number(), workload.Decisions, history.AnyNode, c.name, d
-	switch d.Result {
-	case history.Unresolved, history.Crashed:
-		op.Outcome = history.Unknown
-	case history.NotWritten:
-		op.Outcome = history.Refused
-	default:
-		op.Outcome = history.OK
-	}
+	op.Outcome = outcomeOf(d.Result)
 	c.of.run.Options().Recorder.Op(op)
+}
+
+func outcomeOf(result history.Result) history.Outcome {
+	switch result {
+	case history.Unresolved, history.Crashed:
+		return history.Unknown
+	case history.NotWritten:
+		return history.Refused
+	}
+	return history.OK
 }
 
 // act runs a step of the scenario, unless it is nil. The step completes even if the request that triggered it is abandoned.

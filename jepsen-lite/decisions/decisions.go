@@ -1,5 +1,6 @@
 // Package decisions implements the workload that calls decide and load in the Go, Python and TypeScript clients, while
-// proxies disturb their requests. It only records the calls; package check verifies them.
+// proxies disturb their requests. It also pays holds at their deadlines.
+// It only records the calls; package check verifies them.
 package decisions
 
 import (
@@ -42,14 +43,18 @@ const gates = `{
 
 // Workload is one run of the workload. The zero value is ready for Start.
 type Workload struct {
-	run     *workload.Run
-	admin   *client.Client // retries, and bypasses the proxies
-	apps    []apps.App     // in the order of history.Languages, as are the proxies
-	proxies []*proxy.Proxy
-	reading sync.Map     // the latest *call of each reader
-	writing sync.Map     // each running *call, by number
-	schemas atomic.Int64 // attempts to register a schema
-	decided atomic.Int64 // number of completed calls
+	NaiveTimeouts bool // see apps.Config.Naive
+
+	run           *workload.Run
+	admin         *client.Client // retries, and bypasses the proxies
+	apps          []apps.App     // in the order of history.Languages, as are the proxies
+	proxies       []*proxy.Proxy
+	reading       sync.Map     // the latest *call of each reader
+	writing       sync.Map     // each running *call, by number
+	schemas       atomic.Int64 // attempts to register a schema
+	decided       atomic.Int64 // number of completed calls
+	holds         *holds
+	timeoutWrites atomic.Int64 // requests that set, cancel or perform the timeout of a hold
 
 	mu    sync.Mutex
 	calls int   // number of calls so far; guarded by mu
@@ -71,6 +76,7 @@ func (b *book) projection() string { return fmt.Sprintf("%s-%d", history.LedgerC
 // Start starts the workload as part of r. It runs until ctx is done.
 func (d *Workload) Start(ctx context.Context, r *workload.Run) error {
 	d.run = r
+	d.holds = newHolds()
 	if err := d.open(ctx); err != nil {
 		d.close()
 		return err
@@ -89,8 +95,13 @@ func (d *Workload) Start(ctx context.Context, r *workload.Run) error {
 			})
 		})
 	}
+	for range customers {
+		a := r.NewActor(workload.Decisions)
+		running.Go(func() { a.Run(ctx, history.HoldTime/2, d.placeAndPay) })
+	}
 	r.Go(func() {
 		running.Wait()
+		d.drainHolds(ctx)
 		d.close()
 	})
 	return nil
@@ -116,12 +127,15 @@ func (d *Workload) open(ctx context.Context) (err error) {
 		if _, err := d.admin.DefineGroup(ctx, language, client.GroupDefinition{Match: match, Start: "beginning", Lease: "3s", Attempts: 1000}); err != nil {
 			return err
 		}
+		if err := d.defineWorkflow(ctx, language); err != nil {
+			return err
+		}
 		p, err := proxy.Start(urls, d.filter(language))
 		if err != nil {
 			return err
 		}
 		d.proxies = append(d.proxies, p)
-		app, err := apps.Start(language, apps.Config{Nodes: p.URLs, Token: token, Group: language})
+		app, err := apps.Start(language, apps.Config{Nodes: p.URLs, Token: token, Group: language, Naive: d.NaiveTimeouts})
 		if err != nil {
 			return err
 		}
@@ -177,7 +191,10 @@ func (d *Workload) next(ctx context.Context) (int, *book, error) {
 // Await waits until the decisions workload has made enough calls for a verdict, or ctx is done. On a busy machine,
 // that takes longer than a short run.
 func (d *Workload) Await(ctx context.Context) {
-	for d.decided.Load() < leastCalls && sleep.For(ctx, time.Second) == nil {
+	for d.decided.Load() < leastCalls || !d.holds.complete() {
+		if sleep.For(ctx, time.Second) != nil {
+			return
+		}
 	}
 }
 
@@ -188,10 +205,10 @@ func End(ctx context.Context, c *client.Client) error {
 		list, err := c.Projections(ctx)
 		errs := []error{err, c.EndExpiry(ctx, history.ExpiringCategory)}
 		for _, language := range history.Languages {
-			errs = append(errs, c.DeleteGroup(ctx, language))
+			errs = append(errs, c.DeleteGroup(ctx, language), c.DeleteGroup(ctx, history.HoldWorkflow+language))
 		}
 		for i := range list {
-			if history.IsLedger(list[i].Name) {
+			if history.IsLedger(list[i].Name) || history.IsHoldWorkflow(list[i].Name) {
 				errs = append(errs, c.DeleteProjection(ctx, list[i].Name))
 			}
 		}

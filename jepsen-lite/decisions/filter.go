@@ -30,6 +30,9 @@ var (
 func (d *Workload) filter(language string) proxy.Filter {
 	return func(ctx context.Context, r *proxy.Request) (*proxy.Response, error) {
 		text := r.Target + " " + string(r.Body)
+		if strings.Contains(text, history.HoldExpired) || strings.Contains(text, "cancel_timers") {
+			return d.filterTimeout(ctx, r)
+		}
 		if found := tryPattern.FindStringSubmatch(text); found != nil {
 			number, _ := strconv.Atoi(found[1]) // the pattern matches only digits
 			try, _ := strconv.Atoi(found[2])
@@ -41,6 +44,15 @@ func (d *Workload) filter(language string) proxy.Filter {
 		}
 		return r.Send(ctx)
 	}
+}
+
+// filterTimeout loses the response to every seventh request that sets, cancels or performs the timeout of a hold.
+func (d *Workload) filterTimeout(ctx context.Context, r *proxy.Request) (*proxy.Response, error) {
+	response, err := r.Send(ctx)
+	if d.timeoutWrites.Add(1)%7 == 0 {
+		return nil, errInjected
+	}
+	return response, err
 }
 
 func (c *call) noteFault(fault string) {

@@ -55,6 +55,8 @@ type Call struct {
 	Linearizable bool `json:"linearizable,omitempty"`
 	FailOnErased bool `json:"fail_on_erased,omitempty"`
 	Settles      bool `json:"settles,omitempty"` // the call runs in a consumer group's handler, and acknowledges the delivery
+
+	Hold *HoldCommand `json:"hold,omitempty"` // replaces all other fields
 }
 
 // Result is how a call ended, according to the client.

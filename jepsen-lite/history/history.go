@@ -49,6 +49,7 @@ type Op struct {
 	Process *Process   `json:"process,omitempty"`
 
 	Decision *Decision `json:"decision,omitempty"`
+	Hold     *HoldCall `json:"hold,omitempty"`
 }
 
 // EarlierAttempt returns the attempt of unknown outcome that explains why a retrying client's append was a duplicate.
