@@ -172,10 +172,12 @@ func TestFollow_Query(t *testing.T) {
 			}
 		}
 	}
+	var results []error
 	for _, err := range c.Follow(t.Context(), client.FollowOptions{Filter: event.Filter{Stream: "a", Category: "a"}}) {
-		if err == nil {
-			t.Error("a filter with a stream and a category was accepted")
-		}
+		results = append(results, err)
+	}
+	if len(results) != 1 || results[0] == nil {
+		t.Errorf("a filter with a stream and a category yielded %v, want one error", results)
 	}
 }
 
