@@ -54,9 +54,10 @@ type act struct {
 
 // done records one execution of a step.
 type done struct {
-	Step    string `json:"step"`
-	Key     string `json:"key"`
-	Attempt int    `json:"attempt"`
+	Step     string `json:"step"`
+	Key      string `json:"key"`
+	Attempt  int    `json:"attempt"`
+	Position uint64 `json:"position"`
 }
 
 // function is the workflow function that interprets a conformance case.
@@ -209,7 +210,7 @@ func waitRow(p *process.Process, a *act) (state json.RawMessage) {
 func (f *function) step(typ string, a *act, last json.RawMessage) func(context.Context, *process.Step) (json.RawMessage, error) {
 	return func(_ context.Context, s *process.Step) (json.RawMessage, error) {
 		f.mu.Lock()
-		f.steps = append(f.steps, done{typ, s.Key, s.Attempt})
+		f.steps = append(f.steps, done{typ, s.Key, s.Attempt, s.Position})
 		f.mu.Unlock()
 		switch {
 		case f.Crash && f.first("in", s.Key):

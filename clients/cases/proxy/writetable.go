@@ -75,9 +75,19 @@ func working(handler object) object {
 	return object{"work": object{"group": "desk", "take": 1}.with(handler)}
 }
 
+// running returns a step that runs a workflow until another step sees its result.
+func running(until object, entries ...object) object {
+	return object{
+		"process":   object{"name": "desk", "key": "order", "begins": "Ordered", "run": entries},
+		"meanwhile": []object{until.with(object{"soon": true})},
+	}
+}
+
 var (
-	orderParked  = perform(call("GET", "/v1/groups/desk/parked", nil)).sees(object{"parked": []object{{"position": 3}}})
-	decidingWork = working(deciding(ofHold, held, nil))
+	workflowEnded = object{"read": object{"type": "desk.Ended"}, "see": []object{{"stream": "desk-1"}}}
+	orderParked   = perform(call("GET", "/v1/groups/desk/parked", nil)).sees(object{"parked": []object{{"position": 3}}})
+	decidingStep  = object{"decide": "Checked", "stream": "hold-1", "unless": "Paid", "event": "Held"}
+	decidingWork  = working(deciding(ofHold, held, nil))
 )
 
 var ways = []way{{
@@ -103,6 +113,18 @@ var ways = []way{{
 	write:      func(e, more object) []object { return ordered(working(object{"add": e}.with(more))) },
 	conditions: ordered(payFirst, decidingWork.sees([]object{{"state": 1}})),
 	position:   ordered(decidingWork.sees([]object{{"position": 5}}), heldAt(5)),
+}, {
+	name: "a step",
+	write: func(e, _ object) []object {
+		return ordered(running(workflowEnded, object{"do": "Placed", "also": []object{e}}))
+	},
+	// The first report starts the workflow, and the second has the step's events.
+	conditions: ordered(inject(racing("report", "precede", appendOf(paid)).with(object{"skip": 1})), running(workflowEnded, decidingStep)),
+	position: ordered(
+		// The worker's own definition would activate the workflow's projection at an unpredictable position.
+		perform(call("PUT", "/v1/processes/desk", object{"key": "order", "begins": "Ordered"})),
+		running(workflowEnded, object{"do": "Placed", "also": []object{held}}, object{"do": "Read"}).sees([]object{{}, {"position": 10}}), heldAt(10)),
+	refusesTimers: ordered(running(orderParked, decidingStep.with(object{"timer": true}))),
 }, {
 	name:       "a timer",
 	write:      func(e, more object) []object { return []object{scheduling(e, more), passAnHour} },

@@ -92,7 +92,7 @@ class Function:
 
     def _step(self, type: str, act: dict[str, Any], last: Any) -> Any:
         def do(step: Step) -> Any:
-            self.steps.append({"step": type, "key": step.key, "attempt": step.attempt})
+            self.steps.append({"step": type, "key": step.key, "attempt": step.attempt, "position": step.position})
             self._crash("in", step.key)
             if "throws" in act and self._is_first("throws", step.key):
                 raise RuntimeError(act["throws"])

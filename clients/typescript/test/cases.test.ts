@@ -318,8 +318,8 @@ function functionOf({ crash, run }: Arguments): [(p: Process) => Promise<void>, 
   const lost = new RetryIn("0s", "the case has the worker crash");
   const does =
     (type: string, { throws, busy, parks, fails, also = [], returns }: Arguments, last: unknown) =>
-    ({ key, attempt, also: others }: ProcessStep) => {
-      steps.push({ step: type, key, attempt });
+    ({ key, attempt, position, also: others }: ProcessStep) => {
+      steps.push({ step: type, key, attempt, position });
       if (crash && first("in", key)) throw lost;
       if (throws && first("throws", key)) throw new Error(throws);
       if (busy) throw new RetryIn(busy, "busy");
