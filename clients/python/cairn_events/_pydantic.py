@@ -65,10 +65,7 @@ def _check_fields(model: Any, stored: Any, path: str) -> None:
 def _check_value(value: Any, stored: Any, path: str) -> None:
     """Raise ValueError if stored, the JSON form of value, has lost a part of it."""
     kind: type[Any] = value.__class__
-    if hasattr(kind, "get_secret_value") and stored in (_MASK, str(value)) and stored not in ("", value.get_secret_value()):
-        raise ValueError(f"{path}: a {kind.__name__} would be stored as its mask; use a plain type or a field serializer, or exclude the field")
-    if kind is float and stored is None and not math.isfinite(value):
-        raise ValueError(f"{path}: {value} is not JSON, and would be stored as null")
+    _check_scalar(value, stored, path)
     if issubclass(kind, Mapping) and stored.__class__ is dict:
         for member, stored_member in zip(value.values(), stored.values(), strict=False):
             _check_value(member, stored_member, f"{path}[]")
@@ -78,6 +75,14 @@ def _check_value(value: Any, stored: Any, path: str) -> None:
     else:
         _check_subclass(value, stored, path)
         _check_fields(value, stored, path)
+
+
+def _check_scalar(value: Any, stored: object, path: str) -> None:
+    kind: type[Any] = value.__class__
+    if hasattr(kind, "get_secret_value") and stored in (_MASK, str(value)) and stored not in ("", value.get_secret_value()):
+        raise ValueError(f"{path}: a {kind.__name__} would be stored as its mask; use a plain type or a field serializer, or exclude the field")
+    if kind is float and stored is None and not math.isfinite(value):
+        raise ValueError(f"{path}: {value} is not JSON, and would be stored as null")
 
 
 def _check_subclass(value: Any, stored: Any, path: str) -> None:
