@@ -152,7 +152,7 @@ class Mistakes(unittest.TestCase):
         cairn, due = self.connect(), Event("Due")
 
         def place(n: int) -> list[str]:
-            result = cairn.append(f"a-{n}", Event("Placed"), key="place", timers=[NewTimer("1h", due, version=1, key=f"k{n}"), NewTimer("2h", due)])
+            result = cairn.append(f"order-{n}", Event("Placed"), key="place", timers=[NewTimer("1h", due, version=1, key=f"k{n}"), NewTimer("2h", due)])
             return [timer["timer"] for timer in result.get("timers", [])]
 
         with ThreadPoolExecutor(4) as pool:
