@@ -21,7 +21,7 @@ func (s *state) dueDeletions() func() []byte {
 		return nil
 	}
 	c := removed.Checkpoint{Deletions: s.Deletions, Unseen: map[uint64]*positions.Set{s.Deletions.Newest(): s.Deletions.Events()}}
-	for _, g := range s.catalog.Generations() {
+	for _, g := range append(s.catalog.Generations(), s.catalog.Borrowed()...) {
 		c.Unseen[g.UnseenThrough] = g.Unseen
 	}
 	s.checkpointCost = s.Deletions.ReplayCost()

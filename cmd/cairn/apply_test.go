@@ -133,18 +133,20 @@ func TestApply_RejectsBeforeWriting(t *testing.T) {
 // onDefine lets intercept handle each request that stores a definition. If it returns false, the node handles it.
 func (n *testNode) onDefine(intercept func(w http.ResponseWriter, count int32) bool) {
 	var count atomic.Int32
-	n.Replace("PUT /", func(w http.ResponseWriter, r *http.Request) {
+	handle := func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Has("dry_run") || !intercept(w, count.Add(1)) {
 			n.API.ServeHTTP(w, r)
 		}
-	})
+	}
+	n.Replace("PUT /", handle)
+	n.Replace("POST /v1/releases", handle)
 }
 
 // Whichever step of 'cairn apply' fails, a second run produces the same log as an uninterrupted one.
 func TestApply_Resumes(t *testing.T) {
 	t.Parallel()
 	dir, want := shopFolder(t), ""
-	for failing := range int32(6) {
+	for failing := range int32(5) { // one request submits both the schema and the projection
 		n := newTestNode(t)
 		n.onDefine(func(w http.ResponseWriter, count int32) bool {
 			if count == failing {
@@ -180,7 +182,7 @@ func TestApply_WaitsForEarlierBuild(t *testing.T) {
 
 func TestApply_ConcurrentChange(t *testing.T) {
 	t.Parallel()
-	for step, want := range map[int32]string{1: "has changed since the plan", 5: "verify group mail"} {
+	for step, want := range map[int32]string{1: "has changed since the plan", 4: "verify group mail"} {
 		n := newTestNode(t)
 		n.onDefine(func(_ http.ResponseWriter, count int32) bool {
 			if count == step {

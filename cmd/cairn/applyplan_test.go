@@ -29,9 +29,9 @@ func TestApply_ProjectionFollowsRename(t *testing.T) {
 	n.apply(t, dir, "--yes", 0)
 	n.ok(t, "", "append", "till-1", "--type", "Paid", "--data", `{"amount":2}`)
 	putFiles(t, dir, "schemas/Paid/2.yaml", paidInCents+"\nrenamed: Charged")
-	n.apply(t, dir, "--dry-run", 1, "add rules for Charged")
+	n.apply(t, dir, "--dry-run", 1, "write the rules for the new name")
 	putFiles(t, dir, "projections/till.yaml", strings.ReplaceAll(tillOfBoth, "Paid", "Charged"))
-	n.apply(t, dir, "--dry-run", 0, "skip Paid events until the rename is active")
+	n.apply(t, dir, "--dry-run", 0, "2 steps to apply")
 	putFiles(t, dir, "schemas/Paid/2.yaml", paidToCharged)
 	n.apply(t, dir, "--yes", 0, "renames Paid to Charged; clients that pin no version read Paid", "pin Paid:2", "applying schema Paid/2 applying projection till")
 	if got := n.ok(t, "", "projection", "rows", "till"); !strings.Contains(got, `"sum":200`) {
@@ -119,4 +119,18 @@ func (n *testNode) checkPrediction(t *testing.T, old, files map[string]string) b
 		t.Errorf("the dry run exited with %d:\n%s\n%s", predicted, out, errs)
 	}
 	return code == 0
+}
+
+func TestApply_Abandon(t *testing.T) {
+	t.Parallel()
+	n, dir := newTestNode(t), shopFolder(t)
+	n.Paused.Store(true)
+	n.Replace("GET /v1/releases/{id}", func(w http.ResponseWriter, r *http.Request) {
+		if r.PathValue("id") != "pending" { // the first command is waiting for its release
+			n.run(t, "", "apply", "--abandon", "--yes")
+		}
+		n.API.ServeHTTP(w, r)
+	})
+	n.apply(t, dir, "--yes", 1, "nothing was changed, because the release was abandoned")
+	n.apply(t, dir, "--dry-run", 0, "create schema Paid/1", "create projection till", "5 steps to apply")
 }

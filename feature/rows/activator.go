@@ -156,8 +156,8 @@ func (l *Activator) activatePending(ctx context.Context, c *projection.Catalog) 
 	pending, lacking, with := c.Pending()
 	checked, reformed, err := l.unchanged.check(ctx, l.machine, pending.ID, lacking)
 	var fault string
-	if err == nil && len(reformed) == 0 && pending.Release != nil {
-		fault, err = l.release.Run(ctx, l.machine, c)
+	if err == nil && pending.Release != nil {
+		fault, err = l.faultOfRelease(ctx, c, reformed)
 	}
 	if err != nil {
 		return err
@@ -165,10 +165,10 @@ func (l *Activator) activatePending(ctx context.Context, c *projection.Catalog) 
 	ctx, cancel := context.WithTimeout(ctx, liveTimeout)
 	defer cancel()
 	switch {
-	case len(reformed) > 0:
-		return l.again(ctx, c, reformed)
 	case fault != "":
 		return l.abandon(ctx, pending.ID, fault)
+	case len(reformed) > 0:
+		return l.again(ctx, c, reformed)
 	}
 	ready, later, err := l.later(with)
 	if err != nil {
@@ -177,6 +177,36 @@ func (l *Activator) activatePending(ctx context.Context, c *projection.Catalog) 
 	return l.enforce(ctx, ready, func(built uint64) (event.Command, error) {
 		return SchemaLiveCommand(pending, min(built, checked), lacking, later)
 	})
+}
+
+// faultOfRelease returns the reason to abandon the staged release, or "". reformed lists the projections that still need a
+// generation for it.
+func (l *Activator) faultOfRelease(ctx context.Context, c *projection.Catalog, reformed []string) (string, error) {
+	pending, _, with := c.Pending()
+	for _, name := range c.Names() {
+		live, next := c.Find(name)
+		if live == nil || next == nil || pending.Release.Defines(name) {
+			continue
+		}
+		// A redefinition that excludes the converted types is not rebuilt, so the release waits until it is live.
+		awaited := slices.Contains(reformed, name) && !pending.Converts(next)
+		if !awaited && !slices.Contains(with, next) {
+			continue
+		}
+		limited, cancel := context.WithTimeout(ctx, liveTimeout)
+		err := l.unblocked(limited, []*projection.Generation{next})
+		cancel()
+		if blocked, ok := errors.AsType[*fold.BlockedError](err); ok {
+			return blockedText(next, blocked), nil
+		}
+		if err != nil {
+			return "", err
+		}
+	}
+	if len(reformed) > 0 {
+		return "", nil
+	}
+	return l.release.Run(ctx, l.machine, c)
 }
 
 func (l *Activator) abandon(ctx context.Context, release uint64, reason string) error {

@@ -60,7 +60,8 @@ func DropsDeleted(ctx context.Context, v *fsm.View, c *projection.Catalog, next 
 // DropsDeletedText explains why a change for which DropsDeleted is true needs consent.
 func DropsDeletedText(name string) string {
 	return fmt.Sprintf("the change permanently removes any effects of deleted events from the rows of projection %s: "+
-		"put the new rules in another projection, or accept the loss with --drop-deleted %[1]s (drop_deleted in the API)", name)
+		"keep its rules and put new ones in another projection, or accept the loss with --drop-deleted %[1]s (cairn 0.8 or later; drop_deleted in the API). "+
+		"Its rules need no change for a rename, or for an upcast that keeps the fields that they read", name)
 }
 
 // KeepDeleted makes a definition conditional on there being no further deletion of its events. It returns false if the definition

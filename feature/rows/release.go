@@ -56,7 +56,8 @@ func (k *ReleaseCheck) Run(ctx context.Context, m fsm.Reader, c *projection.Cata
 	}
 	if !pending.Release.StopRows {
 		if why, err := UnconvertibleTimer(ctx, v, c.Types(), c.Coming()); why != "" || err != nil {
-			return why, err
+			// All teams can read this reason, so it omits the timer's ID.
+			return "a pending timer has an event that cannot be converted: a dry run of the release names it", err
 		}
 	}
 	for _, g := range with {
@@ -105,8 +106,7 @@ func faultOfBuild(m fsm.Reader, v *fsm.View, c *projection.Catalog, g *projectio
 		return "", err
 	}
 	if blocked != nil {
-		return fmt.Sprintf("projection %s cannot compute a key for the event at position %d, so its guards would refuse every append: "+
-			"give the event a key, or null if it belongs to no row", g.Name, blocked.Position), nil
+		return blockedText(g, blocked), nil
 	}
 	if live == nil || pending.Release.StopRows || !pending.Converts(g) {
 		return "", nil
@@ -119,6 +119,11 @@ func faultOfBuild(m fsm.Reader, v *fsm.View, c *projection.Catalog, g *projectio
 		return UnconvertibleDeletedText(g.Name, position), nil
 	}
 	return fmt.Sprintf("the event at position %d would stop a row of projection %s: correct the upcast or the projection", position, g.Name), nil
+}
+
+func blockedText(g *projection.Generation, blocked *fold.BlockedError) string {
+	return fmt.Sprintf("projection %s cannot compute a key for the event at position %d, so its guards would refuse every append: "+
+		"give the event a key, or null if it belongs to no row", g.Name, blocked.Position)
 }
 
 // newFailure returns the position of the first event that has stopped a row of g but not of live, or 0.

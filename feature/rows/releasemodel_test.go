@@ -37,6 +37,7 @@ type releaseModel struct {
 
 var modelTotals = [][2]string{
 	{"plain", `{"key":"event.type","init":{"sum":0},"when":{"*":"{'sum': state.sum + event.data.amount}"}}`},
+	{"prepared", `{"match":{"types":["Paid","PaidX"]},"key":"'Paid'","init":{"sum":0},"when":{"*":"{'sum': state.sum + event.data.amount}"},"guards":{"PaidX":[{"rule":"true"}]}}`},
 	{"guarded", `{"key":"'Paid'","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + event.data.amount}"},"guards":{"Paid":[{"rule":"true"}]}}`},
 }
 

@@ -17,12 +17,12 @@ import (
 // UnconvertibleEvent describes the first stored event after a position that readers can convert now, but could not with the
 // pending schemas. If there is none, it returns "" and the position that it reached before ctx was done.
 func UnconvertibleEvent(ctx context.Context, v *fsm.View, c *projection.Catalog, after uint64) (why string, through uint64, err error) {
-	pending, _, _ := c.Pending()
-	if pending == nil || pending.KeepsData() {
+	types := c.ConvertedTypes()
+	if len(types) == 0 {
 		return "", v.Position(), nil
 	}
 	through = after
-	filter := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: c.ConvertedTypes()}}}}
+	filter := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: types}}}}
 	err = v.Each(ctx, fsm.Selection{Filter: filter, After: after}, func(e *event.Event) (bool, error) {
 		if missesUpcast(c.Types(), c.Coming(), e) {
 			why = unconvertibleText(c.Coming(), e)
@@ -89,8 +89,12 @@ func missesUpcast(before, after *schema.Registry, e *event.Event) bool {
 }
 
 func remedy(types *schema.Registry, e *event.Event) string {
-	if types.Upcast(new(*e), 0) != nil {
+	converted := *e
+	if types.Upcast(&converted, 0) != nil {
 		return fmt.Sprintf("an upcast of type %s fails for its data, so make the upcast handle it", e.Type)
+	}
+	if converted.Schema > 0 || e.Schema > 0 && types.Newest(converted.Type) == 0 {
+		return fmt.Sprintf("its upcast violates the new schema of type %s, so correct the upcast or widen the schema", e.Type)
 	}
 	return fmt.Sprintf("it violates the first schema of type %s, so give the new version a \"from\" upcast for version 0", e.Type)
 }

@@ -112,7 +112,8 @@ func WithExtract(rows Source, deletions *removed.Deletions, g *projection.Genera
 	}
 	// An extract from before a rename lacks the fields that rules for the new name read. A later one has the new name,
 	// or repeats the stored name if no upcast converts the event.
-	if repeatsName := value[0]&extractRenamed != 0 && left.Type == e.Type; g.IsFormerName(left.Type) && !repeatsName {
+	repeatsName := value[0]&extractRenamed != 0 && left.Type == e.Type
+	if g.IsFormerName(left.Type) && !repeatsName && !g.WasOther(left.Type) {
 		left.Type = e.Type
 		return &left, nil
 	}

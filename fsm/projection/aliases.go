@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"cairn/event"
 	"cairn/fsm/projection/schema"
 )
 
@@ -84,11 +85,14 @@ func (c *Catalog) WithAliases(p *Projection) *Projection {
 	if p.written != nil && sameNames && slices.Equal(match.Types, p.match.Types) {
 		return p
 	}
-	next.former = map[string]bool{}
+	next.former, next.wasOther = map[string]bool{}, map[string]bool{}
 	for alias, name := range listed {
 		names := c.coming.Names(name)
 		for i := slices.Index(names, name); i > slices.Index(names, alias); i-- {
 			next.former[alias] = next.former[alias] || !c.coming.Renaming(names[i]).KeepsData()
+		}
+		if next.IsFormerName(alias) && c.coming.Renaming(name).Version >= event.ClusterVersionReleases {
+			next.wasOther[alias] = p.others.folds() && p.def.Match.mayMatchType(alias)
 		}
 	}
 	return &next
@@ -113,6 +117,10 @@ func (p *Projection) IsFormerName(typ string) bool {
 	_, former := p.former[typ]
 	return former
 }
+
+// WasOther reports whether the "*" rules applied to typ until a rename gave it a name that the definition lists. It is false
+// for renames from before event.ClusterVersionReleases.
+func (p *Projection) WasOther(typ string) bool { return p.wasOther[typ] }
 
 // Warnings returns those of the definition of g, and one for each place where it lacks a name of a renamed type. That is
 // possible only for renames from earlier cluster versions.

@@ -35,6 +35,7 @@ type Catalog struct {
 	deleted     deletedEvents        // events of deleted streams
 	ended       *EndedRelease        // the last release that was activated or abandoned, or nil
 	edited      uint64               // see Edited
+	resumable   []*Generation        // the result of Borrowed when the last release was abandoned
 }
 
 // named is the catalog entry of one projection. It has a live generation, one that is being built (next), or both.
@@ -162,6 +163,9 @@ func (c *Catalog) define(body *event.ProjectionDefined, position uint64) (*Catal
 	if same && newest.Engine == g.Engine {
 		g.Defined = newest.Defined
 	}
+	if i := slices.IndexFunc(c.resumable, func(old *Generation) bool { return old.Defined == body.Resumes }); i >= 0 {
+		g.deletedEvents = c.resumable[i].deletedEvents
+	}
 	if body.DropsDeleted {
 		g.deletedEvents = c.deleted
 	} else if same && body.BlockedBy == 0 && (newest.Withdrawn == nil || body.Replaces > 0) {
@@ -172,6 +176,9 @@ func (c *Catalog) define(body *event.ProjectionDefined, position uint64) (*Catal
 	}
 	if !same && c.release().Defines(body.Name) {
 		return nil, event.RefuseForNow("projection %s belongs to %s, which is not active yet", body.Name, c.pending)
+	}
+	if isClients := !same && body.Release == 0 && body.Replaces == 0; isClients && c.dependsOnRelease(g) {
+		return nil, event.RefuseForNow("projection %s reads data that %s converts, which is not active yet", body.Name, c.pending)
 	}
 	if body.Replaces > 0 {
 		if newest == nil || newest.ID != body.Replaces {
@@ -289,6 +296,9 @@ func (c *Catalog) enforce(body *event.ProjectionLive, position uint64) (*Catalog
 func (c *Catalog) remove(body *event.ProjectionDeleted, position uint64) (*Catalog, error) {
 	if _, ok := c.names[body.Name]; !ok {
 		return nil, event.Refuse("there is no projection %s", body.Name)
+	}
+	if c.release().Defines(body.Name) {
+		return nil, event.RefuseForNow("projection %s belongs to %s, which is not active yet", body.Name, c.pending)
 	}
 	next := c.with(body.Name, named{})
 	next.edited = position

@@ -21,11 +21,12 @@ type Projection struct {
 	rules    map[string]*rules // rules for each event type that the definition lists
 	others   *rules            // rules for all other event types
 
-	match   Match             // the filter of def, extended to aliases
-	listed  map[string]string // the name that def lists, by alias
-	former  map[string]bool   // for each alias that is older than its listed name, whether a rename between them converts the data
-	shown   map[string]string // the value of event.type, by name, where it is not the listed name
-	written *schema.Registry  // the schemas when these rules were first defined; nil until Catalog.WithAliases
+	match    Match             // the filter of def, extended to aliases
+	listed   map[string]string // the name that def lists, by alias
+	former   map[string]bool   // for each alias that is older than its listed name, whether a rename between them converts the data
+	wasOther map[string]bool   // see WasOther
+	shown    map[string]string // the value of event.type, by name, where it is not the listed name
+	written  *schema.Registry  // the schemas when these rules were first defined; nil until Catalog.WithAliases
 }
 
 // rules are the rules for the events of one type.
@@ -181,6 +182,16 @@ func (p *Projection) programs(r *rules) []*program {
 		all = append(all, g.holds)
 	}
 	return slices.DeleteFunc(all, func(one *program) bool { return one == nil })
+}
+
+// HasGuard reports whether one of the guards has this rule.
+func (p *Projection) HasGuard(rule string) bool {
+	for _, guards := range p.def.Guards {
+		if slices.ContainsFunc(guards, func(g Guard) bool { return g.Rule == rule }) {
+			return true
+		}
+	}
+	return false
 }
 
 // GuardConstants returns the strings and numbers in the guards for events of a type.

@@ -65,6 +65,41 @@ func (c *Catalog) release() *Release {
 	return c.pending.Release
 }
 
+// Borrowed returns the builds that do not belong to the staged release, but that it has replaced or that wait for it. They
+// are restarted if the release is abandoned, and must then skip the same deleted events.
+func (c *Catalog) Borrowed() (all []*Generation) {
+	release := c.release()
+	if release == nil {
+		return nil
+	}
+	_, _, with := c.Pending()
+	for _, g := range with {
+		if release.Defines(g.Name) {
+			g = release.members[g.Name]
+		}
+		if g != nil {
+			all = append(all, g)
+		}
+	}
+	return all
+}
+
+// dependsOnRelease reports whether the rules of g can be right for only one outcome of the staged release. The "*" rules
+// of a projection without guards do not count, because the type may never occur in its streams.
+func (c *Catalog) dependsOnRelease(g *Generation) bool {
+	if c.release() == nil || c.pending.KeepsData() {
+		return false
+	}
+	return slices.ContainsFunc(c.ConvertedTypes(), func(typ string) bool {
+		folds, guarded := g.Concerns(typ)
+		isNamed := g.def.Rules(g.Listed(typ)) || len(g.match.Types) > 0
+		reads := ReadsOf(typ, []*Generation{g})
+		readsData := reads.all || len(reads.data) > 0
+		matters := guarded || folds && isNamed
+		return g.MayMatchType(typ) && readsData && matters
+	})
+}
+
 // Edited returns the position of the last event that changed definitions. Rebuilds and activations do not count.
 func (c *Catalog) Edited() uint64 { return c.edited }
 
@@ -143,6 +178,7 @@ func (c *Catalog) abandon(body *event.ReleaseAbandoned, position uint64) (*Catal
 	for _, g := range with {
 		next = next.with(g.Name, named{live: c.names[g.Name].live})
 	}
+	next.resumable = c.Borrowed()
 	next.coming = c.types
 	next.pending = nil
 	next.schemas -= len(c.pending.Schemas)

@@ -123,18 +123,13 @@ func (s *sequence) activate(e *event.Event) error {
 	return s.add(*e)
 }
 
-// abandon also restarts the builds that do not belong to the release, but that it had replaced or that were waiting for it.
+// abandon also restarts the builds that the release has borrowed.
 func (s *sequence) abandon(e *event.Event) error {
-	release := s.catalog.release()
-	_, _, with := s.catalog.Pending()
 	if err := s.add(*e); err != nil {
 		return err
 	}
-	for _, g := range with {
-		if release.Defines(g.Name) {
-			g = release.members[g.Name]
-		}
-		if g == nil || s.catalog.isRedundant(g) {
+	for _, g := range s.catalog.resumable {
+		if s.catalog.isRedundant(g) {
 			continue
 		}
 		body := event.ProjectionDefined{Name: g.Name, Definition: g.def.Canonical(), Engine: g.Engine, Version: g.Version, Resumes: g.Defined}

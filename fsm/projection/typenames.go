@@ -48,8 +48,18 @@ func (p *Projection) shownNames(types *schema.Registry) map[string]string {
 	return shown
 }
 
-// nameWhenWritten returns the latest of a type's names that the definition's author can have known.
+// nameWhenWritten returns the latest of a type's names that any expression mentions, because a row may store event.type for
+// a later comparison. Otherwise it returns the latest name that the definition's author can have known.
 func (p *Projection) nameWhenWritten(names []string) string {
+	all := p.programs(p.others)
+	for _, r := range p.rules {
+		all = append(all, p.programs(r)...)
+	}
+	for _, name := range slices.Backward(names) {
+		if slices.ContainsFunc(all, func(one *program) bool { return one.mentions(name) }) {
+			return name
+		}
+	}
 	known := names[0]
 	for _, name := range names[1:] {
 		if p.written.Renaming(name) != nil || slices.Contains(p.def.Match.Types, name) {

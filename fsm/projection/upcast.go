@@ -113,10 +113,14 @@ func (c *Catalog) upcastExtract(g *Generation, e *event.Event) (*event.Event, er
 	conversion := c.coming.Conversion(e.Type, version, true, g.pinned)
 	alternative := c.coming.Conversion(e.Type, version, false, g.pinned)
 	keepsData := conversion.KeepsData() && alternative.KeepsData()
-	if e.ContentType != "" || keepsData && g.rulesOf(conversion.Type) == g.rulesOf(e.Type) {
+	extractedAs := e.Type // the type whose rules determined the retained fields
+	if g.WasOther(e.Type) && conversion.Type != e.Type {
+		extractedAs = "*"
+	}
+	if e.ContentType != "" || keepsData && g.rulesOf(conversion.Type) == g.rulesOf(extractedAs) {
 		return e, nil
 	}
-	had, needs := ReadsOf(e.Type, []*Generation{g}), ReadsOf(conversion.Type, []*Generation{g})
+	had, needs := ReadsOf(extractedAs, []*Generation{g}), ReadsOf(conversion.Type, []*Generation{g})
 	retained := schema.Retained(e.Data, had.data)
 	data, _ := conversion.Apply(e, retained)
 	other, _ := alternative.Apply(e, retained)

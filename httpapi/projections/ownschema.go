@@ -110,13 +110,27 @@ func (o *ownSchema) checkEvents(ctx context.Context) error {
 	v := o.Reads.View(0)
 	defer v.Close()
 	ofType := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: o.names}}}}
-	err := v.Each(ctx, fsm.Selection{Filter: ofType, After: o.through}, func(e *event.Event) (bool, error) {
+	isOwn := func(e *event.Event) (bool, error) {
 		if c.MayRead(e.Stream) && c.MayAppendType(e.Stream, e.Type) {
 			return true, nil
 		}
 		return false, o.x.Access.Lacks("admin", "A schema applies in every stream, and type %s has events in streams that the token may not both read and append to. "+
 			"Use another type, or ask an admin", o.r.Type)
-	})
+	}
+	err := v.Each(ctx, fsm.Selection{Filter: ofType, After: o.through}, isOwn)
+	if err == nil && o.r.Converts() { // the dry run evaluates the upcast for pending timers too
+		err = v.EachPendingTimer(func(_ string, a *event.Append) error {
+			for _, e := range a.Events {
+				if !slices.Contains(o.names, e.Type) {
+					continue
+				}
+				if _, err := isOwn(&e); err != nil {
+					return err
+				}
+			}
+			return ctx.Err()
+		})
+	}
 	if err != nil && ctx.Err() != nil {
 		return o.x.Access.Lacks("admin", "Type %s has too many events to check in time that all are in the token's streams. Ask an admin", o.r.Type)
 	}

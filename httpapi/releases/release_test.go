@@ -105,6 +105,8 @@ func TestRelease_TakesEffectAtOnePosition(t *testing.T) {
 		b.append("Withdrawn", 71).Check(t, 409, "guard")
 		b.append("Debited", 71).Check(t, 503, "not active yet")
 		b.put("/v1/projections/account", `{}`).Check(t, 503, "belongs to release")
+		b.Do("DELETE", "/v1/projections/account", "").Check(t, 503, "belongs to release")
+		b.put("/v1/projections/deposits", strings.Replace(deposits, "amount", "cents", 1)).Check(t, 503, "reads data that release")
 		b.put("/v1/types/Deposited/schemas/2", moved).Check(t, 503, "not active yet")
 		b.Post("/v1/releases", releaseOf(step("schema", "Other", euros))).Check(t, 409, "release-pending")
 
@@ -131,13 +133,15 @@ func TestRelease_AbandonedChangesNothing(t *testing.T) {
 		b.define("account", strings.Replace(account, `"init"`, `"indexes":{"by_sum":["sum"]},"init"`, 1))
 		path := b.stage(wholeRelease)
 		b.define("count", `{"key":"'all'","init":{"n":0},"when":{"Deposited":"{'n': state.n + 1}"}}`)
+		b.append("Withdrawn", 0).Check(t, 201)
+		b.Do("DELETE", "/v1/streams/account-1?before=2", "").Check(t, 200)
 		b.Do("DELETE", "/v1/releases/pending", "").Check(t, 204)
 		b.Do("DELETE", path, "").Check(t, 204)
 
 		b.finish()
 		b.Get(path).Check(t, 200, "abandoned")
 		b.Get("/v1/types").Check(t, 200, types)
-		// Both builds that the release had taken over complete without it.
+		// Both builds that the release had taken over complete without it, and count the event that was deleted meanwhile.
 		b.Get("/v1/projections/account/rows?index=by_sum").Check(t, 200, `{"sum":100}`)
 		b.Get("/v1/projections/count/rows/all").Check(t, 200, `{"n":1}`)
 		b.Post("/v1/releases", releaseOf(second("Deposited", scaled), second("Withdrawn", scaled))).Check(t, 202, `"live"`)
@@ -181,6 +185,9 @@ func TestRelease_RefusesChangedVerdict(t *testing.T) {
 			b.define("rule", definition)
 			b.append("Withdrawn", 1).Check(t, 201)
 			b.expectRefused(releaseOf(second("Deposited", scaled)), 422, want)
+			if edited := strings.Replace(definition, `"when":{}`, `"when":{"Other":"{}"}`, 1); edited != definition {
+				b.expectRefused(releaseOf(second("Deposited", scaled), step("projection", "rule", edited)), 422, want)
+			}
 			b.put("/v1/types/Deposited/schemas/2", scaled).Check(t, 422, want)
 			b.put("/v1/types/Deposited/schemas/2?stop_rows=true", scaled).Check(t, 201)
 		})
@@ -286,7 +293,9 @@ func TestRelease_OtherTeams(t *testing.T) {
 			return b.Token(t, name, event.Rights{Define: own, Read: own, Append: own})
 		}
 		billing, shop := token("billing"), token("shop")
+		b.Post("/v1/append", `{"events":[{"stream":"hr-1","type":"billing.Due"}],"at":"2090-01-01T00:00:00Z"}`).Check(t, 202)
 		b.Require()
+		b.Post("/v1/releases", releaseOf(step("schema", "billing.Due", scaled)), billing).Check(t, 403, "applies in every stream")
 		steps := step("schema", "billing.Paid", euros)
 		b.Post("/v1/releases", releaseOf(steps), shop).Check(t, 403)
 		b.Post("/v1/releases", `{"drop_deleted":["deposits"],"steps":[`+steps+`]}`, billing).Check(t, 403)
@@ -294,5 +303,21 @@ func TestRelease_OtherTeams(t *testing.T) {
 		b.Do("DELETE", path, "", shop).Check(t, 403)
 		b.finish()
 		b.Get(path, billing).Check(t, 200, `"live"`)
+	})
+}
+
+func TestRelease_RefusesInvalidUpcastResult(t *testing.T) {
+	withBank(t, func(t *testing.T, b bank) {
+		const narrower = `{"schema":{"properties":{"amount":{"maximum":50}}},"upcast":"data","examples":[{"old":{"amount":5},"new":{"amount":5}}]}`
+		b.expectRefused(releaseOf(second("Deposited", narrower)), 422, "violates the new schema")
+	})
+}
+
+func TestRelease_StoredTypeNameSurvivesRedefinition(t *testing.T) {
+	withBank(t, func(t *testing.T, b bank) {
+		b.Post("/v1/releases", releaseOf(second("Withdrawn", renamed))).Check(t, 202, `"live"`)
+		b.define("once", `{"when":{"*":"{'last': event.type}"},"guards":{"Deposited":[{"rule":"!has(state.last) || state.last != 'Withdrawn'"}]}}`)
+		b.append("Debited", 1).Check(t, 201)
+		b.append("Deposited", 1).Check(t, 409, "guard")
 	})
 }

@@ -165,7 +165,8 @@ func tryForm(ctx context.Context, m fsm.Reader, then, now *trial) (Result, error
 func (t *trial) beside(now *trial) {
 	t.now = now
 	t.stored, now.stored = now.gen, now.gen
-	if t.gen.Guarding() && t.gen.Definition().SameRows(now.gen.Definition()) {
+	if t.gen.Guarding() && now.gen.Guarding() {
+		t.redefined = !t.gen.Definition().SameRows(now.gen.Definition())
 		t.probed = map[string]int{}
 	}
 }

@@ -50,7 +50,6 @@ func (t *trial) probeGuards(e *event.Event) {
 		}
 		if e.Schema == 0 || t.catalog.Coming().Validate(e.Type, e.Schema, encoded) == nil {
 			t.noteVerdict(&varied, now, then)
-			return
 		}
 	}
 }
@@ -59,11 +58,26 @@ func (t *trial) probeGuards(e *event.Event) {
 func (t *trial) noteVerdict(e *event.Event, now, then folded) {
 	switch {
 	case t.probed == nil || t.Verdict != "" || now.unsure || then.unsure:
-	case now.violation == nil && then.violation != nil:
+	case now.violation == nil && then.violation != nil && t.isUnintended(e, then.violation):
 		t.Verdict = fmt.Sprintf("%s %s is accepted now, and would violate %q", e.Type, clipData(e.Data), then.violation.Rule)
-	case now.violation != nil && then.violation == nil:
+	case now.violation != nil && then.violation == nil && t.isUnintended(e, now.violation):
 		t.Verdict = fmt.Sprintf("%s %s violates %q now, and would be accepted", e.Type, clipData(e.Data), now.violation.Rule)
 	}
+}
+
+// isUnintended reports whether a changed verdict on e is due to the schemas. A new definition may intend it, unless it
+// keeps the guard although the data of e changes.
+func (t *trial) isUnintended(e *event.Event, v *projection.Violation) bool {
+	if !t.redefined {
+		return true
+	}
+	before, errBefore := t.now.catalog.Upcast(t.now.gen, e)
+	after, errAfter := t.catalog.Upcast(t.gen, e)
+	if errBefore != nil || errAfter != nil {
+		return false
+	}
+	sameData := event.SameContent(&event.Event{Data: before.Data}, &event.Event{Data: after.Data})
+	return !sameData && t.gen.HasGuard(v.Rule) && t.now.gen.HasGuard(v.Rule)
 }
 
 // judge evaluates the guards for the first row of e, without changing it. The result has the row's current state.

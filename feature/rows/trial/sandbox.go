@@ -2,6 +2,7 @@ package trial
 
 import (
 	"errors"
+	"slices"
 
 	"cairn/event"
 	"cairn/feature/rows"
@@ -78,24 +79,23 @@ func (s *Sandbox) apply(c event.Command, err error) error {
 
 // activate applies the commands that a rows.Activator would propose.
 func (s *Sandbox) activate() error {
-	pending, lacking, _ := s.catalog.Pending()
-	for _, name := range lacking {
-		if err := s.apply(rows.RedefineCommand(s, s.catalog.Newest(name))); err != nil {
-			return err
-		}
-	}
-	if pending != nil {
-		if err := s.apply(rows.SchemaLiveCommand(pending, 0, nil, nil)); err != nil {
-			return err
-		}
-	}
+	_, _, with := s.catalog.Pending()
 	for _, g := range s.catalog.Generations() {
-		if g.Live > 0 {
+		if g.Live > 0 || slices.Contains(with, g) {
 			continue
 		}
 		if err := s.apply(rows.LiveCommand(g, 0)); err != nil {
 			return err
 		}
 	}
-	return nil
+	pending, lacking, _ := s.catalog.Pending()
+	if pending == nil {
+		return nil
+	}
+	for _, name := range lacking {
+		if err := s.apply(rows.RedefineCommand(s, s.catalog.Newest(name))); err != nil {
+			return err
+		}
+	}
+	return s.apply(rows.SchemaLiveCommand(pending, 0, nil, nil))
 }

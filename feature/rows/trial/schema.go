@@ -203,7 +203,7 @@ func again(w *api.SchemaWriter, now, next *schema.Registry, e *event.Event, refu
 	}
 	if as.Type != stored.Type || !event.SameContent(&as, &stored) {
 		w.Changed++
-		w.Reason = cmp.Or(w.Reason, fmt.Sprintf("%s would be read as %s, and is read as %s now", clipData(e.Data), clipData(as.Data), clipData(stored.Data)))
+		w.Reason = cmp.Or(w.Reason, fmt.Sprintf("%s would be read as %s, but the stored event as %s", clipData(e.Data), clipData(as.Data), clipData(stored.Data)))
 	} else if refused != "" {
 		w.Refused++
 		w.Reason = cmp.Or(w.Reason, refused)

@@ -52,17 +52,18 @@ type Result struct {
 // trial holds the state of one dry run. It is not safe for concurrent use.
 type trial struct {
 	Result
-	catalog *projection.Catalog
-	gen     *projection.Generation
-	rows    map[string]*trialRow
-	bytes   int
-	view    *fsm.View              // source of the events
-	stored  *projection.Generation // supplies the starting state of rows whose earlier events were skipped; if nil, they start empty
-	unread  error                  // first error from reading a stored row
-	now     *trial                 // baseline run with the active schemas, or nil
-	probed  map[string]int         // number of events varied by probeGuards, by type; nil unless both runs have the same guards
-	tried   uint64                 // position of the last event counted in Result.Tried
-	failed  uint64                 // position of the last event counted in Result.Failed
+	catalog   *projection.Catalog
+	gen       *projection.Generation
+	rows      map[string]*trialRow
+	bytes     int
+	view      *fsm.View              // source of the events
+	stored    *projection.Generation // supplies the starting state of rows whose earlier events were skipped; if nil, they start empty
+	unread    error                  // first error from reading a stored row
+	now       *trial                 // baseline run with the active schemas, or nil
+	probed    map[string]int         // number of events varied by probeGuards, by type; nil unless both runs have guards
+	redefined bool                   // the two runs have different rules
+	tried     uint64                 // position of the last event counted in Result.Tried
+	failed    uint64                 // position of the last event counted in Result.Failed
 }
 
 type trialRow struct {

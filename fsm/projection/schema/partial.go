@@ -206,14 +206,17 @@ func (r *partialRun) eval(p *expr.Program) Partial {
 }
 
 // Converts reports whether readers of the latest version receive the stored event e with all upcasts applied that would
-// change its data.
+// change its data, and with a result that is valid under that version.
 func (g *Registry) Converts(e *event.Event) bool {
 	converted := *e
 	if g.Upcast(&converted, 0) != nil {
 		return false
 	}
-	if converted.Schema > 0 || e.ContentType != "" {
+	switch {
+	case e.ContentType != "":
 		return true
+	case converted.Schema > 0, e.Schema > 0 && g.Newest(converted.Type) == 0:
+		return g.Validate(converted.Type, 0, converted.Data) == nil
 	}
 	missed := g.Conversion(converted.Type, 0, true, g.Newest)
 	return missed.KeepsData()
