@@ -116,6 +116,9 @@ func (r *draft) change(change Change, kind Kind) string {
 	}
 	if !r.next.HasSchema(kind) {
 		r.next.addFirstSchema(kind, kind != Scanned && r.random.IntN(3) == 0)
+		if kind == Scanned && r.random.IntN(3) == 0 {
+			r.next.latest(kind).registration["schema"] = object{"type": "object"} // the author overlooks that the type is binary
+		}
 	}
 	form := r.next.Form(kind)
 	number := len(r.next.schemas[kind]) + 1

@@ -52,7 +52,7 @@ func (d *Definitions) addVersion(kind Kind, to Form, copies bool) {
 
 func jsonSchema(kind Kind, form Form) object {
 	if kind == Scanned {
-		return object{"type": "object"}
+		return object{} // only this schema admits binary payloads
 	}
 	return object{"type": "object", "required": []string{form.Path[0], "currency"}}
 }
