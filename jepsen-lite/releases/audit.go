@@ -134,6 +134,8 @@ func (s *script) compareSQL(ctx context.Context) {
 			}
 			columns = append(columns, fmt.Sprintf("(select count(*) from events where type = '%s') as count%s", name, kind))
 		}
+		c.mu.Lock() // the CLI does not wait for a single node to restart
+		defer c.mu.Unlock()
 		out, err := c.cli(ctx, s.evidence, "sql", "-o", "csv", "--timeout", "1m", "--category", s.prefix+"account", "select "+strings.Join(columns, ", "))
 		return strings.Join(strings.Fields(out), " "), err
 	})

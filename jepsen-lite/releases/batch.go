@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	// batchSize is the number of seeds that share a cluster. More would slow down the CLI, which compiles all schemas of a log.
-	batchSize = 6
+	// batchSize is the number of seeds that share a cluster. More would cost more per seed, because an upcast also
+	// rebuilds projections of other seeds.
+	batchSize = 3
 	// maxReleases keeps a batch within a log's limit on schemas.
 	maxReleases = 40
 	// concurrentReleases lets releases compete, without many scripts using the CPU while they wait for their turn.

@@ -132,7 +132,7 @@ func (c *cluster) restart(ctx context.Context, i int, signal os.Signal) error {
 	return c.awaitReady(ctx)
 }
 
-// changeLeader transfers leadership, or kills and restarts the leader. It reports false if an election is already under way.
+// changeLeader transfers leadership, or kills and restarts the leader. It reports false if the cluster is busy or has no leader.
 func (c *cluster) changeLeader(ctx context.Context, kill bool) (changed bool, err error) {
 	if !c.mu.TryLock() {
 		return false, nil

@@ -62,7 +62,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	f.IntVar(&s.seed, "seed", 0, "the first seed (default: a fresh one)")
 	f.IntVar(&s.seeds, "seeds", 12, "number of consecutive seeds")
 	f.IntVar(&s.nodes, "nodes", 3, "nodes per cluster; a single node restarts instead of changing the leader")
-	f.IntVar(&s.clusters, "clusters", 3, "number of clusters that are tested concurrently")
+	f.IntVar(&s.clusters, "clusters", 4, "number of clusters that are tested concurrently")
 	f.IntVar(&s.releases, "releases", 3, "releases per seed, not counting those before an upgrade")
 	f.StringVar(&s.out, "out", "jepsen-report", "`directory` for the evidence of violations")
 	f.BoolVar(&s.verbose, "v", false, "also print the reason for each refusal")

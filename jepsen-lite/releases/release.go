@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -35,7 +36,9 @@ var errKilled = errors.New("the CLI was killed")
 const commandsPerRelease = 10
 
 func (s *script) releaseOptions() bank.Options {
-	return bank.Options{Changes: s.changes, Kinds: s.kinds, Stepwise: s.oneIn(4), Atomic: s.version >= atomicReleases}
+	// Prefer the types that have changed before, because running code is pinned to their intermediate versions.
+	changed := slices.DeleteFunc(slices.Clone(s.kinds), func(kind bank.Kind) bool { return !s.definitions.HasChanged(kind) })
+	return bank.Options{Changes: s.changes, Kinds: slices.Concat(s.kinds, changed, changed), Stepwise: s.oneIn(4), Atomic: s.version >= atomicReleases}
 }
 
 // round makes one release while the application is in use, and then deploys code for it.
@@ -148,7 +151,7 @@ func (r *rollout) step(ctx context.Context, step bank.Step, folder string, inter
 		case errors.Is(result, errKilled) || exited && lostLeader:
 			r.requireCatalog(ctx, "an interrupted release is partly active", r.definitions, step.After)
 			r.must("wait for the leader", await(ctx, "a leader", func() (bool, error) { return r.subject.failovers.Load()%2 == 0, nil }))
-		case exited && exit.Exited() && !strings.Contains(result.Error(), "panic: "):
+		case exited && exit.Exited() && isRefusal(result):
 			r.requireCatalog(ctx, fmt.Sprintf("the CLI failed (%v), but changed definitions", result), r.definitions)
 			return result
 		default:
@@ -156,6 +159,11 @@ func (r *rollout) step(ctx context.Context, step bank.Step, folder string, inter
 		}
 	}
 	return errors.New(r.violation)
+}
+
+// isRefusal reports whether the CLI has failed for another reason than an internal error of its own or of a node.
+func isRefusal(err error) bool {
+	return !strings.Contains(err.Error(), "panic: ") && !strings.Contains(err.Error(), "see the node's log")
 }
 
 // attempt runs the CLI once, and business commands for as long as that takes.

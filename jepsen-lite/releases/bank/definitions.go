@@ -52,6 +52,9 @@ func (d *Definitions) latest(kind Kind) version { return d.schemas[kind][len(d.s
 // HasSchema reports whether a kind has a schema.
 func (d *Definitions) HasSchema(kind Kind) bool { return len(d.schemas[kind]) > 0 }
 
+// HasChanged reports whether a kind has had more than one form.
+func (d *Definitions) HasChanged(kind Kind) bool { return len(d.schemas[kind]) > 1 }
+
 // Form returns the latest form of a kind.
 func (d *Definitions) Form(kind Kind) Form {
 	if !d.HasSchema(kind) {
