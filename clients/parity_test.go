@@ -74,7 +74,8 @@ var methods = map[string][3]string{
 
 // omitted lists the operations that clients need not provide, with the reason. The Go client has many of them for the CLI.
 var omitted = []struct{ reason, operations string }{
-	{"cluster administration is done with the CLI", "transfer resumeWork upgradeCluster resizeCluster removeMember tryRelease"},
+	{"cluster administration is done with the CLI", "transfer resumeWork upgradeCluster resizeCluster removeMember"},
+	{"cairn apply releases a folder of definitions", "tryRelease stageRelease readRelease abandonRelease"},
 	{"a known gap: TypeScript and Python manage access only through request()", "listTokens createToken revokeToken limitToken admitUser listProviders setProvider removeProvider"},
 	{"operators list finished workflows with the CLI or the web UI", "listFinishedProcesses"},
 	{"only the CLI and the web UI sign users in", "howToSignIn signIn"},
