@@ -22,6 +22,7 @@ const (
 	headerPosition       = "Cairn-Position"
 	headerLog            = "Cairn-Log"
 	headerIdempotencyKey = "Idempotency-Key"
+	headerSchemas        = "Cairn-Schemas"
 	headerNode           = "Cairn-Node"
 	headerRewritten      = "Cairn-Rewritten"
 	headerSystemVersions = "Cairn-System-Versions"

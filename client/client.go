@@ -168,6 +168,7 @@ func (c *Config) validate() error {
 // Client is a client for one Cairn cluster. Create it with [New]. It is safe for concurrent use.
 type Client struct {
 	cfg       Config
+	pins      string // cfg.Schemas as the value of the Cairn-Schemas header
 	plain     http.RoundTripper
 	streaming http.RoundTripper
 	http1Only sync.Map      // addresses of nodes that don't support HTTP/2
@@ -201,6 +202,7 @@ func New(cfg Config) (*Client, error) {
 	cfg.MaxBackoff = cmp.Or(cfg.MaxBackoff, time.Second)
 	cfg.Schemas = maps.Clone(cfg.Schemas)
 	c := &Client{cfg: cfg, plain: cfg.Transport, streaming: cfg.Streaming, silence: streamSilence, delay: probeDelay, fastPage: fastPage}
+	c.pins = cfg.pinsHeader()
 	c.open, c.close = context.WithCancel(context.Background())
 	c.history.seen, c.history.ancestors = make(map[string]uint64), make(map[string][]event.Ancestor)
 	c.sharing.unshared = make(map[string]time.Time)

@@ -69,7 +69,7 @@ func invalidRequest(format string, args ...any) error {
 		Detail: fmt.Sprintf(format, args...)}
 }
 
-// request builds an HTTP request to a node and adds the client's token.
+// request builds an HTTP request to a node and adds the client's token. An append also gets the schema pins.
 func (c *Client) request(ctx context.Context, method, node, target string, body io.Reader) (*http.Request, error) {
 	path, isSocket := strings.CutPrefix(node, schemeSocket)
 	if isSocket {
@@ -81,6 +81,9 @@ func (c *Client) request(ctx context.Context, method, node, target string, body 
 	}
 	if isSocket {
 		req.Host = "localhost"
+	}
+	if method == http.MethodPost && (strings.HasPrefix(target, "/v1/append") || strings.HasSuffix(target, "/events")) {
+		req.Header.Set(headerSchemas, c.pins)
 	}
 	token := c.cfg.Token
 	if c.cfg.TokenSource != nil {

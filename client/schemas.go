@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 
 	"cairn/event"
 )
@@ -23,6 +24,20 @@ func (c *Config) numbered(events []event.Event) []event.Event {
 		events[i].Schema = n
 	}
 	return events
+}
+
+// pinsHeader encodes c.Schemas for the Cairn-Schemas header. A node needs all pins to interpret an event of a renamed type,
+// because the pin may be under another name.
+func (c *Config) pinsHeader() string {
+	if len(c.Schemas) == 0 {
+		return "none"
+	}
+	var pins []string
+	for typ, number := range c.Schemas {
+		pins = append(pins, fmt.Sprintf("%s:%d", url.PathEscape(typ), number))
+	}
+	slices.Sort(pins)
+	return strings.Join(pins, ",")
 }
 
 // readAs adds query parameters that request events in the schema versions of c.Schemas. It adds none for raw reads,

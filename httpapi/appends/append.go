@@ -70,20 +70,16 @@ func (s *Service) appendToStream(x *request.Exchange) error {
 	return s.appendOne(x, &appendjson.Write{Append: a}, key, http.StatusPreconditionFailed)
 }
 
-// appendParams parses and validates the "schema" and "receipt" query parameters of a single append.
+// appendParams parses and validates the schema pins and the "receipt" parameter of a single append.
 func appendParams(x *request.Exchange) error {
 	p := x.Params()
-	x.WithReceipt, x.Schemas = p.Flag("receipt"), p.Schemas()
+	x.WithReceipt = p.Flag("receipt")
 	for _, name := range [...]string{"on_error", "ordered", "duplex"} {
 		if p.Has(name) {
 			p.Fault(name, "applies only to NDJSON requests with one append per line")
 		}
 	}
-	if p.Err != nil || x.Schemas == nil {
-		return p.Err
-	}
-	_, err := x.Node.SchemaReader(x.Request.Context(), x.Schemas)
-	return err
+	return readPins(x, p)
 }
 
 // appendNothing handles an empty CloudEvents batch, which is valid and writes nothing. The If-Match and If-None-Match

@@ -48,14 +48,11 @@ func (s *Service) appendLines(x *request.Exchange) error {
 	case goOn:
 		link = event.KindAppend
 	}
-	if x.Schemas = p.Schemas(); p.Err != nil {
-		return p.Err
+	if err := readPins(x, p); err != nil {
+		return err
 	}
 	if len(x.Request.Header["Idempotency-Key"]) > 0 {
 		return request.Problemf(api.CodeInvalidRequest, "Idempotency-Key: would be the same for every line; give each line its own %q", keyMember)
-	}
-	if _, err := s.SchemaReader(x.Request.Context(), x.Schemas); err != nil {
-		return err
 	}
 	if err := x.BecomeConnection(); err != nil {
 		return err

@@ -13,9 +13,9 @@ import (
 // name of a renamed type and read another, its fold would ignore its own event, and the command could succeed repeatedly.
 
 // checkReadBack rejects a decision with an event that its client would read back under another type name. It accepts plain
-// appends, decisions from a row, and events that the decision does not select.
+// appends, decisions from a row, events that the decision does not select, and requests that do not declare their pins.
 func checkReadBack(ctx context.Context, x *request.Exchange, a *event.Append) error {
-	if len(a.Conditions) == 0 || !x.Node.Reads.Catalog().Types().Any() {
+	if !x.PinsKnown || len(a.Conditions) == 0 || !x.Node.Reads.Catalog().Types().Any() {
 		return nil
 	}
 	folded := foldedBy(a.Conditions)
@@ -27,9 +27,9 @@ func checkReadBack(ctx context.Context, x *request.Exchange, a *event.Append) er
 		return err
 	}
 	return x.Node.Confirmed(ctx, func() error {
-		reader, err := x.Node.SchemaReader(ctx, x.Schemas)
+		reader, err := x.Node.Reads.Catalog().Types().Reader(x.Schemas)
 		if err != nil {
-			return err
+			return nil // a pinned version does not exist, so the client's reads fail instead of missing the event
 		}
 		violation := misread(reader, folded, events)
 		if violation == nil {

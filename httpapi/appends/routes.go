@@ -19,6 +19,7 @@ func (s *Service) Routes() []request.Route {
 				request.ParamCeType,
 				request.ParamReceipt,
 				request.ParamSchemas,
+				paramPins,
 			},
 			Body: "NewEvents application/x-ndjson=NewEvent application/cloudevents+json=CloudEvent " +
 				"application/cloudevents-batch+json=CloudEvents application/octet-stream=AppendToStreamOctetStream",
@@ -48,6 +49,7 @@ func (s *Service) Routes() []request.Route {
 				request.ParamIdempotencyKey,
 				request.ParamReceipt,
 				request.ParamSchemas,
+				paramPins,
 			},
 			Body: "AppendRequest application/x-ndjson=AppendLine",
 			BodyText: "One append, or NDJSON with one append per line. Over HTTP/1.1, at most 10,000 lines are allowed and the responses follow the " +

@@ -16,6 +16,7 @@ func (s *Service) report(x *request.Exchange, name string) error {
 	if x.Schemas = p.Schemas(); p.Err != nil {
 		return p.Err
 	}
+	x.PinsKnown = true // workers of every release send their pins with a report
 	var r api.ProcessReport
 	if err := readForm(x, request.MaxBody, &r); err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 
 const (
 	anyData      = `{"schema":{}}`
+	noPins       = "Cairn-Schemas: none"
 	keepsOldName = `,"unnamed":1`
 	taskEvents   = "/v1/streams/task-1/events"
 )
@@ -36,7 +37,7 @@ func TestIdentity_DecisionReadsItsEventsBack(t *testing.T) {
 		ts.Registers(t, "Done", anyData, toCompleted(c.more))
 		ts.Do("PUT", "/v1/projections/tasks", `{"match":{"category":"task"}}`, apitest.IsJSON).Check(t, 202)
 		ts.Get("/v1/projections/tasks/rows/task-1").Check(t, 200)
-		ts.Post("/v1/append", early).Check(t, 200, `"duplicate":true`)
+		ts.Post("/v1/append", early, noPins).Check(t, 200, `"duplicate":true`)
 
 		for _, folded := range []string{
 			`{"stream":"task-1","version":1},{"stream":"$types","version":2}`,
@@ -44,13 +45,20 @@ func TestIdentity_DecisionReadsItsEventsBack(t *testing.T) {
 			`{"query":{"items":[{"types":["Done"]}]},BASIS}`,
 			`{"query":{"items":[{"types":["Completed"]}]},BASIS}`,
 		} {
-			ts.Post("/v1/append", decision(ts, c.other, folded)).Check(t, 422, "append "+c.read, "pin "+c.pin)
-			ts.Post("/v1/append", decision(ts, c.read, folded)).Check(t, 201)
+			ts.Post("/v1/append", decision(ts, c.other, folded), noPins).Check(t, 422, "append "+c.read, "pin "+c.pin)
+			ts.Post("/v1/append", decision(ts, c.read, folded), noPins).Check(t, 201)
+		}
+		ts.Post("/v1/append", decision(ts, c.other, onStream)).Check(t, 201) // an older client does not send its pins
+		ts.Post("/v1/append", decision(ts, c.other, onStream), "Cairn-Schemas: "+c.pin).Check(t, 201)
+		ts.Post("/v1/append", decision(ts, c.other, onStream), "Cairn-Schemas: Not%2Cyet:1, "+c.pin).Check(t, 201)
+		ts.Post("/v1/append", decision(ts, c.read, onStream), "Cairn-Schemas: "+c.pin).Check(t, 422, "append "+c.other)
+		for _, invalid := range []string{"Done", "Done:0", "Done:1,Done:2", "%:1"} {
+			ts.Post(taskEvents, `{"type":"Opened"}`, "Cairn-Schemas: "+invalid).Check(t, 400, "Cairn-Schemas")
 		}
 		ts.Post("/v1/append?schema="+c.pin, decision(ts, c.other, onStream)).Check(t, 201)
 		ts.Post("/v1/append?schema="+c.pin, decision(ts, c.read, onStream)).Check(t, 422, "append "+c.other)
 		timer := `{"timers":[{"in":"1h","events":[{"stream":"task-1","type":"` + c.other + `","data":{}}]}],`
-		ts.Post("/v1/append", timer+decision(ts, "Opened", onStream)[1:]).Check(t, 422, "append "+c.read)
+		ts.Post("/v1/append", timer+decision(ts, "Opened", onStream)[1:], noPins).Check(t, 422, "append "+c.read)
 
 		for _, unfolded := range []string{
 			"",
@@ -59,7 +67,7 @@ func TestIdentity_DecisionReadsItsEventsBack(t *testing.T) {
 			`{"stream":"task-1","projection":"tasks",BASIS}`,
 			`{"query":{"items":[{"types":["Opened"]}]},BASIS}`,
 		} {
-			ts.Post("/v1/append", decision(ts, c.other, unfolded)).Check(t, 201)
+			ts.Post("/v1/append", decision(ts, c.other, unfolded), noPins).Check(t, 201)
 		}
 		ts.Post("/v1/append", decision(ts, "Opened", `{"query":{"items":[{"types":["Done"]}]}}`)).Check(t, 409, `"conflicting_type":"`+c.read+`"`)
 	}

@@ -60,6 +60,7 @@ type Exchange struct {
 	long        bool            // counts against MaxStreams instead of the request limit
 	WithReceipt bool            // the response to an append includes receipts
 	Schemas     SchemaNumbers   // default schema versions for appended events that specify none
+	PinsKnown   bool            // Schemas has all of the client's pins; older clients omit them from appends
 	paced       bool            // write deadlines apply per chunk instead of to the whole response
 	stalled     *Alarm          // replaces write deadlines from the first SendLines on
 	held        int64           // bytes passed to Hold

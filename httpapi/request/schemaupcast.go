@@ -41,7 +41,7 @@ func (n *Node) NewestUpcasts() Upcasts {
 	return nil
 }
 
-// SchemaNumbers maps event types to the schema versions that a client declared in the "schema" query parameter.
+// SchemaNumbers maps event types to the schema versions that a client declared.
 type SchemaNumbers map[string]uint32
 
 // Schemas parses the repeatable "schema" query parameter, whose values have the form Type:version.
@@ -51,21 +51,30 @@ func (p *Params) Schemas() SchemaNumbers {
 	}
 	all := SchemaNumbers{}
 	for _, text := range p.Values["schema"] {
-		at := strings.LastIndexByte(text, ':') // a type may contain colons
-		number, err := strconv.ParseUint(text[at+1:], 10, 32)
-		switch typ := text[:max(at, 0)]; {
-		case typ == "" || err != nil || number == 0:
-			p.Fault("schema", "must be a type and its schema version, such as OrderPlaced:1")
-		case all[typ] != 0 && all[typ] != uint32(number):
-			p.Fault("schema", fmt.Sprintf("names two schemas of type %q", typ))
-		default:
-			all[typ] = uint32(number)
+		err := all.Add(text)
+		if err != nil {
+			p.Fault("schema", err.Error())
 		}
 	}
 	if p.Text("raw") == "true" {
 		p.Fault("schema", "cannot be combined with raw=true")
 	}
 	return all
+}
+
+// Add adds a pin of the form Type:version.
+func (n SchemaNumbers) Add(pin string) error {
+	at := strings.LastIndexByte(pin, ':') // a type may contain colons
+	number, err := strconv.ParseUint(pin[at+1:], 10, 32)
+	typ := pin[:max(at, 0)]
+	switch {
+	case typ == "" || err != nil || number == 0:
+		return errors.New("must be a type and its schema version, such as OrderPlaced:1")
+	case n[typ] != 0 && n[typ] != uint32(number):
+		return fmt.Errorf("names two schemas of type %q", typ)
+	}
+	n[typ] = uint32(number)
+	return nil
 }
 
 // String returns a canonical encoding: equal maps yield equal strings.

@@ -11,6 +11,7 @@ import time
 import weakref
 from collections.abc import Callable, Generator, Mapping
 from typing import Any
+from urllib.parse import quote
 
 from ._address import Address, address, proxy_note
 from ._history import History, changed
@@ -40,6 +41,7 @@ class Caller:
         self.io = io
         self.options = options
         self.decode = decoder(options.decimals)
+        self._pins = ",".join(quote(pin, safe=":") for pin in self.schemas()) or "none"
         self.nodes = Nodes(options.nodes)
         self.history = History()
         self.turns = Turns(io)
@@ -150,6 +152,8 @@ class Caller:
         header = ({"Authorization": f"Bearer {token}"} if token else {}) | request.header
         if request.log:
             header["Cairn-Log"] = request.log
+        if request.target.startswith("/v1/append"):
+            header["Cairn-Schemas"] = self._pins
         if request.body is None:
             return x.head(request.method, request.target, header)
         header.setdefault("Content-Type", "application/json")

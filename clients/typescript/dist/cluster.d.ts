@@ -36,7 +36,7 @@ export declare class Cluster {
     /** Sends a request, and returns once the response headers arrive. The caller must check the log ID. */
     open(node: string, request: Request): Promise<Response>;
     /** Returns the request headers. An empty `log` omits Cairn-Log. */
-    headers(log: string, call: Pick<Call, "body" | "headers" | "signal">): Promise<Record<string, string>>;
+    headers(log: string, call: Partial<Call>): Promise<Record<string, string>>;
     /** Refreshes the membership and probes failed nodes in the background. */
     tend(): void;
 }

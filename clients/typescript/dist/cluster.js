@@ -26,10 +26,14 @@ export class Cluster {
      * current. If so, the next decision can start with a local read, which may be stale.
      */
     hasBasis = false;
+    /** The Cairn-Schemas header of appends. Nodes need all pins, because a renamed type may be pinned under another name. */
+    #pins;
     constructor(settings, transport) {
         this.settings = settings;
         this.transport = transport;
         this.nodes = new Nodes(settings.nodes, settings.fixed);
+        const pins = Object.entries(settings.schemas).map(([type, number]) => `${encodeURIComponent(type)}:${number}`);
+        this.#pins = pins.join() || "none";
     }
     /** Sends a request, with retries and failover. `first` is a failed attempt that the caller has already made. */
     async request(call, first) {
@@ -135,6 +139,8 @@ export class Cluster {
             headers["authorization"] = `Bearer ${token}`;
         if (log)
             headers["cairn-log"] = log;
+        if (call.path?.startsWith("/v1/append"))
+            headers["cairn-schemas"] = this.#pins;
         for (const [name, value] of Object.entries(headers))
             headers[name] = checkedHeader(name, value);
         return headers;

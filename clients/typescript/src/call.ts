@@ -68,5 +68,5 @@ export interface Sender {
   readonly history: History;
   readonly transport: Transport;
   attempt(node: string, call: Call, log: string): Promise<Answer>;
-  headers(log: string, call: Pick<Call, "body" | "headers" | "signal">): Promise<Record<string, string>>;
+  headers(log: string, call: Partial<Call>): Promise<Record<string, string>>;
 }

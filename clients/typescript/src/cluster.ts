@@ -32,11 +32,15 @@ export class Cluster {
    * current. If so, the next decision can start with a local read, which may be stale.
    */
   hasBasis = false;
+  /** The Cairn-Schemas header of appends. Nodes need all pins, because a renamed type may be pinned under another name. */
+  readonly #pins: string;
 
   constructor(settings: Settings, transport: Transport) {
     this.settings = settings;
     this.transport = transport;
     this.nodes = new Nodes(settings.nodes, settings.fixed);
+    const pins = Object.entries(settings.schemas).map(([type, number]) => `${encodeURIComponent(type)}:${number}`);
+    this.#pins = pins.join() || "none";
   }
 
   /** Sends a request, with retries and failover. `first` is a failed attempt that the caller has already made. */
@@ -130,13 +134,14 @@ export class Cluster {
   }
 
   /** Returns the request headers. An empty `log` omits Cairn-Log. */
-  async headers(log: string, call: Pick<Call, "body" | "headers" | "signal">): Promise<Record<string, string>> {
+  async headers(log: string, call: Partial<Call>): Promise<Record<string, string>> {
     const given = this.settings.token;
     const token = typeof given === "function" ? await abortable(tokenFrom(given), call.signal) : given;
     const headers: Record<string, string> = { ...call.headers };
     if (call.body !== undefined) headers["content-type"] ??= "application/json";
     if (token) headers["authorization"] = `Bearer ${token}`;
     if (log) headers["cairn-log"] = log;
+    if (call.path?.startsWith("/v1/append")) headers["cairn-schemas"] = this.#pins;
     for (const [name, value] of Object.entries(headers)) headers[name] = checkedHeader(name, value);
     return headers;
   }

@@ -75,10 +75,10 @@ export class Lines<T = api.Appended> {
     );
     const { request, read_line } = parse(limits.text) as { request?: number; read_line?: number };
     if (!(this.#reads ? read_line : request) || !transport.exchange) throw new BadResponse(`${this.node} is too old`);
-    const headers = await this.#cluster.headers(this.log, { signal: this.#attempt.signal });
+    const path = this.#reads ? "/v1/reads" : "/v1/append?on_error=continue";
+    const headers = await this.#cluster.headers(this.log, { path, signal: this.#attempt.signal });
     headers["content-type"] = "application/x-ndjson";
     this.#attempt.expect(beginsWithin);
-    const path = this.#reads ? "/v1/reads" : "/v1/append?on_error=continue";
     const exchange = await transport.exchange(this.node, {
       method: "POST",
       path,
