@@ -2,7 +2,6 @@ package reads
 
 import (
 	"cmp"
-	"net/url"
 	"slices"
 
 	"cairn/event"
@@ -12,12 +11,12 @@ import (
 
 // basisOf returns the selection whose validity a response reports, with the "basis" parameter as its After. It returns
 // nil unless the response is a page of events that an append condition can select.
-func basisOf(p *request.Params, from *selection, as request.Format) *event.Condition {
+func basisOf(p *request.Params, from *selection, enc encoder) *event.Condition {
 	q := from.filter.Query
 	q.Category = cmp.Or(q.Category, from.filter.Category)
 	withSystemEvents := from.stream == "" && (q.IsZero() || event.IsSystem(q.Category))
 	inQuery := !withSystemEvents && !slices.ContainsFunc(beyondQueries, p.Has)
-	if as != request.AsPage || !inQuery {
+	if !enc.hasEnvelope() || !inQuery {
 		if p.Has("basis") {
 			p.Fault("basis", "applies only to JSON pages of whole events that are selected by stream, category, type or tag")
 		}
@@ -26,19 +25,32 @@ func basisOf(p *request.Params, from *selection, as request.Format) *event.Condi
 	return &event.Condition{Kind: event.UnchangedSince, Stream: from.stream, Query: q, After: p.Position("basis", 1).N}
 }
 
+// pageBasis is the selection of a read. Its After is the position up to which removals have been checked.
+type pageBasis struct {
+	event.Condition
+	advanced bool // validate has raised After, so the URL of the next page must carry it
+}
+
+// basisAt returns the initial basis for a read as of position at. r.basis must not be nil.
+func (r *listRequest) basisAt(at uint64) pageBasis {
+	b := pageBasis{Condition: *r.basis}
+	b.After = cmp.Or(b.After, at)
+	if !r.isNextPage() { // only validate vouches for a later basis
+		b.After = min(b.After, at)
+	}
+	return b
+}
+
 // validate checks the selection of a page that has been read. It passes what it has checked on to the next page, so that
 // a long read does not check the same removals again for every page.
 func (l *listing) validate() (form.Validity, error) {
-	if l.basis == nil {
+	if l.req.basis == nil {
 		return form.Validity{}, nil
 	}
 	since := l.basis.After
-	validity, err := l.x.Validity(l.basis, l.span.at)
+	validity, err := l.x.Validity(&l.basis.Condition, l.span.at)
 	if l.basis.After > since {
-		if l.params.Values == nil {
-			l.params.Values = url.Values{}
-		}
-		l.params.Values["basis"] = []string{l.x.Basis(l.basis.After)}
+		l.basis.advanced = true
 	}
 	return validity, err
 }

@@ -103,7 +103,7 @@ func (s *Service) listNames(x *request.Exchange) error {
 		Next  string     `json:"next,omitzero"`
 	}{Names: []api.Name{}}
 	if page.Next != "" {
-		answer.Next = nextURL(x, p, at, at, "after", page.Next)
+		answer.Next = nextURL(x, p, at, at, parameter{"after", page.Next})
 	}
 	for _, n := range page.Names {
 		answer.Names = append(answer.Names, api.Name{Name: n.Text, Events: n.Events, Position: n.Last})

@@ -41,7 +41,7 @@ func inLine(x *request.Exchange) bool {
 // exceedsLine reports whether l is a read within POST /v1/reads whose page may be too large for a line. size is a lower
 // bound for the page, in bytes.
 func (l *listing) exceedsLine(size int) bool {
-	return inLine(l.x) && (size >= chunkBytes || min(uint64(l.limit), l.span.left(l.version)) > maxLineEvents)
+	return inLine(l.x) && (size >= chunkBytes || min(uint64(l.req.limit), l.span.left(l.version)) > maxLineEvents)
 }
 
 // serve executes r as an internal GET request and builds its response line.

@@ -2,7 +2,6 @@ package reads
 
 import (
 	"cmp"
-	"math"
 	"math/bits"
 	"strconv"
 
@@ -10,7 +9,6 @@ import (
 	"cairn/fsm"
 	"cairn/fsm/index"
 	"cairn/fsm/streamcache"
-	"cairn/httpapi/request"
 )
 
 // locate prepares a read that does not use the stream cache. For a stream, it determines where the read starts.
@@ -60,58 +58,66 @@ func (l *listing) setRewritten(position uint64) {
 }
 
 // isLoad reports whether a read can use the stream cache: it is an ascending page with all events of a stream.
-func (l *listing) isLoad(q request.ReadOptions, as request.Format) bool {
+func (l *listing) isLoad() bool {
 	sp := &l.span
 	ofStream := sp.stream != "" && !event.IsSystem(sp.stream) && sp.at > 0
-	whole := len(sp.filter.Query.Items) == 0 && q.Preview == 0
-	return as == request.AsPage && ofStream && whole && !sp.backward
+	whole := len(sp.filter.Query.Items) == 0 && l.req.options.Preview == 0
+	return l.req.encoder.hasEnvelope() && ofStream && whole && !sp.backward
 }
 
 // load is the first step of a read that uses the stream cache. It takes what the cache has, continues in the log, and
 // offers the new events to the cache. A step reads one chunk, so a long stream enters the cache over several reads.
 //
 // The view is opened first, so a cached prefix reflects every deletion that the view does.
-func (l *listing) load(cache *streamcache.Cache, form streamcache.Form, take func(*event.Event) stepAction) (done bool, err error) {
+func (l *listing) load(cache *streamcache.Cache) (done bool, err error) {
 	sp := &l.span
+	out := l.sink.out
+	form := streamcache.Form{
+		Schemas: l.converter.Source,
+		Named:   l.req.options.Schemas.String(),
+		Binary:  l.req.encoder == encodeFrames,
+	}
 	v := l.x.Node.Reads.View(sp.at)
 	defer v.Close()
 	read := streamcache.Read{Stream: sp.stream, Form: form, From: sp.version, At: v.Position()}
-	prefix, hit := cache.Get(read, l.limit)
+	prefix, hit := cache.Get(read, l.req.limit)
 	head := index.Head{Version: prefix.Version}
 	if !hit {
 		head, err = l.begin(v)
-	} else if l.setRewritten(v.RewrittenIf(sp.stream, prefix.Truncated)); head.Version == 0 {
-		head, err = v.Head(sp.stream)
+	} else {
+		l.setRewritten(v.RewrittenIf(sp.stream, prefix.Truncated))
+		if head.Version == 0 {
+			head, err = v.Head(sp.stream)
+		}
 	}
 	if err != nil {
 		return false, err
 	}
-	l.version, sp.version = head.Version, max(sp.version, 1)
+	l.version = head.Version
+	sp.version = max(sp.version, 1)
 	if l.exceedsLine(len(prefix.Encoded)) {
 		return false, errNoLine
 	}
 	// Buffers are pooled by powers of two. Without memory for the prefix, the log is read in chunks.
-	size := 1 << bits.Len(uint(len(l.out.B)+len(prefix.Encoded)))
-	if hit && l.out.Grow(size-len(l.out.B)) == nil {
-		l.out.B = append(l.out.B, prefix.Encoded...)
-		l.count, l.dataRead, sp.version = prefix.Count, prefix.Payload, prefix.Next
+	size := 1 << bits.Len(uint(len(out.B)+len(prefix.Encoded)))
+	if hit && out.Grow(size-len(out.B)) == nil {
+		out.B = append(out.B, prefix.Encoded...)
+		l.page.count, l.page.dataRead, sp.version = prefix.Count, prefix.Payload, prefix.Next
 		read.From = prefix.Next
-		if l.part < math.MaxInt && !inLine(l.x) {
-			l.part += len(prefix.Encoded)
-		}
+		l.sink.extendChunk(len(prefix.Encoded))
 	}
 	events := make([]streamcache.Event, 0, min(sp.left(head.Version), maxLineEvents))
 	done, err = l.loadRest(v, head, func(e *event.Event) stepAction {
-		begin := len(l.out.B) + min(l.count, len(form.Separator()))
-		action := take(e)
+		begin := len(out.B) + min(l.page.count, len(form.Separator()))
+		action := l.add(e)
 		if action != stopBefore {
-			events = append(events, streamcache.Event{Position: e.Position, Version: e.Version, Begin: begin, End: len(l.out.B), Payload: len(e.Data)})
+			events = append(events, streamcache.Event{Position: e.Position, Version: e.Version, Begin: begin, End: len(out.B), Payload: len(e.Data)})
 		}
 		return action
 	})
-	redirected := inLine(l.x) && len(l.out.B) >= l.part // the client repeats the read, which must not count twice
+	redirected := inLine(l.x) && l.sink.isFull() // the client repeats the read, which must not count twice
 	if err == nil && prefix.Version == 0 && !redirected {
-		cache.Put(read, l.out.B, events, head.Version)
+		cache.Put(read, out.B, events, head.Version)
 	}
 	return done, err
 }
@@ -122,8 +128,8 @@ func (l *listing) loadRest(v *fsm.View, head index.Head, take func(*event.Event)
 	switch {
 	case sp.version > head.Version:
 		return true, nil
-	case l.count == l.limit:
-		l.full = true
+	case l.page.count == l.req.limit:
+		l.page.full = true
 		return false, nil
 	case sp.version < head.Version || head.Last == 0:
 		return sp.readStream(v, take)

@@ -142,7 +142,8 @@ func (s *Service) listStreams(x *request.Exchange) error {
 	}
 	var page StreamPage
 	if len(streams) > limit {
-		streams, page.Next = streams[:limit], nextURL(x, p, at, at, "after", streams[limit-1].Stream)
+		streams = streams[:limit]
+		page.Next = nextURL(x, p, at, at, parameter{"after", streams[limit-1].Stream})
 	}
 	for _, stream := range streams {
 		page.Streams = append(page.Streams, ListedStream{form.StreamName(stream.Stream), form.Version(stream.Version)})

@@ -6,7 +6,10 @@
 // # Layout
 //
 //	read.go, query.go, counts.go      single events, queries and counts
-//	page.go, span.go, pump.go         paged and streamed reads
+//	listrequest.go, listing.go        reading a range of events; start here
+//	span.go, encoder.go               the steps of a read, and the encoding of its events
+//	sink.go, pump.go, overlap.go      sending a response after the read barrier
+//	page.go, basis.go, ndjson.go      pages, their validity, and unpaged responses
 //	load.go                           the start of a read, and the stream cache
 //	readlines.go, line.go             multiplexed reads (POST /v1/reads)
 //	cloudeventbatch.go                pages as CloudEvents

@@ -24,8 +24,8 @@ const (
 // textSearch is a case-insensitive substring search in event data and metadata. It matches decoded JSON values, not
 // field names or escape sequences.
 type textSearch struct {
-	text        []byte // the search text in lower case
-	page, begun time.Time
+	text  []byte // the search text in lower case
+	begun time.Time
 }
 
 // searched parses the "text" query parameter. It returns nil if the parameter is absent.
@@ -37,7 +37,7 @@ func searched(p *request.Params) *textSearch {
 	if len([]rune(text)) < minText {
 		p.Fault("text", "must have at least two characters")
 	}
-	return &textSearch{text: []byte(text), page: time.Now()}
+	return &textSearch{text: []byte(text), begun: time.Now()}
 }
 
 // finds reports whether the search text equals e's ID or occurs in its data, metadata or agent conversation messages.
@@ -78,8 +78,5 @@ func (t *textSearch) inValues(document []byte) bool {
 	}
 }
 
-// isTired reports whether the search has used its time slice and should yield to other reads.
-func (t *textSearch) isTired() bool { return time.Since(t.begun) > searchTurn }
-
 // isOver reports whether the current page has used up searchTime.
-func (t *textSearch) isOver() bool { return time.Since(t.page) > searchTime }
+func (t *textSearch) isOver() bool { return time.Since(t.begun) > searchTime }
