@@ -68,7 +68,9 @@ func prepareCalls(ctx context.Context, o *order) (work, error) {
 		}
 		err = callers.Wait()
 		for _, r := range results {
-			all.Took, all.Longest, all.GaveUp = append(all.Took, r.Took...), max(all.Longest, r.Longest), all.GaveUp+r.GaveUp
+			all.Took = append(all.Took, r.Took...)
+			all.Longest = max(all.Longest, r.Longest)
+			all.GaveUp += r.GaveUp
 		}
 		return all, err
 	}, nil
