@@ -73,7 +73,9 @@ func (n *Node) Start(binary string, arguments ...string) error {
 	}
 	defer out.Close() // the child has its own descriptor
 	cmd := exec.Command(binary, arguments...)
-	cmd.Stdout, cmd.Stderr, cmd.Env = out, out, n.Env
+	cmd.Stdout = out
+	cmd.Stderr = out
+	cmd.Env = n.Env
 	// Use a separate process group, so that Ctrl-C reaches only the benchmark, which then stops the nodes.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Credential: n.User}
 	if n.User != nil {
