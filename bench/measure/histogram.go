@@ -61,7 +61,8 @@ func (h *Histogram) Quantile(q float64) time.Duration {
 	rank := uint64(q * float64(h.Count))
 	seen := uint64(0)
 	for i, n := range h.buckets {
-		if seen += uint64(n); seen > rank {
+		seen += uint64(n)
+		if seen > rank {
 			return min(bucketMiddle(i), h.Max)
 		}
 	}
