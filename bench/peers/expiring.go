@@ -28,7 +28,9 @@ func (a *agedCairn) startExpiry(ctx context.Context, perSecond int) (stop func()
 	if err := create(); err != nil {
 		return nil, err
 	}
-	first, stopped, done := last, make(chan struct{}), make(chan error, 1)
+	first := last
+	stopped := make(chan struct{})
+	done := make(chan error, 1)
 	go func() {
 		var err error
 		defer func() { done <- err }()

@@ -157,7 +157,8 @@ func (s *natsStore) read(ctx context.Context, events int) (int, error) {
 		if len(m.Data()) != len(payload) || n == events {
 			return
 		}
-		if n++; n == events {
+		n++
+		if n == events {
 			close(done)
 		}
 	}, jetstream.PullMaxMessages(scanPull))

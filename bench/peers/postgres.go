@@ -135,7 +135,9 @@ func (p *postgres) environment() []string { return []string{"HOME=" + p.settings
 // run runs a program of Postgres to its end.
 func (p *postgres) run(ctx context.Context, program string, arguments ...string) error {
 	cmd := exec.CommandContext(ctx, filepath.Join(p.programs, program), arguments...)
-	cmd.Dir, cmd.Env, cmd.SysProcAttr = p.settings.data, p.environment(), &syscall.SysProcAttr{Credential: p.user}
+	cmd.Dir = p.settings.data
+	cmd.Env = p.environment()
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: p.user}
 	out, err := cmd.CombinedOutput()
 	if errors.Is(err, os.ErrPermission) {
 		return fmt.Errorf("%s does not run as root, so other users must be able to reach -data: %w", program, err)

@@ -61,7 +61,9 @@ func (s *settings) newOrder(c *agedCluster, j *job) *order {
 		o.First, o.Streams = c.nextCart, j.newStreams
 		c.nextCart += j.newStreams
 	} else {
-		o.First, o.Streams, o.Events = s.streams*j.from/10, s.streams*(j.to-j.from)/10, cartEvents
+		o.First = s.streams * j.from / 10
+		o.Streams = s.streams * (j.to - j.from) / 10
+		o.Events = cartEvents
 	}
 	for carts := newCarts(); len(o.Items) < 1000; {
 		o.Items = append(o.Items, carts.item())
