@@ -75,7 +75,8 @@ func takeAll(ctx context.Context, s *settings, progress io.Writer) (*report, err
 	}
 	for step, b := range stores {
 		lines, err := b.takeFigures(ctx, progress)
-		if r.steps = append(r.steps, lines); err != nil {
+		r.steps = append(r.steps, lines)
+		if err != nil {
 			return r, fmt.Errorf("at %s events: %w", measure.Count(s.steps[step]), err)
 		}
 	}

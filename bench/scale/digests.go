@@ -24,7 +24,9 @@ type digests struct {
 
 func digestsOf(ctx context.Context, n *local.Node, position int) (d digests, err error) {
 	d.Position = position
-	events, rows, proofs := sha256.New(), sha256.New(), sha256.New()
+	events := sha256.New()
+	rows := sha256.New()
+	proofs := sha256.New()
 	if err := download(ctx, n, fmt.Sprintf("/v1/events?accept=application/x-ndjson&limit=%d", position), events); err != nil {
 		return d, err
 	}
@@ -55,7 +57,9 @@ func digestsOf(ctx context.Context, n *local.Node, position int) (d digests, err
 		}
 		fmt.Fprintln(proofs, proof.Hashes)
 	}
-	d.Events, d.Rows, d.Proofs = fmt.Sprintf("%x", events.Sum(nil)), fmt.Sprintf("%x", rows.Sum(nil)), fmt.Sprintf("%x", proofs.Sum(nil))
+	d.Events = fmt.Sprintf("%x", events.Sum(nil))
+	d.Rows = fmt.Sprintf("%x", rows.Sum(nil))
+	d.Proofs = fmt.Sprintf("%x", proofs.Sum(nil))
 	return d, nil
 }
 

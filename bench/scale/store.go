@@ -118,7 +118,9 @@ func (b *bench) grow(ctx context.Context, target int, env []string, progress io.
 		return err
 	}
 	for b.loaded() < target {
-		from, begun, used := b.loaded(), time.Now(), b.cpuTime()
+		from := b.loaded()
+		begun := time.Now()
+		used := b.cpuTime()
 		if _, err := b.extend(ctx, min(target, from+10*loadStep)); err != nil {
 			return err
 		}
