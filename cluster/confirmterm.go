@@ -60,7 +60,9 @@ func (c *termCalls) split(others []raft.Server, needed int) (first, rest []raft.
 func (c *termCalls) remember(quickest []raft.ServerID, took time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.quickest, c.until, c.patience = quickest, time.Now().Add(askAllEvery), leastPatience+4*took
+	c.quickest = quickest
+	c.until = time.Now().Add(askAllEvery)
+	c.patience = leastPatience + 4*took
 }
 
 // begin reserves an RPC slot for a voter and reports whether one was free. If so, the caller must release it with end.
@@ -80,7 +82,8 @@ func (c *termCalls) begin(id raft.ServerID) bool {
 func (c *termCalls) end(id raft.ServerID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.open[id]--; c.open[id] == 0 {
+	c.open[id]--
+	if c.open[id] == 0 {
 		delete(c.open, id)
 	}
 }
@@ -117,7 +120,8 @@ func (n *Node) otherVoters() (others []raft.Server, needed int) {
 		if s.Suffrage != raft.Voter {
 			continue
 		}
-		if voters++; string(s.ID) != n.cfg.NodeID {
+		voters++
+		if string(s.ID) != n.cfg.NodeID {
 			others = append(others, s)
 		}
 	}

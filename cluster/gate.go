@@ -39,7 +39,8 @@ func (g *gate) run(f func() error) error {
 func (g *gate) leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.inside--; g.inside == 0 && g.closed {
+	g.inside--
+	if g.inside == 0 && g.closed {
 		close(g.empty)
 	}
 }

@@ -102,7 +102,8 @@ func (t *leaderTracker) accept(term uint64) {
 
 func (t *leaderTracker) replaceLocked(old, next *leadership) {
 	next.changed = make(chan struct{})
-	if next.since = old.since; next.leader != old.leader {
+	next.since = old.since
+	if next.leader != old.leader {
 		next.since = time.Now()
 	}
 	t.current.Store(next)

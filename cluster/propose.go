@@ -78,7 +78,8 @@ func joinResults(results []result) ([]event.Outcome, error) {
 	var failed error
 	written := false
 	for i, r := range results {
-		if outcomes[i] = r.outcome; r.err != nil && (failed == nil || isUnknown(r.err)) {
+		outcomes[i] = r.outcome
+		if r.err != nil && (failed == nil || isUnknown(r.err)) {
 			failed = r.err
 		}
 		written = written || r.err == nil && r.outcome.OK()
@@ -141,7 +142,8 @@ func (n *Node) proposeWithRetries(ctx context.Context, r *request) {
 		default:
 			r.fail(&retryError{wire.ErrNoLeader})
 		}
-		if r.keepUnwritten(); len(r.pending) == 0 {
+		r.keepUnwritten()
+		if len(r.pending) == 0 {
 			return
 		}
 		if err := n.leadership.await(ctx, l, pause); err != nil {
@@ -317,7 +319,8 @@ func (n *Node) proposeLocal(ctx context.Context, commands [][]byte, ready []int,
 	}
 	var small []int
 	for _, i := range ready {
-		if results[i].err = full; n.mayUseReserve(commands[i]) {
+		results[i].err = full
+		if n.mayUseReserve(commands[i]) {
 			small = append(small, i)
 		}
 	}

@@ -88,7 +88,9 @@ func (p *proposer) send() {
 	if batch == nil {
 		return
 	}
-	commands, size, stripped := make([][]byte, len(batch)), 0, batch[0].group.stripped
+	commands := make([][]byte, len(batch))
+	size := 0
+	stripped := batch[0].group.stripped
 	for i, b := range batch {
 		commands[i] = b.command
 		size += len(b.command) + 4

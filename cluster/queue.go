@@ -177,7 +177,8 @@ func (q *queue) finishLocked(p *proposal, r result) {
 		return
 	}
 	p.state, *p.result = finished, r
-	if p.group.left--; p.group.left == 0 {
+	p.group.left--
+	if p.group.left == 0 {
 		close(p.group.done)
 	}
 }
@@ -278,7 +279,9 @@ func (q *queue) shut() {
 	for _, p := range q.waiting {
 		q.finishLocked(p, result{err: &retryError{wire.ErrNoLeader}})
 	}
-	q.waiting, q.count, q.bytes = nil, 0, 0
+	q.waiting = nil
+	q.count = 0
+	q.bytes = 0
 }
 
 // reopen makes the queue accept proposals again after shut.

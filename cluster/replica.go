@@ -96,7 +96,9 @@ func (r *replica) Restore(source io.ReadCloser) error {
 	if err := r.fatal.Check(); err != nil {
 		return err
 	}
-	next, again, begun := install{stores: r.log.Stores.Load()}, 0, time.Now()
+	next := install{stores: r.log.Stores.Load()}
+	again := 0
+	begun := time.Now()
 	if meta, ok := wire.SnapshotMeta(source); ok {
 		next.index, next.term = meta.Index, meta.Term
 		if next == r.installed && begun.Sub(r.begun) < answerTimeout {
@@ -111,6 +113,8 @@ func (r *replica) Restore(source io.ReadCloser) error {
 	}
 	r.changed()
 	r.stats.installs.Inc()
-	r.installed, r.again, r.begun = next, again, begun
+	r.installed = next
+	r.again = again
+	r.begun = begun
 	return nil
 }

@@ -79,7 +79,8 @@ func (n *Node) offer(id raft.ServerID, addr, name string, manifest []byte) (read
 	begun := time.Now()
 	for lost := 0; ; {
 		p, err := n.askPrepared(addr, question)
-		if lost++; err == nil {
+		lost++
+		if err == nil {
 			lost = 0
 		}
 		switch {
@@ -95,7 +96,8 @@ func (n *Node) offer(id raft.ServerID, addr, name string, manifest []byte) (read
 			n.logger.Info("snapshot prepared", "server", id, "snapshot", name, "bytes", p.Total, "took", time.Since(begun))
 			return true, nil
 		}
-		if question.Manifest = manifest; p.Known {
+		question.Manifest = manifest
+		if p.Known {
 			question.Manifest = nil
 		}
 		if !membership.Pause(n.ending, offerPause, nil) {

@@ -59,13 +59,19 @@ func (n *Node) startStores(_ context.Context, snaps storage.Snapshots) error {
 		Summed:  func() bool { return n.sm.ClusterVersion() >= event.ClusterVersionSummedVotes },
 	}
 	if given := n.cfg.Stores; given != nil {
-		o.Log, o.Stable, o.FS, o.Dir = given.Log, given.Stable, given.FS, given.Dir
+		o.Log = given.Log
+		o.Stable = given.Stable
+		o.FS = given.FS
+		o.Dir = given.Dir
 	}
 	s, err := storage.Open(o)
 	if err != nil {
 		return err
 	}
-	n.stores, n.log, n.cache, n.snaps = s, s.Log, s.Cache, snaps
+	n.stores = s
+	n.log = s.Log
+	n.cache = s.Cache
+	n.snaps = snaps
 	if n.replayed, err = s.Prepare(n.sm, snaps); err != nil {
 		return err
 	}
