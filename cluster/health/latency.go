@@ -118,7 +118,8 @@ func (e *Evidence) toQuorum(id string, measure func(report, string) time.Duratio
 			links = append(links, d)
 		}
 	}
-	if slices.Sort(links); len(links) <= len(e.voters)/2 || e.reports[id].Delays == nil {
+	slices.Sort(links)
+	if len(links) <= len(e.voters)/2 || e.reports[id].Delays == nil {
 		return 0
 	}
 	return links[len(e.voters)/2]
@@ -144,7 +145,9 @@ func (w *window) mean() time.Duration {
 	var sum, capped time.Duration
 	pauses := 0
 	for _, d := range w {
-		if sum, capped = sum+d, capped+min(d, maxDelay); d > maxDelay {
+		sum += d
+		capped += min(d, maxDelay)
+		if d > maxDelay {
 			pauses++
 		}
 	}
@@ -198,7 +201,8 @@ func (m *Monitor) pingLocked(ctx context.Context, s raft.Server, trips *roundTri
 		took := max(time.Since(due), time.Microsecond)
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if trips.pending = false; trips == &m.queueing {
+		trips.pending = false
+		if trips == &m.queueing {
 			trips.delays.add(took)
 		} else if err == nil || errors.As(err, new(*wire.PeerError)) { // earlier releases respond with an error
 			trips.best, trips.next = min(cmp.Or(trips.best, took), took), min(cmp.Or(trips.next, took), took)

@@ -191,7 +191,8 @@ func (m *Monitor) advance(state State, last *Diagnosis) {
 	}
 	m.applied = state.Applied
 	m.leaderless = streak(m.leaderless, leader == "" && len(last.Unfit) > 0)
-	if m.fallback = max(0, m.fallback-1); m.leaderless >= electionTicks {
+	m.fallback = max(0, m.fallback-1)
+	if m.leaderless >= electionTicks {
 		m.fallback = fallbackTicks << m.fallbacks
 		m.fallbacks++
 	} else if leader != "" && !slices.Contains(last.unfit(), leader) {
@@ -228,7 +229,8 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 	m.pinged = nil
 	for _, s := range state.Servers {
 		id := string(s.ID)
-		if e.servers = append(e.servers, id); s.Suffrage == raft.Voter {
+		e.servers = append(e.servers, id)
+		if s.Suffrage == raft.Voter {
 			e.voters = append(e.voters, id)
 		}
 		p := cmp.Or(m.peers[id], &peer{})
@@ -238,8 +240,12 @@ func (m *Monitor) diagnose(state State, last *Diagnosis) *Diagnosis {
 		if id == e.self {
 			continue
 		}
-		if peers[id], own.Links[id] = p, p.link(); p.link() != linkDown {
-			own.Delays[id], own.Trips[id], latest[id] = p.trips.delays.mean(), max(p.trips.best, p.trips.totals.mean()), p.report
+		peers[id] = p
+		own.Links[id] = p.link()
+		if p.link() != linkDown {
+			own.Delays[id] = p.trips.delays.mean()
+			own.Trips[id] = max(p.trips.best, p.trips.totals.mean())
+			latest[id] = p.report
 		}
 		if s.Suffrage == raft.Voter && p.silent && p.link() == linkDown {
 			e.silent++

@@ -129,7 +129,8 @@ func (m *Monitor) probe(ctx context.Context, s raft.Server, padding int) bool {
 	}
 	m.observe(string(s.ID), func(p *peer) {
 		p.receive(r)
-		if p.sinceAny = 0; padding > 0 {
+		p.sinceAny = 0
+		if padding > 0 {
 			p.proven, p.sinceLarge = true, 0
 		}
 	})
@@ -159,7 +160,8 @@ func (m *Monitor) probeDisk(requests <-chan struct{}) {
 	for range requests {
 		begun, stop := time.Now(), m.syncs.Start(1)
 		ok := m.cfg.Sync()
-		if stop(); !ok && time.Since(begun) < slowSync {
+		stop()
+		if !ok && time.Since(begun) < slowSync {
 			m.syncs.Record(0) // a quick failure does not show that the disk is fast
 		}
 		m.mu.Lock()

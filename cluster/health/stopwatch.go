@@ -35,7 +35,9 @@ func (s *Stopwatch) Block() (stop func()) {
 func (s *Stopwatch) Record(took time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.took, s.batch, s.used = took, 0, true
+	s.took = took
+	s.batch = 0
+	s.used = true
 }
 
 // tick takes a sample, and returns the lowest and the second highest recent one, so that one outlier raises neither. An
@@ -44,11 +46,14 @@ func (s *Stopwatch) tick() (low, high time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	copy(s.samples[1:], s.samples[:])
-	if s.samples[0] = s.took; s.batch > 0 {
+	s.samples[0] = s.took
+	if s.batch > 0 {
 		s.samples[0] = max(s.took, time.Since(s.begun)/time.Duration(s.batch))
 	}
 	sorted := slices.Sorted(slices.Values(s.samples[:]))
-	if s.active, s.used = streak(s.active, s.used || s.batch > 0), false; s.active >= faultTicks {
+	s.active = streak(s.active, s.used || s.batch > 0)
+	s.used = false
+	if s.active >= faultTicks {
 		low = sorted[0]
 	}
 	return low, sorted[faultTicks-2]
