@@ -59,7 +59,9 @@ func (a *allowance) addWritten(bytes int64) int64 {
 func (a *allowance) renew(written, spare int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.measured, a.spare, a.known = written, spare, true
+	a.measured = written
+	a.spare = spare
+	a.known = true
 }
 
 // spareBytes returns how many bytes can be appended while a quorum of voters keeps its full disk reserve and the leader

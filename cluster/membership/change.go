@@ -90,7 +90,9 @@ func (m *Membership) apply(ctx context.Context, c change) error {
 		}
 	}
 	s, listed := FindServer(Servers(r), c.id)
-	id, addr, last := raft.ServerID(c.id), raft.ServerAddress(c.addr), m.changer.last
+	id := raft.ServerID(c.id)
+	addr := raft.ServerAddress(c.addr)
+	last := m.changer.last
 	var start func(t time.Duration) raft.IndexFuture
 	switch {
 	case c.kind == changeRemove, c.kind == changeDrop:

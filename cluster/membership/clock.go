@@ -169,12 +169,15 @@ func (c *clock) update(voters []string, self string, answers map[string]answer) 
 	}
 	b := &bound{at: now, median: median(clocks)}
 	c.bound.Store(b)
-	if off := time.Duration(own - b.median); off > maxAhead {
+	switch off := time.Duration(own - b.median); {
+	case off > maxAhead:
 		c.ahead++
 		c.astray++
-	} else if c.ahead = 0; off < -maxAhead {
+	case off < -maxAhead:
+		c.ahead = 0
 		c.astray++
-	} else {
+	default:
+		c.ahead = 0
 		c.astray = 0
 	}
 }

@@ -41,7 +41,8 @@ func (m *Membership) joinLoop(ctx context.Context) {
 		for i, target := range targets {
 			reached[target] = errs[i] == nil
 			if errs[i] != nil {
-				if failed = true; since.IsZero() {
+				failed = true
+				if since.IsZero() {
 					since = time.Now()
 				}
 				m.logJoinFailure(target, errs[i], time.Since(since))

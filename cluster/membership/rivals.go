@@ -107,7 +107,8 @@ func (m *Membership) rivalsLoop(ctx context.Context) {
 	for ancestors, warned := m.deps.Log.Ancestors(), false; m.cfg.Rivals != nil && len(ancestors) > 0; {
 		round, cancel := context.WithTimeout(ctx, m.tune.call)
 		found, err := m.cfg.Rivals(round, ancestors[len(ancestors)-1].Log, m.servesAt)
-		if cancel(); err != nil && !warned {
+		cancel()
+		if err != nil && !warned {
 			m.log.Warn("cannot contact the former peers", "error", err, "hint", "make sure that none of them was recovered too")
 		}
 		warned, joined = err != nil, joined || !m.lacksMajority()
@@ -121,7 +122,8 @@ func (m *Membership) rivalsLoop(ctx context.Context) {
 		}
 		maps.DeleteFunc(until, func(_ string, t time.Time) bool { return t.Before(now) })
 		ids := slices.Sorted(maps.Keys(until))
-		if m.rivals.Store(&ids); !Pause(ctx, m.tune.leaderTick, nil) {
+		m.rivals.Store(&ids)
+		if !Pause(ctx, m.tune.leaderTick, nil) {
 			return
 		}
 	}

@@ -269,7 +269,9 @@ func (m *Membership) noteFailure(id string, asked time.Time, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if last := m.seen[id]; last.at.Before(asked) {
-		last.at, last.gone, last.why = time.Time{}, true, err
+		last.at = time.Time{}
+		last.gone = true
+		last.why = err
 		m.seen[id] = last
 	}
 }

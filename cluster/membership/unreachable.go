@@ -116,7 +116,8 @@ func (m *Membership) silences(seen poll) map[string]time.Duration {
 		case !known:
 			since[id] = now
 		default:
-			if since[id] = begun; lasted >= m.tune.patience {
+			since[id] = begun
+			if lasted >= m.tune.patience {
 				long[id] = lasted
 			}
 		}

@@ -80,7 +80,8 @@ func (u *upgrade) change(durable bool, f func(n *upgradeNote)) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	next := u.note
-	if f(&next); next == u.note {
+	f(&next)
+	if next == u.note {
 		return nil
 	}
 	if durable {
@@ -111,7 +112,9 @@ func (m *Membership) followUpgrade(seen poll) {
 		}
 		knows = min(knows, i.Forms[1])
 	}
-	bound, since, reported := uint32(0), m.clock.mono(), false
+	bound := uint32(0)
+	since := m.clock.mono()
+	reported := false
 	for id, a := range seen.answers {
 		bound = max(bound, a.Upgrade.Held)
 		if id != m.cfg.NodeID && a.Upgrade.Knows == knows {
