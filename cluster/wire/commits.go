@@ -113,7 +113,9 @@ func (p *noticePipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *ra
 	<-p.next
 	next := *args
 	if n := len(args.Entries); n > 0 {
-		next.Entries, next.PrevLogEntry, next.PrevLogTerm = nil, args.Entries[n-1].Index, args.Entries[n-1].Term
+		next.Entries = nil
+		next.PrevLogEntry = args.Entries[n-1].Index
+		next.PrevLogTerm = args.Entries[n-1].Term
 	}
 	defer func() { p.next <- next }()
 	p.told.Store(max(p.told.Load(), args.LeaderCommitIndex))

@@ -108,7 +108,8 @@ func (k *Keys) load() error {
 		if err := one.issue(); err != nil {
 			return err
 		}
-		if k.ring = append(k.ring, one); one.Name == stored.Used {
+		k.ring = append(k.ring, one)
+		if one.Name == stored.Used {
 			k.used = one
 		}
 	}

@@ -124,7 +124,8 @@ func fill(args *raft.AppendEntriesRequest, log raft.LogStore) {
 func limit(args *raft.AppendEntriesRequest, written uint64) {
 	size := 0
 	for i, e := range args.Entries {
-		if size += len(e.Data); i > 0 && size > maxMessage {
+		size += len(e.Data)
+		if i > 0 && size > maxMessage {
 			args.Entries = args.Entries[:i]
 			break
 		}

@@ -254,7 +254,8 @@ func (p *Client) Begin(addr, name string, body []byte, limit time.Duration) (wai
 		if err == nil {
 			code, response, err = c.receive()
 		}
-		if q.settle(addr, c, err); err != nil || code != "" {
+		q.settle(addr, c, err)
+		if err != nil || code != "" {
 			return nil
 		}
 		return response

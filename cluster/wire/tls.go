@@ -109,7 +109,8 @@ func (k *key) config(demanded *x509.CertPool) *tls.Config {
 func (n *tcpNetwork) dialTLS(ctx context.Context, raw net.Conn, k *key) (net.Conn, []byte, error) {
 	shown, roots := n.certificates.load()
 	c := k.config(roots)
-	if c.ServerName = k.Name + bySecret; roots != nil {
+	c.ServerName = k.Name + bySecret
+	if roots != nil {
 		c.ServerName = k.Name + byNodeCA
 	}
 	c.GetClientCertificate = func(asked *tls.CertificateRequestInfo) (*tls.Certificate, error) {

@@ -438,7 +438,9 @@ func (n *tcpNetwork) acceptHello(conn *trackedConn) (net.Conn, connKind, error) 
 		return nil, 0, fmt.Errorf("read hello: %w", err)
 	}
 	begun := &begunConn{conn, io.MultiReader(bytes.NewReader(first), conn)}
-	id, k, open := n.identity(n.opts.NodeID), n.opts.Keys.current(), net.Conn(begun)
+	id := n.identity(n.opts.NodeID)
+	k := n.opts.Keys.current()
+	open := net.Conn(begun)
 	var plain *string
 	if k != nil && first[0] == tlsRecord {
 		var err error
