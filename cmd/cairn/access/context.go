@@ -109,7 +109,9 @@ func addContext(a *cli.App, cmd *cobra.Command, name string) error {
 		return err
 	}
 	if token != "" {
-		saved.Token, saved.TokenFile, saved.Login = token, "", nil
+		saved.Token = token
+		saved.TokenFile = ""
+		saved.Login = nil
 	}
 	if signin.IsJWT(token) && a.HasTokenFile() {
 		if saved.TokenFile, err = filepath.Abs(a.Flags.TokenFile); err != nil {
@@ -128,7 +130,9 @@ func addContext(a *cli.App, cmd *cobra.Command, name string) error {
 	err = cli.ChangeContexts(func(known *cli.Contexts) error {
 		if token == "" { // keep the stored token, which another command may just have renewed
 			now := known.Contexts[name]
-			saved.Token, saved.TokenFile, saved.Login = now.Token, now.TokenFile, now.Login
+			saved.Token = now.Token
+			saved.TokenFile = now.TokenFile
+			saved.Login = now.Login
 		}
 		known.Contexts[name] = saved
 		return nil
@@ -145,7 +149,8 @@ func addContext(a *cli.App, cmd *cobra.Command, name string) error {
 func useContext(a *cli.App, name string) error {
 	var used cli.SavedContext
 	err := cli.ChangeContexts(func(known *cli.Contexts) (err error) {
-		if known.Current = name; name != "" {
+		known.Current = name
+		if name != "" {
 			used, err = known.Find(name)
 		}
 		return err

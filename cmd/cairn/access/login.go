@@ -205,7 +205,9 @@ func askInBrowser(ctx context.Context, a *cli.App, flow signin.Flow, f *loginFla
 	if err != nil {
 		return api.Session{}, err
 	}
-	state, redirect, came := rand.Text(), "http://"+l.Addr().String()+"/callback", make(chan url.Values, 1)
+	state := rand.Text()
+	redirect := "http://" + l.Addr().String() + "/callback"
+	came := make(chan url.Values, 1)
 	server := &http.Server{Handler: callback(state, came), ReadHeaderTimeout: 10 * time.Second}
 	go func() { _ = server.Serve(l) }() // Serve returns when the server is closed
 	defer server.Close()

@@ -60,7 +60,8 @@ the provider's keys, pass them with --keys, and repeat that whenever they are ro
   cairn token provider set k8s --issuer https://kubernetes.default.svc.cluster.local --audience cairn --issuer-ca ca.crt`,
 		Args: cli.ExactArgs(1, "the name of the provider"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if p.Name = args[0]; p.Issuer == "" || p.ClientID == "" && len(p.Audiences) == 0 {
+			p.Name = args[0]
+			if p.Issuer == "" || p.ClientID == "" && len(p.Audiences) == 0 {
 				return cli.Usagef(cmd, "specify --issuer, and --client-id for users or --audience for services")
 			}
 			certificates, err := cli.ReadCA("--issuer-ca", ca)
