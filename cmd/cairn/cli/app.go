@@ -41,7 +41,9 @@ type App struct {
 
 // SetStreams sets the standard streams. A blocked read from stdin returns when ctx is cancelled.
 func (a *App) SetStreams(ctx context.Context, in io.Reader, stdout, stderr io.Writer) {
-	a.Stdin, a.Stdout, a.Stderr = &stdin{ctx: ctx, from: in}, stdout, stderr
+	a.Stdin = &stdin{ctx: ctx, from: in}
+	a.Stdout = stdout
+	a.Stderr = stderr
 }
 
 // AddGlobalFlags registers the flags that every command accepts, and the hooks that check them.

@@ -29,7 +29,9 @@ func (a *App) Connect(ctx context.Context) (*client.Client, client.Cluster, erro
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
-	begun, warned, nobody := time.Now(), false, &unreachableError{nodes: t.Nodes, chosen: t.Explicit, context: t.Context, needsSudo: t.needsSudo}
+	begun := time.Now()
+	warned := false
+	nobody := &unreachableError{nodes: t.Nodes, chosen: t.Explicit, context: t.Context, needsSudo: t.needsSudo}
 	for {
 		s, err := c.Discover(ctx)
 		if err == nil {

@@ -85,7 +85,9 @@ func (p *Progress) Report(w ProgressState) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if w.Stage != p.begun.Stage {
-		p.begun, p.since, p.next = w, now, time.Time{}
+		p.begun = w
+		p.since = now
+		p.next = time.Time{}
 		if !p.Shown {
 			p.next = now.Add(p.LineInterval)
 		}

@@ -166,7 +166,9 @@ func (a *App) choose() (*Target, error) {
 // complete fills the unset fields of t from a context.
 func (t *Target) complete(name string, c SavedContext) {
 	if len(t.Nodes) == 0 {
-		t.Nodes, t.Context, t.pin = c.Nodes, name, c.Pin
+		t.Nodes = c.Nodes
+		t.Context = name
+		t.pin = c.Pin
 	}
 	if t.Token == "" && c.Login != nil {
 		t.login = &login{context: name, saved: c}
@@ -238,7 +240,9 @@ func (t *Target) WithTLS(c client.Config) client.Config {
 
 // NewClient returns a client for t without sending a request.
 func (a *App) NewClient(t *Target, c client.Config) (*client.Client, error) {
-	c.Nodes, c.Token, c.Fixed = t.Nodes, t.Token, a.Pin
+	c.Nodes = t.Nodes
+	c.Token = t.Token
+	c.Fixed = a.Pin
 	if t.Source != nil {
 		c.Token, c.TokenSource = "", t.Source
 	}
