@@ -327,7 +327,9 @@ func clusterStatus(ctx context.Context, a *cli.App) error {
 
 // healthText describes how many failures the cluster can tolerate and which voters are dead or missing.
 func healthText(s *client.Cluster) string {
-	voters, alive, able := 0, 0, 0 // able counts voters that are alive and have free disk space
+	voters := 0
+	alive := 0
+	able := 0 // voters that are alive and have free disk space
 	var dead []string
 	for _, m := range s.Members {
 		if m.Role == "non-voter" {

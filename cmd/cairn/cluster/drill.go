@@ -66,7 +66,8 @@ inconclusive, and 1 if the drill could not run.`,
   cairn cluster drill --context production --pin --report drill.html
   cairn cluster drill -- ssh db2 sudo systemctl restart cairn-node`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if f.command = args; len(args) > 0 && cmd.ArgsLenAtDash() != 0 {
+			f.command = args
+			if len(args) > 0 && cmd.ArgsLenAtDash() != 0 {
 				return cli.Usagef(cmd, "put -- before the command that injects faults")
 			}
 			if len(args) > 0 && !cmd.Flags().Changed("time") {
@@ -187,7 +188,9 @@ func breakThings(ctx context.Context, a *cli.App, args []string) error {
 		return errors.New("the drill ended before the command started")
 	}
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, a.Stderr, a.Stderr // stdout is reserved for the verdict
+	cmd.Stdin = os.Stdin
+	cmd.Stdout = a.Stderr // stdout is reserved for the verdict
+	cmd.Stderr = a.Stderr
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, 30*time.Second
 	err := cmd.Run()
 	if ctx.Err() != nil {

@@ -153,7 +153,9 @@ func (dir clusterFolder) updateContext(known *cli.Contexts, p *plan, machines []
 		saved.CA, machines = string(ca), p.Machines
 	}
 	if newProxy {
-		saved.Nodes, saved.Pin, machines = nil, false, p.Machines
+		saved.Nodes = nil
+		saved.Pin = false
+		machines = p.Machines
 	}
 	if p.Proxy == "" {
 		for _, m := range machines {
@@ -193,7 +195,9 @@ func (d *prepared) describe(dir clusterFolder, p *plan, machines []machine, hasT
 
 	var copies, installs []string
 	for _, m := range machines {
-		host, folder, deb := m.Name, dir.path(m.id()), " "+packageFile()
+		host := m.Name
+		folder := dir.path(m.id())
+		deb := " " + packageFile()
 		if strings.Contains(host, ":") {
 			host = "[" + host + "]"
 		}
