@@ -106,7 +106,11 @@ func commonPrefix(a, b string) string {
 }
 
 // forget drops the events that were added since the last finish.
-func (s *comparison) forget() { s.rows, s.byKey, s.bytes = nil, nil, 0 }
+func (s *comparison) forget() {
+	s.rows = nil
+	s.byKey = nil
+	s.bytes = 0
+}
 
 func (s *comparison) full() bool { return len(s.rows) >= maxCompared || s.bytes >= maxComparedBytes }
 
@@ -166,7 +170,9 @@ func (r *comparedEvent) noteExisting(e *event.Event, attempt int) {
 	if attempt <= r.attempt {
 		return
 	}
-	r.attempt, r.erased, r.refused = attempt, e.Erased && !r.event.Erased, nil
+	r.attempt = attempt
+	r.erased = e.Erased && !r.event.Erased
+	r.refused = nil
 	if !isStoredAs(e, &r.event) {
 		r.refused = conflict(e, &r.event, r.rowID)
 	}
@@ -194,7 +200,8 @@ func (s *comparison) scan(ctx context.Context, c *client.Client) (all bool, err 
 				}
 			}
 		}
-		if left -= len(page.Events); page.Next == "" || left < 0 {
+		left -= len(page.Events)
+		if page.Next == "" || left < 0 {
 			return page.Next == "", nil
 		}
 	}
@@ -228,7 +235,8 @@ func (r *comparedEvent) lookUp(ctx context.Context, c *client.Client) error {
 		if err != nil {
 			return err
 		}
-		if r.noteExisting(&e, attempt); !r.erased {
+		r.noteExisting(&e, attempt)
+		if !r.erased {
 			return nil
 		}
 	}

@@ -66,7 +66,8 @@ func (t *dryRun) read(ctx context.Context, stdin bool) error {
 		if p.newID {
 			t.withoutID++
 		}
-		if t.events++; t.events <= shownEvents {
+		t.events++
+		if t.events <= shownEvents {
 			if err := writeEvent(t.app.Stdout, p); err != nil {
 				return err
 			}
@@ -75,7 +76,8 @@ func (t *dryRun) read(ctx context.Context, stdin bool) error {
 			if (p.former != nil || p.isDangling) && t.connect(ctx) {
 				_, t.askErr = t.lookUp(ctx, p)
 			}
-			if t.comparison.add(p); t.comparison.full() {
+			t.comparison.add(p)
+			if t.comparison.full() {
 				t.ask(ctx)
 			}
 		}
@@ -88,7 +90,8 @@ func (t *dryRun) read(ctx context.Context, stdin bool) error {
 
 // conflict reports an event that would be refused.
 func (t *dryRun) conflict(line int, err error) {
-	if t.conflicts++; t.conflicts <= maxNamed {
+	t.conflicts++
+	if t.conflicts <= maxNamed {
 		t.file.flags.printf("line %d: %s", line, words.OneLine(err.Error()))
 	}
 }

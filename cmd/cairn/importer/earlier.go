@@ -93,7 +93,8 @@ func (s *earlierImports) read(ctx context.Context, c *client.Client, im *importe
 }
 
 func (s *earlierImports) addRow(e *event.Event) {
-	if s.rows++; s.rows == 1 {
+	s.rows++
+	if s.rows == 1 {
 		s.prefix = e.Stream
 	}
 	s.prefix = commonPrefix(s.prefix, e.Stream)
@@ -112,10 +113,13 @@ func (s *earlierImports) addRow(e *event.Event) {
 // readLog reads all streams with the common prefix. If they contain far more events than the file, or the token may not
 // read them all, it falls back to reading the file's streams one by one.
 func (s *earlierImports) readLog(ctx context.Context, c *client.Client) error {
-	isListed, left, done := len(s.streams) < maxListedStreams, ScanLimit(s.rows), uint64(0)
+	isListed := len(s.streams) < maxListedStreams
+	left := ScanLimit(s.rows)
+	done := uint64(0)
 	isWhole := true
 	for e, err := range c.AllEvents(ctx, event.Filter{StreamPrefix: s.prefix}, client.ReadOptions{Raw: true}) {
-		if left--; isListed && (left < 0 || cli.IsForbidden(err)) {
+		left--
+		if isListed && (left < 0 || cli.IsForbidden(err)) {
 			isWhole = false
 			break
 		}

@@ -68,7 +68,8 @@ func addMeta(e *event.Event, name, text string) {
 		}
 		meta.add(f.Name, f.Value)
 	}
-	if meta.add(name, value); !e.Erased {
+	meta.add(name, value)
+	if !e.Erased {
 		e.Meta = meta.end()
 	}
 }
@@ -82,7 +83,8 @@ func withoutOriginalTime(e event.Event) *event.Event {
 		for _, f := range all[:last] {
 			meta.add(f.Name, f.Value)
 		}
-		if e.Meta = nil; last > 0 {
+		e.Meta = nil
+		if last > 0 {
 			e.Meta = meta.end()
 		}
 	}

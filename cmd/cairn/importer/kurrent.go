@@ -105,7 +105,9 @@ func surveyMetadata(s *survey, p *parsed, stream string) {
 	}
 	text := strings.TrimPrefix(textOf(p.record, "data"), string(byteOrderMark))
 	if json.Unmarshal([]byte(text), &m, jsontext.AllowDuplicateNames(true)) != nil {
-		m.Before, m.Count, m.Age = 0, 0, 0
+		m.Before = 0
+		m.Count = 0
+		m.Age = 0
 		s.notes.add("warning: %s with empty or malformed stream metadata, which removes no events: %s", p.line)
 	}
 	if m.Count > 0 || m.Age > 0 || m.ACL != nil {

@@ -36,7 +36,8 @@ func finishMarten(p *parsed, tenantSuffix string) error {
 		return err
 	}
 	for _, tag := range tags {
-		if tag += tenantSuffix; !slices.Contains(e.Tags, tag) { // Marten's tag queries see only one tenant
+		tag += tenantSuffix // Marten's tag queries see only one tenant
+		if !slices.Contains(e.Tags, tag) {
 			e.Tags = append(e.Tags, tag)
 		}
 	}

@@ -107,7 +107,9 @@ func (b *beginning) refused(err error) error {
 
 // beginLog validates the files, and then creates a data directory whose log contains their events.
 func (im *importer) beginLog(ctx context.Context, files ...pastFile) error {
-	f, begun, b := im.flags, time.Now(), &beginning{importer: im, files: files}
+	f := im.flags
+	begun := time.Now()
+	b := &beginning{importer: im, files: files}
 	if err := b.check(); err != nil {
 		return err
 	}

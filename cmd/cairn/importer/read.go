@@ -152,7 +152,8 @@ func (i *importFile) read() parsed {
 		}
 		switch {
 		case p.err == io.EOF:
-			if i.noteChanges(); i.catchUp != nil {
+			i.noteChanges()
+			if i.catchUp != nil {
 				p.err = cmp.Or(i.catchUp.report(!i.hasFailed && i.flags.Table.Last == 0), p.err)
 			}
 		case i.skips(&p):
@@ -178,7 +179,8 @@ func (i *importFile) read() parsed {
 			p.err = i.earlier.recognize(&p)
 		}
 		if p.err == nil && i.catchUp != nil {
-			if i.catchUp.recognize(&p); i.skips(&p) {
+			i.catchUp.recognize(&p)
+			if i.skips(&p) {
 				continue
 			}
 		}

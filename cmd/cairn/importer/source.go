@@ -75,7 +75,9 @@ func (p *parsed) versionedID() string { return p.event.ID + "@" + strconv.Itoa(p
 // admit relates the event of another store to the rest of its stream. It returns the error that replaces p.err: a hidden
 // event is skipped even if its payload is unreadable.
 func (i *importFile) admit(p *parsed) error {
-	e, seen, from := &p.event, &i.ids.counts, i.flags.store()
+	e := &p.event
+	seen := &i.ids.counts
+	from := i.flags.store()
 	p.followsGap = seen.add(keyOf("rows", e.Stream), 1) < p.version-from.firstVersion
 	id := keyOf("id", e.Stream, e.ID)
 	first := seen.get(id) - 1 // the version that had the ID first
