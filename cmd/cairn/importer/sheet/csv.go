@@ -123,7 +123,9 @@ func (c *csvRows) parse(lines [][]byte, lazy bool) (cells []string, quoted []boo
 	}
 	c.row.Reset(bytes.NewReader(row))
 	rd := csv.NewReader(c.row) // csv.NewReader reuses this bufio.Reader instead of allocating one
-	rd.Comma, rd.LazyQuotes, rd.FieldsPerRecord = c.separator, lazy, -1
+	rd.Comma = c.separator
+	rd.LazyQuotes = lazy
+	rd.FieldsPerRecord = -1
 	cells, err = rd.Read()
 	if err == nil && rd.InputOffset() < int64(len(row)) {
 		err = csv.ErrQuote

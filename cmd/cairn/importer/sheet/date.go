@@ -51,7 +51,9 @@ func parseDate(s, order string, given bool) (d Date, ok bool) {
 	if part == nil {
 		return d, false
 	}
-	year, month, day := part[4], part[3], part[1]
+	year := part[4]
+	month := part[3]
+	day := part[1]
 	mayBeginWithYear := !given && len(year) == 2 && part[2] == "-" // such as 24-02-01
 	switch {
 	case !areDigits(part[1]):
@@ -152,7 +154,8 @@ func (d *Date) addClock(s string) bool {
 			if zoned[0] == '-' {
 				east = -east
 			}
-			if zone = time.FixedZone("", east); east == 0 {
+			zone = time.FixedZone("", east)
+			if east == 0 {
 				zone = time.UTC
 			}
 		}

@@ -63,7 +63,8 @@ func (d *dumpRows) next() sourceRow {
 		}
 		err = cmp.Or(err, errors.New(`text follows the end marker \.; import the rows of one table at a time`))
 	}
-	if row.err = err; err != nil {
+	row.err = err
+	if err != nil {
 		return row
 	}
 	for rest := text + d.separator; rest != "" && err == nil; {

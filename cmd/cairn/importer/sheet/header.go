@@ -25,7 +25,8 @@ func readTop(read source, o *Options) (rows []sourceRow, header int, err error) 
 		if r.final() {
 			return nil, 0, r.err
 		}
-		if rows = append(rows, r); isHeader(&r, o) {
+		rows = append(rows, r)
+		if isHeader(&r, o) {
 			break
 		}
 	}

@@ -74,7 +74,8 @@ func fitOf(text []byte, separator rune, o *Options) fit {
 		}
 		all = append(all, r.cells)
 		if n := len(r.cells); n > 1 {
-			if with[n]++; with[n] > f.lines || with[n] == f.lines && n > f.cells {
+			with[n]++
+			if with[n] > f.lines || with[n] == f.lines && n > f.cells {
 				f.lines, f.cells = with[n], n
 			}
 		}

@@ -288,7 +288,8 @@ func (t *Table) readAhead() {
 	t.ahead = append(t.ahead, r)
 	t.each(r.cells, func(cell string, k kind) bool {
 		as, convention := t.o.Values.readings(cell, k)
-		if convention.learn(as, cell, r.line); t.o.Tell && convention.by == cell && convention.line == r.line {
+		convention.learn(as, cell, r.line)
+		if t.o.Tell && convention.by == cell && convention.line == r.line {
 			t.o.Note(fmt.Sprintf("%s are written as in line %d, where %s is %s", k, r.line, cell, as[convention.way]))
 		}
 		return true
@@ -418,7 +419,9 @@ func tableOf(read source, o Options, isText bool) (*Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	header, top, ahead := rows[found].cells, rows[found].line, rows[found+1:]
+	header := rows[found].cells
+	top := rows[found].line
+	ahead := rows[found+1:]
 	if rows[found].err != nil {
 		return nil, rows[found].err
 	}

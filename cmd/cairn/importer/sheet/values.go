@@ -86,8 +86,12 @@ func (c *convention) choose(p readings, cell, what, flag string) (string, error)
 
 // Begin resets the formats detected in a previous file. A Table calls it automatically.
 func (v *Values) Begin() {
-	v.series, v.zoneNotes, v.yearNoted = nil, 0, false
-	v.semicolons, v.numbers, v.dates = false, convention{}, convention{}
+	v.series = nil
+	v.zoneNotes = 0
+	v.yearNoted = false
+	v.semicolons = false
+	v.numbers = convention{}
+	v.dates = convention{}
 	if v.Decimal != 0 {
 		v.numbers = convention{known: true}
 		if v.Decimal == marks[1] {

@@ -24,9 +24,13 @@ func (s *series) add(at time.Time) {
 // choose returns the first of two candidate instants that preserves the column's order, which may be ascending or
 // descending.
 func (s *series) choose(early, late time.Time) time.Time {
-	first, second, forward := early, late, 1
+	first := early
+	second := late
+	forward := 1
 	if s.trend < 0 {
-		first, second, forward = late, early, -1
+		first = late
+		second = early
+		forward = -1
 	}
 	isHourly := s.last.Equal(first) && s.step == second.Sub(first) // an hourly series such as 01:00, 02:00, 02:00
 	isPassed := !s.last.IsZero() && s.last.Compare(first) == forward && s.last.Compare(second) != forward
@@ -63,7 +67,9 @@ func (v *Values) inZone(column string, d Date, line int) Date {
 	if v.series == nil {
 		v.series = make(map[string]series)
 	}
-	s, wall, doubt := v.series[column], d.String(), ""
+	s := v.series[column]
+	wall := d.String()
+	doubt := ""
 	moments, exists := momentsOf(d.Time, v.Zone)
 	year, month, day := d.Time.Date()
 	hour, minute, second := d.Time.Clock()
@@ -80,7 +86,8 @@ func (v *Values) inZone(column string, d Date, line int) Date {
 	s.add(d.Time)
 	v.series[column] = s
 	if doubt != "" {
-		if v.zoneNotes++; v.zoneNotes <= maxZoneNotes {
+		v.zoneNotes++
+		if v.zoneNotes <= maxZoneNotes {
 			v.note(line, fmt.Sprintf(doubt, v.Zone, wall, d))
 		} else if v.zoneNotes == maxZoneNotes+1 {
 			v.note(line, "more times fall in a daylight saving change, and are read in the same way")
