@@ -25,7 +25,9 @@ func devProgram(ctx context.Context, a *cli.App, dir string, args []string) erro
 		defer stop()
 		cmd := exec.Command(args[0], args[1:]...)
 		cmd.Env = append(os.Environ(), "CAIRN_NODE="+url)
-		cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, a.Stdout, a.Stderr
+		cmd.Stdin = os.Stdin
+		cmd.Stdout = a.Stdout
+		cmd.Stderr = a.Stderr
 		ended = runSignalled(cmd, signals)
 	})
 	if exit, ok := errors.AsType[*exec.ExitError](ended); ok {
