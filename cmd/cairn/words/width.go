@@ -32,7 +32,8 @@ func Truncate(s string, n int) string {
 	}
 	left := n - 1 // reserve a column for the ellipsis
 	for i, r := range s {
-		if left -= runeWidth(r); left < 0 {
+		left -= runeWidth(r)
+		if left < 0 {
 			return s[:i] + "…"
 		}
 	}
