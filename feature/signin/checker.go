@@ -179,7 +179,8 @@ func (c *Checker) verify(ctx context.Context, text string, isCurrent bool) (*ver
 	v = &verified{t, p, subjectOf(p.Issuer, t.claim("sub"))}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.bytes += len(text); c.bytes > maxVerified {
+	c.bytes += len(text)
+	if c.bytes > maxVerified {
 		c.verified, c.bytes = map[string]*verified{}, len(text)
 	}
 	c.verified[text] = v

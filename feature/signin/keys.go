@@ -32,7 +32,9 @@ type reading struct {
 func (c *Checker) read(p *access.Provider, forKey bool) *reading {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now, last, age := c.Now(), c.readings[p.Name], 2*readEvery
+	now := c.Now()
+	last := c.readings[p.Name]
+	age := 2 * readEvery
 	if last != nil {
 		age = now.Sub(last.begun).Abs()
 		isDue := age >= readEvery || forKey && (age >= readPause || !last.forKey)
@@ -54,7 +56,8 @@ func (c *Checker) read(p *access.Provider, forKey bool) *reading {
 		if err == nil && !reflect.DeepEqual(published, p.Published) {
 			err = c.Log.Append(ctx, event.TypeProviderRead, event.ProviderRead{Name: p.Name, Replaces: p.Position, Published: published})
 		}
-		if r.err = err; err != nil && c.Ending.Err() == nil {
+		r.err = err
+		if err != nil && c.Ending.Err() == nil {
 			c.Logger.Warn("can't renew the keys of a provider", "provider", p.Name, "err", err,
 				"hint", "JWTs signed with known keys still work; check that this node can reach the provider")
 		}

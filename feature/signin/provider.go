@@ -115,7 +115,9 @@ func discover(ctx context.Context, p *event.Provider) (published event.Published
 		if !isSafe(at.AuthURL) || !isSafe(at.TokenURL) {
 			return published, errors.New("it publishes no https:// sign-in endpoints; for applications, specify an audience instead of a client id")
 		}
-		published.AuthURL, published.TokenURL, published.DeviceURL = at.AuthURL, at.TokenURL, at.DeviceAuthURL
+		published.AuthURL = at.AuthURL
+		published.TokenURL = at.TokenURL
+		published.DeviceURL = at.DeviceAuthURL
 		for _, scope := range usualScopes {
 			if slices.Contains(more.Scopes, scope) {
 				published.Scopes = append(published.Scopes, scope)
