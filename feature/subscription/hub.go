@@ -117,7 +117,9 @@ func (h *Hub) Subscribe(f event.Filter, minVersion, after uint64) *Subscription 
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.count == 0 {
-		h.seen, h.ring, h.ringSize = after, nil, 0
+		h.seen = after
+		h.ring = nil
+		h.ringSize = 0
 	}
 	h.count++
 	if h.seen > after {
@@ -228,7 +230,9 @@ func (h *Hub) advance(seen, applied uint64) {
 		return
 	}
 	if asOf != h.asOf {
-		h.ring, h.ringSize, h.asOf = nil, 0, asOf
+		h.ring = nil
+		h.ringSize = 0
+		h.asOf = asOf
 	}
 	h.cacheLocked(fresh, keep)
 	for _, r := range fresh {
@@ -264,7 +268,9 @@ func (h *Hub) read(seen, applied uint64) (fresh []*CachedEvent, keep int, err er
 	size := 0
 	for cur.Next() {
 		e := *cur.Event()
-		e.Data, e.Meta, e.Tags = bytes.Clone(e.Data), bytes.Clone(e.Meta), slices.Clone(e.Tags)
+		e.Data = bytes.Clone(e.Data)
+		e.Meta = bytes.Clone(e.Meta)
+		e.Tags = slices.Clone(e.Tags)
 		fresh = append(fresh, &CachedEvent{Event: e})
 		for size += fresh[len(fresh)-1].size(); size > ringBytes && keep < len(fresh)-1; keep++ {
 			size -= fresh[keep].size()

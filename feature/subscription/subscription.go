@@ -115,7 +115,8 @@ func (h *Hub) Gather(s *Subscription, into []*CachedEvent) Batch {
 	size, deleted := 0, h.log.Deletions()
 	for _, r := range h.ring[s.from-h.ring[0].Event.Position:] {
 		if s.matches(&r.Event) && !deleted.Deleted(r.Event.Position) {
-			if size += r.Event.JSONSize(); size > BatchBytes && len(into) > 0 {
+			size += r.Event.JSONSize()
+			if size > BatchBytes && len(into) > 0 {
 				return Batch{Events: into, State: More}
 			}
 			into = append(into, r)
@@ -133,7 +134,9 @@ func (h *Hub) Gather(s *Subscription, into []*CachedEvent) Batch {
 func (h *Hub) PutBack(s *Subscription, from uint64) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	s.after, s.from, s.dirty = from-1, from, true
+	s.after = from - 1
+	s.from = from
+	s.dirty = true
 }
 
 // ReadThrough records that s has read all events up to position after directly from the log.
