@@ -118,7 +118,8 @@ func (l *Loop) record(err error) time.Duration {
 		if l.reported {
 			l.logger.Info("background task has recovered")
 		}
-		if l.clearLocked(); err != nil {
+		l.clearLocked()
+		if err != nil {
 			l.logger.Debug("background task is waiting", "reason", err)
 		}
 		return 0

@@ -32,7 +32,8 @@ func YieldToAppends(writes func() (time.Duration, int64), hurry func() bool) eve
 		if _, appended := writes(); appended > 0 {
 			rest = max(1, paceShare/runtime.GOMAXPROCS(0)-1)
 		}
-		if owed += time.Duration(rest) * min(time.Since(began), mostWork); owed >= leastPause {
+		owed += time.Duration(rest) * min(time.Since(began), mostWork)
+		if owed >= leastPause {
 			if hurry == nil || !hurry() {
 				_ = sleep.For(ctx, owed)
 			}
