@@ -66,7 +66,9 @@ func (r *report) addTokens(before, after []api.TokenUsage) {
 	}
 	for _, t := range after {
 		sum := r.tokens[t.Name]
-		sum.Name, sum.Rate, sum.Paused = t.Name, t.Rate, t.Paused
+		sum.Name = t.Name
+		sum.Rate = t.Rate
+		sum.Paused = t.Paused
 		sum.Subscriptions += t.Subscriptions
 		add(&sum.Total, t.Total)
 		was, is := fieldsOf(new(earlier[t.Name])), fieldsOf(&t.Total)
