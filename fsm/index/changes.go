@@ -19,7 +19,9 @@ const manyPairs = 16
 // Reset removes all changes and keeps their memory.
 func (c *Changes) Reset() {
 	clear(c.Pairs)
-	c.Pairs, c.Size, c.places = c.Pairs[:0], 0, nil
+	c.Pairs = c.Pairs[:0]
+	c.Size = 0
+	c.places = nil
 }
 
 // Set records a change, replacing any earlier change to the same key.

@@ -26,7 +26,9 @@ func (x *Index) Commit(sp Savepoint) error {
 
 func (x *Index) commit(sp *Savepoint) error {
 	x.mu.RLock()
-	committed, frozen, closed := x.committed, x.frozen, x.closed
+	committed := x.committed
+	frozen := x.frozen
+	closed := x.closed
 	x.mu.RUnlock()
 	if closed {
 		return ErrClosed

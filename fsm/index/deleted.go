@@ -34,7 +34,8 @@ func (c *hiddenCount) through(position uint64) uint64 {
 			c.next = ^uint64(0)
 			break
 		}
-		if c.next = found; found > position {
+		c.next = found
+		if found > position {
 			break
 		}
 		c.n, c.next = c.n+1, found+1

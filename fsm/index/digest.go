@@ -124,7 +124,8 @@ func (x *Index) Compare(ctx context.Context, d *Digest, progress func(records ui
 	defer func() { err = errors.Join(err, it.Close()) }()
 	var n uint64
 	for ok := it.First(); ok; ok = it.Next() {
-		if n++; n%digestEvents == 0 {
+		n++
+		if n%digestEvents == 0 {
 			progress(n)
 			if err := ctx.Err(); err != nil {
 				return nil, err

@@ -324,7 +324,9 @@ func (x *Index) Conflict(q event.Query, after uint64) (position uint64, ok bool,
 func (x *Index) Close() error {
 	x.open.Lock()
 	defer x.open.Unlock()
-	x.versions, x.loading, x.pendingVersions = nil, nil, nil
+	x.versions = nil
+	x.loading = nil
+	x.pendingVersions = nil
 	x.mu.Lock()
 	if x.closed {
 		x.mu.Unlock()

@@ -55,7 +55,8 @@ func (s both) seek(k uint64) (uint64, bool) {
 			if found != k {
 				k, agreed = found, 0
 			}
-			if agreed++; agreed == len(s) {
+			agreed++
+			if agreed == len(s) {
 				break
 			}
 		}

@@ -31,7 +31,9 @@ var headMerges = sync.Pool{New: func() any { return new(headMerge) }}
 
 func newHeadMerge(key, value []byte) (pebble.ValueMerger, error) {
 	m := headMerges.Get().(*headMerge)
-	m.buf, m.ends, m.newestLast = m.buf[:0], m.ends[:0], false
+	m.buf = m.buf[:0]
+	m.ends = m.ends[:0]
+	m.newestLast = false
 	m.add(key)
 	m.add(value)
 	return m, nil

@@ -25,7 +25,9 @@ func (v *View) Streams(prefix, after string, limit int) ([]event.StreamVersion, 
 			if h.Version == 0 {
 				return false, err
 			}
-			if seen, after = seen+1, name; len(found) < limit && !v.hidden.Has(h.Last) {
+			seen++
+			after = name
+			if len(found) < limit && !v.hidden.Has(h.Last) {
 				found = append(found, event.StreamVersion{Stream: name, Version: h.Version})
 			}
 			return true, err

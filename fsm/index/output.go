@@ -43,7 +43,8 @@ func (o *output) delete(key []byte) error {
 }
 
 func (o *output) write(record func(w *sstable.Writer) error) error {
-	if o.since++; o.since == checkEvery {
+	o.since++
+	if o.since == checkEvery {
 		o.since = 0
 		if o.table != nil && o.table.Raw().EstimatedSize() >= tableBytes {
 			if err := o.end(); err != nil {

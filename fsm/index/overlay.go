@@ -132,11 +132,14 @@ func (o *overlay) post() {
 	for i := range o.newIDs {
 		p := &o.newIDs[i]
 		key := o.gathered[p.from:p.to]
-		if o.ids.post(key, p.tag, p.off); o.isAhead(key) {
+		o.ids.post(key, p.tag, p.off)
+		if o.isAhead(key) {
 			o.uuid = append(o.uuid[:0], key[:uuidKey]...)
 		}
 	}
-	o.gathered, o.postings, o.newIDs = o.gathered[:0], o.postings[:0], o.newIDs[:0]
+	o.gathered = o.gathered[:0]
+	o.postings = o.postings[:0]
+	o.newIDs = o.newIDs[:0]
 }
 
 // isAhead reports whether an event ID key holds a UUID greater than all in the overlay, in which case no lookup is

@@ -103,7 +103,8 @@ func (s *store) renew(ctx context.Context, files []string) error {
 		if err != nil {
 			return err
 		}
-		if took = time.Since(start); s.isUrgent() {
+		took = time.Since(start)
+		if s.isUrgent() {
 			took = 0
 		}
 	}

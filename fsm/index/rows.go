@@ -60,7 +60,8 @@ func (x *Index) Values(keys ...[]byte) (values [][]byte, position uint64, err er
 	}
 	for i, key := range keys {
 		value, ok := x.addedRowLocked(key)
-		if values[i] = value; !ok {
+		values[i] = value
+		if !ok {
 			missing = append(missing, i)
 		}
 	}

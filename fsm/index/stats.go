@@ -55,7 +55,9 @@ func (x *Index) Stats() Stats {
 	}
 	m := dbOf(&x.store).Metrics()
 	s.DiskBytes = m.DiskSpaceUsage()
-	s.CacheBytes, s.CacheHits, s.CacheMisses = m.BlockCache.Size, m.BlockCache.Hits, m.BlockCache.Misses
+	s.CacheBytes = m.BlockCache.Size
+	s.CacheHits = m.BlockCache.Hits
+	s.CacheMisses = m.BlockCache.Misses
 	s.Flushes, s.Compactions = uint64(m.Flush.Count), uint64(m.Compact.Count)
 	s.CompactionDebt = m.Compact.EstimatedDebt
 	return s

@@ -163,7 +163,9 @@ func (s *store) open(opts *Options, memTable uint64) error {
 		o.Levels[i].FilterType = pebble.TableFilter
 	}
 	o.EnsureDefaults()
-	s.fs, s.dir, s.options = opts.FS, opts.Dir, o
+	s.fs = opts.FS
+	s.dir = opts.Dir
+	s.options = o
 	return s.guard(func() (err error) {
 		s.db, err = pebble.Open(opts.Dir, o)
 		return err

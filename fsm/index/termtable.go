@@ -121,7 +121,9 @@ func (t *termTable) post(term []byte, tag uint64, off uint32) (ent *entry, isNew
 	}
 	ent = t.at(t.count)
 	t.count++
-	ent.first, ent.text, ent.textSize = off, t.store(term), uint32(len(term))
+	ent.first = off
+	ent.text = t.store(term)
+	ent.textSize = uint32(len(term))
 	t.slots[slot] = tag<<32 | uint64(t.count)
 	t.bytes += entryBytes + int64(len(term))
 	if uint64(t.count)*8 > uint64(len(t.slots))*5 {

@@ -218,7 +218,8 @@ func (c *versionCache) split() {
 			stay = append(stay, s)
 		}
 	}
-	if c.sets++; c.sets == 2*c.half {
+	c.sets++
+	if c.sets == 2*c.half {
 		c.half = c.sets
 	}
 }

@@ -50,7 +50,8 @@ func (v *View) Bound(more func(steps int) error) { v.more = more }
 
 // step records n units of work. Every askEvery units it calls the Bound callback and returns its error.
 func (v *View) step(n int) error {
-	if v.steps += n; v.steps < askEvery || v.more == nil {
+	v.steps += n
+	if v.steps < askEvery || v.more == nil {
 		return nil
 	}
 	n, v.steps = v.steps, 0
