@@ -203,7 +203,8 @@ func (c *Cache) Erased(erased []uint64, position uint64) {
 	c.floor = position
 	for element := c.recent.Front(); element != nil; {
 		e := element.Value.(*entry)
-		if element = element.Next(); e.hasAny(erased) {
+		element = element.Next()
+		if e.hasAny(erased) {
 			c.removeLocked(e)
 		}
 	}
@@ -213,6 +214,8 @@ func (c *Cache) Erased(erased []uint64, position uint64) {
 func (c *Cache) Clear(position uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.floor, c.streams, c.stats.Bytes = position, map[string][]*entry{}, 0
+	c.floor = position
+	c.streams = map[string][]*entry{}
+	c.stats.Bytes = 0
 	c.recent.Init()
 }
