@@ -28,7 +28,8 @@ func Coalesce(r *http.Request, write func() error) error {
 	defer buffers.Put(held)
 	*held, c.held = (*held)[:0], held
 	err := write()
-	if c.held = nil; err == nil {
+	c.held = nil
+	if err == nil {
 		_, err = c.Conn.Write(*held)
 	}
 	return err
