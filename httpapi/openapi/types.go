@@ -98,7 +98,9 @@ func (all Types) add(pkg string, form bool, s *ast.TypeSpec, doc *ast.CommentGro
 			}
 		}
 	}
-	all[s.Name.Name], all[d.name], all[pkg+"."+s.Name.Name] = d, d, d
+	all[s.Name.Name] = d
+	all[d.name] = d
+	all[pkg+"."+s.Name.Name] = d
 }
 
 // text is the first paragraph of a comment.
