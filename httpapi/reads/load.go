@@ -20,7 +20,8 @@ func (l *listing) locate(reads fsm.Reader) error {
 	if err != nil || sp.stream == "" {
 		return err
 	}
-	if l.version = head.Version; sp.backward {
+	l.version = head.Version
+	if sp.backward {
 		sp.version = min(cmp.Or(sp.version, l.version), l.version)
 	} else {
 		sp.version = max(sp.version, 1)
@@ -42,7 +43,8 @@ func (l *listing) begin(v *fsm.View) (index.Head, error) {
 	if err != nil {
 		return index.Head{}, err
 	}
-	if l.setRewritten(rewritten); sp.stream == "" {
+	l.setRewritten(rewritten)
+	if sp.stream == "" {
 		return index.Head{}, nil
 	}
 	if !sp.backward {
@@ -102,7 +104,9 @@ func (l *listing) load(cache *streamcache.Cache) (done bool, err error) {
 	size := 1 << bits.Len(uint(len(out.B)+len(prefix.Encoded)))
 	if hit && out.Grow(size-len(out.B)) == nil {
 		out.B = append(out.B, prefix.Encoded...)
-		l.page.count, l.page.dataRead, sp.version = prefix.Count, prefix.Payload, prefix.Next
+		l.page.count = prefix.Count
+		l.page.dataRead = prefix.Payload
+		sp.version = prefix.Next
 		read.From = prefix.Next
 		l.sink.extendChunk(len(prefix.Encoded))
 	}

@@ -14,7 +14,8 @@ import (
 // query handles POST /v1/query.
 func (s *Service) query(x *request.Exchange) error {
 	p := x.Params()
-	if p.ReadOptions(); p.Err != nil {
+	p.ReadOptions()
+	if p.Err != nil {
 		return p.Err
 	}
 	asked, err := readQuestion(x)

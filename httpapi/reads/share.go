@@ -83,7 +83,8 @@ func (s *shared) join(subject string) (done func()) {
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.wanted[subject]--; s.wanted[subject] == 0 {
+		s.wanted[subject]--
+		if s.wanted[subject] == 0 {
 			delete(s.wanted, subject)
 			s.chunks = slices.DeleteFunc(s.chunks, func(c *chunk) bool { return c.of == subject })
 		}
