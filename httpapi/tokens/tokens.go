@@ -95,7 +95,9 @@ func (s *Service) makeToken(ctx context.Context, t api.Token) (api.Token, error)
 	if err != nil {
 		return t, err
 	}
-	t.Number, t.Created, t.MadeBy = o.First, time.Unix(0, o.Time).UTC(), access.Of(ctx).Name
+	t.Number = o.First
+	t.Created = time.Unix(0, o.Time).UTC()
+	t.MadeBy = access.Of(ctx).Name
 	if t.Provider == "" {
 		t.Secret = secret.Token(o.First)
 	}
