@@ -31,7 +31,8 @@ func StartAfter(cmd *exec.Cmd, prepare func() error) (*Process, error) {
 		if err == nil {
 			err = cmd.Start()
 		}
-		if started <- err; err == nil {
+		started <- err
+		if err == nil {
 			_ = cmd.Wait() // Process.Wait reports the exit status
 			close(p.ended)
 		}
