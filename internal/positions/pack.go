@@ -32,7 +32,9 @@ func Unpack(lists [][]uint64) []*Set {
 				s.nodes[at>>nodeBits] = new(node)
 			}
 			n, count := s.nodes[at>>nodeBits], c.through(chunkSize-1)
-			n.chunks[at%nodeSize], n.count, s.count = c, n.count+count, s.count+count
+			n.chunks[at%nodeSize] = c
+			n.count += count
+			s.count += count
 		}
 		sets[i] = s
 	}

@@ -75,7 +75,8 @@ func (s *Set) set(positions []uint64, member bool) *Set {
 	next := &Set{nodes: make([]*node, slices.Max(positions)>>(chunkBits+nodeBits)+1)}
 	shared := make([]*node, len(next.nodes)) // the nodes of s, which must not be modified
 	if s != nil {
-		if next.count = s.count; len(s.nodes) > len(next.nodes) {
+		next.count = s.count
+		if len(s.nodes) > len(next.nodes) {
 			next.nodes = make([]*node, len(s.nodes))
 		}
 		copy(next.nodes, s.nodes)
@@ -94,9 +95,13 @@ func (s *Set) set(positions []uint64, member bool) *Set {
 		word, bit := &c[p%chunkSize/64], uint64(1)<<(p%64)
 		switch was := *word&bit != 0; {
 		case member && !was:
-			*word, n.count, next.count = *word|bit, n.count+1, next.count+1
+			*word |= bit
+			n.count++
+			next.count++
 		case !member && was:
-			*word, n.count, next.count = *word&^bit, n.count-1, next.count-1
+			*word &^= bit
+			n.count--
+			next.count--
 		}
 	}
 	return next
@@ -144,7 +149,8 @@ func (c *chunk) next(from uint64, unless uint64) (uint64, bool) {
 		if word != 0 {
 			return i*64 + uint64(bits.TrailingZeros64(word)), true
 		}
-		if i++; i == uint64(len(c)) {
+		i++
+		if i == uint64(len(c)) {
 			return 0, false
 		}
 	}
