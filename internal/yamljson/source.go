@@ -114,7 +114,8 @@ func (s *Source) checkComments(n *yaml.Node) error {
 func lineHasWords(text string, n int) bool {
 	line, _, _ := strings.Cut(text, "\n")
 	for range strings.FieldsSeq(line) {
-		if n--; n <= 0 {
+		n--
+		if n <= 0 {
 			break
 		}
 	}
