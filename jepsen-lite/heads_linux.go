@@ -42,7 +42,8 @@ func (h *heads) again(ctx context.Context, nodes []*lab.Node, last uint64) ([]hi
 	all := h.seen
 	for _, n := range nodes {
 		signed, err := signedHeads(ctx, n, readTime, sizes...)
-		if all = append(all, signed...); err != nil {
+		all = append(all, signed...)
+		if err != nil {
 			return all, err
 		}
 	}

@@ -62,7 +62,8 @@ func (o *others) of(now time.Duration) (all []history.Busy) {
 	defer o.mu.Unlock()
 	before := time.Since(o.begun) - now
 	for _, b := range o.seen {
-		if b.At -= before; b.At > 0 {
+		b.At -= before
+		if b.At > 0 {
 			all = append(all, b)
 		}
 	}
@@ -83,7 +84,8 @@ func (o *others) draining(ctx context.Context, d time.Duration) (_ context.Conte
 	go func() {
 		defer cancel()
 		for left, begun := d, time.Now(); left > 0 && sleep.For(ctx, min(left, othersEvery)) == nil; begun = time.Now() {
-			if left -= max(o.last().Given(time.Since(begun)), time.Millisecond); shrank.Swap(false) {
+			left -= max(o.last().Given(time.Since(begun)), time.Millisecond)
+			if shrank.Swap(false) {
 				left = d
 			}
 		}

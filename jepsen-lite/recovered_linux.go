@@ -31,7 +31,13 @@ func (e *trial) recoverSurvivor(ctx context.Context, n *lab.Node, log []history.
 	if err = errors.Join(err, r.Close()); err != nil {
 		return err
 	}
-	n.Change(func(c *lab.Command) { c.ID, c.Data, c.Expect, c.Join, c.Args = done.NodeID, dir, 1, nil, nil })
+	n.Change(func(c *lab.Command) {
+		c.ID = done.NodeID
+		c.Data = dir
+		c.Expect = 1
+		c.Join = nil
+		c.Args = nil
+	})
 	got, err := e.resumeAlone(ctx, n)
 	if err != nil {
 		return err

@@ -80,7 +80,8 @@ func (e *trial) restoreWithState(ctx context.Context, log string) (*backup.Resto
 			if err == nil && made.State > 0 || err != nil && listing(e.archiveDir()) == before {
 				return made, err
 			}
-			if reason = err; err == nil {
+			reason = err
+			if err == nil {
 				reason = fmt.Errorf("the restore rebuilt the state from the log: %+v", made)
 			}
 			e.logger.Info("retrying the restore", "reason", reason)
@@ -132,7 +133,11 @@ func (e *trial) repeatProcesses(ctx context.Context, n *lab.Node, log []history.
 		return nil, err
 	}
 	n.Change(func(c *lab.Command) {
-		c.ID, c.Data, c.Expect, c.Join, c.Args = restoredID, e.restoredDir(), 1, nil, nil
+		c.ID = restoredID
+		c.Data = e.restoredDir()
+		c.Expect = 1
+		c.Join = nil
+		c.Args = nil
 	})
 	restored, err := e.resumeAlone(ctx, n)
 	e.logger.Info("processes resumed after a restore", "position", position, "took", time.Since(begun).Round(time.Millisecond))

@@ -125,7 +125,8 @@ func (l *look) answers(ctx context.Context, n *lab.Node, projections []string) e
 		for _, tag := range e.Tags {
 			paths = append(paths, "/v1/projections/person-tags/rows/"+url.PathEscape(tag)+"/history")
 		}
-		if single++; single <= oneByOne {
+		single++
+		if single <= oneByOne {
 			paths = append(paths, fmt.Sprintf("/v1/events/%d", e.Position), fmt.Sprintf("%s/events/%d", stream, e.Version), stream+"/ids/"+url.PathEscape(e.ID))
 			if err := l.proofs(ctx, n, e); err != nil {
 				return err
