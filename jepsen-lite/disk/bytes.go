@@ -52,7 +52,8 @@ func (v *volume) Release(_ <-chan struct{}, in *fuse.ReleaseIn) {
 	if n == nil {
 		return
 	}
-	if n.handles--; n.handles == 0 {
+	n.handles--
+	if n.handles == 0 {
 		n.close()
 		v.dropLocked(n)
 	}
@@ -205,9 +206,13 @@ func (v *volume) StatFs(_ <-chan struct{}, _ *fuse.InHeader, out *fuse.StatfsOut
 	if err := unix.Statfs(v.backing, &s); err != nil {
 		return fuse.ToStatus(err)
 	}
-	out.Bsize, out.Frsize, out.NameLen = pageSize, pageSize, 255
+	out.Bsize = pageSize
+	out.Frsize = pageSize
+	out.NameLen = 255
 	scale := uint64(s.Bsize)
-	out.Blocks, out.Bfree, out.Bavail = s.Blocks*scale/pageSize, s.Bfree*scale/pageSize, s.Bavail*scale/pageSize
+	out.Blocks = s.Blocks * scale / pageSize
+	out.Bfree = s.Bfree * scale / pageSize
+	out.Bavail = s.Bavail * scale / pageSize
 	out.Files, out.Ffree = s.Files, s.Ffree
 	return fuse.OK
 }

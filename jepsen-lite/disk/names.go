@@ -38,7 +38,10 @@ func (v *volume) entryLocked(n *node, out *fuse.EntryOut) {
 
 func (v *volume) attrLocked(n *node, out *fuse.Attr) {
 	changed := n.changed
-	out.Ino, out.Mode, out.Nlink, out.Blksize = n.id, n.mode, uint32(n.links), pageSize
+	out.Ino = n.id
+	out.Mode = n.mode
+	out.Nlink = uint32(n.links)
+	out.Blksize = pageSize
 	out.Owner = *fuse.CurrentOwner()
 	if n.dir() {
 		out.Nlink++

@@ -217,7 +217,9 @@ func (f *file) crash(rng *rand.Rand, keep float64) (lost int64, hit bool, err er
 	if err := f.f.Truncate(size); err != nil {
 		return lost, true, err
 	}
-	f.size, f.synced, f.low = size, size, size
+	f.size = size
+	f.synced = size
+	f.low = size
 	f.pages = map[int64]*page{}
 	return lost, true, nil
 }
