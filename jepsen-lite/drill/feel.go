@@ -50,7 +50,9 @@ func (f *feel) appended(op history.Op) {
 	if delay >= standstill || f.stands {
 		f.say(op.End, "appends resumed after "+Duration(delay.Seconds()))
 	}
-	f.waits, f.last, f.stands = 0, op.End, false
+	f.waits = 0
+	f.last = op.End
+	f.stands = false
 }
 
 func (f *feel) sawLeader(node string, term uint64) {

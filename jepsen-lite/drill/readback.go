@@ -59,7 +59,9 @@ func (d *Drill) readAnywhere(ctx context.Context, patience time.Duration) (n his
 // readAt reads the drill's events at one address. retryFor is as in client.Config.
 func (d *Drill) readAt(ctx context.Context, address string, o client.ReadOptions, retryFor time.Duration) (n history.Node, last uint64, err error) {
 	config := d.options.Client
-	config.Nodes, config.Fixed, config.RetryFor = []string{address}, true, retryFor
+	config.Nodes = []string{address}
+	config.Fixed = true
+	config.RetryFor = retryFor
 	c, err := client.New(config)
 	if err != nil {
 		return n, 0, err

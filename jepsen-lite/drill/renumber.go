@@ -40,7 +40,8 @@ func renumber(h *history.History, last uint64) {
 	rank := func(positions ...*uint64) {
 		for _, p := range positions {
 			n, found := slices.BinarySearch(taken, *p)
-			if *p = uint64(n); found {
+			*p = uint64(n)
+			if found {
 				*p++
 			}
 		}
@@ -54,7 +55,8 @@ func renumber(h *history.History, last uint64) {
 			rank(&a.First, &a.Last)
 		}
 		if r := h.Ops[i].Read; r != nil {
-			if rank(&r.Position, &r.MinPosition); r.Stream == "" { // otherwise After is a version
+			rank(&r.Position, &r.MinPosition)
+			if r.Stream == "" { // otherwise After is a version
 				rank(&r.After)
 			}
 		}

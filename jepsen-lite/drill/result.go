@@ -188,7 +188,8 @@ func (r *Result) count(h *history.History) {
 			r.Reads++
 		case failed(op):
 			r.Failed++
-			if byCode[op.Code]++; byCode[op.Code] > most {
+			byCode[op.Code]++
+			if byCode[op.Code] > most {
 				most, r.Failure = byCode[op.Code], op.Detail
 			}
 		}

@@ -41,7 +41,9 @@ func newLogWatch(c client.Config) (*logWatch, error) {
 		}
 		next = given.Clone()
 	}
-	next.DisableKeepAlives, next.TLSHandshakeTimeout, next.ResponseHeaderTimeout = true, responseTime, responseTime
+	next.DisableKeepAlives = true
+	next.TLSHandshakeTimeout = responseTime
+	next.ResponseHeaderTimeout = responseTime
 	if c.CA != nil {
 		next.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
 		if !next.TLSClientConfig.RootCAs.AppendCertsFromPEM(c.CA) {
