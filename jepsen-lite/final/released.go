@@ -45,7 +45,8 @@ func ReadReleased(log []history.Event, through uint64) (r Released, err error) {
 			r.Last = e.Position
 			for _, deletion := range body.Deletions {
 				for _, stream := range deleted[deletion] {
-					if r.Pending--; !history.IsLedger(stream) {
+					r.Pending--
+					if !history.IsLedger(stream) {
 						r.Gone[workload.Text(stream)] = fmt.Sprintf("stream %s, deleted at position %d", stream, deletion)
 					}
 				}
