@@ -94,7 +94,10 @@ func (r *Recorder) writeLocked(l line) {
 func (r *Recorder) Finish(h History) (*History, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	h.Ops, h.Deliveries, h.Faults, h.Episodes = r.h.Ops, r.h.Deliveries, r.h.Faults, r.h.Episodes
+	h.Ops = r.h.Ops
+	h.Deliveries = r.h.Deliveries
+	h.Faults = r.h.Faults
+	h.Episodes = r.h.Episodes
 	h.order()
 	if r.dir == "" {
 		return &h, nil
