@@ -158,7 +158,9 @@ func nodeEnv() []string {
 func (n *Node) await(p *process) {
 	exit := p.wait(n.number)
 	n.mu.Lock()
-	exit.Asked, exit.Stopped, exit.At = p.asked, p.stopped, time.Now()
+	exit.Asked = p.asked
+	exit.Stopped = p.stopped
+	exit.At = time.Now()
 	n.mu.Unlock()
 	// Record the exit first, so that it is in Exits when waiters wake up.
 	n.lab.record(exit)
