@@ -86,7 +86,8 @@ func (w *World) damageAndElect(ctx context.Context, victims, lagging []*lab.Node
 	}
 	intact := slices.DeleteFunc(w.Lab.Nodes(), func(n *lab.Node) bool { return slices.Contains(victims, n) })
 	crashed := w.Lab.Nodes()
-	if hit(true); len(lagging) == 0 {
+	hit(true)
+	if len(lagging) == 0 {
 		_ = sleep.For(ctx, 2*time.Second)
 		if leader := w.leader(ctx); slices.Contains(intact, leader) {
 			err = errors.Join(err, leader.Kill())

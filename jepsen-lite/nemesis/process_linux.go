@@ -181,7 +181,9 @@ func (w *World) awaitInstall(ctx context.Context, n *lab.Node) (installs int64, 
 		if err != nil {
 			return fmt.Errorf("the metrics of %s: %w", n.Name(), err)
 		}
-		if answered, installs = true, counted["installs"]; installs == 0 {
+		answered = true
+		installs = counted["installs"]
+		if installs == 0 {
 			return errors.New("no snapshot is installed yet")
 		}
 		return nil

@@ -49,7 +49,10 @@ func strikes() map[string]strike {
 // and every kind occurs before any repeats. It returns a *Find, the context's error or a harness error.
 func (w *World) Run(ctx context.Context, kinds []string, length time.Duration, seed uint64) error {
 	w.rng = rand.New(rand.NewPCG(seed, 0))
-	w.busy, w.active, w.renamed, w.repaired = map[int]bool{}, map[string]bool{}, map[int]int{}, map[int]int{}
+	w.busy = map[int]bool{}
+	w.active = map[string]bool{}
+	w.renamed = map[int]int{}
+	w.repaired = map[int]int{}
 	if len(kinds) == 0 {
 		return sleep.For(ctx, length)
 	}
