@@ -116,7 +116,9 @@ func New(name string, nodes []int, rng *rand.Rand) Fault {
 }
 
 func catalogue(nodes []int) []Fault {
-	leader, follower, other := nodes[0], nodes[1], nodes[2]
+	leader := nodes[0]
+	follower := nodes[1]
+	other := nodes[2]
 	network := func(name string, node int, rules ...Rule) Fault {
 		return Fault{Name: name, Rules: rules, Suspects: []int{node}}
 	}
