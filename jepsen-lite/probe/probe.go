@@ -108,7 +108,8 @@ func pace(ctx context.Context, r *workload.Run, a *workload.Actor, c *client.Cli
 	p := history.Pace{Start: r.Options().Recorder.Now()}
 	for p.End = p.Start; p.End < p.Start+length && ctx.Err() == nil; {
 		op := appendProbe(ctx, r, a, c, history.AnyNode, 10)
-		if p.End = op.End; op.Outcome == history.OK {
+		p.End = op.End
+		if op.Outcome == history.OK {
 			p.Appends++
 		}
 	}
@@ -160,7 +161,9 @@ func status(ctx context.Context, n workload.Node, web *http.Client, s *history.S
 	if err != nil {
 		return err
 	}
-	s.Leader, s.Term, s.Survives = cluster.Leader, cluster.Term, cluster.Survives
+	s.Leader = cluster.Leader
+	s.Term = cluster.Term
+	s.Survives = cluster.Survives
 	for _, p := range cluster.Problems {
 		if p.Kind == "leader-critical" { // names the node on which the cluster depends, not a faulty one
 			continue
