@@ -247,7 +247,9 @@ func (n *nemesis) away(ctx context.Context) (string, []*host, map[string]int64) 
 
 // disturb applies the given link faults for a random time, and returns how many messages they blocked, dropped and delayed.
 func (n *nemesis) disturb(ctx context.Context, links map[way]quality) map[string]int64 {
-	held, lost, slowed := n.w.net.held.Load(), n.w.net.lost.Load(), n.w.net.slowed.Load()
+	held := n.w.net.held.Load()
+	lost := n.w.net.lost.Load()
+	slowed := n.w.net.slowed.Load()
 	n.w.net.set(links)
 	n.wait(ctx, 500*time.Millisecond, 8*time.Second)
 	n.w.net.set(map[way]quality{})
@@ -287,9 +289,12 @@ func (n *nemesis) partition(ctx context.Context) (string, []*host, map[string]in
 // oneWay cuts all messages from some nodes to the others, or all in the other direction.
 func (n *nemesis) oneWay(ctx context.Context) (string, []*host, map[string]int64) {
 	part := n.pick(1 + n.rng.IntN(len(n.w.hosts)/2))
-	what, from, to := "nothing leaves ", numbers(part), numbers(n.w.hosts, part...)
+	what := "nothing leaves "
+	from := numbers(part)
+	to := numbers(n.w.hosts, part...)
 	if n.rng.IntN(2) == 0 {
-		what, from, to = "nothing reaches ", to, from
+		what = "nothing reaches "
+		from, to = to, from
 	}
 	return what + hostNames(part), part, n.disturb(ctx, n.degraded(quality{cut: true}, lab.OneWay(from, to)))
 }

@@ -45,7 +45,9 @@ func (g *gossip) WriteToAddress(b []byte, a memberlist.Address) (time.Time, erro
 	if err != nil {
 		return time.Time{}, err
 	}
-	e, n, now := g.end, g.end.net, time.Now()
+	e := g.end
+	n := g.end.net
+	now := time.Now()
 	w := way{e.address, host}
 	n.mu.Lock()
 	defer n.mu.Unlock()

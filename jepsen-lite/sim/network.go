@@ -151,7 +151,9 @@ func (e *endpoint) send(done, shut <-chan struct{}, to string, m message) (*endp
 	n := e.net
 	for first := true; ; first = false {
 		n.mu.Lock()
-		blocked, changed, delay := n.blocksLocked(way{e.address, to}, m), n.changed, n.delayLocked(way{e.address, to})
+		blocked := n.blocksLocked(way{e.address, to}, m)
+		changed := n.changed
+		delay := n.delayLocked(way{e.address, to})
 		drag := n.dragLocked(way{e.address, to})
 		n.mu.Unlock()
 		switch {

@@ -86,7 +86,9 @@ func Run(o Options) *Result {
 		}
 		result.Verdicts = check.All(result.History, check.Options{Rate: -1, Worked: []string{}})
 	}
-	result.Failures, result.Totals, result.Virtual = w.failures(), w.totals, w.ended
+	result.Failures = w.failures()
+	result.Totals = w.totals
+	result.Virtual = w.ended
 	return result
 }
 
