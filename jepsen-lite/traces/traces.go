@@ -54,7 +54,10 @@ func Files(dir string, look func(path string, b []byte)) error {
 func frames(packed []byte) (all []byte, err error) {
 	const headerSize, withoutDictionary, withLZ4 = 64, 1, 3
 	number := func(at int) int { return int(binary.LittleEndian.Uint32(packed[at:])) }
-	codec, blockSize, size, table := packed[12], number(48), number(52)-headerSize, number(56)
+	codec := packed[12]
+	blockSize := number(48)
+	size := number(52) - headerSize
+	table := number(56)
 	if codec > withLZ4 {
 		return nil, fmt.Errorf("unknown codec %d", codec)
 	}
