@@ -14,7 +14,7 @@ import (
 	"slices"
 )
 
-// archive puts files into a directory of an archive, in the order of their names.
+// archive writes a tar or zip archive with one top-level directory, which contains the files in name order.
 func (r *release) archive(name string, zipped bool, content map[string]string) (err error) {
 	files := map[string]string{}
 	for in, from := range content {
@@ -48,7 +48,7 @@ func (r *release) archive(name string, zipped bool, content map[string]string) (
 	return end()
 }
 
-// adder begins a file of an archive. Whoever built it and their umask don't matter.
+// adder starts a file in an archive. Its header does not depend on the user or the umask of the build.
 type adder func(name string, mode fs.FileMode, size int64) (io.Writer, error)
 
 func copyInto(add adder, name, file string) error {

@@ -11,7 +11,7 @@ import (
 	"github.com/goreleaser/nfpm/v2/deb"
 )
 
-// debian makes the package that debian.yaml describes.
+// debian builds the package that debian.yaml describes.
 func (r *release) debian(processor, dir string) (err error) {
 	variables := map[string]string{
 		"VERSION": debianVersion(r.version, r.time), "ARCH": processor, "SOURCE": r.source, "WORK": r.work, "BUILT": filepath.Join(r.work, dir),
@@ -41,10 +41,9 @@ func (r *release) debian(processor, dir string) (err error) {
 	return deb.Default.Package(info, f)
 }
 
-// debianVersion is a version that dpkg finds higher the later it was made: the commits after
-// v1.2.0 come after it, v1.3.0-rc.1 comes before v1.3.0, and what was never released comes
-// before all of them, by the time of its commit, for a hash has no order. That time also
-// orders the commits of one number, such as 1.2.0+0a1b2c3.
+// debianVersion converts a version so that dpkg sorts later builds higher. Commits after v1.2.0 sort after it,
+// v1.3.0-rc.1 sorts before v1.3.0, and builds without a release number sort before all others. Hashes have no order, so
+// the commit time orders those builds, and also builds that share a number, such as 1.2.0+0a1b2c3.
 func debianVersion(version string, committed time.Time) string {
 	v := strings.TrimPrefix(version, "v")
 	if v == "" || v[0] < '0' || v[0] > '9' || !strings.Contains(v, ".") {

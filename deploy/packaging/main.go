@@ -19,14 +19,14 @@ import (
 	"time"
 )
 
-// allTargets are built unless others are asked for. For Windows there is no server.
+// allTargets lists the platforms that are built by default. The Windows archive has no server.
 const allTargets = "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64,windows/amd64"
 
-// release is what is made of one commit.
+// release describes the build of one commit.
 type release struct {
-	source  string // directory of the commit
-	out     string // directory that gets the files
-	work    string // directory that is deleted in the end
+	source  string // checkout of the commit
+	out     string // output directory
+	work    string // temporary directory, deleted after the build
 	version string
 	time    time.Time
 }
@@ -74,7 +74,7 @@ func (r *release) make(targets []string) (err error) {
 	return r.sum()
 }
 
-// describe has this machine's own cairn write manual pages and completions.
+// describe runs a native build of the CLI to generate the manual pages and shell completions.
 func (r *release) describe() error {
 	if err := r.build("", "", "cairn", "host"); err != nil {
 		return err
@@ -98,7 +98,7 @@ func (r *release) describe() error {
 	return nil
 }
 
-// build makes one program in a directory of the work; "" is this machine's system.
+// build compiles one program into a subdirectory of r.work. An empty system selects the host platform.
 func (r *release) build(system, processor, program, dir string) error {
 	source := map[string]string{"cairn": "./cmd/cairn", "cairn-node": "./cmd/node"}[program]
 	to, err := filepath.Abs(filepath.Join(r.work, dir, program))
@@ -117,7 +117,7 @@ func (r *release) build(system, processor, program, dir string) error {
 	return nil
 }
 
-// target makes the archive of a system, and its package if it is Linux.
+// target builds the archive for one platform, and for Linux also the Debian package.
 func (r *release) target(system, processor string) error {
 	dir := system + "-" + processor
 	programs := []string{"cairn", "cairn-node"}
@@ -129,7 +129,7 @@ func (r *release) target(system, processor string) error {
 			return err
 		}
 	}
-	content := map[string]string{ // directory or file in the archive -> where it is
+	content := map[string]string{ // maps a path in the archive to its source
 		".": filepath.Join(r.work, dir), "README.md": filepath.Join(r.source, "deploy", "packaging", "archive.md"),
 		"docs": filepath.Join(r.work, "docs"), "LICENSE": filepath.Join(r.source, "LICENSE"),
 	}
@@ -151,7 +151,7 @@ func (r *release) target(system, processor string) error {
 	return r.archive(fmt.Sprintf("cairn-%s-%s", r.version, dir), system == "windows", content)
 }
 
-// sum writes the checksums of all files, as sha256sum -c reads them.
+// sum writes the checksums of all files, in the format of sha256sum.
 func (r *release) sum() error {
 	files, err := filepath.Glob(filepath.Join(r.out, "*"))
 	if err != nil {

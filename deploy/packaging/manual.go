@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// packed are the files beside docs/ to which the manual may refer.
+// packed lists the files outside docs/ that are shipped too, so that the manual can link to them.
 var packed = []string{"deploy/README.md", "deploy/monitoring/alerts.yaml", "deploy/monitoring/dashboard.json", "deploy/kubernetes.yaml", "deploy/push.yaml",
 	"deploy/haproxy.cfg", "deploy/nginx.conf", "CHANGELOG.md", "SECURITY.md", "clients/python/README.md", "clients/typescript/README.md"}
 
