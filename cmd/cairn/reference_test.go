@@ -45,102 +45,98 @@ func reference(t *testing.T) string {
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", strings.TrimSpace("-"+name+" "+value), variable, inCell.Replace(help))
 	})
 	root := newRoot(&cli.App{})
-	b.WriteString("\n## Global flags\n\nEvery `cairn` command accepts these. `…` marks a repeatable flag.\n\n")
-	for _, f := range flagsOf(root.PersistentFlags()) {
-		fmt.Fprintf(&b, "- %s\n", f)
-	}
-	b.WriteString("\n## Shared flags\n\nEvery command also accepts `--help`, which describes each flag listed below and shows examples.\n\n## Commands\n")
+	b.WriteString("\n## Global flags\n\nEvery `cairn` command accepts these. `…` marks a repeatable flag.\n")
+	writeFlags(t, &b, root, root.PersistentFlags())
+	b.WriteString("\n## Commands\n\nRun a command with `--help` for a longer explanation and examples.\n")
 	for _, c := range root.Commands() {
-		if c.Name() == "help" {
-			continue
+		if c.Name() != "help" {
+			writeCommand(t, &b, c, "###")
 		}
-		if !c.HasSubCommands() {
-			fmt.Fprintf(&b, "\n### `%s`\n\n%s%s.\n", useOf(c), c.Short, flagNames(c))
-			continue
-		}
-		fmt.Fprintf(&b, "\n### `%s`\n", c.CommandPath())
-		writeSubcommands(&b, c)
 	}
 	b.WriteString("\n### `cairn completion`\n\nPrint the completion script for bash, fish, powershell or zsh.\n")
 	writeLimits(t, &b)
 	return b.String()
 }
 
-// writeSubcommands lists the commands below parent. Aliases of top-level commands are only named.
-func writeSubcommands(b *strings.Builder, parent *cobra.Command) {
-	var items, aliases []string
-	for _, sub := range parent.Commands() {
-		if short := sub.Annotations[shortName]; short != "" {
-			alias := "`" + sub.Name() + "`"
-			if short != sub.Name() {
-				alias += " (`cairn " + short + "`)"
-			}
-			aliases = append(aliases, alias)
-			continue
+// writeCommand describes c and the commands below it. Aliases of top-level commands are only named.
+func writeCommand(t *testing.T, b *strings.Builder, c *cobra.Command, heading string) {
+	fmt.Fprintf(b, "\n%s `%s`\n\n%s.\n", heading, useOf(c), c.Short)
+	if c.Name() == "serve" {
+		b.WriteString("\nIt accepts [the flags of a node](#a-node).\n")
+		return
+	}
+	if !c.HasSubCommands() {
+		writeFlags(t, b, c, c.LocalFlags())
+		return
+	}
+
+	var subcommands []*cobra.Command
+	var aliases []string
+	for _, sub := range c.Commands() {
+		switch short := sub.Annotations[shortName]; short {
+		case "":
+			subcommands = append(subcommands, sub)
+		case sub.Name():
+			aliases = append(aliases, "`"+short+"`")
+		default:
+			aliases = append(aliases, fmt.Sprintf("`%s` (`cairn %s`)", sub.Name(), short))
 		}
-		eachCommand(sub, func(c *cobra.Command) {
-			if !c.HasSubCommands() {
-				items = append(items, fmt.Sprintf("- `%s` %s%s", strings.TrimPrefix(useOf(c), parent.CommandPath()+" "), c.Short, flagNames(c)))
-			}
-		})
-	}
-	for _, f := range flagsOf(parent.PersistentFlags()) {
-		items = append(items, "- All accept `--"+f.name+"`")
-	}
-	if len(items) > 0 {
-		fmt.Fprintf(b, "\n%s\n", strings.Join(items, "\n"))
 	}
 	if len(aliases) > 0 {
-		fmt.Fprintf(b, "\nAliases of top-level commands: %s.\n", strings.Join(aliases, ", "))
+		fmt.Fprintf(b, "\nThese subcommands are aliases of top-level commands: %s.\n", strings.Join(aliases, ", "))
+	}
+	if c.HasAvailablePersistentFlags() {
+		b.WriteString("\nAll subcommands accept:\n")
+		writeFlags(t, b, c, c.PersistentFlags())
+	}
+	for _, sub := range subcommands {
+		writeCommand(t, b, sub, "####")
 	}
 }
 
-// flagNames lists a command's own flags after a colon. The flags of serve have their own section.
-func flagNames(c *cobra.Command) string {
-	var names []string
-	for _, f := range flagsOf(c.LocalFlags()) {
-		names = append(names, "`--"+f.name+"`")
-	}
-	if len(names) == 0 || c.Name() == "serve" {
-		return ""
-	}
-	return ": " + strings.Join(names, ", ")
-}
-
-// inCell escapes help text for a Markdown table or list.
-var inCell = strings.NewReplacer("|", `\|`, "\n", " ", "<", `\<`)
-
-func useOf(c *cobra.Command) string {
-	return strings.TrimSuffix(c.UseLine(), " [flags]")
-}
-
-// described is a flag as the reference shows it.
-type described struct{ name, value, help string }
-
-func (f described) String() string {
-	return fmt.Sprintf("`%s` %s", strings.TrimSpace("--"+f.name+" "+f.value), f.help)
-}
-
-// flagsOf describes the flags of a set in their order.
-func flagsOf(set *pflag.FlagSet) (all []described) {
+// writeFlags writes a table of the flags in set, which belongs to c. It fails the test if a flag has no description.
+func writeFlags(t *testing.T, b *strings.Builder, c *cobra.Command, set *pflag.FlagSet) {
+	var rows []string
 	set.SortFlags = false
 	set.VisitAll(func(f *pflag.Flag) {
 		if f.Hidden || f.Name == "help" {
 			return
 		}
-		value, help := pflag.UnquoteUsage(f)
-		if name, known := values[value]; known {
-			value = name
+		if f.Usage == "" {
+			t.Errorf("%s --%s has no description", c.CommandPath(), f.Name)
 		}
-		if text, repeatable := strings.CutSuffix(help, "; repeatable"); repeatable {
-			value, help = value+"…", text
-		}
-		if !slices.Contains([]string{"", "[]", "false", "0", "0s"}, f.DefValue) {
-			help += " (default " + f.DefValue + ")"
-		}
-		all = append(all, described{f.Name, value, inCell.Replace(help)})
+		rows = append(rows, flagRow(f))
 	})
-	return all
+	if len(rows) > 0 {
+		fmt.Fprintf(b, "\n| Flag | Description |\n|---|---|\n%s\n", strings.Join(rows, "\n"))
+	}
+}
+
+// inCell escapes help text for a Markdown table.
+var inCell = strings.NewReplacer("|", `\|`, "\n", " ", "<", `\<`, "*", `\*`)
+
+func useOf(c *cobra.Command) string {
+	return strings.TrimSuffix(c.UseLine(), " [flags]")
+}
+
+// flagRow returns the table row of a flag, with its type, short form, description and default.
+func flagRow(f *pflag.Flag) string {
+	value, help := pflag.UnquoteUsage(f)
+	if name, known := values[value]; known {
+		value = name
+	}
+	help, repeatable := strings.CutSuffix(help, "; repeatable")
+	if repeatable {
+		value += "…"
+	}
+	if !slices.Contains([]string{"", "[]", "false", "0", "0s"}, f.DefValue) {
+		help += " (default " + f.DefValue + ")"
+	}
+	names := "`" + strings.TrimSpace("--"+f.Name+" "+value) + "`"
+	if f.Shorthand != "" {
+		names += ", `-" + f.Shorthand + "`"
+	}
+	return fmt.Sprintf("| %s | %s |", inCell.Replace(names), inCell.Replace(help))
 }
 
 // values maps flag types to the placeholders that the reference shows.
