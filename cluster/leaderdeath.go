@@ -106,7 +106,8 @@ func (n *Node) shortenTimeouts(ctx context.Context, dead *leadership) {
 	n.setTimeouts(hasty - time.Millisecond)
 	limit := time.Now().Add(shortTimeoutLimit)
 	for v := n.leadership.load(); time.Now().Before(limit); v = n.leadership.load() {
-		if v.accepts() || v.leader != "" && v.leader != dead.leader || n.leadership.await(ctx, v, watchPause) != nil {
+		hasSuccessor := v.leader != "" && v.leader != dead.leader
+		if v.accepts() || hasSuccessor || n.leadership.await(ctx, v, watchPause) != nil {
 			return
 		}
 	}

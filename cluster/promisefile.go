@@ -54,7 +54,8 @@ func (f PromiseFile) Save(b []byte) error {
 // does not start, because it would give the log another ID than its peers expect.
 func (n *Node) discardCorruptPromise() error {
 	b, err := n.cfg.Promise.Load()
-	if corrupt := errors.Is(err, errChecksum) || err == nil && b != nil && !json.Valid(b); !corrupt {
+	malformed := err == nil && b != nil && !json.Valid(b)
+	if !malformed && !errors.Is(err, errChecksum) {
 		return nil // the membership reports other errors
 	}
 	if last, err := n.log.LastIndex(); err != nil || last > 0 && n.cfg.Memory.LogID() == "" {

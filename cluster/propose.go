@@ -120,7 +120,8 @@ func (n *Node) propose(ctx context.Context, r *request) []result {
 		ctx, cancel = context.WithTimeout(ctx, proposeTimeout)
 		defer cancel()
 	}
-	r.results, r.pending = make([]result, len(r.appends)), make([]int, len(r.appends))
+	r.results = make([]result, len(r.appends))
+	r.pending = make([]int, len(r.appends))
 	for i := range r.pending {
 		r.pending[i] = i
 	}
@@ -170,7 +171,8 @@ func (r *request) keepUnwritten() {
 		case got.err != nil:
 			return !errors.As(got.err, new(*retryError))
 		case got.outcome.Code == event.SchemaChanged:
-			r.commands[i], got.err = nil, &retryError{errSchemaChanged}
+			r.commands[i] = nil
+			got.err = &retryError{errSchemaChanged}
 			return false
 		}
 		return true
@@ -308,7 +310,8 @@ func (n *Node) proposeLocal(ctx context.Context, commands [][]byte, ready []int,
 		return
 	}
 	g := newGroup(commands, ready, results)
-	g.needsSpace, g.stripped = true, stripped
+	g.needsSpace = true
+	g.stripped = stripped
 	full := n.members.AwaitSpace(ctx, g.bytes)
 	if full == nil {
 		n.proposeGroup(ctx, g)

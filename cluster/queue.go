@@ -176,7 +176,8 @@ func (q *queue) finishLocked(p *proposal, r result) {
 	if p.state == finished {
 		return
 	}
-	p.state, *p.result = finished, r
+	p.state = finished
+	*p.result = r
 	p.group.left--
 	if p.group.left == 0 {
 		close(p.group.done)

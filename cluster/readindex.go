@@ -102,7 +102,8 @@ func (r *readRounds) take() *readRound {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	next := r.next
-	r.next, r.running = nil, next != nil
+	r.next = nil
+	r.running = next != nil
 	return next
 }
 
