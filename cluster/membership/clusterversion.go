@@ -45,7 +45,8 @@ func (m *Membership) nextRise(seen poll) rise {
 		if m.longAway(s) {
 			continue
 		}
-		if !answers || !i.alive || next.to < i.Forms[0] || next.to > i.Forms[1] {
+		unsupported := next.to < i.Forms[0] || next.to > i.Forms[1]
+		if !answers || !i.alive || unsupported {
 			next.lacks = append(next.lacks, nodeid.Of(id))
 			next.busy = next.busy || !answers && i.alive && !m.lastAnswer(id).gone
 		}

@@ -79,7 +79,8 @@ func (m *Membership) countNear(seen poll, near map[string]int) {
 	for _, s := range seen.servers {
 		id := string(s.ID)
 		a, ok := seen.answers[id]
-		if s.Suffrage == raft.Voter || !ok || a.Applied+caughtUp < a.asked || a.Command+caughtUp < a.known {
+		lagging := a.Applied+caughtUp < a.asked || a.Command+caughtUp < a.known
+		if s.Suffrage == raft.Voter || !ok || lagging {
 			delete(near, id)
 			continue
 		}

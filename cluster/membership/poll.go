@@ -52,8 +52,9 @@ func (m *Membership) pollAll(ctx context.Context) poll {
 func (m *Membership) checkRemoved(answers map[string]answer) {
 	own := m.LogID()
 	for id, a := range answers {
+		sameCluster := a.LogID != "" && (own == "" || own == a.LogID)
 		// While this node is still a voter, the others may need it to commit the configuration change.
-		if id != m.cfg.NodeID && a.LogID != "" && a.Removed && !a.Voter && (own == "" || own == a.LogID) {
+		if id != m.cfg.NodeID && sameCluster && a.Removed && !a.Voter {
 			m.removed.Store(true)
 		}
 	}

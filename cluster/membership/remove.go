@@ -236,7 +236,8 @@ func (o *clusterState) dead(what raft.ServerSuffrage) (list []change) {
 			continue
 		}
 		expired := n.silent >= o.patience && !(n.standby && what == raft.Nonvoter)
-		if expired || n.silent >= o.gone && n.addr == "" && o.replaced(s) {
+		gone := n.silent >= o.gone && n.addr == ""
+		if expired || gone && o.replaced(s) {
 			list = append(list, change{kind: changeDrop, id: id})
 		}
 	}
@@ -252,7 +253,8 @@ func (o *clusterState) replaced(dead raft.Server) bool {
 	}
 	for other, n := range o.nodes {
 		ours := n.welcome || o.listed(other)
-		if other != id && n.addr != "" && ours && (nodeid.Of(other) == nodeid.Of(id) || n.addr == string(dead.Address)) {
+		takesItsPlace := nodeid.Of(other) == nodeid.Of(id) || n.addr == string(dead.Address)
+		if other != id && n.addr != "" && ours && takesItsPlace {
 			return true
 		}
 	}
