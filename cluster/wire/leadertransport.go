@@ -52,7 +52,9 @@ func (t *LeaderTransport) AppendEntries(id raft.ServerID, target raft.ServerAddr
 	switch {
 	case err == nil:
 		t.answered.Store(id, time.Now())
-		if end, ok := t.installed.Load(id); ok && !resp.Success && resp.Term == args.Term && args.PrevLogEntry == end && resp.LastLog == end {
+		end, installed := t.installed.Load(id)
+		followsSnapshot := installed && args.PrevLogEntry == end && resp.LastLog == end
+		if followsSnapshot && !resp.Success && resp.Term == args.Term {
 			return t.Transport.AppendEntries(id, target, afterInstall(args), resp)
 		}
 	case !IsHeartbeat(args):
