@@ -11,7 +11,10 @@ import (
 // Printable escapes control characters, so that a terminal displays them instead of interpreting them.
 func Printable(s string) string {
 	unsafe := func(r rune) bool {
-		return r < 0x20 || 0x7f <= r && r < 0xa0 || r == 0x2028 || r == 0x2029 || 0x202a <= r && r <= 0x202e || 0x2066 <= r && r <= 0x2069
+		control := r < 0x20 || 0x7f <= r && r < 0xa0
+		lineBreak := r == 0x2028 || r == 0x2029
+		changesDirection := 0x202a <= r && r <= 0x202e || 0x2066 <= r && r <= 0x2069
+		return control || lineBreak || changesDirection
 	}
 	if strings.IndexFunc(s, unsafe) < 0 {
 		return s
