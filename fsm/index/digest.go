@@ -262,7 +262,8 @@ func (c *comparer) addHead(key, value []byte) error {
 		if ok {
 			got, _, err = decodeBlockHead(blockKey(nil, term, want.first), value)
 		}
-		if !ok || err != nil || got.ordinal != want.ordinal || want.first == h.block.first && got != h.block {
+		differs := got.ordinal != want.ordinal || want.first == h.block.first && got != h.block
+		if !ok || err != nil || differs {
 			c.wrong(&CorruptError{Key: append([]byte(nil), key...), Reason: "a block referenced by the head record is missing or does not match it"})
 		}
 	}

@@ -138,8 +138,10 @@ func open(o Options, lim limits) (*Index, Savepoint, error) {
 	if x.store.logger == nil {
 		x.store.logger = slog.New(slog.DiscardHandler)
 	}
-	x.store.flushed, x.store.compacted = make(chan struct{}, 1), make(chan struct{}, 1)
-	x.store.dead, x.store.stop = make(chan struct{}), x.stop
+	x.store.flushed = make(chan struct{}, 1)
+	x.store.compacted = make(chan struct{}, 1)
+	x.store.dead = make(chan struct{})
+	x.store.stop = x.stop
 	if err := x.store.open(&o, x.limits.memTable); err != nil {
 		return nil, Savepoint{}, fmt.Errorf("open index %s: %w", o.Dir, err)
 	}
@@ -182,7 +184,8 @@ func (x *Index) start(onError func(error)) (sp Savepoint, err error) {
 		return sp, errors.Join(err, x.committed.release())
 	}
 	x.committed.base = sp.Position
-	x.active, x.appendEnd = newOverlay(sp.Position+1), sp.Position
+	x.active = newOverlay(sp.Position + 1)
+	x.appendEnd = sp.Position
 	return sp, nil
 }
 
