@@ -80,7 +80,8 @@ func (e *entry) next() uint64 { return e.first + uint64(len(e.marks)) }
 // serves reports whether a read can start in the entry. A read that resumes after a deleted version can't, because it
 // may have to fail.
 func (e *entry) serves(r Read) bool {
-	return r.At >= e.since && (r.From <= 1 || e.first < r.From && r.From <= e.next())
+	resumesInside := e.first < r.From && r.From <= e.next()
+	return r.At >= e.since && (r.From <= 1 || resumesInside)
 }
 
 // before returns the total sizes of the first n events.
