@@ -43,7 +43,9 @@ func mayKnowVersion(x *request.Exchange) error {
 
 // chosen restricts f to non-system streams, unless the caller is an admin and system is true.
 func chosen(x *request.Exchange, f event.Filter, system bool) event.Filter {
-	if (!system || !x.Caller.Rights.Admin) && len(f.Query.Items) == 0 && f.Category == "" && f.StreamPrefix == "" {
+	withSystem := system && x.Caller.Rights.Admin
+	allStreams := len(f.Query.Items) == 0 && f.Category == "" && f.StreamPrefix == ""
+	if allStreams && !withSystem {
 		f.Query.Items = []event.QueryItem{{}}
 	}
 	return f
