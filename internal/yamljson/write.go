@@ -62,7 +62,9 @@ func node(dec *jsontext.Decoder) (*yaml.Node, error) {
 			if err != nil {
 				return nil, err
 			}
-			isFlat = isFlat && (part.Kind == yaml.ScalarNode || len(part.Content) == 0 || n.Kind == yaml.MappingNode && part.Kind == yaml.SequenceNode)
+			isLeaf := part.Kind == yaml.ScalarNode || len(part.Content) == 0
+			isListField := n.Kind == yaml.MappingNode && part.Kind == yaml.SequenceNode
+			isFlat = isFlat && (isLeaf || isListField)
 			n.Content = append(n.Content, part)
 		}
 		if _, err := dec.ReadToken(); err != nil {
