@@ -125,6 +125,7 @@ func flagRow(f *pflag.Flag) string {
 	if name, known := values[value]; known {
 		value = name
 	}
+	value = strings.ToUpper(value)
 	help, repeatable := strings.CutSuffix(help, "; repeatable")
 	if repeatable {
 		value += "…"
@@ -141,6 +142,6 @@ func flagRow(f *pflag.Flag) string {
 
 // values maps flag types to the placeholders that the reference shows.
 var values = map[string]string{
-	"string": "TEXT", "strings": "TEXT", "stringArray": "TEXT", "ints": "N", "int": "N", "uint": "N", "uint32": "N", "float": "N",
-	"duration": "TIME", "position": "POSITION",
+	"string": "TEXT", "strings": "TEXT", "stringArray": "TEXT", "ints": "N", "int": "N", "uint": "N", "uint16": "N", "uint32": "N",
+	"float": "N", "duration": "TIME",
 }
