@@ -44,6 +44,15 @@ func TestBasis_ReadAndAppend(t *testing.T) {
 	}
 }
 
+func TestBasis_BeyondEnd(t *testing.T) {
+	ts := apitest.Serve(t, apitest.Filled(20))
+	basis := fmt.Sprint("basis=", ts.Store.Last()+1, "@", apitest.LogID)
+	for _, read := range []string{"/v1/streams/b/events?", "/v1/events?category=b&", "/v1/events?category=b&at_position=5&"} {
+		ts.Get(read+basis).Check(t, 409, "beyond-end")
+		ts.Get(read+basis+"&consistency=local&timeout=10ms").Check(t, 503, "timeout")
+	}
+}
+
 func TestBasis_NextPageSkipsCheckedRemovals(t *testing.T) {
 	ts := apitest.Serve(t, apitest.Filled(60))
 	at := ts.Store.Last()

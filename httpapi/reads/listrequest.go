@@ -35,7 +35,13 @@ func parseListRequest(x *request.Exchange, p *request.Params, q request.ReadOpti
 	}
 	r.options.After = from.after
 	if r.basis != nil {
-		r.options.Min.N = max(q.Min.N, r.basis.After)
+		// The node must have applied the basis. A local read can only wait for it. Any other read asks the leader if
+		// necessary, as it does for "after", and so rejects a basis beyond the end of the log.
+		if q.Local {
+			r.options.Min.N = max(q.Min.N, r.basis.After)
+		} else {
+			r.options.After.N = max(from.after.N, r.basis.After)
+		}
 	}
 	r.span.backward = p.Choice("order", "asc", "desc") == "desc"
 	r.span.before = p.Position("before", 1).N

@@ -24,7 +24,7 @@ var _ readBeginner = (*cluster.Node)(nil)
 func (s *Service) readDuringRound(x *request.Exchange, req listRequest) error {
 	leader, ok := s.Cluster.(readBeginner)
 	q := &req.options
-	needsOnlyRound := !q.Local && q.At.N == 0 && q.Min.N <= s.Applied()
+	needsOnlyRound := !q.Local && q.At.N == 0 && max(q.Min.N, q.After.N) <= s.Applied()
 	isPageOfStream := req.encoder.hasEnvelope() && req.span.stream != ""
 	if !ok || !needsOnlyRound || !isPageOfStream {
 		return errUnconfirmed
