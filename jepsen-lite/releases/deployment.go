@@ -68,9 +68,12 @@ func (s *script) retire(ctx context.Context, retired ...*deployment) {
 func (s *script) route(c app.Command) *deployment {
 	var regular, mismatched []*deployment
 	for _, d := range s.deployments[1:] {
-		if d.mismatched == nil {
+		switch {
+		case s.isBeforeUpgrade() && d.PinsRename(c.Kind):
+			// Release 0.7 does not receive such a pin with an append, and takes the event for the latest version.
+		case d.mismatched == nil:
 			regular = append(regular, d)
-		} else if c.Op == app.Refund {
+		case c.Op == app.Refund:
 			mismatched = append(mismatched, d)
 		}
 	}

@@ -60,6 +60,12 @@ type Code struct {
 	Index  string            `json:"index"` // index of its list page
 }
 
+// PinsRename reports whether the code is written for a version that renames a kind, which it pins under the former name.
+func (c Code) PinsRename(kind Kind) bool {
+	form, ok := c.Forms[kind]
+	return ok && form.Type != c.Prefix+string(kind) && c.Pins[form.Type] == 0
+}
+
 // Code returns application code that is written for the latest versions, and pins them.
 func (d *Definitions) Code() Code {
 	c := Code{Prefix: d.Prefix, Forms: map[Kind]Form{}, Pins: map[string]uint32{}, Hears: []string{d.Form(Paid).Type}, Index: indexName(d.indexes)}
