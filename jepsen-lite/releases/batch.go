@@ -99,9 +99,7 @@ func (b *batch) play(ctx context.Context, dir string) error {
 		return err
 	}
 	b.each(func(s *script) { s.begin(ctx) })
-	// Nodes wipe nothing while a projection is being built, so all scripts wait here.
-	b.each(func(s *script) { s.deleteHistory(ctx) })
-	if err := await(ctx, "deleted events to be wiped", func() (bool, error) { return b.isWiped(ctx) }); err != nil {
+	if err := b.wipeHistories(ctx); err != nil {
 		return err
 	}
 	if b.upgradeFrom != "" {
@@ -137,6 +135,24 @@ func (b *batch) readVersion(ctx context.Context) error {
 		b.version = status.ClusterVersion
 		return status.Upgrade == nil, err
 	})
+}
+
+// wipeHistories makes the first deletions of all scripts, and waits until they are wiped. The leader pauses for up to
+// minutes after each round of wiping, so a projection that reads whole payloads holds the deletions back for a single round.
+func (b *batch) wipeHistories(ctx context.Context) error {
+	c := b.subject.client
+	defined, err := c.DefineProjection(ctx, "hold", []byte(`{"match": {"within": ["s*", "relic*"]}, "key": "'all'", "when": {"*": "{'last': event.data}"}}`))
+	if err != nil {
+		return err
+	}
+	if err := c.WaitLive(ctx, "hold", defined.Generation, nil); err != nil {
+		return err
+	}
+	b.each(func(s *script) { s.deleteHistory(ctx) })
+	if err := c.DeleteProjection(ctx, "hold"); err != nil && !client.IsNotFound(err) {
+		return err
+	}
+	return await(ctx, "deleted events to be wiped", func() (bool, error) { return b.isWiped(ctx) })
 }
 
 // isWiped reports whether nodes treat the payloads of all deleted events as absent.
