@@ -239,3 +239,21 @@ func TestAddChecksums_DuringElection(t *testing.T) {
 		}
 	})
 }
+
+// A node that kept its term but lost the vote of that term could vote twice, so it must rejoin.
+func TestAcknowledged_LostVote(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "stable.db")
+	s, err := startIn(dir)
+	succeed(t, err)
+	castVote(t, s.stable, 1)
+	succeed(t, s.stable.SetUint64(keyTerm, 2))
+	beforeVote, err := os.ReadFile(path)
+	succeed(t, err)
+	castVote(t, s.stable, 2)
+	succeed(t, s.Close(), os.WriteFile(path, beforeVote, 0o600))
+
+	if _, err := startIn(dir); !asksToRejoin(err) {
+		t.Errorf("start without the last vote = %v, want the advice to rejoin", err)
+	}
+}

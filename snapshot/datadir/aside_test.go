@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
 // Release 0.6 moved a linked data directory aside by renaming the link. The result names the data, never a link.
@@ -47,5 +48,22 @@ func TestMovedAside_SymbolicLinks(t *testing.T) {
 				t.Errorf("after the deletion: got %q", got)
 			}
 		})
+	}
+}
+
+// A directory that cannot be listed may hold erased data, so it must keep an erasure incomplete.
+func TestMovedAside_Unreadable(t *testing.T) {
+	const old = "/srv/data" + DivergedSuffix
+	fs := vfs.NewMem()
+	must(t, fs.MkdirAll(old+"/logs", 0o700))
+	d := openMem(t, errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Path == old {
+			return os.ErrPermission
+		}
+		return nil
+	})), "/srv/data")
+	defer d.Close()
+	if got, want := d.MovedAside(), []string{old}; !slices.Equal(got, want) {
+		t.Errorf("MovedAside = %q, want %q", got, want)
 	}
 }
