@@ -26,18 +26,26 @@ func Correct(fs vfs.FS, path string) (corrected bool, err error) {
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	t := &trial{File: f, fs: fs, path: path, size: info.Size(), bit: noBit}
+	if !t.search() {
+		return false, nil
+	}
+	var b [1]byte
+	if err = readFull(t, b[:], t.bit/8); err == nil {
+		_, err = f.WriteAt(b[:], t.bit/8)
+	}
+	return true, errors.Join(err, f.Sync())
+}
+
+// search sets t.bit to the bit that has flipped, and reports whether there is one.
+func (t *trial) search() bool {
 	suspects, frame := t.suspects()
 	for _, t.bit = range suspects {
-		if t.bit == noBit || !t.passes(frame) {
-			continue
+		if t.bit != noBit && t.passes(frame) {
+			return true
 		}
-		var b [1]byte
-		if err = readFull(t, b[:], t.bit/8); err == nil {
-			_, err = f.WriteAt(b[:], t.bit/8)
-		}
-		return true, errors.Join(err, f.Sync())
 	}
-	return false, nil
+	t.bit = noBit
+	return false
 }
 
 const noBit = -1

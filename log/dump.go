@@ -122,7 +122,7 @@ func (d *dumper) step() error {
 		return d.damaged(start, err)
 	}
 	h := d.frame
-	err := d.visit(Piece{Offset: start, Size: h.length, Frame: &Frame{Index: h.index, Term: h.term, First: h.first, Last: h.last(), Time: h.time}})
+	err := d.visit(Piece{Offset: start, Size: h.length, Frame: new(h.summary())})
 	if err != nil {
 		return err
 	}

@@ -47,6 +47,10 @@ type frameHeader struct {
 
 func (h *frameHeader) last() uint64 { return h.first + uint64(h.count) - 1 }
 
+func (h *frameHeader) summary() Frame {
+	return Frame{Index: h.index, Term: h.term, First: h.first, Last: h.last(), Time: h.time}
+}
+
 // putFrameHeader encodes h into the first frameHeaderSize bytes of b. It ignores h.crc and computes the frame CRC from
 // records, the running CRC of the record headers.
 func putFrameHeader(b []byte, h *frameHeader, records uint32) {

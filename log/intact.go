@@ -1,0 +1,198 @@
+package eventlog
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"math"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// Intact is the longest verified sequence of frames, from position 1 on, in the segments of a stopped node.
+type Intact struct {
+	Last Frame // zero if there is no intact frame
+	// Pristine is the position up to which the files can be read as they are. Later frames need CopyTo.
+	Pristine uint64
+
+	identity *segmentHeader
+	parts    []intactPart
+}
+
+// intactPart is the verified beginning of one segment.
+type intactPart struct {
+	fs        vfs.FS
+	path      string
+	corrected bool // the file must be read with a flipped bit corrected
+	spare     bool // the file is in IntactOptions.SpareDir
+	sealed    bool // the frames are followed by their footer
+	clean     bool // the file has nothing but the frames and, if sealed, the footer
+	end       int64
+	last      Frame
+	identity  *segmentHeader
+}
+
+// IntactOptions are the options of FindIntact.
+type IntactOptions struct {
+	FS  vfs.FS
+	Dir string
+	// SpareFS, if not nil, has another copy of the log in SpareDir. Its sealed segments replace damaged or missing ones,
+	// except for the newest. The caller must check that it has the same history.
+	SpareFS  vfs.FS
+	SpareDir string
+	Progress func(position uint64) error // called before each segment; an error ends the search
+}
+
+// FindIntact verifies segments up to the first damage that has destroyed a frame. It reads past a single flipped bit and
+// a lost footer. It needs no savepoint, and changes nothing.
+func FindIntact(o IntactOptions) (*Intact, error) {
+	bases, _, err := directory{o.FS, o.Dir}.list()
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	in, pristine := new(Intact), true
+	for len(bases) > 0 && in.Last.Last < bases[len(bases)-1] {
+		if err := o.Progress(in.Last.Last); err != nil {
+			return nil, err
+		}
+		base := in.Last.Last + 1
+		name := SegmentName(base)
+		path := o.FS.PathJoin(o.Dir, name)
+		sources := []intactPart{{fs: o.FS, path: path}, {fs: o.FS, path: path, corrected: true}}
+		if o.SpareFS != nil && base < bases[len(bases)-1] {
+			sources = append(sources, intactPart{fs: o.SpareFS, path: o.SpareFS.PathJoin(o.SpareDir, name), spare: true})
+		}
+		best, err := in.longest(sources)
+		if err != nil || best.last.Last == 0 {
+			return in, err
+		}
+		if pristine && !best.corrected && !best.spare {
+			in.Pristine = best.last.Last
+		}
+		pristine = pristine && best.linkable()
+		in.parts = append(in.parts, best)
+		in.Last, in.identity = best.last, best.identity
+	}
+	return in, nil
+}
+
+// longest returns the source that continues the log furthest.
+func (in *Intact) longest(sources []intactPart) (best intactPart, err error) {
+	for _, p := range sources {
+		if best.sealed || best.clean && p.corrected {
+			continue
+		}
+		if err := p.verify(in.identity, in.Last.Time); err != nil && !Lost(err) {
+			return best, err
+		}
+		if p.last.Last > best.last.Last && (p.sealed || !p.spare) {
+			best = p
+		}
+	}
+	return best, nil
+}
+
+func (p *intactPart) linkable() bool { return p.sealed && !p.corrected && !p.spare }
+
+// read opens the segment for use.
+func (p *intactPart) read(use func(*file) error) error {
+	t, err := openTrial(p.fs, p.path)
+	if err != nil {
+		return err
+	}
+	defer t.File.Close()
+	if p.corrected && !t.search() {
+		return &CorruptError{File: p.path, Reason: "no single bit explains the damage"}
+	}
+	f, err := t.open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return use(f)
+}
+
+// openTrial opens a segment read-only, without a correction. The caller must close the result's File.
+func openTrial(fs vfs.FS, path string) (*trial, error) {
+	fs = Unpacked(fs).Unwrap()
+	f, err := fs.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return &trial{File: f, fs: fs, path: path, size: info.Size(), bit: noBit}, nil
+}
+
+// verify finds the intact frames of a segment that follows the given header and time. They count even if it returns an error.
+func (p *intactPart) verify(before *segmentHeader, time int64) error {
+	return p.read(func(f *file) (err error) {
+		if p.identity, err = f.follows(before); err != nil {
+			return err
+		}
+		end, err := f.trailer()
+		if err != nil && !isCorrupt(err) {
+			return err
+		}
+		t, k := newCheckedPart(f), f.frames(f.size)
+		defer k.release()
+		k.hash, t.lastTime = t.sum, time
+		var offsets []uint32
+		var d decoder
+		for k.off < f.size && k.off != end.footer {
+			if offsets, err = k.readFrame(t.last+1, t.lastTime, offsets[:0], &d); err != nil {
+				return err
+			}
+			t.add(&k.frame, offsets)
+			p.last, p.end = k.frame.summary(), k.off
+		}
+		if k.off == f.size {
+			p.clean = true
+			return nil
+		}
+		if packed, ok := f.File.(*packedFile); ok {
+			if err := packed.copyTable(io.Discard); err != nil {
+				return f.corrupt(segmentHeaderSize, err)
+			}
+		}
+		p.sealed, err = f.endsWith(k.off, t.footer())
+		p.clean = p.sealed
+		return err
+	})
+}
+
+// CopyTo writes a log with exactly the intact frames into the empty directory dir. It calls link for the sealed
+// segments that need no change, and does not sync those.
+func (in *Intact) CopyTo(fs vfs.FS, dir string, link func(fs vfs.FS, from, to string) error) error {
+	to := directory{fs, dir}
+	for i, p := range in.parts {
+		name := p.fs.PathBase(p.path)
+		var err error
+		if p.linkable() {
+			err = link(fs, p.path, to.join(name))
+		} else {
+			err = to.replace(name, func(w vfs.File) error { return p.writeTo(w, i+1 < len(in.parts)) })
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return to.sync()
+}
+
+// writeTo writes the header and the intact frames uncompressed and, if seal is true, a new footer.
+func (p *intactPart) writeTo(w io.Writer, seal bool) error {
+	return p.read(func(f *file) error {
+		if _, err := io.Copy(w, io.NewSectionReader(f, 0, p.end)); err != nil || !seal {
+			return err
+		}
+		t := newCheckedPart(f)
+		if err := t.extend(f, p.end, math.MaxUint64, nil); err != nil {
+			return err
+		}
+		_, err := w.Write(t.footer())
+		return err
+	})
+}
