@@ -21,7 +21,7 @@ import (
 func (e *trial) recoverSurvivor(ctx context.Context, n *lab.Node, log []history.Event) error {
 	dir := e.survivor.Dir
 	r, err := offline.BeginRecovery(ctx, offline.RecoverOptions{
-		FS: eventlog.Disk, Dir: dir, VerifyEntry: storage.VerifyEntry, Now: time.Now,
+		FS: eventlog.Disk, Dir: dir, Now: time.Now,
 		Ask: func(context.Context, string, raft.Server) *offline.Survivor { return nil },
 	})
 	if err != nil {

@@ -239,8 +239,8 @@ manual() {
 
   lose 2
   lose 3
-  follow recovery 'Lost the majority' 1
-  follow recovery 'Lost the majority' 2
+  follow recovery 'No healthy majority' 1
+  follow recovery 'No healthy majority' 2
   machine 2
   machine 3
   await "the others have joined the node that was recovered" whole

@@ -160,6 +160,8 @@ func explain(err error, c *Config) error {
 	return err
 }
 
+const withoutMajority = "Without a healthy majority, keep the data and run 'cairn recover': see docs/recovery.md#no-healthy-majority"
+
 func advice(err error, c *Config) string {
 	var diverged *node.DivergedError
 	switch {
@@ -168,9 +170,9 @@ func advice(err error, c *Config) string {
 	case errors.As(err, &diverged) && !diverged.Diverged:
 		return "nothing was changed. Nodes with an older version of Cairn compute a different result: start that version here, too, and report this"
 	case errors.As(err, new(*eventlog.CorruptError)):
-		return fmt.Sprintf("nothing was changed. 'cairn check --data %s' lists all damage; 'cairn repair --data %s --from URL' gets damaged segments from another node. Without other nodes, restore a backup", c.Dir, c.Dir)
+		return fmt.Sprintf("nothing was changed. 'cairn check --data %s' lists all damage; 'cairn repair --data %s --from URL' gets damaged segments from another node. %s", c.Dir, c.Dir, withoutMajority)
 	case errors.As(err, new(*snapshot.CorruptError)), errors.Is(err, storage.ErrCheck), errors.Is(err, syscall.EIO):
-		return fmt.Sprintf("nothing was changed. To get the data from the other nodes, move the contents of %s into a new subdirectory .old-N (such as .old-1) and start this node with -join: it rejoins under its ID. Without other nodes, restore a backup", c.Dir)
+		return fmt.Sprintf("nothing was changed. If the other nodes have a leader, move the contents of %s into a new subdirectory .old-N (such as .old-1) and start this node with -join: it rejoins under its ID. %s", c.Dir, withoutMajority)
 	case errors.Is(err, eventlog.ErrFormat):
 		return "start that version"
 	case space.IsFull(err):

@@ -185,14 +185,16 @@ func (f *folder) stateSize() int64 {
 	return n
 }
 
-// write durably writes MANIFEST and META to the directory path, which already contains state/. It does not sync the
-// parent of path.
+// write durably writes MANIFEST, META and their copies to the directory path, which already contains state/. It does not
+// sync the parent of path.
 func (f *folder) write(fs vfs.FS, path string) error {
-	if err := writeFile(fs, fs.PathJoin(path, manifestName), f.encoded); err != nil {
-		return err
-	}
-	if err := writeFile(fs, fs.PathJoin(path, metaName), encodeMeta(&f.meta)); err != nil {
-		return err
+	for _, suffix := range []string{"", CopySuffix} {
+		if err := writeFile(fs, fs.PathJoin(path, manifestName+suffix), f.encoded); err != nil {
+			return err
+		}
+		if err := writeFile(fs, fs.PathJoin(path, metaName+suffix), encodeMeta(&f.meta)); err != nil {
+			return err
+		}
 	}
 	return SyncDir(fs, path)
 }

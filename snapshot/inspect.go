@@ -38,13 +38,17 @@ func Inspect(fs vfs.FS, dir, snapshots string) (Found, error) {
 			return Found{}, err
 		}
 	}
-	f.Image = fs.PathJoin(dir, current)
+	f.setImage(fs, fs.PathJoin(dir, current))
+	return f, nil
+}
+
+func (f *Found) setImage(fs vfs.FS, image string) {
+	f.Image = image
 	f.LogDir = fs.PathJoin(f.Image, logName)
 	f.StateDir = fs.PathJoin(f.Image, stateName)
 	if rebuilt := fs.PathJoin(f.Image, rebuiltStateName); exists(fs, rebuilt) {
 		f.StateDir = rebuilt
 	}
-	return f, nil
 }
 
 func exists(fs vfs.FS, path string) bool {

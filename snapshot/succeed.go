@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 )
 
@@ -18,15 +19,14 @@ func (g *Images) Staged(image string) *Images {
 	return &Images{fs: g.fs, dir: g.dir, current: image}
 }
 
-// StageState clones the current Pebble database into a staged image. Changes to the clone do not affect the original.
-// Neither database may be open.
-func (g *Images) StageState(image string) error {
-	names, err := list(g.fs, g.StateDir())
+// CloneState clones the Pebble database in from. Changes to the clone do not affect the original, which must not be open.
+func CloneState(fs vfs.FS, from, to string) error {
+	names, err := list(fs, from)
 	if err != nil {
 		return err
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return name == stateLock })
-	return shareState(g.fs, g.StateDir(), g.fs.PathJoin(g.Path(image), stateName), names)
+	return shareState(fs, from, to, names)
 }
 
 // Succeed commits a staged image, described by draft, as a snapshot with the given Raft term and membership. The node

@@ -45,9 +45,9 @@ func (o *Options) correctDatabases() (corrected int, err error) {
 	return corrected, nil
 }
 
-// checkPages fails or panics unless each page of a bbolt file is either in use or free. A corrupt list of free pages
+// CheckPages fails or panics unless each page of a bbolt file is either in use or free. A corrupt list of free pages
 // would otherwise make a later write panic.
-func checkPages(path string) error {
+func CheckPages(path string) error {
 	db, err := bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true, PreLoadFreelist: true, Timeout: 1})
 	if err != nil {
 		return nil //nolint:nilerr // opening the file for writing creates it, or reports the problem

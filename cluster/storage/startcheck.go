@@ -37,7 +37,8 @@ func (e *StartError) Error() string { return e.Reason + ": " + e.Remedy }
 func (e *StartError) Rejoin() bool { return e.Remedy == remedyRejoin }
 
 const (
-	remedyRejoin = "move the contents of its data directory into a new subdirectory .old-N (such as .old-1) and start it with -join: it then downloads everything from the other nodes. Without others, see 'Lost the majority' in docs/recovery.md"
+	remedyRejoin = "if the other nodes have a leader, move the contents of its data directory into a new subdirectory .old-N (such as .old-1) " +
+		"and start it with -join: it then downloads everything from the other nodes. Otherwise run 'cairn recover': see docs/recovery.md#no-healthy-majority"
 	// FileBytes is the size of one Raft log file. Besides the retained entries, the log uses up to two files: the
 	// partly compacted oldest and the preallocated newest. With the defaults of cluster.Config, the total is 224 MiB.
 	FileBytes = 32 << 20
@@ -147,7 +148,7 @@ func (o *Options) openFiles(tail *tailFS, r *diskSpace) (closeAll func() error, 
 		}
 	}()
 	for _, file := range o.databases() {
-		if err := checkPages(file); err != nil {
+		if err := CheckPages(file); err != nil {
 			return nil, err
 		}
 	}

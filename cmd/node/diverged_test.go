@@ -238,6 +238,7 @@ func TestCorrupt_Rejoins(t *testing.T) {
 	})
 	p.stop()
 	flip(t, filepath.Join(p.dir, "node.json"), 30)
+	flip(t, filepath.Join(p.dir, "raft", "node.json.copy"), 30)
 	must(t, os.Mkdir(p.dir+".diverged", 0o700))
 	c.nodes[2].stop()
 	p.start()

@@ -28,7 +28,7 @@ func TestRecover_LostMajority(t *testing.T) {
 	for _, p := range append(lost, survivor) {
 		p.kill()
 	}
-	o := newOperator(t, "recovery.md", "Lost the majority", "/var/tmp", t.TempDir())
+	o := newOperator(t, "recovery.md", "No healthy majority")
 	o.env = append(o.env, "CAIRN_SECRET_FILE="+secret) // as set in node.env
 
 	o.service("stop")
@@ -80,17 +80,14 @@ func TestRecover_LostMajority(t *testing.T) {
 		t.Errorf("only %d segments", n)
 	}
 	flipText(t, filepath.Join(lost[0].dir, "raft", "wal"), "the last but one")
-	o.fails(lost[0], typed, "", "of Raft's log can't be read")
-	o.does(lost[0], o.next("cairn backup"), "", " holds log ")
-	o.does(lost[0], o.next("mv "), "", "")
-	o.does(lost[0], o.next("cairn restore"), "", " of the new log ")
+	o.does(lost[0], typed, "yes", "is now a new cluster") // the segments have the events of the damaged entry
 	lost[0].start()
 	lost[0].waitReady()
 	lost[0].mustGet("/v1/streams/a-1/events")
 	lost[0].stop()
 
 	emptyWAL(t, aside(lost[1])) // this directory belongs to a node that was killed
-	o.fails(lost[1], strings.ReplaceAll(typed, "/var/lib/cairn", aside(lost[1])), "", "entries are missing: the event log has events of entry")
+	o.fails(lost[1], strings.ReplaceAll(typed, "/var/lib/cairn", aside(lost[1])), "", "otherwise add --accept-loss")
 	o.done()
 }
 

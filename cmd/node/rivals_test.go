@@ -18,7 +18,7 @@ func recoverTwice(t *testing.T) *group {
 	for _, p := range c.nodes {
 		p.stop()
 	}
-	o := newOperator(t, "recovery.md", "Lost the majority")
+	o := newOperator(t, "recovery.md", "No healthy majority")
 	o.env = append(o.env, "CAIRN_SECRET_FILE="+secret)
 	for _, p := range c.nodes[:2] {
 		o.does(p, "cairn recover --data /var/lib/cairn --yes", "", "is now a new cluster")

@@ -64,6 +64,7 @@ func TestProcess_StartMessages(t *testing.T) {
 		}, 10, []string{`version 99`, `newer`}},
 		{"broken node.json", func(t *testing.T, p *process) []string {
 			replaceFile(t, filepath.Join(p.dir, "node.json"), []byte("{"))
+			replaceFile(t, filepath.Join(p.dir, "raft", "node.json.copy"), []byte("{"))
 			return nil
 		}, 10, []string{`node\.json`}},
 		{"part missing", func(t *testing.T, p *process) []string {

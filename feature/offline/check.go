@@ -33,10 +33,11 @@ const (
 	doRepair = "get the segment from another node: cairn repair --data DIRECTORY --from URL"
 	// A rebuild needs an intact log, so it comes after a repair.
 	doRebuild = "rebuild the state from the log: cairn rebuild --data DIRECTORY"
-	doRejoin  = datadir.MoveAside + " and start the node as usual: it gets everything from the others"
-	doVote    = doRejoin + ". If there are no others, run instead: cairn recover --data DIRECTORY"
+	doRejoin  = "if the other nodes have a leader, " + datadir.MoveAside + " and start the node as usual: it gets everything from them. " +
+		"Otherwise keep the data, stop all nodes, and run: cairn recover --data DIRECTORY"
 	doPermit  = "fix the owner and permissions of the file, or delete it if the disk cannot read it"
 	doStart   = "start the node, which corrects the bit"
+	doRestore = "start the node, which restores the file"
 	doNext    = "nothing: the next snapshot of the running node replaces this one"
 )
 
@@ -59,12 +60,14 @@ type Checked struct {
 	Bytes    int64     `json:"bytes"`    // size of the segments that were read
 	Findings []Finding `json:"findings"`
 	Skipped  []string  `json:"skipped"` // what could not be checked because of earlier findings
+	// Salvage is what can still be read. Check leaves it nil; the caller can set it from Salvage if there are findings.
+	Salvage *Extent `json:"salvage,omitempty"`
 }
 
 // Remedies returns the remedies of all findings, each once, in the order in which to apply them.
 func (c *Checked) Remedies() []string {
 	var all []string
-	for _, do := range []string{doVote, doRejoin, doPermit, doRepair, doRebuild, doStart, doNext} {
+	for _, do := range []string{doRejoin, doPermit, doRepair, doRebuild, doStart, doRestore, doNext} {
 		if slices.ContainsFunc(c.Findings, func(f Finding) bool { return f.Do == do }) {
 			all = append(all, do)
 		}
@@ -84,23 +87,29 @@ func Check(ctx context.Context, o CheckOptions) (c Checked, err error) {
 	if o.Progress == nil {
 		o.Progress = func(Progress) {}
 	}
-	o.FS = eventlog.Unpacked(o.FS)
-	d, faults, err := datadir.Inspect(o.FS, o.Dir, fsm.SupportedVersion)
+	in, err := inspect(o.FS, o.Dir)
 	if err != nil {
 		return c, err
 	}
+	o.FS = in.fs
+	d := in.dir
 	defer func() { err = errors.Join(err, d.Close()) }()
 	k := check{ctx: ctx, o: &o, dir: d, Checked: &c}
 	c.NodeID, c.LogID, c.Findings, c.Skipped = nodeid.Of(d.Server()), d.LogID(), []Finding{}, []string{}
-	for _, fault := range faults {
+	for _, fix := range in.fixes {
+		k.add(fix.Path, 0, fix.Cause, doRestore)
+	}
+	for _, fault := range in.faults {
 		k.fault(fault)
 	}
 	if k.found, err = snapshot.Inspect(o.FS, d.Log(), d.Snapshots()); err != nil {
 		if !k.corrupt(err, doRejoin) {
 			return c, err
 		}
-		k.skip("log, state and snapshot: it is unclear which image is current")
-		return c, nil
+		k.skip("snapshot: its description may be damaged")
+		if k.found, err = snapshot.InspectDamaged(o.FS, d.Log(), d.Snapshots()); err != nil {
+			return c, err
+		}
 	}
 	return c, k.image()
 }
@@ -139,7 +148,7 @@ func (k *check) fault(err error) {
 
 // damaged reports whether a finding so far can affect the later checks.
 func (k *check) damaged() bool {
-	return slices.ContainsFunc(k.Findings, func(f Finding) bool { return f.Do != doPermit })
+	return slices.ContainsFunc(k.Findings, func(f Finding) bool { return f.Do != doPermit && f.Do != doRestore })
 }
 
 // corrupt adds a finding and returns true if err indicates a corrupt or missing file.
@@ -197,7 +206,14 @@ func (k *check) image() error {
 	if err != nil {
 		return err
 	}
-	return k.raftLog()
+	panicked := withoutPanic(func() error {
+		err = k.raftLog()
+		return nil
+	})
+	if panicked != nil {
+		k.add(k.dir.Path("raft"), 0, panicked.Error(), doRejoin)
+	}
+	return err
 }
 
 // openState opens the state. It returns nil without an error if the state can't be opened, which is a

@@ -156,18 +156,20 @@ func expectedRemedy(path string) (kind, do string) {
 	switch {
 	case strings.HasSuffix(strings.ToLower(base), "lock"), strings.HasPrefix(base, "stable.db"), strings.HasPrefix(base, "wal-meta.db"):
 		return "", ""
+	case strings.HasSuffix(base, snapshot.CopySuffix): // each start renews the copies
+		return "", ""
 	case strings.HasSuffix(base, ".seg"):
 		return "segment", doRepair
 	case base == "MANIFEST" || base == "META":
-		return "manifest", doRejoin
+		return "manifest", doRestore
 	case strings.Contains(path, "/raft/snapshots/"):
 		return "snapshot", doNext
 	case strings.Contains(path, "/state/"):
 		return "state", doRebuild
 	case base == "SAVEPOINT" || base == "CURRENT":
-		return "savepoint", doRejoin
+		return "savepoint", doRestore
 	case base == "node.json":
-		return "node", doRejoin
+		return "node", doRestore
 	}
 	return path, "?"
 }

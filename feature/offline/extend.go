@@ -37,7 +37,14 @@ func (e *PartedError) Error() string {
 // cloned machine used the same location; Extend uses those that match the node's events. It returns a *PartedError if
 // none matches, or if several extend the log differently. If an archive is corrupt, Extend adds the events before the
 // corruption and returns an *eventlog.CorruptError. After any other error, only Close may be called.
+//
+// A single archive also replaces the node's damaged sealed segments.
 func (r *Recovery) Extend(ctx context.Context, archives ...Archived) error {
+	if r.Incomplete() && len(archives) == 1 {
+		if err := r.replaceDamaged(ctx, archives[0]); err != nil {
+			return err
+		}
+	}
 	applied, fits := r.Applied, false
 	var other *PartedError // error from the first archive with a divergent history
 	var damage *eventlog.CorruptError
@@ -64,6 +71,32 @@ func (r *Recovery) Extend(ctx context.Context, archives ...Archived) error {
 		return damage
 	}
 	return nil
+}
+
+// replaceDamaged salvages the log again, with the archive's segments in place of damaged ones.
+func (r *Recovery) replaceDamaged(ctx context.Context, a Archived) error {
+	if m := r.salvage.found.Manifest; m != nil {
+		for i, s := range a.Segments[:min(len(a.Segments), len(m.Segments))] {
+			if s.Hash != "" && s.Hash != m.Segments[i].Hash {
+				return nil // the archive has another history
+			}
+		}
+	}
+	own := r.salvage.intact
+	if err := r.salvage.findIntact(ctx, a); err != nil {
+		return err
+	}
+	if r.salvage.intact.Last.Last <= r.Position {
+		r.salvage.intact = own
+		return nil
+	}
+	if err := r.closeMachine(); err != nil {
+		return err
+	}
+	if _, err := r.compare(ctx, a); err != nil { // reported as a failure, because the machine is closed
+		return fmt.Errorf("the archive cannot replace the damaged segments: %v", err)
+	}
+	return r.build(ctx)
 }
 
 // extend adds the events of one archive. After a *PartedError another one can be tried.
@@ -98,6 +131,11 @@ func (r *Recovery) extend(ctx context.Context, a Archived) error {
 	}
 	if err := errors.Join(r.findLast(), r.checkSpace()); err != nil {
 		return err
+	}
+	if r.Incomplete() {
+		if r.Loss, err = r.salvage.assess(ctx, r.o.FS, r.staged.LogDir(), r.Extent); err != nil {
+			return err
+		}
 	}
 	if damaged {
 		return damage
@@ -274,6 +312,7 @@ func (r *Recovery) foldArchived(ctx context.Context, position uint64) error {
 			return err
 		}
 	}
+	r.Index, r.Term = last.Index, last.Term
 	r.last, r.term = max(r.last, last.Index), max(r.term, last.Term)
 	_, err = fsm.Fold(ctx, fsm.FoldOptions{FS: fs, LogDir: logDir, StateDir: stateDir, Index: r.last, Position: position, Progress: func(done uint64) {
 		r.o.Progress(Progress{Stage: "adding events of the archive", Done: done, Total: position, Unit: "events"})

@@ -6,27 +6,20 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"os"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/google/uuid"
 
 	"cairn/client/api"
-	"cairn/event"
-	"cairn/fsm"
-	"cairn/fsm/access"
 	"cairn/fsm/removed"
+	"cairn/internal/positions"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"
 )
 
-// Log is the event log of a stopped node. It contains all events that the node applied, which are therefore committed.
-// It omits events that are only in the Raft log, because they may be uncommitted. After a power failure, those may
-// include the last committed events. Log works even if Raft's files or the state are corrupt.
-//
-// A backup reads it like the log of a running node. Only one goroutine may range over Events at a time.
+// Log is a log without gaps from a stopped node. A backup reads it like the log of a running node.
 type Log struct {
 	fs       vfs.FS
 	dir      *datadir.Dir
@@ -35,15 +28,16 @@ type Log struct {
 	deleted  *removed.Deletions
 }
 
-// OpenLog opens the log in a node's data directory. The node can't start until Close.
+// OpenLog opens the events that a node has applied, exactly as its segments hold them. Unlike Salvage, it corrects and adds
+// nothing, so it suits an audit. The node can't start until Close.
 func OpenLog(fs vfs.FS, dir string) (*Log, error) {
-	d, _, err := datadir.Inspect(fs, dir, fsm.SupportedVersion)
+	in, err := inspect(fs, dir)
 	if err != nil {
 		return nil, err
 	}
-	l := &Log{fs: eventlog.Unpacked(fs), dir: d}
+	l := &Log{fs: in.fs, dir: in.dir}
 	if err := l.open(); err != nil {
-		return nil, errors.Join(err, d.Close())
+		return nil, errors.Join(err, in.dir.Close())
 	}
 	return l, nil
 }
@@ -61,16 +55,16 @@ func (l *Log) open() error {
 	if l.log, err = eventlog.OpenApplied(eventlog.Options{FS: l.fs, Dir: l.segments, Through: position}); err != nil {
 		return err
 	}
-	if err := l.hide(); err != nil {
+	if err := l.hide(nil); err != nil {
 		return errors.Join(err, l.log.Close())
 	}
 	return nil
 }
 
-// hide masks erased and deleted payloads as a running node would, and records which events are deleted.
-func (l *Log) hide() error {
+// hide masks erased and deleted payloads as a running node would, and those in also. It records which events are deleted.
+func (l *Log) hide(also *positions.Set) error {
 	removals, err := removed.ReadRemovals(l.log)
-	l.log.Hide(removals.Hidden)
+	l.log.Hide(func(position uint64) bool { return removals.Hidden(position) || also.Has(position) })
 	l.deleted = removals.Deletions
 	if damage := (*eventlog.CorruptError)(nil); errors.As(err, &damage) {
 		return nil // the corruption is reported when the log is read
@@ -133,28 +127,6 @@ func (l *Log) openSegment(name string) (vfs.File, error) {
 type section struct {
 	io.Reader
 	io.Closer
-}
-
-// Events returns the matching events as stored, in the order of the log, without deleted ones.
-func (l *Log) Events(filter event.Filter) iter.Seq2[event.Event, error] {
-	return func(yield func(event.Event, error) bool) {
-		s := l.log.Scan(1)
-		defer s.Close()
-		names := access.NewRegistry()
-		for s.Next() {
-			e := *s.Event()
-			if e.Stream == event.StreamAccess {
-				_ = names.Apply(&e) // on error, the token's name is omitted, so that the events can still be rescued
-			}
-			e.By = names.Name(e.ByNumber)
-			if filter.Matches(&e) && !l.deleted.Deleted(e.Position) && !yield(e, nil) {
-				return
-			}
-		}
-		if err := s.Err(); err != nil {
-			yield(event.Event{}, err)
-		}
-	}
 }
 
 // Scan returns a scanner over all events.

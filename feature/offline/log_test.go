@@ -17,7 +17,6 @@ import (
 	"cairn/feature/removal"
 	"cairn/feature/rows"
 	"cairn/internal/crashfs"
-	eventlog "cairn/log"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"
 )
@@ -25,7 +24,7 @@ import (
 // read returns the matching events of a stopped node.
 func read(t *testing.T, fs vfs.FS, filter event.Filter) (events []event.Event) {
 	t.Helper()
-	l, err := OpenLog(fs, testDir)
+	l, err := Salvage(t.Context(), fs, testDir, nil)
 	must(t, err)
 	for e, err := range l.Events(filter) {
 		must(t, err)
@@ -36,9 +35,9 @@ func read(t *testing.T, fs vfs.FS, filter event.Filter) (events []event.Event) {
 	return events
 }
 
-// OpenLog reads every event that a killed node had applied, even after the last savepoint and without the state or Raft's files.
+// Salvage reads every event that a killed node had applied, even after the last savepoint and without the state or Raft's files.
 // The result can be backed up.
-func TestOpenLog(t *testing.T) {
+func TestSalvage(t *testing.T) {
 	s := newSurvivor(t, 0)
 	fs := clone(s.base, 100, 1)
 	for _, lost := range []string{"raft/wal", "raft/stable.db", "logs/main/gen-000001/state"} {
@@ -51,12 +50,12 @@ func TestOpenLog(t *testing.T) {
 		t.Errorf("a stream after the savepoint: %+v", got)
 	}
 
-	l, err := OpenLog(fs, testDir)
+	l, err := Salvage(t.Context(), fs, testDir, nil)
 	must(t, err)
-	if _, err := OpenLog(fs, testDir); !errors.Is(err, datadir.ErrInUse) {
+	if _, err := Salvage(t.Context(), fs, testDir, nil); !errors.Is(err, datadir.ErrInUse) {
 		t.Errorf("opened twice: %v", err)
 	}
-	saved, err := backup.Run(context.Background(), backup.Options{FS: fs, Dir: "/saved", Nodes: []backup.Node{l}, Now: time.Now})
+	saved, err := backup.Run(context.Background(), backup.Options{FS: fs, Dir: "/saved", Nodes: []backup.Node{l.Valid}, Now: time.Now})
 	must(t, errors.Join(err, l.Close()))
 	c, err := backup.Check(t.Context(), backup.RestoreOptions{FS: vfs.Default, Data: t.TempDir(), FromFS: fs, From: "/saved", Now: time.Now})
 	if err != nil || len(c.Findings) > 0 || saved.Position != uint64(len(s.before)) || saved.Log != testLogID || c.Position != saved.Position {
@@ -78,9 +77,9 @@ func TestOpenLog(t *testing.T) {
 	must(t, n.stop())
 }
 
-// The events before a corrupt one are readable, and later erasures and deletions still apply to them. This holds even if the
+// The events around a corrupt one are readable, and later erasures and deletions still apply to them. This holds even if the
 // corrupt event is a deletion whose payloads a later event permits to be overwritten.
-func TestOpenLog_RemovalsAfterDamage(t *testing.T) {
+func TestSalvage_RemovalsAfterDamage(t *testing.T) {
 	fs := vfs.NewMem()
 	must(t, snapshot.MakeDir(fs, "/srv", 0o755))
 	n, err := startNode(fs, 20)
@@ -121,21 +120,25 @@ func TestOpenLog_RemovalsAfterDamage(t *testing.T) {
 	for _, name := range names {
 		if at := bytes.Index(readFile(t, fs, testSegments+name), []byte(`"stream":"order-0"`)); at >= 0 {
 			flip(t, fs, testSegments+name, int64(at))
+			flip(t, fs, testSegments+name, int64(at+1)) // a single flipped bit would be corrected
 		}
 	}
 
-	l, err := OpenLog(fs, testDir)
+	l, err := Salvage(t.Context(), fs, testDir, nil)
 	must(t, err)
 	defer func() { must(t, l.Close()) }()
 	var whole []string // streams in which some event still has its payload
-	var damage error
 	for e, err := range l.Events(event.Filter{Category: "order"}) {
-		if damage = err; err == nil && !e.Erased {
+		must(t, err)
+		if !e.Erased {
 			whole = append(whole, e.Stream)
 		}
 	}
-	if !errors.As(damage, new(*eventlog.CorruptError)) {
-		t.Errorf("reading ended with %v, want the damage", damage)
+	if want := (Gap{damaged, damaged}); !slices.Contains(l.Gaps, want) || !l.Resurrects {
+		t.Errorf("gaps = %v and Resurrects = %t, want %v and true", l.Gaps, l.Resurrects, want)
+	}
+	if !slices.Contains(whole, "order-39") {
+		t.Errorf("read %v, want order-39, which follows the gap", whole)
 	}
 	if slices.Contains(whole, "order-1") || slices.Contains(whole, "order-2") || !slices.Contains(whole, "order-3") {
 		t.Errorf("read %v, want order-3, but neither order-1 nor order-2", whole)

@@ -24,6 +24,7 @@ import (
 	"cairn/cluster/storage"
 	"cairn/event"
 	"cairn/internal/boltmeta"
+	"cairn/snapshot/datadir"
 )
 
 // raftLog checks Raft's files: both databases must be intact, every entry must be readable and
@@ -41,7 +42,7 @@ func (k *check) raftLog() error {
 		case err != nil:
 			k.add(path, 0, err.Error(), doRejoin)
 		case damage == boltmeta.Invalid && path == k.dir.StableDB():
-			k.add(path, 0, "a meta page is corrupt, so the last vote may be lost", doVote)
+			k.add(path, 0, "a meta page is corrupt, so the last vote may be lost", doRejoin)
 		default:
 			continue
 		}
@@ -132,21 +133,26 @@ func (k *check) raftBounds(first, last uint64) {
 // raftProgress checks that Raft's files have all that the node acknowledged, and the newest term of log and snapshot. A node
 // that has forgotten a term may vote in it again.
 func (k *check) raftProgress(last storage.EntryID) error {
-	path, mark := k.dir.StableDB(), k.dir.Path("raft", storage.AcknowledgedFile)
-	db, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{ReadOnly: true, Timeout: 1}})
-	if err != nil {
-		return fmt.Errorf("read %s: %w", path, err)
-	}
-	defer db.Close()
-	now, err := storage.CheckProgress(k.o.FS, mark, &storage.Stable{Under: db}, last, len(k.members.Servers) == 1)
+	path := k.dir.StableDB()
+	now, err := readProgress(k.o.FS, k.dir, last, len(k.members.Servers) == 1)
 	if lost, ok := errors.AsType[*storage.StartError](err); ok {
-		k.add(k.dir.Path("raft"), 0, lost.Reason, doVote)
+		k.add(k.dir.Path("raft"), 0, lost.Reason, doRejoin)
 		return nil
 	}
 	if err == nil && now.Term < last.Term {
-		k.add(path, 0, fmt.Sprintf("it has term %d, but Raft's log or snapshot has term %d", now.Term, last.Term), doVote)
+		k.add(path, 0, fmt.Sprintf("it has term %d, but Raft's log or snapshot has term %d", now.Term, last.Term), doRejoin)
 	}
 	return err
+}
+
+// readProgress calls storage.CheckProgress without changing the stable store.
+func readProgress(fs vfs.FS, d *datadir.Dir, last storage.EntryID, alone bool) (storage.Progress, error) {
+	db, err := raftboltdb.New(raftboltdb.Options{Path: d.StableDB(), BoltOptions: &bbolt.Options{ReadOnly: true, Timeout: 1}})
+	if err != nil {
+		return storage.Progress{}, fmt.Errorf("read %s: %w", d.StableDB(), err)
+	}
+	defer db.Close()
+	return storage.CheckProgress(fs, d.Path("raft", storage.AcknowledgedFile), &storage.Stable{Under: db}, last, alone)
 }
 
 // readBolt reads a database without changing it.
@@ -159,20 +165,33 @@ func readBolt(path string, read func(*bbolt.Tx) error) (err error) {
 	return db.View(read)
 }
 
-// checkBolt checks that the pages of a database are linked correctly. They have no checksums.
-// Damage can make bolt panic or read past the end of the file.
-func checkBolt(path string) (err error) {
+// withoutPanic calls read. Damage can make bolt and raft-wal panic, or read past the end of a memory map.
+func withoutPanic(read func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("it is damaged: %v", r)
 		}
 	}()
-	return readBolt(path, func(tx *bbolt.Tx) error {
-		if filepath.Base(path) != metadb.FileName && tx.Bucket([]byte("conf")) == nil { // raft-boltdb would panic
-			return errors.New("it has no bucket for the term and vote")
+	return read()
+}
+
+// checkBolt checks that the pages of a database are linked correctly. They have no checksums.
+func checkBolt(path string) error {
+	if info, err := os.Stat(path); err == nil && info.Size() == 0 {
+		return errors.New("it is empty")
+	}
+	return withoutPanic(func() error {
+		err := readBolt(path, func(tx *bbolt.Tx) error {
+			if filepath.Base(path) != metadb.FileName && tx.Bucket([]byte("conf")) == nil { // raft-boltdb would panic
+				return errors.New("it has no bucket for the term and vote")
+			}
+			return nil
+		})
+		if err != nil {
+			return err
 		}
-		return tx.ForEach(func(_ []byte, b *bbolt.Bucket) error { return b.ForEach(func(_, _ []byte) error { return nil }) })
+		return storage.CheckPages(path)
 	})
 }
 

@@ -13,7 +13,6 @@ import (
 	"cairn/event"
 	"cairn/fsm"
 	"cairn/internal/jsonsum"
-	"cairn/internal/nodeid"
 	"cairn/internal/parallel"
 	eventlog "cairn/log"
 	"cairn/snapshot"
@@ -35,11 +34,8 @@ type RecoverOptions struct {
 	// Ask probes another server of the cluster, and returns nil if that server is lost. It is called concurrently for
 	// all servers, and must enforce its own timeout.
 	Ask func(ctx context.Context, logID string, s raft.Server) *Survivor
-	// VerifyEntry returns an error if a Raft log entry is corrupt.
-	VerifyEntry func(*raft.Log) error
-	// Raft opens Raft's files; nil = those in Dir, which must be in the operating system's file
-	// system.
-	Raft     func(*datadir.Dir) (RaftFiles, error)
+	// Raft replaces Raft's files in Dir. If it is nil, they must be in the operating system's file system.
+	Raft     RaftFiles
 	Now      func() time.Time
 	Progress func(Progress) // called regularly on the caller's goroutine; may be nil
 }
@@ -49,8 +45,7 @@ type RecoverOptions struct {
 type Recovery struct {
 	NodeID   string
 	LogID    string          // ID of the old log
-	Applied  uint64          // last position known to be committed, up to which the old and new logs are identical
-	Position uint64          // position of the last event, including events that were only in the Raft log
+	Extent                   // the old and the new log are identical up to Applied
 	LastTime string          // time of the event at Position, RFC 3339
 	NodeTime string          // time of the node's last event before Extend, RFC 3339
 	Others   []raft.Server   // the other members of the old cluster
@@ -60,16 +55,13 @@ type Recovery struct {
 
 	o       RecoverOptions
 	dir     *datadir.Dir
-	raft    RaftFiles
+	salvage *salvage
 	store   *snapshot.Store
 	current *snapshot.Images
 	staged  *snapshot.Images // staged copy of the log and state; nil if Close has nothing to discard
-	machine *fsm.Machine     // state machine of the staged copy; nil while closed
-	failed  chan error       // receives the reason if the machine stops
+	machine *machine         // state machine of the staged copy; nil while closed
 
 	own        raft.Server // this node's entry in the Raft configuration
-	covered    uint64      // index of the newest snapshot
-	applied    uint64      // index up to which the node had applied entries
 	term, last uint64      // the newest term and the last index in any file
 }
 
@@ -82,6 +74,8 @@ type Recovered struct {
 	Position uint64 `json:"position"`        // position of the last recovered event
 	LastTime string `json:"last_time"`       // time of the last recovered event, RFC 3339
 	Archived uint64 `json:"from_archive"`    // number of events that came from the archive
+	Loss
+	Kept string `json:"kept,omitempty"` // the directory with the old files, if the new log is incomplete
 }
 
 // AloneError means that a node is already the only member of its cluster, so there is nothing to recover.
@@ -92,22 +86,33 @@ func (e *AloneError) Error() string {
 	return fmt.Sprintf("node %s is already the only member of a cluster, with log %s: start it", e.NodeID, e.LogID)
 }
 
-// BeginRecovery applies all entries of a stopped node. It fails while another server of the cluster
-// is alive. The caller must close the result.
+// BeginRecovery salvages and verifies the log of a stopped node, which may be damaged. It fails while another server of the
+// cluster is alive. The caller must close the result, and should not call Finish without consent if it is Incomplete.
 func BeginRecovery(ctx context.Context, o RecoverOptions) (*Recovery, error) {
-	if o.Raft == nil {
-		o.Raft = openRaft
-	}
 	if o.Progress == nil {
 		o.Progress = func(Progress) {}
 	}
 	o.FS = eventlog.Unpacked(o.FS)
-	d, err := datadir.Open(o.FS, o.Dir, datadir.Options{Version: fsm.SupportedVersion})
+	if err := RepairMetadata(o.FS, o.Dir, func(string, string) {}); err != nil {
+		return nil, err
+	}
+	in, err := inspect(o.FS, o.Dir)
 	if err != nil {
 		return nil, err
 	}
-	r := &Recovery{NodeID: nodeid.Of(d.Server()), Archive: d.Archive(), o: o, dir: d, failed: make(chan error, 1)}
-	for _, step := range []func(context.Context) error{r.open, r.readRaft, r.stage, r.replay, r.checkOthers} {
+	if o.Raft == nil {
+		files := raftFiles{o.FS, in.dir}
+		files.correct()
+		o.Raft = files
+	}
+	r := &Recovery{Archive: in.dir.Archive(), o: o, dir: in.dir}
+	// This frees the space of an interrupted recovery. If the directory is damaged, it fails before it removes anything.
+	_, _ = snapshot.OpenImages(o.FS, r.dir.Log(), r.dir.Snapshots())
+	if r.salvage, err = newSalvage(ctx, in, o.Raft, o.Progress); err != nil {
+		return nil, errors.Join(err, r.Close())
+	}
+	r.readMembers()
+	for _, step := range []func(context.Context) error{r.stage, r.build, r.checkAlone, r.checkOthers} {
 		if err := step(ctx); err != nil {
 			return nil, errors.Join(err, r.Close())
 		}
@@ -116,10 +121,15 @@ func BeginRecovery(ctx context.Context, o RecoverOptions) (*Recovery, error) {
 }
 
 // Finish makes the node the only member of a new cluster. The log gets a new ID and an event that records the recovery,
-// and Raft restarts in a later term. The change is atomic with respect to crashes.
+// and Raft restarts in a later term. The change is atomic with respect to crashes, but a damaged node may need another recovery
+// after one. If the new log is incomplete, the old segments and Raft log are kept.
 func (r *Recovery) Finish(ctx context.Context) (Recovered, error) {
+	if r.Resurrects {
+		return Recovered{}, ErrResurrects
+	}
 	// The log ID sorts by time, so that the later of two recoveries can yield to the earlier.
 	done := Recovered{NodeID: r.NodeID, LogID: event.NewID(), From: r.LogID, Common: r.Applied, Position: r.Position, LastTime: r.LastTime, Archived: r.Archived}
+	done.Loss = r.Loss
 	parting := event.LogRestored{LogID: done.LogID, From: done.From, Position: done.Common, Recovered: true}
 	version, copies := r.machine.ClusterVersion(), r.copies()
 	err := r.machine.Recover(&raft.Log{Index: r.last + 1, Term: r.term + 1}, r.o.Now().UnixNano(), parting)
@@ -139,34 +149,57 @@ func (r *Recovery) Finish(ctx context.Context) (Recovered, error) {
 	if err := r.checkOthers(ctx); err != nil {
 		return done, err
 	}
-	former, _ := json.Marshal(FormerPeers{r.Others}) // plain fields cannot fail to encode
-	if err := snapshot.ReplaceFile(r.o.FS, r.o.FS.PathJoin(r.o.Dir, "raft", FormerPeersFile), jsonsum.Add(former)); err != nil {
+	if r.Incomplete() {
+		if done.Kept, err = r.dir.KeepAside(r.salvage.found.Image); err != nil {
+			return done, err
+		}
+	}
+	if err := r.dir.Recreate(string(r.own.ID)); err != nil {
 		return done, err
 	}
-	// These three writes leave the node usable in the old cluster if the process crashes here.
-	if err := errors.Join(r.dir.RaiseMinVersion(version), r.raft.SetTerm(r.term+1), r.dir.ForgetLogID()); err != nil {
+	former, _ := json.Marshal(FormerPeers{r.Others}) // plain fields cannot fail to encode
+	if err := snapshot.ReplaceFile(r.o.FS, r.dir.Path("raft", FormerPeersFile), jsonsum.Add(former)); err != nil {
 		return done, err
+	}
+	// These writes leave the node usable in the old cluster if the process crashes here.
+	if err := errors.Join(r.dir.RaiseMinVersion(version), r.dir.ForgetLogID()); err != nil {
+		return done, err
+	}
+	if err := r.commit(draft); err != nil {
+		return done, err
+	}
+	return done, r.dir.SetLogID(done.LogID)
+}
+
+// commit makes the staged copy the node's data. It replaces damaged Raft files only afterwards, because the node must never
+// start in the old cluster without its vote or its entries.
+func (r *Recovery) commit(draft *snapshot.Manifest) error {
+	term := r.term + 1
+	reset := r.salvage.raft.LogDamaged || r.salvage.raft.VoteDamaged || r.Incomplete() // the kept files must not change
+	if !reset {
+		if err := r.o.Raft.SetTerm(term); err != nil {
+			return err
+		}
 	}
 	r.staged = nil // the snapshot store now owns the staged copy, even if Succeed fails
 	r.own.Suffrage = raft.Voter
-	if err := r.store.Succeed(draft, r.term+1, raft.Configuration{Servers: []raft.Server{r.own}}); err != nil {
-		return done, err
+	if err := r.store.Succeed(draft, term, raft.Configuration{Servers: []raft.Server{r.own}}); err != nil {
+		return err
 	}
-	// The next startup would finish this cleanup, but doing it now frees the disk space of the old log and state.
-	_, err = snapshot.OpenImages(r.o.FS, r.dir.Log(), r.dir.Snapshots())
-	return done, errors.Join(err, r.acceptLoss(), r.dir.SetLogID(done.LogID))
+	if reset {
+		if err := r.o.Raft.Reset(term); err != nil {
+			return err
+		}
+	}
+	return errors.Join(r.store.DropPredecessors(), r.dropWatermark())
 }
 
-// Close releases the directory. Unless Finish was called, the node is unchanged except for repairs of bbolt meta pages.
+// Close releases the directory. Unless Finish was called, the node is unchanged except for repairs that a start would make too.
 func (r *Recovery) Close() error {
 	err := r.closeMachine()
 	if r.staged != nil {
 		err = errors.Join(err, r.current.Discard(r.staged.Current()))
 		r.staged = nil
-	}
-	if r.raft != nil {
-		err = errors.Join(err, r.raft.Close())
-		r.raft = nil
 	}
 	return errors.Join(err, r.dir.Close())
 }
@@ -176,14 +209,9 @@ func (r *Recovery) closeMachine() error {
 	if r.machine == nil {
 		return nil
 	}
-	err := r.machine.Close()
+	err := r.machine.close()
 	r.machine = nil
-	select {
-	case failed := <-r.failed:
-		return errors.Join(failed, err)
-	default:
-		return err
-	}
+	return err
 }
 
 // checkOthers asks all other servers at the same time whether they are alive.

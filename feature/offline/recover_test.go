@@ -37,17 +37,15 @@ const (
 // memoryRaft is a survivor's Raft storage, with the entries in memory and the term in a file.
 type memoryRaft struct {
 	fs   vfs.FS
-	logs []*raft.Log // consecutive entries
+	logs []*raft.Log
 }
 
-func (r *memoryRaft) FirstIndex() (uint64, error) { return r.logs[0].Index, nil }
-func (r *memoryRaft) LastIndex() (uint64, error)  { return r.logs[len(r.logs)-1].Index, nil }
-func (r *memoryRaft) Close() error                { return nil }
-
-func (r *memoryRaft) GetLog(index uint64, l *raft.Log) error {
-	*l = *r.logs[index-r.logs[0].Index]
-	return nil
+func (r *memoryRaft) Read() (RaftRemains, error) {
+	term, err := r.Term()
+	return RaftRemains{Entries: r.logs, Term: term}, err
 }
+
+func (r *memoryRaft) Reset(term uint64) error { return r.SetTerm(term) }
 
 const testStable = testDir + "/raft/stable.db"
 
@@ -138,9 +136,8 @@ func newSurvivor(t *testing.T, version uint32) *survivor {
 func (s *survivor) options(fs vfs.FS) RecoverOptions {
 	return RecoverOptions{
 		FS: fs, Dir: testDir, Now: func() time.Time { return time.Unix(1<<30, 0) },
-		Ask:         func(context.Context, string, raft.Server) *Survivor { return nil },
-		VerifyEntry: func(*raft.Log) error { return nil },
-		Raft:        func(*datadir.Dir) (RaftFiles, error) { return &memoryRaft{fs, s.logs}, nil },
+		Ask:  func(context.Context, string, raft.Server) *Survivor { return nil },
+		Raft: &memoryRaft{fs, s.logs},
 	}
 }
 
@@ -271,25 +268,8 @@ func TestRecover_Refuses(t *testing.T) {
 				return nil
 			}
 		}, "n3 is alive at n3:1: if more than half"},
-		"an entry is damaged": {func(o *RecoverOptions, _ vfs.FS) {
-			o.VerifyEntry = func(l *raft.Log) error {
-				if l.Index == 50 {
-					return errors.New("damaged")
-				}
-				return nil
-			}
-		}, "entry 50 of Raft's log can't be read: damaged; the events that the node had applied can still be saved: 'cairn backup DIRECTORY --data DIR', then 'cairn restore DIRECTORY --data NEWDIR --id NODE'"},
-		"entries are missing": {func(o *RecoverOptions, fs vfs.FS) {
-			o.Raft = func(*datadir.Dir) (RaftFiles, error) { return &memoryRaft{fs, s.logs[20:]}, nil }
-		}, "Raft's log starts with 35, but 25 is needed"},
-		"Raft's log is shorter than what was applied": {func(o *RecoverOptions, fs vfs.FS) {
-			o.Raft = func(*datadir.Dir) (RaftFiles, error) { return &memoryRaft{fs, s.logs[:32]}, nil }
-		}, "the event log has events of entry 49, but Raft's log ends with 46"},
-		"the state is behind": {func(_ *RecoverOptions, fs vfs.FS) {
-			must(t, snapshot.WriteSavepoint(fs, testDir+"/logs/main/gen-000001", 1000, 1000))
-		}, "rebuild it from the log with 'cairn rebuild'"},
 		"it is alone": {func(o *RecoverOptions, fs vfs.FS) {
-			o.Raft = func(*datadir.Dir) (RaftFiles, error) { return &memoryRaft{fs, s.logs[:testStored-10]}, nil }
+			o.Raft = &memoryRaft{fs, s.logs[:testStored-10]}
 		}, "is already the only member of a cluster"},
 	} {
 		fs := clone(s.base, 100, 1)

@@ -136,7 +136,7 @@ func TestDelete_StoppedNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodetest.WantWhole(t, w.Options.Dir)
-	log, err := offline.OpenLog(eventlog.Disk, w.Options.Dir)
+	log, err := offline.Salvage(t.Context(), eventlog.Disk, w.Options.Dir, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -47,8 +47,10 @@ var outcomes = map[string]outcome{
 	"raft/addresses.json": survives, "raft/probe": survives, "archive.json": survives, "raft/keys.json": survives,
 	"raft/ACKNOWLEDGED": survivesAlone,
 
-	"node.json": needsPeers, "logs/main/CURRENT": needsPeers, "logs/main/gen-N/SAVEPOINT": needsPeers,
-	"raft/snapshots/N/MANIFEST": needsPeers, "raft/snapshots/N/META": needsPeers,
+	"node.json": survives, "logs/main/CURRENT": survives, "logs/main/gen-N/SAVEPOINT": survives,
+	"raft/snapshots/N/MANIFEST": survives, "raft/snapshots/N/META": survives,
+	"raft/node.json.copy": survives, "raft/snapshots/N/MANIFEST.copy": survives, "raft/snapshots/N/META.copy": survives,
+
 	"raft/wal/N.wal": needsPeers, "raft/wal/wal-meta.db": needsPeers, "raft/stable.db": needsPeers,
 }
 

@@ -121,7 +121,7 @@ type Node struct {
 	peerClient    *task.PeerClient       // sends HTTP requests to other nodes
 	background    []interface{ Close() } // background tasks, in startup order
 
-	addresses  map[string]string // the peers in addressFile; used only by tidy
+	addresses  map[string]string // the peers in offline.AddressFile; used only by tidy
 	noting     sync.Mutex        // serializes writes of damagedFile
 	damaged    string            // the part that this start has tried to repair, if any
 	unrepaired error             // why that repair failed
@@ -148,7 +148,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	onFatal := o.OnFatal
 	o.OnFatal = func(err error) { onFatal(n.noteDamage(err)) }
 	n.endRepair = func() {}
-	for _, step := range []func(context.Context) error{n.repairNoted, n.openData, n.openMachine, n.startCluster, n.startHTTP} {
+	for _, step := range []func(context.Context) error{n.repairMetadata, n.repairNoted, n.openData, n.openMachine, n.startCluster, n.startHTTP} {
 		if err := step(ctx); err != nil {
 			err = n.failedStart(ctx, err)
 			n.endRepair()

@@ -16,10 +16,10 @@ import (
 	"cairn/feature/offline"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
-	"cairn/snapshot/datadir"
 )
 
-// 'cairn check' and 'cairn recover' must find the same damage in Raft's files as a start does.
+// 'cairn check' and 'cairn recover' must find the same damage in Raft's files as a start does. A single node keeps all its
+// events, and also its log ID if it has lost only its vote.
 func TestOffline_DamagedRaftFiles(t *testing.T) {
 	t.Parallel()
 	source := newVictim(t, 1, nodetest.OnFiles)
@@ -34,14 +34,17 @@ func TestOffline_DamagedRaftFiles(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name, file string
-		offsets    []int
+		offsets    []int // nil empties the file
 		mask       byte
 		finding    string
-		recovers   bool
+		keepsLog   bool
 	}{
 		{"a bit in each meta page of the list", list, []int{first, second}, 1, "corrects the bit", true},
 		{"the first meta page of the votes", votes, []int{first}, 0xff, "vote may be lost", true},
 		{"the second meta page of the votes", votes, []int{second}, 0xff, "vote may be lost", true},
+		{"empty votes", votes, nil, 0, "cairn recover", true},
+		{"an empty list", list, nil, 0, "cairn recover", false},
+		{"an empty log", slices.Max(source.kinds()["raft/wal/N.wal"]), nil, 0, "cairn recover", false},
 		{"a digit in the list", list, counters, 1, "does not match the files", false},
 		{"a bit in the last write", slices.Max(source.kinds()["raft/wal/N.wal"]), []int{-40}, 1, "a bit has flipped in the write", false},
 	} {
@@ -50,6 +53,9 @@ func TestOffline_DamagedRaftFiles(t *testing.T) {
 			noError(t, os.CopyFS(dir, os.DirFS(source.Options.Dir)))
 			for _, offset := range c.offsets {
 				invert(t, filepath.Join(dir, c.file), offset, c.mask)
+			}
+			if c.offsets == nil {
+				noError(t, os.Truncate(filepath.Join(dir, c.file), 0))
 			}
 			damaged := usedBytes(t, filepath.Join(dir, c.file))
 			report, err := offline.Check(t.Context(), offline.CheckOptions{FS: vfs.Default, Dir: dir, VerifyEntry: storage.VerifyEntry})
@@ -60,24 +66,20 @@ func TestOffline_DamagedRaftFiles(t *testing.T) {
 			if steps := report.Remedies(); len(steps) != 1 {
 				t.Errorf("the check advises %q, want one step", steps)
 			}
+			salvaged, err := offline.Salvage(t.Context(), vfs.Default, dir, nil)
+			noError(t, err)
+			noError(t, salvaged.Close())
 			if !bytes.Equal(damaged, usedBytes(t, filepath.Join(dir, c.file))) {
-				t.Error("the check changed the file")
+				t.Error("reading has changed the file")
 			}
-			if c.file == votes { // a recovery reads the term before the operator confirms it, so that read must not repair the file
-				_, err := datadir.Term(filepath.Join(dir, votes))
-				if noError(t, err); !bytes.Equal(damaged, usedBytes(t, filepath.Join(dir, votes))) {
-					t.Error("reading the term changed the file")
-				}
+			r, err := offline.BeginRecovery(t.Context(), offline.RecoverOptions{FS: vfs.Default, Dir: dir, Now: time.Now})
+			if errors.As(err, new(*offline.AloneError)) != c.keepsLog {
+				t.Fatalf("the recovery returned %v, want the advice to start the node: %t", err, c.keepsLog)
 			}
-			_, err = offline.BeginRecovery(t.Context(), offline.RecoverOptions{FS: vfs.Default, Dir: dir, Now: time.Now, VerifyEntry: storage.VerifyEntry})
-			if !c.recovers {
-				if err == nil || !strings.Contains(err.Error(), c.finding) {
-					t.Errorf("the recovery returned %v, want %q", err, c.finding)
-				}
-				return
-			}
-			if !errors.As(err, new(*offline.AloneError)) {
-				t.Fatalf("the recovery returned %v, want the advice to start the node", err)
+			if !c.keepsLog {
+				noError(t, err)
+				_, err = r.Finish(t.Context())
+				noError(t, errors.Join(err, r.Close()))
 			}
 			nodetest.WantWhole(t, dir)
 			v := &victim{Node: nodetest.Start(t, "victim", func(o *node.Options) { nodetest.OnFiles(o); o.Dir = dir })}

@@ -45,7 +45,6 @@ const (
 	partState   = "state"
 	partOther   = "metadata"
 
-	addressFile  = "addresses.json"
 	peerPatience = 30 * time.Second // how long a repair waits for other nodes, which may be starting too
 )
 
@@ -67,13 +66,6 @@ func (e *RejoinError) Error() string {
 	return "the data directory is corrupt, so " + cmp.Or(e.Node, "this node") + " must download everything from the other nodes"
 }
 
-// addressBook lets a node that cannot start find its cluster.
-type addressBook struct {
-	Node  string            `json:"node"`
-	Log   string            `json:"log"`
-	Peers map[string]string `json:"peers"` // Raft addresses by server ID
-}
-
 func (n *Node) note(name string) cluster.PromiseFile {
 	return cluster.PromiseFile{FS: n.options.FS, Path: n.options.FS.PathJoin(n.options.Dir, "raft", name)}
 }
@@ -88,8 +80,8 @@ func (n *Node) noteAddresses() error {
 	if n.addresses != nil && maps.Equal(peers, n.addresses) {
 		return nil
 	}
-	b, _ := json.Marshal(addressBook{n.ID(), n.machine.LogID(), peers}) // strings cannot fail to encode
-	err := n.note(addressFile).Save(b)
+	b, _ := json.Marshal(offline.AddressBook{Node: n.ID(), Log: n.machine.LogID(), Peers: peers}) // strings cannot fail to encode
+	err := n.note(offline.AddressFile).Save(b)
 	if err == nil {
 		n.addresses = peers
 	}
@@ -127,6 +119,11 @@ func (n *Node) noteDamage(err error) error {
 		return errors.Join(err, failed)
 	}
 	return &RestartError{err}
+}
+
+// repairMetadata restores the small files that can be derived or have a copy. That needs no other node.
+func (n *Node) repairMetadata(context.Context) error {
+	return offline.RepairMetadata(n.options.FS, n.options.Dir, n.repaired)
 }
 
 // repairNoted performs a scheduled repair. The start continues if that fails, because the node may not need the data.
@@ -180,7 +177,7 @@ func (n *Node) repair(ctx context.Context, part string) error {
 	if done, err := n.correct(part); done || errors.Is(err, datadir.ErrInUse) {
 		return err
 	}
-	return n.askPeers(ctx, peerPatience, n.note("keys.json").Path, func(_ *addressBook, peer *client.Files) (bool, error) {
+	return n.askPeers(ctx, peerPatience, n.note("keys.json").Path, func(_ *offline.AddressBook, peer *client.Files) (bool, error) {
 		_, err := offline.Repair(ctx, offline.RepairOptions{FS: o.FS, Dir: o.Dir, From: []offline.Peer{peer}})
 		return err == nil, err
 	})
@@ -189,7 +186,7 @@ func (n *Node) repair(ctx context.Context, part string) error {
 // rejoin returns a *RejoinError if the other nodes have a quorum, and a *RestartError if they may have one later. It ignores
 // the stored keys, because the emptied node will have only the configured secret.
 func (n *Node) rejoin(ctx context.Context, patience time.Duration) error {
-	err := n.askPeers(ctx, patience, "", func(book *addressBook, peer *client.Files) (bool, error) {
+	err := n.askPeers(ctx, patience, "", func(book *offline.AddressBook, peer *client.Files) (bool, error) {
 		if _, err := peer.Log(ctx); err != nil { // a linearizable read proves the quorum
 			return false, &RestartError{fmt.Errorf("%w: %v", ErrNoQuorum, err)}
 		}
@@ -258,10 +255,10 @@ func (n *Node) dialerWithKeys(log, keyFile string) (wire.Dialer, *wire.Keys, err
 
 // survivingBook returns the address book, with the IDs from the most reliable files that are intact. Peers is nil if the
 // stored book is lost.
-func (n *Node) survivingBook() (book addressBook) {
+func (n *Node) survivingBook() (book offline.AddressBook) {
 	o, d := n.options, n.dir
-	if b, err := n.note(addressFile).Load(); err != nil || json.Unmarshal(b, &book) != nil {
-		book = addressBook{Node: o.ID}
+	if b, err := n.note(offline.AddressFile).Load(); err != nil || json.Unmarshal(b, &book) != nil {
+		book = offline.AddressBook{Node: o.ID}
 	}
 	if d == nil {
 		var err error
@@ -294,7 +291,7 @@ func lastSegmentLog(fs vfs.FS, d *datadir.Dir) (id string) {
 
 // askPeers calls ask for the other nodes of this log in turn, until it reports that it is done or time runs out. It finds them
 // through -join and in the address book, because either may be missing or outdated.
-func (n *Node) askPeers(ctx context.Context, patience time.Duration, keyFile string, ask func(*addressBook, *client.Files) (done bool, err error)) error {
+func (n *Node) askPeers(ctx context.Context, patience time.Duration, keyFile string, ask func(*offline.AddressBook, *client.Files) (done bool, err error)) error {
 	book, c := n.survivingBook(), n.options.Cluster
 	if book.Log == "" { // the handshake would accept any cluster
 		return errors.New("no intact file identifies this node's cluster")

@@ -38,15 +38,15 @@ func TestRepair_FindsPeersThroughJoin(t *testing.T) {
 	for source, lost := range map[string][]string{
 		"node.json":        {"raft", "logs", "../data.log-id"},
 		"a segment":        {"raft", "node.json", "../data.log-id"},
-		"an outdated book": {"logs", "node.json", "../data.log-id"},
-		"data.log-id":      {"raft/addresses.json", "logs", "node.json"},
+		"an outdated book": {"logs", "node.json", "raft/node.json.copy", "../data.log-id"},
+		"data.log-id":      {"raft/addresses.json", "logs", "node.json", "raft/node.json.copy"},
 	} {
 		err := startWithout(t.Context(), lost...)
 		if rejoin, ok := errors.AsType[*node.RejoinError](err); !ok || rejoin.Node != "victim" {
 			t.Errorf("with the log ID only in %s: got %v, want a rejoin", source, err)
 		}
 	}
-	if err := startWithout(t.Context(), "raft/addresses.json", "logs", "node.json", "../data.log-id"); err == nil || !strings.Contains(err.Error(), "no intact file") {
+	if err := startWithout(t.Context(), "raft/addresses.json", "logs", "node.json", "raft/node.json.copy", "../data.log-id"); err == nil || !strings.Contains(err.Error(), "no intact file") {
 		t.Errorf("without a log ID: got %v, want a refusal", err)
 	}
 	ended, cancel := context.WithCancel(t.Context())

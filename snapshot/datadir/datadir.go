@@ -216,9 +216,12 @@ func (d *Dir) replaceLocked(n node) error {
 	case d.closed:
 		return errors.New("data directory is closed")
 	}
-	if err := snapshot.ReplaceFile(d.fs, d.fs.PathJoin(d.path, nodeFile), encodeNode(n)); err != nil {
-		d.failed = fmt.Errorf("write %s: %w", nodeFile, err)
-		return d.failed
+	// The copy comes first, so that a repair never restores contents that were already replaced.
+	for _, name := range []string{nodeCopy, nodeFile} {
+		if err := snapshot.ReplaceFile(d.fs, d.Path(name), encodeNode(n)); err != nil {
+			d.failed = fmt.Errorf("write %s: %w", name, err)
+			return d.failed
+		}
 	}
 	d.node = n
 	return nil

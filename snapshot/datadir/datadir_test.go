@@ -87,13 +87,13 @@ func TestOpen_RealFiles(t *testing.T) {
 	must(t, err)
 	must(t, stable.SetUint64([]byte("term"), 7))
 	must(t, stable.Close())
-	if term, err := Term(d.StableDB()); term != 0 || err != nil {
-		t.Errorf("term %d, %v", term, err)
-	}
 	must(t, SetTerm(d.StableDB(), 9))
-	if term, err := Term(d.StableDB()); term != 9 || err != nil {
-		t.Errorf("term %d, %v", term, err)
+	stable, err = raftboltdb.NewBoltStore(d.StableDB())
+	must(t, err)
+	if term, err := stable.GetUint64(keyTerm); term != 9 || err != nil {
+		t.Errorf("term = %d, %v, want 9", term, err)
 	}
+	must(t, stable.Close())
 	wal, err := raftwal.Open(d.WAL())
 	must(t, err)
 	must(t, wal.StoreLogs([]*raft.Log{{Index: 1, Term: 1, Data: []byte("x")}}))

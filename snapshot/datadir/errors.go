@@ -19,8 +19,8 @@ type MissingPartError struct {
 }
 
 func (e *MissingPartError) Error() string {
-	return fmt.Sprintf("data directory %s is incomplete: %s is missing; put it back or, if other nodes have the log, "+MoveAside+
-		" and start the node again with the same settings", e.Dir, e.Part)
+	return fmt.Sprintf("data directory %s is incomplete: %s is missing; put it back or, if the other nodes have a leader, "+MoveAside+
+		" and start the node again with the same settings; otherwise run 'cairn recover'", e.Dir, e.Part)
 }
 
 // VanishedError means that an open directory, or a part of it, was moved, removed or unmounted.
@@ -32,7 +32,7 @@ type VanishedError struct {
 func (e *VanishedError) Error() string {
 	if e.Part != "" {
 		return fmt.Sprintf("%s has vanished while the node ran: if it was moved, put it back. Otherwise "+MoveAside+
-			", and let the node join again, or restore a backup", e.Part)
+			", and let the node join again. Without other nodes, run 'cairn recover' instead", e.Part)
 	}
 	return fmt.Sprintf("data directory %s has vanished while the node ran: put it back, or mount its disk, and start the node again", e.Dir)
 }
@@ -56,8 +56,8 @@ func (e *ForeignError) Error() string {
 type DamageError struct{ File, Reason string }
 
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("%s is damaged: %s; put back a good copy or, if other nodes have the log, "+MoveAside+
-		" and start the node again with the same settings", e.File, e.Reason)
+	return fmt.Sprintf("%s is damaged: %s; put back a good copy or, if the other nodes have a leader, "+MoveAside+
+		" and start the node again with the same settings; otherwise run 'cairn recover'", e.File, e.Reason)
 }
 
 // UnreadableError means that an optional file exists but cannot be read.

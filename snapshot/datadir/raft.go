@@ -7,7 +7,6 @@ import (
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	raftwal "github.com/hashicorp/raft-wal"
-	"go.etcd.io/bbolt"
 )
 
 // BuildRaft implements Options.Build for the OS file system. It creates an empty Raft stable store and an empty Raft
@@ -32,19 +31,6 @@ func BuildRaft(dir string) error {
 
 // keyTerm is the stable store key under which hashicorp/raft keeps the current term.
 var keyTerm = []byte("CurrentTerm")
-
-// Term reads the current Raft term from a stable store, which must not be open. It returns 0 if no term is stored.
-func Term(stableDB string) (term uint64, err error) {
-	// Opening it for writing would commit a transaction, and so hide a corrupt meta page from the next start.
-	stable, err := raftboltdb.New(raftboltdb.Options{Path: stableDB, BoltOptions: &bbolt.Options{ReadOnly: true}})
-	if err != nil {
-		return 0, fmt.Errorf("open %s: %w", stableDB, err)
-	}
-	if term, err = stable.GetUint64(keyTerm); errors.Is(err, raftboltdb.ErrKeyNotFound) {
-		err = nil
-	}
-	return term, errors.Join(err, stable.Close())
-}
 
 // SetTerm durably writes the Raft term to a stable store, which must not be open.
 func SetTerm(stableDB string, term uint64) error {

@@ -21,7 +21,6 @@ import (
 	"cairn/event/appendjson"
 	"cairn/feature/backup"
 	"cairn/feature/offline"
-	eventlog "cairn/log"
 )
 
 func NewExport(a *cli.App) *cobra.Command {
@@ -51,7 +50,10 @@ cluster up to date until your clients switch over.
 again. Use it to import a stream from a restored node into the log that deleted it. Every
 export of the same log produces the same IDs. "causation_id" is not changed.
 
---data reads a stopped node, like 'cairn backup --data'.`,
+--data reads a stopped node, even from a damaged or read-only disk, including the events in
+its Raft log. It skips what is destroyed, names every gap, and then exits with 4. A gap can
+leave it unknown whether other appends in the Raft log were accepted. --undecided writes only
+the events of those appends; review them before you import them.`,
 		Example: `  cairn export > all.ndjson
   cairn export --full --definitions definitions > all.ndjson
   cairn export account-42 > account-42.ndjson
@@ -66,6 +68,8 @@ export of the same log produces the same IDs. "causation_id" is not changed.
 			switch x.filter.Stream = stream; {
 			case stream != "" && x.filter.StreamPrefix != "":
 				return cli.Usagef(cmd, "specify a stream or --prefix, not both")
+			case x.undecided && (data == "" || x.full):
+				return cli.Usagef(cmd, "--undecided needs --data, and cannot be combined with --full")
 			case data == "":
 				return x.fromCluster(cmd.Context())
 			case x.follows:
@@ -82,6 +86,7 @@ export of the same log produces the same IDs. "causation_id" is not changed.
 	cmd.Flags().BoolVar(&x.newIDs, "new-ids", false, "replace the event IDs, to import into a log that has deleted these events")
 	cmd.Flags().BoolVar(&x.full, "full", false, "include times, positions, versions, authors and schemas")
 	cmd.Flags().StringVar(&x.definitions, "definitions", "", "also write the definitions to this new folder, for 'cairn apply'")
+	cmd.Flags().BoolVar(&x.undecided, "undecided", false, "with --data: write only the appends whose outcome is unknown because of damage")
 	cli.OfflineDataFlag(cmd, &data)
 	return cmd
 }
@@ -142,16 +147,15 @@ func (x *exporter) follow(ctx context.Context, c *client.Client, o client.Follow
 
 // fromStopped exports the events of a stopped node.
 func (x *exporter) fromStopped(ctx context.Context, dir string) (err error) {
-	log, err := offline.OpenLog(eventlog.Disk, dir)
+	log, err := x.a.Salvage(ctx, dir)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, log.Close()) }()
-	files, err := log.Log(ctx)
-	if err != nil {
-		return err
+	x.start(log.LogID)
+	if x.undecided {
+		return x.writeUndecided(log.UndecidedEvents())
 	}
-	x.start(files.Log)
 	err = release.EachSchema(log.Events(event.Filter{Stream: event.StreamTypes}), func(s *event.SchemaRegistered) error {
 		x.types[s.Type] = true
 		return nil
@@ -160,7 +164,7 @@ func (x *exporter) fromStopped(ctx context.Context, dir string) (err error) {
 		return err
 	}
 	found := x.filter.Stream == ""
-	x.head = files.Position
+	x.head = log.Position + log.Remnants
 	err = x.write(func(yield func(event.Event, error) bool) {
 		for e, err := range log.Events(x.filter) {
 			found = true
@@ -172,10 +176,38 @@ func (x *exporter) fromStopped(ctx context.Context, dir string) (err error) {
 			}
 		}
 	})
-	if err == nil && !found {
-		err = fmt.Errorf("there is no stream %q in %s", x.filter.Stream, dir)
+	if err != nil {
+		return err
 	}
-	return err
+	cli.PrintLoss(x.a.Stderr, &log.Extent)
+	if len(log.Gaps) > 0 {
+		return cli.ErrIncomplete
+	}
+	if !found {
+		return fmt.Errorf("there is no stream %q in %s", x.filter.Stream, dir)
+	}
+	return nil
+}
+
+// writeUndecided writes events that have no position, and therefore no origin.
+func (x *exporter) writeUndecided(events []event.Event) error {
+	for _, e := range events {
+		if !x.filter.Matches(&e) {
+			continue
+		}
+		if x.newIDs {
+			e.ID, e.Compensates = x.otherID(e.ID), x.otherID(e.Compensates)
+		}
+		w := appendjson.Encoder{MarksErased: true}
+		w.Event(&e, true)
+		if w.Err != nil {
+			return w.Err
+		}
+		if _, err := x.w.Write(append(w.B, '\n')); err != nil {
+			return err
+		}
+	}
+	return x.w.Flush()
 }
 
 // exporter writes events to stdout as NDJSON.
@@ -193,6 +225,7 @@ type exporter struct {
 	after                 cli.Position
 	definitions           string
 	follows, newIDs, full bool
+	undecided             bool
 }
 
 // start prepares the export of a log.

@@ -35,9 +35,10 @@ has diverged from the cluster's, which happens if a disk was rolled back.
 An interrupted backup leaves the previous one intact, and the next backup resumes it.
 'cairn restore' creates a node from a backup.
 
---data backs up all events that a stopped node had applied. This omits events that the node
-had received but did not know to be committed and, after a power failure, the most recent
-events. 'cairn recover' keeps both.`,
+--data backs up a stopped node, even from a damaged or read-only disk. It includes the events
+in the node's Raft log, which may not have been committed, so use a new directory if the
+cluster continues. If damage has destroyed events, the backup ends before the first gap and
+the exit code is 4. 'cairn export --data' also saves the events after a gap.`,
 		Example: `  cairn backup /backup/orders
   cairn backup /backup/orders --node 10.0.0.2:7070
   cairn backup /backup/orders --data /var/lib/cairn/node-1`,
@@ -80,11 +81,28 @@ func runBackup(ctx context.Context, a *cli.App, dir, data string) error {
 		}
 		return backupFrom(ctx, a, dir, nodes, a.Timeout)
 	}
-	log, err := offline.OpenLog(eventlog.Disk, data)
+	log, err := a.Salvage(ctx, data)
 	if err != nil {
 		return err
 	}
-	return errors.Join(backupFrom(ctx, a, dir, []backup.Node{log}, 0), log.Close())
+	return errors.Join(backupStopped(ctx, a, dir, log), log.Close())
+}
+
+func backupStopped(ctx context.Context, a *cli.App, dir string, log *offline.Salvaged) error {
+	if log.Position > log.Applied {
+		cli.PrintLastEntry(a.Stderr, &log.Extent)
+	}
+	cli.PrintLoss(a.Stderr, &log.Extent)
+	switch {
+	case log.Resurrects:
+		return fmt.Errorf("no backup was written, because %w: save the events with 'cairn export --data'", offline.ErrResurrects)
+	case log.Position == 0 && log.Incomplete():
+		return errors.New("no backup was written, because the beginning of the log is lost: save the events with 'cairn export --data'")
+	}
+	if err := backupFrom(ctx, a, dir, []backup.Node{log.Valid}, 0); err != nil || !log.Incomplete() {
+		return err
+	}
+	return cli.ErrIncomplete
 }
 
 // keepOwner changes the owner of backup files written by root to the user who created the backup. Otherwise that user's

@@ -30,7 +30,8 @@ func NewCheck(a *cli.App) *cobra.Command {
 		Long: `Read and verify all data of a stopped node: every checksum and event digest, that no event
 is missing up to the last savepoint (local checkpoint), that the state matches the log, and
 that the latest snapshot and the Raft log are intact. The check changes nothing, and
-suggests a remedy for each problem.
+works on a read-only disk. It suggests a remedy for each problem, and reports which events can
+still be saved.
 
 To verify projections, it rebuilds them in a temporary directory, which needs as much disk
 space as they do. Set TMPDIR to choose the location.
@@ -81,6 +82,14 @@ func check(a *cli.App, cmd *cobra.Command, dir string) error {
 		return a.Print(&c, "node %s is intact: log %s up to position %s, %s of segments, state, snapshot and Raft's log\n",
 			words.Printable(c.NodeID), words.Printable(c.LogID), words.Thousands(c.Position), words.Counted(c.Bytes, "byte"))
 	}
+	if log, err := a.Salvage(cmd.Context(), dir); err != nil {
+		c.Skipped = append(c.Skipped, "which events can be saved: "+err.Error())
+	} else {
+		c.Salvage = &log.Extent
+		if err := log.Close(); err != nil {
+			return err
+		}
+	}
 	if a.Text() {
 		err = printChecked(a, &c, dir)
 	} else {
@@ -95,6 +104,11 @@ func printChecked(a *cli.App, c *offline.Checked, dir string) error {
 	}
 	for _, what := range c.Skipped {
 		fmt.Fprintf(a.Stdout, "not checked: %s\n", words.Printable(what))
+	}
+	if x := c.Salvage; x != nil {
+		fmt.Fprintf(a.Stdout, "\nwithout other nodes, 'cairn recover' can keep the log up to position %s\n", words.Thousands(x.Position))
+		cli.PrintLastEntry(a.Stdout, x)
+		cli.PrintLoss(a.Stdout, x)
 	}
 	fmt.Fprintf(a.Stdout, "\n%s, up to position %s. Do this, in this order:\n", words.Counted(len(c.Findings), "finding"), words.Thousands(c.Position))
 	for _, do := range c.Remedies() {

@@ -35,6 +35,9 @@ func rebuild(a *cli.App, cmd *cobra.Command, dir string) error {
 	if err := cli.ActAsOwner(dir); err != nil {
 		return err
 	}
+	if err := repairMetadata(a, dir); err != nil {
+		return err
+	}
 	bar := cli.NewProgress(a.Stderr)
 	r, err := offline.Rebuild(cmd.Context(), offline.RebuildOptions{FS: eventlog.Disk, Dir: dir, Progress: bar.Stage})
 	bar.Clear()

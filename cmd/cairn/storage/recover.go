@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"cairn/cluster/storage"
 	"cairn/cluster/wire"
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/words"
@@ -24,7 +23,7 @@ type recoverFlags struct {
 	archive         string   // archive location, noArchive, or "" for the location that the node recorded
 	service         bool     // dir is the data directory of the systemd service
 	lost            []string // IDs of the nodes declared lost with --lost
-	yes             bool
+	yes, acceptLoss bool
 }
 
 func NewRecover(a *cli.App) *cobra.Command {
@@ -32,14 +31,19 @@ func NewRecover(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "Start a new cluster from one node after quorum is permanently lost",
-		Long: `Recover from one node's data after the disks of at least half of the voters are permanently
-lost. The stopped node becomes the only member of a new cluster. Other nodes join it with
-empty data directories.
+		Long: `Recover from one node's data if no majority of the voters has intact data, which includes a
+damaged single node. The stopped node becomes the only member of a new cluster. Other nodes
+join it with empty data directories.
 
-The node keeps everything in its directory, including events that it had received but did not
-know to be committed. If it ran with -archive, missing events are read from the archive.
-Events that are in neither place are lost. If several data directories survive, recover the
-one with the most events and empty the others.
+The command needs only the segments. It verifies them, and adds the readable Raft entries,
+including those that the node did not know to be committed. If the node ran with -archive,
+missing events are read from the archive. If several data directories survive, recover the
+one with the highest term and, among those, the highest index. The command prints both
+before it asks for confirmation.
+
+If damage has destroyed events, the command names the gaps and changes nothing. With
+--accept-loss, the new log ends before the first gap, the old files are kept in a
+subdirectory .old-N for 'cairn export --data', and the exit code is 4.
 
 If the archive has diverged from the node because disks were rolled back, nothing is changed.
 The command shows both histories and the commands to continue with either.
@@ -64,6 +68,7 @@ directory, the secret and archive credentials are read from /etc/cairn/node.env.
 	}
 	dataFlag(cmd, &f.dir)
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "don't ask for confirmation")
+	cmd.Flags().BoolVar(&f.acceptLoss, "accept-loss", false, "recover a damaged node although the new log may lack some of its events")
 	cmd.Flags().StringVar(&f.secretFile, "secret-file", "", "file with the cluster's secret (env CAIRN_SECRET_FILE)")
 	cmd.Flags().StringSliceVar(&f.lost, "lost", nil, "ID of a node to treat as lost even if something responds at its address; repeatable")
 	cmd.Flags().StringVar(&f.archive, "archive", "", "archive or backup to read missing events from, or none (default: the node's archive)")
@@ -94,7 +99,7 @@ func runRecover(a *cli.App, cmd *cobra.Command, f *recoverFlags) error {
 	defer others.close()
 	bar := cli.NewProgress(a.Stderr)
 	r, err := offline.BeginRecovery(ctx, offline.RecoverOptions{
-		FS: eventlog.Disk, Dir: f.dir, Now: time.Now, Progress: bar.Stage, VerifyEntry: storage.VerifyEntry, Ask: others.ask,
+		FS: eventlog.Disk, Dir: f.dir, Now: time.Now, Progress: bar.Stage, Ask: others.ask,
 	})
 	bar.Clear()
 	if alone, ok := errors.AsType[*offline.AloneError](err); ok { // the node has already been recovered
@@ -104,11 +109,13 @@ func runRecover(a *cli.App, cmd *cobra.Command, f *recoverFlags) error {
 		return err
 	}
 	err = extend(ctx, a, r, f)
-	if bar.Clear(); err == nil {
+	bar.Clear()
+	if err == nil {
 		where := "data directory " + words.Printable(f.dir)
 		fmt.Fprintf(a.Stderr, "On %s:\n", where)
 		printRecovery(a, r)
-		if !f.yes {
+		err = checkLoss(r, f)
+		if err == nil && !f.yes {
 			err = a.Confirm(where, "make this node a new cluster, with a new log?")
 		}
 	}
@@ -130,9 +137,28 @@ func runRecover(a *cli.App, cmd *cobra.Command, f *recoverFlags) error {
 	if f.archive != "" && f.archive != r.Archive.Place { // the flag may name a backup, a moved archive or none
 		r.Archive.Place = "ARCHIVE"
 	}
-	return a.PrintDone(done, "node %s is now a new cluster with the new log %s\n"+
+	err = a.PrintDone(done, "node %s is now a new cluster with the new log %s\n"+
 		"start it %s, then others with empty directories\n%sconsumer groups and timers are paused until 'cairn resume'\n",
 		words.Printable(done.NodeID), words.Printable(done.LogID), start, adoptNote(r.Archive.Place, done.LogID))
+	if err != nil || !done.Incomplete() {
+		return err
+	}
+	fmt.Fprintf(a.Stderr, "the old files are kept; save the events that the new log lacks with 'cairn export --data %s --after %d'\n",
+		words.Printable(words.ShellQuote(done.Kept)), done.Position)
+	return cli.ErrIncomplete
+}
+
+// checkLoss rejects an incomplete recovery, unless the operator has accepted the loss.
+func checkLoss(r *offline.Recovery, f *recoverFlags) error {
+	const better = "prefer a node without gaps, or put intact copies in place of the segments that 'cairn check' names"
+	switch {
+	case r.Resurrects:
+		return fmt.Errorf("nothing was changed, because %w: %s; otherwise save the events with 'cairn export --data', and import them into a new cluster",
+			offline.ErrResurrects, better)
+	case r.Incomplete() && !f.acceptLoss:
+		return fmt.Errorf("nothing was changed, because the new log may lack acknowledged events: %s; otherwise add --accept-loss", better)
+	}
+	return nil
 }
 
 // printRecovery prints which events the new cluster will have, and which may be missing.
@@ -141,11 +167,13 @@ func printRecovery(a *cli.App, r *offline.Recovery) {
 	if r.Archived > 0 {
 		fmt.Fprintf(a.Stderr, "the archive adds %s, up to position %s, from %s\n", words.Counted(r.Archived, "event"), words.Thousands(r.Position), r.LastTime)
 	}
-	if n := r.Position - r.Applied; n > 0 {
-		fmt.Fprintf(a.Stderr, "the last %s may never have been committed; they are kept\n", words.Counted(n, "event"))
-	}
+	cli.PrintLastEntry(a.Stderr, &r.Extent)
+	cli.PrintLoss(a.Stderr, &r.Extent)
 	if r.NonVoter {
 		fmt.Fprintln(a.Stderr, "this node was a non-voter, so appends did not wait for it: the voters probably had more events")
+	}
+	if len(r.Others) == 0 {
+		return
 	}
 	var others []string
 	for _, s := range r.Others {

@@ -131,10 +131,6 @@ func printDiverged(a *cli.App, r *offline.Recovery, parted *offline.PartedError,
 		flags += " --lost " + words.Printable(strings.Join(f.lost, ","))
 	}
 	old := dir + "." + time.Now().Format("2006-01-02-150405")
-	apply := "" // entries that are only in the Raft log must be applied before they can be exported
-	if r.Position > r.Applied {
-		apply = fmt.Sprintf("%scairn recover --data %s%s --archive none --yes && ", sudo(), old, flags)
-	}
 	fmt.Fprintf(a.Stderr, `the node and its archive have different events after position %s. Either the other nodes continued without this one, a disk was rolled back, or a cloned machine used the same archive.
   %s: up to position %s, from %s
   %s: up to position %s, from %s
@@ -147,6 +143,6 @@ func printDiverged(a *cli.App, r *offline.Recovery, parted *offline.PartedError,
 to continue with the archive's events:
   %[1]smv -T %[2]s %[4]s && %[1]scairn restore %[5]s --data %[2]s --id %[6]s --keep-tokens
 then you can start this node, and add the events that exist only in the old directory:
-  %[8]s%[1]scairn export --data %[4]s --after %[7]d > rest.ndjson && cairn import rest.ndjson
-`, sudo(), dir, flags, old, location, words.Printable(r.NodeID), parted.Common, apply)
+  %[1]scairn export --data %[4]s --after %[7]d > rest.ndjson && cairn import rest.ndjson
+`, sudo(), dir, flags, old, location, words.Printable(r.NodeID), parted.Common)
 }

@@ -63,7 +63,7 @@ func TestRecover_DivergedArchive(t *testing.T) {
 	t.Setenv("SUDO_USER", "")
 	var screen bytes.Buffer
 	a := &cli.App{Stderr: &screen}
-	r := &offline.Recovery{NodeID: "node-1", Position: 1900, Applied: 1900, LastTime: "2026-05-04T12:00:00Z", Archive: datadir.Archive{Place: "s3://backups"}}
+	r := &offline.Recovery{NodeID: "node-1", Extent: offline.Extent{Position: 1900, Applied: 1900}, LastTime: "2026-05-04T12:00:00Z", Archive: datadir.Archive{Place: "s3://backups"}}
 	other := &archivedLog{location: "s3://backups/LOG", Manifest: &backup.Manifest{Position: 2100, Taken: "2026-05-04T11:00:00Z"}}
 	f := &recoverFlags{dir: "/srv/data", secretFile: "/srv/secret"}
 	printDiverged(a, r, &offline.PartedError{Common: 1200}, other, f)
@@ -81,9 +81,11 @@ func TestRecover_DivergedArchive(t *testing.T) {
 	if strings.Contains(screen.String(), "never have been committed") || strings.Contains(screen.String(), "--yes") {
 		t.Errorf("the node had applied its events:\n%s", &screen)
 	}
-	r.Position, f.lost = 1907, []string{"node-2"} // the last events are only in Raft's log, where an export doesn't look
+	r.Position, f.lost = 1907, []string{"node-2"} // the last events are only in Raft's log, which an export reads too
 	printDiverged(a, r, &offline.PartedError{Common: 1900}, other, f)
-	if !strings.Contains(screen.String(), " --secret-file /srv/secret --lost node-2 --archive none --yes && cairn export --data /srv/data.") {
-		t.Errorf("the way to the last events is missing:\n%s", &screen)
+	for _, want := range []string{" --lost node-2 --archive none\n", "never have been committed", " --after 1900 > rest.ndjson"} {
+		if !strings.Contains(screen.String(), want) {
+			t.Errorf("no %q in\n%s", want, &screen)
+		}
 	}
 }

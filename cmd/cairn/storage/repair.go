@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -59,6 +60,9 @@ func repair(a *cli.App, cmd *cobra.Command, dir string, from []string) error {
 	if err := cli.ActAsOwner(dir); err != nil {
 		return err
 	}
+	if err := repairMetadata(a, dir); err != nil {
+		return err
+	}
 	bar := cli.NewProgress(a.Stderr)
 	o.Progress = bar.Stage
 	r, err := offline.Repair(cmd.Context(), o)
@@ -72,4 +76,11 @@ func repair(a *cli.App, cmd *cobra.Command, dir string, from []string) error {
 	}
 	return a.PrintDone(r, "%sthe log is intact up to position %s: %s repaired; 'cairn check' checks the rest\n",
 		copied, words.Thousands(r.Position), words.Counted(len(r.Segments), "segment"))
+}
+
+// repairMetadata restores small files as a start would, and reports them.
+func repairMetadata(a *cli.App, dir string) error {
+	return offline.RepairMetadata(eventlog.Disk, dir, func(path, cause string) {
+		fmt.Fprintf(a.Stderr, "restored %s: %s\n", words.Printable(path), words.Printable(cause))
+	})
 }

@@ -23,7 +23,7 @@ import (
 )
 
 // ExitEndsEarly is the exit code of a restore that created a node, but is not known to have reached its target.
-const ExitEndsEarly = 4
+const ExitEndsEarly = cli.ExitIncomplete
 
 type restoreFlags struct {
 	backup.RestoreOptions
@@ -188,7 +188,7 @@ func restore(ctx context.Context, a *cli.App, o backup.RestoreOptions, log strin
 		"consumer groups and timers are paused until 'cairn resume'\n",
 		words.Printable(o.Data), words.Printable(r.NodeID), words.Printable(r.Log), words.Thousands(r.Position), r.LastTime, restoreNotes(r, &o), start, join, archiveNote(service, place, r.Log, &o))
 	if err == nil && r.EndsEarly && !wantsAll {
-		return &cli.ReportedError{Err: cli.ExitCodeError(ExitEndsEarly)}
+		return cli.ErrIncomplete
 	}
 	return err
 }

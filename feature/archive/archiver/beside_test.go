@@ -9,7 +9,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cairn/cluster/storage"
 	"cairn/feature/archive"
 	"cairn/feature/backup"
 	"cairn/feature/offline"
@@ -68,7 +67,7 @@ func afterRecovery(t *testing.T, dir string) (data, log string, position uint64)
 	old.Stop()
 	lost.Stop()
 	r, err := offline.BeginRecovery(t.Context(), offline.RecoverOptions{
-		FS: eventlog.Disk, Dir: old.Options.Dir, Now: time.Now, VerifyEntry: storage.VerifyEntry,
+		FS: eventlog.Disk, Dir: old.Options.Dir, Now: time.Now,
 		Ask: func(context.Context, string, raft.Server) *offline.Survivor { return nil },
 	})
 	if err != nil {

@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"cairn/cmd/cairn/words"
+	"cairn/feature/offline"
+	eventlog "cairn/log"
+)
+
+// ExitIncomplete is the exit code of a command whose result is usable, but may lack events.
+const ExitIncomplete = 4
+
+// ErrIncomplete ends a command with ExitIncomplete, after it has printed what is missing.
+var ErrIncomplete error = &ReportedError{Err: ExitCodeError(ExitIncomplete)}
+
+// Salvage reads the log of a stopped node, and shows the progress.
+func (a *App) Salvage(ctx context.Context, dir string) (*offline.Salvaged, error) {
+	bar := NewProgress(a.Stderr)
+	defer bar.Clear()
+	return offline.Salvage(ctx, eventlog.Disk, dir, bar.Stage)
+}
+
+// PrintLastEntry prints what an operator needs to choose between nodes.
+func PrintLastEntry(w io.Writer, x *offline.Extent) {
+	fmt.Fprintf(w, "last Raft entry: term %d, index %d; of several nodes, choose the highest term, and then the highest index\n", x.Term, x.Index)
+}
+
+// PrintLoss prints which events of a salvaged log are uncertain or missing, if any.
+func PrintLoss(w io.Writer, x *offline.Extent) {
+	if n := x.Position - x.Applied; n > 0 {
+		fmt.Fprintf(w, "the last %s may never have been committed; they are kept, at positions %d to %d\n", words.Counted(n, "event"), x.Applied+1, x.Position)
+	}
+	for _, gap := range x.Gaps {
+		fmt.Fprintf(w, "gap: %s\n", gap)
+	}
+	if x.Remnants > 0 {
+		fmt.Fprintf(w, "intact after the damage: %s, which only 'cairn export --data' includes\n", words.Counted(x.Remnants, "event"))
+	}
+	if x.Undecided > 0 {
+		fmt.Fprintf(w, "accepted or rejected: %s in the Raft log, which only 'cairn export --undecided --data' writes\n", words.Counted(x.Undecided, "event"))
+	}
+	if len(x.Gaps) > 0 {
+		fmt.Fprintln(w, "other nodes or backups may have the missing events; if not, repeat any erasures, deletions and token revocations from that time")
+	}
+}

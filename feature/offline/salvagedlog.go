@@ -1,0 +1,155 @@
+package offline
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"os"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/google/uuid"
+
+	"cairn/event"
+	"cairn/fsm/access"
+	eventlog "cairn/log"
+	"cairn/snapshot"
+)
+
+// Salvaged is everything that can be read of a stopped node's log. Only one goroutine may use it at a time.
+type Salvaged struct {
+	Extent
+	Valid *Log   // the events up to Position; closed by Close
+	LogID string // "" if no intact file has it
+
+	salvage *salvage
+	scratch string // the temporary directory, or ""
+}
+
+// Salvage reads a stopped node's log, however damaged its directory is, and adds the events that are only in its Raft log.
+// The directory may be read-only. If entries must be applied or segments corrected, Salvage does that in a temporary directory.
+// The node can't start until Close. progress may be nil.
+func Salvage(ctx context.Context, fs vfs.FS, dir string, progress func(Progress)) (*Salvaged, error) {
+	if progress == nil {
+		progress = func(Progress) {}
+	}
+	in, err := inspect(fs, dir)
+	if err != nil {
+		return nil, err
+	}
+	s, err := newSalvage(ctx, in, raftFiles{in.fs, in.dir}, progress)
+	if err != nil {
+		return nil, errors.Join(err, in.dir.Close())
+	}
+	l := &Salvaged{Valid: &Log{fs: in.fs, dir: in.dir, segments: s.found.LogDir}, salvage: s}
+	if err := l.open(ctx); err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
+	return l, nil
+}
+
+func (l *Salvaged) open(ctx context.Context) (err error) {
+	s, valid := l.salvage, l.Valid
+	next := s.after(s.intact.Last)
+	l.Extent = s.extent(next.end)
+	replays := slices.ContainsFunc(next.entries, isCommand)
+	inPlace := !replays && l.Position > 0 && s.intact.Pristine == l.Position
+	if inPlace {
+		l.Loss, err = s.assess(ctx, s.fs, valid.segments, l.Extent)
+	}
+	if !inPlace || eventlog.Lost(err) {
+		if err = l.buildScratch(ctx, replays); err != nil {
+			err = fmt.Errorf("assemble the log in %s (set TMPDIR to use another directory): %w", l.scratch, err)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if valid.log, err = eventlog.Open(eventlog.Options{FS: valid.fs, Dir: valid.segments, Through: l.Position}); err != nil {
+		return err
+	}
+	if id, _, ok := valid.log.Identity(); ok {
+		l.LogID = uuid.UUID(id).String()
+	}
+	if l.Incomplete() {
+		l.LogID = cmp.Or(s.logID(), l.LogID)
+	}
+	return valid.hide(l.erased)
+}
+
+// buildScratch assembles the valid log in a temporary directory. It needs a state only if it replays entries.
+func (l *Salvaged) buildScratch(ctx context.Context, replays bool) error {
+	s := l.salvage
+	fs := eventlog.Unpacked(scratchFS{s.fs.Unwrap()})
+	l.scratch = fs.PathJoin(os.TempDir(), "cairn-salvage-"+event.NewID())
+	if err := snapshot.CreateImages(fs, l.scratch); err != nil {
+		return err
+	}
+	images, err := snapshot.OpenImages(fs, l.scratch, fs.PathJoin(l.scratch, "snapshots"))
+	if err != nil {
+		return err
+	}
+	l.Valid.segments = images.LogDir()
+	if replays {
+		l.Extent, err = s.build(ctx, fs, images)
+		return err
+	}
+	if err := s.copyLog(fs, images.LogDir()); err != nil {
+		return err
+	}
+	l.Loss, err = s.assess(ctx, fs, images.LogDir(), l.Extent)
+	return err
+}
+
+// Events returns the matching events of the valid log and the remnants as stored, in order, without deleted ones.
+func (l *Salvaged) Events(filter event.Filter) iter.Seq2[event.Event, error] {
+	return func(yield func(event.Event, error) bool) {
+		names := access.NewRegistry()
+		err := l.each(func(e event.Event) error {
+			if e.Stream == event.StreamAccess {
+				_ = names.Apply(&e) // on error, the token's name is omitted, so that the events can still be rescued
+			}
+			e.By = names.Name(e.ByNumber)
+			deleted := l.Valid.deleted.Deleted(e.Position) || l.deleted.Has(e.Position)
+			if filter.Matches(&e) && !deleted && !yield(e, nil) {
+				return errEnough
+			}
+			return nil
+		})
+		if err != nil && !errors.Is(err, errEnough) {
+			yield(event.Event{}, err)
+		}
+	}
+}
+
+func (l *Salvaged) each(visit func(event.Event) error) error {
+	scan := l.Valid.Scan()
+	defer scan.Close()
+	for scan.Next() {
+		if err := visit(*scan.Event()); err != nil {
+			return err
+		}
+	}
+	if err := scan.Err(); err != nil || l.Remnants == 0 {
+		return err
+	}
+	return eventlog.Remnants(l.salvage.fs, l.salvage.found.LogDir, l.Position, l.erased.Has, func(r *eventlog.Remnant) error {
+		return visit(r.Event)
+	})
+}
+
+// UndecidedEvents returns the events that Undecided counts. They have no positions, versions or times.
+func (l *Salvaged) UndecidedEvents() []event.Event { return l.undecided }
+
+// Close removes the temporary files and releases the directory, so that the node can start.
+func (l *Salvaged) Close() (err error) {
+	if l.Valid.log != nil {
+		err = l.Valid.log.Close()
+	}
+	if l.scratch != "" {
+		err = errors.Join(err, l.salvage.fs.RemoveAll(l.scratch))
+	}
+	return errors.Join(err, l.salvage.dir.Close())
+}

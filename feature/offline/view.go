@@ -1,0 +1,80 @@
+package offline
+
+import (
+	"errors"
+	"io"
+	"math"
+	"os"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	eventlog "cairn/log"
+	"cairn/snapshot"
+)
+
+// view is a file system for reading a stopped node whose disk may be read-only. It shows fixes without writing them.
+type view struct {
+	vfs.FS
+	memory *vfs.MemFS
+	fixed  map[string]bool // the paths that are read from memory
+}
+
+func newView(fs vfs.FS) *view {
+	return &view{FS: eventlog.Unpacked(fs).Unwrap(), memory: vfs.NewMem(), fixed: map[string]bool{}}
+}
+
+func (v *view) unpacked() vfs.FS { return eventlog.Unpacked(v) }
+
+// show must not be called while other goroutines use the view.
+func (v *view) show(fix snapshot.Fix) error {
+	v.fixed[fix.Path] = true
+	return errors.Join(v.memory.MkdirAll(v.PathDir(fix.Path), 0o700), fix.Apply(v.memory))
+}
+
+func (v *view) source(path string) vfs.FS {
+	if v.fixed[path] {
+		return v.memory
+	}
+	return v.FS
+}
+
+func (v *view) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) {
+	return v.source(path).Open(path, opts...)
+}
+
+func (v *view) Stat(path string) (vfs.FileInfo, error) { return v.source(path).Stat(path) }
+func (v *view) Unwrap() vfs.FS                         { return v.FS }
+
+// Lock skips the lock that Pebble writes even to read a database. The data directory's lock already excludes other processes.
+func (v *view) Lock(path string) (io.Closer, error) {
+	if v.PathBase(path) == "LOCK" {
+		return io.NopCloser(nil), nil
+	}
+	return v.FS.Lock(path)
+}
+
+// scratchFS builds a temporary image that shares files with a node on another disk, and never changes them.
+type scratchFS struct{ vfs.FS }
+
+func (s scratchFS) Unwrap() vfs.FS { return s.FS }
+
+// Link creates a symbolic link. If that is unsupported, snapshot.LinkOrCopy copies the file.
+func (s scratchFS) Link(from, to string) error {
+	if vfs.Root(s.FS) != vfs.Default {
+		return errors.ErrUnsupported
+	}
+	return os.Symlink(from, to)
+}
+
+// OpenReadWrite first replaces a symbolic link by a copy.
+func (s scratchFS) OpenReadWrite(path string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
+	if target, err := os.Readlink(path); err == nil {
+		if err := s.Remove(path); err != nil {
+			return nil, err
+		}
+		if err := snapshot.CopyPrefix(s.FS, target, path, math.MaxInt64); err != nil {
+			return nil, err
+		}
+	}
+	return s.FS.OpenReadWrite(path, category, opts...)
+}
