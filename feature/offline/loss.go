@@ -164,7 +164,11 @@ func (a *assessment) noteRemoval(e *event.Event, index uint64) error {
 			if err != nil {
 				return err
 			}
-			a.deleted = a.deleted.With(all)
+			copies, err := stream.Copies() // in fired timers
+			if err != nil {
+				return err
+			}
+			a.deleted, a.erased = a.deleted.With(all), a.erased.With(copies)
 			if last, ok := a.lastDeletion[stream.Stream]; ok {
 				a.lastDeletion[stream.Stream] = max(last, index)
 			}
@@ -288,6 +292,6 @@ func (a *assessment) checkRemovals() error {
 		}
 		return false
 	}
-	a.Resurrects = lacks(a.erased, known.Erasures.Erased) || lacks(a.deleted, known.Deletions.Deleted)
+	a.Resurrects = lacks(a.erased, known.Hidden) || lacks(a.deleted, known.Deletions.Deleted)
 	return err
 }
