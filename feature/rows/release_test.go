@@ -40,3 +40,20 @@ func TestRelease_BlockedRedefinition(t *testing.T) {
 		t.Errorf("got %+v after the correction, want a live release", got)
 	}
 }
+
+// A projection that has applied no event of a renamed type keeps its rows, and its guards still recognize the type.
+func TestRelease_RenameWithoutRebuild(t *testing.T) {
+	t.Parallel()
+	w := nodetest.Start(t, "n1", nil)
+	w.Define("closed", `{"guards":{"*":[{"rule":"event.type != 'Old'"}]}}`)
+	want := w.Machine().Catalog().Newest("closed").ID
+	const rename = `{"schema":{},"renamed":"New","upcast":"data","examples":[{"old":{},"new":{}}]}`
+	w.Ask(t, "POST", "/v1/releases", `{"steps":[{"kind":"schema","name":"Old","number":1,"definition":`+rename+`}]}`, nil)
+	eventually.True(t, "the rename to be active", func() bool { return w.Machine().Catalog().Types().IsAlias("New") })
+	if got := w.Machine().Catalog().Newest("closed").ID; got != want {
+		t.Errorf("generation after the rename = %d, want %d", got, want)
+	}
+	if got := w.Ask(t, "POST", "/v1/streams/a-1/events", `{"type":"New","data":{}}`, nil); got != 409 {
+		t.Errorf("status of a forbidden append = %d, want 409", got)
+	}
+}

@@ -69,7 +69,7 @@ func aliased[V any](byType map[string]V, listed map[string]string) map[string]V 
 	return all
 }
 
-// WithAliases returns p as a generation that is defined now would run it. The result is p itself if nothing differs.
+// WithAliases returns p as a generation that is defined now would run it.
 func (c *Catalog) WithAliases(p *Projection) *Projection {
 	match, listed := p.def.aliases(c.coming)
 	next := *p
@@ -81,10 +81,6 @@ func (c *Catalog) WithAliases(p *Projection) *Projection {
 		}
 	}
 	next.shown = next.shownNames(c.coming)
-	sameNames := maps.Equal(listed, p.listed) && maps.Equal(next.shown, p.shown)
-	if p.written != nil && sameNames && slices.Equal(match.Types, p.match.Types) {
-		return p
-	}
 	next.former, next.wasOther = map[string]bool{}, map[string]bool{}
 	for alias, name := range listed {
 		names := c.coming.Names(name)
@@ -100,7 +96,13 @@ func (c *Catalog) WithAliases(p *Projection) *Projection {
 
 // LacksAliases reports whether the pending schema gives the named projection a new alias.
 func (c *Catalog) LacksAliases(name string) bool {
-	lacks := func(g *Generation) bool { return g != nil && c.WithAliases(g.Projection) != g.Projection }
+	lacks := func(g *Generation) bool {
+		if g == nil {
+			return false
+		}
+		match, listed := g.def.aliases(c.coming)
+		return !slices.Equal(match.Types, g.match.Types) || !maps.Equal(listed, g.listed)
+	}
 	return lacks(c.names[name].live) || lacks(c.names[name].next)
 }
 

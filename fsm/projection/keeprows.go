@@ -51,6 +51,7 @@ func (c *Catalog) keepRows(g *Generation) *Generation {
 		return nil
 	}
 	next := *g
+	next.Projection = c.WithAliases(g.Projection) // the aliases stay, but event.type must cover the new names
 	next.Schemas = c.Pins(g.Projection)
 	for typ, number := range g.Schemas {
 		if c.types.Newest(typ) == c.coming.Newest(typ) {

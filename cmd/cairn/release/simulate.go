@@ -21,6 +21,9 @@ func (p *Plan) simulate(ctx context.Context) error {
 	for i, s := range steps {
 		if i < len(result.Steps) {
 			s.record(&result.Steps[i])
+			if t := result.Steps[i].SchemaTrial; p.atomic && i > 0 && t != nil && t.Refusal != "" {
+				s.Reason = "this or an earlier schema of the release has a fault: " + s.Reason
+			}
 		} else if p.Err() == nil {
 			s.notef("warning: not simulated, because the node reached its time limit")
 		}
