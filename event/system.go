@@ -199,6 +199,26 @@ const (
 	// a projection only the schema versions that they were written for.
 	ClusterVersionReleases = 10
 
+	// ClusterVersionSteps lets workflow steps have append conditions, keeps a step's idempotency key when its type is renamed, and marks the
+	// timeout of a wait explicitly.
+	ClusterVersionSteps = 10
+
+	// ClusterVersionTimeouts adds the condition NoLaterEvents and appends that cancel timers. It also rejects a timer that
+	// its own append defeats, and a new decision that reuses the ID of a removed event. A deletion then includes the copies of
+	// its events in fired timers.
+	ClusterVersionTimeouts = 10
+
+	// ClusterVersionSecretCursors guarantees that all nodes know the secret cursor key.
+	ClusterVersionSecretCursors = 10
+
+	// ClusterVersionPlainRenames is the first cluster version in which a rename that keeps the data also covers events that no
+	// schema describes: those with binary data, and those that predate the first schema and violate it.
+	ClusterVersionPlainRenames = 10
+
+	// ClusterVersionRenamedRetries is the first cluster version in which a retry may use another name of an event's type.
+	// During a deployment, new code may repeat a command that old code has completed.
+	ClusterVersionRenamedRetries = 10
+
 	// ClusterVersionNewest is the highest version that this release supports. A new log starts with it if all nodes
 	// support it.
 	ClusterVersionNewest = 10

@@ -21,11 +21,6 @@ const (
 	AppendContent = "application/vnd.cairn.append"
 )
 
-// ClusterVersionTimeouts adds the condition NoLaterEvents and appends that cancel timers. It also rejects a timer that
-// its own append defeats, and a new decision that reuses the ID of a removed event. A deletion then includes the copies of
-// its events in fired timers.
-const ClusterVersionTimeouts = 10
-
 // TimerSet creates a timer. The event's position is the timer's number, and the event's ID is the timer's ID.
 type TimerSet struct {
 	Due int64 `json:"due"` // when to propose the append, in Unix nanoseconds

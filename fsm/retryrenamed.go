@@ -6,13 +6,9 @@ import (
 	"cairn/internal/eventtype"
 )
 
-// clusterVersionRenamedRetries is the first cluster version in which a retry may use another name of an event's type.
-// During a deployment, new code may repeat a command that old code has completed.
-const clusterVersionRenamedRetries = 10
-
 // retryTypes returns the type identities by which a cluster version deduplicates appends.
 func retryTypes(c *projection.Catalog, version uint32) eventtype.Resolver {
-	if version < clusterVersionRenamedRetries {
+	if version < event.ClusterVersionRenamedRetries {
 		return eventtype.NoRenames{}
 	}
 	return c.Types()

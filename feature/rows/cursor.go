@@ -25,9 +25,6 @@ type cursors struct {
 	other cipher.AEAD // opens the cursors that were issued at another cluster version
 }
 
-// clusterVersionSecretCursors guarantees that all nodes know the secret cursor key.
-const clusterVersionSecretCursors = 10
-
 // cursorsOf derives the key from the random salt of the first event in '$projections'. All nodes and restored copies share
 // it, and a team's token cannot read it. Earlier cluster versions use the log's first event, which any reader can fetch.
 func (rd *Reader) cursorsOf(v *fsm.View) (*cursors, error) {
@@ -45,7 +42,7 @@ func (rd *Reader) cursorsOf(v *fsm.View) (*cursors, error) {
 		c = &cursors{secret, legacy}
 		rd.cursors.Store(c)
 	}
-	if rd.m.ClusterVersion() < clusterVersionSecretCursors {
+	if rd.m.ClusterVersion() < event.ClusterVersionSecretCursors {
 		return &cursors{c.other, c.AEAD}, nil
 	}
 	return c, nil

@@ -23,7 +23,7 @@ func (g *Registry) acceptsBinary(typ string) bool {
 			version = max(version, r.Version)
 		}
 	}
-	return version >= ClusterVersionPlainRenames
+	return version >= event.ClusterVersionPlainRenames
 }
 
 // ignoresData reports whether r accepts all data and passes it on unchanged.
@@ -57,5 +57,5 @@ func (g *Registry) CheckBinary(e *event.Event) error {
 	}
 	return fmt.Errorf("appends of type %s with content type %s would be rejected, because schemas describe JSON: "+
 		`give such a type only versions with "schema: {}" and "upcast: data", which can rename it from cluster version %d`,
-		e.Type, e.ContentType, ClusterVersionPlainRenames)
+		e.Type, e.ContentType, event.ClusterVersionPlainRenames)
 }

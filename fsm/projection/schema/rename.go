@@ -10,10 +10,6 @@ import (
 	"cairn/event"
 )
 
-// ClusterVersionPlainRenames is the first cluster version in which a rename that keeps the data also covers events that no
-// schema describes: those with binary data, and those that predate the first schema and violate it.
-const ClusterVersionPlainRenames = 10
-
 // Renaming returns the schema version that introduced name as the new name of a type (Registration.Continues), or nil.
 // It describes version 0 of that name.
 func (g *Registry) Renaming(name string) *Registration {

@@ -114,10 +114,10 @@ func (c *chain) next(older, last uint32) *step {
 	return nil
 }
 
-// onlyRenames reports whether c gives its type a new name under the rules of ClusterVersionPlainRenames, and none of its
+// onlyRenames reports whether c gives its type a new name under the rules of event.ClusterVersionPlainRenames, and none of its
 // upcasts changes the data.
 func (c *chain) onlyRenames() bool {
 	last := c.steps[len(c.steps)-1]
 	changesData := func(s *step) bool { return s.Converts() && !s.KeepsData() }
-	return last.Continues && last.Version >= ClusterVersionPlainRenames && !slices.ContainsFunc(c.steps, changesData)
+	return last.Continues && last.Version >= event.ClusterVersionPlainRenames && !slices.ContainsFunc(c.steps, changesData)
 }
