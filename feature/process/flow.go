@@ -90,6 +90,8 @@ type Log interface {
 	Reader
 	Writer
 	Queue
+	// ClusterVersion returns the cluster version, which determines the rules that all nodes apply.
+	ClusterVersion() uint32
 }
 
 // Refusal is a permanent rejection: retrying the same request cannot succeed.

@@ -23,7 +23,11 @@ func (t *turn) succeed(s *api.ProcessStep) (none api.ProcessReply, err error) {
 	}
 	data := a.Events[0].Data
 	reply, err := t.storeStep(a, api.ProcessOutcome{Step: s.Type, N: s.N, Data: data})
-	onlyAppends := s.Decides || isNothing(data) && !s.Once // the events are the whole effect of the step
+	hasNoResult := isNothing(data)
+	if t.log.ClusterVersion() < event.ClusterVersionSteps {
+		hasNoResult = string(data) == "null"
+	}
+	onlyAppends := s.Decides || hasNoResult && !s.Once // the events are the whole effect of the step
 	switch refusal := refusalOf(err); {
 	case refusal == nil:
 		return reply, err

@@ -42,6 +42,8 @@ func (l *nodeLog) Stream(ctx context.Context, name string, after uint64, visit f
 	return l.Log.Stream(ctx, name, after, visit)
 }
 
+func (l *nodeLog) ClusterVersion() uint32 { return l.Reads.ClusterVersion() }
+
 func (l *nodeLog) Hold(bytes int) error { return l.x.Hold(bytes) }
 
 func (l *nodeLog) Time() (log, clock time.Time) {

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"cairn/event"
+	"cairn/httpapi/apitest"
 )
 
 func TestStep_Conditions(t *testing.T) {
@@ -22,14 +25,24 @@ func TestStep_Conditions(t *testing.T) {
 
 // A guard's rejection is the step's failure if the rejected events were its only effect.
 func TestStep_GuardRejectsEvents(t *testing.T) {
-	for result, want := range map[string]string{
-		`"data":null`: `"failure":`, `"data":{ }`: `"failure":`, `"data":true,"decides":true`: `"failure":`, `"data":true`: `"how":"park"`,
+	const fails, parks = `"failure":`, `"how":"park"`
+	for _, c := range []struct {
+		version      uint32
+		result, want string
+	}{
+		{event.ClusterVersionSteps, `"data":null`, fails},
+		{event.ClusterVersionSteps, `"data":{ }`, fails},
+		{event.ClusterVersionSteps, `"data":true,"decides":true`, fails},
+		{event.ClusterVersionSteps, `"data":true`, parks},
+		{event.ClusterVersionSteps - 1, `"data":null`, fails},
+		{event.ClusterVersionSteps - 1, `"data":{ }`, parks},
 	} {
-		s := serveShop(t)
+		s := shop{apitest.Serve(t, apitest.NewNodeAt(c.version)), t}
+		s.put(fulfil, definition).Check(t, 204)
 		s.put("/v1/projections/stock", `{"match":{"category":"stock"},"init":{"left":0},"when":{"Taken":"{'left': state.left - 1}"},"guards":{"Taken":[{"rule":"state.left > 0","message":"sold out"}]}}`).Check(t, 202)
 		s.Store.Enforce()
 		s.add("Placed", 1)
-		s.lease().report(`"did":{"type":"Reserved","also":[{"stream":"stock-1","type":"Taken"}],`+result+`}`).Check(t, 200, want, "sold out")
+		s.lease().report(`"did":{"type":"Reserved","also":[{"stream":"stock-1","type":"Taken"}],`+c.result+`}`).Check(t, 200, c.want, "sold out")
 	}
 }
 

@@ -170,6 +170,8 @@ func (c *Cluster) Heard(_ context.Context, tag string, after uint64, visit func(
 	return nil
 }
 
+func (c *Cluster) ClusterVersion() uint32 { return event.ClusterVersionNewest }
+
 func (c *Cluster) Hold(int) error { return nil }
 
 func (c *Cluster) Row(_ context.Context, row *api.ProcessRow, from, through uint64) ([]byte, error) {
