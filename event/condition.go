@@ -21,7 +21,8 @@ const (
 	// deletions and schema changes, and it never holds again once it has failed. It requires ClusterVersionBasis.
 	UnchangedSince ConditionKind = 5
 	// NoLaterEvents makes a timer fire only if Stream, or otherwise Query, has received no event since the timer was set.
-	// The events of the append that sets the timer do not count. Deleting Stream also makes the condition fail. It is
+	// The events of the append that sets the timer do not count, but later events count even after their deletion.
+	// Deleting Stream also makes the condition fail. A rescheduled timer counts from where its predecessor did. It is
 	// valid only in timers, and requires ClusterVersionTimeouts.
 	NoLaterEvents ConditionKind = 6
 )
@@ -60,28 +61,6 @@ func (c *Condition) HasQuery() bool {
 		return c.Stream == ""
 	}
 	return c.Kind == NoMatch
-}
-
-// ResolveConditions replaces each NoLaterEvents condition by an expected version or a query after position, and reports
-// whether there was any. version returns the version of a stream at that position, or 0 if it does not exist.
-func ResolveConditions(conditions []Condition, position uint64, version func(stream string) (uint64, error)) (changed bool, err error) {
-	for i := range conditions {
-		c := &conditions[i]
-		if c.Kind != NoLaterEvents {
-			continue
-		}
-		changed = true
-		if c.HasQuery() {
-			*c = Condition{Kind: NoMatch, Query: c.Query, After: position}
-			continue
-		}
-		current, err := version(c.Stream)
-		if err != nil {
-			return false, err
-		}
-		*c = Condition{Kind: StreamAtVersion, Stream: c.Stream, Version: current}
-	}
-	return changed, nil
 }
 
 // Query selects events by type and tags. An event matches if it matches any of Items, or if Items is empty. System

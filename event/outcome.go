@@ -195,6 +195,8 @@ func (c *Conflict) String() string {
 		return fmt.Sprintf("stream %q already exists, at version %d", c.Stream, c.Actual)
 	}
 	switch {
+	case c.Kind == NoLaterEvents && c.Stream != "":
+		return fmt.Sprintf("stream %q received an event after the timer was set", c.Stream)
 	case c.Change == ChangeRestored:
 		return "the log was restored after the read"
 	case c.Change == ChangeRedefined:

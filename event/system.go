@@ -205,7 +205,7 @@ const (
 
 	// ClusterVersionTimeouts adds the condition NoLaterEvents and appends that cancel timers. It also rejects a timer that
 	// its own append defeats, and a new decision that reuses the ID of a removed event. A deletion then includes the copies of
-	// its events in fired timers.
+	// its events in fired timers. A shared key, a restore or a new schema no longer defeats a timer.
 	ClusterVersionTimeouts = 10
 
 	// ClusterVersionSecretCursors guarantees that all nodes know the secret cursor key.

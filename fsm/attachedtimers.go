@@ -135,4 +135,38 @@ func (s ids) repeatsTimers(first uint64, attached []byte) (bool, error) {
 	return true, nil
 }
 
+// addsCancellation reports whether the encoded command attached cancels a timer that was pending before the append that
+// starts at position first, and still is. Newer timers do not count, because a true retry may name a timer that was
+// unknown to the first attempt.
+func (d *decider) addsCancellation(first uint64, attached []byte) (bool, error) {
+	sent, err := event.DecodeCommand(attached)
+	if err != nil {
+		return false, err
+	}
+	pending, err := d.withoutFinished(sent.Append.Events)
+	if err != nil {
+		return false, err
+	}
+	own, err := d.ids().attachedTimers(first)
+	if err != nil {
+		return false, err
+	}
+	if len(own) > 0 {
+		first = own[0].Position
+	}
+	for _, e := range pending {
+		if !endsTimer(e) {
+			continue
+		}
+		body, err := bodyOf[event.TimerEnded](&e)
+		if err != nil {
+			return false, err
+		}
+		if body.Position < first {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
 func endsTimer(e event.Event) bool { return e.Type == event.TypeTimerEnded }

@@ -36,11 +36,16 @@ func (d *decider) conflict(conditions []event.Condition, verifiedTo uint64) (*ev
 	for i := range conditions {
 		var c *event.Conflict
 		var err error
-		if conditions[i].Kind == event.UnchangedSince {
+		switch conditions[i].Kind {
+		case event.UnchangedSince:
 			x := d.core.image.index.View(math.MaxUint64)
 			c, err = d.state.rewrites().violation(x, &conditions[i], verifiedTo)
 			x.Close()
-		} else {
+		case event.NoLaterEvents:
+			x := d.core.image.index.View(math.MaxUint64)
+			c, err = d.state.rewrites().laterEvent(x, &conditions[i], verifiedTo)
+			x.Close()
+		default:
 			c, err = violation(on, d.state.catalog.Types(), &conditions[i], verifiedTo)
 		}
 		if err != nil {
@@ -119,6 +124,8 @@ func (m *Machine) Precheck(ctx context.Context, a *event.Append) (verifiedTo uin
 			c, err = violation(v.index, v.catalog.Types(), on, 0)
 		case event.UnchangedSince:
 			c, err = v.rewrites().violation(v.index, on, 0)
+		case event.NoLaterEvents:
+			c, err = v.rewrites().laterEvent(v.index, on, 0)
 		}
 		if errors.Is(err, errConditions) {
 			return 0, &event.Outcome{Code: event.Refused, Reason: fmt.Sprintf("condition %d: %v", i, err)}, nil

@@ -61,6 +61,21 @@ func (s ids) repetition(a *event.Append, version uint32) (*repetition, error) {
 	return &repetition{outcome: o, certain: sameKey}, nil
 }
 
+// repetition is like ids.repetition, but also compares the cancellations in attached, the encoded timer command of a.
+func (d *decider) repetition(a *event.Append, attached []byte) (*repetition, error) {
+	again, err := d.ids().repetition(a, d.state.version)
+	isDuplicate := again != nil && again.outcome.Code == event.Duplicate
+	if err != nil || !isDuplicate || attached == nil {
+		return again, err
+	}
+	adds, err := d.addsCancellation(again.outcome.First, attached)
+	if err != nil || !adds {
+		return again, err
+	}
+	again.outcome, err = d.ids().reused(a, d.state.version)
+	return again, err
+}
+
 // replacesRemoved reports whether a is a new decision that has the IDs of the deleted or erased events in original. To
 // call it a duplicate would report success for values that are not stored. An append without conditions is no decision:
 // it stays a duplicate, so that a redelivered message or a repeated import does not fail after a removal.

@@ -4,9 +4,10 @@ import (
 	"slices"
 
 	"cairn/event"
+	"cairn/fsm/index"
 )
 
-// resolveTimers fixes the conditions of the timers that events set, so that the log stores only versions and positions.
+// resolveTimers fixes the conditions of the timers that events set, so that each has a version or a position.
 // with is the staged append that sets the timers, which may be empty, and last is the log's position after it. It returns
 // an *event.Refusal if that append already defeats a timer.
 func (d *decider) resolveTimers(events []event.Event, with *event.Append, last uint64) error {
@@ -37,7 +38,7 @@ func (d *decider) resolveTimers(events []event.Event, with *event.Append, last u
 					"use no_later_events", i/2, j)
 			}
 		}
-		changed, err := event.ResolveConditions(timer.Append.Conditions, last, version)
+		changed, err := resolveConditions(timer.Append.Conditions, last, version)
 		if err != nil {
 			return err
 		}
@@ -46,6 +47,44 @@ func (d *decider) resolveTimers(events []event.Event, with *event.Append, last u
 		}
 	}
 	return nil
+}
+
+// resolveConditions makes each event.NoLaterEvents condition count from position, unless it has inherited a position from
+// a replaced timer. It reports whether it changed any. version returns the version of a stream at that position, or 0.
+//
+// For an existing stream, the condition becomes an expected version, which also detects the stream's deletion. Version 0
+// and event.NoMatch cannot serve for the other cases, because they hold again once the later events are deleted.
+func resolveConditions(conditions []event.Condition, position uint64, version func(stream string) (uint64, error)) (changed bool, err error) {
+	for i := range conditions {
+		c := &conditions[i]
+		if c.Kind != event.NoLaterEvents || c.After > 0 {
+			continue
+		}
+		changed = true
+		c.After = position
+		if c.HasQuery() {
+			continue
+		}
+		current, err := version(c.Stream)
+		if err != nil {
+			return false, err
+		}
+		if current > 0 {
+			*c = event.Condition{Kind: event.StreamAtVersion, Stream: c.Stream, Version: current}
+		}
+	}
+	return changed, nil
+}
+
+// laterEvent returns why the resolved event.NoLaterEvents condition c does not hold in x, or nil. Deleted events count.
+func (r rewrites) laterEvent(x *index.View, c *event.Condition, verifiedTo uint64) (*event.Conflict, error) {
+	defer x.Hide(x.Hidden())
+	x.Hide(nil)
+	position, appended, err := x.Conflict(r.selection(c), max(c.After, verifiedTo))
+	if err != nil || !appended {
+		return nil, err
+	}
+	return &event.Conflict{Kind: c.Kind, Stream: c.Stream, Position: position}, nil
 }
 
 // appendedTo returns how many events the staged append a adds to a stream, and the version of the last one.

@@ -41,32 +41,42 @@ func (v *View) Repeated(a *event.Append, version uint32) (*event.Outcome, error)
 	return &again.outcome, nil
 }
 
-// Rebase advances the basis of a timer's event.UnchangedSince condition to the view's position, unless a selected event
-// was appended, erased or deleted. It reports whether it did.
+// BasisState is the result of Rebase. The state of several bases is the minimum of their states.
+type BasisState int
+
+// These are the results of Rebase.
+const (
+	BasisChanged  BasisState = iota // a selected event was appended, erased or deleted
+	BasisUnknown                    // a selected event was deleted, too long ago to tell whether that was before the basis
+	BasisAdvanced                   // the selected events are unchanged
+)
+
+// Rebase advances the basis of a timer's event.UnchangedSince condition to the view's position, if it is certain that no
+// selected event was appended, erased or deleted.
 //
 // A basis also fails after changes that only affect how events are read, such as a restore or a new schema. A client then
 // reads again and retries, which a timer cannot do.
-func (v *View) Rebase(c *event.Condition) (bool, error) {
+func (v *View) Rebase(c *event.Condition) (BasisState, error) {
 	defer v.index.Hide(v.index.Hidden())
 	v.index.Hide(nil)
 	selection := v.rewrites().selection(c)
 	_, appended, err := v.index.Conflict(selection, c.After)
 	if err != nil || appended {
-		return false, err
+		return BasisChanged, err
 	}
 	removals := append(v.Deletions.After(c.After), v.Erasures.After(c.After)...)
 	removed, err := v.index.Intersects(selection, index.Events{Lists: removals})
 	if err != nil || removed {
-		return false, err
+		return BasisChanged, err
 	}
-	// Only recent deletions are listed. An older one counts if it has removed the whole stream.
-	if c.Stream != "" && !v.Deletions.Remembers(c.After) && v.Deletions.NewestOf(c.Stream) > c.After {
-		head, err := v.index.Head(c.Stream)
-		if err != nil || v.Deletions.Deleted(head.Last) {
-			return false, err
+	mayBeAffected := c.Stream == "" || v.Deletions.NewestOf(c.Stream) > c.After
+	if mayBeAffected && !v.Deletions.Remembers(c.After) {
+		deleted, err := v.index.Intersects(selection, index.Events{Set: v.Deletions.Events()})
+		if err != nil || deleted {
+			return BasisUnknown, err
 		}
 	}
 	c.After = v.position
 	c.Projection = ""
-	return true, nil
+	return BasisAdvanced, nil
 }

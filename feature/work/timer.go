@@ -59,8 +59,10 @@ type Timer struct {
 	Reason string // why the append was rejected; empty if it was not, or the reason was erased
 	// Unexpected means that the append was rejected for a reason other than its conditions.
 	Unexpected bool
-	// Deleted means that an event which the timer appended was deleted. Append must then not be shown to clients.
+	// Deleted means that an event which the timer appended or duplicated was deleted. Append must then not be shown to clients.
 	Deleted bool
+	// ReplacedBy is the ID of the timer that was set atomically in place of this one, if any.
+	ReplacedBy string
 
 	size int // approximate bytes of Append
 }
@@ -139,7 +141,15 @@ func timerOf(v *fsm.View, e *event.Event) (Timer, error) {
 		return t, fmt.Errorf("end of a timer at position %d: %w", by, err)
 	}
 	t.Result, t.Unexpected = ended.Result, ended.Unexpected
-	if end.AppendPlace+1 >= end.AppendSize {
+	switch {
+	case t.Result == event.TimerFired:
+		err := t.noteDeletedOriginal(v)
+		return t, err
+	case t.Result == event.TimerCancelled && !ended.Attached && end.AppendPlace > 0:
+		replacement, err := v.Stored(by - uint64(end.AppendPlace))
+		t.ReplacedBy = replacement.ID
+		return t, err
+	case end.AppendPlace+1 >= end.AppendSize:
 		return t, nil
 	}
 	var failed event.Failed
@@ -152,6 +162,30 @@ func timerOf(v *fsm.View, e *event.Event) (Timer, error) {
 		err = nil
 	}
 	return t, err
+}
+
+// IsWiped reports whether a payload of the timer's events is gone after a deletion, so that no request can be compared with it.
+func (t *Timer) IsWiped() bool {
+	return t.Deleted && t.Append != nil && slices.ContainsFunc(t.Append.Events, func(e event.Event) bool { return e.Erased })
+}
+
+// noteDeletedOriginal sets t.Deleted for a timer that has fired as the duplicate of another append.
+func (t *Timer) noteDeletedOriginal(v *fsm.View) error {
+	if t.Append == nil {
+		return nil
+	}
+	ids, err := v.Reused(t.Append, event.ClusterVersionNewest)
+	if err != nil || len(ids) == 0 || ids[0].Position == 0 {
+		return err
+	}
+	first, err := v.Stored(ids[0].Position)
+	if err == nil && first.AppendPlace > 0 {
+		first, err = v.Stored(first.Position - uint64(first.AppendPlace))
+	}
+	if err != nil {
+		return err
+	}
+	return t.noteDeletion(v, &first)
 }
 
 // noteDeletion sets t.Deleted. first is the first event that the timer appended. If a deletion has removed the timer's

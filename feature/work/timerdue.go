@@ -16,9 +16,10 @@ type DueTimer struct {
 	Position uint64
 	Append   *event.Append // nil if it was erased
 
-	// If one of these is set, the matching rejection is caused by a change after prepare, which must examine it first.
-	rebased    bool // all bases were advanced
-	derivedIDs bool // events still have IDs that are derived from the timer's key
+	// A rejection despite advanced bases, or because of derived IDs, is caused by a change after prepare, which must
+	// examine it first.
+	bases      fsm.BasisState
+	derivedIDs bool // events have IDs that are derived from the timer's key, and were unused
 }
 
 // timersAhead is how far into the future DueTimers looks for the next timer.

@@ -11,14 +11,17 @@ import (
 
 // prepare removes the obstacles to a timer's append that are no real change of its conditions.
 func (t *DueTimer) prepare(v *fsm.View, version uint32) error {
-	t.rebased = true
+	if version < event.ClusterVersionTimeouts { // the result must not depend on the leader's release
+		return nil
+	}
+	t.bases = fsm.BasisAdvanced
 	for i := range t.Append.Conditions {
 		if c := &t.Append.Conditions[i]; c.Kind == event.UnchangedSince {
-			holds, err := v.Rebase(c)
+			state, err := v.Rebase(c)
 			if err != nil {
 				return err
 			}
-			t.rebased = t.rebased && holds
+			t.bases = min(t.bases, state)
 		}
 	}
 	return t.avoidTakenIDs(v, version)
@@ -26,7 +29,7 @@ func (t *DueTimer) prepare(v *fsm.View, version uint32) error {
 
 // avoidTakenIDs drops the event IDs that are derived from the timer's key if another append has used that key. A timer
 // does not need them to fire only once. They stay if the application has appended the same events ahead of the timer,
-// which then fires as a duplicate.
+// which then writes nothing, even if those events have been deleted.
 func (t *DueTimer) avoidTakenIDs(v *fsm.View, version uint32) error {
 	set, err := v.Stored(t.Position)
 	if err != nil || !set.IDChosen {
@@ -38,7 +41,8 @@ func (t *DueTimer) avoidTakenIDs(v *fsm.View, version uint32) error {
 	if !t.derivedIDs {
 		return nil
 	}
-	earlier, err := v.Repeated(t.Append, version)
+	// With the timer's settlement and conditions, a duplicate of deleted events would look like an unrelated append.
+	earlier, err := v.Repeated(&event.Append{Events: t.Append.Events}, version)
 	if err != nil || earlier == nil {
 		return err
 	}
@@ -48,8 +52,8 @@ func (t *DueTimer) avoidTakenIDs(v *fsm.View, version uint32) error {
 	}
 	if earlier.Code != event.Duplicate || earlier.First <= setAt {
 		t.Append.Events = anonymous
-		t.derivedIDs = false
 	}
+	t.derivedIDs = false
 	return nil
 }
 
@@ -81,7 +85,7 @@ func (t *DueTimer) After(o *event.Outcome) (end *Ending, again bool) {
 	}
 	basisFailed := o.Code == event.ConditionFailed && o.Conflict.Kind == event.UnchangedSince
 	idTaken := o.Code == event.IDReused
-	isUnexamined := basisFailed && t.rebased || idTaken && t.derivedIDs
+	isUnexamined := basisFailed && t.bases == fsm.BasisAdvanced || idTaken && t.derivedIDs
 	if isUnexamined {
 		return nil, true
 	}
@@ -91,6 +95,10 @@ func (t *DueTimer) After(o *event.Outcome) (end *Ending, again bool) {
 	}
 	// An obsolete timer normally ends because its condition fails, or because its workflow was woken earlier.
 	isObsolete := o.Code == event.ConditionFailed || idTaken && WakesWorkflow(t.Append)
+	if basisFailed && t.bases == fsm.BasisUnknown {
+		isObsolete = false
+		reason = "the basis is too old to tell whether its events were deleted before or after the read: use no_later_events"
+	}
 	return &Ending{event.TimerEnded{Position: t.Position, Result: event.TimerRefused, Unexpected: !isObsolete}, reason}, false
 }
 

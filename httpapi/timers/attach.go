@@ -38,6 +38,10 @@ func (s *Service) checkVersion(ctx context.Context, member string, needs uint32)
 	})
 }
 
+// hasTimeouts reports whether the rules of event.ClusterVersionTimeouts apply. Until then, nodes of all releases must
+// answer a request alike.
+func (s *Service) hasTimeouts() bool { return s.Reads.ClusterVersion() >= event.ClusterVersionTimeouts }
+
 // CheckConditions returns an error if the cluster version does not support one of a timer's conditions.
 func (s *Service) CheckConditions(ctx context.Context, conditions []event.Condition) error {
 	if !slices.ContainsFunc(conditions, func(c event.Condition) bool { return c.Kind == event.NoLaterEvents }) {
@@ -49,7 +53,7 @@ func (s *Service) CheckConditions(ctx context.Context, conditions []event.Condit
 // checkIDs returns an error if other events already have the IDs that the client chose for those of t, which could then
 // never fire. A workflow's timeout is exempt, because the workflow may have been woken while it was setting the timer.
 func (s *Service) checkIDs(t *Scheduled) error {
-	if work.WakesWorkflow(&t.Append) {
+	if work.WakesWorkflow(&t.Append) || !s.hasTimeouts() {
 		return nil
 	}
 	v := s.Reads.View(0)
@@ -140,7 +144,7 @@ func (s *Service) Attach(ctx context.Context, x *request.Exchange, a *event.Appe
 		var events []event.Event
 		for i := range timers {
 			c, err := s.command(x.Caller, &timers[i], event.TimerSet{Attached: true}, isRetry)
-			if err == nil && !isRetry {
+			if err == nil && !isRetry && s.hasTimeouts() {
 				err = checkOwnIDs(&timers[i], a)
 			}
 			if err != nil {
@@ -148,7 +152,7 @@ func (s *Service) Attach(ctx context.Context, x *request.Exchange, a *event.Appe
 			}
 			events = append(events, c.Append.Events...)
 		}
-		ends, err := s.cancellations(x, cancels)
+		ends, err := s.cancellations(ctx, x, cancels)
 		if err != nil || len(events)+len(ends) == 0 {
 			return err
 		}
@@ -156,12 +160,15 @@ func (s *Service) Attach(ctx context.Context, x *request.Exchange, a *event.Appe
 	})
 }
 
-// cancellations returns the events that cancel the caller's timers with the given IDs. It skips the timers that cannot
-// fire anyway.
-func (s *Service) cancellations(x *request.Exchange, ids []string) (events []event.Event, err error) {
+// cancellations returns the events that cancel the caller's timers with the given IDs, or their replacements. It skips
+// the timers that cannot fire anyway.
+func (s *Service) cancellations(ctx context.Context, x *request.Exchange, ids []string) (events []event.Event, err error) {
 	seen := map[uint64]bool{}
 	for i, id := range ids {
 		t, err := s.ownTimer(x, id)
+		if err == nil {
+			t, err = s.latest(ctx, x, t)
+		}
 		switch {
 		case request.IsNotFound(err):
 			continue

@@ -3,6 +3,7 @@ package timers
 import (
 	"bytes"
 	"context"
+	"reflect"
 	"slices"
 	"time"
 
@@ -24,6 +25,11 @@ func (s *Service) Replace(ctx context.Context, x *request.Exchange, id string, n
 	}
 	if old.Append != nil && work.WakesWorkflow(old.Append) {
 		return api.TimerSet{}, request.Problemf(api.CodeInvalidRequest, "the timeout of a workflow's wait cannot be moved: use 'cairn process wake' to end the wait")
+	}
+	if old.Append != nil {
+		for i, c := range next.Append.Conditions {
+			next.Append.Conditions[i] = inherited(c, old.Append.Conditions)
+		}
 	}
 	c, err := s.command(x.Caller, next, event.TimerSet{}, false)
 	if err != nil {
@@ -62,6 +68,57 @@ func (s *Service) Replace(ctx context.Context, x *request.Exchange, id string, n
 	return set, nil
 }
 
+// inherited returns what the condition c means in the replacement of a timer with the conditions old. event.NoLaterEvents
+// continues the old condition, because it would otherwise overlook an event that arrived just before the replacement.
+func inherited(c event.Condition, old []event.Condition) event.Condition {
+	if c.Kind != event.NoLaterEvents {
+		return c
+	}
+	for _, o := range old {
+		switch {
+		case o.Stream != c.Stream, o.Kind == event.StreamExists:
+		case o.Kind == event.NoLaterEvents: // the query may differ, for example after a type was renamed
+			c.After = o.After
+			return c
+		case reflect.DeepEqual(o.Query, c.Query):
+			return o
+		}
+	}
+	return c
+}
+
+// latest follows the replacements of t and returns the last one, which may be t. It stops before another team's timer.
+func (s *Service) latest(ctx context.Context, x *request.Exchange, t work.Timer) (work.Timer, error) {
+	for t.ReplacedBy != "" {
+		if err := ctx.Err(); err != nil {
+			return t, err
+		}
+		next, err := work.TimerByID(s.Reads, t.ReplacedBy)
+		if err != nil || next.IsForeign(x.Caller.MayAppend) {
+			return t, err
+		}
+		t = next
+	}
+	return t, nil
+}
+
+// checkReplacement returns an error if the cancelled timer t has a replacement that is not cancelled. A release 0.6
+// client cancels t whenever it repeats a move, and cancels the replacement if the answer is already-settled. A pending
+// replacement is therefore left alone, and reported with another code.
+func (s *Service) checkReplacement(ctx context.Context, x *request.Exchange, t work.Timer) error {
+	if !s.hasTimeouts() {
+		return nil
+	}
+	last, err := s.latest(ctx, x, t)
+	switch {
+	case err != nil || last.Result == event.TimerCancelled:
+		return err
+	case last.Result == "":
+		return request.Problemf(api.CodeInvalidRequest, "timer %s was replaced by %s, which is still pending: cancel that ID", t.ID, last.ID)
+	}
+	return request.Problemf(api.CodeAlreadySettled, "timer %s was replaced by %s, which has ended already: it was %s", t.ID, last.ID, last.Result)
+}
+
 func errNotPending(id string) error {
 	return request.Problemf(api.CodeAlreadySettled, "timer %s has finished, or was cancelled or erased: set a new timer instead", id)
 }
@@ -87,7 +144,8 @@ func (s *Service) keepOne(ctx context.Context, old work.Timer, replacement *work
 
 // repeats reports whether r is a retry of the request that set the replacement t, and t was neither cancelled nor erased.
 func (s *Service) repeats(r *Scheduled, t *work.Timer) bool {
-	if t.Append == nil || t.Result == event.TimerCancelled || !slices.EqualFunc(t.Append.Events, r.Append.Events, s.sameWaiting) {
+	isComparable := t.Append != nil && !t.IsWiped()
+	if !isComparable || t.Result == event.TimerCancelled || !slices.EqualFunc(t.Append.Events, r.Append.Events, s.sameWaiting) {
 		return false
 	}
 	sameDelay := r.When.At.IsZero() && (time.Duration(t.Due-t.Set)-r.When.In).Abs() < time.Minute

@@ -20,6 +20,7 @@ const (
 	held      = `"events":[{"stream":"hold-1","type":"Held"}]`
 	expired   = `"events":[{"stream":"hold-1","type":"Expired","data":{"amount":5}}]`
 	untouched = `{"stream":"hold-1","no_later_events":true}`
+	unpaid    = `{"query":{"items":[{"types":["Held","Paid"]}]},"no_later_events":true}`
 )
 
 // holds is a server whose timers fire on demand.
@@ -29,8 +30,10 @@ type holds struct {
 	ahead atomic.Int64
 }
 
-func serveHolds(t *testing.T) *holds {
-	h, n := &holds{t: t}, apitest.NewNode()
+func serveHolds(t *testing.T) *holds { return serveHoldsAt(t, event.ClusterVersionNewest) }
+
+func serveHoldsAt(t *testing.T, version uint32) *holds {
+	h, n := &holds{t: t}, apitest.NewNodeAt(version)
 	clock := n.Now
 	n.Now = func() int64 { return clock() + h.ahead.Load() }
 	h.Server = apitest.Serve(t, n)
@@ -63,16 +66,26 @@ func (h *holds) define(path, body string) {
 	h.Store.Enforce()
 }
 
-// expect fires all timers, and checks the state of k/0.
-func (h *holds) expect(want string) {
+// fire fires all timers, and returns the one with the given ID.
+func (h *holds) fire(id string) work.Timer {
 	h.t.Helper()
 	h.ahead.Add(int64(time.Hour))
 	if err := h.Store.FireTimers(); err != nil {
 		h.t.Fatal(err)
 	}
-	got, err := work.TimerByID(h.Store.Machine, "k/0")
-	if wrote := got.First > 0; err != nil || got.Result != want || wrote != (want == api.TimerFired) {
-		h.t.Fatalf("the timer is %q at position %d (%s, %v), want %s", got.Result, got.First, got.Reason, err, want)
+	timer, err := work.TimerByID(h.Store.Machine, id)
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	return timer
+}
+
+// expect fires all timers, and checks the state of k/0.
+func (h *holds) expect(want string) {
+	h.t.Helper()
+	got := h.fire("k/0")
+	if wrote := got.First > 0; got.Result != want || wrote != (want == api.TimerFired) {
+		h.t.Fatalf("the timer is %q at position %d (%s), want %s", got.Result, got.First, got.Reason, want)
 	}
 }
 
@@ -109,7 +122,7 @@ func TestTimeout_Conditions(t *testing.T) {
 func TestTimeout_Query(t *testing.T) {
 	for typ, want := range map[string]string{"Noted": api.TimerFired, "Paid": api.TimerRefused} {
 		h := serveHolds(t)
-		h.Post("/v1/append", hold(`{"query":{"items":[{"types":["Held","Paid"]}]},"no_later_events":true}`)).Check(t, 201)
+		h.Post("/v1/append", hold(unpaid)).Check(t, 201)
 		h.add(typ)
 		h.expect(want)
 	}
@@ -169,6 +182,7 @@ func TestTimeout_Rejected(t *testing.T) {
 		{strings.ReplaceAll(hold(""), `"type"`, `"id":"same","type"`), 409, "id-reused"},
 		{`{"in":"1m","events":[{"stream":"hold-1","type":"T","id":"taken"}]}`, 409, "id-reused"},
 		{hold(`{"stream":"hold-1","no_later_events":false}`), 400, "must be true"},
+		{hold(`{"after":1,` + unpaid[1:]), 400, "conditions[0]"},
 		{hold(`{"stream":"","no_later_events":true}`), 400, "must not be empty"},
 		{`{` + held + `,"conditions":[` + untouched + `]}`, 400, "only in a timer"},
 		{`{"in":"1m","cancel_timers":["k/0"],` + held + `}`, 400, "cannot cancel"},
@@ -199,6 +213,45 @@ func TestTimeout_Cancel(t *testing.T) {
 		h.Post("/v1/append", body, "Idempotency-Key: pay").Check(t, 201, `"cancelled_timers":["k/0"]`)
 		postUnwritten(t, h.Server, body, "Idempotency-Key: pay").Check(t, 200, `"cancelled_timers":["k/0"]`)
 		h.expect(api.TimerCancelled)
+	}
+}
+
+func TestTimeout_RepeatAddsCancellation(t *testing.T) {
+	const key, cancels = "Idempotency-Key: pay", `{"cancel_timers":["k/0"],`
+	h := serveHolds(t)
+	h.schedule("k", "")
+	h.Post("/v1/append", placed(), key).Check(t, 201)
+	postUnwritten(t, h.Server, cancels+placed()[1:], key).Check(t, 409, "id-reused")
+	h.expect(api.TimerFired)
+	postUnwritten(t, h.Server, cancels+placed()[1:], key).Check(t, 200)
+
+	// A true retry succeeds although the timer, unknown to the first attempt, is now pending.
+	h = serveHolds(t)
+	h.Post("/v1/append", cancels+hold("")[1:], key).Check(t, 201)
+	postUnwritten(t, h.Server, cancels+hold("")[1:], key).Check(t, 200)
+}
+
+func TestTimeout_OlderClusterVersion(t *testing.T) {
+	for name, set := range map[string]func(*holds){
+		"shared key": func(h *holds) { h.Post("/v1/append", hold(""), "Idempotency-Key: k").Check(h.t, 201) },
+		"ID of its own append": func(h *holds) {
+			h.Post("/v1/append", strings.ReplaceAll(hold(""), `"type"`, `"id":"same","type"`)).Check(h.t, 201)
+		},
+		"taken ID": func(h *holds) {
+			h.Post("/v1/streams/hold-1/events", `{"type":"Held","id":"taken"}`).Check(h.t, 201)
+			h.Post("/v1/append", `{"in":"1m","events":[{"stream":"hold-1","type":"T","id":"taken"}]}`, "Idempotency-Key: k").Check(h.t, 202)
+		},
+		"schema": func(h *holds) {
+			h.add("Held")
+			h.schedule("k", h.basis())
+			h.define("/v1/types/Held/schemas/1", `{"schema":{}}`)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := serveHoldsAt(t, event.ClusterVersionTimeouts-1)
+			set(h)
+			h.expect(api.TimerRefused)
+		})
 	}
 }
 

@@ -95,7 +95,8 @@ func (s *Service) Set(ctx context.Context, caller *access.Caller, r *Scheduled) 
 		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "this Idempotency-Key belongs to timer %s, which is due at %s: nothing was written. "+
 			"To reschedule, send its ID in replaces", t.ID, time.Unix(0, t.Due).UTC().Format(time.RFC3339Nano))
 	}
-	if o.Code == event.Duplicate && !when.meant(&t, &e, s.Now()) {
+	isUnverifiable := t.IsWiped() && !work.WakesWorkflow(a)
+	if o.Code == event.Duplicate && (isUnverifiable || !when.meant(&t, &e, s.Now())) {
 		return api.TimerSet{}, request.Problemf(api.CodeAlreadySettled, "the timer of this Idempotency-Key has ended already: it was %s. If this repeats a request, there is nothing to do; another timer needs another key", t.Result)
 	}
 	return api.TimerSet{Timer: t.ID, At: time.Unix(0, t.Due).UTC()}, nil
@@ -291,6 +292,9 @@ func (s *Service) cancelTimer(x *request.Exchange) error {
 	x.SetPosition(s.Applied())
 	if t.Result != event.TimerCancelled {
 		return request.Problemf(api.CodeAlreadySettled, "the timer has ended already: it was %s", t.Result)
+	}
+	if err := s.checkReplacement(ctx, x, t); err != nil {
+		return err
 	}
 	a := timerOf(&t, x.Caller)
 	return x.AnswerJSON(http.StatusOK, &a)
