@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-known=(damage sim upgrade recover amnesia all decisions releases releases-upgrade erasure overstay partial slow bug)
+known=(damage sim upgrade recover amnesia all decisions releases releases-upgrade salvage erasure overstay partial slow bug)
 rounds=("${@:3}")
 [ ${#rounds[@]} != 0 ] || rounds=("${known[@]}")
 for round in "${rounds[@]}"; do
@@ -28,6 +28,7 @@ plan() {
     decisions) command=("${real[@]}" -workload 'decisions,reuse,append' -nemesis 'kill,pause,partition,usurp' -time 45s) ;;
     releases) command=(go run ./jepsen-lite/releases -seed "$2" -out "$3" -seeds 60 -releases 6) ;;
     releases-upgrade) command=(go run ./jepsen-lite/releases -seed "$2" -out "$3" -seeds 18 -upgrade-from "$release") ;;
+    salvage) command=(go run ./jepsen-lite/salvage -seed "$2" -seeds 40) ;;
     partial) command=("${real[@]}" -workload 'append,erasure' -nemesis none -time 20s -partial 'random-partial,random-partial') ;;
     slow) command=("${real[@]}" -workload 'append,erasure' -nemesis none -time 20s -partial "${slow[$2 % ${#slow[@]}]}") ;;
     erasure) command=("${sim[@]}" SEEDS=12 SIMFLAGS=-test.run=TestErasure) ;;
@@ -40,7 +41,7 @@ plan() {
   esac
 }
 
-go build -o bin/ ./jepsen-lite ./jepsen-lite/releases
+go build -o bin/ ./jepsen-lite ./jepsen-lite/releases ./jepsen-lite/salvage
 out=torture-report/$(date +%F-%H%M%S)
 mkdir -p "$out"
 valid=0 unclear=0 failures=() SECONDS=0
