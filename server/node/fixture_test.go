@@ -112,6 +112,7 @@ func TestFixture_New(t *testing.T) {
 		case 38:
 			attachInFixture(t, n)
 			decideInFixture(t, n)
+			timeOutInFixture(t, n)
 		case 30:
 			if err := n.Cluster().Snapshot(t.Context()); err != nil {
 				t.Fatal(err)

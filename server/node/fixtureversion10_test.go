@@ -60,6 +60,20 @@ func releaseInFixture(t *testing.T, n *node.Node) {
 	expectSum("sold", 7000)
 }
 
+// timeOutInFixture sets two timers that depend on there being no later event, and cancels one with an append.
+func timeOutInFixture(t *testing.T, n *node.Node) {
+	t.Helper()
+	const timer = `{"key":%q,"at":"2090-01-01T00:00:00Z","events":[{"stream":"hold-10","type":"Expired"}],"conditions":[{"stream":"hold-10","no_later_events":true}]}`
+	for _, body := range []string{
+		fmt.Sprintf(`{"events":[{"stream":"hold-10","type":"Held"}],"timers":[`+timer+`,`+timer+`]}`, "expire-10", "remind-10"),
+		`{"events":[{"stream":"hold-10","type":"Noticed"}],"cancel_timers":["remind-10/0"]}`,
+	} {
+		if got := nodetest.Ask(t, n, "POST", "/v1/append", body, nil); got != http.StatusCreated {
+			t.Fatalf("%s: got status %d, want 201", body, got)
+		}
+	}
+}
+
 func TestRelease_WipedEvents(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nodetest.OnFiles)
