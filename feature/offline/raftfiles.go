@@ -33,6 +33,7 @@ type RaftRemains struct {
 	Term         uint64          // a lower bound of the current term
 	Acknowledged storage.EntryID // the node has stored at least this entry
 	EndUnknown   bool            // damage may hide that the node had later entries
+	MarkDamaged  bool            // Acknowledged is unknown, because its file is corrupt
 	LogDamaged   bool            // Raft cannot read Entries
 	VoteDamaged  bool            // the stable store is corrupt or outdated
 }
@@ -55,9 +56,11 @@ func (f raftFiles) Read() (r RaftRemains, err error) {
 	}
 	var mark storage.Progress
 	err = watermark.Read(f.fs, f.dir.Path("raft", storage.AcknowledgedFile), &mark)
-	neverMarked := errors.Is(err, os.ErrNotExist) && !r.VoteDamaged
+	unmarked := errors.Is(err, os.ErrNotExist)
+	r.MarkDamaged = err != nil && !unmarked
 	r.Term, r.Acknowledged = max(r.Term, mark.Term), mark.Last
-	r.EndUnknown = err != nil && !neverMarked || torn && r.LogDamaged
+	mayBeCut := torn && (r.LogDamaged || r.MarkDamaged)
+	r.EndUnknown = mayBeCut || unmarked && r.VoteDamaged
 	return r, nil
 }
 

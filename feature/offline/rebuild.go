@@ -18,6 +18,7 @@ type Progress struct {
 	Stage       string // human-readable description of the current step
 	Done, Total uint64 // measured in Unit; Total is 0 if unknown
 	Unit        string // "bytes", "events", "records", "files" or "entries"
+	Scratch     string // a temporary directory that Salvage has just created, or ""
 }
 
 // RebuildOptions are the options of Rebuild.

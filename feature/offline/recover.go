@@ -52,6 +52,8 @@ type Recovery struct {
 	NonVoter bool            // the node was a non-voter, so appends were acknowledged without it
 	Archived uint64          // number of events that Extend has added
 	Archive  datadir.Archive // the archive that the node last used
+	// PeersUnknown is true if damage hides whether the cluster has other members, so that none could be asked.
+	PeersUnknown bool
 
 	o       RecoverOptions
 	dir     *datadir.Dir
@@ -87,7 +89,8 @@ func (e *AloneError) Error() string {
 }
 
 // BeginRecovery salvages and verifies the log of a stopped node, which may be damaged. It fails while another server of the
-// cluster is alive. The caller must close the result, and should not call Finish without consent if it is Incomplete.
+// cluster is alive. The caller must close the result, and should not call Finish without consent if it is Incomplete or
+// has PeersUnknown.
 func BeginRecovery(ctx context.Context, o RecoverOptions) (*Recovery, error) {
 	if o.Progress == nil {
 		o.Progress = func(Progress) {}

@@ -269,7 +269,10 @@ func TestRecover_Refuses(t *testing.T) {
 			}
 		}, "n3 is alive at n3:1: if more than half"},
 		"it is alone": {func(o *RecoverOptions, fs vfs.FS) {
-			o.Raft = &memoryRaft{fs, s.logs[:testStored-10]}
+			last := *s.logs[len(s.logs)-1]
+			own := raft.DecodeConfiguration(last.Data).Servers[1]
+			last.Data = raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{own}})
+			o.Raft = &memoryRaft{fs, append(slices.Clone(s.logs[:len(s.logs)-1]), &last)}
 		}, "is already the only member of a cluster"},
 	} {
 		fs := clone(s.base, 100, 1)

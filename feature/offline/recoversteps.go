@@ -50,16 +50,14 @@ func (r *Recovery) readMembers() {
 	s, book := r.salvage, r.addressBook()
 	r.term = max(s.raft.Term, s.raft.Acknowledged.Term, s.found.Meta.Term)
 	r.last = max(s.raft.Acknowledged.Index, s.applied())
-	members := s.found.Meta.Configuration.Clone().Servers
 	for _, l := range s.raft.Entries {
 		r.term, r.last = max(r.term, l.Term), max(r.last, l.Index)
-		if l.Type == raft.LogConfiguration && l.Index > s.found.Meta.Index {
-			members = raft.DecodeConfiguration(l.Data).Servers
-		}
 	}
+	members := s.members()
+	configured := len(members) > 0
 	server := cmp.Or(r.dir.Server(), nodeid.NewServer(book.Node))
 	r.NodeID = nodeid.Of(server)
-	if s.raft.LogDamaged { // the latest configuration may be lost
+	if s.raft.LogDamaged || !configured { // the latest configuration may be lost
 		for _, id := range slices.Sorted(maps.Keys(book.Peers)) {
 			if !slices.ContainsFunc(members, func(m raft.Server) bool { return string(m.ID) == id }) {
 				members = append(members, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(book.Peers[id])})
@@ -75,6 +73,8 @@ func (r *Recovery) readMembers() {
 			r.Others = append(r.Others, m)
 		}
 	}
+	// An empty address book proves nothing, because it lists only the peers that were alive since the last start.
+	r.PeersUnknown = !configured && len(r.Others) == 0
 }
 
 // stage creates the image for the staged copy.
@@ -112,12 +112,18 @@ func (r *Recovery) build(ctx context.Context) (err error) {
 // checkAlone returns an *AloneError if the node has no peers and can continue its log.
 func (r *Recovery) checkAlone(context.Context) error {
 	damaged := r.salvage.damaged || r.salvage.raft.LogDamaged || r.Incomplete()
-	if len(r.Others) > 0 || damaged {
+	if len(r.Others) > 0 || r.PeersUnknown || damaged {
 		return r.checkSpace()
 	}
 	// Rewriting the term replaces a damaged stable store. That may lose a vote, which is safe without peers.
 	if err := errors.Join(r.o.Raft.SetTerm(r.term), r.dropWatermark()); err != nil {
 		return err
+	}
+	// node.json may have been restored from a copy that an earlier release did not update when it recovered the node.
+	if r.dir.LogID() != r.LogID {
+		if err := errors.Join(r.dir.ForgetLogID(), r.dir.SetLogID(r.LogID)); err != nil {
+			return err
+		}
 	}
 	return &AloneError{r.NodeID, r.LogID}
 }

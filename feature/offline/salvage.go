@@ -76,7 +76,26 @@ func newSalvage(ctx context.Context, in *inspected, files RaftFiles, progress fu
 	if end.Before(s.raft.Acknowledged) || covered+uint64(len(s.entriesAfter(covered, 0))) < end.Index {
 		s.raft.LogDamaged = true
 	}
+	if s.raft.MarkDamaged && !s.alone() {
+		s.raft.EndUnknown = true
+	}
 	return s, nil
+}
+
+// members returns the servers of the latest readable Raft configuration, if there is one.
+func (s *salvage) members() []raft.Server {
+	for _, l := range slices.Backward(s.raft.Entries) {
+		if l.Type == raft.LogConfiguration && l.Index > s.found.Meta.Index {
+			return raft.DecodeConfiguration(l.Data).Servers
+		}
+	}
+	return s.found.Meta.Configuration.Clone().Servers
+}
+
+// alone reports whether an intact Raft log shows that the node is the only member of its cluster.
+func (s *salvage) alone() bool {
+	members := s.members()
+	return !s.raft.LogDamaged && len(members) == 1 && string(members[0].ID) == s.dir.Server()
 }
 
 func (s *salvage) readCheckpoints() {

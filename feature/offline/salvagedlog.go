@@ -23,6 +23,9 @@ type Salvaged struct {
 	Extent
 	Valid *Log   // the events up to Position; closed by Close
 	LogID string // "" if no intact file has it
+	Alone bool   // the node is the only member of its cluster, so a restart commits the events after Applied
+	// ReplayErr is why the Raft log could not be applied, or nil. Its events are then reported as a gap.
+	ReplayErr error
 
 	salvage *salvage
 	scratch string // the temporary directory, or ""
@@ -43,7 +46,7 @@ func Salvage(ctx context.Context, fs vfs.FS, dir string, progress func(Progress)
 	if err != nil {
 		return nil, errors.Join(err, in.dir.Close())
 	}
-	l := &Salvaged{Valid: &Log{fs: in.fs, dir: in.dir, segments: s.found.LogDir}, salvage: s}
+	l := &Salvaged{Valid: &Log{fs: in.fs, dir: in.dir, segments: s.found.LogDir}, Alone: s.alone(), salvage: s}
 	if err := l.open(ctx); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
@@ -55,14 +58,19 @@ func (l *Salvaged) open(ctx context.Context) (err error) {
 	next := s.after(s.intact.Last)
 	l.Extent = s.extent(next.end)
 	replays := slices.ContainsFunc(next.entries, isCommand)
-	inPlace := !replays && l.Position > 0 && s.intact.Pristine == l.Position
+	pristine := l.Position > 0 && s.intact.Pristine == l.Position
+	inPlace := pristine && !replays
 	if inPlace {
 		l.Loss, err = s.assess(ctx, s.fs, valid.segments, l.Extent)
 	}
 	if !inPlace || eventlog.Lost(err) {
 		if err = l.buildScratch(ctx, replays); err != nil {
-			err = fmt.Errorf("assemble the log in %s (set TMPDIR to use another directory): %w", l.scratch, err)
+			err = fmt.Errorf("assemble the log in %s (set TMPDIR to use another directory): %w", os.TempDir(), err)
 		}
+	}
+	replayFailed := replays && err != nil && ctx.Err() == nil
+	if replayFailed && pristine {
+		err = l.skipReplay(ctx, next, err)
 	}
 	if err != nil {
 		return err
@@ -79,11 +87,28 @@ func (l *Salvaged) open(ctx context.Context) (err error) {
 	return valid.hide(l.erased)
 }
 
+// skipReplay falls back to the node's own segments, without the entries of next.
+func (l *Salvaged) skipReplay(ctx context.Context, next continuation, cause error) (err error) {
+	s := l.salvage
+	l.ReplayErr = cause
+	l.Extent = s.extent(next.start)
+	l.Valid.segments = s.found.LogDir
+	if l.Loss, err = s.assess(ctx, s.fs, l.Valid.segments, l.Extent); err != nil {
+		return errors.Join(cause, err)
+	}
+	return l.removeScratch() // it may have filled the disk
+}
+
 // buildScratch assembles the valid log in a temporary directory. It needs a state only if it replays entries.
 func (l *Salvaged) buildScratch(ctx context.Context, replays bool) error {
 	s := l.salvage
 	fs := eventlog.Unpacked(scratchFS{s.fs.Unwrap()})
-	l.scratch = fs.PathJoin(os.TempDir(), "cairn-salvage-"+event.NewID())
+	scratch := fs.PathJoin(os.TempDir(), "cairn-salvage-"+event.NewID())
+	if err := fs.MkdirAll(scratch, 0o700); err != nil {
+		return err
+	}
+	l.scratch = scratch
+	s.progress(Progress{Stage: "assembling the log", Scratch: scratch})
 	if err := snapshot.CreateImages(fs, l.scratch); err != nil {
 		return err
 	}
@@ -148,8 +173,12 @@ func (l *Salvaged) Close() (err error) {
 	if l.Valid.log != nil {
 		err = l.Valid.log.Close()
 	}
-	if l.scratch != "" {
-		err = errors.Join(err, l.salvage.fs.RemoveAll(l.scratch))
+	return errors.Join(err, l.removeScratch(), l.salvage.dir.Close())
+}
+
+func (l *Salvaged) removeScratch() error {
+	if l.scratch == "" {
+		return nil
 	}
-	return errors.Join(err, l.salvage.dir.Close())
+	return l.salvage.fs.RemoveAll(l.scratch)
 }

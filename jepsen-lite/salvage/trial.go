@@ -277,10 +277,15 @@ func (t *trial) recover(ctx context.Context) (outcome, served string, err error)
 		return "exported", "", t.requireAll("a cluster that cannot be recovered", t.complete, "")
 	}
 	outcome = "recovered"
-	r := t.cairn(ctx, "recover", "--data", n.Data, "--yes")
+	args := []string{"recover", "--data", n.Data, "--yes"}
+	r := t.cairn(ctx, args...)
+	if strings.Contains(r.stderr, "add --lost all") { // all nodes are stopped
+		args = append(args, "--lost", "all")
+		r = t.cairn(ctx, args...)
+	}
 	if strings.Contains(r.stderr, "add --accept-loss") {
 		outcome = "recovered with a gap"
-		r = t.cairn(ctx, "recover", "--data", n.Data, "--yes", "--accept-loss")
+		r = t.cairn(ctx, append(args, "--accept-loss")...)
 	}
 	if !r.usable() {
 		return "", "", errors.New(r.String())

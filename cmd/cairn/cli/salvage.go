@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os/signal"
+	"syscall"
 
 	"cairn/cmd/cairn/words"
 	"cairn/feature/offline"
@@ -16,11 +18,25 @@ const ExitIncomplete = 4
 // ErrIncomplete ends a command with ExitIncomplete, after it has printed what is missing.
 var ErrIncomplete error = &ReportedError{Err: ExitCodeError(ExitIncomplete)}
 
-// Salvage reads the log of a stopped node, and shows the progress.
+// ErrBrokenPipe ends a command silently, with the status that a shell reports for SIGPIPE.
+var ErrBrokenPipe error = &ReportedError{Err: ExitCodeError(128 + syscall.SIGPIPE)}
+
+// Salvage reads the log of a stopped node, and shows the progress. From then on, a write to a closed pipe returns an error
+// instead of killing the process, so that the caller can close the result, whose temporary files contain payloads.
 func (a *App) Salvage(ctx context.Context, dir string) (*offline.Salvaged, error) {
+	signal.Ignore(syscall.SIGPIPE)
 	bar := NewProgress(a.Stderr)
 	defer bar.Clear()
-	return offline.Salvage(ctx, eventlog.Disk, dir, bar.Stage)
+	log, err := offline.Salvage(ctx, eventlog.Disk, dir, func(p offline.Progress) {
+		if p.Scratch != "" {
+			bar.Printf("temporary copies of events are in %s; delete it if this command is killed", words.Printable(p.Scratch))
+		}
+		bar.Stage(p)
+	})
+	if err == nil && log.ReplayErr != nil {
+		bar.Printf("the events that are only in the Raft log are omitted: %s", words.OneLine(log.ReplayErr.Error()))
+	}
+	return log, err
 }
 
 // PrintLastEntry prints what an operator needs to choose between nodes.

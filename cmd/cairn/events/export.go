@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -151,10 +152,18 @@ func (x *exporter) fromStopped(ctx context.Context, dir string) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, log.Close()) }()
+	defer func() {
+		if errors.Is(err, syscall.EPIPE) {
+			err = cli.ErrBrokenPipe
+		}
+		err = cmp.Or(log.Close(), err) // a silent error must not hide that temporary files remain
+	}()
 	x.start(log.LogID)
 	if x.undecided {
-		return x.writeUndecided(log.UndecidedEvents())
+		if err := x.writeUndecided(log.UndecidedEvents()); err != nil {
+			return err
+		}
+		return x.reportLoss(log)
 	}
 	err = release.EachSchema(log.Events(event.Filter{Stream: event.StreamTypes}), func(s *event.SchemaRegistered) error {
 		x.types[s.Type] = true
@@ -179,12 +188,20 @@ func (x *exporter) fromStopped(ctx context.Context, dir string) (err error) {
 	if err != nil {
 		return err
 	}
-	cli.PrintLoss(x.a.Stderr, &log.Extent)
-	if len(log.Gaps) > 0 {
-		return cli.ErrIncomplete
+	if err := x.reportLoss(log); err != nil {
+		return err
 	}
 	if !found {
 		return fmt.Errorf("there is no stream %q in %s", x.filter.Stream, dir)
+	}
+	return nil
+}
+
+// reportLoss prints what the log lacks, and returns cli.ErrIncomplete if it has gaps.
+func (x *exporter) reportLoss(log *offline.Salvaged) error {
+	cli.PrintLoss(x.a.Stderr, &log.Extent)
+	if len(log.Gaps) > 0 {
+		return cli.ErrIncomplete
 	}
 	return nil
 }

@@ -36,9 +36,9 @@ An interrupted backup leaves the previous one intact, and the next backup resume
 'cairn restore' creates a node from a backup.
 
 --data backs up a stopped node, even from a damaged or read-only disk. It includes the events
-in the node's Raft log, which may not have been committed, so use a new directory if the
-cluster continues. If damage has destroyed events, the backup ends before the first gap and
-the exit code is 4. 'cairn export --data' also saves the events after a gap.`,
+in the node's Raft log. If the other nodes could still discard some of them, it requires a new
+directory. If damage has destroyed events, the backup ends before the first gap and the exit
+code is 4. 'cairn export --data' also saves the events after a gap.`,
 		Example: `  cairn backup /backup/orders
   cairn backup /backup/orders --node 10.0.0.2:7070
   cairn backup /backup/orders --data /var/lib/cairn/node-1`,
@@ -89,6 +89,9 @@ func runBackup(ctx context.Context, a *cli.App, dir, data string) error {
 }
 
 func backupStopped(ctx context.Context, a *cli.App, dir string, log *offline.Salvaged) error {
+	if err := checkUncommitted(dir, log); err != nil {
+		return err
+	}
 	if log.Position > log.Applied {
 		cli.PrintLastEntry(a.Stderr, &log.Extent)
 	}
@@ -103,6 +106,23 @@ func backupStopped(ctx context.Context, a *cli.App, dir string, log *offline.Sal
 		return err
 	}
 	return cli.ErrIncomplete
+}
+
+// checkUncommitted refuses to add events that the cluster may still discard to an existing backup, because later backups could
+// not continue it.
+func checkUncommitted(dir string, log *offline.Salvaged) error {
+	if log.Position == log.Applied || log.Alone {
+		return nil
+	}
+	existing, err := backup.Read(eventlog.Disk, dir)
+	if errors.Is(err, backup.ErrNone) {
+		return nil
+	}
+	if err != nil || existing.Position >= log.Position {
+		return err
+	}
+	return fmt.Errorf("the backup in %s was not changed, because the node's events after position %d may never have been committed: "+
+		"back up this node into a new directory", dir, max(log.Applied, existing.Position))
 }
 
 // keepOwner changes the owner of backup files written by root to the user who created the backup. Otherwise that user's

@@ -82,7 +82,11 @@ func check(a *cli.App, cmd *cobra.Command, dir string) error {
 		return a.Print(&c, "node %s is intact: log %s up to position %s, %s of segments, state, snapshot and Raft's log\n",
 			words.Printable(c.NodeID), words.Printable(c.LogID), words.Thousands(c.Position), words.Counted(c.Bytes, "byte"))
 	}
-	if log, err := a.Salvage(cmd.Context(), dir); err != nil {
+	log, err := a.Salvage(cmd.Context(), dir)
+	if err == nil && log.ReplayErr != nil { // a recovery needs no temporary directory, so it may save more
+		err = errors.Join(log.ReplayErr, log.Close())
+	}
+	if err != nil {
 		c.Skipped = append(c.Skipped, "which events can be saved: "+err.Error())
 	} else {
 		c.Salvage = &log.Extent

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +18,9 @@ import (
 	"cairn/internal/nodeid"
 	eventlog "cairn/log"
 )
+
+// allLost is the value of --lost that stands for peers whose IDs are unknown.
+const allLost = "all"
 
 type recoverFlags struct {
 	dir, secretFile string
@@ -58,7 +62,8 @@ settings before you restart it.
 
 The command changes nothing while another node of the old cluster is alive. If the cluster has
 a secret, provide it so that the other nodes can be probed. For the systemd service's data
-directory, the secret and archive credentials are read from /etc/cairn/node.env.`,
+directory, the secret and archive credentials are read from /etc/cairn/node.env. If damage has
+destroyed the list of members, no node can be probed, and the command requires --lost all.`,
 		Example: `  cairn recover --data /var/lib/cairn
   cairn recover --data ./data --secret-file ./secret --yes
   cairn recover --data ./data --archive s3://backups/orders
@@ -114,7 +119,7 @@ func runRecover(a *cli.App, cmd *cobra.Command, f *recoverFlags) error {
 		where := "data directory " + words.Printable(f.dir)
 		fmt.Fprintf(a.Stderr, "On %s:\n", where)
 		printRecovery(a, r)
-		err = checkLoss(r, f)
+		err = checkConsent(r, f)
 		if err == nil && !f.yes {
 			err = a.Confirm(where, "make this node a new cluster, with a new log?")
 		}
@@ -148,13 +153,16 @@ func runRecover(a *cli.App, cmd *cobra.Command, f *recoverFlags) error {
 	return cli.ErrIncomplete
 }
 
-// checkLoss rejects an incomplete recovery, unless the operator has accepted the loss.
-func checkLoss(r *offline.Recovery, f *recoverFlags) error {
+// checkConsent rejects a recovery that may lose events or split the cluster, unless the operator has accepted that.
+func checkConsent(r *offline.Recovery, f *recoverFlags) error {
 	const better = "prefer a node without gaps, or put intact copies in place of the segments that 'cairn check' names"
 	switch {
 	case r.Resurrects:
 		return fmt.Errorf("nothing was changed, because %w: %s; otherwise save the events with 'cairn export --data', and import them into a new cluster",
 			offline.ErrResurrects, better)
+	case r.PeersUnknown && !slices.Contains(f.lost, allLost):
+		return errors.New("nothing was changed, because other nodes may be alive: if they have a leader, move this directory aside and start the node empty, " +
+			"so that it rejoins; if there are none, or all are stopped or lost, add --lost " + allLost)
 	case r.Incomplete() && !f.acceptLoss:
 		return fmt.Errorf("nothing was changed, because the new log may lack acknowledged events: %s; otherwise add --accept-loss", better)
 	}
@@ -171,6 +179,9 @@ func printRecovery(a *cli.App, r *offline.Recovery) {
 	cli.PrintLoss(a.Stderr, &r.Extent)
 	if r.NonVoter {
 		fmt.Fprintln(a.Stderr, "this node was a non-voter, so appends did not wait for it: the voters probably had more events")
+	}
+	if r.PeersUnknown {
+		fmt.Fprintln(a.Stderr, "this node has lost its list of members, so its peers could not be asked whether they are alive")
 	}
 	if len(r.Others) == 0 {
 		return
