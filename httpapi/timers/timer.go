@@ -202,6 +202,9 @@ func (s *Service) timerNamed(ctx context.Context, x *request.Exchange) (work.Tim
 			p.Fault("id", "requires the path /v1/timers/-")
 		}
 		id = p.Text("id")
+		if id == "" {
+			p.Fault("id", "must not be empty")
+		}
 	}
 	if p.Err != nil {
 		return work.Timer{}, p.Err
