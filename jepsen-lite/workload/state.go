@@ -73,6 +73,10 @@ func (a *Actor) define(ctx context.Context, node int, name, definition string) (
 	op := a.begin(node)
 	op.Define = &history.Define{Projection: name, Body: json.RawMessage(definition)}
 	d, err := a.of.clients[node].DefineProjection(ctx, name, []byte(definition))
+	// The model expects a redefinition to drop deleted events. Consent is given only on request, because older nodes reject it.
+	if problem, ok := errors.AsType[*client.Problem](err); ok && problem.Code == client.CodeDropsDeleted {
+		d, _, err = a.of.clients[node].DefineProjectionWith(ctx, name, []byte(definition), client.DefineOptions{DropDeleted: true})
+	}
 	op.Define.Generation = d.Generation
 	a.end(op, err)
 	return d.Generation, err
