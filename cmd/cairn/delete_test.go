@@ -37,10 +37,13 @@ func TestDelete(t *testing.T) {
 	if code, _, errs := f.run(t, "", "delete", "session-7", "--yes"); code != 0 || !strings.Contains(errs, "nothing left to delete") {
 		t.Errorf("again: %d %s", code, errs)
 	}
-	// A changed definition is rebuilt without the deleted events that the old one had counted, so the commands warn about them.
+	// A changed definition is rebuilt without the deleted events that the old one had counted, so it needs consent.
 	const changed = `{"name":"types","key":"event.type","when":{"Said":"{'n': 1}"}}`
-	for i, command := range []string{"try", "apply", "apply"} {
-		code, _, errs := f.run(t, changed, "projection", command, "-f", "-", "-o", "text")
+	if code, _, errs := f.run(t, changed, "projection", "apply", "-f", "-"); code != 1 || !strings.Contains(errs, "--drop-deleted types") {
+		t.Errorf("apply without consent: got exit code %d and %q, want 1 and the flag to use", code, errs)
+	}
+	for i, command := range []string{"try", "apply --drop-deleted types", "apply"} {
+		code, _, errs := f.run(t, changed, strings.Fields("projection "+command+" -f - -o text")...)
 		if says := strings.Contains(errs, "types: its rows don't include 5 deleted events\n"); code != 0 || says != (i < 2) {
 			t.Errorf("%s: %d %s", command, code, errs)
 		}

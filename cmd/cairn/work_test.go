@@ -173,13 +173,14 @@ func TestWork_SettlesWhilePaused(t *testing.T) {
 func TestTimer_ListsRefused(t *testing.T) {
 	t.Parallel()
 	n := newTestNode(t)
+	n.append(event.Event{Stream: "hold-1", Type: "Held"})
 	n.ok(t, "", "append", "hold-1", "--type", "Expired", "--at", "1ms", "--no-later-events", "--idempotency-key", "k")
 	n.append(event.Event{Stream: "hold-1", Type: "Paid"})
 	eventually.True(t, "the refusal to be listed", func() bool {
 		if err := n.cluster.FireTimers(); err != nil {
 			t.Fatal(err)
 		}
-		return strings.Contains(n.ok(t, "", "timer", "list", "--refused"), "at version 1")
+		return strings.Contains(n.ok(t, "", "timer", "list", "--refused"), "at version 2")
 	})
 	if got := n.ok(t, "", "timer", "list", "--unexpected"); strings.Contains(got, "k/0") {
 		t.Errorf("unexpected refusals = %s, want none", got)
