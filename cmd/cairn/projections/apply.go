@@ -194,6 +194,11 @@ func runRelease(ctx context.Context, a *cli.App, c *client.Client, plan *release
 	if errors.Is(err, client.ErrReleaseAbandoned) {
 		return err
 	}
+	problem, _ := errors.AsType[*client.Problem](err)
+	isRefused := client.IsBadDefinition(err) || problem != nil && problem.Code == client.CodeDropsDeleted
+	if isRefused && done == 0 {
+		return fmt.Errorf("nothing was changed, because the release is refused: %s", cli.Explain(err))
+	}
 	return fmt.Errorf("applied %d of %s (%s); run the command again to resume", done, words.Counted(total, "step"), cli.Explain(err))
 }
 

@@ -21,7 +21,7 @@ func (p *Plan) simulate(ctx context.Context) error {
 	for i, s := range steps {
 		if i < len(result.Steps) {
 			s.record(&result.Steps[i])
-			if t := result.Steps[i].SchemaTrial; p.atomic && i > 0 && t != nil && t.Refusal != "" {
+			if isLaterSchema := s.Kind == "schema" && i > 0; p.atomic && isLaterSchema && s.Action == Refused {
 				s.Reason = "this or an earlier schema of the release has a fault: " + s.Reason
 			}
 		} else if p.Err() == nil {
