@@ -40,16 +40,16 @@ func UnconvertibleEvent(ctx context.Context, v *fsm.View, c *projection.Catalog,
 	return "", v.Position(), nil
 }
 
-// MisreadEvent describes an event from before its type's first schema that readers would silently receive in the wrong
-// format because of the schemas that after adds to before, or returns "".
+// MisreadEvent describes an event that readers would receive in the wrong format, and without an error,
+// because of the schemas that after adds to before, or returns "".
 func MisreadEvent(ctx context.Context, v *fsm.View, before, after *schema.Registry) (why string, err error) {
 	for _, typ := range after.Types() {
-		if name := before.Current(typ); after.Newest(name) == before.Newest(name) || after.Newest(typ) < 2 {
+		if name := before.Current(typ); after.Newest(name) == before.Newest(name) || !after.NeedsUpcast(typ, 0) {
 			continue
 		}
 		filter := event.Filter{Query: event.Query{Items: []event.QueryItem{{Types: []string{typ}}}}}
 		err := v.Each(ctx, fsm.Selection{Filter: filter}, func(e *event.Event) (bool, error) {
-			if e.Schema == 0 && !e.Erased && after.Misreads(e) && !before.Misreads(e) {
+			if !e.Erased && isMisread(after, e) && !isMisread(before, e) {
 				why = unconvertibleText(after, e)
 			}
 			return why == "", nil
@@ -59,6 +59,17 @@ func MisreadEvent(ctx context.Context, v *fsm.View, before, after *schema.Regist
 		}
 	}
 	return "", nil
+}
+
+func isMisread(types *schema.Registry, e *event.Event) bool {
+	converted := *e
+	if types.Upcast(&converted, 0) != nil {
+		return false
+	}
+	if converted.Schema == 0 && e.Schema == 0 {
+		return types.Misreads(e)
+	}
+	return !types.Converts(e)
 }
 
 func unconvertibleText(types *schema.Registry, e *event.Event) string {

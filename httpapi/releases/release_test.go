@@ -310,6 +310,7 @@ func TestRelease_RefusesInvalidUpcastResult(t *testing.T) {
 	withBank(t, func(t *testing.T, b bank) {
 		const narrower = `{"schema":{"properties":{"amount":{"maximum":50}}},"upcast":"data","examples":[{"old":{"amount":5},"new":{"amount":5}}]}`
 		b.expectRefused(releaseOf(second("Deposited", narrower)), 422, "violates the new schema")
+		b.put("/v1/types/Deposited/schemas/2", narrower).Check(t, 422, "violates the new schema")
 	})
 }
 
