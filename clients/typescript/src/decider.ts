@@ -34,7 +34,7 @@ export interface Decider<E extends AnyEvent, S, B = S, T = never> {
    *
    * Beside at least one event, it may return `{ timer }` and `{ cancelTimer }`, which commit atomically with the events.
    */
-  decide: (state: S) => readonly (NewEvent<E> | T)[] | Promise<readonly (NewEvent<E> | T)[]>;
+  decide: (state: S) => Decided<E, T> | Promise<Decided<E, T>>;
   /** The maximum number of attempts if appends conflict. Default: 30, and more until `retryFor` has elapsed. */
   tries?: number;
   /** Consumer group deliveries to acknowledge atomically with the append. A `work` handler receives its delivery. */
@@ -95,3 +95,9 @@ export interface Decision<S> {
   /** A position that includes the events that were read and any that were appended. Use it as `minPosition` to read your writes. */
   position: number;
 }
+
+/**
+ * The result of a command. `E` is inferred only from the first alternative, because within a union with `T`, TypeScript
+ * would infer one member of `E` instead of all.
+ */
+type Decided<E extends AnyEvent, T> = readonly NewEvent<E>[] | readonly (NoInfer<NewEvent<E>> | T)[];
