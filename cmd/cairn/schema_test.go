@@ -136,7 +136,7 @@ func TestSchema_Check(t *testing.T) {
 	if code != 1 || out != want || !strings.Contains(errs, "1 of 3 events don't match") {
 		t.Errorf("second schema: exit %d, %s, %s", code, out, errs)
 	}
-	f.ok(t, "", "schema", "put", "ItemAdded", "2", "-f", file[1])
+	f.ok(t, "", "schema", "put", "--stop-rows", "ItemAdded", "2", "-f", file[1])
 	if code, again, _ := f.run(t, "", "schema", "check", "ItemAdded", "-f", file[1]); code != 1 || again != out {
 		t.Errorf("once it is registered: exit %d, %s", code, again)
 	}
