@@ -260,7 +260,9 @@ func (p *Process) tell(r api.ProcessReport) api.ProcessReply {
 			return reply
 		case client.IsUnknown(err) || client.IsUnavailable(err) || client.IsDiskFull(err):
 		case r.Did != nil && r.Did.Data != nil && errors.As(err, &refused) && (refused.Code == client.CodeTooLarge || refused.Code == client.CodeInvalidRequest):
-			r.Did.Data, r.Did.Also, r.Did.Conditions = nil, nil, nil
+			r.Did.Data = nil
+			r.Did.Also = nil
+			r.Did.Conditions = nil
 			r.Did.Unstorable = text(err)
 		default:
 			p.leave(err)
