@@ -70,7 +70,7 @@ image: ## build the container image cairn, with docker
 run: ## start three nodes on this machine, until Ctrl-C
 	@scripts/cluster.sh run 3
 
-# Build the binaries that many tests start only once. Under a plain 'go test', internal/built builds them instead.
+# Build the binaries that many tests start only once. Under a plain 'go test', internal/testutil/testbin builds them instead.
 # -s omits symbols that only debuggers need.
 test race modules test-programs: export TEST_NODE = $(CURDIR)/bin/test/cairn-node
 test race modules test-programs: export TEST_CAIRN = $(CURDIR)/bin/test/cairn

@@ -19,8 +19,8 @@ import (
 	"cairn/event"
 	"cairn/httpapi"
 	"cairn/httpapi/memserver"
-	"cairn/internal/eventually"
 	"cairn/internal/launch"
+	"cairn/internal/testutil/eventually"
 )
 
 // balancer serves one log through two nodes at one address. Like a TCP load balancer, it sends only new connections to the

@@ -14,7 +14,7 @@ import (
 	"cairn/client/process"
 	"cairn/event"
 	"cairn/httpapi/memserver"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // inPython is a worker that runs the steps of type Python, and leaves the others to a Go worker.

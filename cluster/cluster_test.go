@@ -17,7 +17,7 @@ import (
 	"cairn/cluster/storage"
 	"cairn/cluster/wire"
 	"cairn/event"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // fixedMembers is a membership that knows all nodes from the start. The first node of its list

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cairn/cluster/wire"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // Appends continue while leadership is transferred again and again. Each one is accepted exactly

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 func TestNode_ProposeAndReadAnywhere(t *testing.T) {

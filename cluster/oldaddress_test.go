@@ -6,8 +6,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cairn/internal/eventually"
-	"cairn/internal/freeport"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/testnode"
 )
 
 // Raft sends a voter's messages to its address. Another node may use that address now, such as a
@@ -28,7 +28,7 @@ func TestMembership_NewNodeAtOldAddress(t *testing.T) {
 	change := c.change
 	c.change = func(cfg *Config) {
 		change(cfg)
-		cfg.Raft.Bind, cfg.Join = addr, []string{freeport.Loopback(t)} // an address without a node
+		cfg.Raft.Bind, cfg.Join = addr, []string{testnode.FreeAddress(t)} // an address without a node
 	}
 	c.add() // node-4
 	refused := make(chan raft.Observation)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // A partitioned node receives a message that makes it record the leader but stay a candidate. Then the leader dies. The node

@@ -14,7 +14,7 @@ import (
 
 	"cairn/cluster/membership"
 	"cairn/cluster/storage"
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 )
 
 // A node's saved promise to bootstrap with a coordinator survives a crash right after Save, and so does its removal.

@@ -14,8 +14,8 @@ import (
 
 	"cairn/cluster/membership"
 	"cairn/event"
-	"cairn/internal/eventually"
 	"cairn/internal/nodeid"
+	"cairn/internal/testutil/eventually"
 )
 
 // patience is how long a test waits for an expected change.

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cairn/cluster/wire"
-	"cairn/internal/freeport"
+	"cairn/internal/testutil/testnode"
 	"cairn/snapshot"
 )
 
@@ -300,7 +300,7 @@ func TestOffer_Fails(t *testing.T) {
 	})
 	t.Run("nobody is there", func(t *testing.T) {
 		o := newOffering(t, answering(&preparer{answers: []Preparation{{Ready: true}}}))
-		o.address = freeport.Loopback(t)
+		o.address = testnode.FreeAddress(t)
 		if err := o.install(stream); err == nil {
 			t.Error("it was installed")
 		}

@@ -20,7 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/yaml"
 
-	"cairn/internal/built"
+	"cairn/internal/testutil/testbin"
 )
 
 // manifests holds the decoded Kubernetes resources, by kind.
@@ -134,7 +134,7 @@ func value(c core.Container, name string) string {
 // cairn-node recognizes the manifest's environment variables and accepts their values, whatever addresses the pods have.
 func TestKubernetes_Settings(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "cairn-node")
-	if err := built.Node(program); err != nil {
+	if err := testbin.Node(program); err != nil {
 		t.Fatal(err)
 	}
 	help, err := exec.CommandContext(t.Context(), program, "-help").Output()

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/built"
 	"cairn/internal/launch"
+	"cairn/internal/testutil/testbin"
 )
 
 // patience is the timeout for each wait in these tests.
@@ -88,7 +88,7 @@ func newLab(t *testing.T) *lab {
 	}
 	l := &lab{dir: t.TempDir(), ports: launch.ManyPorts()}
 	t.Cleanup(func() { check(t, l.ports.Close()) })
-	check(t, errors.Join(built.Cairn(l.file("cairn")), built.Node(l.file("cairn-node"))))
+	check(t, errors.Join(testbin.Cairn(l.file("cairn")), testbin.Node(l.file("cairn-node"))))
 	output(t, exec.Command(l.file("cairn"), "cert", "ca", "--dir", l.dir))
 	output(t, exec.Command(l.file("cairn"), "cert", "node", "127.0.0.1", "--dir", l.dir))
 	content := func(name string) []byte {

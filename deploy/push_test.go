@@ -11,7 +11,7 @@ import (
 	apps "k8s.io/api/apps/v1"
 	"sigs.k8s.io/yaml"
 
-	"cairn/internal/built"
+	"cairn/internal/testutil/testbin"
 )
 
 // push.yaml is a valid Kubernetes manifest, its pods refer to their secret correctly, and cairn accepts its arguments.
@@ -31,7 +31,7 @@ func TestPush(t *testing.T) {
 	}
 	dir := t.TempDir()
 	program, secret := filepath.Join(dir, "cairn"), filepath.Join(dir, "secret")
-	if err := built.Cairn(program); err != nil {
+	if err := testbin.Cairn(program); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(secret, []byte("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\n"), 0o600); err != nil {

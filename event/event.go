@@ -26,7 +26,7 @@ import (
 //  3. event/entry.go: encode it in Raft entries, with a new event flag to mark its presence.
 //  4. fsm/schemacheck.go: make Check reject it at older cluster versions.
 //  5. log/recordheader.go: assign its field numbers in the record header.
-//  6. httpapi/form: add it to the request and response events; httpapi/request/routeparams.go: add its parameter.
+//  6. httpapi/apischema: add it to the request and response events; httpapi/request/routeparams.go: add its parameter.
 //  7. event/frames: make needsJSON report it, because the layout of binary frames is fixed.
 //  8. Run make generate.
 //

@@ -13,7 +13,7 @@ import (
 	"cairn/event"
 	"cairn/feature/removal"
 	"cairn/fsm/fsmtest"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // basisHistory applies random changes to a machine, and tracks which bases they invalidate. A basis is an append condition

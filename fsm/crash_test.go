@@ -15,9 +15,9 @@ import (
 	"cairn/event"
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
-	"cairn/internal/crashfs"
-	"cairn/internal/samefiles"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/samefiles"
+	"cairn/internal/testutil/sample"
 )
 
 func rng(t *rapid.T) *rand.Rand {

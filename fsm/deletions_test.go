@@ -15,8 +15,8 @@ import (
 	"cairn/feature/removal"
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
-	"cairn/internal/crashfs"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/sample"
 )
 
 // delete deletes or truncates a stream.

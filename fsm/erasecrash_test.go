@@ -17,8 +17,8 @@ import (
 	"cairn/feature/rows"
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
-	"cairn/internal/crashfs"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/sample"
 )
 
 const countingGuard = `{"match":{"category":"account"},"key":"event.stream","init":{"sum":0},"when":{"Paid":"{'sum': state.sum + event.data.amount}"},

@@ -24,10 +24,10 @@ type Idle struct {
 	At    uint64
 	Next  int64
 	Ahead time.Duration
-	// Looked is true if a search found that none of the group's parked or delayed events is deleted. Kept is the set of
+	// Checked is true if a search found that none of the group's parked or delayed events is deleted. Deletions is the set of
 	// deletions that it checked against. New deletions cause the check to be repeated.
-	Kept   *removed.Deletions
-	Looked bool
+	Deletions *removed.Deletions
+	Checked   bool
 	// Attended is the group's most recent worker activity.
 	Attended Attended
 }

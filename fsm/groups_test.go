@@ -13,8 +13,8 @@ import (
 	. "cairn/fsm/fsmtest"
 	"cairn/fsm/group"
 	"cairn/fsm/index"
-	"cairn/internal/crashfs"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/sample"
 )
 
 // Under random worker and leader actions, every event gets exactly one final result, in order within its ordering key. Restarts,
@@ -23,7 +23,7 @@ func TestGroups_SettleOnceInOrder(t *testing.T) {
 	sample.Checks(t, 25)
 	handed := 0
 	rapid.Check(t, func(t *rapid.T) {
-		w := NewWorkshop(t, rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 1)))
+		w := NewGroupModel(t, rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 1)))
 		defer func() { _ = w.M.Close() }()
 		for range rapid.IntRange(20, 200).Draw(t, "steps") {
 			w.Step(false)
@@ -51,7 +51,7 @@ func TestGroups_SettleOnceInOrder(t *testing.T) {
 }
 
 // follow applies the log on two replicas with random faults, and compares their records.
-func follow(t *rapid.T, w *Workshop) {
+func follow(t *rapid.T, w *GroupModel) {
 	a, b := &Replica{Logs: w.L.Logs, Fs: crashfs.New()}, &Replica{Logs: w.L.Logs, Fs: crashfs.New()}
 	a.Open(t)
 	b.Open(t)
@@ -76,7 +76,7 @@ var _ group.Reader = (*index.Index)(nil)
 // Moving a consumer group's position is accepted only during the pause in which its caller saw no leases. Otherwise two workers
 // could hold the same event. The pause expires by itself, because the caller may have crashed.
 func TestGroups_MovedOnlyWhilePaused(t *testing.T) {
-	w := NewWorkshop(t, SeededRand())
+	w := NewGroupModel(t, SeededRand())
 	defer w.M.Close()
 	w.Apply(Appended(One("k-1", "T")))
 	refuse := func(why string, paused uint64) {
@@ -93,7 +93,7 @@ func TestGroups_MovedOnlyWhilePaused(t *testing.T) {
 	if o := moved(w, 0, newer); !o.OK() {
 		t.Errorf("the newer request: %+v", o)
 	}
-	job := Hand(w) // delivery works again, because the move ended the pause
+	job := LeaseNext(w) // delivery works again, because the move ended the pause
 	refuse("it is not paused", newer)
 	abandoned := pause(w, time.Minute)
 	w.Now += time.Minute
@@ -104,7 +104,7 @@ func TestGroups_MovedOnlyWhilePaused(t *testing.T) {
 		t.Errorf("the worker's answer: %+v", o)
 	}
 	w.Apply(Appended(One("k-1", "T")))
-	Hand(w) // delivery works again, because the pause has expired
+	LeaseNext(w) // delivery works again, because the pause has expired
 
 	lasting := pause(w, 0)
 	if also := pause(w, time.Minute); also != lasting {

@@ -14,7 +14,7 @@ import (
 	"cairn/event"
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 )
 
 // anyEntries draws a short history.

@@ -13,7 +13,7 @@ import (
 	"cairn/feature/removal"
 	"cairn/feature/rows"
 	"cairn/fsm/fsmtest"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 func renameTo(name string) string {

@@ -13,9 +13,9 @@ import (
 
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
-	"cairn/internal/crashfs"
-	"cairn/internal/samefiles"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/samefiles"
+	"cairn/internal/testutil/sample"
 	"cairn/snapshot"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 	"cairn/snapshot"
 )
 

@@ -16,7 +16,7 @@ import (
 	. "cairn/fsm/fsmtest"
 	"cairn/fsm/index"
 	"cairn/fsm/projection"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 func compareState(t Failer, fs vfs.FS, dir string) []string {

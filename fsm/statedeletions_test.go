@@ -12,7 +12,7 @@ import (
 	"cairn/event"
 	"cairn/feature/removal"
 	. "cairn/fsm/fsmtest"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 	"cairn/snapshot"
 )
 

@@ -12,7 +12,7 @@ import (
 )
 
 // rebuild closes the machine, computes a new state from its log, and checks the stored state against the log.
-func rebuild(w *Workshop) (differences []string, err error) {
+func rebuild(w *GroupModel) (differences []string, err error) {
 	w.T.Helper()
 	if err := w.M.Close(); err != nil {
 		w.T.Fatalf("close: %v", err)
@@ -31,7 +31,7 @@ func rebuild(w *Workshop) (differences []string, err error) {
 }
 
 // move moves the consumer group to a position.
-func move(w *Workshop, after uint64) {
+func move(w *GroupModel, after uint64) {
 	w.T.Helper()
 	if o := moved(w, after, pause(w, time.Minute)); !o.OK() {
 		w.T.Fatalf("move the group: %+v", o)
@@ -39,7 +39,7 @@ func move(w *Workshop, after uint64) {
 }
 
 // pause pauses the group for a duration, or indefinitely if it is zero, and returns the position of the pause event.
-func pause(w *Workshop, last time.Duration) uint64 {
+func pause(w *GroupModel, last time.Duration) uint64 {
 	w.T.Helper()
 	o := w.Apply(SystemCommand(w.T, event.StreamGroups, event.TypeGroupPaused, event.GroupPaused{Name: "mailer", Paused: true, For: int64(last)}))
 	if !o.OK() {
@@ -49,31 +49,31 @@ func pause(w *Workshop, last time.Duration) uint64 {
 }
 
 // moved tries to move the consumer group during the pause that began at position paused, and returns the outcome.
-func moved(w *Workshop, after, paused uint64) event.Outcome {
+func moved(w *GroupModel, after, paused uint64) event.Outcome {
 	w.T.Helper()
 	return w.Apply(SystemCommand(w.T, event.StreamGroups, event.TypeGroupMoved, event.GroupMoved{Name: "mailer", After: after, Paused: paused}))
 }
 
 // A rebuild can replay a group's events from before it was deleted, redefined or moved.
 func TestFold_WorkOfFormerGroups(t *testing.T) {
-	w := NewWorkshop(t, SeededRand())
+	w := NewGroupModel(t, SeededRand())
 	definition := event.GroupDefined{Name: "mailer", Definition: []byte(`{"match":{"category":"k"}}`)}
 	for range 3 {
 		w.Apply(Appended(One("k-1", "T")))
 		w.Apply(Appended(One("k-2", "T")))
 		answer := One("answers", "Answered")
-		answer.Settles = []event.Settlement{Hand(w)}
+		answer.Settles = []event.Settlement{LeaseNext(w)}
 		if o := w.Apply(Appended(answer)); o.Code != event.Accepted {
 			t.Fatalf("settle: %+v", o)
 		}
 		w.Apply(Appended(One("k-1", "T")))
-		open, lost := Hand(w), event.Result{Key: "k-2", Position: 3, Fence: 4, Result: event.ResultDone}
+		open, lost := LeaseNext(w), event.Result{Key: "k-2", Position: 3, Fence: 4, Result: event.ResultDone}
 		results := []event.Result{lost, {Key: open.Key, Position: open.Position, Fence: open.Fence, Result: event.ResultRetry}}
 		if o := w.Apply(SystemCommand(t, WorkStream, event.TypeSettled, event.Settled{Begin: w.Group().Begin, Results: results})); !o.OK() {
 			t.Fatalf("one result of two counts: %+v", o)
 		}
 		move(w, 2)
-		Hand(w)
+		LeaseNext(w)
 		w.Apply(SystemCommand(t, event.StreamGroups, event.TypeGroupDeleted, event.GroupDeleted{Name: "mailer"}))
 		w.Apply(SystemCommand(t, event.StreamGroups, event.TypeGroupDefined, definition))
 	}
@@ -85,30 +85,30 @@ func TestFold_WorkOfFormerGroups(t *testing.T) {
 // A rebuild fails if it rejects a stored consumer group or timer event. Otherwise the new state would silently differ from that
 // of the other nodes.
 func TestFold_WorkThatDoesNotApply(t *testing.T) {
-	for name, accepted := range map[string]func(*Workshop) event.Command{
-		"handed out": func(w *Workshop) event.Command {
+	for name, accepted := range map[string]func(*GroupModel) event.Command{
+		"handed out": func(w *GroupModel) event.Command {
 			l := event.Leased{Begin: w.Group().Begin, From: 1, To: 2, Keys: []event.KeyLeased{{Key: "k-1", Positions: []uint64{2}, Attempt: 1}}}
 			return SystemCommand(w.T, WorkStream, event.TypeLeased, l)
 		},
-		"result of a deleted group": func(w *Workshop) event.Command {
+		"result of a deleted group": func(w *GroupModel) event.Command {
 			body := event.Settled{Begin: 2, Results: []event.Result{{Key: "k-1", Position: 3, Fence: 4, Result: event.ResultDone}}}
 			return SystemCommand(w.T, event.StreamGroupPrefix+"deleted", event.TypeSettled, body)
 		},
-		"results that are all too late": func(w *Workshop) event.Command {
+		"results that are all too late": func(w *GroupModel) event.Command {
 			body := event.Settled{Begin: w.Group().Begin, Results: []event.Result{{Key: "k-1", Position: 3, Fence: 4, Result: event.ResultDone}}}
 			return SystemCommand(w.T, WorkStream, event.TypeSettled, body)
 		},
-		"answer": func(*Workshop) event.Command {
+		"answer": func(*GroupModel) event.Command {
 			answer := One("answers", "Answered")
 			answer.Settles = []event.Settlement{{Group: "mailer", Key: "k-1", Position: 3, Fence: 4}}
 			return Appended(answer)
 		},
-		"timer": func(w *Workshop) event.Command {
+		"timer": func(w *GroupModel) event.Command {
 			return SystemCommand(w.T, event.StreamTimers, event.TypeTimerEnded, event.TimerEnded{Position: 3, Result: event.TimerFired})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := NewWorkshop(t, SeededRand())
+			w := NewGroupModel(t, SeededRand())
 			w.Apply(Appended(One("k-1", "T")))
 			c := accepted(w)
 			acceptUnseen(w, &c)
@@ -120,7 +120,7 @@ func TestFold_WorkThatDoesNotApply(t *testing.T) {
 }
 
 // acceptUnseen appends a command's events without validating them.
-func acceptUnseen(w *Workshop, c *event.Command) {
+func acceptUnseen(w *GroupModel, c *event.Command) {
 	w.T.Helper()
 	w.L.Index++
 	entry := *w.L.Logs[len(w.L.Logs)-1]

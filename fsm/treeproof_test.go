@@ -12,7 +12,7 @@ import (
 	"cairn/event"
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 	eventlog "cairn/log"
 )
 

@@ -14,7 +14,7 @@ import (
 	"cairn/event"
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 func hasEnded(w *fsm.Watch) bool {
@@ -75,7 +75,7 @@ func TestWatch_EndsOnlyForItsTopic(t *testing.T) {
 // Every change to a consumer group's leases notifies its watchers. Moving the group relies on this to wait until no event is
 // leased.
 func TestWatch_Group(t *testing.T) {
-	w := NewWorkshop(t, rand.New(rand.NewPCG(sample.Seed(t), 0)))
+	w := NewGroupModel(t, rand.New(rand.NewPCG(sample.Seed(t), 0)))
 	defer w.M.Close()
 	changes, ignored := 0, 0
 	for range 1000 {

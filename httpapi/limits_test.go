@@ -23,7 +23,7 @@ import (
 	"cairn/httpapi"
 	"cairn/httpapi/apitest"
 	"cairn/httpapi/request"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // dial opens a raw connection and sends text.

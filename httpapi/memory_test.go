@@ -20,7 +20,7 @@ import (
 	"cairn/event"
 	"cairn/httpapi"
 	"cairn/httpapi/apitest"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 const (

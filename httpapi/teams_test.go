@@ -12,7 +12,7 @@ import (
 	"cairn/fsm/projection/schema"
 	"cairn/httpapi"
 	"cairn/httpapi/apitest"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // teams is a server that two teams share. Everything that the billing team must not see contains the word SECRET.

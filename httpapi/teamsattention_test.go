@@ -7,7 +7,7 @@ import (
 	"cairn/event"
 	"cairn/feature/rows"
 	"cairn/httpapi/apitest"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // Another node narrows a projection to one team's streams. This node must not show that team a cached failure of the earlier,

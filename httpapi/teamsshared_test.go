@@ -13,7 +13,7 @@ import (
 	"cairn/event"
 	"cairn/httpapi"
 	"cairn/httpapi/apitest"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // One token can use most of a node's limit on long-running requests, but the last slots are kept for other tokens.

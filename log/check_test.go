@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // checkAll checks a log and returns what was found.

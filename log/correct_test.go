@@ -11,7 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // Any one flipped bit is restored. With a second one in the same byte, the file is left as it is.

@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/event"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // promised returns how many bytes of a file hold events up to the position through.

@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"cairn/event"
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 )
 
 // erasure describes a log in which every third event is to be erased, and the expected result.

@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 )
 
 // damagedLog is a durable log, one of whose sealed segments has a wrong byte.

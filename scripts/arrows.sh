@@ -42,18 +42,18 @@ allowed() {
     feature/backup) echo "$core" snapshot/datadir feature/archive ;;
 
     client/process) echo event client client/api feature/process ;; # its tests run the rules of the nodes
-    httpapi/ui | httpapi/form | httpapi/apipage | httpapi/openapi) echo event internal client/api ;;
+    httpapi/ui | httpapi/apischema | httpapi/apipage | httpapi/openapi) echo event internal client/api ;;
     httpapi/memnode) echo "$core" proof cluster feature ;;
     httpapi/listener) echo httpapi/request ;; # it answers a request without TLS itself
     httpapi/memserver) echo httpapi httpapi/memnode feature/process/waker feature/task ;;
-    httpapi/reads) echo "$core" cluster feature httpapi/request httpapi/form httpapi/listener ;;
+    httpapi/reads) echo "$core" cluster feature httpapi/request httpapi/apischema httpapi/listener ;;
     httpapi/request | httpapi/admin | httpapi/removals | httpapi/groups | httpapi/projections | httpapi/proofs | httpapi/tokens) # one resource knows no other
-      echo "$core" proof cluster feature httpapi/request httpapi/form ;;
-    httpapi/timers) echo "$core" feature httpapi/request httpapi/form httpapi/groups ;; # timers are in force when groups are
-    httpapi/appends) echo "$core" feature httpapi/request httpapi/form httpapi/groups httpapi/timers httpapi/proofs ;; # an append may settle events, wait, or ask for receipts
+      echo "$core" proof cluster feature httpapi/request httpapi/apischema ;;
+    httpapi/timers) echo "$core" feature httpapi/request httpapi/apischema httpapi/groups ;; # timers are in force when groups are
+    httpapi/appends) echo "$core" feature httpapi/request httpapi/apischema httpapi/groups httpapi/timers httpapi/proofs ;; # an append may settle events, wait, or ask for receipts
     httpapi/processes) echo "$core" feature httpapi/request httpapi/appends httpapi/groups httpapi/projections httpapi/timers ;; # a process is made of all these
     httpapi/releases) echo "$core" feature httpapi/request httpapi/groups httpapi/processes httpapi/projections ;; # it simulates their requests
-    httpapi) echo "$core" clients proof cluster feature httpapi/request httpapi/form httpapi/ui httpapi/apipage httpapi/admin httpapi/listener \
+    httpapi) echo "$core" clients proof cluster feature httpapi/request httpapi/apischema httpapi/ui httpapi/apipage httpapi/admin httpapi/listener \
       httpapi/appends httpapi/groups httpapi/projections httpapi/proofs httpapi/reads httpapi/processes httpapi/releases httpapi/removals httpapi/timers httpapi/tokens ;;
     server/node) echo "$core" snapshot/datadir cluster feature httpapi proof client ;;
     server) echo event internal log snapshot snapshot/datadir cluster server/node ;;

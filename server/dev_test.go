@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/internal/freeport"
+	"cairn/internal/testutil/testnode"
 )
 
 // Three nodes in one process form a cluster, and keep their data across a restart.
@@ -17,7 +17,7 @@ func TestDev(t *testing.T) {
 	dir := t.TempDir()
 	nodes := devNodes(dir)
 	for i := range nodes {
-		nodes[i].HTTP, nodes[i].Raft, nodes[i].Gossip = freeport.Loopback(t), freeport.Loopback(t), freeport.Loopback(t)
+		nodes[i].HTTP, nodes[i].Raft, nodes[i].Gossip = testnode.FreeAddress(t), testnode.FreeAddress(t), testnode.FreeAddress(t)
 	}
 	for round := range 2 {
 		ctx, cancel := context.WithCancel(t.Context())

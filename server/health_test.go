@@ -11,7 +11,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"cairn/internal/freeport"
+	"cairn/internal/testutil/testnode"
 )
 
 // The health check connects as the node's settings specify, and reports why a node is not ready.
@@ -51,7 +51,7 @@ func TestCheck(t *testing.T) {
 			t.Errorf("%s, not ready: %v", name, err)
 		}
 	}
-	if err := check(t.Context(), &Config{HTTP: freeport.Loopback(t)}); err == nil || !strings.Contains(err.Error(), "no node responds") {
+	if err := check(t.Context(), &Config{HTTP: testnode.FreeAddress(t)}); err == nil || !strings.Contains(err.Error(), "no node responds") {
 		t.Errorf("nobody there: %v", err)
 	}
 	for _, s := range []*httptest.Server{plain, secure, socket} {

@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 )
 
 // A crash while the first image (gen-N directory) is created leaves either no CURRENT file or an image that opens.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 )
 
 func TestImages_Open(t *testing.T) {

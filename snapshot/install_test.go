@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"pgregory.net/rapid"
 
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 )
 
 // bigModel has the two segments of smallModel, two more segments, and different state files.

@@ -15,8 +15,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"cairn/internal/crashfs"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/sample"
 )
 
 // Prepare links the segments that the node has and fetches the rest. The installed image is the same as from a full stream.

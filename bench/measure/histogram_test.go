@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // Quantiles are within a bucket's width of those of the sorted durations.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/internal/built"
+	"cairn/internal/testutil/testbin"
 )
 
 // TestAged runs every job for a moment, with few callers. Each caller makes at least one call, and checks what it gets.
@@ -27,7 +27,7 @@ func TestAged(t *testing.T) {
 	if err := os.Chmod(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := built.Node(filepath.Join(dir, "cairn-node")); err != nil {
+	if err := testbin.Node(filepath.Join(dir, "cairn-node")); err != nil {
 		t.Fatal(err)
 	}
 	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s", "-o", filepath.Join(dir, "bench-caller"), "./bench/caller")

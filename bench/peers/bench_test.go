@@ -11,14 +11,14 @@ import (
 
 	"cairn/bench/measure"
 	"cairn/event"
-	"cairn/internal/built"
+	"cairn/internal/testutil/testbin"
 )
 
 // TestRun measures Cairn alone for a short time, and for longer if a busy machine completes nothing
 // in that time.
 func TestRun(t *testing.T) {
 	bin := t.TempDir()
-	if err := built.Node(filepath.Join(bin, "cairn-node")); err != nil {
+	if err := testbin.Node(filepath.Join(bin, "cairn-node")); err != nil {
 		t.Fatal(err)
 	}
 	for _, seconds := range []string{"0.3", "3", "30"} {

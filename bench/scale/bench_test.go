@@ -9,14 +9,14 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/internal/built"
+	"cairn/internal/testutil/testbin"
 )
 
 // Runs every measurement of the benchmark on a short event log.
 func TestRun(t *testing.T) {
 	dir := t.TempDir()
 	binary, data := filepath.Join(dir, "cairn-node"), filepath.Join(dir, "data")
-	if err := built.Node(binary); err != nil {
+	if err := testbin.Node(binary); err != nil {
 		t.Fatal(err)
 	}
 	// The first run leaves a store behind. Its recorded progress is then set back, as after an interruption.

@@ -511,7 +511,7 @@ func TestProcess_DetectsNondeterminism(t *testing.T) {
 	orders := newTest(t, func(p *Process) error { p.Wait(typ); return nil })
 	clienttest.NoError(t, orders.Append(clienttest.OrderEvent("OrderPlaced")))
 	typ = "OrderCancelled"
-	clear(orders.worker.ways.of)
+	clear(orders.worker.callSequences.of)
 	clienttest.ErrorContains(t, orders.Append(clienttest.OrderEvent("OrderCancelled")), `doesn't come to the wait for ["PaymentReceived"] again`)
 }
 
@@ -538,13 +538,13 @@ func TestProcess_Restored(t *testing.T) {
 }
 
 func TestPathCache_IsBounded(t *testing.T) {
-	w := &ways{of: map[wayID][]string{}}
-	for i := range 2 * mostWays {
-		w.keep(wayID{position: uint64(i)}, []string{"A"})
+	w := &callSequences{of: map[instanceID][]string{}}
+	for i := range 2 * maxCallSequences {
+		w.keep(instanceID{position: uint64(i)}, []string{"A"})
 	}
-	last := wayID{position: 2*mostWays - 1}
-	if len(w.of) != mostWays || len(w.find(last)) != 1 {
-		t.Errorf("it knows %d ways, and of the last process %v", len(w.of), w.find(last))
+	last := instanceID{position: 2*maxCallSequences - 1}
+	if len(w.of) != maxCallSequences || len(w.find(last)) != 1 {
+		t.Errorf("it knows %d call sequences, and of the last process %v", len(w.of), w.find(last))
 	}
 	if w.keep(last, nil); w.find(last) != nil {
 		t.Error("it knows a process that has ended")

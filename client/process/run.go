@@ -44,8 +44,8 @@ type run struct {
 	undoing bool             // the workflow has failed and is running its compensations
 	unsure  *api.ProcessStep // the step that has been called but has not returned, if any
 
-	way  []string // steps and waits reached in this and earlier replays on this worker; nil once the instance ends
-	came int      // number of entries in way that this replay has reached
+	sequence []string // steps and waits reached in this and earlier replays on this worker; nil once the instance ends
+	came     int      // number of entries in sequence that this replay has reached
 
 	// These fields are synchronized, because a workflow function may mistakenly use several goroutines.
 	busy    atomic.Bool            // a step or wait is in progress
@@ -83,7 +83,7 @@ func (p *Process) handle() error {
 		p.end(err)
 	})
 	if cancelled, ok := err.(cancellation); ok {
-		p.over, p.way = false, slices.Clip(p.way[:p.came])
+		p.over, p.sequence = false, slices.Clip(p.sequence[:p.came])
 		err = p.beside(func() { p.end(cancelled) })
 	}
 	switch did := p.unsure; {
@@ -98,7 +98,7 @@ func (p *Process) handle() error {
 		})
 	}
 	if p.Begun.Position > 0 {
-		p.w.ways.keep(wayID{p.delivery.Log, p.Begun.Position}, p.way)
+		p.w.callSequences.keep(instanceID{p.delivery.Log, p.Begun.Position}, p.sequence)
 	}
 	return err
 }
@@ -134,7 +134,7 @@ func (p *Process) open() {
 			p.steps[stepID{o.Step, o.N}] = i
 		}
 	}
-	p.way = p.w.ways.find(wayID{p.delivery.Log, p.Begun.Position})
+	p.sequence = p.w.callSequences.find(instanceID{p.delivery.Log, p.Begun.Position})
 }
 
 // end runs the compensations if failure is non-nil, and then reports that the workflow has finished.
@@ -165,7 +165,7 @@ func (p *Process) finish(r api.ProcessReport) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if p.outcome == nil {
-			p.way = nil
+			p.sequence = nil
 		}
 	}()
 	p.tell(r)
@@ -208,9 +208,9 @@ func (p *Process) call(to string) (end func()) {
 		p.busy.Store(false)
 		p.calls.Done()
 	}
-	if p.came == len(p.way) {
-		p.way = append(p.way, to)
-	} else if before := p.way[p.came]; before != to {
+	if p.came == len(p.sequence) {
+		p.sequence = append(p.sequence, to)
+	} else if before := p.sequence[p.came]; before != to {
 		defer end()
 		p.park("the function took another way than before: it comes to %s, and came to %s. %s", to, before, advice)
 	}

@@ -16,10 +16,10 @@ import (
 
 // worker executes the instances of one workflow definition.
 type worker struct {
-	def    *Definition
-	report reporter
-	id     string // random ID that lets nodes distinguish a deployment from a nondeterministic function
-	ways   *ways
+	def           *Definition
+	report        reporter
+	id            string // random ID that lets nodes distinguish a deployment from a nondeterministic function
+	callSequences *callSequences
 
 	// Deciding steps read from one of these.
 	client    *client.Client
@@ -30,7 +30,7 @@ type worker struct {
 type reporter func(ctx context.Context, d *client.Delivery, r *api.ProcessReport) (api.ProcessReply, error)
 
 func newWorker(d *Definition, report reporter) *worker {
-	return &worker{def: d, report: report, id: event.NewID(), ways: &ways{of: map[wayID][]string{}}}
+	return &worker{def: d, report: report, id: event.NewID(), callSequences: &callSequences{of: map[instanceID][]string{}}}
 }
 
 // Work runs a worker for this workflow until ctx is done. Instances are distributed among all workers of the

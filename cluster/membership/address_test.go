@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/internal/eventually"
-	"cairn/internal/freeport"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/testnode"
 )
 
 // loopback returns a port that is free on all of 127.0.0.1 to 127.0.0.n.
@@ -15,7 +15,7 @@ func loopback(t *testing.T, n int) string {
 	t.Helper()
 tries:
 	for range 100 {
-		_, port, _ := net.SplitHostPort(freeport.Loopback(t))
+		_, port, _ := net.SplitHostPort(testnode.FreeAddress(t))
 		for i := 2; i <= n; i++ {
 			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.%d:%s", i, port))
 			if err != nil && strings.Contains(err.Error(), "assign requested address") {

@@ -285,7 +285,7 @@ func (m *Membership) writeConfiguration(ctx context.Context, r *Raft, first []ra
 	return nil
 }
 
-// ErrArchived is returned by Config.MayFound to prevent bootstrapping a new cluster when the archive already contains a
+// ErrArchived is returned by Config.MayBootstrap to prevent bootstrapping a new cluster when the archive already contains a
 // log.
 var ErrArchived = errors.New("this data directory is empty, but the archive is not")
 
@@ -293,14 +293,14 @@ var ErrArchived = errors.New("this data directory is empty, but the archive is n
 // one. Such a node does not bootstrap a new cluster.
 func (m *Membership) Emptied() bool {
 	former, _ := m.cfg.Memory.Former()
-	return m.LogID() == "" && (former != "" && m.expect() > 1 || errors.Is(m.mayFound(), ErrArchived))
+	return m.LogID() == "" && (former != "" && m.expect() > 1 || errors.Is(m.mayBootstrap(), ErrArchived))
 }
 
-func (m *Membership) mayFound() error {
-	if m.cfg.MayFound == nil {
+func (m *Membership) mayBootstrap() error {
+	if m.cfg.MayBootstrap == nil {
 		return nil
 	}
-	return m.cfg.MayFound()
+	return m.cfg.MayBootstrap()
 }
 
 // bootstrapList returns the nodes that would bootstrap a cluster now, sorted by ID, or an error that explains why they
@@ -334,7 +334,7 @@ func (m *Membership) bootstrapList() ([]listedServer, error) {
 		}
 		list = append(list, listedServer{ID: i.ID, Addr: i.Raft})
 	}
-	if err := m.mayFound(); err != nil {
+	if err := m.mayBootstrap(); err != nil {
 		return nil, err
 	}
 	if len(m.roster.duplicates()) > 0 {

@@ -13,8 +13,8 @@ import (
 
 	"cairn/cluster/wire"
 	"cairn/event"
-	"cairn/internal/eventually"
 	"cairn/internal/space"
+	"cairn/internal/testutil/eventually"
 )
 
 // Three nodes are started in random order, and stopped and started at random until they form a

@@ -43,8 +43,8 @@ type Config struct {
 	// FailingTasks returns the background tasks that keep failing on this node. It may be nil.
 	FailingTasks func() []TaskFailure
 
-	// MayFound returns an error if this node must not bootstrap a new cluster. It must not block, and may be nil.
-	MayFound func() error
+	// MayBootstrap returns an error if this node must not bootstrap a new cluster. It must not block, and may be nil.
+	MayBootstrap func() error
 	// JustRestored reports whether the log was restored from a backup and no client has appended since. It may be nil.
 	JustRestored func() (bool, error)
 	// Rivals returns this node's peers in oldLog that were recovered separately. It does not call those that have

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // Peers reject the handshake of a node that uses a copy of a running node's data directory, even if it knows the ID of the

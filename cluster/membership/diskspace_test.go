@@ -6,8 +6,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cairn/internal/eventually"
 	"cairn/internal/space"
+	"cairn/internal/testutil/eventually"
 )
 
 func TestLowDisks(t *testing.T) {

@@ -3,7 +3,7 @@ package membership
 import (
 	"testing"
 
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // A peer that has applied a different entry at the same index has diverged. The handshake fails, so this node neither votes for

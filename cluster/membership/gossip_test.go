@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cairn/cluster/wire"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 func TestGossip_Secret(t *testing.T) {

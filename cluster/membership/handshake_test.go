@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/eventually"
 	"cairn/internal/nodeid"
+	"cairn/internal/testutil/eventually"
 )
 
 // diskMemory is a Memory with a fixed list of run IDs. A run ID identifies one start of the node.

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cairn/cluster/wire"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // The leader adds a node that is alive in gossip if the node answers the leader itself and can

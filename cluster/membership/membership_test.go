@@ -27,10 +27,10 @@ import (
 
 	"cairn/cluster/wire"
 	"cairn/event"
-	"cairn/internal/eventually"
-	"cairn/internal/freeport"
-	testsample "cairn/internal/sample"
 	"cairn/internal/space"
+	"cairn/internal/testutil/eventually"
+	testsample "cairn/internal/testutil/sample"
+	"cairn/internal/testutil/testnode"
 )
 
 // The nodes of these tests are real, except for their disks and Raft's network. They use real
@@ -390,7 +390,7 @@ func startMember(t *testing.T, board *switchboard, o memberOptions) *member {
 		n.disk = newDisk()
 	}
 	if o.gossip == "" {
-		o.gossip = freeport.Loopback(t) // a fixed port, so that the node can use it again after a restart
+		o.gossip = testnode.FreeAddress(t) // a fixed port, so that the node can use it again after a restart
 	}
 	n.state = &memberSM{removed: map[string]bool{}}
 	server := wire.Server{}

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cairn/cluster/wire"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // without returns all nodes except gone.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cairn/event"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // The secret changes only when the last member has the new one. Until then every node reports which

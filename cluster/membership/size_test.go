@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cairn/event"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // A new cluster starts at the newest cluster version that all bootstrapping nodes support. Its log records the number of those

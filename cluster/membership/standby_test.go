@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cairn/cluster/wire"
-	"cairn/internal/eventually"
 	"cairn/internal/nodeid"
+	"cairn/internal/testutil/eventually"
 )
 
 func asStandby(m *Membership) { m.cfg.Standby = true }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 func TestStatus_Cluster(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cairn/cluster/wire"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // Each node persists how long all members have supported the next version. Restarts and leader changes do not reset that time,

@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 	"cairn/jepsen-lite/damage"
 )
 

@@ -12,7 +12,7 @@ import (
 	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/metadb"
 
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 func succeed(t *testing.T, errs ...error) {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cairn/internal/freeport"
+	"cairn/internal/testutil/testnode"
 )
 
 // keysOf returns the keys that belong to a secret.
@@ -183,7 +183,7 @@ func TestCall_NotSent(t *testing.T) {
 	elsewhere := newTestNetwork(t, func(o *Options) { o.LogID = func() string { return "elsewhere" } })
 	elsewhere.Serve(Server{}.Serve)
 	for name, addr := range map[string]string{
-		"nobody there": freeport.Loopback(t), "no address": "", "other secret": addrOf(other), "other log": addrOf(elsewhere),
+		"nobody there": testnode.FreeAddress(t), "no address": "", "other secret": addrOf(other), "other log": addrOf(elsewhere),
 	} {
 		var unsent *NotSentError
 		if _, err := peers.Call(context.Background(), addr, "echo", []byte("x")); !errors.As(err, &unsent) {

@@ -9,7 +9,7 @@ import (
 
 	"cairn/cmd/cairn/projections"
 	"cairn/event"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // countOf returns a projection that counts payments. Its revision changes the rules, but not their results.

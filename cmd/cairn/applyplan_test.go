@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"cairn/cmd/cairn/release"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 const paidToCharged = "schema: {type: object}\nupcast: data\nrenamed: Charged\nunnamed: 1\nexamples: [{old: {amount: 1}, new: {amount: 1}}]"

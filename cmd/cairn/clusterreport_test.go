@@ -19,7 +19,7 @@ import (
 	"cairn/httpapi"
 	"cairn/httpapi/memnode"
 	"cairn/httpapi/memserver"
-	"cairn/internal/freeport"
+	"cairn/internal/testutil/testnode"
 )
 
 // reportedCluster is a fake cluster that reports a preset list of members.
@@ -75,7 +75,7 @@ func TestClusterReport(t *testing.T) {
 		{ID: memnode.Server, HTTP: s.URL, Role: membership.RoleLeader, Alive: true, Archive: &membership.Archive{
 			Failure: "the store doesn't know the key MARKED", Notice: "look at s3://MARKED@backups",
 		}},
-		{ID: "down~1", HTTP: "http://" + freeport.Loopback(t), Role: membership.RoleVoter},
+		{ID: "down~1", HTTP: "http://" + testnode.FreeAddress(t), Role: membership.RoleVoter},
 		{ID: "proxied~1", HTTP: s.URL, Role: membership.RoleNonVoter, Standby: true},
 	}
 	file := filepath.Join(t.TempDir(), "report.zip")

@@ -9,14 +9,14 @@ import (
 	"testing"
 
 	"cairn/cmd/cairn/cli"
-	"cairn/internal/beside"
+	"cairn/internal/testutil/parallelism"
 )
 
 // TestMain isolates the tests from the developer's own contexts and clusters.
 func TestMain(m *testing.M) { os.Exit(testMain(m)) }
 
 func testMain(m *testing.M) int {
-	if err := beside.Run(max(4, runtime.GOMAXPROCS(0))); err != nil {
+	if err := parallelism.Set(max(4, runtime.GOMAXPROCS(0))); err != nil {
 		panic(err)
 	}
 	dir, err := os.MkdirTemp("", "cairn-test-")

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"cairn/event"
-	"cairn/internal/eventually"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"cairn/event"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // kurrentModel simulates KurrentDB. Rules only become stricter, so it removes events as soon as a rule covers them.

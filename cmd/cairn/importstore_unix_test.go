@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"cairn/event"
-	"cairn/internal/eventually"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 )
 
 // startPostgres starts a Postgres behind a private socket, and returns a function that runs SQL with psql.

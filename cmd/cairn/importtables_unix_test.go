@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"cairn/event"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // documentedSource returns the manual's query for a store, without the select list.

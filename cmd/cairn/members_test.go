@@ -11,7 +11,7 @@ import (
 	"cairn/client"
 	"cairn/cluster"
 	"cairn/cmd/cairn/storage"
-	"cairn/internal/freeport"
+	"cairn/internal/testutil/testnode"
 	"cairn/server/node"
 )
 
@@ -57,7 +57,7 @@ func TestMembers_WrongAdvertisedAddress(t *testing.T) {
 	if code, _, errs := runAt(t, other, "", "append", "orders", "--type", "Placed"); code != 0 { // ensures that the other cluster has created its log
 		t.Fatal(errs)
 	}
-	for name, advertised := range map[string]string{"another cluster": other, "nobody": "http://" + freeport.Loopback(t)} {
+	for name, advertised := range map[string]string{"another cluster": other, "nobody": "http://" + testnode.FreeAddress(t)} {
 		t.Run(name, func(t *testing.T) {
 			here := startNode(t, advertised)
 			if code, _, errs := runAt(t, here, "", "append", "orders", "--type", "Placed"); code != 0 {

@@ -12,7 +12,7 @@ import (
 	"cairn/client"
 	"cairn/client/process"
 	"cairn/event"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 func TestProcess(t *testing.T) {

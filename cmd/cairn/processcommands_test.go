@@ -15,7 +15,7 @@ import (
 	"cairn/client"
 	"cairn/client/process"
 	"cairn/event"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 func TestProcessTell_BeforeAnyWorker(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"cairn/client"
 	"cairn/client/process"
 	"cairn/event"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // processNode is a node with the workflow fulfil, which reserves stock and waits an hour for payment.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 func TestProjectionTest_Cases(t *testing.T) {

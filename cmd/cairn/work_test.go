@@ -15,7 +15,7 @@ import (
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
 	"cairn/event"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // lockedBuffer is a buffer that is safe for concurrent writers.

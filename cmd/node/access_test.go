@@ -13,7 +13,7 @@ import (
 
 	"cairn/client"
 	"cairn/fsm/access"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // asOperator sends a request with an operator token, which is derived from the cluster secret.

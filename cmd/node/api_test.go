@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // These tests use plain HTTP, so that a bug in the Go client cannot hide a bug in the server.

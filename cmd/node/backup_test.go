@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // patient matches the notice that the CLI prints while it waits for a slow node.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"cairn/event"
-	"cairn/internal/eventually"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 	"cairn/jepsen-lite/mistakes"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/internal/eventually"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 )
 
 // After deletions and erasures in compressed segments, this test exercises everything that copies the log: archive, backup,

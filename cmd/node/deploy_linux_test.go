@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // machines simulates the hosts of docs/deploy.md. Each is a directory with its own /etc and /var, and a loopback address. The

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/eventually"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 )
 
 // diskState returns another node's disk state as reported by p.

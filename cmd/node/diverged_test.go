@@ -17,8 +17,8 @@ import (
 	"cairn/client"
 	"cairn/event"
 	"cairn/fsm/index"
-	"cairn/internal/eventually"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 )
 
 // An event is modified on a stopped node, with all checksums fixed. The node detects this, logs the position, and replaces its

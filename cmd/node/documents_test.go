@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/freeport"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
+	"cairn/internal/testutil/testnode"
 	sources "cairn/internal/version"
 )
 
@@ -220,10 +220,10 @@ func runsElsewhere(t *testing.T, name, text, block string) string {
 func (p *page) run(t *testing.T, c *group) {
 	dir, started := t.TempDir(), time.Now()
 	must(t, os.Mkdir(filepath.Join(dir, "run"), 0o700))
-	usual, named := freeport.Loopback(t), "localhost"+strings.TrimPrefix(freeport.Loopback(t), "127.0.0.1")
+	usual, named := testnode.FreeAddress(t), "localhost"+strings.TrimPrefix(testnode.FreeAddress(t), "127.0.0.1")
 	between := make([]string, 2*strings.Count(p.lines.String(), "cairn-node "))
 	for i := range between {
-		between[i] = freeport.Loopback(t)
+		between[i] = testnode.FreeAddress(t)
 	}
 	first := c.nodes[0]
 	script := p.lines.String()

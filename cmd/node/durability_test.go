@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // counters accumulates metrics across restarts, which reset them to zero.

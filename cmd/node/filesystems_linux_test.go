@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/eventually"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 )
 
 // exFAT has no hard links, owners, modes or preallocation. Snapshots, crash recovery, catch-up, incremental backups and restores

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // follower is a subscription to one node's log, without reconnection.

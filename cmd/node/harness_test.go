@@ -16,11 +16,11 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/beside"
-	"cairn/internal/built"
-	"cairn/internal/eventually"
-	"cairn/internal/freeport"
 	"cairn/internal/launch"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/parallelism"
+	"cairn/internal/testutil/testbin"
+	"cairn/internal/testutil/testnode"
 )
 
 // nodeBinary is the cairn-node that the process tests start.
@@ -29,7 +29,7 @@ var nodeBinary string
 func TestMain(m *testing.M) { os.Exit(testMain(m)) }
 
 func testMain(m *testing.M) int {
-	if err := beside.Run(4); err != nil {
+	if err := parallelism.Set(4); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
@@ -40,7 +40,7 @@ func testMain(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	nodeBinary = filepath.Join(dir, "cairn-node")
-	if err := built.Node(nodeBinary); err != nil {
+	if err := testbin.Node(nodeBinary); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
@@ -74,7 +74,7 @@ func (c *group) add() *process {
 	n := len(c.nodes) + 1
 	p := &process{
 		t: c.t, name: fmt.Sprintf("node-%d", n), cluster: c, dir: filepath.Join(c.t.TempDir(), "data"),
-		http: freeport.Loopback(c.t), raft: freeport.Loopback(c.t), gossip: freeport.Loopback(c.t),
+		http: testnode.FreeAddress(c.t), raft: testnode.FreeAddress(c.t), gossip: testnode.FreeAddress(c.t),
 	}
 	p.last.Store(new(nodeRun))
 	c.nodes = append(c.nodes, p)

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // load runs clients that append to their own streams, with event IDs and expected versions. Each retries on any node until it has

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"cairn/feature/archive"
-	"cairn/internal/eventually"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 )
 
 // archived waits until an archive has a position of the newest log in it.

@@ -8,8 +8,8 @@ import (
 
 	"cairn/client"
 	"cairn/event"
-	"cairn/internal/freeport"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
+	"cairn/internal/testutil/testnode"
 )
 
 // moveTo changes the addresses of a stopped node.
@@ -71,7 +71,7 @@ func TestProcess_AllMove(t *testing.T) {
 		_, err := log.Append(within(t), "a-1", []event.Event{{Type: "T"}})
 		must(t, err)
 		p.stop()
-		p.moveTo(freeport.Loopback(t), freeport.Loopback(t), freeport.Loopback(t))
+		p.moveTo(testnode.FreeAddress(t), testnode.FreeAddress(t), testnode.FreeAddress(t))
 		p.start("-join", strings.Join(first, ","))
 		p.waitReady()
 		o.sees(p, whole, "3 of 3 voters alive")
@@ -94,7 +94,7 @@ func TestProcess_StaleFlags(t *testing.T) {
 	c := newCluster(t, 3)
 	c.up()
 	appendUntil(t, c.nodes, "s", "before")
-	nobody := freeport.Loopback(t)
+	nobody := testnode.FreeAddress(t)
 	for _, p := range c.nodes {
 		p.kill()
 	}

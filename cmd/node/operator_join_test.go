@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"cairn/event"
-	"cairn/internal/eventually"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 )
 
 // neighbours starts two clusters of the given size, and appends an event to each.

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"testing"
 
-	"cairn/internal/eventually"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 )
 
 var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 means TEST_SEED")

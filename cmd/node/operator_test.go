@@ -11,8 +11,8 @@ import (
 	"sync"
 	"testing"
 
-	"cairn/internal/built"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/testbin"
 )
 
 // operator executes a section of the manual on a terminal. It runs the shell commands, and checks that the quoted output appears.
@@ -28,7 +28,7 @@ type operator struct {
 // commandBinary builds the CLI once and returns its path.
 var commandBinary = sync.OnceValues(func() (string, error) {
 	name := filepath.Join(filepath.Dir(nodeBinary), "cairn")
-	return name, built.Cairn(name)
+	return name, testbin.Cairn(name)
 })
 
 var (

@@ -14,8 +14,8 @@ import (
 
 	"cairn/client"
 	"cairn/event"
-	"cairn/internal/eventually"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 )
 
 // provider is a fake payment provider that deduplicates requests by idempotency key.

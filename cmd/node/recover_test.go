@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/eventually"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 )
 
 // Two of three disks are lost. The survivor is recovered as a single-node cluster while clients keep retrying, without losing or

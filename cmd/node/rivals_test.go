@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/internal/eventually"
 	"cairn/internal/launch"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 )
 
 // recoverTwice stops a cluster of three nodes, and runs `cairn recover` on the first and then on the second.

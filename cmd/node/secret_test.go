@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"cairn/client"
-	"cairn/internal/eventually"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 )
 
 // The cluster secret is rotated by replacing each node's file, whether the node is running, restarting or down. Clients are

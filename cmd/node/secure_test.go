@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // A node can serve and advertise HTTPS. It can also serve on a Unix socket, even one left behind by a killed process.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // A node notifies systemd when it starts serving, even before its peers are up. It also reports readiness, watchdog pings,

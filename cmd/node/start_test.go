@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 func lastLine(log string) string {

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/eventually"
-	"cairn/internal/freeport"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/testnode"
 )
 
 // says waits until the node has logged text at least n times.
@@ -107,7 +107,7 @@ func TestProcess_LogsClusterProblems(t *testing.T) {
 	t.Run("stale -join", func(t *testing.T) {
 		t.Parallel()
 		p := newCluster(t, 1).nodes[0]
-		gone, begun := freeport.Loopback(t), time.Now()
+		gone, begun := testnode.FreeAddress(t), time.Now()
 		p.start("-join", gone, "-log-level", "debug")
 		p.warned("-join address is unreachable.*" + gone + ".*refused.*remove the address")
 		p.says("-join address is unreachable", 2)

@@ -16,8 +16,8 @@ import (
 	"cairn/client"
 	"cairn/event"
 	"cairn/feature/offline"
-	"cairn/internal/eventually"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 	eventlog "cairn/log"
 )
 

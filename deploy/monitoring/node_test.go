@@ -18,8 +18,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql/parser"
 
-	"cairn/internal/built"
-	"cairn/internal/testnode"
+	"cairn/internal/testutil/testbin"
+	"cairn/internal/testutil/testnode"
 )
 
 // runningNode is a real single-node cluster. It serves HTTPS, because some metrics are exported only then.
@@ -48,7 +48,7 @@ func startNode(t *testing.T) *runningNode {
 
 	// Some metrics are exported only if a token has an expiry time.
 	program := filepath.Join(t.TempDir(), "cairn")
-	if err := built.Cairn(program); err != nil {
+	if err := testbin.Cairn(program); err != nil {
 		t.Fatal(err)
 	}
 	create := exec.CommandContext(t.Context(), program, "token", "create", "shop", "--read", "a-*", "--expires", "90d", "--node", n.url, "--ca", certificate, "--secret-file", secret)

@@ -13,7 +13,7 @@ import (
 
 	"cairn/client"
 	"cairn/event"
-	"cairn/internal/built"
+	"cairn/internal/testutil/testbin"
 )
 
 // TestMain runs the tests under `cairn dev --single`, as the README describes, unless CAIRN_NODE is already set.
@@ -39,7 +39,7 @@ func beside(program []string) error {
 	}
 	defer os.RemoveAll(dir)
 	cairn := filepath.Join(dir, "cairn")
-	if err := built.Cairn(cairn); err != nil {
+	if err := testbin.Cairn(cairn); err != nil {
 		return err
 	}
 	cmd := exec.Command(cairn, append([]string{"dev", "--single", "--"}, program...)...)

@@ -13,8 +13,8 @@ import (
 
 	"cairn/client"
 	"cairn/event"
-	"cairn/internal/sample"
-	"cairn/internal/testnode"
+	"cairn/internal/testutil/sample"
+	"cairn/internal/testutil/testnode"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"cairn/client"
 	"cairn/event"
 	"cairn/examples/internal/define"
-	"cairn/internal/testnode"
+	"cairn/internal/testutil/testnode"
 )
 
 const wanted = `as stored:

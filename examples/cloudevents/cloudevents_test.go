@@ -15,7 +15,7 @@ import (
 	"github.com/cloudevents/sdk-go/v2/protocol"
 	cehttp "github.com/cloudevents/sdk-go/v2/protocol/http"
 
-	"cairn/internal/testnode"
+	"cairn/internal/testutil/testnode"
 )
 
 // order returns an event with the common attributes, modified by more.

@@ -11,7 +11,7 @@ import (
 
 	"cairn/client"
 	"cairn/event"
-	"cairn/internal/testnode"
+	"cairn/internal/testutil/testnode"
 )
 
 // Each example runs against one real node, with several concurrent clients if it is about concurrency.

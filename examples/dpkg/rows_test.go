@@ -17,7 +17,7 @@ import (
 	"cairn/client"
 	"cairn/event"
 	"cairn/examples/internal/define"
-	"cairn/internal/testnode"
+	"cairn/internal/testutil/testnode"
 )
 
 // machine is a directory in which the real dpkg installs packages, as on a separate Debian machine.

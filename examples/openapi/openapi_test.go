@@ -15,7 +15,7 @@ import (
 	_ "github.com/oapi-codegen/runtime" // the generated client needs this import, and the next one for YAML bodies
 	_ "go.yaml.in/yaml/v3"
 
-	"cairn/internal/testnode"
+	"cairn/internal/testutil/testnode"
 )
 
 func run(t *testing.T, dir, name string, args ...string) {

@@ -13,7 +13,7 @@ import (
 
 	"cairn/client"
 	"cairn/event"
-	"cairn/internal/testnode"
+	"cairn/internal/testutil/testnode"
 )
 
 var errCrash = errors.New("crash")

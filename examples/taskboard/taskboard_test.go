@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cairn/client"
-	"cairn/internal/testnode"
+	"cairn/internal/testutil/testnode"
 )
 
 // Several agents take tasks from one board, and one has crashed in the middle of a task. Each task is completed once.

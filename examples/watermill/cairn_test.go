@@ -8,7 +8,7 @@ import (
 	"github.com/ThreeDotsLabs/watermill/pubsub/tests"
 
 	"cairn/client"
-	"cairn/internal/testnode"
+	"cairn/internal/testutil/testnode"
 )
 
 // suite runs Watermill's own tests for a Pub/Sub against a node.

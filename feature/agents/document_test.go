@@ -11,7 +11,7 @@ import (
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
-	"cairn/internal/built"
+	"cairn/internal/testutil/testbin"
 )
 
 // The settings that docs/agents.md shows connect to the nodes that the README starts.
@@ -25,7 +25,7 @@ func TestDocument_Settings(t *testing.T) {
 		t.Fatal(err)
 	}
 	cairn := filepath.Join(t.TempDir(), "cairn")
-	if err := built.Cairn(cairn); err != nil {
+	if err := testbin.Cairn(cairn); err != nil {
 		t.Fatal(err)
 	}
 	n := node(t)

@@ -11,13 +11,13 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"cairn/event"
-	"cairn/internal/built"
+	"cairn/internal/testutil/testbin"
 )
 
 // Three scripted agents plan a trip. Each runs its own 'cairn mcp' process, so they share only the log.
 func TestTrip(t *testing.T) {
 	cairn := filepath.Join(t.TempDir(), "cairn")
-	if err := built.Cairn(cairn); err != nil {
+	if err := testbin.Cairn(cairn); err != nil {
 		t.Fatal(err)
 	}
 	n := board(t, node(t))

@@ -16,7 +16,7 @@ import (
 
 	"cairn/feature/archive"
 	"cairn/feature/archive/archivetest"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 func must(t testing.TB, err error) {

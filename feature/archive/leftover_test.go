@@ -14,7 +14,7 @@ import (
 
 	"cairn/feature/archive"
 	"cairn/feature/archive/archivetest"
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 )
 
 // gradual is a Contents that is written in parts, with a callback between the parts.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"
 )

@@ -15,7 +15,7 @@ import (
 	"cairn/event"
 	"cairn/feature/removal"
 	"cairn/feature/rows"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // shopDefinitions has two per-stream projections, one of which validates appends, and a total across streams.

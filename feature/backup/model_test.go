@@ -14,7 +14,7 @@ import (
 
 	"cairn/event"
 	"cairn/feature/archive"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 var histories = flag.Uint64("histories", 8, "how many random histories TestModel runs; TEST_SEED is the seed of the first")

@@ -16,7 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/feature/archive"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // archived archives a node. It returns the directory and a function that uploads later events.

@@ -20,9 +20,9 @@ import (
 
 	"cairn/event"
 	"cairn/feature/offline"
-	"cairn/internal/crashfs"
 	"cairn/internal/nodeid"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/sample"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"

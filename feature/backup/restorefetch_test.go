@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"cairn/event"
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 	eventlog "cairn/log"
 	"cairn/snapshot/datadir"
 )

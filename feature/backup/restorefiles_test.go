@@ -12,7 +12,7 @@ import (
 	"cairn/event"
 	"cairn/feature/removal"
 	"cairn/fsm"
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 )

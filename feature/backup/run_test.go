@@ -18,7 +18,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 )

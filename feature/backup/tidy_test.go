@@ -11,7 +11,7 @@ import (
 	"cairn/event"
 	"cairn/feature/removal"
 	"cairn/fsm"
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 )

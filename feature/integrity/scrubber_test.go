@@ -18,7 +18,7 @@ import (
 	"cairn/feature/integrity"
 	"cairn/feature/task"
 	"cairn/fsm"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )

@@ -15,8 +15,8 @@ import (
 	"golang.org/x/mod/sumdb/note"
 	"golang.org/x/mod/sumdb/tlog"
 
-	"cairn/internal/eventually"
-	"cairn/internal/freeport"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/testnode"
 	"cairn/proof"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
@@ -104,7 +104,7 @@ func TestWitness(t *testing.T) {
 	stranger := httptest.NewServer(&fakeWitness{signer: signer})
 	defer stranger.Close()
 	policy := fmt.Sprintf("witness one %s %s/w\nwitness two %s %s/w\nwitness three %s %s/w\ngroup others any one two three\nquorum others\n",
-		public, server.URL, other, stranger.URL, other, "http://"+freeport.Loopback(t))
+		public, server.URL, other, stranger.URL, other, "http://"+testnode.FreeAddress(t))
 	w := nodetest.Start(t, "n1", func(o *node.Options) { o.Witnesses = policy })
 	verifier, err := cosign.NewVerifierForCosignatureV1(public)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"cairn/event"
 	"cairn/feature/rows"
 	"cairn/fsm/index"
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"

@@ -16,7 +16,7 @@ import (
 	"cairn/feature/backup"
 	"cairn/feature/removal"
 	"cairn/feature/rows"
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"
 )

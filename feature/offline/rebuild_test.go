@@ -14,9 +14,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"cairn/event"
-	"cairn/internal/crashfs"
-	"cairn/internal/samefiles"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/samefiles"
+	"cairn/internal/testutil/sample"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"

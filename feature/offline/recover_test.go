@@ -20,9 +20,9 @@ import (
 
 	"cairn/event"
 	"cairn/feature/rows"
-	"cairn/internal/crashfs"
-	"cairn/internal/samefiles"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/samefiles"
+	"cairn/internal/testutil/sample"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"
 )

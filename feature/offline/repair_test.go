@@ -20,8 +20,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cairn/client/api"
-	"cairn/internal/crashfs"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/sample"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 	"cairn/snapshot/datadir"

@@ -13,8 +13,8 @@ import (
 	"cairn/event"
 	"cairn/feature/removal"
 	"cairn/fsm/fsmtest"
-	"cairn/internal/eventually"
-	"cairn/internal/freeport"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/testnode"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
@@ -99,7 +99,7 @@ func startWithDefaults(b *testing.B) *node.Node {
 		Dir: filepath.Join(b.TempDir(), "data"), ID: "n1", Version: "test", Logger: slog.New(slog.DiscardHandler), Listener: l,
 		OnFatal: func(err error) { b.Error(err) },
 	}
-	o.Cluster.Members = cluster.Members{Raft: cluster.Endpoint{Bind: freeport.Loopback(b)}, Gossip: cluster.Endpoint{Bind: freeport.Loopback(b)}}
+	o.Cluster.Members = cluster.Members{Raft: cluster.Endpoint{Bind: testnode.FreeAddress(b)}, Gossip: cluster.Endpoint{Bind: testnode.FreeAddress(b)}}
 	o.Cluster.Expect, o.Cluster.HTTP = 1, "http://"+l.Addr().String()
 	n, err := node.Start(b.Context(), o)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/work"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )

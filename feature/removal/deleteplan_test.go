@@ -297,7 +297,7 @@ func TestDelete_RejectsStalePlan(t *testing.T) {
 // same keys, and keeps no records of the deleted ones.
 func TestDelete_Groups(t *testing.T) {
 	for seed := range uint64(60) {
-		w := NewWorkshop(t, rand.New(rand.NewPCG(seed, 1)))
+		w := NewGroupModel(t, rand.New(rand.NewPCG(seed, 1)))
 		if w.M.ClusterVersion() < event.ClusterVersionDeletions {
 			w.Apply(SystemCommand(t, event.StreamLog, event.TypeClusterVersion, event.ClusterVersion{Version: event.ClusterVersionNewest}))
 		}

@@ -12,7 +12,7 @@ import (
 	"cairn/client/api"
 	"cairn/feature/rows"
 	"cairn/feature/task"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	eventlog "cairn/log"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"

@@ -16,7 +16,7 @@ import (
 // A failure reason may quote its event, so an erasure includes the reason for a rejected timer. Reasons submitted after the
 // erasure are not stored.
 func TestErasure_Reasons(t *testing.T) {
-	w := NewWorkshop(t, SeededRand())
+	w := NewGroupModel(t, SeededRand())
 	defer w.M.Close()
 	personal := func(e *event.Event) { e.Tags = []string{"person:7"} }
 	refused := SetTimer(w, One("mail", "Sent", personal), "", time.Minute)
@@ -31,7 +31,7 @@ func TestErasure_Reasons(t *testing.T) {
 	reason := end(refused)
 	late := SetTimer(w, One("mail", "Sent", personal), "", time.Hour)
 	w.Apply(Appended(One("k-1", "T", personal)))
-	job := Hand(w)
+	job := LeaseNext(w)
 	plan, err := w.M.PlanErasure(context.Background(), removal.EraseTarget{Tags: []string{"person:7"}})
 	if want := []uint64{refused.First + 1, reason.Last, late.First + 1, job.Position}; err != nil || !slices.Equal(plan.Positions, want) {
 		t.Fatalf("the erasure takes %v, %v; want %v", plan.Positions, err, want)
@@ -54,7 +54,7 @@ func TestErasure_Reasons(t *testing.T) {
 
 // Planning an erasure decodes only the timers that may match it.
 func TestTimers_ErasureDecodesOnlyCandidates(t *testing.T) {
-	w := NewWorkshop(t, SeededRand())
+	w := NewGroupModel(t, SeededRand())
 	defer w.M.Close()
 	const timers = 500
 	for i := range timers {

@@ -18,8 +18,8 @@ import (
 	"cairn/feature/rows"
 	. "cairn/fsm/fsmtest"
 	"cairn/fsm/projection"
-	"cairn/internal/crashfs"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/sample"
 )
 
 // simpleRow is a projection row in the reference model, which never loses a payload.

@@ -18,8 +18,8 @@ import (
 	. "cairn/fsm/fsmtest"
 	"cairn/fsm/projection"
 	"cairn/fsm/projection/expr"
-	"cairn/internal/crashfs"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/sample"
 )
 
 func withIndexes(definition, indexes string) string {

@@ -20,8 +20,8 @@ import (
 	"cairn/feature/rows"
 	"cairn/fsm/fold"
 	. "cairn/fsm/fsmtest"
-	"cairn/internal/crashfs"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/sample"
 )
 
 var refoldDefinitions = map[string]string{

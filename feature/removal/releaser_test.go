@@ -18,7 +18,7 @@ import (
 	"cairn/feature/removal"
 	"cairn/feature/rows"
 	"cairn/httpapi/memnode"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	eventlog "cairn/log"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"

@@ -8,7 +8,7 @@ import (
 
 	"cairn/feature/offline"
 	"cairn/feature/rows"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	"cairn/server/node/nodetest"
 )
 

@@ -12,9 +12,9 @@ import (
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/rows"
-	"cairn/internal/eventually"
-	"cairn/internal/freeport"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
+	"cairn/internal/testutil/testnode"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
@@ -140,7 +140,7 @@ func TestProjection_ActivatesWithUnreachableVoter(t *testing.T) {
 	t.Parallel()
 	first := nodetest.Start(t, "n1", nil)
 	nodetest.Start(t, "n2", nil, first.Gossip)
-	nodetest.Start(t, "n3", func(o *node.Options) { o.Cluster.HTTP = "http://" + freeport.Loopback(t) }, first.Gossip)
+	nodetest.Start(t, "n3", func(o *node.Options) { o.Cluster.HTTP = "http://" + testnode.FreeAddress(t) }, first.Gossip)
 	eventually.True(t, "three voters", func() bool { return first.Voters() == 3 })
 	first.Define("account", nodetest.Accounts)
 	if status := first.Ask(t, "DELETE", "/v1/projections/none", "", nil); status != 404 {

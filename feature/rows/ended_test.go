@@ -13,8 +13,8 @@ import (
 	"cairn/feature/rows"
 	. "cairn/fsm/fsmtest"
 	"cairn/fsm/projection"
-	"cairn/internal/crashfs"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/sample"
 )
 
 // Random histories combine events that change several rows, rows that are removed, recreated or fail, schemas, erasures,

@@ -18,7 +18,7 @@ import (
 	"cairn/feature/rows"
 	. "cairn/fsm/fsmtest"
 	"cairn/fsm/projection"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 func byAmount(limit int) rows.Query {

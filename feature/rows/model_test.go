@@ -21,8 +21,8 @@ import (
 	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
 	"cairn/fsm/projection"
-	"cairn/internal/crashfs"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/sample"
 )
 
 // After any interleaving of appends, definitions, schemas, savepoints, restarts, crashes, rebuilds and snapshot installs,

@@ -15,8 +15,8 @@ import (
 	"cairn/feature/rows/trial"
 	. "cairn/fsm/fsmtest"
 	"cairn/fsm/projection/schema"
-	"cairn/internal/crashfs"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/sample"
 )
 
 // unit is the latest name of the model's event type, and the factor between its amounts and those of the first version.

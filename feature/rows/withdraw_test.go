@@ -7,7 +7,7 @@ import (
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/rows"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	"cairn/server/node/nodetest"
 )
 

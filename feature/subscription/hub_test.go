@@ -11,7 +11,7 @@ import (
 	"cairn/event"
 	"cairn/fsm"
 	"cairn/fsm/projection"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 var wakeUps = prometheus.NewCounter(prometheus.CounterOpts{Name: "wake_ups"})

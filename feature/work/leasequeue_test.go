@@ -18,7 +18,7 @@ import (
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/work/dispatch"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	"cairn/server/node/nodetest"
 )
 

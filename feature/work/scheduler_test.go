@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"cairn/client/api"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	"cairn/server/node/nodetest"
 )
 

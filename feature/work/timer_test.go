@@ -17,7 +17,7 @@ import (
 )
 
 // fire applies the appends that are due, and returns their outcomes.
-func fire(w *Workshop) (outcomes []event.Outcome) {
+func fire(w *GroupModel) (outcomes []event.Outcome) {
 	w.T.Helper()
 	due, _, err := work.DueTimers(w.M.Machine, int64(w.Now), 100, 1<<20, nil)
 	if err != nil {
@@ -42,7 +42,7 @@ func timerStates(t Failer, m *Node, positions ...uint64) (states []string) {
 }
 
 func TestTimers(t *testing.T) {
-	w := NewWorkshop(t, SeededRand())
+	w := NewGroupModel(t, SeededRand())
 	defer w.M.Close()
 	late := SetTimer(w, One("order-1", "Late"), "a", 2*time.Hour)
 	soon := One("order-1", "Soon")
@@ -89,7 +89,7 @@ func TestTimers(t *testing.T) {
 
 // An erasure also covers the events inside scheduled appends (timers), whether or not they have fired.
 func TestTimers_Erased(t *testing.T) {
-	w := NewWorkshop(t, SeededRand())
+	w := NewGroupModel(t, SeededRand())
 	defer w.M.Close()
 	tagged := func(e *event.Event) { e.Tags = []string{"person:7"} }
 	fired := SetTimer(w, One("mail", "Sent", tagged), "", time.Minute)
@@ -121,7 +121,7 @@ func TestTimers_Erased(t *testing.T) {
 // If scheduling an append is retried after the event type gained a schema, the original timer is returned and keeps its schema
 // version.
 func TestTimers_RepeatedAfterASchema(t *testing.T) {
-	w := NewWorkshop(t, SeededRand())
+	w := NewGroupModel(t, SeededRand())
 	defer w.M.Close()
 	waits := func() event.Append { return One("order-1", "Paid") } // a new value each time, because Check sets its schema versions
 	first := SetTimer(w, waits(), "a", time.Minute)
@@ -139,7 +139,7 @@ func TestTimers_RepeatedAfterASchema(t *testing.T) {
 
 // Even if the leader's clock is fast, a timer's append is not evaluated before it is due, because a failing condition may hold by then.
 func TestTimers_FastClock(t *testing.T) {
-	w := NewWorkshop(t, SeededRand())
+	w := NewGroupModel(t, SeededRand())
 	defer w.M.Close()
 	w.Apply(Appended(One("a", "T")))
 	waits := One("a", "T")
@@ -161,11 +161,11 @@ func TestTimers_FastClock(t *testing.T) {
 
 // An append can acknowledge a delivered event. If the append is rejected, the event stays unacknowledged.
 func TestSettle_IDReused(t *testing.T) {
-	w := NewWorkshop(t, SeededRand())
+	w := NewGroupModel(t, SeededRand())
 	defer w.M.Close()
 	w.Apply(Appended(One("k-1", "T")))
 	w.Apply(Appended(One("answers", "Answered", WithID("1"))))
-	given := Hand(w)
+	given := LeaseNext(w)
 	other := One("answers", "Answered", WithID("1"), func(e *event.Event) { e.Data = []byte(`{"n":2}`) })
 	other.Settles = []event.Settlement{given}
 	if o := w.Apply(Appended(other)); o.Code != event.IDReused {

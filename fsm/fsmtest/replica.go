@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cairn/fsm"
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 )

@@ -14,8 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/event"
-	"cairn/internal/crashfs"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/eventually"
 )
 
 func TestCommit_Positions(t *testing.T) {

@@ -15,9 +15,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"cairn/event"
-	"cairn/internal/crashfs"
-	"cairn/internal/samefiles"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/crashfs"
+	"cairn/internal/testutil/samefiles"
+	"cairn/internal/testutil/sample"
 )
 
 // script is a fixed sequence of appends and commits, with the expected state after each.

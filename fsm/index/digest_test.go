@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/event"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // digestOf returns the digest that an index built by digestIndex from these events must have.

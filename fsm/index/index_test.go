@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cairn/event"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // smallLimits are so low that a few events make posting lists overflow into blocks, and make those blocks merge and fill up.

@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 	faults "cairn/jepsen-lite/damage"
 )
 

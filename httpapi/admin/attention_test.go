@@ -8,7 +8,7 @@ import (
 
 	"cairn/event"
 	"cairn/httpapi/apitest"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // One response lists everything that needs an operator, filtered by the caller's permissions.

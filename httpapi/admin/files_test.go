@@ -17,7 +17,7 @@ import (
 	"cairn/httpapi/admin"
 	"cairn/httpapi/apitest"
 	"cairn/httpapi/request"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // segment returns the contents of the node's only segment.

@@ -8,7 +8,7 @@ import (
 
 	"cairn/event"
 	"cairn/httpapi"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // FirstSegment is the name of a log's first file.

@@ -19,7 +19,7 @@ import (
 	"cairn/httpapi/apitest"
 	"cairn/httpapi/appends"
 	"cairn/httpapi/request"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // Responses arrive while the request body is still being sent.

@@ -6,7 +6,7 @@ import "cairn/httpapi/request"
 func (s *Service) Routes() []request.Route {
 	return []request.Route{
 		{
-			Method: "POST", Path: request.PathStreamEvents, Handle: s.appendToStream, May: mayAppendHere, Traits: request.Writes | request.TakesParams,
+			Method: "POST", Path: request.PathStreamEvents, Handle: s.appendToStream, Authorize: mayAppendHere, Traits: request.Writes | request.TakesParams,
 			ID: "appendToStream", Summary: "Append to one stream",
 			Params: []request.Param{
 				{Name: "If-Match", Form: "string", Text: "The expected version (optimistic concurrency). `\"7\"` requires version 7, and `*` requires that the stream exists. A " +
@@ -26,14 +26,14 @@ func (s *Service) Routes() []request.Route {
 			BodyText: "One event, an array of events, one event per line, or CloudEvents. The append is always atomic. The data, metadata and " +
 				"string fields of all events may total 2 MiB; the stream name and IDs derived from an `Idempotency-Key` count once per event. " +
 				"With `ce-specversion`, the body is the data of a CloudEvent.",
-			Answers: []request.Given{
+			Responses: []request.Response{
 				{Status: 201, Form: "Appended", Text: "The events are appended and durable on a quorum.", Headers: "ETag Location"},
 				{Status: 200, Form: "Appended", Text: "A duplicate of an earlier append. The body repeats the original result.", Headers: "ETag Location"},
 				{Status: 204, Text: "The CloudEvents batch was empty, so nothing was appended.", Headers: "Cairn-Position Cairn-Log Cairn-Node Cairn-Leader"},
 			},
 		},
 		{
-			Method: "POST", Path: "/v1/append", Handle: s.appendToStreams, May: request.MayAppendSomewhere, Traits: request.Writes | request.TakesParams | request.MayEndWork,
+			Method: "POST", Path: "/v1/append", Handle: s.appendToStreams, Authorize: request.MayAppendSomewhere, Traits: request.Writes | request.TakesParams | request.MayEndWork,
 			ID: "append", Summary: "Append atomically to several streams",
 			Params: []request.Param{
 				{Name: "on_error", Form: "string enum=stop|continue default=stop", Text: "NDJSON only: whether to attempt the lines after a failed one. With `continue`, order is preserved within each stream, and " +
@@ -55,7 +55,7 @@ func (s *Service) Routes() []request.Route {
 			BodyText: "One append, or NDJSON with one append per line. Over HTTP/1.1, at most 10,000 lines are allowed and the responses follow the " +
 				"end of the body. Over HTTP/2 or with `duplex=true`, there is no limit and responses are streamed. Responses to lines with a " +
 				"`request` ID may arrive in any order.",
-			Answers: []request.Given{
+			Responses: []request.Response{
 				{Status: 201, Form: "Appended", Text: "The events are appended and durable on a quorum.", Headers: "ETag Location"},
 				{Status: 202, Form: "TimerSet", Text: "The append is scheduled, because `at` or `in` was set. `Location` is the timer's URL.", Headers: "Location"},
 				{Status: 200, Form: "Appended application/x-ndjson=LineAnswer", Text: "A duplicate of an earlier append or, for NDJSON, one response per line. Responses are in request order, except for lines with a `request` ID.", Headers: "ETag Location"},

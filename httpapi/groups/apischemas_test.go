@@ -2,7 +2,7 @@ package groups
 
 import (
 	"cairn/client/api"
-	"cairn/httpapi/form"
+	"cairn/httpapi/apischema"
 )
 
 // This file declares the OpenAPI schemas that only the generator of openapi.json reads; see package form.
@@ -21,7 +21,7 @@ type GroupDefinitionStart struct {
 // requires cluster version 5.
 type GroupDefinition struct {
 	api.GroupDefinition
-	Name form.ProjectionName `json:"name,omitzero"`
+	Name apischema.ProjectionName `json:"name,omitzero"`
 }
 
 //api:inline anyOf

@@ -15,7 +15,7 @@ import (
 	"cairn/event"
 	"cairn/feature/work/dispatch"
 	"cairn/httpapi/apitest"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // Checks which settings of an existing consumer group can be changed, and the errors for the others.

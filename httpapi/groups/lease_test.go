@@ -15,7 +15,7 @@ import (
 	"cairn/feature/work/dispatch"
 	"cairn/httpapi"
 	"cairn/httpapi/apitest"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // Two workers share a consumer group. Events with the same ordering key are delivered sequentially, and each result is applied

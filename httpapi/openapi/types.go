@@ -58,7 +58,7 @@ func Read(patterns ...string) Types {
 			if err != nil {
 				panic(err)
 			}
-			form := file.Name.Name == "form" || strings.HasPrefix(filepath.Base(name), "apischemas")
+			form := file.Name.Name == "apischema" || strings.HasPrefix(filepath.Base(name), "apischemas")
 			for _, d := range file.Decls {
 				if d, ok := d.(*ast.GenDecl); ok && d.Tok == token.TYPE {
 					for _, s := range d.Specs {

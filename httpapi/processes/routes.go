@@ -10,13 +10,13 @@ import (
 func (s *Service) Routes() []request.Route {
 	return []request.Route{
 		{
-			Method: "POST", Path: "/v1/processes/{name}/report", Handle: request.WithName(s.report), May: groups.MayWork, Traits: request.Writes | request.TakesParams | request.MayEndWork,
+			Method: "POST", Path: "/v1/processes/{name}/report", Handle: request.WithName(s.report), Authorize: groups.MayWork, Traits: request.Writes | request.TakesParams | request.MayEndWork,
 			ID: "reportProcess", Summary: "Report the progress of a durable workflow (process)",
-			More: "The node determines the next action and records it on behalf of the caller. A report can safely be resent to any node. " +
+			Description: "The node determines the next action and records it on behalf of the caller. A report can safely be resent to any node. " +
 				"`feature/process/DESIGN.md` describes the protocol.",
-			Params:  []request.Param{request.ParamSchemas},
-			Body:    "ProcessReport",
-			Answers: []request.Given{{Status: 200, Form: "ProcessReply", Text: "How the workflow function should continue."}},
+			Params:    []request.Param{request.ParamSchemas},
+			Body:      "ProcessReport",
+			Responses: []request.Response{{Status: 200, Form: "ProcessReply", Text: "How the workflow function should continue."}},
 		},
 		s.commandRoute(api.CommandCancel, groups.MayWork, "Cancel a workflow and compensate its steps",
 			"No new steps start, except compensations (`undo`). Requires the same permissions as a worker."),
@@ -25,16 +25,16 @@ func (s *Service) Routes() []request.Route {
 		s.commandRoute(api.CommandRetry, groups.MayControl, "Retry a workflow that is parked or backing off after a failure",
 			"If a step's outcome is unknown, resolve it with `result` or `not_done`."),
 		{
-			Method: "GET", Path: "/v1/processes/{name}/cancellations", Handle: request.WithName(s.listCancellations), May: groups.MayWork, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/processes/{name}/cancellations", Handle: request.WithName(s.listCancellations), Authorize: groups.MayWork, Traits: request.TakesParams,
 			ID: "listProcessCancellations", Summary: "List cancelled workflows that have not finished yet",
-			More:    "Requires the same permissions as a worker.",
-			Params:  request.Lists(),
-			Answers: []request.Given{{Status: 200, Form: "ProcessCancellations", Text: "The pending cancellations."}},
+			Description: "Requires the same permissions as a worker.",
+			Params:      request.Lists(),
+			Responses:   []request.Response{{Status: 200, Form: "ProcessCancellations", Text: "The pending cancellations."}},
 		},
 		{
-			Method: "GET", Path: "/v1/processes/{name}/finished", Handle: request.WithName(s.listFinished), May: groups.MayWork, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/processes/{name}/finished", Handle: request.WithName(s.listFinished), Authorize: groups.MayWork, Traits: request.TakesParams,
 			ID: "listFinishedProcesses", Summary: "List finished workflows and ignored start events",
-			More: "Requires the same permissions as a worker, and omits workflows whose streams the caller may not read. A page can be " +
+			Description: "Requires the same permissions as a worker, and omits workflows whose streams the caller may not read. A page can be " +
 				"short or empty, so continue until `next` is absent.",
 			Params: request.Reads(
 				request.Param{Name: "outcome", Form: "string enum=completed|failed|cancelled|terminated|erased|ignored", Text: "Match this outcome."},
@@ -43,25 +43,25 @@ func (s *Service) Routes() []request.Route {
 				request.Param{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Maximum number of items per page."},
 				request.Param{Name: "after", Form: "uint min=1", Text: "Cursor of the previous page. The `next` URL sets it."},
 			),
-			Answers: []request.Given{{Status: 200, Form: "FinishedProcesses", Text: "A page of outcomes, newest first."}},
+			Responses: []request.Response{{Status: 200, Form: "FinishedProcesses", Text: "A page of outcomes, newest first."}},
 		},
 		{
-			Method: "PUT", Path: "/v1/processes/{name}", Handle: request.WithName(s.define), May: groups.MayWork, Traits: request.Writes,
+			Method: "PUT", Path: "/v1/processes/{name}", Handle: request.WithName(s.define), Authorize: groups.MayWork, Traits: request.Writes,
 			ID: "defineProcesses", Summary: "Define a workflow, or add event types to it",
-			More: "Creates the workflow's consumer group and the projection that lists its instances. The `admin` permission, or `define` for " +
+			Description: "Creates the workflow's consumer group and the projection that lists its instances. The `admin` permission, or `define` for " +
 				"the name, is required only if the group must change. The group's other settings are preserved.",
-			Body:    "ProcessDefinition",
-			Answers: []request.Given{{Status: 204, Text: "The group delivers every event type that the workflow subscribes to."}},
+			Body:      "ProcessDefinition",
+			Responses: []request.Response{{Status: 204, Text: "The group delivers every event type that the workflow subscribes to."}},
 		},
 	}
 }
 
 func (s *Service) commandRoute(to string, may func(*request.Exchange) error, summary, more string) request.Route {
 	return request.Route{
-		Method: "POST", Path: "/v1/processes/{name}/" + to, Handle: s.command(to), May: may, Traits: request.Writes,
+		Method: "POST", Path: "/v1/processes/{name}/" + to, Handle: s.command(to), Authorize: may, Traits: request.Writes,
 		ID: to + "Process", Summary: summary,
-		More:    more + " If the workflow's state does not allow the command, the response is 409 `condition-failed` and nothing changes.",
-		Body:    "ProcessCommand",
-		Answers: []request.Given{{Status: 200, Form: "ProcessAnswer", Text: "A description of the command's effect."}},
+		Description: more + " If the workflow's state does not allow the command, the response is 409 `condition-failed` and nothing changes.",
+		Body:        "ProcessCommand",
+		Responses:   []request.Response{{Status: 200, Form: "ProcessAnswer", Text: "A description of the command's effect."}},
 	}
 }

@@ -27,7 +27,7 @@ import (
 	"cairn/feature/rows"
 	"cairn/feature/task"
 	"cairn/fsm/fsmtest"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // waitersModel runs long polls and the task that wakes waiting workflows on a follower. As a reference, it reads all of the

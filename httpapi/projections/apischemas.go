@@ -4,7 +4,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/client/api"
-	"cairn/httpapi/form"
+	"cairn/httpapi/apischema"
 )
 
 // This file declares the OpenAPI schemas of this package's routes; see package form.
@@ -27,10 +27,10 @@ type Generation uint64
 // Defines how a projection builds read model rows from events. Up to 64 KiB. Expressions are written in CEL and can use
 // `event` and `state`.
 type Definition struct {
-	Name form.ProjectionName `json:"name,omitzero"`
+	Name apischema.ProjectionName `json:"name,omitzero"`
 	// Selects the events that satisfy all given filters. `{}` matches every event. System events (`$` streams) never
 	// match.
-	Match form.GroupDefinitionMatch `json:"match,omitzero"`
+	Match apischema.GroupDefinitionMatch `json:"match,omitzero"`
 	// Maps an event type, or `*` for all others, to an expression that splits the event into a list of up to 1,000
 	// parts. `key`, `when`, `ends` and `guards` are evaluated for each part in order, and can read it as `part`. For
 	// types without an entry, `part` is `event.data`. Requires cluster version 4.
@@ -63,14 +63,14 @@ type DefinitionEndsItem struct {
 
 // The event that could not be applied to the row. The row is not updated past it.
 type Failure struct {
-	Position form.Position `json:"position"`
-	Reason   string        `json:"reason"`
+	Position apischema.Position `json:"position"`
+	Reason   string             `json:"reason"`
 }
 
 type Defined struct {
 	api.Defined
-	Name  form.ProjectionName `json:"name"`
-	Trial api.Trial           `json:"trial,omitzero"`
+	Name  apischema.ProjectionName `json:"name"`
+	Trial api.Trial                `json:"trial,omitzero"`
 	// Warnings about the definition, as in the projection's status.
 	Warnings []string `json:"warnings,omitempty"`
 }
@@ -93,12 +93,12 @@ type Row struct {
 
 type RowState struct {
 	Row
-	Replayed      uint64       `json:"replayed"` // Number of events replayed to compute this response.
-	Final         bool         `json:"final"`    // No future event can change the state at the requested point in time.
-	AsOf          AsOf         `json:"as_of"`
-	Generation    Generation   `json:"generation"`
-	form.Validity              // Only for the current row of a projection that is keyed by stream.
-	Origins       ValueOrigins `json:"origins,omitzero"`
+	Replayed           uint64       `json:"replayed"` // Number of events replayed to compute this response.
+	Final              bool         `json:"final"`    // No future event can change the state at the requested point in time.
+	AsOf               AsOf         `json:"as_of"`
+	Generation         Generation   `json:"generation"`
+	apischema.Validity              // Only for the current row of a projection that is keyed by stream.
+	Origins            ValueOrigins `json:"origins,omitzero"`
 }
 
 type RowPage struct {
@@ -111,8 +111,8 @@ type RowPage struct {
 	// Streams that were deleted after the requested point in time, whose rows are therefore missing from the list.
 	// Reported on the first page only.
 	Deleted struct {
-		Streams uint64          `json:"streams" api:"min=1"` // Number of deleted streams, capped at 1,000.
-		Stream  form.StreamName `json:"stream"`              // The first stream that was deleted.
+		Streams uint64               `json:"streams" api:"min=1"` // Number of deleted streams, capped at 1,000.
+		Stream  apischema.StreamName `json:"stream"`              // The first stream that was deleted.
 	} `json:"deleted,omitzero"`
 	// Rows omitted from this page because `where` could not be evaluated, for example due to a missing field. `key` and
 	// `reason` describe the first one.
@@ -147,30 +147,30 @@ type RowHistory struct {
 
 //api:inline
 type HistoryEntry struct {
-	Position form.Position   `json:"position"`
-	Version  form.Version    `json:"version"`
-	Type     string          `json:"type"`
-	Stream   form.StreamName `json:"stream"`
-	Time     form.Time       `json:"time"`
+	Position apischema.Position   `json:"position"`
+	Version  apischema.Version    `json:"version"`
+	Type     string               `json:"type"`
+	Stream   apischema.StreamName `json:"stream"`
+	Time     apischema.Time       `json:"time"`
 	// Name of the token that appended the event, or `operator`. Only the server can set it. Omitted if
 	// authentication was off or the cluster appended the event itself.
-	By     string         `json:"by,omitzero"`
-	Before jsontext.Value `json:"before,omitzero"` // The row before this event. Omitted if it equals the previous entry's `state`.
-	State  jsontext.Value `json:"state,omitzero"`  // The row after this event. Omitted if the event removed the row.
-	Ended  bool           `json:"ended,omitzero"`  // The event removed the row.
-	Event  form.Event     `json:"event,omitzero"`
+	By     string          `json:"by,omitzero"`
+	Before jsontext.Value  `json:"before,omitzero"` // The row before this event. Omitted if it equals the previous entry's `state`.
+	State  jsontext.Value  `json:"state,omitzero"`  // The row after this event. Omitted if the event removed the row.
+	Ended  bool            `json:"ended,omitzero"`  // The event removed the row.
+	Event  apischema.Event `json:"event,omitzero"`
 }
 
 type StreamState struct {
-	Stream   form.StreamName `json:"stream"`
-	State    jsontext.Value  `json:"state"`   // The data of the stream's events, merged (RFC 7396).
-	Version  uint64          `json:"version"` // The stream's version at the requested point in time.
-	Events   uint64          `json:"events"`
-	Position uint64          `json:"position"`
-	Replayed uint64          `json:"replayed"` // Number of events replayed to compute this response.
-	Final    bool            `json:"final"`    // No future event can change the state at the requested point in time.
-	AsOf     AsOf            `json:"as_of"`
-	Origins  ValueOrigins    `json:"origins,omitzero"`
+	Stream   apischema.StreamName `json:"stream"`
+	State    jsontext.Value       `json:"state"`   // The data of the stream's events, merged (RFC 7396).
+	Version  uint64               `json:"version"` // The stream's version at the requested point in time.
+	Events   uint64               `json:"events"`
+	Position uint64               `json:"position"`
+	Replayed uint64               `json:"replayed"` // Number of events replayed to compute this response.
+	Final    bool                 `json:"final"`    // No future event can change the state at the requested point in time.
+	AsOf     AsOf                 `json:"as_of"`
+	Origins  ValueOrigins         `json:"origins,omitzero"`
 }
 
 // The name of an event type.
@@ -242,17 +242,17 @@ type Types struct {
 
 // The change that an event made to a read model row.
 type Effect struct {
-	Projection form.ProjectionName `json:"projection"`
-	Key        RowKey              `json:"key,omitzero"`    // Omitted if the event failed before its row key was known.
-	Before     jsontext.Value      `json:"before,omitzero"` // The row's state before the event. Omitted if the row did not exist.
-	After      jsontext.Value      `json:"after,omitzero"`  // The row's state after the event. Omitted if the row does not exist afterwards.
-	Failed     string              `json:"failed,omitzero"` // Why the event could not be applied, which stopped updates to the row.
+	Projection apischema.ProjectionName `json:"projection"`
+	Key        RowKey                   `json:"key,omitzero"`    // Omitted if the event failed before its row key was known.
+	Before     jsontext.Value           `json:"before,omitzero"` // The row's state before the event. Omitted if the row did not exist.
+	After      jsontext.Value           `json:"after,omitzero"`  // The row's state after the event. Omitted if the row does not exist afterwards.
+	Failed     string                   `json:"failed,omitzero"` // Why the event could not be applied, which stopped updates to the row.
 }
 
 type Effects struct {
-	Changes  []Effect              `json:"changes"`                   // The changes, ordered by projection name.
-	Building []form.ProjectionName `json:"building,omitzero"`         // Projections whose changes are unavailable because they are still being built.
-	Next     uint                  `json:"next,omitzero" api:"min=1"` // The `after` value for the next page. Omitted on the last page.
+	Changes  []Effect                   `json:"changes"`                   // The changes, ordered by projection name.
+	Building []apischema.ProjectionName `json:"building,omitzero"`         // Projections whose changes are unavailable because they are still being built.
+	Next     uint                       `json:"next,omitzero" api:"min=1"` // The `after` value for the next page. Omitted on the last page.
 }
 
 // The result of a dry run of a projection definition against existing events.
@@ -272,11 +272,11 @@ type ValueOrigins struct {
 
 //api:inline
 type ValueOrigin struct {
-	Position form.Position   `json:"position"`
-	Version  form.Version    `json:"version"`
-	Type     string          `json:"type"`
-	Stream   form.StreamName `json:"stream"`
-	Time     form.Time       `json:"time"`
-	By       string          `json:"by,omitzero"` // Name of the token that appended the event.
-	Set      []string        `json:"set"`         // JSON pointers (RFC 6901) to the values that this event was the last to set. An array counts as one value.
+	Position apischema.Position   `json:"position"`
+	Version  apischema.Version    `json:"version"`
+	Type     string               `json:"type"`
+	Stream   apischema.StreamName `json:"stream"`
+	Time     apischema.Time       `json:"time"`
+	By       string               `json:"by,omitzero"` // Name of the token that appended the event.
+	Set      []string             `json:"set"`         // JSON pointers (RFC 6901) to the values that this event was the last to set. An array counts as one value.
 }

@@ -5,7 +5,7 @@ import (
 
 	"cairn/feature/rows"
 	"cairn/fsm"
-	"cairn/httpapi/form"
+	"cairn/httpapi/apischema"
 	"cairn/httpapi/request"
 )
 
@@ -28,10 +28,10 @@ func (s *Service) readEffects(x *request.Exchange) error {
 	}
 	page := Effects{Next: uint(found.Next)}
 	for _, e := range found.List {
-		page.Changes = append(page.Changes, Effect{form.ProjectionName(e.Projection), RowKey(e.Key), e.Before, e.After, e.Failed})
+		page.Changes = append(page.Changes, Effect{apischema.ProjectionName(e.Projection), RowKey(e.Key), e.Before, e.After, e.Failed})
 	}
 	for _, name := range found.Building {
-		page.Building = append(page.Building, form.ProjectionName(name))
+		page.Building = append(page.Building, apischema.ProjectionName(name))
 	}
 	return x.AnswerJSON(http.StatusOK, &page)
 }

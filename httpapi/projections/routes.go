@@ -6,38 +6,38 @@ import "cairn/httpapi/request"
 func (s *Service) Routes() []request.Route {
 	return []request.Route{
 		{
-			Method: "GET", Path: "/v1/events/{position}/changes", Handle: s.readEffects, May: request.MayReadSomething, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/events/{position}/changes", Handle: s.readEffects, Authorize: request.MayReadSomething, Traits: request.TakesParams,
 			ID: "readEventChanges", Summary: "List the read model rows that an event changed",
 			Params: request.Reads(
 				request.Param{Name: "projection", Form: "string", Text: "Return only rows of this projection."},
 				request.Param{Name: "after", Form: "uint min=1", Text: "The `next` value of the previous page."},
 			),
-			Answers: []request.Given{{Status: 200, Form: "Effects", Text: "The rows of the projections that the caller may read, before and after the event."}},
+			Responses: []request.Response{{Status: 200, Form: "Effects", Text: "The rows of the projections that the caller may read, before and after the event."}},
 		},
 		{
-			Method: "GET", Path: "/v1/streams/{stream}/state", Handle: request.WithStream(s.streamState), May: request.MayReadHere, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/streams/{stream}/state", Handle: request.WithStream(s.streamState), Authorize: request.MayReadHere, Traits: request.TakesParams,
 			ID: "streamState", Summary: "Get a stream's state by merging its events' data",
-			Params:  []request.Param{request.ParamAtVersion, request.ParamAtPosition, request.ParamAtTime, request.ParamSchemas, request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamOrigins},
-			Answers: []request.Given{{Status: 200, Form: "StreamState", Text: "The state."}},
+			Params:    []request.Param{request.ParamAtVersion, request.ParamAtPosition, request.ParamAtTime, request.ParamSchemas, request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamOrigins},
+			Responses: []request.Response{{Status: 200, Form: "StreamState", Text: "The state."}},
 		},
 		{
-			Method: "GET", Path: "/v1/projections/{name}/rows/{key}", Handle: request.Rechecked(mayRead, s.readRow), May: mayReadProjection, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/projections/{name}/rows/{key}", Handle: request.Rechecked(mayRead, s.readRow), Authorize: mayReadProjection, Traits: request.TakesParams,
 			ID: "readRow", Summary: "Get the current or a past state of a read model row",
-			Params:  []request.Param{request.ParamAtVersion, request.ParamAtPosition, request.ParamAtTime, request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamOrigins},
-			Answers: []request.Given{{Status: 200, Form: "RowState", Text: "The row."}},
+			Params:    []request.Param{request.ParamAtVersion, request.ParamAtPosition, request.ParamAtTime, request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamOrigins},
+			Responses: []request.Response{{Status: 200, Form: "RowState", Text: "The row."}},
 		},
 		{
-			Method: "GET", Path: "/v1/projections/{name}/rows/{key}/history", Handle: request.Rechecked(mayRead, s.rowHistory), May: mayReadProjection, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/projections/{name}/rows/{key}/history", Handle: request.Rechecked(mayRead, s.rowHistory), Authorize: mayReadProjection, Traits: request.TakesParams,
 			ID: "rowHistory", Summary: "Get the history of a read model row",
 			Params: request.Reads(
 				request.ParamAfter,
 				request.Param{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Maximum number of entries per page. A page also ends at about 4 MiB."},
 				request.Param{Name: "preview", Form: "uint min=1 max=65536", Text: "Include each entry's event, with its data truncated to this many bytes, if the caller may read its stream."},
 			),
-			Answers: []request.Given{{Status: 200, Form: "RowHistory", Text: "The row's events, oldest first, each with the resulting state."}},
+			Responses: []request.Response{{Status: 200, Form: "RowHistory", Text: "The row's events, oldest first, each with the resulting state."}},
 		},
 		{
-			Method: "GET", Path: "/v1/projections/{name}/rows", Handle: request.Rechecked(mayRead, s.readRows), May: mayReadProjection, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/projections/{name}/rows", Handle: request.Rechecked(mayRead, s.readRows), Authorize: mayReadProjection, Traits: request.TakesParams,
 			ID: "readRows", Summary: "List the rows of a projection (read model)",
 			Params: request.Reads(
 				request.Param{Name: "prefix", Form: "string", Text: "Return only keys with this prefix."},
@@ -54,12 +54,12 @@ func (s *Service) Routes() []request.Route {
 				request.ParamAtPosition,
 				request.ParamAtTime,
 			),
-			Answers: []request.Given{{Status: 200, Form: "RowPage", Text: "The rows, in the order of `index`, or else in byte order of their keys."}},
+			Responses: []request.Response{{Status: 200, Form: "RowPage", Text: "The rows, in the order of `index`, or else in byte order of their keys."}},
 		},
 		{
-			Method: "GET", Path: "/v1/projections/{name}/changes", Handle: request.Rechecked(mayRead, s.readRowChanges), May: mayReadProjection, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/projections/{name}/changes", Handle: request.Rechecked(mayRead, s.readRowChanges), Authorize: mayReadProjection, Traits: request.TakesParams,
 			ID: "readRowChanges", Summary: "Poll for changes to a projection's rows",
-			More: "Returns the current state of each row that changed since an earlier response. Store `checkpoint` together with the rows and " +
+			Description: "Returns the current state of each row that changed since an earlier response. Store `checkpoint` together with the rows and " +
 				"send it as `after` in the next request. If `more` is set, request the rest with `at_position` set to `as_of`. If `compare` is " +
 				"set, your copy cannot be updated incrementally: read all rows with `at_position` set to `checkpoint`, delete any others, and " +
 				"continue from that checkpoint. A new client starts the same way, by omitting `after`.",
@@ -71,10 +71,10 @@ func (s *Service) Routes() []request.Route {
 				request.ParamMinPosition,
 				request.ParamTimeout,
 			},
-			Answers: []request.Given{{Status: 200, Form: "RowChanges", Text: "The changed rows, or an instruction to resynchronize."}},
+			Responses: []request.Response{{Status: 200, Form: "RowChanges", Text: "The changed rows, or an instruction to resynchronize."}},
 		},
 		{
-			Method: "POST", Path: pathTry, Handle: s.tryProjection, May: mayTry, Traits: request.TakesParams | request.AlsoName,
+			Method: "POST", Path: pathTry, Handle: s.tryProjection, Authorize: mayTry, Traits: request.TakesParams | request.AlsoName,
 			ID: "tryProjection", Summary: "Dry-run a projection definition",
 			Params: []request.Param{
 				{Name: "after", Form: "Place", Text: "Start after this position. The rows then exclude earlier events."},
@@ -82,11 +82,11 @@ func (s *Service) Routes() []request.Route {
 				{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Maximum number of rows to return."},
 				{Name: "timeout", Form: "string default=500ms", Text: "How long to process events, up to 10s."},
 			},
-			Body:    "Definition application/yaml=DefinitionYaml",
-			Answers: []request.Given{{Status: 200, Form: "Attempt", Text: "The rows and errors for the events processed in that time. Nothing is stored."}},
+			Body:      "Definition application/yaml=DefinitionYaml",
+			Responses: []request.Response{{Status: 200, Form: "Attempt", Text: "The rows and errors for the events processed in that time. Nothing is stored."}},
 		},
 		{
-			Method: "PUT", Path: pathProjection, Handle: request.WithName(s.defineProjection), May: request.MayDefineHere, Traits: request.Writes | request.TakesParams,
+			Method: "PUT", Path: pathProjection, Handle: request.WithName(s.defineProjection), Authorize: request.MayDefineHere, Traits: request.Writes | request.TakesParams,
 			ID: "defineProjection", Summary: "Define a projection, or replace its definition",
 			Params: []request.Param{
 				{Name: "force", Form: "Flag", Text: "If `true`, accept a definition that would otherwise get 422 because it fails for every tested event, or because it has " +
@@ -95,34 +95,34 @@ func (s *Service) Routes() []request.Route {
 			},
 			Body:     "Definition application/yaml=DefinitionYaml",
 			BodyText: "The definition. A replacement is built in the background as a new generation, and the live one keeps serving until the switch.",
-			Answers: []request.Given{
+			Responses: []request.Response{
 				{Status: 202, Form: "Defined", Text: "The definition is stored. The projection is live if the build took at most a second, and is otherwise still building.", Headers: "Location"},
 				{Status: 200, Form: "Defined", Text: "The projection already has this definition.", Headers: "Location"},
 			},
 		},
 		{
-			Method: "GET", Path: pathProjection, Handle: request.Rechecked(mayRead, s.projection), May: mayReadProjection, Traits: request.TakesParams | request.ForNodes,
+			Method: "GET", Path: pathProjection, Handle: request.Rechecked(mayRead, s.projection), Authorize: mayReadProjection, Traits: request.TakesParams | request.ForNodes,
 			ID: "readProjection", Summary: "Get the status of a projection",
 			Params: request.Reads(
 				request.Param{Name: "accept", Form: "string enum=application/json|application/yaml", Text: "With `application/yaml`, return only the latest definition, as a file for `cairn projection apply`. Overrides the Accept " +
 					"header."},
 				request.Param{Name: "failures", Form: "string enum=true|false|all default=true", Text: "With `false`, omit `rows` and `failures`, which are slow to compute. With `all`, list up to 1,000 `failures` instead of 10."},
 			),
-			Answers: []request.Given{{Status: 200, Form: "Projection application/yaml=string", Text: "The projection's status on the responding node."}},
+			Responses: []request.Response{{Status: 200, Form: "Projection application/yaml=string", Text: "The projection's status on the responding node."}},
 		},
 		{
-			Method: "DELETE", Path: pathProjection, Handle: request.WithName(s.deleteProjection), May: request.MayDefineHere, Traits: request.Writes,
+			Method: "DELETE", Path: pathProjection, Handle: request.WithName(s.deleteProjection), Authorize: request.MayDefineHere, Traits: request.Writes,
 			ID: "deleteProjection", Summary: "Delete a projection, with its rows and guards",
-			Answers: []request.Given{{Status: 204, Text: "The projection is deleted."}},
+			Responses: []request.Response{{Status: 204, Text: "The projection is deleted."}},
 		},
 		{
-			Method: "GET", Path: "/v1/projections", Handle: s.listProjections, May: mayListProjections, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/projections", Handle: s.listProjections, Authorize: mayListProjections, Traits: request.TakesParams,
 			ID: "listProjections", Summary: "List projections",
-			Params:  request.Reads(),
-			Answers: []request.Given{{Status: 200, Form: "Projections", Text: "The projections that the caller may read, ordered by name."}},
+			Params:    request.Reads(),
+			Responses: []request.Response{{Status: 200, Form: "Projections", Text: "The projections that the caller may read, ordered by name."}},
 		},
 		{
-			Method: "PUT", Path: "/v1/types/{type}/schemas/{number}", Handle: s.registerSchema, May: mayRegister, Traits: request.Writes | request.TakesParams,
+			Method: "PUT", Path: "/v1/types/{type}/schemas/{number}", Handle: s.registerSchema, Authorize: mayRegister, Traits: request.Writes | request.TakesParams,
 			ID: "registerSchema", Summary: "Register the next schema version of an event type",
 			Params: []request.Param{
 				{Name: "stop_rows", Form: "Flag", Text: "If `true`, register the schema even if rows of projections with guards, or of other teams' projections without guards, fail on the upcast events, " +
@@ -133,7 +133,7 @@ func (s *Service) Routes() []request.Route {
 			},
 			Body:     "Registration",
 			BodyText: "The schema. A registered version is immutable.",
-			Answers: []request.Given{
+			Responses: []request.Response{
 				{Status: 202, Form: "Registered", Text: "The schema is registered but not yet active, because the projections that use the type are being rebuilt. `GET /v1/types` " +
 					"shows when it is active.", Headers: "Location"},
 				{Status: 201, Form: "Registered", Text: "The schema is active: appends are validated against it, and reads upcast events to it.", Headers: "Location"},
@@ -141,16 +141,16 @@ func (s *Service) Routes() []request.Route {
 			},
 		},
 		{
-			Method: "GET", Path: "/v1/types/{type}/schemas/{number}", Handle: s.readSchema, May: mayReadSchemas, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/types/{type}/schemas/{number}", Handle: s.readSchema, Authorize: mayReadSchemas, Traits: request.TakesParams,
 			ID: "readSchema", Summary: "Get a schema version of an event type",
-			Params:  request.Reads(),
-			Answers: []request.Given{{Status: 200, Form: "Registration", Text: "The schema, in the format used to register it."}},
+			Params:    request.Reads(),
+			Responses: []request.Response{{Status: 200, Form: "Registration", Text: "The schema, in the format used to register it."}},
 		},
 		{
-			Method: "GET", Path: "/v1/types", Handle: s.listTypes, May: mayReadSchemas, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/types", Handle: s.listTypes, Authorize: mayReadSchemas, Traits: request.TakesParams,
 			ID: "listTypes", Summary: "List the types that have schemas",
-			Params:  request.Reads(),
-			Answers: []request.Given{{Status: 200, Form: "Types", Text: "The event types, ordered by name."}},
+			Params:    request.Reads(),
+			Responses: []request.Response{{Status: 200, Form: "Types", Text: "The event types, ordered by name."}},
 		},
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"cairn/event"
 	"cairn/feature/rows"
 	"cairn/fsm"
-	"cairn/httpapi/form"
+	"cairn/httpapi/apischema"
 	"cairn/httpapi/request"
 )
 
@@ -89,7 +89,7 @@ func (s *Service) readRows(x *request.Exchange, name string) error {
 		answer.Next = page.Next
 	}
 	if gone := &page.Deleted; gone.Streams > 0 {
-		answer.Deleted.Streams, answer.Deleted.Stream = uint64(gone.Streams), form.StreamName(gone.Stream)
+		answer.Deleted.Streams, answer.Deleted.Stream = uint64(gone.Streams), apischema.StreamName(gone.Stream)
 	}
 	if failed := &page.Unjudged; failed.Rows > 0 {
 		answer.Failed.Rows, answer.Failed.Key, answer.Failed.Reason = uint64(failed.Rows), RowKey(failed.Key), failed.Reason
@@ -149,8 +149,8 @@ func (s *Service) historyOf(x *request.Exchange, entries []rows.HistoryEntry, q 
 	size := 0
 	for i, entry := range entries {
 		all = append(all, historyEntry{HistoryEntry: HistoryEntry{
-			Position: form.Position(entry.Position), Version: form.Version(entry.Version), Type: entry.Type, Stream: form.StreamName(entry.Stream),
-			Time: form.TimeOf(entry.Time), By: entry.By, Before: entry.Before, State: entry.State, Ended: entry.State == nil,
+			Position: apischema.Position(entry.Position), Version: apischema.Version(entry.Version), Type: entry.Type, Stream: apischema.StreamName(entry.Stream),
+			Time: apischema.TimeOf(entry.Time), By: entry.By, Before: entry.Before, State: entry.State, Ended: entry.State == nil,
 		}})
 		size += len(entry.Before) + len(entry.State)
 		if q.Preview == 0 || !x.Caller.MayRead(entry.Stream) {
@@ -189,7 +189,7 @@ func rowOf(r rows.State) Row {
 		row.State = r.Init
 	}
 	if failed := r.Row.Failed; failed != nil {
-		row.Failed = Failure{form.Position(failed.Position), failed.Reason}
+		row.Failed = Failure{apischema.Position(failed.Position), failed.Reason}
 	}
 	return row
 }

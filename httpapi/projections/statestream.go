@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"cairn/feature/rows"
-	"cairn/httpapi/form"
+	"cairn/httpapi/apischema"
 	"cairn/httpapi/request"
 )
 
@@ -84,7 +84,7 @@ func (s *Service) streamState(x *request.Exchange, name string) error {
 	}
 	x.SetPosition(state.AsOf)
 	answer := StreamState{
-		Stream: form.StreamName(name), State: state.State, Version: state.Version, Events: state.Events, Position: state.Position,
+		Stream: apischema.StreamName(name), State: state.State, Version: state.Version, Events: state.Events, Position: state.Position,
 		Replayed: state.Events, Final: state.Final, AsOf: AsOf(state.AsOf),
 	}
 	if origins {
@@ -96,7 +96,7 @@ func (s *Service) streamState(x *request.Exchange, name string) error {
 func originsOf(o *rows.Origins) ValueOrigins {
 	all := ValueOrigins{Events: make([]ValueOrigin, len(o.Events)), LookedAt: uint64(o.LookedAt), Complete: o.Complete}
 	for i, e := range o.Events {
-		all.Events[i] = ValueOrigin{form.Position(e.Position), form.Version(e.Version), e.Type, form.StreamName(e.Stream), form.TimeOf(e.Time), e.By, e.Set}
+		all.Events[i] = ValueOrigin{apischema.Position(e.Position), apischema.Version(e.Version), e.Type, apischema.StreamName(e.Stream), apischema.TimeOf(e.Time), e.By, e.Set}
 	}
 	return all
 }

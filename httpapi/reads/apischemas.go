@@ -1,6 +1,6 @@
 package reads
 
-import "cairn/httpapi/form"
+import "cairn/httpapi/apischema"
 
 // This file declares the OpenAPI schemas that this package's handlers also use; see package form.
 
@@ -19,6 +19,6 @@ type StreamPage struct {
 
 //api:inline
 type ListedStream struct {
-	Stream  form.StreamName `json:"stream"`
-	Version form.Version    `json:"version"`
+	Stream  apischema.StreamName `json:"stream"`
+	Version apischema.Version    `json:"version"`
 }

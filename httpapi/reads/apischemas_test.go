@@ -1,6 +1,6 @@
 package reads
 
-import "cairn/httpapi/form"
+import "cairn/httpapi/apischema"
 
 // This file declares the OpenAPI schemas that only the generator of openapi.json reads; see package form.
 
@@ -22,10 +22,10 @@ type ReadEventsEventStream string
 
 //api:inline
 type QueryJson struct {
-	Query form.Query `json:"query"`
-	After uint64     `json:"after,omitzero"` // Return only events after this position. It can specify the log that it was read from: `"123@<log id>"`.
-	Limit uint       `json:"limit,omitzero" api:"min=1 max=10000"`
-	Order string     `json:"order,omitzero" api:"enum=asc|desc"` // Same as the `order` query parameter.
+	Query apischema.Query `json:"query"`
+	After uint64          `json:"after,omitzero"` // Return only events after this position. It can specify the log that it was read from: `"123@<log id>"`.
+	Limit uint            `json:"limit,omitzero" api:"min=1 max=10000"`
+	Order string          `json:"order,omitzero" api:"enum=asc|desc"` // Same as the `order` query parameter.
 }
 
 // Server-sent events, in the same format as for `GET /v1/events`.
@@ -37,18 +37,18 @@ type QueryEventStream string
 // used as `after` in a query condition. `head` is omitted if `to_time` or a client-supplied `before` excludes newer
 // events.
 type EventPage struct {
-	Events []form.Event `json:"events"`
-	Head   uint64       `json:"head,omitzero"` // The log position that the read reflects.
-	form.Validity
+	Events []apischema.Event `json:"events"`
+	Head   uint64            `json:"head,omitzero"` // The log position that the read reflects.
+	apischema.Validity
 	// URL of the next page, which reflects the same log position. For `POST /v1/query`, post the same body to it.
 	Next string `json:"next,omitzero"`
 }
 
 // A page of events from one stream.
 type StreamEventPage struct {
-	Events  []form.Event `json:"events"`
-	Version form.Version `json:"version"`
-	form.Validity
+	Events  []apischema.Event `json:"events"`
+	Version apischema.Version `json:"version"`
+	apischema.Validity
 	Next string `json:"next,omitzero"` // URL of the next page, which reflects the same log position.
 }
 
@@ -67,7 +67,7 @@ type ReadAnswer struct {
 		SystemVersions string         `json:"system_versions,omitzero"` // Same as the `Cairn-System-Versions` header.
 		Body           map[string]any `json:"body,omitzero"`            // The page or problem document. This is always the last field.
 	}
-	Kind2 form.Problem
+	Kind2 apischema.Problem
 }
 
 // One NDJSON line of a subscription: an event or a control message. `caught_up` means that all committed matching
@@ -76,7 +76,7 @@ type ReadAnswer struct {
 //
 //api:oneOf
 type FollowLine struct {
-	Kind1 form.Event
+	Kind1 apischema.Event
 	Kind2 struct {
 		CaughtUp struct {
 			Position uint64 `json:"position"`
@@ -86,7 +86,7 @@ type FollowLine struct {
 		Heartbeat struct {
 			Position uint64 `json:"position"`
 		} `json:"heartbeat"`
-		Problem form.Problem `json:"problem,omitzero"`
+		Problem apischema.Problem `json:"problem,omitzero"`
 	}
 }
 
@@ -94,9 +94,9 @@ type FollowLine struct {
 // listed. A page may have `next` even if it is empty or shorter than `limit`.
 type Names struct {
 	Names []struct {
-		Name     string        `json:"name"`
-		Events   uint64        `json:"events" api:"min=1"` // Number of events with this type, tag or category.
-		Position form.Position `json:"position"`           // Position of the latest such event.
+		Name     string             `json:"name"`
+		Events   uint64             `json:"events" api:"min=1"` // Number of events with this type, tag or category.
+		Position apischema.Position `json:"position"`           // Position of the latest such event.
 	} `json:"names"`
 	Next string `json:"next,omitzero"` // URL of the next page, which reflects the same log position.
 }
@@ -104,10 +104,10 @@ type Names struct {
 // A histogram of event counts over time. `parts` is empty if the log has no events in the time range.
 type Counts struct {
 	Parts []struct {
-		Time   form.Time `json:"time"`   // Start of the interval.
-		After  uint64    `json:"after"`  // The interval's events come after this position.
-		Events uint64    `json:"events"` // Number of matching events in the interval.
+		Time   apischema.Time `json:"time"`   // Start of the interval.
+		After  uint64         `json:"after"`  // The interval's events come after this position.
+		Events uint64         `json:"events"` // Number of matching events in the interval.
 	} `json:"parts"`
-	Until  form.Time `json:"until,omitzero"` // End of the last interval. Omitted if `parts` is empty.
-	Events uint64    `json:"events"`         // Total number of matching events.
+	Until  apischema.Time `json:"until,omitzero"` // End of the last interval. Omitted if `parts` is empty.
+	Events uint64         `json:"events"`         // Total number of matching events.
 }

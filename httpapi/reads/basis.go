@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"cairn/event"
-	"cairn/httpapi/form"
+	"cairn/httpapi/apischema"
 	"cairn/httpapi/request"
 )
 
@@ -43,9 +43,9 @@ func (r *listRequest) basisAt(at uint64) pageBasis {
 
 // validate checks the selection of a page that has been read. It passes what it has checked on to the next page, so that
 // a long read does not check the same removals again for every page.
-func (l *listing) validate() (form.Validity, error) {
+func (l *listing) validate() (apischema.Validity, error) {
 	if l.req.basis == nil {
-		return form.Validity{}, nil
+		return apischema.Validity{}, nil
 	}
 	since := l.basis.After
 	validity, err := l.x.Validity(&l.basis.Condition, l.span.at)

@@ -14,7 +14,7 @@ import (
 	"cairn/httpapi"
 	"cairn/httpapi/apitest"
 	"cairn/httpapi/request"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 const acceptFrames = "Accept: " + frames.MediaType

@@ -19,7 +19,7 @@ import (
 	"cairn/httpapi"
 	"cairn/httpapi/apitest"
 	"cairn/httpapi/memnode"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // withoutCache reads the same state machine, but not its stream cache.

@@ -11,7 +11,7 @@ import (
 	"cairn/feature/rows"
 	"cairn/fsm"
 	"cairn/fsm/index"
-	"cairn/httpapi/form"
+	"cairn/httpapi/apischema"
 	"cairn/httpapi/request"
 )
 
@@ -146,7 +146,7 @@ func (s *Service) listStreams(x *request.Exchange) error {
 		page.Next = nextURL(x, p, at, at, parameter{"after", streams[limit-1].Stream})
 	}
 	for _, stream := range streams {
-		page.Streams = append(page.Streams, ListedStream{form.StreamName(stream.Stream), form.Version(stream.Version)})
+		page.Streams = append(page.Streams, ListedStream{apischema.StreamName(stream.Stream), apischema.Version(stream.Version)})
 	}
 	return x.AnswerJSON(http.StatusOK, &page)
 }

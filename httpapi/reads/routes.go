@@ -6,7 +6,7 @@ import "cairn/httpapi/request"
 func (s *Service) Routes() []request.Route {
 	return []request.Route{
 		{
-			Method: "GET", Path: request.PathStreamEvents, Handle: request.WithStream(s.readStream), May: request.MayReadHere, Traits: request.TakesParams,
+			Method: "GET", Path: request.PathStreamEvents, Handle: request.WithStream(s.readStream), Authorize: request.MayReadHere, Traits: request.TakesParams,
 			ID: "readStream", Summary: "Read or subscribe to a stream",
 			Params: []request.Param{
 				{Name: "from", Form: "uint64 min=1", Text: "The first version to return. Defaults to the stream's first version, or its last with `order=desc`. A value of 2 or more " +
@@ -29,11 +29,11 @@ func (s *Service) Routes() []request.Route {
 				request.ParamBasis,
 				request.ParamPages,
 			},
-			Answers: []request.Given{{Status: 200, Form: "StreamEventPage application/x-ndjson=FollowLine application/vnd.cairn.frames=string application/cloudevents-batch+json=CloudEvents " +
+			Responses: []request.Response{{Status: 200, Form: "StreamEventPage application/x-ndjson=FollowLine application/vnd.cairn.frames=string application/cloudevents-batch+json=CloudEvents " +
 				"text/event-stream=ReadStreamEventStream", Text: "The events. If the stream does not exist, a subscription waits for its first event and a plain read returns 404.", Headers: "Cairn-Rewritten Cairn-System-Versions Link ETag"}},
 		},
 		{
-			Method: "GET", Path: "/v1/events", Handle: s.readEvents, May: mayReadChosen, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/events", Handle: s.readEvents, Authorize: mayReadChosen, Traits: request.TakesParams,
 			ID: "readEvents", Summary: "Read or subscribe to the whole log",
 			Params: []request.Param{
 				request.ParamAfter,
@@ -69,56 +69,56 @@ func (s *Service) Routes() []request.Route {
 				request.ParamBasis,
 				request.ParamPages,
 			},
-			Answers: []request.Given{{Status: 200, Form: "EventPage application/x-ndjson=FollowLine application/vnd.cairn.frames=string application/cloudevents-batch+json=CloudEvents " +
+			Responses: []request.Response{{Status: 200, Form: "EventPage application/x-ndjson=FollowLine application/vnd.cairn.frames=string application/cloudevents-batch+json=CloudEvents " +
 				"text/event-stream=ReadEventsEventStream", Text: "Events.", Headers: "Cairn-Rewritten Cairn-System-Versions Link"}},
 		},
 		{
-			Method: "GET", Path: "/v1/events/{position}", Handle: s.readEvent, May: request.MayReadSomething, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/events/{position}", Handle: s.readEvent, Authorize: request.MayReadSomething, Traits: request.TakesParams,
 			ID: "readEvent", Summary: "Read the event at a position",
-			Params:  []request.Param{request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamRaw, request.ParamSchemas, request.ParamAcceptOne, request.ParamPreview},
-			Answers: []request.Given{{Status: 200, Form: "Event application/cloudevents+json=CloudEvent", Text: "The event."}},
+			Params:    []request.Param{request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamRaw, request.ParamSchemas, request.ParamAcceptOne, request.ParamPreview},
+			Responses: []request.Response{{Status: 200, Form: "Event application/cloudevents+json=CloudEvent", Text: "The event."}},
 		},
 		{
-			Method: "GET", Path: "/v1/streams/{stream}/events/{version}", Handle: request.WithStream(s.readVersion), May: request.MayReadHere, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/streams/{stream}/events/{version}", Handle: request.WithStream(s.readVersion), Authorize: request.MayReadHere, Traits: request.TakesParams,
 			ID: "readVersion", Summary: "Read the event at a stream version",
-			Params:  []request.Param{request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamRaw, request.ParamSchemas, request.ParamAcceptOne, request.ParamPreview},
-			Answers: []request.Given{{Status: 200, Form: "Event application/cloudevents+json=CloudEvent", Text: "The event."}},
+			Params:    []request.Param{request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamRaw, request.ParamSchemas, request.ParamAcceptOne, request.ParamPreview},
+			Responses: []request.Response{{Status: 200, Form: "Event application/cloudevents+json=CloudEvent", Text: "The event."}},
 		},
 		{
-			Method: "GET", Path: "/v1/streams/{stream}/ids/{id}", Handle: request.WithStream(s.readID), May: request.MayReadHere, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/streams/{stream}/ids/{id}", Handle: request.WithStream(s.readID), Authorize: request.MayReadHere, Traits: request.TakesParams,
 			ID: "readID", Summary: "Read a stream's event by ID",
-			Params:  []request.Param{request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamRaw, request.ParamSchemas, request.ParamAcceptOne, request.ParamPreview},
-			Answers: []request.Given{{Status: 200, Form: "Event application/cloudevents+json=CloudEvent", Text: "The event."}},
+			Params:    []request.Param{request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamRaw, request.ParamSchemas, request.ParamAcceptOne, request.ParamPreview},
+			Responses: []request.Response{{Status: 200, Form: "Event application/cloudevents+json=CloudEvent", Text: "The event."}},
 		},
 		{
-			Method: "HEAD", Path: "/v1/streams/{stream}", Handle: request.WithStream(s.headStream), May: mayKnowVersion, Traits: request.TakesParams,
+			Method: "HEAD", Path: "/v1/streams/{stream}", Handle: request.WithStream(s.headStream), Authorize: mayKnowVersion, Traits: request.TakesParams,
 			ID: "headStream", Summary: "Get the version of a stream",
 			Params: request.Reads(),
-			Answers: []request.Given{
+			Responses: []request.Response{
 				{Status: 200, Text: "The stream exists. `ETag` is its version.", Headers: "ETag"},
 				{Status: 304, Text: "The stream's version matches `If-None-Match`.", Headers: "- ETag"},
 			},
 		},
 		{
-			Method: "POST", Path: "/v1/query", Handle: s.query, May: mayQuerySomething, Traits: request.TakesParams,
+			Method: "POST", Path: "/v1/query", Handle: s.query, Authorize: mayQuerySomething, Traits: request.TakesParams,
 			ID: "query", Summary: "Query events by types and tags",
-			Params:   []request.Param{request.ParamAfter, request.ParamBefore, request.ParamLimit, request.ParamOrder, request.ParamAtPosition, request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamRaw, request.ParamSchemas, request.ParamAccept, request.ParamPreview, request.ParamFollow, request.ParamLastEventId, request.ParamBasis, request.ParamPages},
-			Body:     "QueryJson",
-			BodyText: "The query. `after` and `limit` in the URL override those in the body.",
-			Answers:  []request.Given{{Status: 200, Form: "EventPage application/x-ndjson=FollowLine application/vnd.cairn.frames=string application/cloudevents-batch+json=CloudEvents text/event-stream=QueryEventStream", Text: "Events.", Headers: "Cairn-Rewritten Cairn-System-Versions Link"}},
+			Params:    []request.Param{request.ParamAfter, request.ParamBefore, request.ParamLimit, request.ParamOrder, request.ParamAtPosition, request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamRaw, request.ParamSchemas, request.ParamAccept, request.ParamPreview, request.ParamFollow, request.ParamLastEventId, request.ParamBasis, request.ParamPages},
+			Body:      "QueryJson",
+			BodyText:  "The query. `after` and `limit` in the URL override those in the body.",
+			Responses: []request.Response{{Status: 200, Form: "EventPage application/x-ndjson=FollowLine application/vnd.cairn.frames=string application/cloudevents-batch+json=CloudEvents text/event-stream=QueryEventStream", Text: "Events.", Headers: "Cairn-Rewritten Cairn-System-Versions Link"}},
 		},
 		{
 			Method: "POST", Path: "/v1/reads", Handle: s.readLines, // permissions are checked separately for each line
 			ID: "readLines", Summary: "Read many streams on one connection",
-			More: "Multiplexes reads for applications that load many streams, since a line costs much less than a request. Each line is served " +
+			Description: "Multiplexes reads for applications that load many streams, since a line costs much less than a request. Each line is served " +
 				"like a GET of its `target`, with the same permissions and consistency. The node may end the response at any time; the client " +
 				"must then resend the outstanding reads.",
-			Body:     "application/x-ndjson=ReadLine",
-			BodyText: "One line per read, with no limit on their number. Read the response while sending. Over HTTP/1.1 the connection closes after the request.",
-			Answers:  []request.Given{{Status: 200, Form: "application/x-ndjson=ReadAnswer application/vnd.cairn.frames=string", Text: "One line per read, in any order."}},
+			Body:      "application/x-ndjson=ReadLine",
+			BodyText:  "One line per read, with no limit on their number. Read the response while sending. Over HTTP/1.1 the connection closes after the request.",
+			Responses: []request.Response{{Status: 200, Form: "application/x-ndjson=ReadAnswer application/vnd.cairn.frames=string", Text: "One line per read, in any order."}},
 		},
 		{
-			Method: "GET", Path: "/v1/counts", Handle: s.readCounts, May: mayReadChosen, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/counts", Handle: s.readCounts, Authorize: mayReadChosen, Traits: request.TakesParams,
 			ID: "readCounts", Summary: "Count events over time",
 			Params: request.Reads(
 				request.Param{Name: "parts", Form: "uint min=1 max=1000 default=60", Text: "Number of intervals between `from_time` and `to_time`, which default to the times of the first and latest event."},
@@ -134,10 +134,10 @@ func (s *Service) Routes() []request.Route {
 				request.Param{Name: "system", Form: "string enum=true|false default=true", Text: "If `false`, exclude system events (`$` streams)."},
 				request.ParamAtPosition,
 			),
-			Answers: []request.Given{{Status: 200, Form: "Counts", Text: "The number of matching events in each interval."}},
+			Responses: []request.Response{{Status: 200, Form: "Counts", Text: "The number of matching events in each interval."}},
 		},
 		{
-			Method: "GET", Path: "/v1/names", Handle: s.listNames, May: mayListNames, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/names", Handle: s.listNames, Authorize: mayListNames, Traits: request.TakesParams,
 			ID: "listNames", Summary: "List types, tags or categories",
 			Params: request.Reads(
 				request.Param{Name: "kind", Form: "string enum=type|tag|category required", Text: "The kind of name to list. Types and tags require permission to read all streams."},
@@ -148,10 +148,10 @@ func (s *Service) Routes() []request.Route {
 					"1,000 names, a rare one may be missed."},
 				request.ParamAtPosition,
 			),
-			Answers: []request.Given{{Status: 200, Form: "Names", Text: "The names that occur in events."}},
+			Responses: []request.Response{{Status: 200, Form: "Names", Text: "The names that occur in events."}},
 		},
 		{
-			Method: "GET", Path: "/v1/streams", Handle: s.listStreams, May: mayReadNames, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/streams", Handle: s.listStreams, Authorize: mayReadNames, Traits: request.TakesParams,
 			ID: "listStreams", Summary: "List streams",
 			Params: request.Reads(
 				request.Param{Name: "prefix", Form: "string", Text: "Return only names with this prefix."},
@@ -159,7 +159,7 @@ func (s *Service) Routes() []request.Route {
 				request.ParamLimit,
 				request.ParamAtPosition,
 			),
-			Answers: []request.Given{{Status: 200, Form: "StreamPage", Text: "Streams."}},
+			Responses: []request.Response{{Status: 200, Form: "StreamPage", Text: "Streams."}},
 		},
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 	"cairn/event"
 	"cairn/httpapi/apitest"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // Reads events by a value in their data, including events that predate the projection.

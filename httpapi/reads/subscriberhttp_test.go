@@ -17,7 +17,7 @@ import (
 	"cairn/event"
 	"cairn/httpapi"
 	"cairn/httpapi/apitest"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 func upTo(from, to uint64) []uint64 {

@@ -9,7 +9,7 @@ import (
 
 	"cairn/event"
 	"cairn/httpapi/apitest"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // A text search matches the decoded event data, ignoring case and JSON escapes.

@@ -39,31 +39,31 @@ func New(n *request.Node) *Service {
 // Routes returns the routes of this package.
 func (s *Service) Routes() []request.Route {
 	return []request.Route{{
-		Method: "POST", Path: "/v1/releases/try", Handle: s.try, May: mayRelease,
+		Method: "POST", Path: "/v1/releases/try", Handle: s.try, Authorize: mayRelease,
 		ID: "tryRelease", Summary: "Dry-run a sequence of definitions",
-		More:    "Checks up to 2,000 steps with the caller's permissions, each as if the earlier ones were active. No step starts after one minute.",
-		Body:    "Release",
-		Answers: []request.Given{{Status: 200, Form: "ReleaseTrial", Text: "The predicted results. Nothing is stored."}},
+		Description: "Checks up to 2,000 steps with the caller's permissions, each as if the earlier ones were active. No step starts after one minute.",
+		Body:        "Release",
+		Responses:   []request.Response{{Status: 200, Form: "ReleaseTrial", Text: "The predicted results. Nothing is stored."}},
 	}, {
-		Method: "POST", Path: "/v1/releases", Handle: s.stage, May: mayRelease, Traits: request.Writes,
+		Method: "POST", Path: "/v1/releases", Handle: s.stage, Authorize: mayRelease, Traits: request.Writes,
 		ID: "stageRelease", Summary: "Release schemas and projections together",
-		More: "Checks the definitions as the dry run does, and builds them beside the active ones. They take effect at one position, " +
+		Description: "Checks the definitions as the dry run does, and builds them beside the active ones. They take effect at one position, " +
 			"unless the build finds a fault and nodes abandon the release. One release is built at a time; another gets 409 `release-pending`. " +
 			"The request is idempotent.",
 		Body: "Release",
-		Answers: []request.Given{
+		Responses: []request.Response{
 			{Status: 202, Form: "ReleaseStatus", Text: "The release is staged. Poll its status while the state is `building`."},
 			{Status: 200, Form: "ReleaseStatus", Text: "The cluster already has all definitions."},
 		},
 	}, {
-		Method: "GET", Path: "/v1/releases/{release}", Handle: s.read, May: mayRelease, Traits: request.TakesParams,
+		Method: "GET", Path: "/v1/releases/{release}", Handle: s.read, Authorize: mayRelease, Traits: request.TakesParams,
 		ID: "readRelease", Summary: "Get the status of a release",
-		Params:  request.Reads(),
-		Answers: []request.Given{{Status: 200, Form: "ReleaseStatus", Text: "The status."}},
+		Params:    request.Reads(),
+		Responses: []request.Response{{Status: 200, Form: "ReleaseStatus", Text: "The status."}},
 	}, {
-		Method: "DELETE", Path: "/v1/releases/{release}", Handle: s.abandon, May: mayRelease, Traits: request.Writes,
+		Method: "DELETE", Path: "/v1/releases/{release}", Handle: s.abandon, Authorize: mayRelease, Traits: request.Writes,
 		ID: "abandonRelease", Summary: "Abandon a release that is still being built",
-		Answers: []request.Given{{Status: 204, Text: "The release is abandoned, and has changed nothing."}},
+		Responses: []request.Response{{Status: 204, Text: "The release is abandoned, and has changed nothing."}},
 	}}
 }
 

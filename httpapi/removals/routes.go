@@ -6,9 +6,9 @@ import "cairn/httpapi/request"
 func (s *Service) Routes() []request.Route {
 	return []request.Route{
 		{
-			Method: "DELETE", Path: "/v1/streams/{stream}", Handle: request.WithStream(s.deleteStream), May: mayDeleteHere, Traits: request.Writes | request.TakesParams,
+			Method: "DELETE", Path: "/v1/streams/{stream}", Handle: request.WithStream(s.deleteStream), Authorize: mayDeleteHere, Traits: request.Writes | request.TakesParams,
 			ID: "deleteStream", Summary: "Delete or truncate a stream",
-			More: "After the deletion no node returns the events. The stream behaves like a new one, except that version numbers continue and " +
+			Description: "After the deletion no node returns the events. The stream behaves like a new one, except that version numbers continue and " +
 				"its event IDs remain used. Read model rows keyed by the stream are deleted with it; totals keep what they have counted. " +
 				"Repeating the deletion has no effect. Requires the `delete` permission and cluster version 5.",
 			Params: []request.Param{
@@ -18,12 +18,12 @@ func (s *Service) Routes() []request.Route {
 				{Name: "If-Match", Form: "string", Text: "The expected stream version, such as `\"7\"`, typically from a dry run. A mismatch returns 412."},
 				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "Makes retries safe: if a request with this key already performed the deletion, events appended since then are kept."},
 			},
-			Answers: []request.Given{{Status: 200, Form: "DeletionPlan|Deletion", Text: "The completed deletion, or the result of a dry run."}},
+			Responses: []request.Response{{Status: 200, Form: "DeletionPlan|Deletion", Text: "The completed deletion, or the result of a dry run."}},
 		},
 		{
-			Method: "POST", Path: "/v1/erasures", Handle: s.erase, May: request.MayAdminister, Traits: request.Writes | request.TakesParams,
+			Method: "POST", Path: "/v1/erasures", Handle: s.erase, Authorize: request.MayAdminister, Traits: request.Writes | request.TakesParams,
 			ID: "erase", Summary: "Erase event payloads (GDPR erasure)",
-			More: "Data and metadata are hidden from all readers immediately, and then removed from the files on every node. Positions, types, " +
+			Description: "Data and metadata are hidden from all readers immediately, and then removed from the files on every node. Positions, types, " +
 				"IDs, tags and proofs remain. Requires cluster version 3.",
 			Params: []request.Param{
 				{Name: "dry_run", Form: "Flag", Text: "If `true`, report the affected events without erasing anything."},
@@ -31,48 +31,48 @@ func (s *Service) Routes() []request.Route {
 					"Reusing a key for another selection returns 409 `id-reused`."},
 			},
 			Body: "ErasureRequest",
-			Answers: []request.Given{
+			Responses: []request.Response{
 				{Status: 202, Form: "Erasure", Text: "The payloads are hidden from all readers. `nodes` contains only the responding node.", Headers: "Location"},
 				{Status: 200, Form: "ErasurePlan|Erasure", Text: "The result of a dry run, or an earlier erasure that left nothing to erase."},
 			},
 		},
 		{
-			Method: "GET", Path: "/v1/erasures", Handle: s.listErasures, May: request.MayAdminister, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/erasures", Handle: s.listErasures, Authorize: request.MayAdminister, Traits: request.TakesParams,
 			ID: "listErasures", Summary: "List all erasures",
-			Params:  request.Lists(request.Param{Name: "position", Form: "Place", Text: "Return only the first erasure of the event at this position."}),
-			Answers: []request.Given{{Status: 200, Form: "ListErasuresJson", Text: "The erasures, oldest first, without `nodes`."}},
+			Params:    request.Lists(request.Param{Name: "position", Form: "Place", Text: "Return only the first erasure of the event at this position."}),
+			Responses: []request.Response{{Status: 200, Form: "ListErasuresJson", Text: "The erasures, oldest first, without `nodes`."}},
 		},
 		{
-			Method: "GET", Path: "/v1/erasures/{id}", Handle: s.readErasure, May: request.MayAdminister, Traits: request.TakesParams | request.ForNodes,
+			Method: "GET", Path: "/v1/erasures/{id}", Handle: s.readErasure, Authorize: request.MayAdminister, Traits: request.TakesParams | request.ForNodes,
 			ID: "readErasure", Summary: "Get the progress of an erasure on each node",
 			Params: []request.Param{
 				{Name: "id", Form: "/string", Text: "ID of the erasure."},
 				{Name: "nodes", Form: "string enum=all|self default=all", Text: "With `self`, report only on the responding node."},
 			},
-			Answers: []request.Given{{Status: 200, Form: "Erasure", Text: "The erasure."}},
+			Responses: []request.Response{{Status: 200, Form: "Erasure", Text: "The erasure."}},
 		},
 		{
-			Method: "PUT", Path: pathExpiry, Handle: s.setExpiry, May: request.MayAdminister, Traits: request.Writes | request.TakesParams,
+			Method: "PUT", Path: pathExpiry, Handle: s.setExpiry, Authorize: request.MayAdminister, Traits: request.Writes | request.TakesParams,
 			ID: "setExpiry", Summary: "Set the expiry (retention) rule of a category",
-			More: "Each stream in the category is permanently deleted, as by `DELETE /v1/streams/{stream}`, once the given time has passed " +
+			Description: "Each stream in the category is permanently deleted, as by `DELETE /v1/streams/{stream}`, once the given time has passed " +
 				"since its last event. Deletion waits for consumer groups that have not finished with the stream's events, and for scheduled " +
 				"appends to it. Requires the `admin` permission and cluster version 5.",
-			Params:  []request.Param{{Name: "dry_run", Form: "Flag", Text: "If `true`, report how many streams would expire immediately, without changing anything."}},
-			Body:    "ExpirySetting",
-			Answers: []request.Given{{Status: 200, Form: "ExpiryRule", Text: "The active rule, or the result of a dry run."}},
+			Params:    []request.Param{{Name: "dry_run", Form: "Flag", Text: "If `true`, report how many streams would expire immediately, without changing anything."}},
+			Body:      "ExpirySetting",
+			Responses: []request.Response{{Status: 200, Form: "ExpiryRule", Text: "The active rule, or the result of a dry run."}},
 		},
 		{
-			Method: "DELETE", Path: pathExpiry, Handle: s.endExpiry, May: request.MayAdminister, Traits: request.Writes,
+			Method: "DELETE", Path: pathExpiry, Handle: s.endExpiry, Authorize: request.MayAdminister, Traits: request.Writes,
 			ID: "endExpiry", Summary: "Remove an expiry rule",
-			More:    "Streams that have already expired are not restored.",
-			Answers: []request.Given{{Status: 204, Text: "Streams in the category no longer expire."}},
+			Description: "Streams that have already expired are not restored.",
+			Responses:   []request.Response{{Status: 204, Text: "Streams in the category no longer expire."}},
 		},
 		{
-			Method: "GET", Path: "/v1/expiry", Handle: s.listExpiry, May: request.MayAdminister, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/expiry", Handle: s.listExpiry, Authorize: request.MayAdminister, Traits: request.TakesParams,
 			ID: "listExpiry", Summary: "List expiry rules and projections that retain deleted data",
-			More:    "The responding node counts the streams that are due for deletion. Requires the `admin` permission.",
-			Params:  request.Lists(),
-			Answers: []request.Given{{Status: 200, Form: "Expiry", Text: "The rules."}},
+			Description: "The responding node counts the streams that are due for deletion. Requires the `admin` permission.",
+			Params:      request.Lists(),
+			Responses:   []request.Response{{Status: 200, Form: "Expiry", Text: "The rules."}},
 		},
 	}
 }

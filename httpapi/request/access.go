@@ -31,7 +31,7 @@ func (a *Access) authorize(r *Route) error {
 	}
 	if r.Traits&AlwaysToken == 0 && !a.x.Node.RequiresTokens() {
 		if len(a.x.Request.Header["Authorization"]) > 0 {
-			a.setCaller(access.Unasked)
+			a.setCaller(access.Unverified)
 		}
 		return nil
 	}
@@ -47,13 +47,13 @@ func (a *Access) authorize(r *Route) error {
 		return err
 	}
 	a.setCaller(c)
-	if r.May == nil {
+	if r.Authorize == nil {
 		return nil
 	}
 	if err := a.x.Node.checkLeaderless(a.x.Caller); err != nil {
 		return err
 	}
-	return r.May(a.x)
+	return r.Authorize(a.x)
 }
 
 // setCaller stores the caller in the Exchange and in the request's context.
@@ -132,7 +132,7 @@ func (n *Node) checkLeaderless(c *access.Caller) error {
 // new request could authenticate successfully, and nil otherwise.
 func CallerChanged(c *access.Caller) *Problem {
 	switch {
-	case c.Unasked:
+	case c.Unverified:
 		return tokenNowRequired()
 	case c.User != 0:
 		return signInEnded()
@@ -152,7 +152,7 @@ func (n *Node) checkStillValid(c *access.Caller) error {
 	switch {
 	case c.Number == 0 && !n.RequiresTokens():
 		return nil
-	case c.Unasked:
+	case c.Unverified:
 		return tokenNowRequired()
 	case c.Number == 0:
 		return unauthenticated("this cluster now requires authentication")

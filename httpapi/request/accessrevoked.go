@@ -39,7 +39,7 @@ func (a *Access) EndWithToken() {
 	}
 	ctx, end := context.WithCancelCause(a.x.Request.Context())
 	a.x.Request, a.isWatched = a.x.Request.WithContext(ctx), true
-	if a.x.Caller.Unasked || a.x.Caller.User != 0 {
+	if a.x.Caller.Unverified || a.x.Caller.User != 0 {
 		ending, askAgain := context.WithCancel(a.x.Ending)
 		cut, looks := end, 0
 		a.x.Ending, end = ending, func(err error) {

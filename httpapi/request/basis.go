@@ -6,19 +6,19 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
-	"cairn/httpapi/form"
+	"cairn/httpapi/apischema"
 )
 
 // Validity checks a finished read at position at. read describes the selection, and its After is the oldest position
 // that the client's state depends on. If the result has a basis, After advances past the rewrites that were checked.
-func (x *Exchange) Validity(read *event.Condition, at uint64) (form.Validity, error) {
+func (x *Exchange) Validity(read *event.Condition, at uint64) (apischema.Validity, error) {
 	reads := x.Node.Reads
 	stale, checked, err := reads.Stale(x.Request.Context(), read, at)
 	if err != nil || stale || reads.ClusterVersion() < event.ClusterVersionBasis || at == 0 {
-		return form.Validity{Stale: stale}, err
+		return apischema.Validity{Stale: stale}, err
 	}
 	read.After = checked
-	return form.Validity{Basis: x.Basis(at)}, nil
+	return apischema.Validity{Basis: x.Basis(at)}, nil
 }
 
 // Basis returns the basis for a position of this log.
@@ -42,7 +42,7 @@ func (x *Exchange) WithValidity(err error, read *event.Condition, at uint64) err
 }
 
 // AppendValidity appends the JSON field of v, if it has one, preceded by a comma.
-func AppendValidity(dst []byte, v form.Validity) []byte {
+func AppendValidity(dst []byte, v apischema.Validity) []byte {
 	switch {
 	case v.Stale:
 		return append(dst, `,"stale":true`...)

@@ -200,7 +200,7 @@ func (w *checkedWriter) Write(b []byte) (int, error) {
 	return w.ResponseWriter.Write(b)
 }
 
-// MayUse adapts may for use as Route.May. It lets requests for nonexistent resources through, so the handler must call
+// MayUse adapts may for use as Route.Authorize. It lets requests for nonexistent resources through, so the handler must call
 // may again.
 func MayUse(may func(x *Exchange, name string) error) func(*Exchange) error {
 	return WithName(func(x *Exchange, name string) error {

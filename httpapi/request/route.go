@@ -11,15 +11,15 @@ import "strings"
 type Route struct {
 	Method, Path string
 	Handle       func(*Exchange) error
-	May          func(*Exchange) error // permission check; nil if the route requires no permission
+	Authorize    func(*Exchange) error // permission check; nil if the route requires no permission
 	Traits       traits
 
-	ID, Summary, More string
-	Params            []Param // requests with undeclared query parameters are rejected
-	Body              string  // request body schema: "Group", or "Event text/event-stream=EventStream" for several media types
-	BodyText          string
-	Answers           []Given
-	NoLog             bool // omit the Cairn-Log request header from the route's documentation
+	ID, Summary, Description string
+	Params                   []Param // requests with undeclared query parameters are rejected
+	Body                     string  // request body schema: "Group", or "Event text/event-stream=EventStream" for several media types
+	BodyText                 string
+	Responses                []Response
+	NoLog                    bool // omit the Cairn-Log request header from the route's documentation
 }
 
 // traits is a set of flags that control how a route is served.
@@ -36,8 +36,8 @@ const (
 	MayEndWork                     // like EndsWork for some request bodies; the handler must call Meter.Admit before it has any effect
 )
 
-// Given documents one non-error response of a route for OpenAPI.
-type Given struct {
+// Response documents one non-error response of a route for OpenAPI.
+type Response struct {
 	Status  int
 	Form    string // response body schema, in the syntax of Route.Body; empty if there is no body
 	Text    string

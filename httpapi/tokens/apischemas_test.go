@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"cairn/client/api"
-	"cairn/httpapi/form"
+	"cairn/httpapi/apischema"
 )
 
 // This file declares the OpenAPI schemas that only the generator of openapi.json reads; see package form.
@@ -40,16 +40,16 @@ type NewToken struct {
 	Provider string `json:"provider,omitzero"` // Makes the token a role, without a secret, for users of this OpenID Connect provider. Requires cluster version 7.
 	// Claims that a user's JWT must all match, such as `groups=billing`. Dots select nested fields. A list claim must
 	// contain the value.
-	Claims  []Text512 `json:"claims,omitzero" api:"max=64"`
-	Expires form.Time `json:"expires,omitzero"`
+	Claims  []Text512      `json:"claims,omitzero" api:"max=64"`
+	Expires apischema.Time `json:"expires,omitzero"`
 }
 
 //api:inline min=1 max=512
 type Text512 string
 
 type CreatedToken struct {
-	Name     string        `json:"name" api:"min=1 max=128"`
-	Number   form.Position `json:"number"`
+	Name     string             `json:"name" api:"min=1 max=128"`
+	Number   apischema.Position `json:"number"`
 	NewToken `api:"-name -expires"`
 	Created  time.Time `json:"created,omitzero"`
 	Expires  time.Time `json:"expires,omitzero"`

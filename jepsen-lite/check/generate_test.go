@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 	"cairn/jepsen-lite/history"
 )
 

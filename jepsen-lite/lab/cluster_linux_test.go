@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/built"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/testbin"
 )
 
 // newCluster returns a lab of three real nodes, started with these flags.
@@ -24,7 +24,7 @@ func newCluster(t *testing.T, flags ...string) *Lab {
 	}
 	dir := t.TempDir()
 	binary := filepath.Join(dir, "cairn-node")
-	if err := built.Node(binary); err != nil {
+	if err := testbin.Node(binary); err != nil {
 		t.Fatal(err)
 	}
 	l, err := New(Options{

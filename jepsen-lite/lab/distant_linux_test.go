@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/eventually"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 )
 
 // Figures for bench/README.md, on a machine with nothing else to do:

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // fakeVariable makes this test binary run one of the fakes instead of the tests.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 func TestNode_KillAndStartAgain(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/eventually"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 )
 
 // These flags set how much a node fetches, and the link's speed. To run the test with two gigabytes:

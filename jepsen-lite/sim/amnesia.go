@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"cairn/cluster/storage"
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 	"cairn/jepsen-lite/damage"
 	"cairn/jepsen-lite/final"
 	"cairn/snapshot"

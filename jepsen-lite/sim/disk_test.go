@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 )
 
 // Everything that the stores have accepted survives a loss of power at any time.

@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/client"
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 	"cairn/jepsen-lite/history"
 	"cairn/server/node"
 	"cairn/snapshot"

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"cairn/cluster"
-	"cairn/internal/crashfs"
+	"cairn/internal/testutil/crashfs"
 	"cairn/server/node"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"cairn/client"
 	"cairn/event"
-	"cairn/internal/crashfs"
 	"cairn/internal/nodeid"
+	"cairn/internal/testutil/crashfs"
 	"cairn/jepsen-lite/final"
 )
 

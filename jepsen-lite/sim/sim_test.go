@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 	"cairn/jepsen-lite/partial"
 )
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"cairn/feature/archive"
-	"cairn/internal/eventually"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )

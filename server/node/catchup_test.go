@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"cairn/cluster/membership"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cairn/client/api"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )

@@ -17,8 +17,8 @@ import (
 	"cairn/fsm/fsmtest"
 	"cairn/httpapi/memserver"
 	"cairn/httpapi/request"
-	"cairn/internal/eventually"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 	"cairn/server/node/nodetest"
 )
 

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"cairn/internal/nodeid"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 	"cairn/jepsen-lite/damage"
 	eventlog "cairn/log"
 	"cairn/server/node"

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"cairn/event"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )

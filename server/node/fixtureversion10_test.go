@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"cairn/client/api"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )

@@ -242,7 +242,7 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		c.Archive, c.MayFound = n.archiver.Tell, n.archiver.MayFound
+		c.Archive, c.MayBootstrap = n.archiver.Tell, n.archiver.MayBootstrap
 	}
 	if n.cluster, err = cluster.Start(ctx, c, n.machine, snapshots{n.store}); err != nil {
 		return err

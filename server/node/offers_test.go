@@ -16,7 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/cluster"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	"cairn/snapshot"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"cairn/cluster"
 	"cairn/event"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // BenchmarkPacker appends to a node for two seconds with segment compression and two seconds without, per operation. Compression

@@ -20,7 +20,7 @@ import (
 	"cairn/cluster"
 	"cairn/event"
 	"cairn/feature/task"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	eventlog "cairn/log"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"

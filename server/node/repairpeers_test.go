@@ -11,7 +11,7 @@ import (
 
 	"cairn/cluster/membership"
 	"cairn/cluster/wire"
-	"cairn/internal/freeport"
+	"cairn/internal/testutil/testnode"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
@@ -33,7 +33,7 @@ func TestRepair_FindsPeersThroughJoin(t *testing.T) {
 		_, err := node.Start(ctx, o)
 		return err
 	}
-	outdated := `{"node":"victim","log":"` + logID + `","peers":{"` + v.peers[0].Server() + `":"` + freeport.Loopback(t) + `"}}`
+	outdated := `{"node":"victim","log":"` + logID + `","peers":{"` + v.peers[0].Server() + `":"` + testnode.FreeAddress(t) + `"}}`
 	noError(t, os.WriteFile(filepath.Join(o.Dir, "raft", "addresses.json"), []byte(outdated), 0o600))
 	for source, lost := range map[string][]string{
 		"node.json":        {"raft", "logs", "../data.log-id"},

@@ -18,7 +18,7 @@ import (
 	"cairn/cluster"
 	"cairn/event"
 	"cairn/feature/backup"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 	"cairn/snapshot/datadir"

@@ -12,7 +12,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/feature/task"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )

@@ -8,7 +8,7 @@ import (
 
 	"cairn/cluster"
 	"cairn/cluster/clustertest"
-	"cairn/internal/freeport"
+	"cairn/internal/testutil/testnode"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
@@ -21,7 +21,7 @@ func TestTraffic_CannotBeRead(t *testing.T) {
 		var taps []*clustertest.Tap
 		var asked atomic.Int32
 		tapped := func(o *node.Options) {
-			to := freeport.Loopback(t)
+			to := testnode.FreeAddress(t)
 			tap := clustertest.NewTap(t, to)
 			taps = append(taps, tap)
 			o.Cluster.Raft = cluster.Endpoint{Bind: to, Advertise: tap.Addr}

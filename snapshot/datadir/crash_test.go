@@ -9,8 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"cairn/internal/crashfs"
 	"cairn/internal/nodeid"
+	"cairn/internal/testutil/crashfs"
 	"cairn/snapshot"
 )
 

@@ -16,8 +16,8 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	raftwal "github.com/hashicorp/raft-wal"
 
-	"cairn/internal/crashfs"
 	"cairn/internal/nodeid"
+	"cairn/internal/testutil/crashfs"
 	"cairn/snapshot"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"cairn/internal/crashfs"
 	"cairn/internal/nodeid"
+	"cairn/internal/testutil/crashfs"
 )
 
 // openMem opens a directory in memory, made if it is missing.

@@ -12,12 +12,12 @@ import (
 	"cairn/client/internal/clienttest"
 	"cairn/client/process"
 	"cairn/event"
-	"cairn/internal/built"
+	"cairn/internal/testutil/testbin"
 )
 
 func TestCairntest_Start(t *testing.T) {
 	binary := filepath.Join(t.TempDir(), "cairn")
-	if err := built.Cairn(binary); err != nil {
+	if err := testbin.Cairn(binary); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("CAIRN_BIN", binary)

@@ -19,7 +19,7 @@ import (
 	"cairn/client/internal/testhook"
 	"cairn/event"
 	"cairn/httpapi/memserver"
-	"cairn/internal/freeport"
+	"cairn/internal/testutil/testnode"
 )
 
 // Header names and media types of the HTTP API.
@@ -34,7 +34,7 @@ const (
 // deadNode returns an address without a server.
 func deadNode(t *testing.T) string {
 	t.Helper()
-	return "http://" + freeport.Loopback(t)
+	return "http://" + testnode.FreeAddress(t)
 }
 
 // newClient returns a client with short pauses that uses only these nodes.

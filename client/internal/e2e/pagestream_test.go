@@ -13,7 +13,7 @@ import (
 	"cairn/client/internal/testhook"
 	"cairn/event"
 	"cairn/event/frames"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // A scan yields each event once and in order, while responses end early at any byte or come from an older node.

@@ -23,7 +23,7 @@ import (
 	"cairn/client/internal/testhook"
 	"cairn/event"
 	"cairn/httpapi/memserver"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // checkAll sends n appends with AppendStream, and checks that each is acknowledged and stored once, in order. It returns how many

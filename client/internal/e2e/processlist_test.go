@@ -12,7 +12,7 @@ import (
 	"cairn/client/internal/clienttest"
 	"cairn/client/process"
 	"cairn/event"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // processRow is a row of the workflow projection that feature/process/DESIGN.md describes.

@@ -21,7 +21,7 @@ import (
 	rules "cairn/feature/process"
 	"cairn/httpapi"
 	"cairn/httpapi/memserver"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // newProcessNode returns an in-memory node that uses the real clock, and a client for it.

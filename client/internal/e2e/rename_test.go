@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"cairn/client/process"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // A workflow that waits for an event type while the type is renamed receives the event under either name, without

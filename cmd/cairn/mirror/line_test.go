@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"cairn/client"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // line is a proxy to Postgres that injects delays and connection failures.

@@ -20,8 +20,8 @@ import (
 	"cairn/client"
 	"cairn/event"
 	"cairn/httpapi/memserver"
-	"cairn/internal/eventually"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 )
 
 // mirrorProcess is the environment variable that makes the test binary run a mirror. It holds the node, database and projection.

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cairn/event"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // startPooler starts a PgBouncer that gives each transaction another connection of Postgres. It returns the URL.

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // postgresServer is a Postgres that the tests started, behind a socket in its directory.

@@ -14,7 +14,7 @@ import (
 
 	"cairn/client"
 	"cairn/event"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // statuses collects the status changes and log messages of mirrors.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cairn/cmd/cairn/sqlplan"
-	"cairn/internal/sample"
+	"cairn/internal/testutil/sample"
 )
 
 // randomTime returns one of a few instants, so that many are equal, in one of the first n formats.

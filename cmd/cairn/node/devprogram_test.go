@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // A signal to this process is forwarded to the child program, so that it can clean up.

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cairn/cluster/wire"
-	"cairn/internal/freeport"
+	"cairn/internal/testutil/testnode"
 )
 
 // peer starts a fake node that responds with status or err, and returns its address.
@@ -65,7 +65,7 @@ func program(t *testing.T, answer string) string {
 func TestCensus(t *testing.T) {
 	const alive, dead = "alive", ""
 	for what, c := range map[string]struct{ at, secret, want string }{
-		"nobody":                                {freeport.Loopback(t), "", dead},
+		"nobody":                                {testnode.FreeAddress(t), "", dead},
 		"another log":                           {peer(t, "", `{"log_id":"other","last_index":7}`, nil), "", dead},
 		"a log that goes on from this one":      {peer(t, "", `{"id":"n2~77e10a9d","log_id":"next","ancestors":[{"log":"first","position":2},{"log":"ours","position":7}],"last_index":9}`, nil), "", "next"},
 		"an empty node":                         {peer(t, "", `{"log_id":"ours","last_index":0}`, nil), "", dead},

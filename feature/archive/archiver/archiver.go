@@ -66,7 +66,7 @@ type Archiver struct {
 	state atomic.Pointer[membership.Archive] // immutable copy of the field own, for Tell
 	begun atomic.Int64                       // when the current step started or last transferred data, in Unix nanoseconds; 0 between steps
 
-	occupied atomic.Pointer[error]     // result of MayFound; nil until the archive has been checked
+	occupied atomic.Pointer[error]     // result of MayBootstrap; nil until the archive has been checked
 	ready    atomic.Bool               // the node has caught up at least once since startup
 	archived atomic.Uint64             // last restorable position, as announced by this node or another
 	safeAt   atomic.Pointer[time.Time] // this node's last announced recovery point, by its own clock; initially the startup time
@@ -181,7 +181,7 @@ func (a *Archiver) retract() {
 	a.publish()
 }
 
-// Start starts the loop. The cluster starts after New, because it needs Tell and MayFound.
+// Start starts the loop. The cluster starts after New, because it needs Tell and MayBootstrap.
 func (a *Archiver) Start(tasks *task.Runner, c Cluster) {
 	a.cluster = c
 	a.Loop = tasks.Start(task.Task{Name: "archive", Every: min(archivePoll, a.every), Step: func(ctx context.Context) error {

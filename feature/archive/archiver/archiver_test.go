@@ -11,7 +11,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/feature/archive"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )

@@ -16,7 +16,7 @@ import (
 	"cairn/event"
 	"cairn/feature/archive"
 	"cairn/feature/backup"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	eventlog "cairn/log"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"

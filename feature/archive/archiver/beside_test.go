@@ -12,7 +12,7 @@ import (
 	"cairn/feature/archive"
 	"cairn/feature/backup"
 	"cairn/feature/offline"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	eventlog "cairn/log"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"

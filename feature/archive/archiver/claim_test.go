@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cairn/feature/archive"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )

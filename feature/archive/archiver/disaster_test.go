@@ -16,7 +16,7 @@ import (
 	"cairn/feature/archive"
 	"cairn/feature/archive/archiver"
 	"cairn/feature/backup"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )

@@ -13,7 +13,7 @@ import (
 	"cairn/client/api"
 	"cairn/feature/archive"
 	"cairn/feature/backup"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )

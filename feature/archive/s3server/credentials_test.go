@@ -13,7 +13,7 @@ import (
 
 	"cairn/client"
 	"cairn/feature/backup"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // When the server rejects the credentials, the status explains how to renew them. Uploads resume without a restart once the file

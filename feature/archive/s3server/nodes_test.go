@@ -20,9 +20,9 @@ import (
 	"cairn/client"
 	"cairn/event"
 	"cairn/feature/backup"
-	"cairn/internal/eventually"
-	"cairn/internal/freeport"
 	"cairn/internal/launch"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/testnode"
 )
 
 // cluster is a set of node processes that share an archive.
@@ -38,12 +38,12 @@ func startCluster(t *testing.T, size int, place string) *cluster {
 	c := &cluster{t: t, nodes: map[string]*launch.Process{}, start: map[string]func(){}}
 	var gossip, addresses []string
 	for range size {
-		gossip = append(gossip, freeport.Loopback(t))
+		gossip = append(gossip, testnode.FreeAddress(t))
 	}
 	for i := range size {
-		id, address := fmt.Sprintf("n%d", i+1), freeport.Loopback(t)
+		id, address := fmt.Sprintf("n%d", i+1), testnode.FreeAddress(t)
 		addresses = append(addresses, address)
-		at := launch.Node{ID: id, Data: filepath.Join(t.TempDir(), "data"), HTTP: address, Raft: freeport.Loopback(t), Gossip: gossip[i]}
+		at := launch.Node{ID: id, Data: filepath.Join(t.TempDir(), "data"), HTTP: address, Raft: testnode.FreeAddress(t), Gossip: gossip[i]}
 		c.start[id] = func() {
 			output := new(bytes.Buffer)
 			cmd := exec.Command(program, append(at.Args(size, gossip), "-segment-size", "16KiB", "-archive", place)...)

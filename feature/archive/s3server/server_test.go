@@ -19,8 +19,8 @@ import (
 
 	"github.com/versity/versitygw/auth"
 
-	"cairn/internal/built"
-	"cairn/internal/freeport"
+	"cairn/internal/testutil/testbin"
+	"cairn/internal/testutil/testnode"
 )
 
 // All tests share one S3 server.
@@ -41,7 +41,7 @@ func testMain(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	files, program = filepath.Join(dir, "server"), filepath.Join(dir, "cairn-node")
-	if err := errors.Join(os.Mkdir(files, 0o700), built.Node(program)); err != nil { // build first, because the server changes the working directory
+	if err := errors.Join(os.Mkdir(files, 0o700), testbin.Node(program)); err != nil { // build first, because the server changes the working directory
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
@@ -75,7 +75,7 @@ type proxy struct {
 func newProxy(t *testing.T, bucket string) *proxy {
 	t.Helper()
 	if endpoint == "" {
-		endpoint = "http://" + freeport.Loopback(t)
+		endpoint = "http://" + testnode.FreeAddress(t)
 	}
 	if err := serve(); err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 
 // A consumer group is reported as lacking a worker only if events are deliverable and no worker leases them.
 func TestAttendance(t *testing.T) {
-	w := newWorkshop(t)
+	w := newGroupModel(t)
 	missing := func(when string, want bool) {
 		t.Helper()
 		a, err := dispatch.AttendanceOf(t.Context(), w.m, w.group(), int64(w.now))
@@ -53,7 +53,7 @@ func TestAttendance(t *testing.T) {
 
 // Group listings call AttendanceOf repeatedly, so it should read only new events.
 func BenchmarkAttendance_WorkersWithoutNames(b *testing.B) {
-	w := newWorkshop(b)
+	w := newGroupModel(b)
 	for range 1000 {
 		w.apply(appended(one("k-1")))
 		w.settle(w.hand(), event.ResultDone)

@@ -54,7 +54,7 @@ func (s *search) drop(id group.ID, row *group.Row, position uint64) {
 func (s *search) dropWaiting(m *fsm.Machine, now int64) error {
 	deletions, idle := s.view.Deletions, m.Idle(s.group)
 	nothingIsGone := deletions == nil && s.group.Matched == 0
-	checkedBefore := idle.Looked && idle.Kept == deletions
+	checkedBefore := idle.Checked && idle.Deletions == deletions
 	if nothingIsGone || checkedBefore {
 		return nil
 	}
@@ -83,7 +83,7 @@ func (s *search) dropWaiting(m *fsm.Machine, now int64) error {
 		return len(s.expired) < maxBusy, s.ctx.Err()
 	})
 	if err == nil && len(s.expired) == 0 && !held {
-		m.NoteIdle(func(i *fsm.Idle) { i.Kept, i.Looked = deletions, true }, s.group)
+		m.NoteIdle(func(i *fsm.Idle) { i.Deletions, i.Checked = deletions, true }, s.group)
 	}
 	return err
 }

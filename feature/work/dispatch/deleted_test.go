@@ -37,7 +37,7 @@ func TestFind_BackoffOfRemovedEvent(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorkshop(t)
+			w := newGroupModel(t)
 			w.apply(appended(typed("k-1", "Other")))
 			w.apply(appended(typed("k-2", "T")))
 			pauses, hour := make([]event.Result, 2), int64(time.Hour)

@@ -12,7 +12,7 @@ import (
 // A worker requests a retry in an hour for an event whose stream was deleted during the lease. The key's next event is not
 // delayed, even if another worker polled in between.
 func TestFind_RetryOfDeletedEvent(t *testing.T) {
-	w := newWorkshop(t)
+	w := newGroupModel(t)
 	w.apply(appended(one("k-1")))
 	job := w.hand()
 	plan, err := removal.PlanDeletion(t.Context(), w.m, removal.DeleteTarget{Stream: "k-1"})

@@ -8,7 +8,7 @@ import (
 
 // A worker that retries a pending request gets the same events, and the remaining events stay available to other workers.
 func TestDispatch_RetryOfPendingRequest(t *testing.T) {
-	w := newWorkshop(t)
+	w := newGroupModel(t)
 	for _, stream := range []string{"k-1", "k-2", "k-3"} {
 		w.apply(appended(one(stream)))
 	}

@@ -14,7 +14,7 @@ import (
 
 // HandlingOf reports an event's processing status at each stage of its delivery.
 func TestHandling(t *testing.T) {
-	w := newWorkshop(t)
+	w := newGroupModel(t)
 	w.define("others", `{"match":{"category":"x"}}`)
 	event1 := w.apply(appended(one("k-1"))).First
 	ask := func(position uint64, brief bool) *api.Handling {
@@ -92,7 +92,7 @@ func TestHandling(t *testing.T) {
 
 // Hundreds of parked (dead-lettered) events are summarized by a few distinct reasons.
 func TestCauses(t *testing.T) {
-	w := newWorkshop(t)
+	w := newGroupModel(t)
 	park := func(stream, reason string) {
 		t.Helper()
 		w.apply(appended(one(stream)))
@@ -137,7 +137,7 @@ func TestCauses(t *testing.T) {
 // The cost matters because a node counts parked events repeatedly while the web UI is open.
 func BenchmarkCauses(b *testing.B) {
 	const events = 20_000
-	w := newWorkshop(b)
+	w := newGroupModel(b)
 	for n := 0; n < events; n += 100 {
 		for i := range 100 {
 			w.apply(appended(one("k-" + strconv.Itoa(n+i))))

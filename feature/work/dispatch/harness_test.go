@@ -25,7 +25,7 @@ type workshop struct {
 	now  time.Duration
 }
 
-func newWorkshop(t testing.TB) *workshop {
+func newGroupModel(t testing.TB) *workshop {
 	t.Helper()
 	n, err := memnode.Open(vfs.NewMem())
 	if err == nil {

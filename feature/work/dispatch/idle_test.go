@@ -13,7 +13,7 @@ import (
 
 // A group stops being idle when a matching event arrives or the state of one of its events changes.
 func TestSkipIdle(t *testing.T) {
-	w := newWorkshop(t)
+	w := newGroupModel(t)
 	w.define("other", `{"match":{"category":"o"}}`)
 	groups := w.m.Groups().All() // the groups "mailer" and "other"
 	answer := one("answers")
@@ -60,7 +60,7 @@ func TestSkipIdle(t *testing.T) {
 
 // A consumer group with nothing to deliver is not searched again until an event arrives or a deadline passes.
 func TestHasWork(t *testing.T) {
-	w := newWorkshop(t)
+	w := newGroupModel(t)
 	ask := func(want bool) (next int64) {
 		t.Helper()
 		_, position := w.m.Applied()
@@ -95,7 +95,7 @@ func TestHasWork(t *testing.T) {
 
 // One event arrives while workers wait for events of very many other groups.
 func BenchmarkHasWork_IdleGroups(b *testing.B) {
-	w := newWorkshop(b)
+	w := newGroupModel(b)
 	for i := range 9_999 {
 		w.define(fmt.Sprint("idle-", i), fmt.Sprintf(`{"match":{"category":"idle%d"}}`, i))
 	}

@@ -28,7 +28,7 @@ func (i *interrupted) Err() error {
 // Events with the same key are delivered in order. While the leader searches for deliverable events, a worker acknowledges the
 // one that blocked a key. The search has already skipped that key's next event, so it must not deliver a later one.
 func TestFind_SettledMeanwhile(t *testing.T) {
-	w := newWorkshop(t)
+	w := newGroupModel(t)
 	add := func(stream string) { w.apply(appended(one(stream))) }
 	lease := func(ctx context.Context, most int) (keys []event.KeyLeased) {
 		d, err := dispatch.Find(ctx, w.m, w.group(), []dispatch.Request{{Max: most, Run: 1}}, int64(w.now), math.MaxInt64)
@@ -63,7 +63,7 @@ func TestFind_SettledMeanwhile(t *testing.T) {
 
 // A group whose filter has no index finds its events behind any number of unrelated ones. A new leader does not rescan them all.
 func TestFind_BeyondSearchWindow(t *testing.T) {
-	w := newWorkshop(t)
+	w := newGroupModel(t)
 	w.define("two", `{"match":{"streams":["a","b"]}}`)
 	g := w.m.Groups().Find("two")
 	others := event.Append{}
@@ -85,7 +85,7 @@ func TestFind_BeyondSearchWindow(t *testing.T) {
 
 // However many ordering keys are blocked by leased events, an event with another key is delivered without delay.
 func TestFind_ManyBusyKeys(t *testing.T) {
-	w := newWorkshop(t)
+	w := newGroupModel(t)
 	busy := event.Append{}
 	for i := range dispatch.MaxBusy + 100 {
 		busy.Events = append(busy.Events, one(fmt.Sprint("k-", i)).Events...)
@@ -105,7 +105,7 @@ func TestFind_ManyBusyKeys(t *testing.T) {
 
 // Acknowledged events do not slow down the search for deliverable ones, even before their records are flushed to disk.
 func TestFind_SettledEventsAddNoCost(t *testing.T) {
-	w := newWorkshop(t)
+	w := newGroupModel(t)
 	search := func() {
 		if d, err := dispatch.Find(t.Context(), w.m, w.group(), []dispatch.Request{{Max: 1, Run: 1}}, int64(w.now), int64(w.now)+1); err != nil || d.Command != nil {
 			t.Fatalf("%+v, %v", d, err)
@@ -140,7 +140,7 @@ func TestFind_SettledEventsAddNoCost(t *testing.T) {
 // The group's filter changes after the leader has searched for events, but before it proposes the lease, which would skip events
 // that now match. The outdated search must not mark the group as idle either.
 func TestFind_ConcurrentFilterChange(t *testing.T) {
-	w := newWorkshop(t)
+	w := newGroupModel(t)
 	w.apply(appended(one("other-1")))
 	_, want := w.m.Applied()
 	w.apply(appended(one("k-1")))

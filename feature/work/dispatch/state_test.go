@@ -18,7 +18,7 @@ import (
 
 // GroupsWith lists the consumer groups that may still process an event, so that an erasure can report them.
 func TestGroupsWith(t *testing.T) {
-	w := newWorkshop(t)
+	w := newGroupModel(t)
 	has := func(p uint64) bool {
 		t.Helper()
 		names, err := dispatch.GroupsWith(t.Context(), w.m, []uint64{p})
@@ -53,7 +53,7 @@ func (hurried) Deadline() (time.Time, bool) { return time.Unix(0, 0), true }
 
 // A listing that runs out of time returns a shorter page, so paging always makes progress.
 func TestStates_ShortenedNearDeadline(t *testing.T) {
-	w := newWorkshop(t)
+	w := newGroupModel(t)
 	w.define("a", `{}`)
 	w.define("b", `{}`)
 	pages, after := 0, ""
@@ -70,7 +70,7 @@ func TestStates_ShortenedNearDeadline(t *testing.T) {
 }
 
 func TestCollector(t *testing.T) {
-	w := newWorkshop(t)
+	w := newGroupModel(t)
 	w.apply(appended(one("k-1")))
 	registry := prometheus.NewPedanticRegistry()
 	if err := registry.Register(dispatch.Collector(w.m)); err != nil {
@@ -93,7 +93,7 @@ func TestCollector(t *testing.T) {
 
 // A consumer group's backlog, counted from the index, equals the number of events that its filter matches.
 func TestStateOf_CountsMatchingEvents(t *testing.T) {
-	w := newWorkshop(t)
+	w := newGroupModel(t)
 	for i := range 1 << 6 {
 		var parts []string
 		for bit, part := range []string{
@@ -134,7 +134,7 @@ func (r beforeIdle) Idle(g *group.Group) fsm.Idle {
 
 // An event that is leased while the backlog is counted must still be included, or a busy group would look drained.
 func TestStateOf_LeasedMeanwhile(t *testing.T) {
-	w := newWorkshop(t)
+	w := newGroupModel(t)
 	position := w.apply(appended(one("k-1"))).First
 	m := beforeIdle{w.m, func() {
 		w.hand()

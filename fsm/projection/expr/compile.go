@@ -234,7 +234,7 @@ func (c *compiler) member(operand ast.Expr, name string, at sourcePos, optional 
 		return compiled{}, err
 	}
 	if of.kinds&setOf(Map, Optional) == nothing {
-		return compiled{}, at.fail("a %s has no members%s", of.kinds, wayToName(name))
+		return compiled{}, at.fail("a %s has no members%s", of.kinds, suggestForName(name))
 	}
 	c.nodes += len(name) >> 4
 	out := compiled{kinds: anything}

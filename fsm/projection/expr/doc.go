@@ -6,7 +6,7 @@
 // Each evaluation has a budget of steps, whose count depends only on the expression and its input.
 //
 // The text of an evaluation error is stored in the failed projection row and compared by 'cairn check', so it must
-// never change. Errors from Compile are not stored, and suggest a fix (way.go).
+// never change. Errors from Compile are not stored, and suggest a fix (suggestions.go).
 //
 // Programs and values are immutable and safe for concurrent use.
 package expr

@@ -146,7 +146,7 @@ func (c *compiler) function(name string, fn *function, args []ast.Expr, at sourc
 	for i, part := range parts {
 		want[i] = fn.in[min(i, len(fn.in)-1)]
 		if part.kinds&want[i] == nothing {
-			return compiled{}, at.fail("%s() does not take a %s, but %s%s", name, part.kinds, want[i], wayToCall(name, part, want[i]))
+			return compiled{}, at.fail("%s() does not take a %s, but %s%s", name, part.kinds, want[i], suggestForCall(name, part, want[i]))
 		}
 	}
 	call := &calling{name: name, fn: fn, at: at, parts: parts, want: want}
@@ -217,7 +217,7 @@ func (c *compiler) hint(name string) string {
 	case c.free["math."+name] != nil:
 		return fmt.Sprintf("; write math.%s(…)", name)
 	}
-	return wayToName(name)
+	return suggestForName(name)
 }
 
 // maxPattern is the longest regular expression, in bytes.

@@ -234,7 +234,7 @@ func (c *compiler) binary(args []ast.Expr, op *binaryOp, at sourcePos) (compiled
 		}
 	}
 	if result == nothing {
-		return compiled{}, at.fail("'%s' does not take a %s and a %s%s", op.sign, left.kinds, right.kinds, wayToCombine(op.sign, left, right))
+		return compiled{}, at.fail("'%s' does not take a %s and a %s%s", op.sign, left.kinds, right.kinds, suggestForOperator(op.sign, left, right))
 	}
 	return compiled{kinds: result, run: func(f *frame) (Value, error) {
 		a, err := left.run(f)

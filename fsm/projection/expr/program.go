@@ -146,7 +146,7 @@ func parse(source string) (*ast.AST, error) {
 	tree, errs := p.Parse(common.NewTextSource(source))
 	if found := errs.GetErrors(); len(found) > 0 {
 		first := found[0]
-		return nil, &Error{max(first.Location.Line(), 1), max(first.Location.Column()+1, 1), syntaxMessage(first.Message) + wayToSpell(first.Message)}
+		return nil, &Error{max(first.Location.Line(), 1), max(first.Location.Column()+1, 1), syntaxMessage(first.Message) + suggestSpelling(first.Message)}
 	}
 	return tree, nil
 }

@@ -13,7 +13,7 @@ import (
 	"cairn/cluster/storage"
 	"cairn/feature/offline"
 	"cairn/fsm"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	eventlog "cairn/log"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"cairn/feature/task"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 )
 
 // endless lists the tasks that AwaitIdle ignores, because they never run out of work, or do it outside their steps.

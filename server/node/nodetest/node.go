@@ -14,9 +14,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cairn/cluster"
-	"cairn/internal/beside"
-	"cairn/internal/eventually"
-	"cairn/internal/freeport"
+	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/parallelism"
+	"cairn/internal/testutil/testnode"
 	"cairn/server/node"
 	"cairn/snapshot/datadir"
 )
@@ -36,13 +36,13 @@ type Node struct {
 // a snapshot. change, if not nil, adjusts the options. join is empty for the first node of a cluster.
 func Start(t *testing.T, id string, change func(*node.Options), join ...string) *Node {
 	t.Helper()
-	w := &Node{T: t, Log: NewMessages(t, id), Gossip: freeport.Loopback(t)}
+	w := &Node{T: t, Log: NewMessages(t, id), Gossip: testnode.FreeAddress(t)}
 	w.Options = node.Options{
 		Dir: filepath.Join(t.TempDir(), "data"), ID: id, Version: "test", Logger: slog.New(w.Log), Stores: newMemStores(),
 		SavepointBytes: 32 << 10, CacheBytes: 1 << 20, StreamCache: 1 << 20,
 		Cluster: cluster.Config{
 			Members: cluster.Members{
-				Raft:   cluster.Endpoint{Bind: freeport.Loopback(t)},
+				Raft:   cluster.Endpoint{Bind: testnode.FreeAddress(t)},
 				Gossip: cluster.Endpoint{Bind: w.Gossip},
 				Join:   join,
 			},
@@ -160,7 +160,7 @@ func (s memStores) Open(string) (*cluster.Stores, func() error, error) {
 // Main implements TestMain for packages that start nodes. It raises the test parallelism, because such tests mostly
 // wait.
 func Main(m *testing.M) {
-	if err := beside.Run(8); err != nil {
+	if err := parallelism.Set(8); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}

@@ -18,7 +18,7 @@ import (
 	"cairn/event"
 	"cairn/feature/removal"
 	"cairn/feature/rows"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	"cairn/jepsen-lite/traces"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	"cairn/server/node"
 )
 

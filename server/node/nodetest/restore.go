@@ -16,7 +16,7 @@ import (
 	"cairn/feature/backup"
 	"cairn/feature/offline"
 	"cairn/fsm/index"
-	"cairn/internal/eventually"
+	"cairn/internal/testutil/eventually"
 	eventlog "cairn/log"
 	"cairn/server/node"
 )

@@ -13,16 +13,16 @@ import (
 // as if no events had ever been appended. Nodes therefore bootstrap a cluster only after confirming that their archive
 // contains no log.
 
-// MayFound returns nil if the archive contains no log, so that a new cluster may be bootstrapped. It implements
-// membership.Config.MayFound.
-func (a *Archiver) MayFound() error {
+// MayBootstrap returns nil if the archive contains no log, so that a new cluster may be bootstrapped. It implements
+// membership.Config.MayBootstrap.
+func (a *Archiver) MayBootstrap() error {
 	if reason := a.occupied.Load(); reason != nil {
 		return *reason
 	}
 	return fmt.Errorf("checking whether the archive %s has a log", a.place)
 }
 
-// lookForLogs refreshes the result of MayFound, if a check is due.
+// lookForLogs refreshes the result of MayBootstrap, if a check is due.
 func (a *Archiver) lookForLogs(ctx context.Context) {
 	if time.Now().Before(a.nextLook) {
 		return

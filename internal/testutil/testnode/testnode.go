@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/internal/built"
 	"cairn/internal/launch"
+	"cairn/internal/testutil/testbin"
 )
 
 // Start runs `cairn dev --single` and returns the node's URL once it is ready. The node inherits the test's environment
@@ -20,7 +20,7 @@ import (
 func Start(t *testing.T) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "cairn")
-	if err := built.Cairn(program); err != nil {
+	if err := testbin.Cairn(program); err != nil {
 		t.Fatal(err)
 	}
 	var messages bytes.Buffer

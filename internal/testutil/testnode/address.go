@@ -1,5 +1,4 @@
-// Package freeport gives tests addresses for the nodes they start.
-package freeport
+package testnode
 
 import (
 	"testing"
@@ -10,9 +9,9 @@ import (
 // ports keeps its reservations until the test binary exits.
 var ports = launch.ManyPorts()
 
-// Loopback returns a loopback address that is free for both TCP and UDP. It never returns the same address twice, even
+// FreeAddress returns a loopback address that is free for both TCP and UDP. It never returns the same address twice, even
 // across concurrently running test binaries.
-func Loopback(t testing.TB) string {
+func FreeAddress(t testing.TB) string {
 	t.Helper()
 	address, err := ports.Address()
 	if err != nil {

@@ -1,10 +1,10 @@
-// Package form declares the OpenAPI schemas (forms) shared by several resources. Resource-specific schemas are in each
+// Package apischema declares the OpenAPI schemas (forms) shared by several resources. Resource-specific schemas are in each
 // package's apischemas.go. Those that no handler uses can be in its apischemas_test.go.
 //
 // Most forms exist only for documentation, because hot paths encode JSON by hand and other code uses package api.
 // Package openapi parses this source, so the comments become descriptions for client authors. All forms share one
 // namespace. A form with the same name as a type in package api replaces that type in the document.
-package form
+package apischema
 
 import (
 	"time"

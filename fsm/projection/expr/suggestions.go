@@ -13,8 +13,8 @@ import (
 // ofSpan is the suggestion for converting a duration to a number.
 const ofSpan = "the length of a time span is a number with (b - a).getSeconds(), or getHours() / 24 for days"
 
-// wayToCall suggests a conversion for a function argument of the wrong type, or returns "".
-func wayToCall(name string, arg compiled, want kinds) string {
+// suggestForCall suggests a conversion for a function argument of the wrong type, or returns "".
+func suggestForCall(name string, arg compiled, want kinds) string {
 	x := cmp.Or(arg.path, "x")
 	switch {
 	case arg.kinds == setOf(Timestamp) && want.has(String):
@@ -27,8 +27,8 @@ func wayToCall(name string, arg compiled, want kinds) string {
 	return ""
 }
 
-// wayToCombine suggests a conversion for operands of incompatible types, or returns "".
-func wayToCombine(sign string, left, right compiled) string {
+// suggestForOperator suggests a conversion for operands of incompatible types, or returns "".
+func suggestForOperator(sign string, left, right compiled) string {
 	a, b := left.kinds, right.kinds
 	both, orders := a|b, strings.ContainsAny(sign, "<>")
 	switch both {
@@ -69,8 +69,8 @@ var otherNames = map[string]string{
 	"date_trunc": "string(event.time).substring(0, 7) for the month", "strftime": "string(event.time).substring(0, 7) for the month", "coalesce": "a.?b.orValue(0)",
 }
 
-// wayToName suggests the CEL equivalent of an unknown function or field name, or returns "".
-func wayToName(name string) string {
+// suggestForName suggests the CEL equivalent of an unknown function or field name, or returns "".
+func suggestForName(name string) string {
 	if way := partsOfTimes[name]; way != "" {
 		return "; write " + way
 	}
@@ -86,8 +86,8 @@ var (
 	otherOperators  = map[string]string{"=": "==", "&": "&&", "|": "||", "and": "&&", "or": "||"}
 )
 
-// wayToSpell suggests the CEL equivalent of the operator that caused a syntax error, or returns "".
-func wayToSpell(message string) string {
+// suggestSpelling suggests the CEL equivalent of the operator that caused a syntax error, or returns "".
+func suggestSpelling(message string) string {
 	if found := foreignOperator.FindStringSubmatch(message); found != nil {
 		return "; write " + otherOperators[strings.ToLower(found[1]+found[2])]
 	}

@@ -1,4 +1,4 @@
-package form
+package apischema
 
 // Whether a read shows its selection as it was at one position.
 type Validity struct {

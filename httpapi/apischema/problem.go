@@ -1,4 +1,4 @@
-package form
+package apischema
 
 // An error response (RFC 9457). A 4xx, 503 or 507 status guarantees that nothing was written. After `outcome-unknown`,
 // the append may or may not have committed; retrying is safe if the client supplied event IDs. Other changes are safe

@@ -1,4 +1,4 @@
-package form_test
+package apischema_test
 
 import (
 	"encoding/json"
@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"cairn/event"
-	"cairn/httpapi/form"
+	"cairn/httpapi/apischema"
 )
 
 // These types only describe the API, so the tests compare them with the code that encodes and decodes it.
@@ -44,13 +44,13 @@ func TestEvent_MatchesEncoder(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got, want := slices.Sorted(maps.Keys(rules[form.Event]())), slices.Sorted(maps.Keys(written)); !slices.Equal(got, want) {
+	if got, want := slices.Sorted(maps.Keys(rules[apischema.Event]())), slices.Sorted(maps.Keys(written)); !slices.Equal(got, want) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
 }
 
 func TestNewEvent_HasTheLimits(t *testing.T) {
-	inPath, named := rules[form.NewEvent](), rules[form.NewStreamEvent]()
+	inPath, named := rules[apischema.NewEvent](), rules[apischema.NewStreamEvent]()
 	if delete(named, "stream"); !maps.Equal(inPath, named) {
 		t.Errorf("NewEvent has %q, and NewStreamEvent has %q besides the stream", inPath, named)
 	}
@@ -74,7 +74,7 @@ func TestProblem_HasAllCodes(t *testing.T) {
 		want = append(want, "urn:cairn:error:"+string(code[1]))
 	}
 	slices.Sort(want)
-	got := slices.Sorted(strings.SplitSeq(strings.TrimPrefix(rules[form.Problem]()["type"], "enum="), "|"))
+	got := slices.Sorted(strings.SplitSeq(strings.TrimPrefix(rules[apischema.Problem]()["type"], "enum="), "|"))
 	if !slices.Equal(got, want) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}

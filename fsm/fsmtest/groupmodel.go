@@ -46,10 +46,10 @@ type delivery struct {
 	pos, fence uint64
 }
 
-// Workshop simulates a consumer group whose workers crash, respond late and send duplicates, and whose leader's
+// GroupModel simulates a consumer group whose workers crash, respond late and send duplicates, and whose leader's
 // proposals may be stale or lost. It checks every outcome of Apply against the group's ordering and delivery
 // guarantees.
-type Workshop struct {
+type GroupModel struct {
 	T       Failer
 	rng     *rand.Rand
 	L       *Ledger
@@ -69,13 +69,13 @@ type Workshop struct {
 	Handed  int
 }
 
-// WorkStream is the stream of a Workshop's group.
+// WorkStream is the stream of a GroupModel's group.
 const WorkStream = event.StreamGroupPrefix + "mailer"
 
-// NewWorkshop opens a machine and defines the group "mailer", with random settings.
-func NewWorkshop(t Failer, rng *rand.Rand) *Workshop {
+// NewGroupModel opens a machine and defines the group "mailer", with random settings.
+func NewGroupModel(t Failer, rng *rand.Rand) *GroupModel {
 	version := []uint32{event.ClusterVersionNewest, event.ClusterVersionGroups}[rng.IntN(2)] // Step upgrades the older one
-	w := &Workshop{
+	w := &GroupModel{
 		T: t, rng: rng, L: NewLedgerAt(t, version), M: OpenMachine(t, vfs.NewMem(), nil),
 		Now: time.Hour, skip: rng.IntN(2) == 0, most: 1 + rng.IntN(3),
 		KeyOf: map[uint64]string{}, Settled: map[uint64]bool{}, parked: map[uint64]bool{}, alone: map[uint64]bool{},
@@ -93,7 +93,7 @@ func NewWorkshop(t Failer, rng *rand.Rand) *Workshop {
 }
 
 // Apply applies one command at the simulated time w.Now and returns its outcome.
-func (w *Workshop) Apply(c event.Command) event.Outcome {
+func (w *GroupModel) Apply(c event.Command) event.Outcome {
 	w.T.Helper()
 	w.L.Index++
 	entry := &raft.Log{Index: w.L.Index, Term: 3, Data: event.EncodeEntry(nil, int64(w.Now), [][]byte{event.EncodeCommand(nil, &c)})}
@@ -102,10 +102,10 @@ func (w *Workshop) Apply(c event.Command) event.Outcome {
 }
 
 // Group returns the group as it is now.
-func (w *Workshop) Group() *group.Group { return w.M.Groups().Find("mailer") }
+func (w *GroupModel) Group() *group.Group { return w.M.Groups().Find("mailer") }
 
 // decide applies an in-flight command and checks its effect against the model.
-func (w *Workshop) decide(c event.Command) {
+func (w *GroupModel) decide(c event.Command) {
 	w.T.Helper()
 	_, before := w.M.Applied()
 	o := w.Apply(c)
@@ -148,7 +148,7 @@ func (w *Workshop) decide(c event.Command) {
 	}
 }
 
-func (w *Workshop) decode(e *event.Event, to any) {
+func (w *GroupModel) decode(e *event.Event, to any) {
 	w.T.Helper()
 	if err := json.Unmarshal(e.Data, to); err != nil {
 		w.T.Fatalf("%v", err)
@@ -156,7 +156,7 @@ func (w *Workshop) decode(e *event.Event, to any) {
 }
 
 // lease checks an accepted lease against the model and records its deliveries.
-func (w *Workshop) lease(l *event.Leased, fence uint64) {
+func (w *GroupModel) lease(l *event.Leased, fence uint64) {
 	w.T.Helper()
 	handed, err := deliveries(w.M, "mailer", fence, l)
 	if err != nil {
@@ -194,7 +194,7 @@ func (w *Workshop) lease(l *event.Leased, fence uint64) {
 
 // giveBack records in the model which returned events were not started: the key's later events, and r's own event if
 // the worker reported that.
-func (w *Workshop) giveBack(r *event.Result) {
+func (w *GroupModel) giveBack(r *event.Result) {
 	for p, key := range w.KeyOf {
 		notBegun := p > r.Position || p == r.Position && r.Begun != nil
 		if key == r.Key && w.newest[p] == r.Fence && notBegun {
@@ -203,7 +203,7 @@ func (w *Workshop) giveBack(r *event.Result) {
 	}
 }
 
-func (w *Workshop) settle(p, fence uint64) {
+func (w *GroupModel) settle(p, fence uint64) {
 	w.T.Helper()
 	if w.Settled[p] || w.newest[p] != fence {
 		w.T.Fatalf("%d is settled by delivery %d; it was settled: %v, and its newest delivery is %d", p, fence, w.Settled[p], w.newest[p])
@@ -212,7 +212,7 @@ func (w *Workshop) settle(p, fence uint64) {
 }
 
 // noteParked reloads the set of parked (dead-lettered) events from the machine.
-func (w *Workshop) noteParked() {
+func (w *GroupModel) noteParked() {
 	w.T.Helper()
 	clear(w.parked)
 	err := group.EachParked(w.M.State(), w.Group(), 0, func(p group.Parked) (bool, error) {
@@ -226,7 +226,7 @@ func (w *Workshop) noteParked() {
 
 // Step runs one random round of the simulation. If ending is true, it appends no new work, drops no commands and has
 // workers succeed, so that the group drains.
-func (w *Workshop) Step(ending bool) {
+func (w *GroupModel) Step(ending bool) {
 	w.T.Helper()
 	w.Now += time.Duration(w.rng.IntN(4)) * time.Second
 	if w.M.ClusterVersion() < event.ClusterVersionNewest && w.rng.IntN(50) == 0 {
@@ -278,7 +278,7 @@ func (w *Workshop) Step(ending bool) {
 }
 
 // rematch replaces the group's event filter with an equivalent one, which invalidates lease proposals in flight.
-func (w *Workshop) rematch() {
+func (w *GroupModel) rematch() {
 	w.T.Helper()
 	d := *w.Group().Definition
 	if d.Match.Types = nil; w.rng.IntN(2) == 0 {
@@ -289,7 +289,7 @@ func (w *Workshop) rematch() {
 	}))
 }
 
-func (w *Workshop) search() {
+func (w *GroupModel) search() {
 	w.T.Helper()
 	var most []int
 	for range 1 + w.rng.IntN(3) {
@@ -305,7 +305,7 @@ func (w *Workshop) search() {
 }
 
 // answer makes a random worker report the result of a delivery, directly or as part of an append.
-func (w *Workshop) answer(ending bool) {
+func (w *GroupModel) answer(ending bool) {
 	w.T.Helper()
 	i := w.rng.IntN(len(w.Work))
 	if ending || w.rng.IntN(8) > 0 { // a well-behaved worker reports a key's events in order
@@ -339,7 +339,7 @@ func (w *Workshop) answer(ending bool) {
 }
 
 // settling returns the command with which a worker reports the result of a delivery.
-func (w *Workshop) settling(r event.Result) event.Command {
+func (w *GroupModel) settling(r event.Result) event.Command {
 	return SystemCommand(w.T, WorkStream, event.TypeSettled, event.Settled{Begin: w.Group().Begin, Results: []event.Result{r}})
 }
 
@@ -359,8 +359,8 @@ func Records(t Failer, m *Node, g *group.Group) (all []string) {
 // SeededRand returns the same random numbers in every run.
 func SeededRand() *rand.Rand { return rand.New(rand.NewPCG(1, 2)) }
 
-// Hand leases the first deliverable event and returns the Settlement that acknowledges it.
-func Hand(w *Workshop) event.Settlement {
+// LeaseNext leases the first deliverable event and returns the Settlement that acknowledges it.
+func LeaseNext(w *GroupModel) event.Settlement {
 	w.T.Helper()
 	c, leases, err := FindWork(w.M, w.Group(), []int{1}, 1, int64(w.Now))
 	if err != nil || c == nil {
@@ -372,7 +372,7 @@ func Hand(w *Workshop) event.Settlement {
 }
 
 // SetTimer schedules an append to run after the duration in. The outcome's First field is the timer's position.
-func SetTimer(w *Workshop, a event.Append, id string, in time.Duration) event.Outcome {
+func SetTimer(w *GroupModel, a event.Append, id string, in time.Duration) event.Outcome {
 	w.T.Helper()
 	if _, err := w.M.Check(&a); err != nil { // pins the schema versions
 		w.T.Fatalf("check a timer: %v", err)

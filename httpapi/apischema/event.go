@@ -1,4 +1,4 @@
-package form
+package apischema
 
 import "time"
 

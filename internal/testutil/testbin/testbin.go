@@ -1,5 +1,5 @@
-// Package built provides the cairn-node and cairn binaries to tests.
-package built
+// Package testbin provides the cairn-node and cairn binaries to tests.
+package testbin
 
 import (
 	"fmt"
