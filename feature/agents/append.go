@@ -66,7 +66,12 @@ func (b *toolset) appendEvents(ctx context.Context, a appendArguments) (*answer,
 	}
 	tagged := event.Query{Items: []event.QueryItem{{Tags: a.Tags}}}
 	if len(a.Tags) > 0 {
-		add.Conditions = append(add.Conditions, event.Condition{Kind: event.NoMatch, Query: tagged, After: a.LookedAt.position, Log: a.LookedAt.log})
+		add.Conditions = append(add.Conditions, event.Condition{
+			Kind:  event.NoMatch,
+			Query: tagged,
+			After: a.LookedAt.position,
+			Log:   a.LookedAt.log,
+		})
 	}
 	r, err := b.c.AppendMany(ctx, add)
 	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == client.CodeConditionFailed && !client.IsUnknown(err) {
@@ -112,7 +117,15 @@ func (b *toolset) newEvents(ctx context.Context, as string, drafts []newEvent, c
 			}
 			undone = e.ID
 		}
-		events[i] = event.Event{Stream: d.Stream, Type: d.Type, Data: d.Data, Tags: tags, CorrelationID: process, CausationID: because, Compensates: undone}
+		events[i] = event.Event{
+			Stream:        d.Stream,
+			Type:          d.Type,
+			Data:          d.Data,
+			Tags:          tags,
+			CorrelationID: process,
+			CausationID:   because,
+			Compensates:   undone,
+		}
 	}
 	events[0].ID = first
 	return events, nil
@@ -147,7 +160,13 @@ func (b *toolset) versions(ctx context.Context, events []event.Event, looked *lo
 		var p client.Page
 		if looked.position > 0 { // AtPosition 0 would read the current state
 			var err error
-			p, err = b.c.ReadStream(ctx, stream, client.ReadOptions{AtPosition: looked.position, Log: looked.log, Descending: true, Limit: 1, Preview: 1})
+			p, err = b.c.ReadStream(ctx, stream, client.ReadOptions{
+				AtPosition: looked.position,
+				Log:        looked.log,
+				Descending: true,
+				Limit:      1,
+				Preview:    1,
+			})
 			if err != nil && !client.IsNotFound(err) {
 				return nil, fmt.Errorf("looked_at: %w", err)
 			}

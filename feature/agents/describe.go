@@ -139,7 +139,12 @@ func (b *toolset) sample(ctx context.Context, me *client.Identity) ([]event.Even
 	}
 	var all []event.Event
 	for _, stream := range streams[:min(len(streams), 8)] {
-		w, o := selectEvents(stream, nil, nil, ""), client.ReadOptions{Descending: true, Preview: maxExample, Limit: maxSample / min(len(streams), 8)}
+		w := selectEvents(stream, nil, nil, "")
+		o := client.ReadOptions{
+			Descending: true,
+			Preview:    maxExample,
+			Limit:      maxSample / min(len(streams), 8),
+		}
 		p, err := b.page(ctx, w.filter, o)
 		if err != nil && !client.IsNotFound(err) {
 			return nil, err

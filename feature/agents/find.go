@@ -205,7 +205,8 @@ func (b *toolset) newest(ctx context.Context, w *selection, before logPosition) 
 				if err := b.withMeta(ctx, e); err != nil {
 					return n, err
 				}
-				n.lines, n.positions = append(n.lines, listed(e)), append(n.positions, e.Position)
+				n.lines = append(n.lines, listed(e))
+				n.positions = append(n.positions, e.Position)
 			}
 		}
 		scanned += len(p.Events)
@@ -221,7 +222,8 @@ func (b *toolset) newest(ctx context.Context, w *selection, before logPosition) 
 func (a *answer) newest(n *newest) int {
 	fit, size := 0, a.b.Len()
 	for fit < len(n.lines) {
-		if size += len(quotePrefix) + len(n.lines[fit]) + 1; size >= maxAnswer-maxHints {
+		size += len(quotePrefix) + len(n.lines[fit]) + 1
+		if size >= maxAnswer-maxHints {
 			break
 		}
 		fit++
@@ -253,7 +255,10 @@ func (b *toolset) next(ctx context.Context, out *answer, w *selection, after log
 		}
 		after.log = log
 	}
-	looked, lines, scanned, more := after, 0, 0, false
+	looked := after
+	lines := 0
+	scanned := 0
+	more := false
 	err := b.follow(ctx, w.filter, &looked, wait, func(e *event.Event) (chosen, goOn bool) {
 		scanned++
 		if !w.matches(e) && scanned <= maxScanned {
@@ -284,7 +289,9 @@ var errEnough = errors.New("enough")
 func (b *toolset) follow(ctx context.Context, filter event.Filter, looked *logPosition, wait time.Duration, visit func(*event.Event) (chosen, goOn bool)) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	begun, found, live := time.Now(), false, false
+	begun := time.Now()
+	found := false
+	live := false
 	o := client.FollowOptions{Filter: filter, After: looked.position, Log: looked.log}
 	o.Progress = func(position uint64, log string) { *looked = logPosition{position: position, log: log, given: true} }
 	o.CaughtUp = func(uint64) {

@@ -35,7 +35,8 @@ func (s *schema) withoutEmpty(v jsontext.Value) (jsontext.Value, error) {
 			if prefix, err = jsontext.AppendQuote(nil, p.Name); err != nil {
 				return nil, err
 			}
-			inner, prefix = s.Properties[p.Name], append(prefix, ':')
+			inner = s.Properties[p.Name]
+			prefix = append(prefix, ':')
 		}
 		if inner != nil {
 			if string(p.Value) == `""` && !slices.Contains(s.Required, p.Name) {
