@@ -230,7 +230,8 @@ func (a *Archiver) upload(ctx context.Context, tidy bool) (position uint64, err 
 	if err != nil {
 		return 0, err
 	}
-	if a.last = position; tidy {
+	a.last = position
+	if tidy {
 		a.deleteUnneeded(ctx, recent)
 	}
 	return position, nil
@@ -242,7 +243,8 @@ func (a *Archiver) upload(ctx context.Context, tidy bool) (position uint64, err 
 func (a *Archiver) putRecent(ctx context.Context, recent []part, next part) ([]part, error) {
 	needed := len(recent)
 	for from := needed; from > 0 && !recent[from-1].finished && recent[from-1].events() <= next.events(); {
-		if from--; needed-from == mergeAt {
+		from--
+		if needed-from == mergeAt {
 			needed, next.first = from, recent[from].first
 		}
 	}
@@ -380,7 +382,9 @@ func (a *Archiver) read(ctx context.Context) error {
 		return err
 	}
 	a.log, a.matched = log, log
-	a.head, a.loan, a.repaid = nil, nil, false
+	a.head = nil
+	a.loan = nil
+	a.repaid = false
 	return nil
 }
 

@@ -149,7 +149,8 @@ func (a *Archiver) hasAll(ctx context.Context, f File, p part) (bool, error) {
 		case r == nil:
 			return nil
 		}
-		if ends = bytes.Equal(r.Header, last); !r.Event.Erased || r.Event.ErasedCopy {
+		ends = bytes.Equal(r.Header, last)
+		if !r.Event.Erased || r.Event.ErasedCopy {
 			return nil
 		}
 		if !synced { // another node may have applied an erasure that this one has not yet seen

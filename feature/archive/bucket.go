@@ -181,11 +181,17 @@ func (b *Bucket) List(ctx context.Context, dir string) ([]File, error) {
 	defer stop()
 	var files []File
 	for o := range b.client.ListObjectsIter(ctx, b.bucket, minio.ListObjectsOptions{Prefix: b.prefix + dir}) {
-		if moved(); o.Err != nil {
+		moved()
+		if o.Err != nil {
 			return nil, b.explain(ctx, o.Err, rightList)
 		}
 		if name := strings.TrimPrefix(o.Key, b.prefix); name != dir {
-			files = append(files, File{Name: name, Size: o.Size, MD5: strings.Trim(o.ETag, `"`), Cold: slices.Contains(coldClasses, o.StorageClass)})
+			files = append(files, File{
+				Name: name,
+				Size: o.Size,
+				MD5:  strings.Trim(o.ETag, `"`),
+				Cold: slices.Contains(coldClasses, o.StorageClass),
+			})
 		}
 	}
 	if ctx.Err() != nil { // on cancellation, the MinIO client truncates the listing without an error

@@ -114,7 +114,8 @@ func (b *Bucket) generations(ctx context.Context, dir string, moved func()) (all
 			return nil, unknown
 		}
 		query.Set("marker", page.NextMarker)
-		if query.Del("generation-marker"); page.NextGenerationMarker != "" {
+		query.Del("generation-marker")
+		if page.NextGenerationMarker != "" {
 			query.Set("generation-marker", page.NextGenerationMarker)
 		}
 	}

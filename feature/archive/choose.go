@@ -23,7 +23,9 @@ import (
 
 // relatives returns the other archives that share events with l, excluding manual backups.
 func (s *Survey) relatives(l *Summary) []*Summary {
-	return slices.DeleteFunc(slices.Clone(s.Logs), func(other *Summary) bool { return other.Name == l.Name || other.ByHand || !related(l, other) })
+	return slices.DeleteFunc(slices.Clone(s.Logs), func(other *Summary) bool {
+		return other.Name == l.Name || other.ByHand || !related(l, other)
+	})
 }
 
 // mayHaveRelatives reports whether a survey could find relatives of a log. It reads only one small file of each archive.
@@ -50,7 +52,8 @@ func (l *Summary) before(other *Summary) bool {
 
 // follows reports whether l is related to other and started after other's last event or heartbeat.
 func (l *Summary) follows(other *Summary) bool {
-	return related(l, other) && other.before(l) && !l.Began.IsZero() && !other.Alive.After(l.Began)
+	otherHadStopped := !l.Began.IsZero() && !other.Alive.After(l.Began)
+	return related(l, other) && other.before(l) && otherHadStopped
 }
 
 // original returns a log of which l may be a copy, or nil if all earlier logs had stopped when l started.

@@ -47,8 +47,15 @@ func (a *Archiver) Beat(ctx context.Context, every time.Duration, began, complet
 	if a.log == "" || a.log != a.Log.LogID() {
 		return ErrNotRead
 	}
-	h := heartbeat{History: event.History{Log: a.log, Ancestors: a.Log.Ancestors()}, Time: time.Now().UTC(), Every: every, Position: a.last, Began: began.UTC()}
-	if h.Complete = complete.UTC(); complete.IsZero() {
+	h := heartbeat{
+		History:  event.History{Log: a.log, Ancestors: a.Log.Ancestors()},
+		Time:     time.Now().UTC(),
+		Every:    every,
+		Position: a.last,
+		Began:    began.UTC(),
+	}
+	h.Complete = complete.UTC()
+	if complete.IsZero() {
 		last, err := readHeartbeat(ctx, a.Store, a.dir())
 		if err != nil {
 			return err

@@ -152,7 +152,8 @@ func summarize(ctx context.Context, store Store, a archived, beside bool) (*Summ
 	if err == nil && needsBeginning && l.Began.IsZero() {
 		err = l.findBeginning(ctx, store)
 	}
-	if l.Alive = l.Time; l.beat.Time.After(l.Time) {
+	l.Alive = l.Time
+	if l.beat.Time.After(l.Time) {
 		l.Alive = l.beat.Time
 	}
 	return l, err
@@ -168,7 +169,9 @@ func (l *Summary) findEnd(ctx context.Context, store Store) error {
 	if err != nil {
 		return err
 	}
-	l.beat, l.Began, l.Stored = claims.beat, claims.beat.Began, max(has.last, claims.position(l.Log))
+	l.beat = claims.beat
+	l.Began = claims.beat.Began
+	l.Stored = max(has.last, claims.position(l.Log))
 	l.inherited, l.Complete = max(l.inherited, claims.beat.Inherited), claims.beat.Complete
 	if len(has.damaged) > 0 {
 		l.Stored = max(l.Stored, has.damaged[len(has.damaged)-1].first)
@@ -212,7 +215,9 @@ func (l *Summary) findBeginning(ctx context.Context, store Store) error {
 		own = append(own, event.Event{Type: e.Type, Position: e.Position, Data: bytes.Clone(e.Data)})
 		var body event.LogRestored // LogCreated has the id in the same field
 		if json.Unmarshal(e.Data, &body) == nil && body.LogID == l.Log {
-			l.Began, l.inherited, began = time.Unix(0, e.Time), e.Position-1, true
+			l.Began = time.Unix(0, e.Time)
+			l.inherited = e.Position - 1
+			began = true
 		}
 		if began && !l.ByHand {
 			return errFound

@@ -175,7 +175,8 @@ func (a *Archiver) inspectFile(ctx context.Context, f File, p part, intact bool)
 			return err
 		}
 	}
-	if a.stored[p] = 0; intact {
+	a.stored[p] = 0
+	if intact {
 		a.stored[p], a.last = f.Size, max(a.last, p.last)
 	} else {
 		a.warnDamaged(f)

@@ -187,7 +187,8 @@ var errUnread = errors.New("files of the earlier log are not read yet")
 // its archive.
 func (a *Archiver) unwiped(ctx context.Context, ancestor event.Ancestor, has listing, n int, mayRead func() bool) (int, error) {
 	m, err := readMark(ctx, a.Store, ancestor.Log)
-	if delete(m.Erased, a.Log.LogID()); err == nil && len(m.Erased) == 0 && has.last <= ancestor.Position {
+	delete(m.Erased, a.Log.LogID())
+	if err == nil && len(m.Erased) == 0 && has.last <= ancestor.Position {
 		return n, nil
 	}
 	for i, p := range has.finished[:n] {

@@ -153,7 +153,10 @@ func open(ctx context.Context, store Store, dir string) (*Dir, error) {
 	if len(claims.head) > 0 {
 		d.Add(HeadFile, claims.head)
 	}
-	d.Log, d.Sealed, d.Last, d.Mixed = mark.Log, has.sealed, max(has.last, claims.position(mark.Log)), has.rewritten
+	d.Log = mark.Log
+	d.Sealed = has.sealed
+	d.Last = max(has.last, claims.position(mark.Log))
+	d.Mixed = has.rewritten
 	d.Ancestors = mark.Ancestors
 	for _, p := range has.finished {
 		d.addFinished(p, has.files[p.name()])

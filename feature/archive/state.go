@@ -179,7 +179,8 @@ func (a *Archiver) StoreState(ctx context.Context, s *State, open func(name stri
 	needed, sent := map[string]bool{stateManifest: true}, false
 	for _, f := range s.Files {
 		name := s.object(f)
-		if needed[name] = true; sizes[name] == f.Size {
+		needed[name] = true
+		if sizes[name] == f.Size {
 			continue
 		}
 		if sent && time.Now().After(deadline) {

@@ -140,7 +140,9 @@ func parseName(name string) (p part, ok bool) {
 	if !p.finished {
 		p.last, lastErr = strconv.ParseUint(last, 10, 64)
 	}
-	return p, err == nil && lastErr == nil && (p.finished || p.first <= p.last) && name == p.name()
+	parsed := err == nil && lastErr == nil
+	validRange := p.finished || p.first <= p.last
+	return p, parsed && validRange && name == p.name()
 }
 
 // chain selects parts that cover the events after position, up to the first gap. parts must be sorted. They may
@@ -157,7 +159,8 @@ func chain(parts []part, position uint64) []part {
 		if best.last == position {
 			return found
 		}
-		found, position = append(found, best), best.last
+		found = append(found, best)
+		position = best.last
 	}
 }
 
@@ -216,7 +219,9 @@ func list(ctx context.Context, store Store, log string, borrowed ...File) (listi
 		newest := &all[n]
 		info, err := eventlog.SealedInfo(onlyFile(ctx, store, l.files[newest.name()]))
 		if err == nil {
-			newest.last, l.sealed, l.sealedTime = info.Last, info.Last, info.LastTime
+			newest.last = info.Last
+			l.sealed = info.Last
+			l.sealedTime = info.LastTime
 			l.last = max(l.last, l.sealed)
 			break
 		}

@@ -148,7 +148,8 @@ func (s *Survey) findPartings(ctx context.Context) error {
 			byID, last := a.History.Common(b.History), min(a.Position, b.Position)
 			// One ID can denote two histories. A recovered log may also share more events with its ancestor than its
 			// ancestry records.
-			unsure := a.Log == b.Log || s.hasTwin(a) || s.hasTwin(b) || a.ByHand || b.ByHand
+			sharedID := a.Log == b.Log || s.hasTwin(a) || s.hasTwin(b)
+			unsure := sharedID || a.ByHand || b.ByHand
 			recovered := byID < min(last, max(a.inherited, b.inherited)) && (a.continues(b) || b.continues(a))
 			if !unsure && !recovered {
 				continue

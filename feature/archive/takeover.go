@@ -88,7 +88,9 @@ func (a *Archiver) ownMark(ctx context.Context) (mark, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
-	m.Format, m.Log, m.Ancestors = Format, a.Log.LogID(), append([]event.Ancestor{}, a.Log.Ancestors()...)
+	m.Format = Format
+	m.Log = a.Log.LogID()
+	m.Ancestors = append([]event.Ancestor{}, a.Log.Ancestors()...)
 	return m, err
 }
 

@@ -148,7 +148,8 @@ func New(o Options) (*Archiver, error) {
 	a.publish()
 	if archive.IsBucket(o.Place) {
 		last := o.Dir.Archive()
-		if a.archive.CutOff = last.CutOff; last.Running { // the previous run crashed, possibly during an upload
+		a.archive.CutOff = last.CutOff
+		if last.Running { // the previous run crashed, possibly during an upload
 			a.archive.CutOff = time.Now()
 		}
 	}
@@ -176,7 +177,9 @@ func (a *Archiver) publish() {
 // retract withdraws the recovery point that this node announced. It also schedules a new signed tree head, because that
 // may be lost too.
 func (a *Archiver) retract() {
-	a.own.Moment, a.own.Position, a.headed = 0, 0, 0
+	a.own.Moment = 0
+	a.own.Position = 0
+	a.headed = 0
 	a.archived.Store(0)
 	a.publish()
 }
@@ -265,13 +268,17 @@ func (a *Archiver) step(ctx context.Context) {
 	}
 	if a.own.Active {
 		a.archive.Forget()
-		a.through, a.headed, a.own.Active = 0, 0, false
+		a.through = 0
+		a.headed = 0
+		a.own.Active = false
 		a.own.Moment, a.own.Position = 0, 0 // this node no longer checks the archive, so it cannot vouch for a recovery point
 		a.removed, a.nextSweep = 0, time.Time{}
 		if a.storingOld.failures >= archiveTries { // after the backoff, a successful probe clears the failure
 			a.storing, a.own.Reached = a.storingOld, false
 		}
-		a.backlog, a.storedKnown, a.storingOld = archive.Backlog{}, false, retries{}
+		a.backlog = archive.Backlog{}
+		a.storedKnown = false
+		a.storingOld = retries{}
 		a.dropState()
 		a.publish()
 	}
@@ -314,7 +321,9 @@ func (a *Archiver) update(ctx context.Context) error {
 		a.nextCheck, a.storedKnown = at.Add(archiveChecks*a.every), false
 		if !complete {
 			a.backlog = archive.Backlog{}
-			a.through, a.headed, a.uploaded = 0, 0, time.Time{}
+			a.through = 0
+			a.headed = 0
+			a.uploaded = time.Time{}
 		}
 	}
 	moment, upToDate := a.catchUp(ctx)
@@ -358,7 +367,9 @@ func (a *Archiver) upload(ctx context.Context) (current bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	a.through, a.saved, a.backlog.Done = through, saved, false
+	a.through = through
+	a.saved = saved
+	a.backlog.Done = false
 	a.reached()
 	return true, nil
 }
@@ -424,7 +435,8 @@ func (a *Archiver) storeHead(ctx context.Context) error {
 	a.nextHead, a.unsigned = begun.Add(a.every), nil
 	signing, cancel := context.WithTimeout(ctx, signTime)
 	head, err := a.head(signing, a.through)
-	if cancel(); err != nil {
+	cancel()
+	if err != nil {
 		a.unsigned = fmt.Errorf("sign a tree head for the archive: %w", err)
 		return nil
 	}
@@ -453,7 +465,10 @@ func (a *Archiver) failed(ctx context.Context, err error) {
 		return
 	}
 	a.storing.failed()
-	a.uploaded, a.nextCheck, a.headed = time.Time{}, time.Time{}, 0 // recheck everything, because the archive's disk may be replaced
+	// Recheck everything, because the archive's disk may be replaced.
+	a.uploaded = time.Time{}
+	a.nextCheck = time.Time{}
+	a.headed = 0
 	if errors.Is(err, archive.ErrHistory) {
 		a.retract()
 	}

@@ -60,7 +60,8 @@ func (a *Archiver) storeOld(ctx context.Context) {
 	a.backlog, a.unfinished = backlog, !backlog.Done
 	a.backlog.Done = backlog.Done && a.uploaded.Equal(uploaded) // a concurrent upload may mean that segments were compressed and need replacing
 	if err != nil {
-		if a.storingOld.failed(); a.storingOld.failures >= archiveTries {
+		a.storingOld.failed()
+		if a.storingOld.failures >= archiveTries {
 			a.report(err)
 		}
 	} else if a.storing.failures > failures { // a concurrent upload of new events failed, so do not clear that failure
@@ -120,7 +121,9 @@ func (a *Archiver) sendState(ctx context.Context) (err error) {
 	a.beside(ctx, func() { done, err = a.archive.StoreState(ctx, &s.State, s.snapshot.OpenState, a.deadline()) })
 	if done {
 		a.dropState()
-		a.stored, a.storedKnown, a.storingState = &s.State, true, retries{}
+		a.stored = &s.State
+		a.storedKnown = true
+		a.storingState = retries{}
 		a.logger.Info("the archive has the state", "position", s.Position, "bytes", s.Size())
 	}
 	return err

@@ -104,12 +104,14 @@ func (a *Archiver) eraseEarlier(ctx context.Context, released uint64) {
 		r := archive.Removal{Events: (*positions.Set)(nil).With(a.machine.Erasures().Through(released)), Through: released}
 		a.beside(ctx, func() { next.found, err = a.archive.EraseEarlier(ctx, r, restoredAt) })
 	}
-	if next.err = err; ctx.Err() != nil {
+	next.err = err
+	if ctx.Err() != nil {
 		return
 	}
 	switch left := next.left(); {
 	case left == nil:
-		if a.erasingEarlier = (retries{}); len(next.found) > 0 {
+		a.erasingEarlier = retries{}
+		if len(next.found) > 0 {
 			a.logger.Info("erased payloads are gone from the archives of earlier logs", "through", released)
 		}
 	case errors.Is(left, archive.ErrInUse): // another cluster uses that log, and may never erase there

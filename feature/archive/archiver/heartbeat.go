@@ -62,7 +62,8 @@ func (a *Archiver) storeBeat(ctx context.Context) error {
 // survey is due.
 func (h *heartbeats) survey(ctx context.Context, a *archive.Archiver) error {
 	neighbours, err := a.Neighbours(ctx)
-	if h.surveyIn--; err != nil || neighbours == h.neighbours && h.surveyIn > 0 {
+	h.surveyIn--
+	if err != nil || neighbours == h.neighbours && h.surveyIn > 0 {
 		return err
 	}
 	doubt := ""
@@ -71,6 +72,8 @@ func (h *heartbeats) survey(ctx context.Context, a *archive.Archiver) error {
 			return err
 		}
 	}
-	h.neighbours, h.surveyIn, h.doubt = neighbours, archiveSurveys, doubt
+	h.neighbours = neighbours
+	h.surveyIn = archiveSurveys
+	h.doubt = doubt
 	return nil
 }

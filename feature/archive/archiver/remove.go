@@ -50,7 +50,9 @@ type recordWait struct {
 // erasure stays out of the archive for longer than limit, so that failing uploads cannot block erasures.
 func (w *recordWait) update(archived, released uint64, now time.Time, limit time.Duration) {
 	if archived >= w.awaited {
-		w.allowed, w.awaited, w.since = max(w.allowed, w.awaited), released, now
+		w.allowed = max(w.allowed, w.awaited)
+		w.awaited = released
+		w.since = now
 	}
 	if archived >= released || now.Sub(w.since) > limit {
 		w.allowed = released
@@ -107,7 +109,9 @@ func (a *Archiver) removeErased(ctx context.Context, allowed uint64) {
 func (a *Archiver) removeDeleted(ctx context.Context) {
 	noted, wiped := a.machine.Storage().Wiped(), a.wiped()
 	if noted < a.removedAt { // another node's snapshot reintroduced payloads, which this node may have uploaded
-		a.removed, a.removedAt, a.nextSweep = 0, 0, time.Time{}
+		a.removed = 0
+		a.removedAt = 0
+		a.nextSweep = time.Time{}
 	}
 	through, _ := a.machine.Storage().Removable()
 	pending := through > a.removed && wiped >= through // the payloads are gone from the node, but may still be in the archive

@@ -111,7 +111,8 @@ func (a *Archiver) NoteStop(dir *datadir.Dir) error {
 	}
 	note := dir.Archive()
 	// Until this node has stored a claim, the run from which it may have been cloned can still be active.
-	if undecided := a.copies.last.Running && note.Claim > 0 && note.Claim == a.copies.last.Claim; undecided || !note.Running {
+	undecided := a.copies.last.Running && note.Claim > 0 && note.Claim == a.copies.last.Claim
+	if undecided || !note.Running {
 		return nil
 	}
 	note.Running, note.CutOff = false, a.archive.LastCutOff()

@@ -77,7 +77,13 @@ func (n *Log) Ancestors() []event.Ancestor { return n.Continues }
 // Sealed implements archive.Log.
 func (n *Log) Sealed() (segments []snapshot.Segment, position uint64, err error) {
 	for _, s := range n.Log.Sealed(n.Last()) {
-		segments = append(segments, snapshot.Segment{Name: s.Name, Base: s.Base, Last: s.Last, Size: s.Size, Hash: hex.EncodeToString(s.Hash[:])})
+		segments = append(segments, snapshot.Segment{
+			Name: s.Name,
+			Base: s.Base,
+			Last: s.Last,
+			Size: s.Size,
+			Hash: hex.EncodeToString(s.Hash[:]),
+		})
 	}
 	return segments, n.Last(), nil
 }
