@@ -85,7 +85,9 @@ func (s *Scanner) Scan(ctx context.Context) (Findings, error) {
 	})
 	if err == nil {
 		s.until = time.Now().Add(max(attentionAge, attentionShare*time.Since(begun)))
-		s.seen, s.log, s.found = seen, log, found
+		s.seen = seen
+		s.log = log
+		s.found = found
 	}
 	return found, err
 }
@@ -150,7 +152,11 @@ func (s *Scanner) addStoppedRows(a *api.Attention) error {
 		if total == 0 {
 			continue
 		}
-		e := api.AttentionEntry{Kind: api.AttentionStopped, Projection: name, Rows: &api.RowCounts{Failed: uint64(total), Unkeyed: uint64(unkeyed)}}
+		e := api.AttentionEntry{
+			Kind:       api.AttentionStopped,
+			Projection: name,
+			Rows:       &api.RowCounts{Failed: uint64(total), Unkeyed: uint64(unkeyed)},
+		}
 		if len(first) > 0 {
 			e.Failure = &first[0]
 		}
