@@ -165,7 +165,9 @@ func (b *begin) add(e *Past) error {
 
 func (b *begin) enqueue(c *event.Command, line int) {
 	encoded := event.EncodeCommand(nil, c)
-	b.commands, b.lines, b.size = append(b.commands, encoded), append(b.lines, line), b.size+len(encoded)
+	b.commands = append(b.commands, encoded)
+	b.lines = append(b.lines, line)
+	b.size += len(encoded)
 }
 
 // check checks the data against the schemas that the new log has, as a node does before it proposes an append.
@@ -247,6 +249,8 @@ func (b *begin) apply() error {
 			}
 		}
 	}
-	b.entries, b.lines, b.size = b.entries[:0], b.lines[:0], 0
+	b.entries = b.entries[:0]
+	b.lines = b.lines[:0]
+	b.size = 0
 	return nil
 }

@@ -61,7 +61,8 @@ func Check(ctx context.Context, o RestoreOptions) (*Checked, error) {
 		if len(r.damaged) == 0 { // each file is intact, but the files are inconsistent with each other
 			r.noteDamage(o.From, damaged.Cause)
 		}
-		if c.add(r.damaged...); damaged.Position == 0 {
+		c.add(r.damaged...)
+		if damaged.Position == 0 {
 			return c, nil
 		}
 		o.Position = damaged.Position
@@ -82,7 +83,9 @@ func Check(ctx context.Context, o RestoreOptions) (*Checked, error) {
 	case r.lostData > 0:
 		c.add(Finding{File: o.From, What: fmt.Sprintf("the data of %d events is gone, and no erasure or deletion explains it", r.lostData)})
 	}
-	c.Restorable, c.RestorableTime, c.StateUnused = r.last, event.FormatTime(r.lastTime), r.stateUnused
+	c.Restorable = r.last
+	c.RestorableTime = event.FormatTime(r.lastTime)
+	c.StateUnused = r.stateUnused
 	return c, nil
 }
 
@@ -98,7 +101,9 @@ func (c *Checked) Files() (files []string) {
 
 // describe fills in the fields that come from the backup's manifest and from the list of logs in its location.
 func (c *Checked) describe(r *restore) {
-	c.Log, c.Position, c.Taken = r.manifest.Log, r.manifest.Position, r.manifest.Taken
+	c.Log = r.manifest.Log
+	c.Position = r.manifest.Position
+	c.Taken = r.manifest.Taken
 	for _, s := range r.manifest.Segments {
 		c.Bytes += s.Size
 	}

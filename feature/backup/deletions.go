@@ -251,7 +251,8 @@ func (c *copying) appendDeletions(history event.History) error {
 		if err != nil {
 			return err
 		}
-		if c.deleted += len(body.Streams); d.released[at] > 0 {
+		c.deleted += len(body.Streams)
+		if d.released[at] > 0 {
 			free = append(free, e.Position)
 		}
 	}

@@ -58,7 +58,15 @@ func readOwn(ctx context.Context, fs vfs.FS, dir string, m *Manifest, streams ..
 
 // ownCopy returns a deep copy of the fields of a system event that this package uses.
 func ownCopy(e *event.Event) event.Event {
-	return event.Event{Stream: e.Stream, Type: e.Type, Position: e.Position, Version: e.Version, Time: e.Time, Erased: e.Erased, Data: bytes.Clone(e.Data)}
+	return event.Event{
+		Stream:   e.Stream,
+		Type:     e.Type,
+		Position: e.Position,
+		Version:  e.Version,
+		Time:     e.Time,
+		Erased:   e.Erased,
+		Data:     bytes.Clone(e.Data),
+	}
 }
 
 // identity returns the log ID and cluster version that result from the given $log events.

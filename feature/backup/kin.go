@@ -42,7 +42,8 @@ func (r *restore) readKin(ctx context.Context) error {
 		if err == nil {
 			err = d.Each(common+1, func(e *event.Event) error {
 				err := revoked.note(e, common)
-				if read++; err == nil && event.IsErasure(e) && i < len(kin.Later) {
+				read++
+				if err == nil && event.IsErasure(e) && i < len(kin.Later) {
 					return r.noteErased(ownCopy(e), common)
 				}
 				return err

@@ -60,7 +60,8 @@ func (o *RestoreOptions) choose(ctx context.Context, s *archive.Survey, name str
 	if o.chosen, err = s.Choose(ctx, archive.Wish{Name: name, Time: o.Time, Position: o.Position, Log: o.PositionLog}); err != nil {
 		return err
 	}
-	if o.survey, o.From = s, o.chosen.Place; o.chosen.ByHand {
+	o.survey, o.From = s, o.chosen.Place
+	if o.chosen.ByHand {
 		return nil
 	}
 	files, err := s.Open(ctx, o.chosen)
@@ -97,7 +98,10 @@ func describe(ctx context.Context, files *archive.Dir) (vfs.FS, string, error) {
 			if damage := (*eventlog.CorruptError)(nil); errors.As(err, &damage) {
 				err = nil // the corruption is reported when the segment is read
 			} else if err == nil {
-				s.Last, s.Hash, s.Size, times[i] = info.Last, hex.EncodeToString(info.Hash[:]), info.Size, info.LastTime
+				s.Last = info.Last
+				s.Hash = hex.EncodeToString(info.Hash[:])
+				s.Size = info.Size
+				times[i] = info.LastTime
 			}
 			if st, serr := files.Stat(path); serr == nil && s.Size == 0 {
 				s.Size = max(st.Size(), 1) // a zero size would invalidate the manifest, although only this file is corrupt
@@ -147,7 +151,8 @@ func (m *Manifest) makeContiguous() (stray []uint64) {
 		if s.Base > next {
 			all = append(all, Segment{Name: eventlog.SegmentName(next), Base: next, Last: s.Base - 1, Size: 1, Hash: damagedHash})
 		}
-		all, next = append(all, s), s.Last+1
+		all = append(all, s)
+		next = s.Last + 1
 	}
 	m.Segments = all
 	return stray

@@ -60,7 +60,8 @@ func (r *restore) checkLater(ctx context.Context) error {
 		})
 		mu.Lock()
 		defer mu.Unlock()
-		later, done = append(later, own...), done+s.Last-max(s.Base-1, r.last)
+		later = append(later, own...)
+		done += s.Last - max(s.Base-1, r.last)
 		r.Progress("verify", done, r.manifest.Position-r.last)
 		return err
 	})
@@ -100,7 +101,9 @@ func changesEarlier(later []event.Event, last uint64) (bool, error) {
 			harmless[e.Position] = !slices.ContainsFunc(body.Streams, func(s event.DeletedStream) bool {
 				events, err := s.Events()
 				copies, copiesErr := s.Copies()
-				return err != nil || copiesErr != nil || slices.ContainsFunc(append(copies, events...), func(p uint64) bool { return p <= last })
+				return err != nil || copiesErr != nil || slices.ContainsFunc(append(copies, events...), func(p uint64) bool {
+					return p <= last
+				})
 			})
 		case e.Type == event.TypeDeletionsReleased:
 			body, err := event.DecodeRelease(e)

@@ -49,7 +49,12 @@ func (r *restore) fillWithFiles(ctx context.Context, d *datadir.Dir, images *sna
 		return 0, false, &InterruptedError{ctx.Err()}
 	case mustCopyEvents(err):
 		r.lent.clear()
-		r.last, r.lastTime, r.tokens, r.state, r.stateUnused, r.stillRevoked = 0, 0, false, nil, "", 0
+		r.last = 0
+		r.lastTime = 0
+		r.tokens = false
+		r.state = nil
+		r.stateUnused = ""
+		r.stillRevoked = 0
 		return 0, false, errors.Join(r.empty(images.LogDir()), r.empty(images.StateDir()))
 	}
 	return index, err == nil, err
@@ -123,7 +128,12 @@ func (r *restore) checkStoredSpace(segments []Segment, kept int64) error {
 // returns the last index.
 func (r *restore) begin(images *snapshot.Images, index uint64) (uint64, error) {
 	failed := make(chan error, 1)
-	m, err := fsm.Open(fsm.Options{FS: r.FS, Images: images, Logger: slog.New(slog.DiscardHandler), OnFatal: func(err error) { failed <- err }})
+	m, err := fsm.Open(fsm.Options{
+		FS:      r.FS,
+		Images:  images,
+		Logger:  slog.New(slog.DiscardHandler),
+		OnFatal: func(err error) { failed <- err },
+	})
 	if err != nil {
 		return 0, err
 	}

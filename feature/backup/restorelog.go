@@ -128,7 +128,8 @@ func (c *copying) event(frame *eventlog.Frame, record *eventlog.DumpedRecord) er
 				return err
 			}
 			if slices.ContainsFunc(all, func(x event.Extract) bool { return c.erased.Erased(x.Position) }) {
-				erased, c.lost = true, append(c.lost, e.Position)
+				erased = true
+				c.lost = append(c.lost, e.Position)
 			}
 		}
 		c.extracts, c.lacksExtracts = e.Version, c.lacksExtracts || erased

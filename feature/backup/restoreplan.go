@@ -41,7 +41,12 @@ func (r *restore) storedBytes(segments []Segment) (size int64) {
 // planFiles returns the plan of a restore that copies the given segments unchanged.
 func (r *restore) planFiles(segments []Segment, kept int64) Plan {
 	all := r.manifest.Segments
-	p := Plan{Fetched: r.storedBytes(segments) + 2*r.storedBytes(all[len(segments):]) - kept, Kept: kept, Verified: r.manifest.Position, Computed: r.last}
+	p := Plan{
+		Fetched:  r.storedBytes(segments) + 2*r.storedBytes(all[len(segments):]) - kept,
+		Kept:     kept,
+		Verified: r.manifest.Position,
+		Computed: r.last,
+	}
 	if r.state != nil {
 		p.Fetched, p.Computed = p.Fetched+r.state.Size(), r.last-min(r.last, r.state.Position)
 	}

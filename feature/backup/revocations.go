@@ -176,7 +176,8 @@ func (r *restore) applyRevocations(m *fsm.Machine, index uint64) (uint64, error)
 		// ban.
 		if m.Access().User(user.Subject) == 0 || user.Banned {
 			user.Banned = user.Banned && m.ClusterVersion() >= event.ClusterVersionBans
-			if _, user.Checked = m.Applied(); m.Access().Find(user.Name) != nil {
+			_, user.Checked = m.Applied()
+			if m.Access().Find(user.Name) != nil {
 				user.Name = fmt.Sprintf("%s~%d", user.Name, user.Checked)
 			}
 			outcome, err := apply(event.TypeUserAdded, user)

@@ -418,7 +418,11 @@ func verify(fs vfs.FS, path string, s Segment) (eventlog.Prefix, error) {
 	if s.Hash == "" {
 		p, err := eventlog.PrefixTo(fs, path, s.Last)
 		if err == nil && p.Size != s.Size {
-			err = &eventlog.CorruptError{File: path, Offset: p.Size, Reason: fmt.Sprintf("position %d ends here, not at %d", s.Last, s.Size)}
+			err = &eventlog.CorruptError{
+				File:   path,
+				Offset: p.Size,
+				Reason: fmt.Sprintf("position %d ends here, not at %d", s.Last, s.Size),
+			}
 		}
 		return p, err
 	}

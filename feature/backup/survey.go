@@ -70,13 +70,16 @@ func survey(fs vfs.FS, dir string) (*Manifest, error) {
 		}
 		s.Size = file.Size()
 		info, damage := eventlog.VerifySegment(fs, path)
-		if s.Last, s.Hash = info.Last, hex.EncodeToString(info.Hash[:]); damage != nil {
+		s.Last, s.Hash = info.Last, hex.EncodeToString(info.Hash[:])
+		if damage != nil {
 			whole, _ := eventlog.PrefixTo(fs, path, math.MaxUint64)
-			if s.Last, s.Hash = max(whole.Last, m.Position), ""; whole.Size < s.Size {
+			s.Last, s.Hash = max(whole.Last, m.Position), ""
+			if whole.Size < s.Size {
 				s.Last++
 			}
 		}
-		m.Position, m.Segments = s.Last, append(m.Segments, s)
+		m.Position = s.Last
+		m.Segments = append(m.Segments, s)
 		if damage != nil {
 			return m, m.check()
 		}
