@@ -108,7 +108,9 @@ func (h *Heads) opinion(ctx context.Context, q question) (*opinion, error) {
 		if err != nil {
 			return nil, err
 		}
-		o.Root, o.Note, o.Key = head.Root[:], head.note, head.key
+		o.Root = head.Root[:]
+		o.Note = head.note
+		o.Key = head.key
 		return o, nil
 	}
 	if sum, ok := h.machine.RowSum(q.Size); ok {

@@ -87,7 +87,12 @@ func StartScrubber(o ScrubberOptions) *Scrubber {
 	}
 	bytesPerSecond := cmp.Or(o.Rate, scrubRate)
 	s.limit = rate.NewLimiter(rate.Limit(bytesPerSecond), scrubPiece)
-	s.http = &http.Transport{DialContext: o.Dial, ResponseHeaderTimeout: 10 * time.Second, DisableCompression: true, IdleConnTimeout: time.Minute}
+	s.http = &http.Transport{
+		DialContext:           o.Dial,
+		ResponseHeaderTimeout: 10 * time.Second,
+		DisableCompression:    true,
+		IdleConnTimeout:       time.Minute,
+	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	start := func(t task.Task) { s.loops = append(s.loops, o.Tasks.Start(t)) }
 	start(task.Task{Name: "repair", Step: s.repairAll, Every: min(repairEvery, s.every)})

@@ -112,7 +112,9 @@ func (s *signer) sign(ctx context.Context, size uint64) (*signed, error) {
 		return nil, err
 	}
 	if w := s.file; w.Log != v.LogID() || w.Size < size {
-		w.Log, w.Size, w.Root = v.LogID(), size, root
+		w.Log = v.LogID()
+		w.Size = size
+		w.Root = root
 		if err := s.writeLocked(w); err != nil {
 			return nil, err
 		}
