@@ -95,7 +95,10 @@ func Check(ctx context.Context, o CheckOptions) (c Checked, err error) {
 	d := in.dir
 	defer func() { err = errors.Join(err, d.Close()) }()
 	k := check{ctx: ctx, o: &o, dir: d, Checked: &c}
-	c.NodeID, c.LogID, c.Findings, c.Skipped = nodeid.Of(d.Server()), d.LogID(), []Finding{}, []string{}
+	c.NodeID = nodeid.Of(d.Server())
+	c.LogID = d.LogID()
+	c.Findings = []Finding{}
+	c.Skipped = []string{}
 	for _, fix := range in.fixes {
 		k.add(fix.Path, 0, fix.Cause, doRestore)
 	}

@@ -69,8 +69,12 @@ func Dump(fs vfs.FS, path string, from uint64, visit func(*Part) error) (damaged
 			if p.Frame.Last < from {
 				return nil
 			}
-			part.Kind, part.Index, part.Term = PartFrame, p.Frame.Index, p.Frame.Term
-			part.First, part.Last, part.Time = p.Frame.First, p.Frame.Last, event.FormatTime(p.Frame.Time)
+			part.Kind = PartFrame
+			part.Index = p.Frame.Index
+			part.Term = p.Frame.Term
+			part.First = p.Frame.First
+			part.Last = p.Frame.Last
+			part.Time = event.FormatTime(p.Frame.Time)
 		case p.Record != nil:
 			damaged = damaged || p.Record.Payload != nil
 			e := &p.Record.Event
@@ -83,8 +87,13 @@ func Dump(fs vfs.FS, path string, from uint64, visit func(*Part) error) (damaged
 			}
 			part.record(p.Record)
 		case p.Footer != nil:
-			part.Kind, part.Base, part.First, part.Last = PartFooter, p.Footer.Base, p.Footer.Base, p.Footer.Last
-			part.Time, part.LastTime, part.Hash = event.FormatTime(p.Footer.FirstTime), event.FormatTime(p.Footer.LastTime), hex.EncodeToString(p.Footer.Hash[:])
+			part.Kind = PartFooter
+			part.Base = p.Footer.Base
+			part.First = p.Footer.Base
+			part.Last = p.Footer.Last
+			part.Time = event.FormatTime(p.Footer.FirstTime)
+			part.LastTime = event.FormatTime(p.Footer.LastTime)
+			part.Hash = hex.EncodeToString(p.Footer.Hash[:])
 		default:
 			damaged = true
 			part.Kind, part.Damage = PartDamage, reason(p.Damage)
@@ -102,7 +111,9 @@ func (p *Part) record(r *eventlog.DumpedRecord) {
 	if len(e.Meta) > 0 && !json.Valid(e.Meta) {
 		e.Meta = nil
 	}
-	p.Kind, p.Event, p.JSON = PartRecord, &r.Event, event.AppendJSON(nil, &e)
+	p.Kind = PartRecord
+	p.Event = &r.Event
+	p.JSON = event.AppendJSON(nil, &e)
 	p.Digest, p.Salt = hex.EncodeToString(r.Digest[:]), hex.EncodeToString(r.Salt[:])
 	if r.Payload != nil {
 		p.Damage = reason(r.Payload)

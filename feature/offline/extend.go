@@ -220,7 +220,9 @@ func compareSegment(ctx context.Context, own *eventlog.Log, a Archived, s snapsh
 // copyArchived copies archived segments into the staged log if the archive is ahead, replacing the node's last segment.
 // It returns the archive's last position or, on corruption, the last intact one.
 func (r *Recovery) copyArchived(ctx context.Context, a Archived, common uint64) (position uint64, err error) {
-	fs, dir, position := r.o.FS, r.staged.LogDir(), common
+	fs := r.o.FS
+	dir := r.staged.LogDir()
+	position = common
 	incoming := fs.PathJoin(r.staged.Dir(), "incoming")
 	if a.Segments[len(a.Segments)-1].Last <= r.Position {
 		return common, nil
@@ -249,7 +251,8 @@ func (r *Recovery) copyArchived(ctx context.Context, a Archived, common uint64) 
 		}
 		r.o.Progress(Progress{Stage: "copying events from the archive", Done: position, Total: total, Unit: "events"})
 		last, err := r.copySegment(a, s, incoming, position)
-		if position = max(position, last); err != nil {
+		position = max(position, last)
+		if err != nil {
 			return position, err
 		}
 	}
@@ -259,7 +262,9 @@ func (r *Recovery) copyArchived(ctx context.Context, a Archived, common uint64) 
 // copySegment copies an archived segment into the staged log. If it is corrupt, its intact prefix is copied, provided
 // that this extends beyond position.
 func (r *Recovery) copySegment(a Archived, s snapshot.Segment, dir string, position uint64) (last uint64, err error) {
-	fs, from, incoming := r.o.FS, a.FS.PathJoin(a.Dir, s.Name), r.o.FS.PathJoin(dir, s.Name)
+	fs := r.o.FS
+	from := a.FS.PathJoin(a.Dir, s.Name)
+	incoming := r.o.FS.PathJoin(dir, s.Name)
 	err = snapshot.CopyIn(a.FS, from, fs, incoming, s.Size)
 	if errors.Is(err, os.ErrNotExist) {
 		return 0, &eventlog.CorruptError{File: from, Reason: missing}
@@ -288,7 +293,9 @@ func (r *Recovery) copySegment(a Archived, s snapshot.Segment, dir string, posit
 
 // foldArchived applies the staged log's events up to position to the staged state.
 func (r *Recovery) foldArchived(ctx context.Context, position uint64) error {
-	fs, logDir, stateDir := r.o.FS, r.staged.LogDir(), r.staged.StateDir()
+	fs := r.o.FS
+	logDir := r.staged.LogDir()
+	stateDir := r.staged.StateDir()
 	log, err := eventlog.Open(eventlog.Options{FS: fs, Dir: logDir, Through: position})
 	if err != nil {
 		return err
@@ -296,7 +303,8 @@ func (r *Recovery) foldArchived(ctx context.Context, position uint64) error {
 	var first, last eventlog.Frame // first and last frames copied from the archive
 	s := log.ScanFrames(r.Position + 1)
 	for s.Next() {
-		if last = s.Frame(); first.Index == 0 {
+		last = s.Frame()
+		if first.Index == 0 {
 			first = last
 		}
 	}
@@ -314,9 +322,16 @@ func (r *Recovery) foldArchived(ctx context.Context, position uint64) error {
 	}
 	r.Index, r.Term = last.Index, last.Term
 	r.last, r.term = max(r.last, last.Index), max(r.term, last.Term)
-	_, err = fsm.Fold(ctx, fsm.FoldOptions{FS: fs, LogDir: logDir, StateDir: stateDir, Index: r.last, Position: position, Progress: func(done uint64) {
-		r.o.Progress(Progress{Stage: "adding events of the archive", Done: done, Total: position, Unit: "events"})
-	}})
+	_, err = fsm.Fold(ctx, fsm.FoldOptions{
+		FS:       fs,
+		LogDir:   logDir,
+		StateDir: stateDir,
+		Index:    r.last,
+		Position: position,
+		Progress: func(done uint64) {
+			r.o.Progress(Progress{Stage: "adding events of the archive", Done: done, Total: position, Unit: "events"})
+		},
+	})
 	if err != nil {
 		return err
 	}

@@ -80,7 +80,13 @@ func (l *Log) Log(context.Context) (api.LogFiles, error) {
 	files := api.LogFiles{Log: uuid.UUID(id).String(), Position: last, Stored: stats.Bytes - stats.Saved}
 	base := uint64(1)
 	for _, s := range l.log.Sealed(last) {
-		files.Segments = append(files.Segments, api.SegmentFile{Name: s.Name, Base: s.Base, Last: s.Last, Size: s.Size, Hash: hex.EncodeToString(s.Hash[:])})
+		files.Segments = append(files.Segments, api.SegmentFile{
+			Name: s.Name,
+			Base: s.Base,
+			Last: s.Last,
+			Size: s.Size,
+			Hash: hex.EncodeToString(s.Hash[:]),
+		})
 		base = s.Last + 1
 	}
 	name, size, err := l.log.ActiveAt(last)

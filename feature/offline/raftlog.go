@@ -108,7 +108,8 @@ func (k *check) raftEntries(log *raftwal.WAL, first, last uint64) (term uint64, 
 			k.add(k.dir.WAL(), 0, fmt.Sprintf("entry %d: %v", i, err), doRejoin)
 			return term, nil // more findings would not change the remedy
 		}
-		if term = l.Term; l.Type == raft.LogConfiguration && i > k.found.Meta.Index {
+		term = l.Term
+		if l.Type == raft.LogConfiguration && i > k.found.Meta.Index {
 			k.members = raft.DecodeConfiguration(l.Data)
 		}
 	}

@@ -131,7 +131,15 @@ func (r *Recovery) Finish(ctx context.Context) (Recovered, error) {
 		return Recovered{}, ErrResurrects
 	}
 	// The log ID sorts by time, so that the later of two recoveries can yield to the earlier.
-	done := Recovered{NodeID: r.NodeID, LogID: event.NewID(), From: r.LogID, Common: r.Applied, Position: r.Position, LastTime: r.LastTime, Archived: r.Archived}
+	done := Recovered{
+		NodeID:   r.NodeID,
+		LogID:    event.NewID(),
+		From:     r.LogID,
+		Common:   r.Applied,
+		Position: r.Position,
+		LastTime: r.LastTime,
+		Archived: r.Archived,
+	}
 	done.Loss = r.Loss
 	parting := event.LogRestored{LogID: done.LogID, From: done.From, Position: done.Common, Recovered: true}
 	version, copies := r.machine.ClusterVersion(), r.copies()

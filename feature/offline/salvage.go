@@ -148,7 +148,8 @@ func isCommand(l *raft.Log) bool       { return l.Type == raft.LogCommand }
 func (s *salvage) entriesAfter(index, term uint64) (run []*raft.Log) {
 	for _, l := range s.raft.Entries {
 		if l.Index == index+1 && l.Term >= term {
-			run, index = append(run, l), l.Index
+			run = append(run, l)
+			index = l.Index
 		}
 	}
 	return run
@@ -300,7 +301,12 @@ type machine struct {
 
 func openMachine(fs vfs.FS, images *snapshot.Images) (*machine, error) {
 	failed := make(chan error, 1)
-	opened, err := fsm.Open(fsm.Options{FS: fs, Images: images, Logger: slog.New(slog.DiscardHandler), OnFatal: func(err error) { failed <- err }})
+	opened, err := fsm.Open(fsm.Options{
+		FS:      fs,
+		Images:  images,
+		Logger:  slog.New(slog.DiscardHandler),
+		OnFatal: func(err error) { failed <- err },
+	})
 	if err != nil {
 		return nil, err
 	}
