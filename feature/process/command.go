@@ -171,10 +171,13 @@ func (c *command) store(ctx context.Context, log Log) (position uint64, err erro
 	a := event.Append{Events: c.appends}
 	for i := range a.Events {
 		e := &a.Events[i]
-		e.ID, e.IDChosen, e.Tags = cmp.Or(e.ID, event.NewID()), true, c.tags()
+		e.ID = cmp.Or(e.ID, event.NewID())
+		e.IDChosen = true
+		e.Tags = c.tags()
 	}
 	last := &a.Events[len(a.Events)-1]
-	last.Tags, last.Meta = append(last.Tags, ToldTag), encode(notes{Told: &told{To: c.to, Process: c.tag, ID: c.ID, State: c.state, Done: c.done}})
+	last.Tags = append(last.Tags, ToldTag)
+	last.Meta = encode(notes{Told: &told{To: c.to, Process: c.tag, ID: c.ID, State: c.state, Done: c.done}})
 	switch stream := c.Stream(c.tag); {
 	case c.version == 0:
 		a.Conditions = []event.Condition{{Kind: event.StreamMissing, Stream: stream}}
@@ -221,7 +224,8 @@ const unlessLast = "If it has no step or wait left, it ends as usual"
 // cancel queues the cancellation event. done describes its effect to the operator.
 func (c *command) cancel(done string) error {
 	c.addWoken(cancelPrefix+event.NewID(), encode(wokenData{Cancel: &c.Reason}))
-	if c.done = done; c.state != api.ProcessSleeping && !c.Delayed && c.hidesStep(c.last, c.lost) {
+	c.done = done
+	if c.state != api.ProcessSleeping && !c.Delayed && c.hidesStep(c.last, c.lost) {
 		c.done += ". A worker may have ended in a step: then a person has to say whether it has happened"
 	}
 	if c.earlier {
@@ -267,7 +271,8 @@ func endNow(c *command) error {
 		data.Failure = &reason
 	}
 	c.add(c.Own(TypeEnded), "", encode(data))
-	if c.done = "has ended"; c.Leased {
+	c.done = "has ended"
+	if c.Leased {
 		c.done += ". A step that a worker has begun comes to its end, and its result is not stored"
 	}
 	return nil

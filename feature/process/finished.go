@@ -28,7 +28,10 @@ func (n *Needs) Finished(ctx context.Context, g *Group, e *event.Event) (*api.Fi
 	if tags := g.Tags(e); e.Type == g.Own(TypeIgnored) && e.Stream == g.Name && len(tags) == 1 {
 		var data ignoredData
 		_ = json.Unmarshal(e.Data, &data) // fails if the data was erased, which leaves the start event's position 0
-		f.Process, f.Stream, f.Outcome, f.Start = strings.Clone(tags[0]), g.Stream(tags[0]), api.ProcessIgnored, data.Start
+		f.Process = strings.Clone(tags[0])
+		f.Stream = g.Stream(tags[0])
+		f.Outcome = api.ProcessIgnored
+		f.Start = data.Start
 		return f, nil
 	}
 	tag, own := g.Owner(e.Stream)

@@ -326,7 +326,10 @@ func (t *turn) open() (api.ProcessReply, error) {
 		}
 		f := t.form(o)
 		if isAside(o) || i > 0 && isAside(t.outcomes[i-1]) { // a deploy inserted a call here, so only the node can match waits to results
-			f.For, f.Limit, f.Name, f.Event = nil, "", "", nil
+			f.For = nil
+			f.Limit = ""
+			f.Name = ""
+			f.Event = nil
 		}
 		reply.Past = append(reply.Past, f)
 	}

@@ -137,7 +137,9 @@ func (h *history) begin(ctx context.Context, log Reader, first *event.Event, beg
 		return err
 	}
 	slices.Sort(b.Early)
-	h.after, h.early, h.through = b.After, b.Early, b.After
+	h.after = b.After
+	h.early = b.Early
+	h.through = b.After
 	if len(b.Early) > 0 {
 		h.through = b.Early[0] - 1
 	}
@@ -166,7 +168,10 @@ func (h *history) begin(ctx context.Context, log Reader, first *event.Event, beg
 // beginErased initializes h from a Begun event whose data was erased. It still finds the start event, from which the
 // steps' idempotency keys derive.
 func (h *history) beginErased(ctx context.Context, log Reader, first *event.Event) error {
-	h.damage, h.begun, h.after, h.through = erased(first), *first, first.Position, first.Position
+	h.damage = erased(first)
+	h.begun = *first
+	h.after = first.Position
+	h.through = first.Position
 	if first.Version > 1 { // after a restart, Begun itself is the start event
 		return nil
 	}
@@ -174,7 +179,10 @@ func (h *history) beginErased(ctx context.Context, log Reader, first *event.Even
 	err := log.Heard(ctx, h.tag, 0, func(e *event.Event) (bool, error) {
 		if found = e.ID == first.CausationID; found {
 			h.begun = *e
-			h.begun.Data, h.begun.Meta, h.begun.Tags = nil, nil, slices.Clone(e.Tags) // the workflow cannot be replayed, so it needs no payload
+			// The workflow cannot be replayed, so it needs no payload.
+			h.begun.Data = nil
+			h.begun.Meta = nil
+			h.begun.Tags = slices.Clone(e.Tags)
 		}
 		return !found, nil
 	})
@@ -186,7 +194,10 @@ func (h *history) beginErased(ctx context.Context, log Reader, first *event.Even
 
 // take applies the next event of the workflow's stream to h.
 func (h *history) take(e *event.Event) error {
-	h.version, h.last, h.size, h.sleeps = e.Version, e.Position, h.size+e.JSONSize(), nil
+	h.version = e.Version
+	h.last = e.Position
+	h.size += e.JSONSize()
+	h.sleeps = nil
 	if e.Erased {
 		h.damage = cmp.Or(h.damage, erased(e))
 		return nil
@@ -210,7 +221,9 @@ func (h *history) take(e *event.Event) error {
 			w.since = before.since
 		}
 		w.For = w.wait.For
-		h.waits[w.wait.ID], h.pending, h.sleeps = w, w, w
+		h.waits[w.wait.ID] = w
+		h.pending = w
+		h.sleeps = w
 		return err
 	case TypeWaited:
 		o := &outcome{Event: *e, notes: n, old: len(e.Meta) == 0}
@@ -245,7 +258,9 @@ func (h *history) addStep(o *outcome) {
 	typ := h.Identity(o.step)
 	h.counts[typ] = max(h.counts[typ], o.n+1)
 	if s := h.started[o.ID]; s != nil { // an outcome supplied by an operator lacks this metadata
-		o.Late, o.Now, o.Undoes = cmp.Or(o.Late, s.Late), cmp.Or(o.Now, s.Now), o.Undoes || s.Undoes
+		o.Late = cmp.Or(o.Late, s.Late)
+		o.Now = cmp.Or(o.Now, s.Now)
+		o.Undoes = o.Undoes || s.Undoes
 		delete(h.started, o.ID)
 	}
 	h.add(o)
@@ -286,7 +301,8 @@ func (h *history) addWait(o *outcome) {
 
 func (h *history) add(o *outcome) {
 	o.late = o.Late > 0 || h.pending != nil && !h.pending.passed
-	h.outcomes, h.byID[o.ID] = append(h.outcomes, o), o
+	h.outcomes = append(h.outcomes, o)
+	h.byID[o.ID] = o
 }
 
 // firstType returns the first event type that the wait with the given ID awaited, or nil. Earlier releases stored the ID but not the
@@ -346,7 +362,15 @@ func (h *history) inForce() map[string]uint32 { return maps.Clone(h.changes) }
 // form converts o to its API representation. If the worker cannot safely replay a wait by itself, form omits the wait's
 // arguments, which forces the worker to ask the node. A reply to a wait gets its event from turn.present.
 func (h *history) form(o *outcome) api.ProcessOutcome {
-	f := api.ProcessOutcome{At: o.Position, Time: cmp.Or(o.Now, timeOf(&o.Event)), Late: o.Late > 0, Step: o.step, N: o.n, Failure: o.failure, Row: []byte(o.waitedData.Row)}
+	f := api.ProcessOutcome{
+		At:      o.Position,
+		Time:    cmp.Or(o.Now, timeOf(&o.Event)),
+		Late:    o.Late > 0,
+		Step:    o.step,
+		N:       o.n,
+		Failure: o.failure,
+		Row:     []byte(o.waitedData.Row),
+	}
 	f.TimedOut = o.step == "" && o.wasUp()
 	switch e := h.returned(o); {
 	case o.step != "" && o.failure == nil:
@@ -356,9 +380,14 @@ func (h *history) form(o *outcome) api.ProcessOutcome {
 		}
 	case o.step != "" || o.notes.Row != nil:
 	case o.Heard == 0 && !o.old:
-		f.For, f.Limit, f.Name = o.For, o.Limit, o.Name
+		f.For = o.For
+		f.Limit = o.Limit
+		f.Name = o.Name
 	case e != nil && !e.Erased && isNamed(e, o.For):
-		f.For, f.Limit, f.Name, f.Event = o.For, o.Limit, o.Name, event.AppendJSON(nil, e)
+		f.For = o.For
+		f.Limit = o.Limit
+		f.Name = o.Name
+		f.Event = event.AppendJSON(nil, e)
 	}
 	return f
 }

@@ -42,7 +42,9 @@ func (h *history) hear(ctx context.Context, log Reader) error {
 			h.lost = e.Position
 		}
 		size := incomingSize + len(e.Type) + len(in.wakes)
-		h.heard, h.size, h.cancelled = append(h.heard, in), h.size+size, cmp.Or(h.cancelled, h.cancellationOf(e))
+		h.heard = append(h.heard, in)
+		h.size += size
+		h.cancelled = cmp.Or(h.cancelled, h.cancellationOf(e))
 		return true, log.Hold(size)
 	})
 }

@@ -63,7 +63,9 @@ func (l limit) takesNoTime() bool { return l.date.IsZero() && l.in <= 0 }
 // computed from a clock and differ on each replay. This heuristic distinguishes only unnamed sleeps. It is needed
 // because existing applications do not name their sleeps, and some compute their durations.
 func (l limit) isRound() bool {
-	return l.in > 0 && (l.in%time.Second == 0 || l.in < 10*time.Second && l.in%(50*time.Millisecond) == 0)
+	wholeSeconds := l.in%time.Second == 0
+	shortAndRound := l.in < 10*time.Second && l.in%(50*time.Millisecond) == 0
+	return l.in > 0 && (wholeSeconds || shortAndRound)
 }
 
 // isShorter reports whether l is shorter than other. It compares only durations that look like constants in the code, because computed ones

@@ -65,17 +65,21 @@ func (s *standing) read(ctx context.Context, log Reader) error {
 func (s *standing) hear(e *event.Event) (more bool, err error) {
 	s.heard++
 	s.noteTold(e)
-	tags, pending := s.Tags(e), e.Position > s.Done
+	tags := s.Tags(e)
+	pending := e.Position > s.Done
 	if s.next == 0 && pending && tags[0] == s.tag {
 		s.next = e.Position
 	}
 	canStart := len(tags) == 1 && e.Type != s.Own(TypeWoken)
-	if s.version == 0 && !s.hasStart && canStart && (pending || hasPosition(s.Parked, e.Position)) {
+	awaitsStart := s.version == 0 && !s.hasStart
+	if awaitsStart && canStart && (pending || hasPosition(s.Parked, e.Position)) {
 		if s.last == 0 {
 			s.cancelled = nil
 		}
 		if s.hasStart = s.isAmong(e.Type, s.StartType); s.hasStart || s.last == 0 {
-			s.began, s.last, s.lastTags = e.Position, e.Position, slices.Clone(e.Tags)
+			s.began = e.Position
+			s.last = e.Position
+			s.lastTags = slices.Clone(e.Tags)
 		}
 	}
 	if strings.HasPrefix(e.ID, lostPrefix) {
@@ -105,7 +109,9 @@ func (s *standing) take(e *event.Event) error {
 		}
 		s.ended = e.Type == s.Own(TypeEnded)
 	}
-	s.version, s.last, s.lastTags = e.Version, e.Position, e.Tags
+	s.version = e.Version
+	s.last = e.Position
+	s.lastTags = e.Tags
 	s.hasOwn = s.hasOwn || strings.HasPrefix(e.Type, s.Own(""))
 	s.noteTold(e)
 	n := notesOf(e)

@@ -93,7 +93,10 @@ func inLoop(s *api.ProcessStep) string {
 
 func (t *turn) startedEvent(s *api.ProcessStep, n notes) event.Event {
 	late := t.lateness()
-	n.Fence, n.Late, n.Now, n.Undoes = t.report.Fence, late.Late, late.Now, s.Undoes
+	n.Fence = t.report.Fence
+	n.Late = late.Late
+	n.Now = late.Now
+	n.Undoes = s.Undoes
 	return t.event(TypeStarted, "", startedData{t.stepID(s), s.Type}, n)
 }
 
@@ -163,7 +166,9 @@ func (t *turn) storeStep(a event.Append, o api.ProcessOutcome) (api.ProcessReply
 	if err == nil && anew {
 		err = settled
 	}
-	o.At, o.Time, o.Late = e.Position, cmp.Or(late.Now, timeOf(&e)), late.Late > 0
+	o.At = e.Position
+	o.Time = cmp.Or(late.Now, timeOf(&e))
+	o.Late = late.Late > 0
 	ahead = ahead && err == nil && t.staysAhead()
 	return api.ProcessReply{Outcome: &o, Ahead: ahead}, err
 }

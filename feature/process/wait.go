@@ -85,7 +85,8 @@ func (t *turn) current(q *question) (*current, error) {
 		}
 		c.late = t.lateness().Late
 	}
-	if c.id = t.freeID(q.idName()); c.slept != nil {
+	c.id = t.freeID(q.idName())
+	if c.slept != nil {
 		c.id = p.wait.ID
 	}
 	switch {
@@ -252,7 +253,10 @@ func (t *turn) sleep(c *current) error {
 	switch {
 	case !c.given:
 	case c.slept != nil && c.slept.wait.Until != nil:
-		data.Until, n.Limit, n.Offset, n.Late = &c.until, c.slept.Limit, c.slept.Offset, c.slept.Late
+		data.Until = &c.until
+		n.Limit = c.slept.Limit
+		n.Offset = c.slept.Offset
+		n.Late = c.slept.Late
 	default:
 		woken := t.Woken(t.tag, c.id)
 		t.link(&woken, t.begun.ID) // a retry must set an identical timer, whichever event woke the workflow
@@ -263,7 +267,8 @@ func (t *turn) sleep(c *current) error {
 		if err != nil {
 			return err
 		}
-		if data.Until = &at; c.isDate && at.After(c.until) && !c.until.After(t.clock) {
+		data.Until = &at
+		if c.isDate && at.After(c.until) && !c.until.After(t.clock) {
 			data.Until = &c.until // keep the original deadline; SetTimer moves past times to the present
 		}
 	}

@@ -71,7 +71,8 @@ func (c *Cluster) Forget() { c.cache = &process.Cache{} }
 // Add appends each event separately. The stream defaults to "test" and the data to null.
 func (c *Cluster) Add(events ...event.Event) error {
 	for _, e := range events {
-		if e.Stream = cmp.Or(e.Stream, "test"); e.Data == nil {
+		e.Stream = cmp.Or(e.Stream, "test")
+		if e.Data == nil {
 			e.Data = []byte("null")
 		}
 		if _, err := c.Append(context.Background(), &event.Append{Events: []event.Event{e}}); err != nil {
@@ -210,11 +211,16 @@ func (c *Cluster) Append(_ context.Context, a *event.Append) (event.Outcome, err
 	}
 	for _, e := range a.Events {
 		e.ID = cmp.Or(e.ID, event.NewID())
-		e.Position, e.Version, e.Time = uint64(len(c.Log)+1), uint64(len(c.streams[e.Stream])+1), o.Time
-		c.Log, c.streams[e.Stream], c.ids[[2]string{e.Stream, e.ID}] = append(c.Log, e), append(c.streams[e.Stream], e.Position), true
+		e.Position = uint64(len(c.Log) + 1)
+		e.Version = uint64(len(c.streams[e.Stream]) + 1)
+		e.Time = o.Time
+		c.Log = append(c.Log, e)
+		c.streams[e.Stream] = append(c.streams[e.Stream], e.Position)
+		c.ids[[2]string{e.Stream, e.ID}] = true
 		key := ""
 		for _, tag := range c.group.Tags(&e) {
-			c.heard[tag], key = append(c.heard[tag], e.Position), cmp.Or(key, tag)
+			c.heard[tag] = append(c.heard[tag], e.Position)
+			key = cmp.Or(key, tag)
 		}
 		if slices.Contains(c.group.Types, e.Type) {
 			c.add(&work{Delivery: Delivery{Position: e.Position, Key: key, Attempt: 1}, at: c.Clock})

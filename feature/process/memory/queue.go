@@ -73,7 +73,14 @@ func (c *Cluster) Backlog(_ context.Context, tag string) (process.Backlog, error
 	if w.parked {
 		return process.Backlog{Forgot: c.forgot, Done: w.Position, Parked: []uint64{w.Position}, Why: w.reason, Lost: w.expired}, nil
 	}
-	return process.Backlog{Forgot: c.forgot, Done: w.Position - 1, Leased: w.leased, Fence: w.Fence, Lost: w.lost, Delayed: w.at.After(c.Clock)}, nil
+	return process.Backlog{
+		Forgot:  c.forgot,
+		Done:    w.Position - 1,
+		Leased:  w.leased,
+		Fence:   w.Fence,
+		Lost:    w.lost,
+		Delayed: w.at.After(c.Clock),
+	}, nil
 }
 
 func (c *Cluster) Release(_ context.Context, positions []uint64, drop bool) error {
@@ -90,7 +97,11 @@ func (c *Cluster) Release(_ context.Context, positions []uint64, drop bool) erro
 }
 
 func (w *work) release(now time.Time) {
-	w.parked, w.lost, w.expired, w.Attempt, w.at = false, false, false, 1, now
+	w.parked = false
+	w.lost = false
+	w.expired = false
+	w.Attempt = 1
+	w.at = now
 }
 
 // due leases an event that is due and is the first for its key. If there is none, it returns nil and the next due time,

@@ -32,7 +32,9 @@ func (c *Cluster) Select(streams []string, query event.Query) (s Selection, err 
 	}
 	for _, e := range c.Log {
 		if slices.ContainsFunc(s.Conditions, func(on event.Condition) bool { return selects(&on, &e) }) {
-			e.Data, e.Meta, e.Tags = bytes.Clone(e.Data), bytes.Clone(e.Meta), slices.Clone(e.Tags)
+			e.Data = bytes.Clone(e.Data)
+			e.Meta = bytes.Clone(e.Meta)
+			e.Tags = slices.Clone(e.Tags)
 			s.Events = append(s.Events, e)
 		}
 	}

@@ -41,7 +41,10 @@ func (l *Log) kept(e *event.Event) (event.Event, error) {
 		return event.Event{}, err
 	}
 	own := *sent
-	own.Data, own.Meta, own.Tags, own.Settles = bytes.Clone(own.Data), bytes.Clone(own.Meta), slices.Clone(own.Tags), slices.Clone(own.Settles)
+	own.Data = bytes.Clone(own.Data)
+	own.Meta = bytes.Clone(own.Meta)
+	own.Tags = slices.Clone(own.Tags)
+	own.Settles = slices.Clone(own.Settles)
 	return own, nil
 }
 
@@ -62,7 +65,9 @@ func (l *Log) Event(_ context.Context, position uint64) (*event.Event, bool, err
 	deleted := errors.Is(err, fsm.ErrDeleted)
 	if deleted {
 		e, err = v.WithDeleted().Event(position)
-		e.Data, e.Meta, e.Erased = nil, nil, true
+		e.Data = nil
+		e.Meta = nil
+		e.Erased = true
 	}
 	if errors.Is(err, eventlog.ErrNotFound) {
 		return nil, false, nil
@@ -88,7 +93,9 @@ func (l *Log) At(position uint64) (event.Event, error) {
 func (l *Log) Stream(ctx context.Context, name string, after uint64, visit func(*event.Event) error) error {
 	v := l.all.Reads.View(0)
 	defer v.Close()
-	all, stream, first := process.Group{Name: l.Group.Name}, event.Filter{Stream: name}, uint64(0)
+	all := process.Group{Name: l.Group.Name}
+	stream := event.Filter{Stream: name}
+	first := uint64(0)
 	err := v.Each(ctx, fsm.Selection{Filter: stream, After: after, Backward: true}, func(e *event.Event) (bool, error) {
 		first = e.Position
 		return !all.BeginsOrEnds(e), nil
@@ -117,7 +124,9 @@ func (l *Log) Heard(ctx context.Context, tag string, after uint64, visit func(*e
 				return true, nil
 			}
 			gone := *e
-			gone.Data, gone.Meta, gone.Erased = nil, nil, true
+			gone.Data = nil
+			gone.Meta = nil
+			gone.Erased = true
 			e = &gone
 		}
 		e, err := l.schemas.Converted(e)
@@ -159,9 +168,14 @@ func (l *Log) backlogs(ctx context.Context, tags ...string) ([]process.Backlog, 
 		case row.Parked:
 			b.Done = row.Open[0]
 		case len(row.Open) > 0:
-			b.Done, b.Leased, b.Fence, b.Lost = row.Open[0]-1, true, row.Fence, row.Lost > 0
+			b.Done = row.Open[0] - 1
+			b.Leased = true
+			b.Fence = row.Fence
+			b.Lost = row.Lost > 0
 		default:
-			b.Done, b.Delayed, b.Lost = row.Done, row.Pauses(l.all.LogTime()), row.Lost > 0
+			b.Done = row.Done
+			b.Delayed = row.Pauses(l.all.LogTime())
+			b.Lost = row.Lost > 0
 		}
 	}
 	if holds || len(tags) == 0 {

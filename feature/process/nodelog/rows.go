@@ -25,7 +25,8 @@ func (s *Workflows) Fulfilling(ctx context.Context, row *api.ProcessRow, from, t
 	var fault error // error from evaluating the condition on the most recent state
 	err = s.eachState(ctx, row, from, through, func(position uint64, state []byte) bool {
 		holds := false
-		if fault = nil; state != nil {
+		fault = nil
+		if state != nil {
 			holds, fault = condition.Holds(row.Key, state)
 		}
 		if holds {

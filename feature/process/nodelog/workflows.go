@@ -69,7 +69,9 @@ func (s *Workflows) CacheFor(schemas string) (*process.Cache, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.of == nil || c.state != state || len(c.of) > maxCaches {
-		c.state, c.since, c.of = state, time.Now(), map[string]*process.Cache{}
+		c.state = state
+		c.since = time.Now()
+		c.of = map[string]*process.Cache{}
 	}
 	if c.of[schemas] == nil {
 		c.of[schemas] = &process.Cache{}

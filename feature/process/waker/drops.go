@@ -39,7 +39,8 @@ func (w *dropWatch) look(ctx context.Context) error {
 func (w *dropWatch) find(ctx context.Context) (wakes []event.Event, through uint64, err error) {
 	v := w.Reads.View(0)
 	defer v.Close()
-	if through = v.Position(); v.LogID() != w.log {
+	through = v.Position()
+	if v.LogID() != w.log {
 		w.log, w.through = v.LogID(), through-min(through, dropsBack)
 	}
 	needs := removal.NeedsOfProcesses(v)

@@ -37,7 +37,9 @@ func (w *moveWatch) find() (moved bool) {
 	old := uint64(0) // group changes up to this position long predate this node's first scan and are ignored
 	if log := w.Reads.LogID(); log != w.log {
 		_, applied := w.Reads.Applied()
-		w.log, w.sweeps, old = log, nil, applied-min(applied, dropsBack)
+		w.log = log
+		w.sweeps = nil
+		old = applied - min(applied, dropsBack)
 	}
 	sweeps := map[string]*sweep{}
 	for _, g := range w.Reads.Groups().All() {
@@ -114,7 +116,8 @@ func (w *moveWatch) next(ctx context.Context, g *group.Group, all *process.Group
 		if own && wakes {
 			found = append(found, passed{tag, e.Position})
 		}
-		if left--; left == 0 {
+		left--
+		if left == 0 {
 			through = e.Position
 		}
 		return left > 0, err

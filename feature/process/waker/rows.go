@@ -111,11 +111,14 @@ func (w *rowWatch) stop() {
 // start checks in a new goroutine whether the awaited rows have satisfied their conditions up to position applied.
 func (w *projectionWatch) start(applied uint64) {
 	for _, wait := range w.found {
-		w.waits[wait.Row.Key], w.due[wait] = append(w.waits[wait.Row.Key], wait), true
+		w.waits[wait.Row.Key] = append(w.waits[wait.Row.Key], wait)
+		w.due[wait] = true
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), stepTime)
 	result := make(chan error, 1)
-	w.found, w.running, w.cancel = nil, result, cancel
+	w.found = nil
+	w.running = result
+	w.cancel = cancel
 	go func() {
 		defer cancel()
 		result <- cmp.Or(w.markChanged(ctx, applied), w.checkDue(ctx), w.tidy())
@@ -176,7 +179,8 @@ func (w *projectionWatch) tidy() (faults error) {
 	for key, waits := range old {
 		for _, wait := range waits {
 			sleeps, err := w.sleeps(wait)
-			if faults = cmp.Or(err, faults); sleeps || err != nil {
+			faults = cmp.Or(err, faults)
+			if sleeps || err != nil {
 				w.waits[key] = append(w.waits[key], wait)
 			} else {
 				delete(w.due, wait)
@@ -190,7 +194,13 @@ func (w *projectionWatch) tidy() (faults error) {
 func (w *rowWatch) add(wait *rowWait) {
 	p := w.projections[wait.Row.Projection]
 	if p == nil {
-		p = &projectionWatch{waker: w.waker, name: wait.Row.Projection, waits: map[string][]*rowWait{}, due: map[*rowWait]bool{}, tidied: time.Now()}
+		p = &projectionWatch{
+			waker:  w.waker,
+			name:   wait.Row.Projection,
+			waits:  map[string][]*rowWait{},
+			due:    map[*rowWait]bool{},
+			tidied: time.Now(),
+		}
 		w.projections[p.name] = p
 	}
 	p.found = append(p.found, wait)
@@ -232,7 +242,14 @@ func (w *rowWatch) find(ctx context.Context) error {
 				return false, err
 			}
 			if row, woken := process.RowWait(g, e); row != nil && version == e.Version {
-				wait := &rowWait{RowSince: nodelog.RowSince{Row: *row, From: e.Position}, stream: e.Stream, since: e.Position, version: e.Version, by: e.ByNumber, woken: woken}
+				wait := &rowWait{
+					RowSince: nodelog.RowSince{Row: *row, From: e.Position},
+					stream:   e.Stream,
+					since:    e.Position,
+					version:  e.Version,
+					by:       e.ByNumber,
+					woken:    woken,
+				}
 				w.add(wait)
 			}
 		}

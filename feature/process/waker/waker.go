@@ -31,7 +31,9 @@ type waker struct {
 // Start starts the task. The caller must close it before the state machine.
 func Start(r *task.Runner, all *nodelog.Workflows, c Proposer, auth bool) *task.Loop {
 	s := &waker{all, c, auth}
-	rows, drops, moves := &rowWatch{waker: s}, &dropWatch{waker: s}, &moveWatch{waker: s}
+	rows := &rowWatch{waker: s}
+	drops := &dropWatch{waker: s}
+	moves := &moveWatch{waker: s}
 	return r.Start(task.Task{Name: "workflows", Every: rowsEvery, Stop: rows.stop, Step: func(ctx context.Context) error {
 		s.DropOldCaches()
 		if !s.Reads.Loaded() || len(s.Reads.Groups().All()) == 0 {
