@@ -68,7 +68,12 @@ func (s *Remover) planDeletion(ctx context.Context, r *Deletion) (plan DeletePla
 			r.Target.Before, r.Versions = cmp.Or(r.Target.Before, r.below(version)+1), nil
 			return s.planDeletion(ctx, r)
 		}
-		return plan, 0, &VersionError{event.Conflict{Kind: event.StreamAtVersion, Stream: r.Target.Stream, Expected: r.Versions[0], Actual: version}}
+		return plan, 0, &VersionError{event.Conflict{
+			Kind:     event.StreamAtVersion,
+			Stream:   r.Target.Stream,
+			Expected: r.Versions[0],
+			Actual:   version,
+		}}
 	}
 	if version == 0 {
 		had, err := v.WithDeleted().Version(r.Target.Stream)

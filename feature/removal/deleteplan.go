@@ -189,7 +189,10 @@ func (p *DeletePlan) Commands(of event.History, by, expired string) ([]event.Com
 	commands := make([]event.Command, 0, len(p.parts))
 	for i := range p.parts {
 		body := p.parts[i].StreamsDeleted
-		body.Deletion, body.By, body.Expired, body.History = id, by, expired, of
+		body.Deletion = id
+		body.By = by
+		body.Expired = expired
+		body.History = of
 		c, err := event.SystemCommand(event.StreamDeletions, event.TypeStreamsDeleted, body)
 		if err != nil {
 			return nil, err

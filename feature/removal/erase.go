@@ -64,8 +64,14 @@ func (s *Remover) PreviewErasure(ctx context.Context, r api.ErasureRequest) (api
 	}
 	plan.Processes = named(p.Continuing(needing))
 	tried, err := s.Planner.TryErasure(ctx, &p)
-	plan.Mixed, plan.Related, plan.Tagged, plan.MoreLeft = tried.Mixed, tried.Related, tried.Tagged, tried.More
-	plan.Changed, plan.Stops, plan.Removed, plan.Shared = tried.Changed, tried.Stops, tried.Removed, tried.Shared
+	plan.Mixed = tried.Mixed
+	plan.Related = tried.Related
+	plan.Tagged = tried.Tagged
+	plan.MoreLeft = tried.More
+	plan.Changed = tried.Changed
+	plan.Stops = tried.Stops
+	plan.Removed = tried.Removed
+	plan.Shared = tried.Shared
 	if len(p.ofRow) <= maxRowPositions {
 		plan.RowPositions = p.ofRow
 	}
@@ -212,7 +218,10 @@ func (s *Remover) addRemaining(ctx context.Context, e *api.Erasure, r *api.Erasu
 		e.Started = namedStarted(unfinished)
 	}
 	left, err := s.Planner.FindLeft(ctx, p) // the lists are only advice, so an error just marks them as incomplete
-	e.Mixed, e.Related, e.Tagged, e.MoreLeft = left.Mixed, left.Related, left.Tagged, left.More || err != nil
+	e.Mixed = left.Mixed
+	e.Related = left.Related
+	e.Tagged = left.Tagged
+	e.MoreLeft = left.More || err != nil
 	e.Shared = left.Shared
 	return nil
 }

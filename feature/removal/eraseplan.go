@@ -86,7 +86,9 @@ func (p *ErasePlan) Parts() (parts [][]uint64) {
 // Meanwhile returns a target for a follow-up erasure, which covers matching events appended between planning and position before.
 func (p *ErasePlan) Meanwhile(before uint64) EraseTarget {
 	t := p.target
-	t.Positions, t.After, t.Before = nil, p.Through, before
+	t.Positions = nil
+	t.After = p.Through
+	t.Before = before
 	t.Streams = slices.DeleteFunc(slices.Clone(t.Streams), func(stream string) bool { return slices.Contains(t.whole, stream) })
 	return t
 }
@@ -184,7 +186,8 @@ func (p *planning) addPositions(m fsm.Reader, v *fsm.View) error {
 		if err != nil {
 			return err
 		}
-		if p.add(&e); e.Stream == event.StreamAccess && e.Type == event.TypeUserAdded && !e.Erased {
+		p.add(&e)
+		if e.Stream == event.StreamAccess && e.Type == event.TypeUserAdded && !e.Erased {
 			p.users = append(p.users, e)
 		}
 	}
@@ -206,7 +209,8 @@ func withTag(tag string) event.Filter {
 // addAll adds the events of a selection.
 func (p *planning) addAll(ctx context.Context, v *fsm.View, s fsm.Selection) error {
 	return v.Each(ctx, s, func(e *event.Event) (bool, error) {
-		if p.add(e); len(p.Positions) > p.maxEvents {
+		p.add(e)
+		if len(p.Positions) > p.maxEvents {
 			return false, &event.InvalidError{Field: "erasure", Reason: fmt.Sprintf(
 				"selects more than %d events: split it into several requests, by stream, tag or position", p.maxEvents)}
 		}
@@ -316,7 +320,8 @@ func (p *planning) add(e *event.Event) {
 	// A deletion hides a timer's copy at once, but may keep it on disk for long.
 	isOnDisk := !e.Erased || e.Stream == event.StreamTimers && !p.deletions.Gone(e.Position)
 	if erased || !isOnDisk && extract == 0 {
-		if p.Erased++; !erased {
+		p.Erased++
+		if !erased {
 			p.removed = append(p.removed, e.Position)
 		}
 		p.Last = max(p.Last, by)

@@ -140,7 +140,9 @@ func (r *Eraser) Progress(position uint64) api.ErasureNode {
 	downloading := err != nil || slices.ContainsFunc(left, func(path string) bool { return filepath.Dir(path) == r.dir.Log() })
 	_, applied := r.machine.Applied()
 	released, _ := r.machine.Erasures().Released()
-	s, noted, aside := r.sweep.Load(), r.machine.Storage().Wiped() >= position, r.CheckMovedAside(context.Background())
+	s := r.sweep.Load()
+	noted := r.machine.Storage().Wiped() >= position
+	aside := r.CheckMovedAside(context.Background())
 	n := api.ErasureNode{
 		Node: nodeid.Of(r.id), Hidden: applied >= position, Projections: r.machine.Catalog().ErasedBefore() > position,
 		Released: released >= position, Snapshot: r.snapshot(), Archive: r.archive.Erasure(position, noted),
@@ -149,7 +151,9 @@ func (r *Eraser) Progress(position uint64) api.ErasureNode {
 		position: position, hidden: n.Hidden, refolded: n.Projections, released: n.Released, noted: noted,
 		files: r.files(), downloading: downloading, archived: goneFrom(n.Archive), movedAside: aside != nil,
 	})
-	n.Phase, n.Gone, n.Segments = p.String(), p >= phaseArchive && aside == nil, p >= phaseArchive || p > phaseSegments && s.corrupt == nil
+	n.Phase = p.String()
+	n.Gone = p >= phaseArchive && aside == nil
+	n.Segments = p >= phaseArchive || p > phaseSegments && s.corrupt == nil
 	_, failure := r.Failure()
 	if n.Gone {
 		n.Checked = fmt.Sprintf("segments, state, Raft log, snapshots and downloads in %q; no data was found moved aside", r.dir.Path())

@@ -32,7 +32,8 @@ func (planner *Planner) Recorded(id string) (*RecordedErasure, error) {
 		if r == nil {
 			r = &RecordedErasure{first: body}
 		}
-		r.last, r.positions = part.Position, append(r.positions, body.Positions...)
+		r.last = part.Position
+		r.positions = append(r.positions, body.Positions...)
 	}
 	if r != nil {
 		slices.Sort(r.positions)

@@ -62,7 +62,8 @@ func StartExpirer(tasks *task.Runner, machine *fsm.Machine, c Leader, id string,
 
 // deleteDue deletes a batch of expired streams for each rule.
 func (r *Expirer) deleteDue(ctx context.Context) error {
-	if r.more = false; len(r.machine.Expiry().Rules()) == 0 {
+	r.more = false
+	if len(r.machine.Expiry().Rules()) == 0 {
 		clear(r.searches)
 		return nil
 	}

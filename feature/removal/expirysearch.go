@@ -69,7 +69,8 @@ func (s *ExpirySearch) Next(ctx context.Context, now int64) (ExpiryStep, error) 
 
 // Again makes Next recheck the blocked streams.
 func (s *ExpirySearch) Again() {
-	s.due, s.waits = append(s.due, s.waits...), nil
+	s.due = append(s.due, s.waits...)
+	s.waits = nil
 	s.timed = timedStreams{} // timers may have fired since the last check
 }
 
@@ -154,7 +155,8 @@ func (s *ExpirySearch) classify(ctx context.Context, v *fsm.View, ends []uint64)
 			step.Waits[ReasonTimer]++
 			waits = append(waits, end)
 		default:
-			targets, positions = append(targets, DeleteTarget{Stream: e.Stream}), append(positions, end)
+			targets = append(targets, DeleteTarget{Stream: e.Stream})
+			positions = append(positions, end)
 		}
 	}
 	open, err := s.unsettled(ctx, targets)
@@ -174,7 +176,8 @@ func (s *ExpirySearch) classify(ctx context.Context, v *fsm.View, ends []uint64)
 			waits = append(waits, positions[i])
 			continue
 		}
-		step.Free, left = append(step.Free, t), append(left, positions[i])
+		step.Free = append(step.Free, t)
+		left = append(left, positions[i])
 	}
 	return step, left, waits, nil
 }

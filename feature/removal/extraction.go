@@ -44,7 +44,9 @@ type extraction struct {
 // nothing and records the projection in x.held.
 func (x *extraction) addDeletion(ctx context.Context, body *event.StreamsDeleted) error {
 	x.held = map[string]bool{}
-	from, before, payloads := len(x.found), x.bytes, 0
+	from := len(x.found)
+	before := x.bytes
+	payloads := 0
 	var all []*projection.Generation
 	for i := range body.Streams {
 		d := &body.Streams[i]
@@ -114,7 +116,9 @@ func (x *extraction) counting(d *event.DeletedStream) (all []*projection.Generat
 func (x *extraction) add(e *event.Event, some []*projection.Generation) {
 	var counting []*projection.Generation
 	var folded *event.Event
-	same, ofRow, of := true, false, []byte(nil)
+	same := true
+	ofRow := false
+	var of []byte
 	for _, g := range some {
 		if !g.Matches(e) || g.Unseen.Has(e.Position) {
 			continue
@@ -127,7 +131,9 @@ func (x *extraction) add(e *event.Event, some []*projection.Generation) {
 			folded = brought
 		}
 		same = same && err == nil && sameForm(brought, folded)
-		counting, ofRow, of = append(counting, g), ofRow || g.ByStream(), binary.AppendUvarint(of, g.ID)
+		counting = append(counting, g)
+		ofRow = ofRow || g.ByStream()
+		of = binary.AppendUvarint(of, g.ID)
 	}
 	complete := x.catalog.Complete() // if false, a projection awaiting its rebuild may still depend on an erased event
 	if len(counting) == 0 || e.Erased && complete {

@@ -53,7 +53,8 @@ func (r *Eraser) releaseErased(ctx context.Context, held func() bool) error {
 		return err
 	}
 	commands, err := ReleaseErased(ctx, r.machine, r.awaited.last)
-	if r.awaited = (candidate{}); err != nil {
+	r.awaited = candidate{}
+	if err != nil {
 		return err
 	}
 	return r.propose(ctx, commands...)

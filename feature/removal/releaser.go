@@ -51,7 +51,11 @@ func (s *releaser) rest(work time.Duration) {
 }
 
 // again makes findFree re-examine all deletions.
-func (s *releaser) again() { s.free, s.looked, s.deletions = nil, 0, nil }
+func (s *releaser) again() {
+	s.free = nil
+	s.looked = 0
+	s.deletions = nil
+}
 
 // release proposes, on the leader, the events that permit wiping payloads. On other nodes it takes the snapshots that the leader waits for.
 // Wiping is already permitted up to position through.
@@ -147,7 +151,9 @@ func (r *Eraser) ripe(ctx context.Context) (uint64, error) {
 // findFree searches for deletions whose payloads can be wiped, and copies the fields that projections read from them to the log. A long
 // search continues over several calls. No search starts unless the deletions or projections have changed, or more are old enough.
 func (r *Eraser) findFree(ctx context.Context) error {
-	s, deletions, catalog := &r.releaser, r.machine.Deletions(), r.machine.Catalog()
+	s := &r.releaser
+	deletions := r.machine.Deletions()
+	catalog := r.machine.Catalog()
 	ripe, err := r.ripe(ctx)
 	unchanged := deletions == s.deletions && catalog == s.catalog && ripe == s.through
 	nothingNew := s.looked == 0 && unchanged
@@ -155,7 +161,10 @@ func (r *Eraser) findFree(ctx context.Context) error {
 		return err
 	}
 	if s.looked == 0 {
-		s.deletions, s.catalog, s.through, s.searched = deletions, catalog, ripe, 0
+		s.deletions = deletions
+		s.catalog = catalog
+		s.through = ripe
+		s.searched = 0
 	}
 	begun := time.Now()
 	found, err := FindUnreleased(ctx, r.machine, s.looked, min(s.deletions.Newest(), s.through), searchTime)
@@ -172,7 +181,8 @@ func (r *Eraser) findFree(ctx context.Context) error {
 		release, err = found.Release()
 		s.free = append(s.free, release)
 	}
-	if s.looked = found.Next; err != nil {
+	s.looked = found.Next
+	if err != nil {
 		s.again()
 	}
 	if s.looked == 0 {

@@ -74,7 +74,12 @@ func (s *Remover) wake(ctx context.Context, all []NeedingProcess) {
 	var events []event.Event
 	for _, p := range all {
 		if p.Events {
-			events = append(events, event.Event{Stream: p.Name, Type: p.Name + "." + process.TypeWoken, Data: []byte("null"), Tags: []string{p.Tag}})
+			events = append(events, event.Event{
+				Stream: p.Name,
+				Type:   p.Name + "." + process.TypeWoken,
+				Data:   []byte("null"),
+				Tags:   []string{p.Tag},
+			})
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), wakeTimeout) // continue even if the client has disconnected
