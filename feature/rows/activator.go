@@ -93,7 +93,13 @@ var errNotBuilt = task.Waiting("it is being built here")
 func StartActivator(tasks *task.Runner, machine *fsm.Machine, c Cluster, id string, peers *task.PeerClient, logger *slog.Logger) *Activator {
 	l := &Activator{machine: machine, cluster: c, id: id, peers: peers, logger: logger, delays: delays{}}
 	idle := func() bool { return machine.Catalog().Complete() }
-	l.Loop = tasks.Start(task.Task{Name: "activation", Step: l.putInForce, Wait: task.WhileIdle(machine.SystemChanged, idle), Every: liveEvery, MaxBackoff: time.Second})
+	l.Loop = tasks.Start(task.Task{
+		Name:       "activation",
+		Step:       l.putInForce,
+		Wait:       task.WhileIdle(machine.SystemChanged, idle),
+		Every:      liveEvery,
+		MaxBackoff: time.Second,
+	})
 	return l
 }
 

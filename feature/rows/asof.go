@@ -131,7 +131,8 @@ func (r *generationReader) replay(
 	}
 	visited := 0
 	fold := func(e *event.Event) (bool, error) {
-		if visited++; visited%fsm.CheckEvery == 0 && ctx.Err() != nil {
+		visited++
+		if visited%fsm.CheckEvery == 0 && ctx.Err() != nil {
 			return false, ctx.Err()
 		}
 		changed, err := r.fold(key, row, e)
@@ -144,7 +145,10 @@ func (r *generationReader) replay(
 		return r.eachOfRow(ctx, key, after, through, fold)
 	}
 	filter := r.gen.Filter()
-	filter.Stream, filter.StreamPrefix, filter.Category = key, "", "" // the row's stream already satisfies the prefix and category
+	// The row's stream already satisfies the prefix and category.
+	filter.Stream = key
+	filter.StreamPrefix = ""
+	filter.Category = ""
 	return r.view.Each(ctx, fsm.Selection{Filter: filter, After: after, Before: through + 1}, func(e *event.Event) (bool, error) {
 		if !r.gen.Matches(e) {
 			return true, nil

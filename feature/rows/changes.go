@@ -192,7 +192,9 @@ func keysOfTouched(touched []touchedRow) []string {
 // It examines at most window events.
 func (r *generationReader) touched(ctx context.Context, q *ChangesQuery, window int) (rows []touchedRow, through uint64, err error) {
 	through = r.moment.position
-	seen, visited, due := make(map[string]bool), 0, fsm.PageEnd(ctx)
+	seen := make(map[string]bool)
+	visited := 0
+	due := fsm.PageEnd(ctx)
 	take := func(at uint64, keys []string) (more bool) {
 		keys = slices.DeleteFunc(keys, func(key string) bool { return seen[key] })
 		if len(keys) > 0 && len(rows) >= q.Limit {
@@ -217,7 +219,8 @@ func (r *generationReader) touched(ctx context.Context, q *ChangesQuery, window 
 	}
 	since := fsm.Selection{Filter: r.gen.Filter(), After: q.After, Before: through + 1}
 	err = r.view.Each(ctx, since, func(e *event.Event) (bool, error) {
-		if visited++; visited > window || visited > 1 && due() {
+		visited++
+		if visited > window || visited > 1 && due() {
 			through = e.Position - 1
 			return false, nil
 		}

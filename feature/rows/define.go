@@ -123,7 +123,9 @@ func SchemaLiveCommand(p *projection.Pending, built uint64, keeps, later []strin
 // version, and whether the new name continues the old type.
 func PrepareSchema(m fsm.Reader, r *schema.Registration) error {
 	version := m.ClusterVersion()
-	r.Engine, r.Version, r.Continues = projection.EngineAt(version), projection.SchemaVersionAt(version), false
+	r.Engine = projection.EngineAt(version)
+	r.Version = projection.SchemaVersionAt(version)
+	r.Continues = false
 	if r.Renamed == "" || version < event.ClusterVersionForms || !m.Catalog().Coming().IsNew(r.Renamed) {
 		return nil
 	}
@@ -143,5 +145,6 @@ func MayRead(catalog *projection.Catalog, c *access.Caller, name string) bool {
 	isBeyond := func(g *projection.Generation) bool {
 		return g != nil && c.MissingToRead(g.Definition().Match.Reach()) != ""
 	}
-	return c.MayDefine(name) && (live != nil || next != nil) && !isBeyond(live) && !isBeyond(next)
+	exists := live != nil || next != nil
+	return c.MayDefine(name) && exists && !isBeyond(live) && !isBeyond(next)
 }

@@ -73,7 +73,8 @@ func (r *generationReader) deletedRows(ctx context.Context, prefix string) (foun
 	looked, failed := 0, error(nil)
 	err = r.streamsDeleted(r.moment.position, r.view.Position(), func(at uint64, streams []string) (more bool) {
 		for _, stream := range streams {
-			if looked++; looked > maxDeletedSearched || found.Streams == maxDeletedRows {
+			looked++
+			if looked > maxDeletedSearched || found.Streams == maxDeletedRows {
 				return false
 			}
 			if !strings.HasPrefix(stream, prefix) {
@@ -88,7 +89,8 @@ func (r *generationReader) deletedRows(ctx context.Context, prefix string) (foun
 				return false
 			}
 			if last > 0 && ended == 0 {
-				if found.Streams++; found.Streams == 1 {
+				found.Streams++
+				if found.Streams == 1 {
 					found.Stream = stream
 				}
 			}

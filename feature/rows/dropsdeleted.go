@@ -38,13 +38,15 @@ func DropsDeleted(ctx context.Context, v *fsm.View, c *projection.Catalog, next 
 			if err != nil || live.Unseen.Has(positions[0]) { // the active projection already omits this deletion's events, and those of all earlier ones
 				return false, err
 			}
-			if ended[d.Stream] = ended[d.Stream] || d.Whole && live.ByStream(); ended[d.Stream] || !streams.Matches(&event.Event{Stream: d.Stream}) {
+			ended[d.Stream] = ended[d.Stream] || d.Whole && live.ByStream()
+			if ended[d.Stream] || !streams.Matches(&event.Event{Stream: d.Stream}) {
 				continue
 			}
 			for _, position := range positions {
 				old, err := v.Stored(position)
 				hasRule := !fold.ChangesNoRow(live, old.Type) || !fold.ChangesNoRow(live, c.Coming().Current(old.Type))
-				if drops = hasRule && live.Matches(&old) && !v.Erasures.Erased(position); drops || err != nil || ctx.Err() != nil {
+				drops = hasRule && live.Matches(&old) && !v.Erasures.Erased(position)
+				if drops || err != nil || ctx.Err() != nil {
 					return false, errors.Join(err, ctx.Err())
 				}
 			}

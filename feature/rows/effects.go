@@ -59,7 +59,8 @@ func (rd *Reader) Effects(ctx context.Context, position uint64, q EffectsQuery) 
 		case err != nil && !errors.Is(err, ErrNoProjection):
 			return Effects{}, err
 		}
-		if found.List = append(found.List, list...); s.full {
+		found.List = append(found.List, list...)
+		if s.full {
 			found.Next = s.seen
 			break
 		}
@@ -92,7 +93,8 @@ func (s *effectSearch) of(ctx context.Context, r *generationReader) (list []Effe
 		return nil, err
 	}
 	if lost != "" { // an event can affect several rows, so report this failure and continue with the others
-		if s.seen++; s.seen > s.From {
+		s.seen++
+		if s.seen > s.From {
 			list = append(list, Effect{Projection: r.gen.Name, Failed: lost})
 		}
 	}
@@ -113,7 +115,8 @@ func (s *effectSearch) of(ctx context.Context, r *generationReader) (list []Effe
 			return list, nil
 		}
 		s.seen++
-		if s.size += size; effect.After != nil || effect.Before != nil || effect.Failed != "" {
+		s.size += size
+		if effect.After != nil || effect.Before != nil || effect.Failed != "" {
 			list = append(list, effect)
 		}
 	}
@@ -145,7 +148,8 @@ func (r *generationReader) effect(ctx context.Context, key string, e *event.Even
 	if err != nil || !changed && row.Failed == nil {
 		return found, err
 	}
-	if found.Before, found.After = before, row.State; row.Failed != nil {
+	found.Before, found.After = before, row.State
+	if row.Failed != nil {
 		found.Failed = row.Failed.Reason
 	}
 	return found, nil

@@ -66,7 +66,8 @@ func (i *rowPositions) Next() (uint64, bool) {
 	for i.err == nil {
 		for len(i.read) > 0 {
 			p := i.read[0]
-			if i.read = i.read[1:]; !i.gone(p) {
+			i.read = i.read[1:]
+			if !i.gone(p) {
 				return p, true
 			}
 		}

@@ -62,7 +62,9 @@ func (r *generationReader) history(ctx context.Context, key string, after uint64
 		return slices.Clone(row.State)
 	}
 	before := state()
-	size, types, names := 0, r.m.Catalog().Types(), r.m.Access()
+	size := 0
+	types := r.m.Catalog().Types()
+	names := r.m.Access()
 	err = r.replay(ctx, key, &row, max(after, row.Last), newest(&last.Row), func(e *event.Event) bool {
 		if r.view.Deletions.Deleted(e.Position) {
 			before = state()
@@ -77,7 +79,8 @@ func (r *generationReader) history(ctx context.Context, key string, after uint64
 			Position: e.Position, Version: e.Version, Type: types.Current(e.Type), Stream: e.Stream, Time: e.Time,
 			By: names.Name(e.ByNumber), State: slices.Clone(row.State), Before: before,
 		})
-		if before = nil; row.State == nil {
+		before = nil
+		if row.State == nil {
 			before = state()
 		}
 		return true

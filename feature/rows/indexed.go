@@ -103,7 +103,8 @@ func (l *indexListing) merge(stored []fold.Entry, limit int) []fold.Entry {
 		from += max(n-limit, 0)
 	}
 	all := append(stored, l.recomputed[from:][:min(n, limit)]...)
-	if slices.SortFunc(all, compareEntries); l.scan.Descending {
+	slices.SortFunc(all, compareEntries)
+	if l.scan.Descending {
 		slices.Reverse(all)
 	}
 	all = slices.CompactFunc(all, func(a, b fold.Entry) bool { return compareEntries(a, b) == 0 })
@@ -162,7 +163,8 @@ func (l *indexListing) add(ctx context.Context, entries []fold.Entry) error {
 			if l.page.endsBefore(&s) {
 				return nil
 			}
-			if l.last = batch[i].Sort; l.page.offer(&s) {
+			l.last = batch[i].Sort
+			if l.page.offer(&s) {
 				l.listed[s.Key] = true
 			}
 		}

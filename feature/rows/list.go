@@ -124,7 +124,8 @@ func (r *generationReader) allRows(ctx context.Context, q *Query) nextRows {
 	}
 	return func() ([]State, bool, error) {
 		rows, err := r.read(span.prefix, span.from, n)
-		if span.to = ""; len(rows) == n {
+		span.to = ""
+		if len(rows) == n {
 			span.to = rows[n-1].Key + "\x00"
 		}
 		if err == nil && r.gen.Ends() {

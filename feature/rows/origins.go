@@ -57,7 +57,9 @@ func (r *generationReader) origins(ctx context.Context, row *State) (Origins, er
 		return Origins{}, err
 	}
 	s := originSearch{open: valuesOf(row.Row.State), all: !fold.Exists(&then)}
-	before, types, names := valuesOf(then.State), r.m.Catalog().Types(), r.m.Access()
+	before := valuesOf(then.State)
+	types := r.m.Catalog().Types()
+	names := r.m.Access()
 	if s.all {
 		before = valuesOf(row.Init)
 	}

@@ -42,7 +42,8 @@ func (b *pageBuilder) endsBefore(s *State) bool {
 
 // offer adds a row to the page if it satisfies the condition, and reports whether it does.
 func (b *pageBuilder) offer(s *State) bool {
-	if b.advanced = true; !b.satisfies(s) {
+	b.advanced = true
+	if !b.satisfies(s) {
 		return false
 	}
 	b.size += len(s.Row.State)
@@ -60,7 +61,8 @@ func (b *pageBuilder) satisfies(s *State) bool {
 	}
 	holds, err := b.q.Where.Holds(s.Key, state)
 	if err != nil {
-		if b.Unjudged.Rows++; b.Unjudged.Rows == 1 {
+		b.Unjudged.Rows++
+		if b.Unjudged.Rows == 1 {
 			b.Unjudged.Key, b.Unjudged.Reason = s.Key, err.Error()
 		}
 	}

@@ -72,7 +72,8 @@ func (a *Attempt) Rows(prefix string, limit, bytes int) (page []rows.State, more
 		if !strings.HasPrefix(key, prefix) || row.shown.Events == 0 && row.shown.Failed == nil {
 			continue
 		}
-		if bytes -= len(row.shown.State); len(page) == limit || len(page) > 0 && bytes < 0 {
+		bytes -= len(row.shown.State)
+		if len(page) == limit || len(page) > 0 && bytes < 0 {
 			return page, true
 		}
 		page = append(page, rows.State{Key: key, Row: row.shown, Init: a.gen.Definition().Init})

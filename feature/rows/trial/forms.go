@@ -44,7 +44,12 @@ func (t *trial) refuse(e *event.Event, f *folded) {
 	if len(t.Refused) >= 2*trialStops {
 		t.Refused = append(t.Refused[:0], t.Refused[trialStops:]...)
 	}
-	t.Refused = append(t.Refused, api.RefusedEvent{Projection: t.gen.Name, Stream: e.Stream, Position: e.Position, Reason: f.violation.Message})
+	t.Refused = append(t.Refused, api.RefusedEvent{
+		Projection: t.gen.Name,
+		Stream:     e.Stream,
+		Position:   e.Position,
+		Reason:     f.violation.Message,
+	})
 }
 
 // compare records differences between e's results under the active schema (now) and the new one (then). Errors are
@@ -176,7 +181,9 @@ func (t *trial) hasFailed(f api.FailedRow) bool {
 	if row := t.rows[f.Key]; row != nil && !row.unknown {
 		return row.shown.Failed != nil
 	}
-	return slices.ContainsFunc(t.Stops, func(own api.FailedRow) bool { return own.Key == f.Key && (f.Key != "" || own.Position == f.Position) })
+	return slices.ContainsFunc(t.Stops, func(own api.FailedRow) bool {
+		return own.Key == f.Key && (f.Key != "" || own.Position == f.Position)
+	})
 }
 
 // newStops returns the failures that g has not already recorded.

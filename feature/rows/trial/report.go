@@ -59,7 +59,13 @@ func (t *Result) Refusal() (path, why string) {
 
 // Summary returns the API representation of t.
 func (t *Result) Summary() api.Trial {
-	trial := api.Trial{Tried: t.Tried, Failed: t.Failed, Deleted: t.Unseen, DropsDeleted: t.Drops, Failures: t.Stops[:min(ShownFailures, len(t.Stops))]}
+	trial := api.Trial{
+		Tried:        t.Tried,
+		Failed:       t.Failed,
+		Deleted:      t.Unseen,
+		DropsDeleted: t.Drops,
+		Failures:     t.Stops[:min(ShownFailures, len(t.Stops))],
+	}
 	for _, f := range t.Examples {
 		trial.Examples = append(trial.Examples, "type "+f.Key+", "+f.Reason)
 	}

@@ -156,7 +156,13 @@ func (t *SchemaPreview) readUnnamed(now, next *schema.Registry, e *event.Event) 
 	}
 	for _, stored := range []*event.Event{e, &new} {
 		after, err := asUnnamed(next, stored)
-		read := api.UnnamedRead{Stream: e.Stream, Position: e.Position, Type: after.Type, Before: slices.Clone(before.Data), After: slices.Clone(after.Data)}
+		read := api.UnnamedRead{
+			Stream:   e.Stream,
+			Position: e.Position,
+			Type:     after.Type,
+			Before:   slices.Clone(before.Data),
+			After:    slices.Clone(after.Data),
+		}
 		if err != nil {
 			read.After, read.Reason = nil, err.Error()
 			if stored != e {

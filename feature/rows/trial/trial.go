@@ -149,7 +149,8 @@ func (t *trial) fold(ctx context.Context, v *fsm.View, after uint64, past bool, 
 		return after, err
 	}
 	defer events.Close()
-	if t.view = v; t.now != nil {
+	t.view = v
+	if t.now != nil {
 		t.now.view = v
 	}
 	for events.Next() {
@@ -197,7 +198,8 @@ func (t *trial) step(e *event.Event, unknown bool, now []folded) (parts []folded
 	brought, err := t.catalog.Upcast(t.gen, e)
 	if err != nil {
 		for _, key := range t.catalog.Stranded(t.gen, e) {
-			if t.fail(key, e, err); key != "" {
+			t.fail(key, e, err)
+			if key != "" {
 				t.rows[key].stop(e, err)
 			}
 		}
@@ -233,7 +235,8 @@ func (t *trial) part(e *event.Event, in *projection.Input, unknown, excused bool
 	_, _, violation, unjudged := t.gen.Step(row.state, in, true)
 	next, changed, _, err := t.gen.Step(row.state, in, false)
 	result := folded{key: key, violation: violation, err: cmp.Or(err, unjudged), unsure: row.unknown && t.gen.ReadsState(in.Type())}
-	if result.state = next; !changed {
+	result.state = next
+	if !changed {
 		result.state = nil
 	} else if next == nil {
 		result.state = []byte("ended")
