@@ -98,7 +98,12 @@ func (t *jwt) verify(ctx context.Context, p *access.Provider) error {
 	}
 	// This package checks the audience and times itself, to support several audiences per provider and to return
 	// specific errors.
-	verified, err := oidc.NewVerifier(p.Issuer, keys, &oidc.Config{SupportedSigningAlgs: algorithms, SkipClientIDCheck: true, SkipExpiryCheck: true}).Verify(ctx, t.text)
+	config := &oidc.Config{
+		SupportedSigningAlgs: algorithms,
+		SkipClientIDCheck:    true,
+		SkipExpiryCheck:      true,
+	}
+	verified, err := oidc.NewVerifier(p.Issuer, keys, config).Verify(ctx, t.text)
 	if err != nil {
 		if _, wrong := keys.VerifySignature(ctx, t.text); wrong != nil {
 			return errSignature

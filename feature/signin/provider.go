@@ -57,7 +57,8 @@ func isSafe(address string) bool {
 		return false
 	}
 	ip, _ := netip.ParseAddr(u.Hostname())
-	return u.Scheme == "https" || u.Scheme == "http" && (u.Hostname() == "localhost" || ip.IsLoopback())
+	isLocal := u.Hostname() == "localhost" || ip.IsLoopback()
+	return u.Scheme == "https" || u.Scheme == "http" && isLocal
 }
 
 // withClient creates an HTTP client for a provider, and stores it in the context for packages oidc and oauth2.
