@@ -87,7 +87,11 @@ func (r *report) addProjections(before, after []api.ProjectionUsage) {
 	for _, p := range after {
 		was, most := earlier[p.Name], r.projections[p.Name]
 		now := api.Spent{Folding: r.perSecond(was.Folding, p.Total.Folding), Guards: r.perSecond(was.Guards, p.Total.Guards)}
-		r.projections[p.Name] = api.ProjectionUsage{Name: p.Name, PerSecond: longer(most.PerSecond, now), Total: longer(most.Total, p.Total)}
+		r.projections[p.Name] = api.ProjectionUsage{
+			Name:      p.Name,
+			PerSecond: longer(most.PerSecond, now),
+			Total:     longer(most.Total, p.Total),
+		}
 	}
 }
 
