@@ -113,6 +113,8 @@ func (d *Dispatcher) dispatch(ctx context.Context, call dispatchCall) (answer di
 	}
 	defer unlock()
 	answer.Leases, err = dispatch.Dispatch(ctx, d.machine, members, g, call.Requests)
-	answer.Begin, answer.Match, answer.Seen = g.Begin, g.Matched, d.machine.Idle(g).Through
+	answer.Begin = g.Begin
+	answer.Match = g.Matched
+	answer.Seen = d.machine.Idle(g).Through
 	return answer, err
 }

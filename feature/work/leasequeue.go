@@ -97,7 +97,9 @@ func (q *LeaseQueue) Lease(ctx context.Context, name string, r dispatch.Request,
 		g = &groupQueue{}
 		q.groups[name] = g
 	}
-	g.waiting, g.unasked, g.retryAt = append(g.waiting, w), true, time.Time{}
+	g.waiting = append(g.waiting, w)
+	g.unasked = true
+	g.retryAt = time.Time{}
 	q.mu.Unlock()
 	q.wake()
 	timeout := time.NewTimer(wait)
@@ -235,7 +237,9 @@ func (q *LeaseQueue) search(ctx context.Context, names []string, now time.Time) 
 	for _, g := range groups {
 		at := q.retryAt(g.Name)
 		if !now.Before(at) {
-			may, due, err := false, logTime+int64(min(never, g.PauseLeft(logTime))), error(nil)
+			may := false
+			due := logTime + int64(min(never, g.PauseLeft(logTime)))
+			var err error
 			if !g.Paused(logTime) {
 				may, due, err = dispatch.HasWork(ctx, q.machine, g, position, logTime)
 			}
@@ -332,7 +336,9 @@ func (q *LeaseQueue) serve(name string, g *groupQueue, asked []*waiter, leases [
 		g.retryAt = now.Add(time.Millisecond << g.misses)
 		g.unasked = g.unasked || err != nil
 	}
-	g.waiting, g.asking, g.err = append(back, g.waiting...), false, err
+	g.waiting = append(back, g.waiting...)
+	g.asking = false
+	g.err = err
 	q.removeEmptyLocked(name, g)
 	q.wake()
 }

@@ -113,7 +113,8 @@ func (s *Groups) EachParked(ctx context.Context, g *group.Group, delayed bool, v
 		v := s.Reads.View(0)
 		defer v.Close()
 		err = group.EachParked(v.State(), g, after, func(p group.Parked) (bool, error) {
-			chunk, after = append(chunk, p.Position), p.Position
+			chunk = append(chunk, p.Position)
+			after = p.Position
 			return len(chunk) < MaxEvents, nil
 		})
 		if len(chunk) > 0 || err != nil || !delayed {
@@ -122,7 +123,8 @@ func (s *Groups) EachParked(ctx context.Context, g *group.Group, delayed bool, v
 		all, err := dispatch.Delayed(ctx, s.Reads, g, s.LogTime(), MaxEvents+len(ended))
 		for i := range all {
 			if at := all[i].Position; !ended[at] && len(chunk) < MaxEvents {
-				chunk, ended[at] = append(chunk, at), true
+				chunk = append(chunk, at)
+				ended[at] = true
 			}
 		}
 		return chunk, err

@@ -95,7 +95,8 @@ func Timers(m fsm.Reader, due int64, position uint64, limit, bytes int) (all []T
 			return false, err
 		}
 		t, err := timerOf(v, &e)
-		all, bytes = append(all, t), bytes-t.size
+		all = append(all, t)
+		bytes -= t.size
 		full = len(all) == limit || bytes < 0
 		return !full, err
 	})
@@ -131,7 +132,8 @@ func timerOf(v *fsm.View, e *event.Event) (Timer, error) {
 	if err != nil {
 		return t, err
 	}
-	if t.Result = event.TimerFired; end.Stream != event.StreamTimers {
+	t.Result = event.TimerFired
+	if end.Stream != event.StreamTimers {
 		t.First = by
 		err := t.noteDeletion(v, &end)
 		return t, err

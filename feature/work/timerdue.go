@@ -36,7 +36,8 @@ func DueTimers(m *fsm.Machine, now int64, limit, size int, skip func(position ui
 	first := int64(0)
 	visit := func(position uint64, at int64) (bool, error) {
 		first = cmp.Or(first, at)
-		if next = at; at > now || len(due) == limit {
+		next = at
+		if at > now || len(due) == limit {
 			return false, nil
 		}
 		if position+1 > v.Position() || skip != nil && skip(position) { // set after the view was opened, or skipped by the caller
@@ -47,7 +48,8 @@ func DueTimers(m *fsm.Machine, now int64, limit, size int, skip func(position ui
 		if err != nil {
 			return false, err
 		}
-		if size -= len(e.Data); size < 0 && len(due) > 0 {
+		size -= len(e.Data)
+		if size < 0 && len(due) > 0 {
 			return false, nil
 		}
 		t := DueTimer{Position: position}
@@ -62,7 +64,8 @@ func DueTimers(m *fsm.Machine, now int64, limit, size int, skip func(position ui
 				return false, fmt.Errorf("prepare the timer at position %d: %w", position, err)
 			}
 		}
-		due, next = append(due, t), 0
+		due = append(due, t)
+		next = 0
 		return true, nil
 	}
 	logTime := m.Time()

@@ -40,7 +40,8 @@ func (s *Groups) Lease(ctx context.Context, stop context.CancelCauseFunc, name s
 		defer s.waits.end(r)
 		if overtaken { // the worker may have stopped, or may just be reusing the key after an empty response
 			pause := min(wait, overtakenPause)
-			if wait -= pause; sleep.For(ctx, pause) != nil {
+			wait -= pause
+			if sleep.For(ctx, pause) != nil {
 				return nil, nil
 			}
 		}

@@ -49,7 +49,9 @@ func attended(ctx context.Context, m fsm.Reader, v *fsm.View, g *group.Group) (f
 	if before.Through >= v.Position() {
 		return before, nil
 	}
-	now, read, isNamed := before, 0, false
+	now := before
+	read := 0
+	isNamed := false
 	now.Through = v.Position()
 	s := fsm.Selection{Filter: event.Filter{Stream: event.StreamGroupPrefix + g.Name}, After: before.Through, Backward: true}
 	err := v.Each(ctx, s, func(e *event.Event) (bool, error) {

@@ -46,13 +46,15 @@ func Causes(ctx context.Context, m fsm.Reader, g *group.Group) ([]api.AttentionE
 			}
 			if c = named[name]; c == nil {
 				c = &api.AttentionEntry{Kind: api.AttentionParked, Group: g.Name, Cause: name, First: at}
-				named[name], all = c, append(all, c)
+				named[name] = c
+				all = append(all, c)
 			}
 			if len(known) < maxReasons {
 				known[reason] = c
 			}
 		}
-		if c.Events++; !at.Before(c.Last) {
+		c.Events++
+		if !at.Before(c.Last) {
 			c.Reason, c.Last = reason, at
 		}
 		if at.Before(c.First) {

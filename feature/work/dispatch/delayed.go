@@ -28,7 +28,14 @@ func Delayed(ctx context.Context, m fsm.Reader, g *group.Group, now int64, limit
 		if err != nil || e.Position == 0 {
 			return true, err // the retry was scheduled after the view was opened
 		}
-		one := api.DelayedEvent{Position: e.Position, Stream: e.Stream, Type: e.Type, Key: d.ID.Key, Attempts: row.Attempts, Until: utc(row.At)}
+		one := api.DelayedEvent{
+			Position: e.Position,
+			Stream:   e.Stream,
+			Type:     e.Type,
+			Key:      d.ID.Key,
+			Attempts: row.Attempts,
+			Until:    utc(row.At),
+		}
 		one.Reason, err = reasonOf(ctx, v, g.Name, &e)
 		all = append(all, one)
 		return len(all) < limit, err

@@ -92,7 +92,8 @@ func dispatchOnce(ctx context.Context, m *fsm.Machine, leader Leader, g *group.G
 			return err
 		}
 		if leases[i] == nil {
-			open, places = append(open, r), append(places, i)
+			open = append(open, r)
+			places = append(places, i)
 		} else {
 			leases[i].Again = true
 		}

@@ -38,7 +38,18 @@ func HandlingOf(ctx context.Context, m fsm.Reader, position uint64, now int64, b
 		if due() {
 			return all, true, nil
 		}
-		h := handlingSearch{ctx: ctx, view: v, group: g, def: def, id: def.IDOf(&e), event: &e, now: now, brief: brief, due: due, eras: eras}
+		h := handlingSearch{
+			ctx:   ctx,
+			view:  v,
+			group: g,
+			def:   def,
+			id:    def.IDOf(&e),
+			event: &e,
+			now:   now,
+			brief: brief,
+			due:   due,
+			eras:  eras,
+		}
 		found, err := h.find()
 		if err != nil {
 			return nil, false, err
@@ -125,7 +136,9 @@ func (s *handlingSearch) open(h *api.Handling) (bool, error) {
 			if err != nil || first.Position != position {
 				return true, err
 			}
-			h.State, h.Until, h.Attempts = api.HandlingDelayed, utc(row.At), row.Attempts
+			h.State = api.HandlingDelayed
+			h.Until = utc(row.At)
+			h.Attempts = row.Attempts
 			h.Reason, err = reasonOf(s.ctx, s.view, s.group.Name, s.event)
 			return true, err
 		}
@@ -139,7 +152,9 @@ func (s *handlingSearch) parked(h *api.Handling) (is bool, err error) {
 		if is = p.Position == s.event.Position; !is || p.By > s.view.Position() {
 			return false, nil
 		}
-		h.State, h.Time, h.Attempts = api.HandlingParked, utc(p.At), p.Attempts
+		h.State = api.HandlingParked
+		h.Time = utc(p.At)
+		h.Attempts = p.Attempts
 		reasons, err := reasonsOf(s.view, p.By)
 		h.Reason = reasons[p.Position]
 		return false, err
@@ -243,7 +258,8 @@ func (s *handlingSearch) settledIn(e era, end uint64) (found *api.Handling, err 
 	position, read := s.event.Position, 0
 	f := event.Filter{Stream: event.StreamGroupPrefix + s.group.Name}
 	err = s.view.Each(s.ctx, fsm.Selection{Filter: f, After: from - 1, Before: end + 1}, func(e *event.Event) (bool, error) {
-		if read++; read%lookedAt == 0 && s.due() {
+		read++
+		if read%lookedAt == 0 && s.due() {
 			return false, nil
 		}
 		switch e.Type {
@@ -288,7 +304,13 @@ func (s *handlingSearch) firstLease(e era, end uint64) (first uint64, err error)
 	n := sort.Search(int(end-begin), func(i int) bool {
 		passed := false
 		f := event.Filter{Stream: event.StreamGroupPrefix + s.group.Name}
-		fault := s.view.Each(s.ctx, fsm.Selection{Filter: f, After: begin, Before: begin + uint64(i) + 2, Backward: true}, func(e *event.Event) (bool, error) {
+		selection := fsm.Selection{
+			Filter:   f,
+			After:    begin,
+			Before:   begin + uint64(i) + 2,
+			Backward: true,
+		}
+		fault := s.view.Each(s.ctx, selection, func(e *event.Event) (bool, error) {
 			if e.Type != event.TypeLeased {
 				return true, nil
 			}

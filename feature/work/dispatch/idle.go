@@ -47,7 +47,11 @@ func HasWork(ctx context.Context, m *fsm.Machine, g *group.Group, position uint6
 	if found.Command != nil || found.More { // do not cache: more work may remain even if another node gets this lease
 		position = 0
 	}
-	m.NoteIdle(func(i *fsm.Idle) { i.At, i.Next, i.Ahead = position, next, idle.Ahead }, g)
+	m.NoteIdle(func(i *fsm.Idle) {
+		i.At = position
+		i.Next = next
+		i.Ahead = idle.Ahead
+	}, g)
 	return found.Command != nil, next, nil
 }
 

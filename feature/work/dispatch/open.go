@@ -35,7 +35,8 @@ func EachOpen(ctx context.Context, m fsm.Reader, positions []uint64, visit func(
 			return err
 		}
 		if state.First > 0 {
-			left, first = append(left, openGroup{g, withAllNames(m, g), state.Cursor}), min(first, state.First)
+			left = append(left, openGroup{g, withAllNames(m, g), state.Cursor})
+			first = min(first, state.First)
 		}
 	}
 	v := m.View(0)

@@ -57,7 +57,15 @@ const (
 func Find(ctx context.Context, m *fsm.Machine, g *group.Group, requests []Request, now, until int64) (Found, error) {
 	v := m.View(0)
 	defer v.Close()
-	s := &search{ctx: ctx, view: v, group: g, def: withAllNames(m, g), requests: requests, assigned: map[group.ID]*assignment{}, leases: make([]event.Leased, len(requests))}
+	s := &search{
+		ctx:      ctx,
+		view:     v,
+		group:    g,
+		def:      withAllNames(m, g),
+		requests: requests,
+		assigned: map[group.ID]*assignment{},
+		leases:   make([]event.Leased, len(requests)),
+	}
 	from, err := group.Cursor(v.State(), g)
 	if err != nil || from > v.Position() {
 		return Found{}, err
@@ -144,7 +152,8 @@ func (s *search) assign(id group.ID, k event.KeyLeased) {
 
 // count adds n events to the current request, and advances to the next request once it is full.
 func (s *search) count(n int) {
-	if s.events += n; s.events >= s.requests[s.at].Max {
+	s.events += n
+	if s.events >= s.requests[s.at].Max {
 		s.at++
 		s.events = 0
 	}
@@ -179,7 +188,12 @@ func (s *search) findDue(now int64, in group.Span) (first int64, err error) {
 		after := row.Done
 		if len(row.Open) > 0 {
 			if row.Attempts >= s.group.Attempts {
-				s.expired = append(s.expired, event.Result{Key: d.ID.Key, Position: row.Open[0], Fence: row.Fence, Result: event.ResultExpired})
+				s.expired = append(s.expired, event.Result{
+					Key:      d.ID.Key,
+					Position: row.Open[0],
+					Fence:    row.Fence,
+					Result:   event.ResultExpired,
+				})
 				return true, nil
 			}
 			after = row.Open[0] - 1
@@ -225,7 +239,12 @@ func (s *search) mustWait(row *group.Row, now int64) (bool, error) {
 // findOfKey finds the events of a key after a position and up to the cursor.
 func (s *search) findOfKey(k *event.KeyLeased, after uint64) error {
 	most := min(s.requests[s.at].Run, s.requests[s.at].Max-s.events)
-	return s.view.Each(s.ctx, fsm.Selection{Filter: s.def.FilterOf(k.Key), After: after, Before: s.from + 1}, func(e *event.Event) (bool, error) {
+	selection := fsm.Selection{
+		Filter: s.def.FilterOf(k.Key),
+		After:  after,
+		Before: s.from + 1,
+	}
+	return s.view.Each(s.ctx, selection, func(e *event.Event) (bool, error) {
 		if !s.def.Match.Matches(e) || s.def.IDOf(e).Key != k.Key {
 			return true, nil
 		}
@@ -246,7 +265,8 @@ func (s *search) findNew(seen uint64) error {
 		if !s.def.Match.Matches(e) {
 			return true, nil
 		}
-		if s.visited++; s.visited > searchEvents || len(busy) == maxBusy {
+		s.visited++
+		if s.visited > searchEvents || len(busy) == maxBusy {
 			stopped = true
 			return false, nil
 		}

@@ -67,7 +67,8 @@ func StateOf(ctx context.Context, m fsm.Reader, g *group.Group, now int64) (Stat
 		if v.Deleted(p.Position) {
 			return true, nil
 		}
-		if c.Parked++; c.Parked == 1 {
+		c.Parked++
+		if c.Parked == 1 {
 			c.First = p.Position
 		}
 		return c.Parked < MaxCounted, nil
@@ -141,7 +142,8 @@ func (c *groupCount) fresh(m fsm.Reader, g *group.Group, searched uint64) error 
 		if err := c.count(fsm.Selection{Filter: c.def.Filter(), After: after, Before: end + 1}, "", c.Waiting > before); err != nil {
 			return err
 		}
-		if after = end; c.Waiting == before {
+		after = end
+		if c.Waiting == before {
 			m.NoteIdle(func(i *fsm.Idle) { i.Through = max(i.Through, end) }, g)
 		}
 	}
