@@ -112,7 +112,8 @@ func (m *Machine) Precheck(ctx context.Context, a *event.Append) (verifiedTo uin
 	}
 	left := m.opts.ConditionSteps
 	v.index.Bound(func(steps int) error {
-		if left -= steps; left < 0 {
+		left -= steps
+		if left < 0 {
 			return errConditions
 		}
 		return context.Cause(ctx)

@@ -47,7 +47,9 @@ func (d *decider) isAsked(e event.Event) bool {
 // decideAccess validates an '$access' event and accepts it if it changes the access registry.
 func (d *decider) decideAccess(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
-	e.Position, e.Time, e.ByNumber = d.next(), now, c.Append.ByNumber
+	e.Position = d.next()
+	e.Time = now
+	e.ByNumber = c.Append.ByNumber
 	if err := d.state.access.Decide(e, now); err != nil {
 		return unaccepted(err, now)
 	}

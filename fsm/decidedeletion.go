@@ -68,13 +68,16 @@ func (s *deletionCheck) validate(e *event.Event) error {
 	if err != nil {
 		return event.Refuse("%v", err)
 	}
-	if s.body = body; body.Log != "" && body.Log != s.log {
+	s.body = body
+	if body.Log != "" && body.Log != s.log {
 		return event.Refuse("the deletion was planned for log %s, but this is log %s", body.Log, s.log)
 	}
 	if len(body.Streams) == 0 || len(body.Streams) > event.MaxDeletedStreams {
 		return event.Refuse("a deletion needs 1 to %d streams", event.MaxDeletedStreams)
 	}
-	events, repeated, seen := 0, 0, make(map[string]bool, len(body.Streams))
+	events := 0
+	repeated := 0
+	seen := make(map[string]bool, len(body.Streams))
 	for i := range body.Streams {
 		d := &body.Streams[i]
 		all, err := d.Events()

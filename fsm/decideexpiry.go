@@ -41,7 +41,9 @@ func (s *state) withGroups(e *event.Event) error {
 // decideExpiry validates a stream expiry event and accepts it if it changes the expiry state.
 func (d *decider) decideExpiry(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
-	e.Position, e.Time, e.ByNumber = d.next(), now, c.Append.ByNumber
+	e.Position = d.next()
+	e.Time = now
+	e.ByNumber = c.Append.ByNumber
 	next, err := d.state.expiry.With(e)
 	if err != nil {
 		return refused(err.Error()), nil //nolint:nilerror // the outcome reports the error to the proposer

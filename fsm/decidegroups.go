@@ -35,7 +35,8 @@ func (d *decider) decideWork(c *event.Command, now int64) (event.Outcome, error)
 	var settled []event.SettleStatus
 	for i := range events {
 		e := &events[i]
-		if e.Position = d.next() + uint64(i); e.Stream != events[0].Stream {
+		e.Position = d.next() + uint64(i)
+		if e.Stream != events[0].Stream {
 			return event.Outcome{}, fmt.Errorf("a command for %s and %s: %w", events[0].Stream, e.Stream, event.ErrMalformed)
 		}
 		if e.IDChosen {

@@ -46,7 +46,9 @@ func (s *state) create(e *event.Event) error {
 	if err != nil {
 		return err
 	}
-	s.logID, s.segmentSize, s.version = body.LogID, body.SegmentSize, body.ClusterVersion
+	s.logID = body.LogID
+	s.segmentSize = body.SegmentSize
+	s.version = body.ClusterVersion
 	return supports(s.version)
 }
 

@@ -96,7 +96,16 @@ func (m *Machine) openImage() (*image, state, index.Savepoint, error) {
 			return fail(errors.Join(err, x.Close(), log.Close()))
 		}
 	}
-	img := &image{dir: dir, logDir: m.opts.Images.LogDir(), log: log, index: x, fs: fs, images: m.opts.Images, logger: m.logger, closed: make(chan struct{})}
+	img := &image{
+		dir:    dir,
+		logDir: m.opts.Images.LogDir(),
+		log:    log,
+		index:  x,
+		fs:     fs,
+		images: m.opts.Images,
+		logger: m.logger,
+		closed: make(chan struct{}),
+	}
 	img.refolded = refoldedKeys{erasure: make(map[string]uint64), unknown: saved.Position}
 	img.refs.Store(1)
 	err = checkIdentity(dir, log, &st)

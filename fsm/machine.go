@@ -106,7 +106,10 @@ func Open(o Options) (*Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.image, m.decider.state, m.tailIndex, m.loaded = img, st, img.log.TailIndex(), img.index.Loaded()
+	m.image = img
+	m.decider.state = st
+	m.tailIndex = img.log.TailIndex()
+	m.loaded = img.index.Loaded()
 	m.durable.Store(&saved)
 	m.published.setMembers(st.membership)
 	m.published.advance(&st)

@@ -333,7 +333,15 @@ func (f *stateFold) takeOver(ctx context.Context, st *state, e *event.Event) err
 }
 
 // foldFrames replays the events after st.position into st, and calls complete after each frame.
-func foldFrames(ctx context.Context, log *eventlog.Log, st *state, into sink, rows rowFold, progress func(position uint64), complete func() error) error {
+func foldFrames(
+	ctx context.Context,
+	log *eventlog.Log,
+	st *state,
+	into sink,
+	rows rowFold,
+	progress func(position uint64),
+	complete func() error,
+) error {
 	s := log.ScanFrames(st.position + 1)
 	defer s.Close()
 	segments, _, _ := log.Identity()
@@ -379,7 +387,8 @@ func foldFrames(ctx context.Context, log *eventlog.Log, st *state, into sink, ro
 // fold adds the next event of the log to the index, the tree and the state, like Apply when it
 // accepted the event. s.index and s.time are those of the last complete frame.
 func (s *state) fold(log *eventlog.Log, e *event.Event, header []byte, frame eventlog.Frame, into sink) error {
-	if e.Position == frame.First && (frame.Index <= s.index || s.logID == "" && e.Stream != event.StreamLog) {
+	precedesLogID := s.logID == "" && e.Stream != event.StreamLog
+	if e.Position == frame.First && (frame.Index <= s.index || precedesLogID) {
 		return fmt.Errorf("a frame of entry %d can't follow entry %d", frame.Index, s.index)
 	}
 	if err := s.applyFrom(log, e); err != nil {

@@ -28,6 +28,7 @@ func (s ids) repetition(a *event.Append, version uint32) (*repetition, error) {
 	if err != nil || !known {
 		return nil, err
 	}
+
 	events, attached := a.SplitTimers()
 	earlier, err := s.earlier(first, len(events))
 	if err != nil {
@@ -44,6 +45,7 @@ func (s ids) repetition(a *event.Append, version uint32) (*repetition, error) {
 		o, err := s.reused(a, version)
 		return &repetition{outcome: o, certain: version < event.ClusterVersionKeys}, err
 	}
+
 	o := event.Outcome{Code: event.Duplicate, First: first, Last: first + uint64(len(earlier)) - 1, Time: earlier[0].Time}
 	var touched streams
 	for i := range earlier {
@@ -52,6 +54,7 @@ func (s ids) repetition(a *event.Append, version uint32) (*repetition, error) {
 		o.Deleted = o.Deleted || s.deletions.Deleted(earlier[i].Position)
 	}
 	o.Versions = touched.versions
+
 	key := earlier[0].AppendKey
 	sameKey := key == "" || a.Key == "" || key == a.Key
 	if version >= event.ClusterVersionTimeouts && replacesRemoved(a, &o, sameKey) {
@@ -114,7 +117,9 @@ func (s ids) firstOf(a *event.Append, version uint32) (first uint64, known bool,
 // append. An ID derived from an idempotency key is looked up for both the quoted and the unquoted form of the key.
 func (s ids) findChosen(e *event.Event, place int, version uint32) (uint64, error) {
 	position, err := s.find(e.ID, e.Stream)
-	if other := idempotency.Other(e.ID, place); err == nil && position == 0 && other != "" && version >= event.ClusterVersionQuotedKeys {
+	other := idempotency.Other(e.ID, place)
+	notFound := err == nil && position == 0
+	if notFound && other != "" && version >= event.ClusterVersionQuotedKeys {
 		return s.find(other, e.Stream)
 	}
 	return position, err
@@ -158,7 +163,8 @@ func (d *decider) stored(position uint64) (event.Event, error) {
 // erasure must match.
 func (s ids) repeats(stored, sent *event.Event, version uint32) bool {
 	known := stored.IDChosen || sent.IDChosen && s.positionIn(stored.ID) == stored.Position
-	sameID := stored.ID == sent.ID || version >= event.ClusterVersionQuotedKeys && idempotency.Other(sent.ID, int(stored.AppendPlace)) == stored.ID
+	sameID := stored.ID == sent.ID ||
+		version >= event.ClusterVersionQuotedKeys && idempotency.Other(sent.ID, int(stored.AppendPlace)) == stored.ID
 	switch {
 	case known != sent.IDChosen || sent.IDChosen && !sameID:
 		return false
@@ -171,7 +177,8 @@ func (s ids) repeats(stored, sent *event.Event, version uint32) bool {
 // sameBytes compares tags, content type and payload byte for byte, as deduplication does before
 // ClusterVersionRepeats.
 func sameBytes(a, b *event.Event) bool {
-	return slices.Equal(a.Tags, b.Tags) && a.ContentType == b.ContentType && bytes.Equal(a.Data, b.Data) && bytes.Equal(a.Meta, b.Meta)
+	return slices.Equal(a.Tags, b.Tags) && a.ContentType == b.ContentType &&
+		bytes.Equal(a.Data, b.Data) && bytes.Equal(a.Meta, b.Meta)
 }
 
 // Reused returns the ids that clients chose for the events of an append, with the positions of the

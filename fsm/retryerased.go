@@ -1,10 +1,6 @@
 package fsm
 
-import (
-	"cmp"
-
-	"cairn/event"
-)
+import "cairn/event"
 
 // StripErased replaces each encoded command that repeats a removed payload by one without it, so that a retry does not
 // return the payload to the Raft log. Outcomes do not change, because Apply would neither store nor compare what is
@@ -14,20 +10,31 @@ func (m *Machine) StripErased(commands [][]byte, checked uint64) (uint64, error)
 	if max(m.Erasures().Newest(), m.Deletions().LastRelease()) <= checked {
 		return checked, nil
 	}
+
 	v := m.View(0)
 	defer v.Close()
 	for i, b := range commands {
 		c, err := event.DecodeCommand(b)
-		if err != nil || len(c.Append.Events) == 0 || c.Kind == event.KindSystem && !event.IsWork(c.Append.Events[0].Stream) {
+		if err != nil || !hasErasablePayload(&c) {
 			continue
 		}
-		if stripped, err := v.stripErased(&c, m.ClusterVersion()); err != nil {
+		stripped, err := v.stripErased(&c, m.ClusterVersion())
+		if err != nil {
 			return checked, err
-		} else if stripped {
+		}
+		if stripped {
 			commands[i] = event.EncodeCommand(nil, &c)
 		}
 	}
 	return max(v.Erasures.Newest(), v.Deletions.LastRelease()), nil
+}
+
+// hasErasablePayload reports whether c is a client's append or a command on a work stream, such as one that sets a timer.
+func hasErasablePayload(c *event.Command) bool {
+	if len(c.Append.Events) == 0 {
+		return false
+	}
+	return c.Kind != event.KindSystem || event.IsWork(c.Append.Events[0].Stream)
 }
 
 // stripErased removes the payloads in c that may be erased ones, and reports whether it changed c.
@@ -35,13 +42,18 @@ func (v *View) stripErased(c *event.Command, version uint32) (bool, error) {
 	if c.Kind != event.KindSystem {
 		return v.stripAppend(c, version)
 	}
-	if before := len(c.Append.Events); c.Append.Events[0].Type != event.TypeTimerSet {
+	if c.Append.Events[0].Type != event.TypeTimerSet {
+		before := len(c.Append.Events)
 		err := dropReasons(c, v.Erasures)
 		return len(c.Append.Events) < before, err
 	}
+
 	taken, err := v.ids().takenTimer(c)
-	if err != nil || taken == nil && !replacesErased(c, v.Erasures) {
+	if err != nil {
 		return false, err
+	}
+	if taken == nil && !replacesErased(c, v.Erasures) {
+		return false, nil
 	}
 	emptyTimers(c, nil)
 	return true, nil
@@ -55,22 +67,39 @@ func (v *View) stripAppend(c *event.Command, version uint32) (stripped bool, err
 	}
 	events, attached := c.Append.SplitTimers()
 	if attached != nil {
-		if stripped, err = v.stripAttached(&c.Append.Events[len(events)], first, known); err != nil {
+		stripped, err = v.stripAttached(&c.Append.Events[len(events)], first, known)
+		if err != nil {
 			return false, err
 		}
 	}
+
 	// Apply ignores all payloads of new events whose timer's ID is taken, and of an erased timer that fires.
-	rejected := stripped && !known || fires(c) && v.Erasures.Erased(c.Append.Settles[0].Position+1)
-	for i := 0; i < len(events) && (known || rejected); i++ {
+	timerIDTaken := stripped && !known
+	rejected := timerIDTaken || v.firesErasedTimer(c)
+	if !known && !rejected {
+		return stripped, nil
+	}
+
+	for i := range events {
 		original, err := v.ids().findChosen(&events[i], i, version) // a repeated import may group the events differently
 		if err != nil {
 			return false, err
 		}
-		if original = cmp.Or(original, first+uint64(i)); rejected || v.Erasures.Erased(original) || v.Deletions.Gone(original) {
-			events[i].Data, events[i].Meta, stripped = nil, nil, true
+		if original == 0 {
+			original = first + uint64(i)
+		}
+		if rejected || v.Erasures.Erased(original) || v.Deletions.Gone(original) {
+			events[i].Data = nil
+			events[i].Meta = nil
+			stripped = true
 		}
 	}
 	return stripped, nil
+}
+
+// firesErasedTimer reports whether c fires a timer whose scheduled append is erased.
+func (v *View) firesErasedTimer(c *event.Command) bool {
+	return fires(c) && v.Erasures.Erased(c.Append.Settles[0].Position+1)
 }
 
 // stripAttached empties the timers in attached and returns true if an ID in use keeps Apply from setting them. It keeps
@@ -80,9 +109,14 @@ func (v *View) stripAttached(attached *event.Event, first uint64, known bool) (b
 	if err != nil {
 		return false, err
 	}
-	if taken, err := v.ids().takenTimer(&timers); err != nil || taken == nil && !known {
+	taken, err := v.ids().takenTimer(&timers)
+	if err != nil {
 		return false, err
 	}
+	if taken == nil && !known {
+		return false, nil
+	}
+
 	var originals []event.Event
 	if first > 1 {
 		isRetry, err := v.ids().repeatsTimers(first, attached.Data)
@@ -102,7 +136,11 @@ func (v *View) stripAttached(attached *event.Event, first uint64, known bool) (b
 // nil, or has the stored event for each timer-set and timer-append event of c.
 func emptyTimers(c *event.Command, originals []event.Event) {
 	for i := range c.Append.Events {
-		if e := &c.Append.Events[i]; e.Type == event.TypeTimerAppend && (originals == nil || originals[i].Erased) {
+		e := &c.Append.Events[i]
+		if e.Type != event.TypeTimerAppend {
+			continue
+		}
+		if originals == nil || originals[i].Erased {
 			e.Data = event.EncodeCommand(nil, &event.Command{Kind: event.KindAppend}) // repeatsTimers must be able to decode it
 		}
 	}

@@ -126,7 +126,8 @@ func (m *Machine) conforms(c *projection.Catalog, e *event.Event, place int) (*e
 		if errors.As(err, &v) {
 			return violated(place, v.Type, v.Schema, v.Errors), nil
 		}
-		if e.Schema = number; number != event.BeforeSchemas {
+		e.Schema = number
+		if number != event.BeforeSchemas {
 			return nil, err
 		}
 		return m.fromBefore(c, e, place), err

@@ -126,7 +126,12 @@ func (m *Machine) checkNothingLost(manifest *snapshot.Manifest) error {
 	if err != nil {
 		return nil //nolint:nilerror // the snapshot replaces the unreadable event
 	}
-	staged, err := eventlog.Open(eventlog.Options{FS: m.opts.FS, Dir: m.opts.Images.Staged(manifest.Image).LogDir(), Through: manifest.Position, Logger: m.logger})
+	staged, err := eventlog.Open(eventlog.Options{
+		FS:      m.opts.FS,
+		Dir:     m.opts.Images.Staged(manifest.Image).LogDir(),
+		Through: manifest.Position,
+		Logger:  m.logger,
+	})
 	if err != nil {
 		return err
 	}

@@ -84,7 +84,9 @@ func decodeState(index, position uint64, b []byte) (state, error) {
 	if s.rowSum = saved.RowSum; s.rowSum == (rowSum{}) {
 		s.rowSum.At = position // no checksum was stored, so it is unknown until its next periodic reset
 	}
-	s.time, s.logID, s.segmentSize = saved.Time, saved.LogID, saved.SegmentSize
+	s.time = saved.Time
+	s.logID = saved.LogID
+	s.segmentSize = saved.SegmentSize
 	s.membership = membership{saved.Version, saved.Size, saved.Removed}
 	var err error
 	s.tree, err = loadTree(position, saved.Frontier)
@@ -131,7 +133,11 @@ func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint
 	}
 	log.Hide(replayed.Hidden)
 	replayed.access.Forget(replayed.Erasures.Positions())
-	s.catalog, s.access, s.groups, s.Removals, s.expiry = replayed.catalog, replayed.access, replayed.groups, replayed.Removals, replayed.expiry
+	s.catalog = replayed.catalog
+	s.access = replayed.access
+	s.groups = replayed.groups
+	s.Removals = replayed.Removals
+	s.expiry = replayed.expiry
 	s.ancestors, err = event.Ancestors(own)
 	return err
 }
@@ -141,7 +147,14 @@ const readAhead = 32
 
 // eachOf calls take for each event of the given system streams up to position through, in log order, unless skip
 // returns true. It also passes a deletion in decoded form, because decoding dominates the replay of many deletions.
-func eachOf(x *index.Index, log *eventlog.Log, through uint64, skip func(uint64) bool, take func(*event.Event, *removed.Deletion) error, streams ...string) error {
+func eachOf(
+	x *index.Index,
+	log *eventlog.Log,
+	through uint64,
+	skip func(uint64) bool,
+	take func(*event.Event, *removed.Deletion) error,
+	streams ...string,
+) error {
 	v := x.View(through)
 	defer v.Close()
 	var positions []uint64

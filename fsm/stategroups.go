@@ -14,7 +14,12 @@ import (
 
 // compareWork replays all consumer group and timer events into an empty scratch index, and returns how the stored
 // records differ from the result.
-func (s *StateCheck) compareWork(ctx context.Context, log *eventlog.Log, rebuilt *index.Index, progress func(stage string, done, total uint64)) (found []string, err error) {
+func (s *StateCheck) compareWork(
+	ctx context.Context,
+	log *eventlog.Log,
+	rebuilt *index.Index,
+	progress func(stage string, done, total uint64),
+) (found []string, err error) {
 	groups := s.state.groups
 	if len(groups.All()) == 0 && !groups.Timers() {
 		return nil, nil

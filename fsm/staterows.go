@@ -18,7 +18,11 @@ import (
 // removed at the end. It takes as much disk space as the stored rows. After a crash, some rows may
 // be folded beyond the savepoint. They are not compared, because the next start continues with
 // them.
-func (s *StateCheck) CompareRows(ctx context.Context, logDir, scratch string, progress func(stage string, done, total uint64)) (found []string, err error) {
+func (s *StateCheck) CompareRows(
+	ctx context.Context,
+	logDir, scratch string,
+	progress func(stage string, done, total uint64),
+) (found []string, err error) {
 	through := s.state.position
 	log, err := eventlog.Open(eventlog.Options{FS: s.fs, Dir: logDir, Through: through})
 	if err != nil {
@@ -58,7 +62,15 @@ func (s *StateCheck) CompareRows(ctx context.Context, logDir, scratch string, pr
 			folded = min(cursor, through)
 		}
 		reached := func(position uint64) { progress("folding projection "+g.Name, position, folded) }
-		batch := fold.Batch{Catalog: catalog, Generation: g, Store: rebuilt, Stop: ctx.Err, Removals: s.state.Removals, Log: log, Extracts: s.index}
+		batch := fold.Batch{
+			Catalog:    catalog,
+			Generation: g,
+			Store:      rebuilt,
+			Stop:       ctx.Err,
+			Removals:   s.state.Removals,
+			Log:        log,
+			Extracts:   s.index,
+		}
 		if err := batch.FoldUpTo(log, folded, reached); err != nil {
 			return nil, err
 		}

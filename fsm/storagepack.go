@@ -28,7 +28,11 @@ func (s *Storage) Repack(ctx context.Context, pace eventlog.Pace, spare int64) (
 	})
 }
 
-func (s *Storage) packFirst(ctx context.Context, pace eventlog.Pace, of func(*eventlog.Log, uint64) []string) (name string, freed int64, err error) {
+func (s *Storage) packFirst(
+	ctx context.Context,
+	pace eventlog.Pace,
+	of func(*eventlog.Log, uint64) []string,
+) (name string, freed int64, err error) {
 	img, err := s.core.acquireImage()
 	if err != nil {
 		return "", 0, err

@@ -31,7 +31,8 @@ func (v *View) Counts(ctx context.Context, f event.Filter, parts int) (counts []
 		if err != nil {
 			return nil, 0, err
 		}
-		if positions[i] = min(next-1, v.position); i < parts {
+		positions[i] = min(next-1, v.position)
+		if i < parts {
 			counts[i].From, counts[i].After = at, positions[i]
 		}
 	}

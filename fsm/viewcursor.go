@@ -122,7 +122,8 @@ func (c *Cursor) takeAhead() bool {
 // read reads the event at a position and makes it the current one. It scans if the position is
 // close to the last one, and reads a single event otherwise.
 func (c *Cursor) read(position uint64) bool {
-	if c.dense++; !c.near(position) {
+	c.dense++
+	if !c.near(position) {
 		c.dense = 0
 		c.closeScan()
 	}

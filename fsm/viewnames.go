@@ -63,9 +63,12 @@ const maxLooked = 10_000
 
 // List returns a page of names. Next never reveals a name that the caller is not permitted to see.
 func (k *NameKind) List(ctx context.Context, v *View, q *NamesQuery) (page NamesPage, err error) {
-	due, visited, last := PageEnd(ctx), 0, "" // last is the latest name that the caller is permitted to see
+	due := PageEnd(ctx)
+	visited := 0
+	last := "" // last is the latest name that the caller is permitted to see
 	err = k.each(ctx, v, q, func(n *Name) (more bool) {
-		if visited++; !q.May(n.Text) {
+		visited++
+		if !q.May(n.Text) {
 			return true
 		}
 		switch {
@@ -163,7 +166,8 @@ func (k *NameKind) eachStored(ctx context.Context, v *View, q *NamesQuery, visit
 				return err
 			}
 			for i := range some {
-				if after = some[i].Text; !visit(&some[i]) {
+				after = some[i].Text
+				if !visit(&some[i]) {
 					return nil
 				}
 			}

@@ -104,7 +104,9 @@ func (ws *watches) advance(s *state) {
 		}
 	}
 	clear(ws.appends) // release the payloads
-	ws.position, ws.appends, ws.events = s.position, ws.appends[:0], 0
+	ws.position = s.position
+	ws.appends = ws.appends[:0]
+	ws.events = 0
 }
 
 // close ends all watches, including future ones. It must be called only once.

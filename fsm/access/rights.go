@@ -199,7 +199,8 @@ func CheckName(name string) error {
 
 // Check validates a token's permissions and returns the first error.
 func Check(r *event.Rights) error {
-	if len(r.Read)+len(r.Append)+len(r.Projections)+len(r.Work)+len(r.Delete)+len(r.Define) == 0 && !r.Metrics && !r.Condition && !r.Backup && !r.Admin {
+	listedRights := len(r.Read) + len(r.Append) + len(r.Projections) + len(r.Work) + len(r.Delete) + len(r.Define)
+	if listedRights == 0 && !r.Metrics && !r.Condition && !r.Backup && !r.Admin {
 		return &event.InvalidError{Field: "body", Reason: "grants no permission; list streams in read, append or delete, projections, groups in work, names in define, or set metrics, backup or admin"}
 	}
 	if all := faults(r); len(all) > 0 {

@@ -111,7 +111,8 @@ func (b *Batch) Fold(events eventSource, from, through uint64) (reached uint64, 
 			if err := rows.FoldAccepted(b.Generation, folded); err != nil {
 				return 0, err
 			}
-			if n++; b.full(n, rows) {
+			n++
+			if b.full(n, rows) {
 				through = min(through, BatchEnd(b.Generation, e))
 			}
 		}

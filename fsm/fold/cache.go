@@ -24,7 +24,9 @@ func (c *Cache) Bound(limit int) {
 		*c = *NewCache(c.Store, false)
 	} else if c.bytes > limit/2 {
 		c.complete = c.complete && c.older == nil
-		c.newer, c.older, c.bytes = make(map[string][]byte), c.newer, 0
+		c.older = c.newer
+		c.newer = make(map[string][]byte)
+		c.bytes = 0
 	}
 }
 

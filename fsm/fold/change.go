@@ -127,7 +127,9 @@ type eventRows struct {
 // reset removes all rows and keeps their memory.
 func (r *eventRows) reset() {
 	clear(r.all)
-	r.all, r.places, r.bytes = r.all[:0], nil, 0
+	r.all = r.all[:0]
+	r.places = nil
+	r.bytes = 0
 }
 
 func (r *eventRows) find(key string) *Change {

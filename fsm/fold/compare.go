@@ -209,7 +209,8 @@ func recordOf(p *index.Pair) (key string, position uint64) {
 	case endedPrefix:
 		return string(rest[8:]), positionAfterKind(p.Key)
 	}
-	if position = positionAtEnd(rest); kind == KeptPrefix {
+	position = positionAtEnd(rest)
+	if kind == KeptPrefix {
 		position = math.MaxUint64 - position
 	}
 	if _, w := binary.Uvarint(rest); w > 0 && w <= len(rest)-8 {

@@ -70,7 +70,9 @@ func HideExtracts(e *event.Event, erasures *removed.Erasures) {
 	}
 	all, err := event.DecodeExtraction(e)
 	if err != nil || slices.ContainsFunc(all, func(x event.Extract) bool { return erasures.Erased(x.Position) }) {
-		e.Erased, e.Data, e.Meta = true, []byte("null"), nil
+		e.Erased = true
+		e.Data = []byte("null")
+		e.Meta = nil
 	}
 }
 
@@ -88,7 +90,9 @@ func WithExtract(rows Source, deletions *removed.Deletions, g *projection.Genera
 		return nil, err
 	}
 	left := *e
-	left.Erased, left.Data, left.Meta = true, nil, nil
+	left.Erased = true
+	left.Data = nil
+	left.Meta = nil
 	if value == nil || g.ByStream() && value[0]&extractOfRow == 0 {
 		return &left, nil
 	}
@@ -117,7 +121,10 @@ func WithExtract(rows Source, deletions *removed.Deletions, g *projection.Genera
 		left.Type = e.Type
 		return &left, nil
 	}
-	left.Erased, left.DataSize, left.Data, left.Meta = false, uint32(size), data, meta
+	left.Erased = false
+	left.DataSize = uint32(size)
+	left.Data = data
+	left.Meta = meta
 	left.Schema = projection.ExtractSchema(version)
 	return &left, nil
 }

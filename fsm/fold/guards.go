@@ -50,7 +50,11 @@ func NewAppend(c *projection.Catalog, rows Source) *Append {
 // previous append must already be in rows.
 func (a *Append) Reset(c *projection.Catalog, rows Source, first uint64) {
 	a.Changes.Reset()
-	a.catalog, a.rows, a.first, a.bytes, a.budget = c, rows, first, 0, projection.NewBudget()
+	a.catalog = c
+	a.rows = rows
+	a.first = first
+	a.bytes = 0
+	a.budget = projection.NewBudget()
 }
 
 // FoldGuarded applies the append's next event to all live generations with guards. It returns the outcome that rejects
@@ -118,7 +122,8 @@ func (a *Append) foldPart(g *projection.Generation, in *projection.Input, e *eve
 			return foldFailed(g, key, place, row.Last, errUnkeyed), err
 		}
 	}
-	if a.bytes += len(c.Row.State); a.bytes+a.touched.bytes > maxGuardBytes {
+	a.bytes += len(c.Row.State)
+	if a.bytes+a.touched.bytes > maxGuardBytes {
 		return foldFailed(g, key, place, 0, fmt.Errorf(
 			"the rows that this append changes are larger than %d MiB together: append its events in several requests", maxGuardBytes>>20,
 		)), nil

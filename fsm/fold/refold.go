@@ -64,7 +64,9 @@ func (r *Refold) Step(h *History) (pairs []index.Pair, done bool, err error) {
 		}
 		pairs, err = entryChanges(h.Generation, h.Records, r.changes.Pairs)
 		pairs = append(r.changes.Pairs, pairs...)
-		r.rows, r.at, r.changes = r.rows[1:], 0, index.Changes{}
+		r.rows = r.rows[1:]
+		r.at = 0
+		r.changes = index.Changes{}
 	}
 	// The stored cursor may precede events that did not change the old row but are part of the new one.
 	return append(pairs, index.Pair{Key: keys.Cursor(), Value: encodeCursor(h.Through)}), done, err

@@ -95,7 +95,8 @@ func (h *History) WorthRefolding(through uint64) (bool, error) {
 		events := 0
 		for page := (rowPage{}); page.through < h.Through; {
 			page, err = h.page(key, page.through)
-			if events += len(page.positions); err != nil || events > min(left, maxRefoldRow) {
+			events += len(page.positions)
+			if err != nil || events > min(left, maxRefoldRow) {
 				return false, err
 			}
 		}

@@ -281,7 +281,8 @@ func (w *GroupModel) Step(ending bool) {
 func (w *GroupModel) rematch() {
 	w.T.Helper()
 	d := *w.Group().Definition
-	if d.Match.Types = nil; w.rng.IntN(2) == 0 {
+	d.Match.Types = nil
+	if w.rng.IntN(2) == 0 {
 		d.Match.Types = []string{"T"}
 	}
 	w.Apply(SystemCommand(w.T, event.StreamGroups, event.TypeGroupDefined, event.GroupDefined{

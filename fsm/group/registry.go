@@ -118,7 +118,10 @@ func (r *Registry) With(e *event.Event) (*Registry, error) {
 				case !g.Paused(e.Time) || g.pausedBy != b.Paused: // workers may hold leases, and a move would deliver those events to other workers too
 					return event.Refuse("another client has paused, resumed or moved group %s, or the move took too long: check the group before you move it again", b.Name)
 				}
-				g.Begin, g.After, g.Unsure, g.Earlier = position, b.After, position, nil
+				g.Begin = position
+				g.After = b.After
+				g.Unsure = position
+				g.Earlier = nil
 				if g.pausedUntil != untilResumed {
 					g.pausedUntil = 0
 				}
@@ -221,7 +224,9 @@ func (r *Registry) define(b *event.GroupDefined, position uint64) (*Registry, er
 			case g.Key != d.Key || !bytes.Equal(g.MatchForm(), d.MatchForm()):
 				return event.Refuse("match and key of group %s can't change: define a group with another name, and give it a start", b.Name)
 			}
-			g.Definition, g.Defined, g.StartType = d, position, startType
+			g.Definition = d
+			g.Defined = position
+			g.StartType = startType
 			return nil
 		})
 	}

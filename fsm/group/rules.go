@@ -26,7 +26,9 @@ type Rules struct {
 
 // Next prepares r for another append. The changes of the previous one must already be in rows.
 func (r *Rules) Next(groups *Registry, version uint32, rows Source) {
-	r.Groups, r.Version, r.Rows = groups, version, rows
+	r.Groups = groups
+	r.Version = version
+	r.Rows = rows
 	r.Changes.Reset()
 }
 
@@ -286,13 +288,18 @@ func (r *Rules) dropDeleted(g *Group, id ID, row *Row, s *event.Result, now int6
 // done marks a row's oldest unacknowledged event as finished.
 func (r *Rules) done(g *Group, id ID, row *Row, now int64) {
 	next := *row
-	next.Attempts, next.Lost, next.Parked = 1, 0, false // the next event in Open is already leased, on its first attempt
+	next.Attempts = 1 // the next event in Open is already leased, on its first attempt
+	next.Lost = 0
+	next.Parked = false
 	if next.Open = row.Open[1:]; len(next.Open) == 0 {
 		if !row.More {
 			r.put(g, id, row, nil)
 			return
 		}
-		next.Done, next.At, next.Fence, next.Attempts = row.Open[0], now, 0, 0
+		next.Done = row.Open[0]
+		next.At = now
+		next.Fence = 0
+		next.Attempts = 0
 	}
 	r.put(g, id, row, &next)
 }
@@ -302,7 +309,8 @@ func (r *Rules) done(g *Group, id ID, row *Row, now int64) {
 func (r *Rules) giveBack(g *Group, id ID, row *Row, place int, in *int64, now int64) {
 	next := *row
 	next.More = true
-	if next.Open = row.Open[:place]; place == 0 {
+	next.Open = row.Open[:place]
+	if place == 0 {
 		next.Done, next.Fence = row.Open[0]-1, 0
 		if in != nil {
 			next.Attempts--
@@ -350,7 +358,9 @@ func (r *Rules) endPause(g *Group, s *event.Result, now int64) (event.SettleStat
 		return event.AlreadySettled, err
 	}
 	next := *row
-	next.At, next.Attempts, next.Lost = now, 0, 0
+	next.At = now
+	next.Attempts = 0
+	next.Lost = 0
 	r.put(g, id, row, &next)
 	return event.SettleOK, nil
 }

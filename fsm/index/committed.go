@@ -91,7 +91,11 @@ func (g *committed) borrow(prefix byte) (it lookupIter, err error) {
 	// outgrow the cache first, and loading a filter costs much more than the block read that it would save.
 	filters := prefix != prefixID && prefix != prefixUUID || g.base*filterBits/8 < uint64(g.store.cacheBytes/4)
 	it = lookupIter{prefix: prefix, epoch: g.store.epoch.Load(), rowWrites: g.store.rowWritesEnded.Load()}
-	it.keyIterator, err = newKeyIterator(from, &pebble.IterOptions{LowerBound: []byte{prefix}, UpperBound: []byte{prefix + 1}, UseL6Filters: filters})
+	it.keyIterator, err = newKeyIterator(from, &pebble.IterOptions{
+		LowerBound:   []byte{prefix},
+		UpperBound:   []byte{prefix + 1},
+		UseL6Filters: filters,
+	})
 	return it, err
 }
 

@@ -51,7 +51,9 @@ func (d *Definition) withAliases(types *schema.Registry) *Definition {
 	full := *d
 	match, listed := d.aliases(types)
 	full.Match, full.Guards = match, aliased(d.Guards, listed)
-	full.When, full.Ends, full.Parts = aliased(d.When, listed), aliased(d.Ends, listed), aliased(d.Parts, listed)
+	full.When = aliased(d.When, listed)
+	full.Ends = aliased(d.Ends, listed)
+	full.Parts = aliased(d.Parts, listed)
 	return &full
 }
 

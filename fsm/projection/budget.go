@@ -39,7 +39,8 @@ func (b *Budget) spend(steps int) error {
 	if b == nil {
 		return nil
 	}
-	if b.left -= steps; b.left < 0 {
+	b.left -= steps
+	if b.left < 0 {
 		b.left = 0
 		return ErrBudget
 	}

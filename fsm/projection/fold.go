@@ -41,8 +41,14 @@ func (in *Input) Reset(e *event.Event, b *Budget) {
 	if in.event == nil {
 		in.value = expr.MapOf(expr.EventNames, in.members[:])
 	}
-	in.event, in.budget, in.members = e, b, expr.EventMembers(e)
-	in.data, in.meta, in.dataErr, in.metaErr, in.parts = false, false, nil, nil, parts{}
+	in.event = e
+	in.budget = b
+	in.members = expr.EventMembers(e)
+	in.data = false
+	in.meta = false
+	in.dataErr = nil
+	in.metaErr = nil
+	in.parts = parts{}
 }
 
 // run evaluates a program. The first of its variables is the event, in.value.

@@ -209,7 +209,8 @@ func (f indexField) text(v expr.Value) string {
 		return text
 	}
 	for at := range text {
-		if characters++; characters > maxFolded {
+		characters++
+		if characters > maxFolded {
 			return sortkey.FoldCase(text[:at]) + text[at:]
 		}
 	}

@@ -30,7 +30,8 @@ func (p *Projection) Parted() bool { return len(p.def.Parts) > 0 }
 // NextPart advances to the event's next part and reports whether there is one. Key must have been called for the
 // current part. It always returns false for projections that do not split events.
 func (in *Input) NextPart() bool {
-	if in.at++; in.of == nil || in.at >= in.all.Len() {
+	in.at++
+	if in.of == nil || in.at >= in.all.Len() {
 		in.parts = parts{}
 		return false
 	}

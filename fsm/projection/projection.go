@@ -124,7 +124,13 @@ type compiler struct {
 }
 
 // byType compiles the expressions of a member, by type of event.
-func (c *compiler) byType(member string, sources map[string]string, yields string, kinds []expr.Kind, variables ...string) (map[string]*program, error) {
+func (c *compiler) byType(
+	member string,
+	sources map[string]string,
+	yields string,
+	kinds []expr.Kind,
+	variables ...string,
+) (map[string]*program, error) {
 	all := map[string]*program{}
 	for _, typ := range slices.Sorted(maps.Keys(sources)) {
 		one, err := c.one(member+"."+typ, sources[typ], yields, kinds, variables...)

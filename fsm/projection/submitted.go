@@ -29,7 +29,11 @@ func (c *Catalog) Parse(name string, body []byte) (*Definition, error) {
 // reformats reports whether d differs from old only in its indexes and in the formatting of expressions.
 func (d *Definition) reformats(old *Definition) bool {
 	rest := *d
-	rest.Key, rest.When, rest.Ends, rest.Parts, rest.Guards = old.Key, old.When, old.Ends, old.Parts, old.Guards
+	rest.Key = old.Key
+	rest.When = old.When
+	rest.Ends = old.Ends
+	rest.Parts = old.Parts
+	rest.Guards = old.Guards
 	same := func(a, b map[string]string) bool { return maps.EqualFunc(a, b, expr.Equivalent) }
 	sameRules := same(d.When, old.When) && same(d.Ends, old.Ends) && same(d.Parts, old.Parts)
 	sameGuards := maps.EqualFunc(d.Guards, old.Guards, func(a, b []Guard) bool {

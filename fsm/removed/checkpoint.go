@@ -108,7 +108,12 @@ func DecodeCheckpoint(b []byte, logID string) Checkpoint {
 		packed = append(packed, r.list())
 	}
 	c, sets := Checkpoint{s, map[uint64]*positions.Set{}}, positions.Unpack(packed)
-	s.events, s.streamEnds, s.deletions, s.releases, s.released, s.gone = sets[0], sets[1], sets[2], sets[3], sets[4], sets[5]
+	s.events = sets[0]
+	s.streamEnds = sets[1]
+	s.deletions = sets[2]
+	s.releases = sets[3]
+	s.released = sets[4]
+	s.gone = sets[5]
 	for i, key := range keys {
 		c.Unseen[key] = sets[6+i]
 	}

@@ -196,7 +196,9 @@ func (s *Deletions) Replayed(log eventReader) (*Deletions, error) {
 	if s == nil || s.released == nil {
 		return s, nil
 	}
-	next, change, subtract := *s, (*positions.Set).With, 2*s.released.Len() > s.deletions.Len()
+	next := *s
+	change := (*positions.Set).With
+	subtract := 2*s.released.Len() > s.deletions.Len()
 	if subtract {
 		next.gone, change = s.events.With(s.copies.Members()), (*positions.Set).Without
 	}

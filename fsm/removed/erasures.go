@@ -145,7 +145,9 @@ func (s *Erasures) With(e *event.Event) (*Erasures, error) {
 		if err := json.Unmarshal(e.Data, &body); err != nil {
 			return nil, fmt.Errorf("%s at position %d: %w", e.Type, e.Position, err)
 		}
-		next.releasedBefore, next.released, next.releasedAt = next.released, max(next.released, body.Through), e.Position
+		next.releasedBefore = next.released
+		next.released = max(next.released, body.Through)
+		next.releasedAt = e.Position
 		return &next, nil
 	}
 	body, err := event.DecodeErasure(e)

@@ -43,7 +43,8 @@ func (x *Expiry) Rule(category string) (rule ExpiryRule, ok bool) {
 // RuleAfter returns the rule that a category would have if it were set to another duration. The category need not have a rule.
 func (x *Expiry) RuleAfter(category string, after time.Duration) ExpiryRule {
 	rule, _ := x.Rule(category)
-	if rule.Category, rule.After = category, after; x != nil {
+	rule.Category, rule.After = category, after
+	if x != nil {
 		rule.Passed = x.passed[category]
 	}
 	return rule
@@ -85,7 +86,8 @@ func (x *Expiry) With(e *event.Event) (*Expiry, error) {
 		}
 		next.rules[b.Category] = ExpiryRule{Category: b.Category, After: after, Position: e.Position, Set: e.Time, ByNumber: e.ByNumber}
 	case *event.ExpiryEnded:
-		if delete(next.rules, b.Category); len(next.rules) == 0 {
+		delete(next.rules, b.Category)
+		if len(next.rules) == 0 {
 			next.stoppedByRestore, next.clocks = false, nil
 		}
 	case *event.ExpiryPassed:

@@ -25,7 +25,9 @@ func (r recentDeletions) with(d *Deletion) recentDeletions {
 		if r.previous != nil {
 			r.forgotten = r.previous.position
 		}
-		r.current, r.previous, r.size = nil, r.current, 0
+		r.previous = r.current
+		r.current = nil
+		r.size = 0
 	}
 	r.current = &recentDeletion{d.position, d.events, r.current}
 	r.size += len(d.events) + deletionOverhead

@@ -53,7 +53,8 @@ func ReadRemovals(log *eventlog.Log) (r Removals, err error) {
 		case IsRelease(e):
 			next.Deletions, err = r.Deletions.WithRelease(log, e)
 		}
-		if failed = cmp.Or(failed, err); err == nil {
+		failed = cmp.Or(failed, err)
+		if err == nil {
 			r = next
 		}
 		return nil

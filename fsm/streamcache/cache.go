@@ -62,8 +62,12 @@ func New(bytes int) *Cache {
 	slots := max(1, bytes/bytesPerSlot)
 	capacity := max(0, bytes-slots*slotBytes)
 	return &Cache{
-		capacity: capacity, largest: min(maxEntryBytes, capacity/8),
-		appended: make([]atomic.Uint64, slots), rejected: make([]rejection, slots), deleted: make([]uint64, slots), streams: map[string][]*entry{},
+		capacity: capacity,
+		largest:  min(maxEntryBytes, capacity/8),
+		appended: make([]atomic.Uint64, slots),
+		rejected: make([]rejection, slots),
+		deleted:  make([]uint64, slots),
+		streams:  map[string][]*entry{},
 	}
 }
 

@@ -32,7 +32,9 @@ func functionsOf(engine int) *functions { return byEngine[engine] }
 
 func newFunctions(engine int) *functions {
 	free, methods := map[string]*function{}, map[string]*function{}
-	number, text, list := setOf(Number), setOf(String), setOf(List)
+	number := setOf(Number)
+	text := setOf(String)
+	list := setOf(List)
 	size := &function{in: []kinds{setOf(String, List, Map)}, out: number, run: sizeOf}
 	free["size"], methods["size"] = size, size
 	free["type"] = &function{in: []kinds{anything}, out: setOf(Type), run: func(_ *frame, a []Value) (Value, error) { return typeOf(a[0].kind), nil }}
@@ -66,7 +68,9 @@ func newFunctions(engine int) *functions {
 
 // addSecond adds the functions that exist from engine 2 on.
 func (fs *functions) addSecond() {
-	text, list, optional := setOf(String), setOf(List), setOf(Optional)
+	text := setOf(String)
+	list := setOf(List)
+	optional := setOf(Optional)
 	fs.methods["format"] = &function{in: []kinds{text, list}, out: text, run: format}
 	fs.methods["first"] = &function{in: []kinds{list}, out: optional, run: func(_ *frame, a []Value) (Value, error) { return elementAt(a[0], 0), nil }}
 	fs.methods["last"] = &function{in: []kinds{list}, out: optional, run: func(_ *frame, a []Value) (Value, error) { return elementAt(a[0], a[0].Len()-1), nil }}
@@ -237,7 +241,8 @@ func (c *compiler) matches(target ast.Expr, args []ast.Expr, at sourcePos) (comp
 	if err != nil {
 		return compiled{}, at.fail("matches(): %v", err)
 	}
-	if c.patterns += re.Weight(); c.patterns > MaxPatterns {
+	c.patterns += re.Weight()
+	if c.patterns > MaxPatterns {
 		return compiled{}, at.fail("matches(): the patterns of the expression are too complex together: their bytes times the copies that their repeats make are over %d", MaxPatterns)
 	}
 	of, err := c.expr(target)

@@ -194,7 +194,8 @@ func (c *compiler) comprehension(name string, target ast.Expr, args []ast.Expr, 
 	if over.kinds&setOf(List, Map) == nothing {
 		return compiled{}, at.fail("%s() goes over a list or map, not a %s", name, over.kinds)
 	}
-	if c.loops++; c.loops > MaxNesting {
+	c.loops++
+	if c.loops > MaxNesting {
 		return compiled{}, at.fail("comprehensions such as map() and filter() can be nested at most %d levels deep", MaxNesting)
 	}
 	l := &loop{name: name, at: at, over: over, nodes: -c.nodes}

@@ -32,7 +32,8 @@ func (m *merger) maps(state, patch Value) Value {
 	out := &node{names: make([]string, 0, size), values: make([]Value, 0, size)}
 	i := 0
 	for j, name := range change.names {
-		if m.left--; m.left < 0 {
+		m.left--
+		if m.left < 0 {
 			return Value{}
 		}
 		for ; i < len(old.names) && old.names[i] < name; i++ {

@@ -47,7 +47,9 @@ func (c *compiler) conditional(args []ast.Expr, at sourcePos) (compiled, error) 
 	if err != nil {
 		return compiled{}, err
 	}
-	cond, yes, no := parts[0], parts[1], parts[2]
+	cond := parts[0]
+	yes := parts[1]
+	no := parts[2]
 	if !cond.kinds.has(Bool) {
 		return compiled{}, at.fail("what stands before '?' must be a bool, not a %s", cond.kinds)
 	}

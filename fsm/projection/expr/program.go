@@ -247,7 +247,8 @@ func (p *Program) Source() string { return p.source }
 
 // spend subtracts steps from the remaining ones. It returns an error if there are not enough.
 func (f *frame) spend(steps int) error {
-	if f.work -= steps; f.work < 0 {
+	f.work -= steps
+	if f.work < 0 {
 		return errSteps
 	}
 	return nil

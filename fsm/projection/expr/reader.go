@@ -41,7 +41,8 @@ func (r *reader) whole() (Value, error) {
 	r.space()
 	v, err := r.value(0)
 	if err == nil {
-		if r.space(); r.at < len(r.text) {
+		r.space()
+		if r.at < len(r.text) {
 			err = errors.New("something stands behind the value")
 		}
 	}
@@ -134,7 +135,8 @@ func (r *reader) object(depth int) (Value, error) {
 			return Value{}, err
 		}
 		r.names = append(r.names, name)
-		if r.space(); r.at >= len(r.text) {
+		r.space()
+		if r.at >= len(r.text) {
 			return Value{}, errEnd
 		}
 		if r.text[r.at] != ':' {
@@ -173,7 +175,8 @@ func (r *reader) open(end byte) bool {
 
 // next skips the ',' before another element, or the end of the list or map.
 func (r *reader) next(end byte) (more bool, err error) {
-	if r.space(); r.at >= len(r.text) {
+	r.space()
+	if r.at >= len(r.text) {
 		return false, errEnd
 	}
 	switch c := r.text[r.at]; c {

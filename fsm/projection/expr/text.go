@@ -163,7 +163,9 @@ func lastIndexOf(f *frame, a []Value) (Value, error) {
 }
 
 func replace(f *frame, a []Value) (Value, error) {
-	s, old, with := a[0].text, a[1].text, a[2].text
+	s := a[0].text
+	old := a[1].text
+	with := a[2].text
 	count := strings.Count(s, old)
 	if len(a) == 4 {
 		most, err := f.program.integer(f, a[3])

@@ -31,7 +31,8 @@ var calendar = timeRange{-62_135_596_800, 253_402_300_799, 315_576_000_000,
 // timeValue returns a timestamp or duration from seconds and nanoseconds.
 func timeValue(kind Kind, seconds, ns int64) Value {
 	seconds += ns / 1e9
-	if ns %= 1e9; ns < 0 {
+	ns %= 1e9
+	if ns < 0 {
 		seconds, ns = seconds-1, ns+1e9
 	}
 	return Value{kind: kind, bits: uint64(seconds), part: int32(ns)}

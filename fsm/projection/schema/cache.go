@@ -81,7 +81,8 @@ func (s *cache) put(item interface{ evict() bool }, size int) {
 	defer s.mu.Unlock()
 	for s.size += size; s.size > s.most && len(s.items) > 0; {
 		next := s.items[0]
-		if s.items = s.items[1:]; next.item.evict() {
+		s.items = s.items[1:]
+		if next.item.evict() {
 			s.size -= next.size
 		} else {
 			s.items = append(s.items, next)

@@ -64,7 +64,8 @@ type Violation struct {
 func (v *Violation) Error() string {
 	texts := make([]string, len(v.Errors))
 	for i, e := range v.Errors {
-		if texts[i] = e.Message; e.Path != "" {
+		texts[i] = e.Message
+		if e.Path != "" {
 			texts[i] = e.Path + ": " + e.Message
 		}
 	}

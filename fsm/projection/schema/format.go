@@ -79,7 +79,8 @@ func (s *step) fits(data []byte, steps int) (ok bool, took int) {
 		return false, 1
 	}
 	_, m, err := decode(data)
-	if took = 1 + len(data)>>4; err != nil {
+	took = 1 + len(data)>>4
+	if err != nil {
 		return false, took
 	}
 	took += int(min(d.work(m), maxCost))

@@ -48,7 +48,8 @@ func (p *patterns) compile(source string) (jsonschema.Regexp, error) {
 		}
 		return nil, err
 	}
-	if p.weight += re.Weight(); p.weight > maxWeight {
+	p.weight += re.Weight()
+	if p.weight > maxWeight {
 		return p.refuse("has patterns that are too complex together: their total weight exceeds %d. The weight of a pattern is its length times its counted repeats, such as {2,5}", maxWeight)
 	}
 	p.known[source] = re

@@ -164,7 +164,9 @@ func (r *Reader) Upcast(e *event.Event, _ uint32) error {
 			return &BeyondError{Type: e.Type, Schema: e.Schema, Position: e.Position, Known: known, Number: number}
 		}
 	}
-	e.Type, e.Schema, e.Data = now.Type, now.Schema, now.Data
+	e.Type = now.Type
+	e.Schema = now.Schema
+	e.Data = now.Data
 	return nil
 }
 

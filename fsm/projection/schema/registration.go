@@ -77,14 +77,23 @@ func (r *Registration) upcastFrom(older uint32) (path, source string) {
 func Restored(body *event.SchemaRegistered) (*Registration, error) {
 	r, err := Parse(body.Type, body.Number, body.Body)
 	if err == nil {
-		r.Engine, r.Version, r.Continues = body.Engine, body.Version, body.Continues
+		r.Engine = body.Engine
+		r.Version = body.Version
+		r.Continues = body.Continues
 	}
 	return r, err
 }
 
 // Event returns the event that registers the schema.
 func (r *Registration) Event() event.SchemaRegistered {
-	return event.SchemaRegistered{Type: r.Type, Number: r.Number, Engine: r.Engine, Body: r.Canonical(), Version: r.Version, Continues: r.Continues}
+	return event.SchemaRegistered{
+		Type:      r.Type,
+		Number:    r.Number,
+		Engine:    r.Engine,
+		Body:      r.Canonical(),
+		Version:   r.Version,
+		Continues: r.Continues,
+	}
 }
 
 // Parse reads a registration from JSON:

@@ -119,7 +119,9 @@ func (g *Registry) Restore(r *Registration) (*Registry, error) {
 	}
 	next := &chain{renamed: r.Renamed}
 	if c != nil {
-		next.steps, next.from, next.unnamed = slices.Clip(c.steps), c.from, c.unnamed
+		next.steps = slices.Clip(c.steps)
+		next.from = c.from
+		next.unnamed = c.unnamed
 	} else {
 		next.from = 1
 	}

@@ -70,7 +70,8 @@ func (g *Registry) upcastThrough(e *event.Event, steps int, goal func(typ string
 		}
 		if now.Schema == 0 && c.steps[0].upcasts[0] == nil && c.steps[last-1].Version >= event.ClusterVersionForms {
 			fits, n := c.steps[0].fits(now.Data, steps-took)
-			if took += n; took > steps {
+			took += n
+			if took > steps {
 				return took, fmt.Errorf("schema %d of type %s takes too much work", 1, now.Type)
 			}
 			if fits {
@@ -100,7 +101,9 @@ func (g *Registry) upcastThrough(e *event.Event, steps int, goal func(typ string
 			now.Type, now.Schema = s.Renamed, c.entry
 		}
 	}
-	e.Type, e.Schema, e.Data = now.Type, now.Schema, now.Data
+	e.Type = now.Type
+	e.Schema = now.Schema
+	e.Data = now.Data
 	return took, nil
 }
 
