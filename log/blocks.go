@@ -72,7 +72,9 @@ func (p *packedFile) readEntries(r *run, first, end int64) error {
 	if err := readFull(tables{p}, r.table, p.table+from*blockEntry); err != nil {
 		return err
 	}
-	r.first, r.begin, r.entries = first, segmentHeaderSize, r.table
+	r.first = first
+	r.begin = segmentHeaderSize
+	r.entries = r.table
 	if first > 0 {
 		r.begin, r.entries = int64(binary.LittleEndian.Uint32(r.table)), r.table[blockEntry:]
 	}

@@ -111,7 +111,9 @@ func (c *checker) follow(base uint64, s *segment, whole bool) {
 	}
 	c.next = 0
 	if whole {
-		c.next, c.time, c.index = s.last+1, s.lastTime, s.lastIndex
+		c.next = s.last + 1
+		c.time = s.lastTime
+		c.index = s.lastIndex
 	}
 }
 

@@ -70,7 +70,8 @@ func (d *decoder) parse(header []byte) error {
 		}
 		off += n
 		field, wire := tag>>3, tag&7
-		if field == 0 || field < previous || field == previous && field <= lastField && field != fieldTag {
+		illegalRepeat := field == previous && field <= lastField && field != fieldTag
+		if field == 0 || field < previous || illegalRepeat {
 			return formatError("header: fields are not in ascending order")
 		}
 		previous = field

@@ -222,7 +222,8 @@ func (d *dumper) search(from int64) (int64, error) {
 			continue
 		}
 		h, err := decodeFrameHeader(b)
-		if err != nil && !errors.Is(err, ErrFormat) || h.first < d.next || h.length > end-off {
+		corrupt := err != nil && !errors.Is(err, ErrFormat)
+		if corrupt || h.first < d.next || h.length > end-off {
 			continue
 		}
 		probe.seek(off)

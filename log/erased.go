@@ -48,7 +48,9 @@ func (e Erased) at(position uint64) bool { return e != nil && e(position) }
 
 // hide removes the payload from an event in memory.
 func hide(e *event.Event) {
-	e.Erased, e.Data, e.Meta = true, nil, nil
+	e.Erased = true
+	e.Data = nil
+	e.Meta = nil
 	if e.ContentType == "" {
 		e.Data = []byte("null")
 	}

@@ -33,7 +33,10 @@ func (l *Log) Excerpt(first, last uint64, whole bool) (*Excerpt, error) {
 		l.mu.RUnlock()
 		return nil, fmt.Errorf("positions %d to %d of one segment: %w", first, last, ErrNotFound)
 	}
-	base, size, stored, packed := s.base, s.size, s.stored, s.codec != codecNone
+	base := s.base
+	size := s.size
+	stored := s.stored
+	packed := s.codec != codecNone
 	l.mu.RUnlock()
 	if whole && packed {
 		file := &storedSegment{l.handles, base, l.path(base), stored}

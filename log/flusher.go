@@ -37,7 +37,8 @@ func (f *flusher) wrote(n int64) {
 	if f.every < 0 {
 		return
 	}
-	if f.bytes += n; f.bytes < f.every {
+	f.bytes += n
+	if f.bytes < f.every {
 		return
 	}
 	f.bytes = 0

@@ -161,7 +161,8 @@ func (b *FrameBuilder) AddErased(r *DumpedRecord) (leaf [32]byte) {
 // finishRecord adopts buf, which is b.buf plus one new record, and updates the frame's CRC, offsets and count.
 func (b *FrameBuilder) finishRecord(buf []byte, leaf [32]byte, err error) [32]byte {
 	start := len(b.buf)
-	if b.buf = buf; err != nil {
+	b.buf = buf
+	if err != nil {
 		b.err = err
 		return leaf
 	}

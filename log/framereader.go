@@ -109,7 +109,9 @@ func (w *window) release() {
 	if w.pooled != nil {
 		chunks.Put(w.pooled)
 	}
-	w.pooled, w.buf, w.walked = nil, nil, 0
+	w.pooled = nil
+	w.buf = nil
+	w.walked = 0
 }
 
 // readFull reads len(p) bytes at off. A short read indicates corruption, because callers only request bytes that must
@@ -221,7 +223,8 @@ func (k *frameReader) record() (rawRecord, error) {
 		return r, nil
 	}
 	k.records = crc(k.records, r.head)
-	if k.left--; k.left > 0 {
+	k.left--
+	if k.left > 0 {
 		return r, nil
 	}
 	if k.off != k.start+k.frame.length {

@@ -103,7 +103,8 @@ func (c *handles) adopt(drops, base uint64, f vfs.File) (*handle, error) {
 func (c *handles) release(h *handle) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if h.refs--; h.refs > 0 {
+	h.refs--
+	if h.refs > 0 {
 		return
 	}
 	if h.dropped {

@@ -190,5 +190,7 @@ func (l *Log) stored(base uint64, size int64, c codec, dense bool) {
 	defer l.mu.Unlock()
 	s := l.findLocked(base)
 	l.saved.Add(s.stored - size)
-	s.stored, s.codec, s.dense = size, c, dense
+	s.stored = size
+	s.codec = c
+	s.dense = dense
 }

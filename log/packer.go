@@ -202,7 +202,9 @@ func (p *packer) writeBlocks() error {
 
 // writeTo writes the packed file.
 func (p *packer) writeTo(to vfs.File) error {
-	p.to, p.off, p.entries = to, segmentHeaderSize, nil
+	p.to = to
+	p.off = segmentHeaderSize
+	p.entries = nil
 	if err := p.writeBlocks(); err != nil {
 		return err
 	}

@@ -150,7 +150,8 @@ func (p *Points) prefetch(positions []uint64, events chan<- event.Event) {
 	}
 	room := int64(prefetchMost)
 	for i, x := range extents {
-		if room -= x.end - x.off; room < 0 || p.ended.Load() {
+		room -= x.end - x.off
+		if room < 0 || p.ended.Load() {
 			return
 		}
 		e, err := l.eventAt(x, positions[i], p.Stored)

@@ -47,7 +47,10 @@ func (w *window) readAhead(limit int64) {
 		buf = make([]byte, size)
 	}
 	a := &w.ahead
-	a.next, a.off, a.done, a.err = buf[:size], off, make(chan struct{}), nil
+	a.next = buf[:size]
+	a.off = off
+	a.done = make(chan struct{})
+	a.err = nil
 	go func() { // takeAhead or release waits for this goroutine
 		defer close(a.done)
 		a.err = readFull(w.file, a.next[aheadRoom:], off)

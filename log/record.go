@@ -173,7 +173,8 @@ func (d *decoder) record(r rawRecord, e *event.Event) error {
 	if err != nil {
 		return err
 	}
-	if e.Erased = e.ErasedCopy; wiped {
+	e.Erased = e.ErasedCopy
+	if wiped {
 		hide(e)
 		return nil
 	}

@@ -240,10 +240,12 @@ func (d *decoder) event(header []byte, e *event.Event) error {
 	e.ByNumber = d.number[fieldBy]
 	e.AppendKey = str(fieldAppendKey)
 	e.ErasedCopy = d.number[fieldErasedCopy] == 1
-	if e.Trace = ""; d.seen&(1<<fieldTraceParent) != 0 {
+	e.Trace = ""
+	if d.seen&(1<<fieldTraceParent) != 0 {
 		e.Trace = event.JoinTrace(event.DecodeTrace(str(fieldTraceParent)), str(fieldTraceState))
 	}
-	if e.Settles = nil; d.seen&(1<<fieldSettles) != 0 {
+	e.Settles = nil
+	if d.seen&(1<<fieldSettles) != 0 {
 		var err error
 		e.Settles, err = event.DecodeSettlements(str(fieldSettles))
 		return err

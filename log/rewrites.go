@@ -43,7 +43,8 @@ func (r *rewrites) begin(ctx context.Context) (_ context.Context, end func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	ctx, stop := context.WithCancelCause(ctx)
-	if r.stop = stop; r.waiting > 0 {
+	r.stop = stop
+	if r.waiting > 0 {
 		stop(ErrInterrupted)
 	}
 	return ctx, func() {

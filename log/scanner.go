@@ -81,7 +81,9 @@ func (s *Scanner) Err() error { return s.err }
 func (s *Scanner) Release() {
 	s.reader.release()
 	s.table.window.release()
-	s.raw, s.event.Data, s.event.Meta = rawRecord{}, nil, nil
+	s.raw = rawRecord{}
+	s.event.Data = nil
+	s.event.Meta = nil
 }
 
 // Close ends the scan.
@@ -159,7 +161,9 @@ func (s *Scanner) extend() (ok bool, err error) {
 		l.mu.RUnlock()
 		return false, ErrNotFound
 	}
-	base, readable, limit := seg.base, min(seg.last, last), seg.end
+	base := seg.base
+	readable := min(seg.last, last)
+	limit := seg.end
 	l.mu.RUnlock()
 	s.readable, s.reader.limit = readable, limit
 	if base == s.base {
@@ -241,7 +245,9 @@ func (s *Scanner) loadTable() error {
 		l.mu.RUnlock()
 		return ErrNotFound
 	}
-	base, end, sealed := seg.base, seg.end, seg.sealed
+	base := seg.base
+	end := seg.end
+	sealed := seg.sealed
 	t.first = base
 	if s.next-base >= tablePart {
 		t.first = s.next - tablePart + 1

@@ -137,7 +137,9 @@ func (s *segment) add(h *frameHeader, offsets []uint32) {
 
 // seal marks the segment as sealed by a footer of size bytes.
 func (s *segment) seal(hash [32]byte, size int64) {
-	s.sealed, s.hash, s.offsets = true, hash, nil
+	s.sealed = true
+	s.hash = hash
+	s.offsets = nil
 	s.size += size
 	s.stored = s.size
 }

@@ -158,7 +158,9 @@ func (l *Log) seal() error {
 	l.mu.Lock()
 	s.seal(t.hash, size)
 	l.mu.Unlock()
-	l.file, l.active, l.hash = nil, nil, nil
+	l.file = nil
+	l.active = nil
+	l.hash = nil
 	l.rolls.Add(1)
 	l.countWritten(size)
 	l.logger.Debug("segment sealed", "segment", SegmentName(s.base), "last", s.last, "bytes", s.size)
