@@ -88,7 +88,9 @@ type QueryItem struct {
 
 // Matches reports whether q matches e. Events of '$' streams never match.
 func (q Query) Matches(e *Event) bool {
-	if IsSystem(e.Stream) || q.Category != "" && q.Category != Category(e.Stream) || len(q.Streams) > 0 && !slices.Contains(q.Streams, e.Stream) {
+	if IsSystem(e.Stream) ||
+		q.Category != "" && q.Category != Category(e.Stream) ||
+		len(q.Streams) > 0 && !slices.Contains(q.Streams, e.Stream) {
 		return false
 	}
 	if len(q.Items) == 0 {

@@ -29,7 +29,8 @@ func (d *Decoder) Texts(to *[]string, most int) error {
 	*to = nil
 	n := 0
 	err := d.Array("must be an array of strings", func() error {
-		if n++; n > most {
+		n++
+		if n > most {
 			return d.dec.SkipValue() // elements over the limit are only counted
 		}
 		var s string

@@ -273,7 +273,10 @@ func (r *reader) event() Event {
 	e.Schema = uint32(schema)
 	r.bad = r.bad || uint64(e.Schema) != schema
 	e.Tags = r.texts()
-	e.CorrelationID, e.CausationID, e.Compensates, e.ContentType = r.text(), r.text(), r.text(), r.text()
+	e.CorrelationID = r.text()
+	e.CausationID = r.text()
+	e.Compensates = r.text()
+	e.ContentType = r.text()
 	e.Data, e.Meta = r.bytes(), r.bytes()
 	if len(e.Meta) == 0 {
 		e.Meta = nil

@@ -50,7 +50,8 @@ func DecodeExtraction(e *Event) ([]Extract, error) {
 // SplitExtracts splits extracts into batches that each fit in one EventsExtracted.
 func SplitExtracts(all []Extract) iter.Seq[[]Extract] {
 	return func(yield func([]Extract) bool) {
-		for from, size, i := 0, 0, 0; i < len(all); i++ {
+		var from, size int
+		for i := range all {
 			size += all[i].Bytes()
 			if size < extractBytes && i < len(all)-1 {
 				continue

@@ -157,7 +157,9 @@ func isPlain(b []byte) bool {
 	const each, top = 0x0101010101010101, 0x8080808080808080
 	for len(b) >= 8 {
 		w := binary.LittleEndian.Uint64(b)
-		control, quote, escape := w-each*0x20, (w^each*'"')-each, (w^each*'\\')-each
+		control := w - each*0x20
+		quote := (w ^ each*'"') - each
+		escape := (w ^ each*'\\') - each
 		if (w|control|quote|escape)&top != 0 {
 			return false
 		}
@@ -253,7 +255,8 @@ func DecodeExported(b []byte) (e Event, origin string, err error) {
 	case before && schema != 0:
 		return Event{}, "", &InvalidError{"before_schemas", `can't be combined with "schema": send only one of them`}
 	}
-	if e.Schema = schema; before {
+	e.Schema = schema
+	if before {
 		e.Schema = BeforeSchemas
 	}
 	return e, origin, e.resolveContent(kind.data, kind.base64)
@@ -449,7 +452,9 @@ func CheckDepth(b []byte) error {
 
 // Depth returns how deeply arrays and objects in b are nested.
 func Depth(b []byte) int {
-	depth, deepest, inText := 0, 0, false
+	depth := 0
+	deepest := 0
+	inText := false
 	for i := 0; i < len(b); i++ {
 		switch c := b[i]; {
 		case c == '"':

@@ -92,7 +92,8 @@ func (o *Outcome) Settled() []SettleStatus {
 
 // WithSettled returns a copy of o whose Settled method returns all.
 func (o Outcome) WithSettled(all []SettleStatus) Outcome {
-	if o.settled = nil; len(all) > 0 {
+	o.settled = nil
+	if len(all) > 0 {
 		o.settled = &all
 	}
 	return o
@@ -315,7 +316,9 @@ func DecodeOutcome(b []byte) (Outcome, int, error) {
 	}
 	switch o.Code {
 	case Accepted, Duplicate:
-		o.First, o.Last, o.Time = r.uvarint(), r.uvarint(), int64(r.fixed64())
+		o.First = r.uvarint()
+		o.Last = r.uvarint()
+		o.Time = int64(r.fixed64())
 		o.Versions = make([]StreamVersion, r.count(2))
 		for i := range o.Versions {
 			o.Versions[i] = StreamVersion{Stream: r.text(), Version: r.uvarint()}

@@ -139,7 +139,8 @@ func (e *Event) check() error {
 	if err := cmp.Or(checkTags(e.Tags), e.checkTrace()); err != nil {
 		return err
 	}
-	if e.Erased && (len(e.Meta) > 0 || len(e.Data) > 0 && string(e.Data) != "null") {
+	hasPayload := len(e.Meta) > 0 || len(e.Data) > 0 && string(e.Data) != "null"
+	if e.Erased && hasPayload {
 		return &InvalidError{"erased", "can't be combined with data or meta: send only one of them"}
 	}
 	return cmp.Or(

@@ -12,7 +12,8 @@ func (e *Event) Shorten(most int) {
 		for end > 0 && !utf8.RuneStart(e.Data[end]) {
 			end--
 		}
-		if e.Data = e.Data[:end]; e.ContentType != "" {
+		e.Data = e.Data[:end]
+		if e.ContentType != "" {
 			e.Data = nil
 		}
 	}

@@ -18,7 +18,10 @@ func CheckTrace(s string) bool {
 		return false
 	}
 	for i := 3; i < len(s); i++ {
-		if c := s[i]; i != 35 && i != 52 && (c < '0' || c > '9') && (c < 'a' || c > 'f') {
+		c := s[i]
+		isSeparator := i == 35 || i == 52
+		isHex := '0' <= c && c <= '9' || 'a' <= c && c <= 'f'
+		if !isSeparator && !isHex {
 			return false
 		}
 	}

@@ -18,7 +18,8 @@ type List[T any] struct {
 }
 
 func (l *List[T]) Add(raw []byte) error {
-	if l.count++; l.count > l.Most {
+	l.count++
+	if l.count > l.Most {
 		return nil
 	}
 	part, err := l.Decode(raw)

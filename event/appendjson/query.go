@@ -68,7 +68,8 @@ func DecodeQuery(d *event.Decoder) (event.Query, error) {
 				return err
 			}
 			item, err := decodeQueryItem(raw)
-			if terms += 1 + len(item.Types) + len(item.Tags); terms <= event.MaxQueryTerms {
+			terms += 1 + len(item.Types) + len(item.Tags)
+			if terms <= event.MaxQueryTerms {
 				q.Items = append(q.Items, item)
 			}
 			return err

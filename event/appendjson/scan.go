@@ -152,7 +152,8 @@ func textEnd(b []byte, at int) int {
 		for j := end - 1; j > at && b[j] == '\\'; j-- {
 			escapes++
 		}
-		if i = end + 1; escapes%2 == 0 {
+		i = end + 1
+		if escapes%2 == 0 {
 			return i
 		}
 	}

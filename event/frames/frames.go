@@ -115,7 +115,8 @@ func ReadPage(dst []byte, r *bufio.Reader) ([]byte, error) {
 	}
 	for {
 		b, err := r.ReadSlice('\n')
-		if dst = append(dst, b...); !errors.Is(err, bufio.ErrBufferFull) {
+		dst = append(dst, b...)
+		if !errors.Is(err, bufio.ErrBufferFull) {
 			return dst, err
 		}
 	}
@@ -144,7 +145,9 @@ func Decode(events []event.Event, page []byte) (_ []event.Event, rest []byte, er
 
 func decodeFields(b []byte, e *event.Event) error {
 	r := reader{b: b}
-	e.Position, e.Version, e.Time = r.number(), r.number(), int64(r.number())
+	e.Position = r.number()
+	e.Version = r.number()
+	e.Time = int64(r.number())
 	schema, erased := r.number(), r.number()
 	e.Schema, e.Erased = uint32(schema), erased == 1
 	e.Data = bytes.Clone(r.bytes())
