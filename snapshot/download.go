@@ -67,8 +67,11 @@ func (d *Download) Run(ctx context.Context, p *Progress) error {
 			err, came = errors.Join(err, d.FS.RemoveAll(d.Path)), false
 			damaged++
 		}
-		if idle++; came {
-			idle, last, errs = 0, time.Now(), nil
+		idle++
+		if came {
+			idle = 0
+			last = time.Now()
+			errs = nil
 		}
 		if errs == nil || !strings.Contains(errs.Error(), err.Error()) { // omit repeated error messages
 			errs = errors.Join(errs, err)

@@ -299,7 +299,8 @@ func (w *fileWriter) write(p []byte) error {
 		return fmt.Errorf("write %s: %w", w.path, err)
 	}
 	w.offset += int64(len(p))
-	if w.unsynced += int64(len(p)); w.unsynced < syncEvery {
+	w.unsynced += int64(len(p))
+	if w.unsynced < syncEvery {
 		return nil
 	}
 	w.unsynced = 0

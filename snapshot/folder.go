@@ -256,7 +256,8 @@ func checkSize(fs vfs.FS, p part) error {
 	if err != nil {
 		return fmt.Errorf("stat %s: %w", p.path, err)
 	}
-	if st.IsDir() || st.Size() < p.size || st.Size() > p.size && p.kind != activePart {
+	wrongSize := st.Size() < p.size || st.Size() > p.size && p.kind != activePart
+	if st.IsDir() || wrongSize {
 		return &CorruptError{p.path, fmt.Sprintf("it has %d bytes, but the snapshot manifest lists %d", st.Size(), p.size)}
 	}
 	return nil

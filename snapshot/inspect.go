@@ -33,7 +33,9 @@ func Inspect(fs vfs.FS, dir, snapshots string) (Found, error) {
 	}
 	var f Found
 	if newest != nil {
-		f.Snapshot, f.Meta, f.Manifest = newest.path, newest.meta, newest.manifest
+		f.Snapshot = newest.path
+		f.Meta = newest.meta
+		f.Manifest = newest.manifest
 		if current, err = nextImage(current, newest); err != nil {
 			return Found{}, err
 		}

@@ -26,7 +26,8 @@ func (s *Store) Leftovers() ([]string, error) {
 			return snapshot && name != newest || unfinished(name)
 		}},
 		{s.images.dir, func(name string) bool {
-			return imageNumber(name) > 0 && name != current || name == incomingName || unfinished(name)
+			otherImage := imageNumber(name) > 0 && name != current
+			return otherImage || name == incomingName || unfinished(name)
 		}},
 		{s.images.Path(current), func(name string) bool { return strings.HasPrefix(name, checkpointPrefix) }},
 	} {

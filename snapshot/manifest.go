@@ -175,7 +175,8 @@ func isName(s string) bool {
 	odd := func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '.' && r != '-' && r != '_'
 	}
-	return s != "" && len(s) <= maxName && s != "." && !strings.Contains(s, "..") && !strings.HasSuffix(s, tmpSuffix) && !strings.ContainsFunc(s, odd)
+	return s != "" && len(s) <= maxName && s != "." && !strings.Contains(s, "..") &&
+		!strings.HasSuffix(s, tmpSuffix) && !strings.ContainsFunc(s, odd)
 }
 
 // isHash reports whether s is a SHA-256 in lower-case hex.
