@@ -27,7 +27,8 @@ func (m *meta) valid() bool {
 // correct inverts the bit that makes m valid, and reports whether there is one.
 func (m *meta) correct() bool {
 	for bit := range 8 * len(m) {
-		if m[bit/8] ^= 1 << (bit % 8); m.valid() {
+		m[bit/8] ^= 1 << (bit % 8)
+		if m.valid() {
 			return true
 		}
 		m[bit/8] ^= 1 << (bit % 8)
@@ -71,7 +72,8 @@ func inspect(path string, mode int) (found Damage, err error) {
 			if !m.correct() {
 				return Invalid, nil
 			}
-			if found = Flipped; mode == os.O_RDWR {
+			found = Flipped
+			if mode == os.O_RDWR {
 				_, err := f.WriteAt(m[:], offset)
 				if err = errors.Join(err, f.Sync()); err != nil {
 					return found, err
