@@ -100,7 +100,11 @@ func (c *Cache) dropLocked(n int) {
 	c.first += uint64(n)
 }
 
-func (c *Cache) clearLocked() { c.logs, c.first, c.bytes = nil, 0, 0 }
+func (c *Cache) clearLocked() {
+	c.logs = nil
+	c.first = 0
+	c.bytes = 0
+}
 
 // DeleteRange removes entries from either end of the store and from memory.
 func (c *Cache) DeleteRange(first, last uint64) error {

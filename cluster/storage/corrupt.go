@@ -111,7 +111,8 @@ func flippedWrite(file io.ReaderAt, offset int64) (bool, error) {
 	r := bufio.NewReader(io.NewSectionReader(file, offset, math.MaxUint32))
 	var frame [frameHeader]byte
 	var sum uint32
-	for size, zeros, commits := 0, 0, 0; zeros < sector && commits < maxCommits; size += frameHeader {
+	var zeros, commits int
+	for size := 0; zeros < sector && commits < maxCommits; size += frameHeader {
 		if _, err := io.ReadFull(r, frame[:]); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			break
 		} else if err != nil {
@@ -129,7 +130,8 @@ func flippedWrite(file io.ReaderAt, offset int64) (bool, error) {
 		if kind == 0 {
 			commits++
 		}
-		if zeros += frameHeader; frame != [frameHeader]byte{} {
+		zeros += frameHeader
+		if frame != [frameHeader]byte{} {
 			zeros = 0
 		}
 		sum = crc32.Update(sum, castagnoli, frame[:])

@@ -44,7 +44,10 @@ func (p patientFS) Create(dir, name string, size uint64) (types.WritableFile, er
 		if err := p.Delete(dir, name); err != nil { // the partly allocated file may hold the last free blocks
 			return nil, err
 		}
-		return &patientFile{diskSpace: p.diskSpace, make: func() (types.WritableFile, error) { return p.createEmpty(dir, name, int64(size)) }}, nil
+		return &patientFile{
+			diskSpace: p.diskSpace,
+			make:      func() (types.WritableFile, error) { return p.createEmpty(dir, name, int64(size)) },
+		}, nil
 	}
 	return p.patient(f, err)
 }

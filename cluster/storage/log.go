@@ -55,7 +55,15 @@ var (
 
 // NewLog returns a Log over a store. stored is called after each write.
 func NewLog(under raft.LogStore, f failer, stall time.Duration, stored func(int, int64, time.Duration)) *Log {
-	s := &Log{under: under, fatal: f, stall: stall, stored: stored, accepted: func() {}, chained: func() bool { return false }, diskSpace: &diskSpace{}}
+	s := &Log{
+		under:     under,
+		fatal:     f,
+		stall:     stall,
+		stored:    stored,
+		accepted:  func() {},
+		chained:   func() bool { return false },
+		diskSpace: &diskSpace{},
+	}
 	s.Sizes.Full = make(chan struct{}, 1)
 	s.pendingWrites.init()
 	s.timer = time.AfterFunc(time.Hour, func() {
@@ -314,5 +322,7 @@ func (s *Sizes) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.Fresh.Store(0)
-	s.total, s.last, s.marks = 0, 0, nil
+	s.total = 0
+	s.last = 0
+	s.marks = nil
 }

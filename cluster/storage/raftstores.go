@@ -81,7 +81,8 @@ func (l raftLogs) DeleteRange(first, last uint64) error {
 		return err
 	}
 	// Use first <= begin, because compaction may have advanced the first index since Raft read it.
-	if installed := first <= begin && len(list) > 0 && first <= list[0].Index; !installed && first <= l.applied() {
+	installed := first <= begin && len(list) > 0 && first <= list[0].Index
+	if !installed && first <= l.applied() {
 		return l.stable.Fatal.Fail(fmt.Errorf("entries %d to %d: %w", first, last, ErrDiverged))
 	}
 	if len(list) > 0 && first <= list[0].Index && list[0].Index < last {
@@ -156,7 +157,13 @@ func (s sink) Write(b []byte) (written int, err error) {
 }
 
 // Create persists the snapshot's Raft term and then begins the snapshot.
-func (s *RaftSnapshots) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+func (s *RaftSnapshots) Create(
+	version raft.SnapshotVersion,
+	index, term uint64,
+	members raft.Configuration,
+	membersIndex uint64,
+	trans raft.Transport,
+) (raft.SnapshotSink, error) {
 	if err := s.Stable.reach(term); err != nil {
 		return nil, err
 	}

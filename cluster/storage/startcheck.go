@@ -295,13 +295,19 @@ func (s *Stores) openMark(f *found) error {
 	mark := &acknowledged{fatal: o.Fatal, now: now}
 	err = space.Try(o.AwaitSpace, func() (err error) { mark.file, err = watermark.Create(o.FS, path, now); return err })
 	if err == nil {
-		s.Log.mark, s.stable.mark, s.stable.summed = mark, mark, o.Summed
+		s.Log.mark = mark
+		s.stable.mark = mark
+		s.stable.summed = o.Summed
 	}
 	return err
 }
 
 // ForRaft returns the stores to pass to the Raft library. replayed is the result of Prepare.
-func (s *Stores) ForRaft(snaps raft.SnapshotStore, replayed *raft.SnapshotMeta, applied func() uint64) (raft.LogStore, raft.StableStore, raft.SnapshotStore) {
+func (s *Stores) ForRaft(
+	snaps raft.SnapshotStore,
+	replayed *raft.SnapshotMeta,
+	applied func() uint64,
+) (raft.LogStore, raft.StableStore, raft.SnapshotStore) {
 	shown := &RaftSnapshots{SnapshotStore: snaps, Stable: s.stable, Ending: s.options.Ending}
 	shown.applied.Store(replayed)
 	// Entries applied before the restart are committed, even if Cut removed their events and they have not been
@@ -388,7 +394,8 @@ func (f *found) scan(s *Stores) error {
 			if err := s.Cache.DeleteRange(f.first, i); err != nil {
 				return err
 			}
-			if f.first = i + 1; i == f.last {
+			f.first = i + 1
+			if i == f.last {
 				f.first, f.last = 0, 0
 			}
 		}

@@ -23,8 +23,13 @@ import (
 // and vote, needs two.
 func OpenWAL(dir string, vfs types.VFS, meta types.MetaStore, segmentSize int, logger *slog.Logger) (*WAL, error) {
 	known := new(files)
-	wal, err := raftwal.Open(dir, raftwal.WithMetaStore(&rotation{meta, vfs, known}), raftwal.WithSegmentFiler(rotatingFiler{segment.NewFiler(dir, visibleFS{vfs}), known}),
-		raftwal.WithSegmentSize(segmentSize), raftwal.WithLogger(raftlogger.New(logger, "raft-wal")))
+	wal, err := raftwal.Open(
+		dir,
+		raftwal.WithMetaStore(&rotation{meta, vfs, known}),
+		raftwal.WithSegmentFiler(rotatingFiler{segment.NewFiler(dir, visibleFS{vfs}), known}),
+		raftwal.WithSegmentSize(segmentSize),
+		raftwal.WithLogger(raftlogger.New(logger, "raft-wal")),
+	)
 	if err != nil {
 		return nil, errors.Join(err, meta.Close()) // close meta to release its file lock
 	}
@@ -93,7 +98,9 @@ func (r *rotation) Load(dir string) (types.PersistentState, error) {
 	}
 	now := time.Now()
 	sealed := &state.Segments[n-1]
-	sealed.SealTime, sealed.MaxIndex, sealed.IndexStart = now, t.last, t.indexStart
+	sealed.SealTime = now
+	sealed.MaxIndex = t.last
+	sealed.IndexStart = t.indexStart
 	state.Segments = append(state.Segments, types.SegmentInfo{
 		ID: state.NextSegmentID, BaseIndex: t.last + 1, MinIndex: t.last + 1,
 		SizeLimit: sealed.SizeLimit, Codec: sealed.Codec, CreateTime: now,
@@ -135,7 +142,8 @@ func readTail(dir string, vfs types.VFS, info types.SegmentInfo) (t tail, err er
 	writer := w.(*segment.Writer)
 	if t.indexStart > 0 {
 		whole, err := t.wholeIndex(file, writer)
-		if t.torn = !whole; err != nil || whole {
+		t.torn = !whole
+		if err != nil || whole {
 			return t, err
 		}
 	}
