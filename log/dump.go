@@ -222,8 +222,8 @@ func (d *dumper) search(from int64) (int64, error) {
 			continue
 		}
 		h, err := decodeFrameHeader(b)
-		corrupt := err != nil && !errors.Is(err, ErrFormat)
-		if corrupt || h.first < d.next || h.length > end-off {
+		badHeader := err != nil && !errors.Is(err, ErrFormat)
+		if badHeader || h.first < d.next || h.length > end-off {
 			continue
 		}
 		probe.seek(off)
