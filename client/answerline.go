@@ -43,7 +43,8 @@ func decodeAnswer(node string, line []byte) (lineAnswer, error) {
 	if err != nil {
 		return a, fmt.Errorf("%s: decode response line: %w", node, err)
 	}
-	if a.leader = form.Leader; form.Request != nil {
+	a.leader = form.Leader
+	if form.Request != nil {
 		a.request, a.named = *form.Request, true
 	}
 	return a, nil

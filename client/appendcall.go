@@ -178,7 +178,8 @@ func (a *appendCall) mayShare() bool {
 	if a.options != nil && a.options.hasKey {
 		key, has = a.options.key, true
 	}
-	return !has || key != "" && len(key) <= sharedKey && !strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r == 0x7f })
+	isSpaceOrControl := func(r rune) bool { return r <= ' ' || r == 0x7f }
+	return !has || key != "" && len(key) <= sharedKey && !strings.ContainsFunc(key, isSpaceOrControl)
 }
 
 // requestError converts an error from a shared connection to the error that a standalone request would have returned.

@@ -296,7 +296,8 @@ var tooLong = []int{http.StatusRequestEntityTooLarge, http.StatusRequestURITooLo
 // rejection by a node. Anything else comes from a proxy, which may have forwarded the request before it failed.
 func refusal(resp *http.Response, node string, content []byte) error {
 	p := decodeProblem(resp.StatusCode, nodeName(resp, node), content)
-	if p.Code == "" && resp.Request.Method == http.MethodHead && resp.StatusCode < 500 && resp.Header.Get("Content-Type") == typeProblem {
+	isProblemType := resp.Header.Get("Content-Type") == typeProblem
+	if p.Code == "" && resp.Request.Method == http.MethodHead && resp.StatusCode < 500 && isProblemType {
 		p.Code = CodeInvalidRequest // a HEAD response has no body, so infer the code from the status
 		if resp.StatusCode == http.StatusNotFound {
 			p.Code = CodeNotFound

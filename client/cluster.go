@@ -201,7 +201,10 @@ func upgradeCall(body string) *call {
 
 // administer sends a change to the cluster's configuration. It does not retry an attempt that may have succeeded.
 func (c *Client) administer(ctx context.Context, r *call) (*response, error) {
-	r.leader, r.write, r.once, r.limit = true, true, true, changeLimit
+	r.leader = true
+	r.write = true
+	r.once = true
+	r.limit = changeLimit
 	a, err := c.do(ctx, r)
 	return a, explainUnknown(err, "the cluster changed")
 }

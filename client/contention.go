@@ -138,7 +138,8 @@ func (t *turns) leaveLocked(p *place) {
 	if i < 0 {
 		return
 	}
-	if q.places = slices.Delete(q.places, i, i+1); i > 0 {
+	q.places = slices.Delete(q.places, i, i+1)
+	if i > 0 {
 		return
 	}
 	q.overdue.Stop()

@@ -222,7 +222,12 @@ func (d *deciding[S]) mayTryAgain() bool {
 // append commits the writes of a decision, on the condition that the state has not changed since the last read.
 func (d *deciding[S]) append(ctx context.Context, writes Writes) error {
 	events := writes.Events
-	a := appendCall{Append: event.Append{Conditions: d.model.conditions()}, log: d.model.log, position: d.model.position, final: d.model.isFinal}
+	a := appendCall{
+		Append:   event.Append{Conditions: d.model.conditions()},
+		log:      d.model.log,
+		position: d.model.position,
+		final:    d.model.isFinal,
+	}
 	if a.resolveFor = d.c.cfg.RetryFor; a.resolveFor < 0 { // a negative RetryFor disables only the retries of each request
 		a.resolveFor = defaultRetryFor
 	}

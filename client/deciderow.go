@@ -73,7 +73,10 @@ func (d *deciding[S]) readRow(ctx context.Context) error {
 	var row rowForm
 	a, err := d.c.fetchInto(ctx, d.c.read(rowPath(name, key), &ReadOptions{}, nil), &row)
 	if p, ok := errors.AsType[*Problem](err); ok && p.Code == CodeNotFound && p.Position > 0 {
-		d.model.log, row.AsOf, row.Basis, row.Stale = p.Log, p.Position, p.Basis, p.Stale
+		d.model.log = p.Log
+		row.AsOf = p.Position
+		row.Basis = p.Basis
+		row.Stale = p.Stale
 	} else if err != nil {
 		return err
 	} else {
@@ -97,7 +100,9 @@ func (d *deciding[S]) readRow(ctx context.Context) error {
 	if !exists {
 		row.State = []byte(source.Init)
 	}
-	d.model.position, d.model.basis, d.model.fallback.rowExists = row.AsOf, row.Basis, exists
+	d.model.position = row.AsOf
+	d.model.basis = row.Basis
+	d.model.fallback.rowExists = exists
 	d.made.State, d.changed = *new(S), true
 	if err := json.Unmarshal(row.State, &d.made.State); err != nil {
 		return fmt.Errorf("decode row %q of projection %q: %w", key, name, err)

@@ -84,7 +84,9 @@ func (c *Client) deletion(stream string, o *DeleteOptions, dry bool) *call {
 		to.Set("dry_run", "true")
 	}
 	r := change(http.MethodDelete, withQuery(streamPath(stream), to), nil)
-	r.write, r.limit, r.log = !dry, removalLimit, o.Log
+	r.write = !dry
+	r.limit = removalLimit
+	r.log = o.Log
 	r.header = map[string]string{headerIdempotencyKey: event.NewID()} // a delayed attempt must not delete a recreated stream
 	if o.Version > 0 {
 		r.header["If-Match"] = fmt.Sprintf(`"%d"`, o.Version)

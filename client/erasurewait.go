@@ -40,7 +40,9 @@ func (c *Client) AwaitErasure(ctx context.Context, r ErasureRequest, e Erasure) 
 		if err != nil {
 			return e, err
 		}
-		e.Gone, e.Nodes, e.Statement = now.Gone, now.Nodes, now.Statement
+		e.Gone = now.Gone
+		e.Nodes = now.Nodes
+		e.Statement = now.Statement
 		if e.Gone || !lockedUntil(&e).IsZero() {
 			return e, c.verifyErasure(ctx, r, &e)
 		}

@@ -154,7 +154,10 @@ func (p *eventParser) time() int64 {
 		p.failed = p.failed || n >= below
 		return n
 	}
-	hour, minute, second, nanosecond := number(11, 13, 24), number(14, 16, 60), number(17, 19, 60), number(20, 29, 1e9)
+	hour := number(11, 13, 24)
+	minute := number(14, 16, 60)
+	second := number(17, 19, 60)
+	nanosecond := number(20, 29, 1e9)
 	p.failed = p.failed || b[13] != ':' || b[16] != ':' || b[19] != '.' || b[29] != 'Z' || b[30] != '"'
 	p.rest = b[len(form):]
 	return p.midnight + ((hour*60+minute)*60+second)*1e9 + nanosecond
@@ -173,7 +176,8 @@ func (p *eventParser) anyEvent(e *event.Event) {
 // only decodes b, which must contain exactly one event. It tries the fast path first.
 func (p *eventParser) only(b []byte) (e event.Event, err error) {
 	p.parser = parser{rest: b}
-	if p.event(&e); p.failed || len(p.rest) > 0 {
+	p.event(&e)
+	if p.failed || len(p.rest) > 0 {
 		return event.DecodeEvent(b)
 	}
 	return e, nil

@@ -172,6 +172,13 @@ func (b *fileBody) Close() error {
 func (f *Files) NoteBackup(ctx context.Context) error {
 	ctx, cancel := f.bounded(ctx)
 	defer cancel()
-	_, err := f.c.exchange(ctx, f.node, &call{method: http.MethodPost, target: "/v1/backups", body: []byte("{}"), log: f.c.history.newest(), limit: 2 * f.idle, redirects: true})
+	_, err := f.c.exchange(ctx, f.node, &call{
+		method:    http.MethodPost,
+		target:    "/v1/backups",
+		body:      []byte("{}"),
+		log:       f.c.history.newest(),
+		limit:     2 * f.idle,
+		redirects: true,
+	})
 	return err
 }

@@ -135,7 +135,9 @@ func (f *rowFeed) copyAll(ctx context.Context, at Checkpoint, generation uint64)
 			return errRedefined // the extra row has disappeared, and an empty page does not reveal its generation
 		}
 		if len(batch.Rows) <= f.size {
-			batch.Checkpoint, f.after, f.target = at, at, 0
+			batch.Checkpoint = at
+			f.after = at
+			f.target = 0
 			return f.deliver(batch)
 		}
 		batch.Rows, o.After = batch.Rows[:f.size], batch.Rows[f.size-1].Key

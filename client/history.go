@@ -106,7 +106,14 @@ func (h *history) logFor(log string, position uint64, write bool) (string, error
 // logChanged returns a log-changed Problem for a position that was read from log was, when the node now serves log is.
 // common is the last position that both logs share, or zero if the served log does not descend from the other.
 func logChanged(node, is, was string, common uint64) *Problem {
-	p := &Problem{Type: CodePrefix + CodeLogChanged, Code: CodeLogChanged, Status: http.StatusConflict, Node: node, Log: is, CommonPosition: common}
+	p := &Problem{
+		Type:           CodePrefix + CodeLogChanged,
+		Code:           CodeLogChanged,
+		Status:         http.StatusConflict,
+		Node:           node,
+		Log:            is,
+		CommonPosition: common,
+	}
 	if common == 0 {
 		p.Detail = fmt.Sprintf("node %s serves log %s, which does not continue log %s: restart the application if it only appends; otherwise reprocess the log from the start", node, is, was)
 	} else {

@@ -211,8 +211,15 @@ func (c *Client) settle(ctx context.Context, group, log string, form api.SettleR
 		if s.Status == http.StatusOK {
 			continue
 		}
-		p := &Problem{Type: s.Type, Code: strings.TrimPrefix(s.Type, CodePrefix), Status: s.Status, Node: a.node,
-			Group: group, EventPosition: s.Position, Detail: fmt.Sprintf("the event at position %d was redelivered, or its lease was revoked", s.Position)}
+		p := &Problem{
+			Type:          s.Type,
+			Code:          strings.TrimPrefix(s.Type, CodePrefix),
+			Status:        s.Status,
+			Node:          a.node,
+			Group:         group,
+			EventPosition: s.Position,
+			Detail:        fmt.Sprintf("the event at position %d was redelivered, or its lease was revoked", s.Position),
+		}
 		if p.Code == CodeAlreadySettled {
 			p.Detail = fmt.Sprintf("the event at position %d is already settled", s.Position)
 		}

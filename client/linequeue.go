@@ -92,7 +92,8 @@ func (q *lineQueue) push(l *queuedLine, wait bool) bool {
 	if q.ended || q.stopped {
 		return false
 	}
-	if q.alone++; len(q.lines) > 0 {
+	q.alone++
+	if len(q.lines) > 0 {
 		q.alone = 0
 	}
 	l.since = time.Now()
@@ -180,7 +181,8 @@ func (q *lineQueue) answer(number uint64) *queuedLine {
 	if number >= q.first+uint64(q.sentLocked()) {
 		return nil
 	}
-	if q.heard = time.Now(); number < q.first {
+	q.heard = time.Now()
+	if number < q.first {
 		return nil
 	}
 	return q.removeLocked(int(number - q.first))
@@ -225,7 +227,9 @@ func (q *lineQueue) removeLocked(i int) *queuedLine {
 	} else {
 		q.lines = q.lines[gone:]
 	}
-	q.first, q.next, q.touched = q.first+uint64(gone), max(q.next-gone, 0), max(q.touched-gone, 0)
+	q.first += uint64(gone)
+	q.next = max(q.next-gone, 0)
+	q.touched = max(q.touched-gone, 0)
 	q.room.Signal()
 	if q.current != nil && q.current.inOrder {
 		q.more.Broadcast()
@@ -246,7 +250,9 @@ type lineMode struct {
 func (q *lineQueue) rewind(mode lineMode) *lineBody {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.current, q.begun, q.next = &lineBody{lineMode: mode, q: q}, time.Now(), 0
+	q.current = &lineBody{lineMode: mode, q: q}
+	q.begun = time.Now()
+	q.next = 0
 	q.out.Reset()
 	q.more.Broadcast()
 	return q.current
@@ -302,7 +308,8 @@ func (b *lineBody) takeLocked() bool {
 		return false
 	}
 	if l := q.lines[q.next]; l != nil && l.err == nil {
-		if b.short > 0 && b.size > 0 && b.size+len(l.b) > b.short || b.inOrder && !l.mayFollow(q.lines[:q.next]) {
+		isTooLong := b.short > 0 && b.size > 0 && b.size+len(l.b) > b.short
+		if isTooLong || b.inOrder && !l.mayFollow(q.lines[:q.next]) {
 			return false
 		}
 		q.out.WriteByte('{')

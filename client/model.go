@@ -39,7 +39,11 @@ var errStale = errors.New("events have changed since they were read")
 func (m *model) read(ctx context.Context, fold func(*event.Event) error) error {
 	r := &modelRead{model: m, fold: fold, buffers: len(m.streams) > 1 || len(m.streams) == 1 && !m.query.IsZero()}
 	r.options = ReadOptions{Basis: m.basis, Limit: pageSize, Log: m.log, Local: m.local}
-	defer func() { m.position, m.log, m.basis = r.options.AtPosition, r.options.Log, r.basis }()
+	defer func() {
+		m.position = r.options.AtPosition
+		m.log = r.options.Log
+		m.basis = r.basis
+	}()
 	if m.local {
 		m.provisional = true
 		r.options.Log, r.options.MinPosition = m.c.history.readFloor()
@@ -69,7 +73,13 @@ func (m *model) conditions() []event.Condition {
 	}
 	list := make([]event.Condition, 0, len(m.streams)+1)
 	for _, s := range m.streams {
-		list = append(list, event.Condition{Kind: event.UnchangedSince, Stream: s.Stream, Projection: m.row.Projection, After: m.position, Log: m.log})
+		list = append(list, event.Condition{
+			Kind:       event.UnchangedSince,
+			Stream:     s.Stream,
+			Projection: m.row.Projection,
+			After:      m.position,
+			Log:        m.log,
+		})
 	}
 	if !m.query.IsZero() {
 		list = append(list, event.Condition{Kind: event.UnchangedSince, Query: m.query, After: m.position, Log: m.log})
@@ -126,7 +136,9 @@ func (r *modelRead) check(p *Page) error {
 		return errStale
 	}
 	if o.AtPosition == 0 || p.Basis == "" {
-		o.AtPosition, o.Log, r.basis = p.Position, p.Log, p.Basis
+		o.AtPosition = p.Position
+		o.Log = p.Log
+		r.basis = p.Basis
 	}
 	return nil
 }

@@ -171,7 +171,10 @@ func (n *nodes) learn(members []string, leader string) {
 	}
 	n.former = slices.DeleteFunc(n.former, func(node string) bool { return slices.Contains(members, node) })
 	n.former = n.former[:min(len(n.former), maxFormer)]
-	n.members, n.leader, n.learned, n.changed = members, leader, time.Now(), false
+	n.members = members
+	n.leader = leader
+	n.learned = time.Now()
+	n.changed = false
 	if cool := n.failing[leader]; cool != nil {
 		cool.until = time.Now() // another node can reach the leader, so end its cooldown
 	}

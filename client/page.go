@@ -49,7 +49,8 @@ func eachPage[T any](limit int, yield func(T, error) bool, next func() (items []
 			if !yield(item, nil) {
 				return
 			}
-			if limit--; limit == 0 {
+			limit--
+			if limit == 0 {
 				return
 			}
 		}
@@ -66,7 +67,9 @@ func eachLinked[P, T any](ctx context.Context, c *Client, r *call, limit int, yi
 			return nil, false, err
 		}
 		items, next := of(&page)
-		r.target, r.log, r.position = localTarget(a.node, next), a.header.Get(headerLog), a.position()
+		r.target = localTarget(a.node, next)
+		r.log = a.header.Get(headerLog)
+		r.position = a.position()
 		return items, next != "", nil
 	})
 }
@@ -101,7 +104,9 @@ func (c *Client) iterate(ctx context.Context, o ReadOptions, first func(*ReadOpt
 				break
 			}
 			open = a.more
-			asked, p, received := r, a.outline(r), time.Now()
+			asked := r
+			p := a.outline(r)
+			received := time.Now()
 			fetchAhead := prefetches && p.Next != "" && (left <= 0 || left > largePage)
 			if fetchAhead {
 				r, spare = p.nextLarge(left-largePage, spare), nil
@@ -125,7 +130,8 @@ func (c *Client) iterate(ctx context.Context, o ReadOptions, first func(*ReadOpt
 				if !yield(events[i], nil) {
 					return
 				}
-				if left--; left == 0 {
+				left--
+				if left == 0 {
 					return
 				}
 			}
@@ -135,12 +141,17 @@ func (c *Client) iterate(ctx context.Context, o ReadOptions, first func(*ReadOpt
 				return
 			case fetchAhead: // the next page is on its way
 			case !prefetches:
-				r, spare, get = p.nextPages(left, spare), nil, ask
+				r = p.nextPages(left, spare)
+				spare = nil
+				get = ask
 			default:
 				if open != nil {
 					open.w.end()
 				}
-				r, spare, get, open = p.nextLarge(left, spare), nil, ask, nil
+				r = p.nextLarge(left, spare)
+				spare = nil
+				get = ask
+				open = nil
 			}
 		}
 		yield(event.Event{}, err)
@@ -159,7 +170,11 @@ func releaseEvents(memory *[]event.Event, events []event.Event) {
 // next returns the request for the next page.
 func (p *Page) next() *call {
 	r := *p.request
-	r.target, r.log, r.position, r.shares, r.pages = p.Next, p.Log, p.Position, false, 1
+	r.target = p.Next
+	r.log = p.Log
+	r.position = p.Position
+	r.shares = false
+	r.pages = 1
 	return &r
 }
 
@@ -230,8 +245,13 @@ func (a *response) page(r *call, buffer []event.Event) (Page, error) {
 		events = framed
 	}
 	p := a.outline(r)
-	p.Events, p.Version, p.Next, p.Head = events, form.Version, localTarget(a.node, form.Next), form.Head
-	p.Basis, p.Stale, p.fallback = form.Basis, form.Stale, fallbackHeadersOf(a.header)
+	p.Events = events
+	p.Version = form.Version
+	p.Next = localTarget(a.node, form.Next)
+	p.Head = form.Head
+	p.Basis = form.Basis
+	p.Stale = form.Stale
+	p.fallback = fallbackHeadersOf(a.header)
 	return p, nil
 }
 
@@ -262,7 +282,8 @@ func decodeUsualPage(b []byte, buffer []event.Event) (form pageForm, events []ev
 	for more := !p.optional("]"); more && !p.failed; more = p.optional(",") {
 		var e event.Event
 		at := p.rest
-		if p.event(&e); p.failed {
+		p.event(&e)
+		if p.failed {
 			p.rest = at
 			p.anyEvent(&e)
 		}
@@ -279,7 +300,8 @@ func decodeUsualPage(b []byte, buffer []event.Event) (form pageForm, events []ev
 		if end.optional(`,"basis":`) {
 			last.Basis = string(end.plain())
 		}
-		if end.literal("}"); !end.failed && (len(end.rest) == 0 || string(end.rest) == "\n") {
+		end.literal("}")
+		if !end.failed && (len(end.rest) == 0 || string(end.rest) == "\n") {
 			return last, events, true
 		}
 	}

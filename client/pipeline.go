@@ -71,7 +71,14 @@ func (c *Client) AppendStream(ctx context.Context, lines iter.Seq[event.Append],
 			o.WindowBytes = 4 << 20
 		}
 		ctx, cancel := context.WithCancelCause(ctx)
-		p := &pipeline{c: c, o: o, yield: yield, queue: newLineQueue(o.Window, o.WindowBytes), size: min(o.WindowBytes, mostOfProxies), asks: !o.OneByOne}
+		p := &pipeline{
+			c:     c,
+			o:     o,
+			yield: yield,
+			queue: newLineQueue(o.Window, o.WindowBytes),
+			size:  min(o.WindowBytes, mostOfProxies),
+			asks:  !o.OneByOne,
+		}
 		var feeder sync.WaitGroup
 		broken := make(chan error, 1) // receives nil if lines returned normally, and an error if it panicked or exited
 		feeder.Go(func() {
@@ -138,7 +145,8 @@ func (p *pipeline) feed(lines iter.Seq[event.Append]) {
 				line.others = append(line.others, stream)
 			}
 		}
-		if line.encode(&a, p.o.KeepErased); !p.queue.push(line, true) {
+		line.encode(&a, p.o.KeepErased)
+		if !p.queue.push(line, true) {
 			return
 		}
 	}
@@ -265,10 +273,13 @@ func (p *pipeline) exchange(ctx context.Context, t *retries, node, query string,
 	}
 	defer resp.Body.Close()
 	if is := resp.Header.Get(headerLog); is != p.log {
-		p.begun, p.log, p.asks = 0, is, !p.o.OneByOne
+		p.begun = 0
+		p.log = is
+		p.asks = !p.o.OneByOne
 	}
 	p.last = 0
-	if p.endAt = 0; log != "" && log != p.c.history.newest() {
+	p.endAt = 0
+	if log != "" && log != p.c.history.newest() {
 		// The cluster has a newer log. The conditions of the queued lines refer to the log ID in this request, but
 		// later lines may refer to the newer log and so need a new request.
 		p.endAt = p.answered + p.queue.state().lines

@@ -163,7 +163,8 @@ func decodeProblem(status int, node string, body []byte) *Problem {
 // transient reports whether the same request may succeed soon or on another node. Building a projection can take hours,
 // so that is not considered transient. A problem without a code comes from a proxy.
 func (p *Problem) transient() bool {
-	return p.Code == "" || p.Status >= 500 && p.Code != CodeBuilding || p.Code == CodeNotAttempted || p.Code == CodeRateLimited
+	isServerError := p.Status >= 500 && p.Code != CodeBuilding
+	return p.Code == "" || isServerError || p.Code == CodeNotAttempted || p.Code == CodeRateLimited
 }
 
 // unknown reports whether an append may have committed despite the error p. Status 503 and a full disk guarantee that

@@ -74,7 +74,9 @@ func (c *Client) TryProjection(ctx context.Context, definition []byte, o TryOpti
 		v.Set("prefix", o.Prefix)
 	}
 	r := c.read("/v1/projections/try", &ReadOptions{After: o.After, Limit: o.Limit}, v)
-	r.method, r.body, r.limit = http.MethodPost, append([]byte{}, definition...), o.For+c.cfg.AttemptTimeout
+	r.method = http.MethodPost
+	r.body = append([]byte{}, definition...)
+	r.limit = o.For + c.cfg.AttemptTimeout
 	form, err := fetch[struct {
 		Rows []rowForm `json:"rows"`
 		Attempt

@@ -32,7 +32,8 @@ func nodeURL(address string) (string, error) {
 		s = "http://" + s
 	}
 	u, err := url.Parse(s)
-	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") || u.RawQuery != "" || u.Fragment != "" {
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
 		return "", fmt.Errorf("node %q is not an address such as http://127.0.0.1:7070", address)
 	}
 	return u.Scheme + "://" + u.Host + strings.TrimRight(u.EscapedPath(), "/"), nil
@@ -88,7 +89,12 @@ func (c *Client) request(ctx context.Context, method, node, target string, body 
 	token := c.cfg.Token
 	if c.cfg.TokenSource != nil {
 		if token, err = c.cfg.TokenSource(); err != nil {
-			p := &Problem{Type: CodePrefix + CodeUnauthenticated, Code: CodeUnauthenticated, Status: http.StatusUnauthorized, Detail: err.Error()}
+			p := &Problem{
+				Type:   CodePrefix + CodeUnauthenticated,
+				Code:   CodeUnauthenticated,
+				Status: http.StatusUnauthorized,
+				Detail: err.Error(),
+			}
 			return nil, &notSentError{p}
 		}
 	}

@@ -62,7 +62,14 @@ func (c *Client) RowChanges(ctx context.Context, projection string, o RowChanges
 	if err != nil {
 		return RowChanges{}, err
 	}
-	changes := RowChanges{Compare: form.Compare, Rows: make([]Row, len(form.Rows)), Ended: form.Ended, More: form.More, AsOf: form.AsOf, Generation: form.Generation}
+	changes := RowChanges{
+		Compare:    form.Compare,
+		Rows:       make([]Row, len(form.Rows)),
+		Ended:      form.Ended,
+		More:       form.More,
+		AsOf:       form.AsOf,
+		Generation: form.Generation,
+	}
 	for i := range form.Rows {
 		row := form.Rows[i].row()
 		row.AsOf, row.Generation = form.AsOf, form.Generation

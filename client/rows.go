@@ -106,7 +106,8 @@ func (c *Client) Rows(ctx context.Context, projection string, o RowsOptions) ite
 			if err != nil {
 				return nil, false, err
 			}
-			if next.After, next.Log = page.Next, page.Log; o.Index != "" {
+			next.After, next.Log = page.Next, page.Log
+			if o.Index != "" {
 				next.MinPosition = page.AsOf
 			} else { // a time that has not passed yet would resolve to a different position for each page
 				next.AtPosition, next.AtTime = page.AsOf, time.Time{}

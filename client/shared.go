@@ -90,7 +90,9 @@ func (h *sharing) newLine() *queuedLine {
 }
 
 func (h *sharing) reuse(l *queuedLine) {
-	l.result, l.read, l.err = Result{}, readAnswer{}, nil
+	l.result = Result{}
+	l.read = readAnswer{}
+	l.err = nil
 	h.lines.Put(l)
 }
 

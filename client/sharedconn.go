@@ -55,7 +55,8 @@ var errNotShared = errors.New("the connection accepts no more lines")
 func (s *sharedConn) append(ctx context.Context, a *event.Append) (Result, error) {
 	l := s.sharing.newLine()
 	// If the append cannot be encoded, let the standalone request path report the error.
-	if l.encode(a, false); l.err != nil || len(l.b) > sharedBytes {
+	l.encode(a, false)
+	if l.err != nil || len(l.b) > sharedBytes {
 		return Result{}, errNotShared
 	}
 	if err := s.await(ctx, l); err != nil {

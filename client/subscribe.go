@@ -208,7 +208,8 @@ func (b *batcher) deliver(ctx context.Context, s Subscriber) error {
 // gather builds a batch that starts with a, within the MaxEvents and MaxWait limits.
 func (b *batcher) gather(ctx context.Context, a arrival) Batch {
 	var batch Batch
-	if batch.add(a); len(batch.Events) > 0 {
+	batch.add(a)
+	if len(batch.Events) > 0 {
 		batch.Events = slices.Grow(batch.Events, min(len(b.arrived), b.o.MaxEvents-1))
 	}
 	var late <-chan time.Time

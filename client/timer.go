@@ -46,7 +46,8 @@ func (c *Client) setTimer(ctx context.Context, member, when, replaces string, a 
 	c.beginAppend(ctx, &w, r, a)
 	optionalMember(&w, member, when)
 	optionalMember(&w, "replaces", replaces)
-	if w.Raw("}"); w.Err != nil {
+	w.Raw("}")
+	if w.Err != nil {
 		return TimerSet{}, fmt.Errorf("encode append: %w", &encodingError{w.Err})
 	}
 	r.body, r.header = w.B, map[string]string{headerIdempotencyKey: key}

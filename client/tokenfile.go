@@ -38,7 +38,9 @@ func TokenFile(path string) func() (string, error) {
 		read = time.Time{}
 		switch {
 		case err == nil:
-			token, read, deadline = found, time.Now(), time.Time{}
+			token = found
+			read = time.Now()
+			deadline = time.Time{}
 		case token == "" || hasExpired(token):
 			return "", err
 		}

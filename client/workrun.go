@@ -182,7 +182,8 @@ func (w *work) checkEvery() time.Duration {
 func (w *work) extend() {
 	now := time.Now()
 	for r := range w.unsettled {
-		if r.settling || r.extending || r.lost != nil || r.until.Sub(now) > r.lease*2/3 {
+		isBusy := r.settling || r.extending
+		if isBusy || r.lost != nil || r.until.Sub(now) > r.lease*2/3 {
 			continue
 		}
 		if at := slices.Index(w.ready, r); at >= 0 && r.begun.IsZero() {

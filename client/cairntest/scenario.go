@@ -44,7 +44,9 @@ func Given[S any](t testing.TB, d client.Decider[S], history ...event.Event) Sce
 
 // Erased returns an event as Fold receives it after an erasure.
 func Erased(e event.Event) event.Event {
-	e.Erased, e.Data, e.Meta = true, []byte("null"), nil
+	e.Erased = true
+	e.Data = []byte("null")
+	e.Meta = nil
 	return e
 }
 
@@ -173,7 +175,8 @@ func (s Scenario[S]) check(events []event.Event, given map[streamID]event.Event)
 			return fmt.Errorf("event %d compensates %q, but stream %q has no event with that id", i, e.Compensates, e.Stream)
 		}
 		earlier, used := given[streamID{e.Stream, e.ID}]
-		if isRepeated = isRepeated && used && event.SameContent(&earlier, e); used {
+		isRepeated = isRepeated && used && event.SameContent(&earlier, e)
+		if used {
 			reused = e.ID
 		} else if e.ID != "" {
 			given[streamID{e.Stream, e.ID}] = *e
@@ -188,7 +191,8 @@ func (s Scenario[S]) check(events []event.Event, given map[streamID]event.Event)
 // validate passes events through the client's encoder, and the node's decoder and checks.
 func validate(events []event.Event) error {
 	var w appendjson.Encoder
-	if w.Append(&event.Append{Events: events}); w.Err != nil {
+	w.Append(&event.Append{Events: events})
+	if w.Err != nil {
 		return w.Err
 	}
 	a, err := appendjson.Decode(w.B, func(string, []byte) error { return event.ErrUnknownMember })
@@ -219,7 +223,10 @@ func (s Scenario[S]) describe(events, patterns []event.Event) string {
 			pattern = patterns[i]
 		}
 		fmt.Fprintf(&b, "\t%s %s", e.Type, normalizedData(&e))
-		e.Stream, pattern.Type, pattern.Data, pattern.IDChosen = s.streamOf(&e), "", nil, false
+		e.Stream = s.streamOf(&e)
+		pattern.Type = ""
+		pattern.Data = nil
+		pattern.IDChosen = false
 		for field, stated := range reflect.ValueOf(pattern).Fields() {
 			value := reflect.ValueOf(e).FieldByIndex(field.Index).Interface()
 			switch name := strings.ToLower(field.Name); {

@@ -112,7 +112,9 @@ func (p *Process) beside(f func()) error {
 	err := <-ended
 	p.mu.Lock()
 	if !p.over {
-		p.over, p.broke, p.outcome = true, true, err
+		p.over = true
+		p.broke = true
+		p.outcome = err
 	}
 	p.mu.Unlock()
 	p.calls.Wait() // wait for steps and waits that were started from other goroutines
@@ -125,12 +127,18 @@ func (p *Process) open() {
 	if p.Begun, err = event.DecodeEvent(reply.Begun); err != nil {
 		p.leave(err)
 	}
-	p.past, p.changes, p.report.Now = reply.Past, reply.Changes, time.Unix(0, p.Begun.Time).UTC()
+	p.past = reply.Past
+	p.changes = reply.Changes
+	p.report.Now = time.Unix(0, p.Begun.Time).UTC()
 	p.keyNames = reply.KeyNames
-	p.steps, p.left, p.counts, p.asked = map[stepID]int{}, map[uint64]bool{}, map[string]uint32{}, map[string]uint32{}
+	p.steps = map[stepID]int{}
+	p.left = map[uint64]bool{}
+	p.counts = map[string]uint32{}
+	p.asked = map[string]uint32{}
 	for i := range p.past {
 		o := &p.past[i]
-		if p.left[o.At] = true; o.Step != "" {
+		p.left[o.At] = true
+		if o.Step != "" {
 			p.steps[stepID{o.Step, o.N}] = i
 		}
 	}
@@ -231,7 +239,8 @@ func (p *Process) got(o *api.ProcessOutcome) *api.ProcessOutcome {
 		p.next = at + 1
 	}
 	p.report.At, p.report.Now = cmp.Or(o.At, p.report.At), o.Time
-	if p.lateAt = 0; o.Late {
+	p.lateAt = 0
+	if o.Late {
 		p.lateAt = o.At
 	}
 	return o
@@ -246,8 +255,16 @@ const (
 // the cluster is unavailable, because giving up would repeat a step's side effects.
 func (p *Process) tell(r api.ProcessReport) api.ProcessReply {
 	all := &p.report
-	r.Begins, r.Hears, r.Worker, r.Position, r.Fence, r.Attempt = all.Begins, all.Hears, all.Worker, all.Position, all.Fence, all.Attempt
-	r.Last, r.At, r.Now, r.Left = all.Last, all.At, all.Now, slices.Collect(maps.Keys(p.left))
+	r.Begins = all.Begins
+	r.Hears = all.Hears
+	r.Worker = all.Worker
+	r.Position = all.Position
+	r.Fence = all.Fence
+	r.Attempt = all.Attempt
+	r.Last = all.Last
+	r.At = all.At
+	r.Now = all.Now
+	r.Left = slices.Collect(maps.Keys(p.left))
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		reply, err := p.send(&r)
 		var refused *client.Problem

@@ -122,7 +122,13 @@ func (t *Test) Retry() error {
 func (t *Test) Events(stream string) []event.Event { return t.cluster.Events(stream) }
 
 func (t *Test) handle(d *memory.Delivery) {
-	delivery := &client.Delivery{Event: t.cluster.Log[d.Position-1], Group: t.worker.def.Name, Key: d.Key, Attempt: d.Attempt, Fence: d.Fence}
+	delivery := &client.Delivery{
+		Event:   t.cluster.Log[d.Position-1],
+		Group:   t.worker.def.Name,
+		Key:     d.Key,
+		Attempt: d.Attempt,
+		Fence:   d.Fence,
+	}
 	err := t.worker.handle(context.Background(), delivery)
 	if err == nil {
 		t.cluster.Settle(d.Position, api.LeaveDone, nil, "")
@@ -132,7 +138,8 @@ func (t *Test) handle(d *memory.Delivery) {
 	how, in := api.LeaveRetry, (*time.Duration)(nil)
 	if v := verdict(nil); errors.As(err, &v) {
 		parks, again := v.Verdict()
-		if in = &again; parks {
+		in = &again
+		if parks {
 			how = api.LeavePark
 		}
 	}
@@ -146,7 +153,8 @@ func (t *Test) report(_ context.Context, d *client.Delivery, r *api.ProcessRepor
 	if s := r.Did; s != nil && s.Data != nil && t.Crash != nil {
 		id := crashID{d.Key, t.restarts[d.Key], stepID{s.Type, s.N}}
 		if !t.asked[id] {
-			if t.asked[id] = true; t.Crash(s.Type) {
+			t.asked[id] = true
+			if t.Crash(s.Type) {
 				return api.ProcessReply{}, errLost
 			}
 		}

@@ -83,7 +83,8 @@ func (p *Process) wait(w *api.ProcessWait, origin uint64) *api.ProcessOutcome {
 	p.mu.Lock()
 	w.Name, p.name = p.name, ""
 	p.mu.Unlock()
-	if p.next < len(p.past) && w.Row == nil && (len(w.For) > 0 || w.Limit != "") {
+	forEventOrLimit := w.Row == nil && (len(w.For) > 0 || w.Limit != "")
+	if p.next < len(p.past) && forEventOrLimit {
 		if o := &p.past[p.next]; p.left[o.At] && o.Step == "" && o.Limit == w.Limit && o.Name == w.Name && slices.Equal(o.For, w.For) {
 			return p.checked(p.got(o))
 		}

@@ -112,6 +112,13 @@ func (d *Definition) check(runs bool) error {
 // handle is the consumer group handler, called for each event that starts or wakes an instance.
 func (w *worker) handle(ctx context.Context, d *client.Delivery) error {
 	p := &Process{run: run{w: w, ctx: ctx, delivery: d}}
-	p.report = api.ProcessReport{Begins: w.def.Begins, Hears: w.def.Hears, Worker: w.id, Position: d.Event.Position, Fence: d.Fence, Attempt: uint32(d.Attempt)}
+	p.report = api.ProcessReport{
+		Begins:   w.def.Begins,
+		Hears:    w.def.Hears,
+		Worker:   w.id,
+		Position: d.Event.Position,
+		Fence:    d.Fence,
+		Attempt:  uint32(d.Attempt),
+	}
 	return p.handle()
 }
