@@ -103,7 +103,9 @@ func (c *cluster) use(n *memnode.Node) error {
 	}
 	c.mu.Lock()
 	old := c.waker
-	c.node, c.api, c.waker = n, api, waker.Start(task.NewRunner(api.Workflows.Logger), api.Workflows, n, c.secure)
+	c.node = n
+	c.api = api
+	c.waker = waker.Start(task.NewRunner(api.Workflows.Logger), api.Workflows, n, c.secure)
 	c.mu.Unlock()
 	old.Close()
 	return nil

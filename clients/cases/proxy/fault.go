@@ -49,14 +49,17 @@ type fault struct {
 // find returns the fault that hits a request, or nil, and counts the request.
 func find(faults []*fault, node int, r *http.Request) *fault {
 	for _, f := range faults {
-		if f.On != "" && f.On != kindOf(r) || f.Node != nil && *f.Node != node || f.Times < 0 {
+		isOtherKind := f.On != "" && f.On != kindOf(r)
+		isOtherNode := f.Node != nil && *f.Node != node
+		if isOtherKind || isOtherNode || f.Times < 0 {
 			continue
 		}
 		if f.Skip > 0 {
 			f.Skip--
 			continue
 		}
-		if f.Times--; f.Times == 0 {
+		f.Times--
+		if f.Times == 0 {
 			f.Times = -1 // it is used up
 		} else if f.Times < 0 {
 			f.Times = 0 // it has no end
@@ -205,7 +208,8 @@ func (d *doubled) Read(to []byte) (int, error) {
 		b := make([]byte, 4096)
 		n, err := d.from.Read(b)
 		for _, c := range b[:n] {
-			if d.line = append(d.line, c); c == '\n' {
+			d.line = append(d.line, c)
+			if c == '\n' {
 				d.out, d.line = append(append(d.out, d.line...), d.line...), d.line[:0]
 			}
 		}
