@@ -25,10 +25,20 @@ const shortName = "short name"
 func addCommands(a *cli.App, root *cobra.Command) {
 	stream := cli.AsParent(&cobra.Command{Use: "stream", Short: "List, explain and delete streams", Example: `  cairn stream list
   cairn stream why account-42`})
-	log := cli.AsParent(&cobra.Command{Use: "log", Short: "Search, import, export, erase and verify events", Example: `  cairn log find 'ring twice'
-  cairn log export > events.ndjson`})
-	nodeTopic := cli.AsParent(&cobra.Command{Use: "node", Short: "Run a node, or check, repair and recover a stopped one", Example: `  cairn node check --data /var/lib/cairn`})
-	projection, groups, clusterTopic := projections.NewProjection(a), work.NewGroup(a), cluster.NewCluster(a)
+	log := cli.AsParent(&cobra.Command{
+		Use:   "log",
+		Short: "Search, import, export, erase and verify events",
+		Example: `  cairn log find 'ring twice'
+  cairn log export > events.ndjson`,
+	})
+	nodeTopic := cli.AsParent(&cobra.Command{
+		Use:     "node",
+		Short:   "Run a node, or check, repair and recover a stopped one",
+		Example: `  cairn node check --data /var/lib/cairn`,
+	})
+	projection := projections.NewProjection(a)
+	groups := work.NewGroup(a)
+	clusterTopic := cluster.NewCluster(a)
 	clusterTopic.AddCommand(storage.NewAdoptArchive(a))
 	for _, g := range []struct {
 		title    string

@@ -176,7 +176,9 @@ func (n *nodeReport) collect(ctx context.Context, c *client.Client, log string, 
 	}
 	if status := &responses[0]; status.err == nil {
 		var s client.Cluster
-		if status.err = json.Unmarshal(status.body, &s); status.err == nil && s.Log != "" && log != "" && s.Log != log {
+		status.err = json.Unmarshal(status.body, &s)
+		isOtherLog := s.Log != "" && log != "" && s.Log != log
+		if status.err == nil && isOtherLog {
 			lacks("", fmt.Errorf("a node of another cluster responds at its address, with log %s", s.Log))
 			return
 		}

@@ -22,7 +22,8 @@ func isPermanent(err error) bool {
 	if p, ok := errors.AsType[*client.Problem](err); ok {
 		return !client.IsUnknown(err) && slices.Contains(permanentRefusals, p.Code)
 	}
-	return !client.IsUnavailable(err) && !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded) && !errors.As(err, new(*fs.PathError))
+	contextEnded := errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
+	return !client.IsUnavailable(err) && !contextEnded && !errors.As(err, new(*fs.PathError))
 }
 
 // parkRefused parks the delivered event if its result can never be appended, to avoid pointless retries of the handler.

@@ -46,7 +46,13 @@ func erasedText(e *client.Erasure, whole bool) string {
 		fmt.Fprintf(&b, "ended %s\n", words.Plural(e.Ended.Count, "process", "processes"))
 	}
 	fmt.Fprintf(&b, "erased the data of %s: no node returns them any more\n", words.Counted(e.Events, "event"))
-	b.WriteString(leftText(&client.ErasurePlan{Mixed: e.Mixed, Related: e.Related, Shared: e.Shared, Tagged: e.Tagged, MoreLeft: e.MoreLeft}, whole))
+	b.WriteString(leftText(&client.ErasurePlan{
+		Mixed:    e.Mixed,
+		Related:  e.Related,
+		Shared:   e.Shared,
+		Tagged:   e.Tagged,
+		MoreLeft: e.MoreLeft,
+	}, whole))
 	if all := e.Processes; all != nil {
 		var names []string
 		for _, p := range all.First {
@@ -100,7 +106,8 @@ func reportProgress(ctx context.Context, w io.Writer, c *client.Client, id strin
 	for last := ""; sleep.For(ctx, 10*time.Second) == nil; {
 		var b strings.Builder
 		e, err := c.Erasure(ctx, id)
-		if writeNodes(&b, &e); err == nil && b.String() != last {
+		writeNodes(&b, &e)
+		if err == nil && b.String() != last {
 			last = b.String()
 			fmt.Fprint(w, last)
 		}

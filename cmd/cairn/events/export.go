@@ -114,7 +114,12 @@ func (x *exporter) fromCluster(ctx context.Context) error {
 	}
 	x.head = x.bar.HeadOf(ctx, c)
 	if x.follows {
-		return x.follow(ctx, c, client.FollowOptions{Filter: x.filter, After: x.after.Position, Log: cmp.Or(x.after.Log, cluster.Log), Raw: true})
+		return x.follow(ctx, c, client.FollowOptions{
+			Filter: x.filter,
+			After:  x.after.Position,
+			Log:    cmp.Or(x.after.Log, cluster.Log),
+			Raw:    true,
+		})
 	}
 	if x.filter.Stream != "" {
 		return x.write(c.AllOfStream(ctx, x.filter.Stream, stored))
@@ -300,7 +305,11 @@ func (x *exporter) write(events iter.Seq2[event.Event, error]) error {
 			if ferr := x.w.Flush(); ferr != nil || n == 0 {
 				return cmp.Or(ferr, err)
 			}
-			return &cli.PartialError{Done: "export ended after " + words.Counted(n, "event"), Err: err, Next: fmt.Sprintf("continue with --after %s, and append the output to this one", last)}
+			return &cli.PartialError{
+				Done: "export ended after " + words.Counted(n, "event"),
+				Err:  err,
+				Next: fmt.Sprintf("continue with --after %s, and append the output to this one", last),
+			}
 		}
 		last.Position = e.Position
 		if buf, err = x.encode(buf[:0], &e, last); err != nil {

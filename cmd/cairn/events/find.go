@@ -73,14 +73,20 @@ func searched(ctx context.Context, c *client.Client, filter event.Filter, text s
 				if !yield(e, nil) {
 					return
 				}
-				if found++; found == limit {
+				found++
+				if found == limit {
 					return
 				}
 			}
 			if page.Next == "" {
 				return
 			}
-			report(offline.Progress{Stage: "searching back", Done: page.Position - min(page.Position, searchedTo(page.Next)), Total: page.Position, Unit: "events"})
+			report(offline.Progress{
+				Stage: "searching back",
+				Done:  page.Position - min(page.Position, searchedTo(page.Next)),
+				Total: page.Position,
+				Unit:  "events",
+			})
 		}
 		yield(event.Event{}, err)
 	}

@@ -121,7 +121,10 @@ func (f *readFlags) events(ctx context.Context, c *client.Client, stream string,
 	o := client.ReadOptions{Limit: f.limit, Descending: f.desc, Local: f.local, Raw: f.raw, Projection: f.projection, Row: f.row}
 	switch {
 	case f.position.Position > 0:
-		o.After, o.Log, o.Limit, o.Descending = f.position.Position-1, f.position.Log, 1, false
+		o.After = f.position.Position - 1
+		o.Log = f.position.Log
+		o.Limit = 1
+		o.Descending = false
 		return eventAt(c.AllEvents(ctx, event.Filter{}, o), f.position)
 	case f.id != "":
 		return func(yield func(event.Event, error) bool) { yield(c.EventByID(ctx, stream, f.id, o)) }
@@ -158,7 +161,8 @@ func fromVersion(ctx context.Context, c *client.Client, filter event.Filter, o c
 	return func(yield func(event.Event, error) bool) {
 		n := 0
 		for e, err := range c.AllEvents(ctx, filter, o) {
-			if n++; !yield(e, err) {
+			n++
+			if !yield(e, err) {
 				return
 			}
 		}

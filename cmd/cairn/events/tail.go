@@ -123,7 +123,8 @@ func follow(ctx context.Context, a *cli.App, c *client.Client, o client.FollowOp
 		if err = errors.Join(flushErr, err); err != nil {
 			return err
 		}
-		if n++; n == limit {
+		n++
+		if n == limit {
 			break
 		}
 	}

@@ -117,7 +117,13 @@ func (im *importer) beginLog(ctx context.Context, files ...pastFile) error {
 	if err != nil {
 		return err
 	}
-	done, err := backup.Begin(ctx, backup.BeginOptions{FS: vfs.Default, Data: data, NodeID: f.NodeID, Raft: "127.0.0.1:7071", Own: cli.ChownFunc(data)}, b.events)
+	done, err := backup.Begin(ctx, backup.BeginOptions{
+		FS:     vfs.Default,
+		Data:   data,
+		NodeID: f.NodeID,
+		Raft:   "127.0.0.1:7071",
+		Own:    cli.ChownFunc(data),
+	}, b.events)
 	im.bar.Clear()
 	if errors.Is(err, errStopped) {
 		return &cli.ReportedError{Err: errors.New("there is no new node")}

@@ -17,7 +17,8 @@ import (
 // compare loads all rows into the staging table and applies the differences. It returns descriptions of the values that the table
 // lost.
 func (m *Mirror) compare(ctx context.Context, t *table, changes *client.RowChanges, tries *tries) (lost []string, err error) {
-	begun, n, stopped := time.Now(), 0, 0
+	begun := time.Now()
+	var n, stopped int
 	t.ended = nil
 	defer t.dropStage(ctx) // must run before ctx is cancelled, which would close the transaction's connection
 	keep := uint64(0)
@@ -181,7 +182,8 @@ func batches(rows iter.Seq2[client.Row, error], size int) iter.Seq2[[]client.Row
 					return
 				}
 				batch = append(batch, row)
-				if bytes += len(row.State); len(batch) == size || bytes >= batchBytes {
+				bytes += len(row.State)
+				if len(batch) == size || bytes >= batchBytes {
 					if !send(read{rows: batch}) {
 						return
 					}

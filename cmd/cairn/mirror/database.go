@@ -93,7 +93,11 @@ func Open(ctx context.Context, target string) (*Database, error) {
 		if _, err := d.file(); err != nil {
 			return nil, Explain(err, d.path)
 		}
-		file := url.URL{Scheme: "file", Opaque: (&url.URL{Path: target}).EscapedPath(), RawQuery: "_pragma=busy_timeout(10000)&_pragma=journal_mode(WAL)&_pragma=secure_delete(1)&_txlock=immediate"}
+		file := url.URL{
+			Scheme:   "file",
+			Opaque:   (&url.URL{Path: target}).EscapedPath(),
+			RawQuery: "_pragma=busy_timeout(10000)&_pragma=journal_mode(WAL)&_pragma=secure_delete(1)&_txlock=immediate",
+		}
 		d.dialect = sqlite{}
 		open = func() (*sql.DB, error) { return sql.Open("sqlite", file.String()) }
 	}

@@ -51,7 +51,9 @@ func usesOf(rows []row) map[string]*use {
 				uses[name] = u
 			}
 			if k := u.kind.with(kindOf(v)); k != u.kind {
-				u.kind, u.row, u.value = k, rows[i].key, v
+				u.kind = k
+				u.row = rows[i].key
+				u.value = v
 			}
 			class := classOf(v)
 			if class != null && !slices.ContainsFunc(u.classes, func(e example) bool { return e.class == class }) {
@@ -208,12 +210,15 @@ func (t *table) isFree(name string) bool {
 	if slices.ContainsFunc(t.columns, isMore) {
 		own--
 	}
-	if own >= maxColumns || name == "" || len(name) > maxName || strings.Contains(name, "\x00") || name == keepColumn {
+	isInvalidName := name == "" || len(name) > maxName || strings.Contains(name, "\x00")
+	if own >= maxColumns || isInvalidName || name == keepColumn {
 		return false
 	}
 	// SQLite column names are case-insensitive.
 	c, there := t.others[strings.ToLower(name)]
-	if there && c.name != name || !there && slices.Contains(t.db.dialect.reserved(), strings.ToLower(name)) {
+	isTaken := there && c.name != name
+	isReserved := !there && slices.Contains(t.db.dialect.reserved(), strings.ToLower(name))
+	if isTaken || isReserved {
 		return false
 	}
 	return !strings.EqualFold(name, moreColumn) && !slices.ContainsFunc(t.columns, func(c column) bool { return strings.EqualFold(c.name, name) })

@@ -101,7 +101,8 @@ func (m *Mirror) run(ctx context.Context, once bool) error {
 		case errors.As(err, &again):
 			continue
 		case errors.Is(err, client.ErrOvertaken):
-			if t.failed++; t.failed == 1 {
+			t.failed++
+			if t.failed == 1 {
 				m.Logf("another mirror keeps table %s too; this one takes over when that one exits", TableName(m.Projection))
 			}
 		default:
@@ -109,7 +110,9 @@ func (m *Mirror) run(ctx context.Context, once bool) error {
 			t.failed++
 			err = Explain(err, m.Database.path)
 			_, lasts := errors.AsType[*LastingError](err)
-			if once && isFull(err) || (!t.begun || m.isExact() || once && lasts) && !locked && t.failed >= startTries {
+			hasLimitedTries := !t.begun || m.isExact() || once && lasts
+			isOutOfTries := hasLimitedTries && !locked && t.failed >= startTries
+			if once && isFull(err) || isOutOfTries {
 				return err
 			}
 			if t.begun || locked {
@@ -153,7 +156,9 @@ func (m *Mirror) follow(ctx context.Context, once bool, tries *tries) error {
 	if err != nil {
 		return err
 	}
-	m.conn, m.opened, t.mixed = t.conn, true, m.mixed
+	m.conn = t.conn
+	m.opened = true
+	t.mixed = m.mixed
 	defer func() {
 		m.conn = nil
 		_ = t.close()
@@ -214,7 +219,8 @@ func (m *Mirror) write(ctx context.Context, t *table, once bool, tries *tries) e
 		if err == nil && m.isExact() && (isCompared || m.Removed) {
 			err = m.dropEmpty(ctx, t)
 		}
-		if t.hasOld = t.hasOld || isCompared || len(t.ended) > 0; err == nil && t.hasOld {
+		t.hasOld = t.hasOld || isCompared || len(t.ended) > 0
+		if err == nil && t.hasOld {
 			err = t.dropOld(ctx)
 		}
 		if err != nil {

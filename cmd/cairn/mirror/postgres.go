@@ -8,7 +8,14 @@ import (
 // postgres is the dialect of Postgres. Its columns have types.
 type postgres struct{}
 
-var postgresTypes = map[kind]string{boolean: "boolean", number: "numeric", timestamp: "timestamp with time zone", date: "date", text: "text", document: "jsonb"}
+var postgresTypes = map[kind]string{
+	boolean:   "boolean",
+	number:    "numeric",
+	timestamp: "timestamp with time zone",
+	date:      "date",
+	text:      "text",
+	document:  "jsonb",
+}
 
 func (postgres) begin(l *limits) string {
 	return fmt.Sprintf("SET LOCAL idle_in_transaction_session_timeout = %d", l.idle.Milliseconds())

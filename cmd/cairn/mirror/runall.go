@@ -28,7 +28,8 @@ func RunAll(ctx context.Context, mirrors []*Mirror, once bool) error {
 				}
 				mu.Lock()
 				faults[i] = err
-				if going--; going == 0 {
+				going--
+				if going == 0 {
 					stop()
 				}
 				mu.Unlock()

@@ -183,7 +183,9 @@ func literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + 
 // put sends each column as one array.
 func (p postgres) put(ctx context.Context, q querier, table string, columns []column, rows []row) error {
 	args := make([]any, len(columns))
-	values, sources, arrays := make([]string, len(columns)), make([]string, len(columns)), make([]string, len(columns))
+	values := make([]string, len(columns))
+	sources := make([]string, len(columns))
+	arrays := make([]string, len(columns))
 	for i, c := range columns {
 		cells := make([]*string, len(rows))
 		for j := range rows {

@@ -90,7 +90,12 @@ type row struct {
 func rowsOf(from []client.Row) ([]row, error) {
 	rows := make([]row, len(from))
 	for i := range from {
-		rows[i] = row{key: from[i].Key, members: make(map[string]jsontext.Value), position: from[i].Position, stopped: from[i].Failed != nil}
+		rows[i] = row{
+			key:      from[i].Key,
+			members:  make(map[string]jsontext.Value),
+			position: from[i].Position,
+			stopped:  from[i].Failed != nil,
+		}
 		members, err := jsonparts.Of(from[i].State)
 		if err != nil {
 			return nil, err

@@ -138,7 +138,9 @@ func rowsWithCursor(ctx context.Context, c *client.Client, name string, o client
 					return
 				}
 			}
-			o.After, *next, left = page.Next, page.Next, left-len(page.Rows)
+			o.After = page.Next
+			*next = page.Next
+			left -= len(page.Rows)
 		}
 	}
 }

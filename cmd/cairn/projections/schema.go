@@ -169,7 +169,12 @@ func slowestBuild(ctx context.Context, c *client.Client) (w cli.ProgressState) {
 	list, _ := c.Projections(ctx)
 	for _, p := range list {
 		if p.Next != nil && (w.Stage == "" || p.Next.Position < w.Done) {
-			w = cli.ProgressState{Progress: offline.Progress{Stage: "building " + words.Printable(p.Name), Done: p.Next.Position, Total: p.Next.Head, Unit: "events"}}
+			w = cli.ProgressState{Progress: offline.Progress{
+				Stage: "building " + words.Printable(p.Name),
+				Done:  p.Next.Position,
+				Total: p.Next.Head,
+				Unit:  "events",
+			}}
 		}
 	}
 	return w

@@ -88,9 +88,14 @@ func sql(a *cli.App, cmd *cobra.Command, args []string, f *sqlFlags) error {
 	if query = strings.TrimRight(query, "; \t\r\n"); query == "" {
 		return cli.Usagef(cmd, "the query is empty")
 	}
-	q := sqlcache.Question{Query: query, Events: event.Filter{Category: f.category}, Explain: cli.ExplainProjection, Warn: func(format string, args ...any) {
-		fmt.Fprintf(a.Stderr, "cairn: %s\n", words.OneLine(fmt.Sprintf(format, args...)))
-	}}
+	q := sqlcache.Question{
+		Query:   query,
+		Events:  event.Filter{Category: f.category},
+		Explain: cli.ExplainProjection,
+		Warn: func(format string, args ...any) {
+			fmt.Fprintf(a.Stderr, "cairn: %s\n", words.OneLine(fmt.Sprintf(format, args...)))
+		},
+	}
 	if f.since != "" {
 		since, err := cli.ParseTime(cmd, "since", f.since, day.Begin)
 		if err != nil {

@@ -57,11 +57,15 @@ func querySQL(a *cli.App, r *http.Request) (*uiAnswer, error) {
 	}
 	var found uiAnswer
 	var warning sync.Mutex
-	q := sqlcache.Question{Query: strings.TrimRight(string(text), "; \t\r\n"), Explain: cli.ExplainProjection, Warn: func(format string, args ...any) {
-		warning.Lock()
-		defer warning.Unlock()
-		found.Warnings = append(found.Warnings, fmt.Sprintf(format, args...))
-	}}
+	q := sqlcache.Question{
+		Query:   strings.TrimRight(string(text), "; \t\r\n"),
+		Explain: cli.ExplainProjection,
+		Warn: func(format string, args ...any) {
+			warning.Lock()
+			defer warning.Unlock()
+			found.Warnings = append(found.Warnings, fmt.Sprintf(format, args...))
+		},
+	}
 	if q.Query == "" {
 		return nil, &sqlcache.QueryError{Reason: "the query is empty"}
 	}

@@ -108,7 +108,14 @@ func (s *subject) read(ctx context.Context, c *client.Client, o client.StateOpti
 		if err != nil {
 			return stateAt{}, err
 		}
-		return stateAt{state: st.State, events: st.Events, position: st.Position, through: st.AsOf, form: streamForm{StreamState: st}, final: st.Final}, nil
+		return stateAt{
+			state:    st.State,
+			events:   st.Events,
+			position: st.Position,
+			through:  st.AsOf,
+			form:     streamForm{StreamState: st},
+			final:    st.Final,
+		}, nil
 	}
 	row, err := c.Row(ctx, s.projection, s.key, o)
 	if err != nil {
@@ -116,7 +123,16 @@ func (s *subject) read(ctx context.Context, c *client.Client, o client.StateOpti
 	}
 	form := formOf(&row)
 	form.Replayed, form.Final = &row.Replayed, &row.Final
-	return stateAt{state: row.State, events: row.Events, position: row.Position, through: row.Position, failed: row.Failed, form: form, final: row.Final, generation: row.Generation}, nil
+	return stateAt{
+		state:      row.State,
+		events:     row.Events,
+		position:   row.Position,
+		through:    row.Position,
+		failed:     row.Failed,
+		form:       form,
+		final:      row.Final,
+		generation: row.Generation,
+	}, nil
 }
 
 // redefinedError returns the error used when a projection's definition changes between two reads.

@@ -76,7 +76,12 @@ func planGroup(d definitions.Group, ofProcess bool) planFunc {
 			return refusal{err}
 		}
 		form := client.GroupDefinition{
-			Match: next.MatchForm(), Key: next.Key, Lease: next.Lease, Attempts: next.Attempts, OnFailure: next.OnFailure, Replaces: &status.Defined,
+			Match:     next.MatchForm(),
+			Key:       next.Key,
+			Lease:     next.Lease,
+			Attempts:  next.Attempts,
+			OnFailure: next.OnFailure,
+			Replaces:  &status.Defined,
 		}
 		s.run = func(ctx context.Context) error {
 			_, err := p.c.DefineGroup(ctx, d.Name, form)

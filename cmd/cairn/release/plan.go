@@ -73,7 +73,8 @@ func (s *Step) Pending() bool {
 
 // keepf notes a difference between the file and the cluster that the step leaves in place.
 func (s *Step) keepf(format string, args ...any) {
-	if s.notef(format, args...); s.Action == Unchanged {
+	s.notef(format, args...)
+	if s.Action == Unchanged {
 		s.Action = Kept
 	}
 }
@@ -130,7 +131,10 @@ func (p *planner) step(ctx context.Context, base *Step) (*Step, error) {
 		err = refusal{errors.New(cmp.Or(problem.Detail, problem.Error()))}
 	}
 	if r, ok := errors.AsType[refusal](err); ok {
-		s.Action, s.Reason, s.Provisional, err = Refused, r.Error(), false, nil
+		s.Action = Refused
+		s.Reason = r.Error()
+		s.Provisional = false
+		err = nil
 	}
 	return s, err
 }

@@ -78,7 +78,11 @@ func lockOf(path string) string { return strings.TrimSuffix(path, ending) + ".lo
 // lock acquires a cache file's cross-process lock. It is a SQLite lock on an empty adjacent database, so it is released
 // when the process exits. The lock must be held to create, modify or delete the file, but not to read results.
 func lock(ctx context.Context, path string, wait time.Duration) (unlock func(), err error) {
-	of := url.URL{Scheme: "file", Opaque: (&url.URL{Path: lockOf(path)}).EscapedPath(), RawQuery: fmt.Sprintf("_pragma=busy_timeout(%d)&_txlock=exclusive", wait.Milliseconds())}
+	of := url.URL{
+		Scheme:   "file",
+		Opaque:   (&url.URL{Path: lockOf(path)}).EscapedPath(),
+		RawQuery: fmt.Sprintf("_pragma=busy_timeout(%d)&_txlock=exclusive", wait.Milliseconds()),
+	}
 	db, err := sql.Open("sqlite", of.String())
 	if err != nil {
 		return nil, err

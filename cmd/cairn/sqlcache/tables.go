@@ -152,7 +152,16 @@ func (t *tables) fill(ctx context.Context, table string) (create string, err err
 }
 
 func (t *tables) update(ctx context.Context, projection string, onlyChanges bool) error {
-	m := mirror.Mirror{Client: t.Client, Database: t.file.db, Projection: projection, Logf: t.Warn, Explain: t.Explain, AsOf: t.at, OnlyChanges: onlyChanges, Removed: t.removed}
+	m := mirror.Mirror{
+		Client:      t.Client,
+		Database:    t.file.db,
+		Projection:  projection,
+		Logf:        t.Warn,
+		Explain:     t.Explain,
+		AsOf:        t.at,
+		OnlyChanges: onlyChanges,
+		Removed:     t.removed,
+	}
 	return m.Run(ctx, true)
 }
 
@@ -247,7 +256,10 @@ func (t *tables) begin(ctx context.Context, projection string) error {
 func (t *tables) positionThen(ctx context.Context, projection string) (client.Checkpoint, error) {
 	at := client.Checkpoint{Log: t.Cluster.Log}
 	filter := t.filter()
-	filter.Category, filter.FromTime, filter.ToTime = "", 0, t.At.UnixNano()+1 // drop the filter, because projection rows reflect all events
+	// Drop the filter, because projection rows reflect all events.
+	filter.Category = ""
+	filter.FromTime = 0
+	filter.ToTime = t.At.UnixNano() + 1
 	last := client.ReadOptions{Limit: 1, Descending: true, Preview: 1}
 	before, err := t.Client.Events(ctx, filter, last)
 	if isForbidden(err) && projection == "" && t.Events.Category != "" {

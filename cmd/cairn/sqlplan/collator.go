@@ -69,7 +69,10 @@ func (c *collator) collate(ctx context.Context, plan *Plan) error {
 		}
 		// A clause can split a sort that GROUP BY and ORDER BY shared, which leaves one half for a later clause.
 		if found.asStrings < best.asStrings || found.asStrings == best.asStrings && found.asInstants > best.asInstants {
-			plan.Query, p, best, inserted = query, tried, found, inserted+len(clause)
+			plan.Query = query
+			p = tried
+			best = found
+			inserted += len(clause)
 		}
 	}
 	for _, warning := range best.warnings {

@@ -61,7 +61,9 @@ type format struct {
 func parseTime(s string) (t time.Time, f format, ok bool) {
 	f.length = len(s)
 	r := timeReader{rest: s}
-	year, month, day := r.number("", 4, 9999), r.number("-", 2, 12), r.number("-", 2, 31)
+	year := r.number("", 4, 9999)
+	month := r.number("-", 2, 12)
+	day := r.number("-", 2, 31)
 	if r.failed {
 		return t, f, false
 	}

@@ -148,9 +148,23 @@ func backupFrom(ctx context.Context, a *cli.App, dir string, nodes []backup.Node
 	var copied snapshot.Progress
 	bar := cli.NewProgress(a.Stderr)
 	stop := bar.Poll(100*time.Millisecond, func() cli.ProgressState {
-		return cli.ProgressState{Progress: offline.Progress{Stage: "copying", Done: uint64(copied.Fetched.Load()), Total: uint64(copied.Total.Load()), Unit: "bytes"}}
+		return cli.ProgressState{Progress: offline.Progress{
+			Stage: "copying",
+			Done:  uint64(copied.Fetched.Load()),
+			Total: uint64(copied.Total.Load()),
+			Unit:  "bytes",
+		}}
 	})
-	s, err := backup.Run(ctx, backup.Options{FS: eventlog.Disk, Dir: dir, Nodes: nodes, Now: time.Now, Stopped: retryFor == 0, Patience: retryFor, Final: cli.IsForbidden, Progress: &copied})
+	s, err := backup.Run(ctx, backup.Options{
+		FS:       eventlog.Disk,
+		Dir:      dir,
+		Nodes:    nodes,
+		Now:      time.Now,
+		Stopped:  retryFor == 0,
+		Patience: retryFor,
+		Final:    cli.IsForbidden,
+		Progress: &copied,
+	})
 	stop()
 	if err != nil {
 		return err

@@ -142,7 +142,9 @@ func rehearse(ctx context.Context, a *cli.App, o *backup.RestoreOptions, place, 
 	defer os.RemoveAll(temp)
 	bar := cli.NewProgress(a.Stderr)
 	defer bar.Clear()
-	o.FS, o.Data, o.Now = eventlog.Disk, temp, time.Now
+	o.FS = eventlog.Disk
+	o.Data = temp
+	o.Now = time.Now
 	o.Progress = bar.Events
 	return backup.Check(ctx, *o)
 }

@@ -118,7 +118,14 @@ func verifyReceipt(a *cli.App, file, knownFile string, keys []client.NodeKey) er
 	if err != nil {
 		return fmt.Errorf("the receipt is invalid: %w", err)
 	}
-	v := receiptVerdict{Log: head.Log, Position: r.Position, Sound: true, Size: head.Size, Signers: signers(keys, head.Signers), Event: event.AppendJSON(nil, &e)}
+	v := receiptVerdict{
+		Log:      head.Log,
+		Position: r.Position,
+		Sound:    true,
+		Size:     head.Size,
+		Signers:  signers(keys, head.Signers),
+		Event:    event.AppendJSON(nil, &e),
+	}
 	erased := ""
 	if e.Erased {
 		erased = "its data are erased; everything else is proved\n"

@@ -103,7 +103,9 @@ func openArchived(ctx context.Context, location, name string) (one archivedLog, 
 	if err := o.Find(ctx, location, name); err != nil {
 		return one, err
 	}
-	one.location, one.FS, one.Dir = location, o.FromFS, o.From
+	one.location = location
+	one.FS = o.FromFS
+	one.Dir = o.From
 	if one.Manifest, err = backup.Read(one.FS, one.Dir); err != nil {
 		return one, err
 	}

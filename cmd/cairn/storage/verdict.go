@@ -91,7 +91,9 @@ func (v *verdict) addHead(fs vfs.FS, file string) error {
 
 // setHead records the tree head that is being verified.
 func (v *verdict) setHead(h proof.Head) {
-	v.Log, v.Size, v.Root = h.Log, h.Size, base64.StdEncoding.EncodeToString(h.Root[:])
+	v.Log = h.Log
+	v.Size = h.Size
+	v.Root = base64.StdEncoding.EncodeToString(h.Root[:])
 }
 
 // keys returns the trusted keys of a log: those from --keys if set, otherwise those saved by earlier runs.

@@ -258,7 +258,8 @@ func (v *verdict) trust(agreed []*nodeHead) []client.NodeKey {
 	for _, w := range agreed {
 		i := slices.IndexFunc(v.Nodes, func(n nodeVerdict) bool { return n.Node == w.ID })
 		for _, k := range w.keys {
-			if len(before) > 0 && !slices.Contains(before, k) && k.Server == w.Server && strings.HasPrefix(k.Key, proof.Origin(v.Log)+"+") {
+			isNewKey := len(before) > 0 && !slices.Contains(before, k)
+			if isNewKey && k.Server == w.Server && strings.HasPrefix(k.Key, proof.Origin(v.Log)+"+") {
 				v.Nodes[i].NewKey = true
 			}
 			if !slices.Contains(keys, k) {
@@ -382,7 +383,9 @@ func (v *verdict) sample(ctx context.Context, nodes []*nodeHead, n int) error {
 
 // checkEvent verifies that a record is in the tree and has the data that were appended.
 func checkEvent(position uint64, r *client.Record, in client.Inclusion, head proof.Head) error {
-	in.Position, in.Size, in.LeafHash = position, head.Size, rfc6962.DefaultHasher.HashLeaf(r.Header)
+	in.Position = position
+	in.Size = head.Size
+	in.LeafHash = rfc6962.DefaultHasher.HashLeaf(r.Header)
 	if err := proof.CheckInclusion(&in, head.Root); err != nil {
 		return err
 	}

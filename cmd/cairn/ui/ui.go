@@ -45,9 +45,14 @@ func ui(ctx context.Context, a *cli.App, c *client.Client, noBrowser bool) error
 	if err != nil {
 		return err
 	}
-	d := &browserProxy{host: l.Addr().String(), path: "/" + rand.Text() + "/", cluster: c, sql: func(w http.ResponseWriter, r *http.Request) {
-		projections.ServeSQL(a, w, r)
-	}}
+	d := &browserProxy{
+		host:    l.Addr().String(),
+		path:    "/" + rand.Text() + "/",
+		cluster: c,
+		sql: func(w http.ResponseWriter, r *http.Request) {
+			projections.ServeSQL(a, w, r)
+		},
+	}
 	address := "http://" + d.host + d.path + "ui/"
 	fmt.Fprintln(a.Stdout, address)
 	if !noBrowser {
@@ -81,7 +86,8 @@ func (d *browserProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	path := r.URL.Path[:min(len(r.URL.Path), len(d.path))]
 	knows := subtle.ConstantTimeCompare([]byte(path), []byte(d.path)) == 1
 	origins := r.Header["Origin"]
-	if !knows || r.Host != d.host || len(origins) > 1 || len(origins) == 1 && origins[0] != "http://"+d.host {
+	isOtherOrigin := len(origins) > 1 || len(origins) == 1 && origins[0] != "http://"+d.host
+	if !knows || r.Host != d.host || isOtherOrigin {
 		http.Error(w, "this address is for the browser of the user who started 'cairn ui'", http.StatusForbidden)
 		return
 	}

@@ -68,7 +68,8 @@ header (fencing token) is then lower than theirs.`,
 		Args: cli.ExactArgs(2, "a group and a URL"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			to, err := url.Parse(args[1])
-			if err != nil || to.Host == "" || to.Scheme != "https" && to.Scheme != "http" {
+			isHTTP := err == nil && (to.Scheme == "https" || to.Scheme == "http")
+			if !isHTTP || to.Host == "" {
 				return cli.Usagef(cmd, "%q is not a URL such as https://example.com/hooks", args[1])
 			}
 			secrets := os.Getenv("CAIRN_WEBHOOK_SECRET")

@@ -101,10 +101,13 @@ func defineGroup(ctx context.Context, c *client.Client, name string, d client.Gr
 	if err != nil {
 		return now, err
 	}
-	if d.Replaces = &now.Defined; d.Match == nil { // older nodes would treat a missing filter as matching all events
+	d.Replaces = &now.Defined
+	if d.Match == nil { // older nodes would treat a missing filter as matching all events
 		d.Match = now.Match
 	}
-	d.Key, d.Lease, d.OnFailure = cmp.Or(d.Key, now.Key), cmp.Or(d.Lease, now.Lease), cmp.Or(d.OnFailure, now.OnFailure)
+	d.Key = cmp.Or(d.Key, now.Key)
+	d.Lease = cmp.Or(d.Lease, now.Lease)
+	d.OnFailure = cmp.Or(d.OnFailure, now.OnFailure)
 	d.Attempts = cmp.Or(d.Attempts, now.Attempts)
 	return c.DefineGroup(ctx, name, d)
 }

@@ -146,7 +146,14 @@ func isOfProcesses(g *client.Group) bool {
 // readProcesses loads the parked and delayed events of a workflow's consumer group.
 func readProcesses(ctx context.Context, c *client.Client, g *client.Group) (*processes, error) {
 	name := g.Name
-	p := &processes{Client: c, name: name, key: strings.TrimPrefix(g.Key, "tag:") + ":", parked: map[string]client.ParkedEvent{}, delays: map[string]client.DelayedEvent{}, events: map[string][]uint64{}}
+	p := &processes{
+		Client: c,
+		name:   name,
+		key:    strings.TrimPrefix(g.Key, "tag:") + ":",
+		parked: map[string]client.ParkedEvent{},
+		delays: map[string]client.DelayedEvent{},
+		events: map[string][]uint64{},
+	}
 	for d, err := range c.Delayed(ctx, name) {
 		if err != nil {
 			return nil, err

@@ -45,7 +45,8 @@ func (p *processes) append(ctx context.Context, f *processForm, e event.Event) e
 	if err != nil {
 		return err
 	}
-	if e.Tags = []string{f.Process}; last != nil {
+	e.Tags = []string{f.Process}
+	if last != nil {
 		e.Tags = tagsOfProcess(last)
 	}
 	_, err = p.Append(ctx, f.Stream, []event.Event{e})

@@ -321,7 +321,9 @@ func addNamedProcess(t *cli.Table, f *processForm) { t.Add(f, append([]any{f.Nam
 
 // cells returns the table cells for an instance, except for the name of its definition.
 func (f *processForm) cells() []any {
-	since, steps, did := "-", 0, "-"
+	since := "-"
+	steps := 0
+	did := "-"
 	if s := f.processState; s != nil {
 		since, steps = s.Since.UTC().Format(time.RFC3339), s.Steps
 		if len(s.Did) > 0 {

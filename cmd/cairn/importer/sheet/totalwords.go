@@ -47,7 +47,8 @@ func isTotal(cell string) bool {
 		return false
 	}
 	last := strings.Trim(text[at:], " ()")
-	return (isCurrency(last) || len(last) == 4 && areDigits(last)) && totalWords[strings.ToLower(strings.TrimRight(text[:at], ": "))]
+	isYear := len(last) == 4 && areDigits(last)
+	return (isCurrency(last) || isYear) && totalWords[strings.ToLower(strings.TrimRight(text[:at], ": "))]
 }
 
 // isTotalOf reports whether a cell names the total of a group: "Anna Total" or "Total Anna" below rows with Anna.
