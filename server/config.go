@@ -254,7 +254,8 @@ func advertised(name, address string) string {
 		return address
 	}
 	u, err := url.Parse(address)
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || (u.Path != "" && u.Path != "/") {
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || (u.Path != "" && u.Path != "/") {
 		return address
 	}
 	if u.Port() == "" {

@@ -43,8 +43,13 @@ func start(ctx context.Context, c *Config, logger *slog.Logger, fatal func(error
 	o := c.Options
 	o.DiskReserve = max(0, o.DiskReserve)
 	o.Witnesses = string(witnesses)
-	o.Listener, o.API.TLS, o.Logger, o.OnFatal = listener, secure, logger, fatal
-	o.Cluster.HTTP, o.Cluster.Secret, o.Cluster.ReadSecret = c.HTTPURL(), secret, readSecret
+	o.Listener = listener
+	o.API.TLS = secure
+	o.Logger = logger
+	o.OnFatal = fatal
+	o.Cluster.HTTP = c.HTTPURL()
+	o.Cluster.Secret = secret
+	o.Cluster.ReadSecret = readSecret
 	n, err := node.Start(ctx, o)
 	if rejoin, ok := errors.AsType[*node.RejoinError](err); ok {
 		logger.Warn("moving corrupt data aside at startup", "cause", err)

@@ -120,7 +120,8 @@ func parseArgs(args []string) (map[string]string, error) {
 			value, inline = "true", true // a boolean flag without a value
 		}
 		if !inline {
-			if i++; i == len(args) {
+			i++
+			if i == len(args) {
 				faults = append(faults, fmt.Errorf("-%s needs a value", name))
 				break
 			}

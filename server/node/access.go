@@ -84,7 +84,9 @@ func (n *Node) logAccess(before string) (message string) {
 	case len(n.options.Cluster.Secret) > 0 || tokens > 0:
 		message, hint = "open to clients that have a token", "create one with 'cairn token create --secret-file FILE'"
 	default:
-		message, level, hint = "closed to all clients: the cluster requires tokens, but none exists", slog.LevelWarn, "start with -secret-file, and create one with 'cairn token create'"
+		message = "closed to all clients: the cluster requires tokens, but none exists"
+		level = slog.LevelWarn
+		hint = "start with -secret-file, and create one with 'cairn token create'"
 	}
 	if message != before && n.options.Listener != nil {
 		n.options.Logger.Log(context.Background(), level, message, "http", address, "hint", hint)

@@ -22,9 +22,17 @@ func (n *Node) newServer() (*httpapi.Server, error) {
 	// Register the process-wide metrics only for nodes that serve HTTP, because one process may run several nodes.
 	n.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	o := n.options.API
-	o.NodeID, o.Machine, o.Cluster, o.Snapshots, o.Signer, o.Eraser = n.ID(), n.machine, n.cluster, n.store, n.heads, n.eraser
+	o.NodeID = n.ID()
+	o.Machine = n.machine
+	o.Cluster = n.cluster
+	o.Snapshots = n.store
+	o.Signer = n.heads
+	o.Eraser = n.eraser
 	o.Peers = task.NewOthers(n.cluster, n.peerClient, n.dir.Server())
-	o.LeaseQueue, o.Operator, o.Logger, o.URL = n.leases, n.operator, n.options.Logger, n.options.Cluster.HTTP
+	o.LeaseQueue = n.leases
+	o.Operator = n.operator
+	o.Logger = n.options.Logger
+	o.URL = n.options.Cluster.HTTP
 	o.Metrics, o.Registerer = promhttp.HandlerFor(n.registry, promhttp.HandlerOpts{}), n.registry
 	o.OnCorrupt = func(err error) { time.AfterFunc(corruptGrace, func() { n.options.OnFatal(err) }) }
 	o.MaxConnections, o.MaxStreams = connections(openFiles())

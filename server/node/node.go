@@ -139,16 +139,20 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	if o.Stores == nil {
 		o.Stores = files{}
 	}
+
 	disk := space.Open(space.Options{FS: o.FS, Dir: o.Dir, Reserve: o.DiskReserve, Logger: o.Logger})
 	o.FS = eventlog.Unpacked(disk.FS())
 	defer context.AfterFunc(ctx, disk.StopWaiting)()
+
 	n := &Node{disk: disk, options: &o, registry: prometheus.NewRegistry(), release: func() error { return nil }}
 	n.tasks = task.NewRunner(o.Logger)
 	n.tasks.Intercept = o.InterceptTask
 	onFatal := o.OnFatal
 	o.OnFatal = func(err error) { onFatal(n.noteDamage(err)) }
 	n.endRepair = func() {}
-	for _, step := range []func(context.Context) error{n.repairMetadata, n.repairNoted, n.openData, n.openMachine, n.startCluster, n.startHTTP} {
+
+	steps := []func(context.Context) error{n.repairMetadata, n.repairNoted, n.openData, n.openMachine, n.startCluster, n.startHTTP}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			err = n.failedStart(ctx, err)
 			n.endRepair()
@@ -181,19 +185,36 @@ func (n *Node) openMachine(context.Context) error {
 		return err
 	}
 	n.store, err = snapshot.NewStore(snapshot.StoreOptions{
-		FS: o.FS, Dir: n.dir.Snapshots(), Images: images,
-		VerifySegment: n.verifySegment, VerifyActive: n.verifyActive, Accept: n.acceptManifest,
-		Suspect: func(name string) error { return n.machine.Storage().VerifySegment(o.FS, name) },
-		Sealed:  func() []snapshot.Segment { return n.machine.Storage().DurableSegments() }, Fold: n.foldAhead, OnError: o.OnFatal, Logger: o.Logger,
+		FS:            o.FS,
+		Dir:           n.dir.Snapshots(),
+		Images:        images,
+		VerifySegment: n.verifySegment,
+		VerifyActive:  n.verifyActive,
+		Accept:        n.acceptManifest,
+		Suspect:       func(name string) error { return n.machine.Storage().VerifySegment(o.FS, name) },
+		Sealed:        func() []snapshot.Segment { return n.machine.Storage().DurableSegments() },
+		Fold:          n.foldAhead,
+		OnError:       o.OnFatal,
+		Logger:        o.Logger,
 	})
 	if err != nil {
 		return err
 	}
+
 	// Open the event log and the state as of the last savepoint. cluster.Start later truncates the log to that point.
 	// The data directory records its log ID (OnBirth) and rejects a different one.
 	n.machine, err = fsm.Open(fsm.Options{
-		FS: o.FS, Images: images, SavepointBytes: o.SavepointBytes, CacheBytes: o.CacheBytes, StreamCacheBytes: o.StreamCache, Logger: o.Logger, OnFatal: o.OnFatal,
-		OpenFiles: tables(openFiles()), OpenSegments: segments(openFiles()), OnBirth: n.dir.SetLogID, RaiseVersion: n.dir.RaiseMinVersion,
+		FS:               o.FS,
+		Images:           images,
+		SavepointBytes:   o.SavepointBytes,
+		CacheBytes:       o.CacheBytes,
+		StreamCacheBytes: o.StreamCache,
+		Logger:           o.Logger,
+		OnFatal:          o.OnFatal,
+		OpenFiles:        tables(openFiles()),
+		OpenSegments:     segments(openFiles()),
+		OnBirth:          n.dir.SetLogID,
+		RaiseVersion:     n.dir.RaiseMinVersion,
 	})
 	if err != nil {
 		return err
@@ -201,8 +222,10 @@ func (n *Node) openMachine(context.Context) error {
 	if n.heads, err = integrity.NewHeads(n.machine, n.dir, n.dir.Server(), o.Witnesses, o.Logger); err != nil {
 		return err
 	}
+
 	_, position := n.machine.Durable()
-	o.Logger.Info("cairn-node", "version", o.Version, "id", n.ID(), "server", n.dir.Server(), "data", o.Dir, "log", n.machine.LogID(), "position", position)
+	o.Logger.Info("cairn-node", "version", o.Version, "id", n.ID(), "server", n.dir.Server(),
+		"data", o.Dir, "log", n.machine.LogID(), "position", position)
 	return nil
 }
 
@@ -210,11 +233,19 @@ func (n *Node) openMachine(context.Context) error {
 func (n *Node) startCluster(ctx context.Context) (err error) {
 	o := n.options
 	c := o.Cluster
-	c.NodeID, c.Version, c.Logger, c.OnFatal, c.Registerer = n.dir.Server(), o.Version, o.Logger, o.OnFatal, n.registry
-	c.Memory, c.Room, c.ReleaseSpace, c.AwaitSpace = n.dir, n.disk.Room, n.disk.Release, n.disk.Await
+	c.NodeID = n.dir.Server()
+	c.Version = o.Version
+	c.Logger = o.Logger
+	c.OnFatal = o.OnFatal
+	c.Registerer = n.registry
+	c.Memory = n.dir
+	c.Room = n.disk.Room
+	c.ReleaseSpace = n.disk.Release
+	c.AwaitSpace = n.disk.Await
 	if c.Run, err = n.dir.Begin(); err != nil {
 		return err
 	}
+
 	given, release, err := o.Stores.Open(n.dir.Path())
 	if err != nil {
 		return err
@@ -224,16 +255,21 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 	} else {
 		c.StableDB, c.WAL = n.dir.StableDB(), n.dir.WAL()
 	}
+
 	n.catchUp = newCatchUp(n.store, n.peers, n.dialPeer, o.Logger)
 	n.background = append(n.background, n.catchUp) // must stop before the state machine, whose files it uses
-	c.Preparer, c.Requests = n.catchUp, http.HandlerFunc(n.answerPeer)
+	c.Preparer = n.catchUp
+	c.Requests = http.HandlerFunc(n.answerPeer)
 	dispatcher := work.NewDispatcher(n.machine, n.dir.Server())
 	saves := removal.NewSaves(n.store)
 	c.Calls = map[string]func(context.Context, []byte) ([]byte, error){
 		integrity.CallTree: n.heads.Serve, work.CallDispatch: dispatcher.Serve, removal.CallSave: saves.Serve,
 	}
-	c.JustRestored, c.CertificateExpires, c.FailingTasks = n.justRestored, n.certificateExpires, n.tasks.Failures
+	c.JustRestored = n.justRestored
+	c.CertificateExpires = n.certificateExpires
+	c.FailingTasks = n.tasks.Failures
 	c.Rivals = n.recoveredPeers
+
 	if o.Archive != "" {
 		n.archiver, err = archiver.New(archiver.Options{
 			Place: o.Archive, Every: o.ArchiveEvery, Store: o.ArchiveStore,
@@ -242,8 +278,10 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		c.Archive, c.MayBootstrap = n.archiver.Tell, n.archiver.MayBootstrap
+		c.Archive = n.archiver.Tell
+		c.MayBootstrap = n.archiver.MayBootstrap
 	}
+
 	if n.cluster, err = cluster.Start(ctx, c, n.machine, snapshots{n.store}); err != nil {
 		return err
 	}
@@ -254,28 +292,51 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 		n.archiver.Start(n.tasks, n.cluster)
 		n.background = append(n.background, n.archiver)
 	}
+
 	n.tidying = n.tasks.Start(task.Task{Name: "housekeeping", Step: n.tidy, Every: time.Second})
 	n.comparer = integrity.StartComparer(n.tasks, n.heads, o.OnFatal)
 	n.scrubber = integrity.StartScrubber(integrity.ScrubberOptions{
-		Machine: n.machine, FS: o.FS, Dir: o.FS.PathJoin(n.dir.Log(), "repair.tmp"), Peers: n.peers, Dial: n.dialPeer,
-		Changed: n.comparer.Changed, Busy: n.busy, Tasks: n.tasks, Logger: o.Logger, Rate: o.ScrubRate, State: n.scrubState, Archived: n.archiver.ReadSegment,
+		Machine:  n.machine,
+		FS:       o.FS,
+		Dir:      o.FS.PathJoin(n.dir.Log(), "repair.tmp"),
+		Peers:    n.peers,
+		Dial:     n.dialPeer,
+		Changed:  n.comparer.Changed,
+		Busy:     n.busy,
+		Tasks:    n.tasks,
+		Logger:   o.Logger,
+		Rate:     o.ScrubRate,
+		State:    n.scrubState,
+		Archived: n.archiver.ReadSegment,
 	})
 	n.scrubber.CountRepairs(n.repairs + n.cluster.CorrectedFiles())
+
 	n.peerClient = task.NewPeerClient(n.cluster.DialPeer)
 	erasing := removal.EraserOptions{
-		Machine: n.machine, Cluster: n.cluster, Snapshots: n.store, Dir: n.dir, Saves: saves, Server: n.dir.Server(), Peers: n.peerClient, Tasks: n.tasks, Logger: o.Logger,
+		Machine:   n.machine,
+		Cluster:   n.cluster,
+		Snapshots: n.store,
+		Dir:       n.dir,
+		Saves:     saves,
+		Server:    n.dir.Server(),
+		Peers:     n.peerClient,
+		Tasks:     n.tasks,
+		Logger:    o.Logger,
 	}
 	if n.archiver != nil {
-		erasing.Archive, erasing.KeepDeleted = n.archiver, o.KeepDeleted
+		erasing.Archive = n.archiver
+		erasing.KeepDeleted = o.KeepDeleted
 	}
 	n.eraser = removal.StartEraser(erasing)
 	n.background = append(n.background, n.tasks.Start(task.Task{Name: "moved-aside", Step: n.eraser.CheckMovedAside, Every: task.Grace}))
+
 	n.leases = work.StartLeaseQueue(n.tasks, n.machine, n.cluster, dispatcher, n.dir.Server())
 	n.packer = startPacker(n.tasks, &packer{machine: n.machine, cluster: n.cluster, room: n.disk.Room, logger: o.Logger})
 	n.scheduler = work.StartScheduler(n.tasks, n.machine, n.cluster, n.dir.Server(), o.Logger)
 	expirer := removal.StartExpirer(n.tasks, n.machine, n.cluster, n.dir.Server(), o.Logger)
 	activator := rows.StartActivator(n.tasks, n.machine, n.cluster, n.dir.Server(), n.peerClient, o.Logger)
-	n.background = append(n.background, n.tidying, n.comparer, n.scrubber, n.peerClient, n.eraser, n.leases, n.packer, n.scheduler, expirer, activator)
+	n.background = append(n.background,
+		n.tidying, n.comparer, n.scrubber, n.peerClient, n.eraser, n.leases, n.packer, n.scheduler, expirer, activator)
 	return nil
 }
 

@@ -35,12 +35,17 @@ type packer struct {
 }
 
 func startPacker(tasks *task.Runner, p *packer) *packer {
-	p.Loop = tasks.Start(task.Task{Name: "compression", Every: packEvery, MaxBackoff: packRetry, Step: func(ctx context.Context) (err error) {
-		for more := true; more && p.may(); {
-			more, err = p.pack(ctx)
-		}
-		return err
-	}})
+	p.Loop = tasks.Start(task.Task{
+		Name:       "compression",
+		Every:      packEvery,
+		MaxBackoff: packRetry,
+		Step: func(ctx context.Context) (err error) {
+			for more := true; more && p.may(); {
+				more, err = p.pack(ctx)
+			}
+			return err
+		},
+	})
 	return p
 }
 

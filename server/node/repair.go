@@ -136,7 +136,8 @@ func (n *Node) repairNoted(ctx context.Context) error {
 		return nil //nolint:nilerror // openData explains why the directory is unreadable
 	}
 	part, cause, _ := strings.Cut(string(b), "\n")
-	if n.damaged = part; part == partOther { // the node rejoins only if this start finds the damage too
+	n.damaged = part
+	if part == partOther { // the node rejoins only if this start finds the damage too
 		return n.note(damagedFile).Save(nil)
 	}
 	switch err := n.repair(ctx, part); {
@@ -249,7 +250,12 @@ func (n *Node) dialerWithKeys(log, keyFile string) (wire.Dialer, *wire.Keys, err
 			return nil, nil, err
 		}
 	}
-	dialer, err := wire.NewDialer(wire.Options{Keys: keys, Certificates: c.Certificates, LogID: func() string { return log }, Logger: n.options.Logger})
+	dialer, err := wire.NewDialer(wire.Options{
+		Keys:         keys,
+		Certificates: c.Certificates,
+		LogID:        func() string { return log },
+		Logger:       n.options.Logger,
+	})
 	return dialer, keys, err
 }
 

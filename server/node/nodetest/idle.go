@@ -59,7 +59,9 @@ func (w *taskWatcher) intercept(change func(*task.Task)) func(*task.Task) {
 }
 
 func (w *taskWatcher) watch(t *task.Task) {
-	watched, step, wait := &watchedTask{name: t.Name, wake: func() {}}, t.Step, t.Wait
+	watched := &watchedTask{name: t.Name, wake: func() {}}
+	step := t.Step
+	wait := t.Wait
 	w.locked(func() { w.tasks = append(w.tasks, watched) })
 	t.Step = func(ctx context.Context) error {
 		var round int

@@ -81,8 +81,14 @@ func (w *Node) Append(events int) {
 	for range events / 10 {
 		a := &event.Append{}
 		for i := range 10 {
-			a.Events = append(a.Events, event.Event{Stream: fmt.Sprintf("s-%d", i), Type: "T", ID: event.NewID(), IDChosen: true, Tags: []string{"a tag to look for"},
-				Data: []byte(`{"text":"` + strings.Repeat("x", 200) + `"}`)})
+			a.Events = append(a.Events, event.Event{
+				Stream:   fmt.Sprintf("s-%d", i),
+				Type:     "T",
+				ID:       event.NewID(),
+				IDChosen: true,
+				Tags:     []string{"a tag to look for"},
+				Data:     []byte(`{"text":"` + strings.Repeat("x", 200) + `"}`),
+			})
 		}
 		eventually.True(w.T, "an append", func() bool {
 			ctx, cancel := context.WithTimeout(w.T.Context(), 2*time.Second)

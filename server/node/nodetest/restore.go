@@ -29,7 +29,13 @@ func (w *Node) Save() (dir string, saved *backup.Summary) {
 		w.T.Fatal(err)
 	}
 	dir = filepath.Join(w.T.TempDir(), "backup")
-	saved, err = backup.Run(w.T.Context(), backup.Options{FS: vfs.Default, Dir: dir, Nodes: []backup.Node{files}, Now: time.Now, Patience: time.Minute})
+	saved, err = backup.Run(w.T.Context(), backup.Options{
+		FS:       vfs.Default,
+		Dir:      dir,
+		Nodes:    []backup.Node{files},
+		Now:      time.Now,
+		Patience: time.Minute,
+	})
 	if err != nil {
 		w.T.Fatal(err)
 	}
@@ -98,7 +104,11 @@ func (w *Node) AwaitState(dir string) (s *archive.State) {
 func RestoreChecked(t *testing.T, from string, o backup.RestoreOptions) (data string, made *backup.Restored) {
 	t.Helper()
 	var err error
-	o.FS, o.Data, o.NodeID, o.Raft, o.Now = vfs.Default, filepath.Join(t.TempDir(), "data"), cmp.Or(o.NodeID, "r1"), "127.0.0.1:7071", time.Now
+	o.FS = vfs.Default
+	o.Data = filepath.Join(t.TempDir(), "data")
+	o.NodeID = cmp.Or(o.NodeID, "r1")
+	o.Raft = "127.0.0.1:7071"
+	o.Now = time.Now
 	if o.FromFS, o.From, err = backup.Open(t.Context(), from); err == nil {
 		made, err = backup.Restore(t.Context(), o)
 	}
