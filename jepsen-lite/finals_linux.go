@@ -57,9 +57,15 @@ func (e *trial) conclude(ctx context.Context, healed time.Duration) (*history.Hi
 	}
 	following, cancel := e.others.patience(ctx, followTime)
 	h := history.History{
-		WorkDone: workDone,
-		Seed:     e.seed, Command: e.command(), Length: healed, Healed: healed, Workloads: e.workloads, Nemeses: append([]string{}, e.nemeses...),
-		NoOverdraft: slices.ContainsFunc(e.workloads, workload.Money), Followers: e.load.Finish(following, position),
+		WorkDone:    workDone,
+		Seed:        e.seed,
+		Command:     e.command(),
+		Length:      healed,
+		Healed:      healed,
+		Workloads:   e.workloads,
+		Nemeses:     append([]string{}, e.nemeses...),
+		NoOverdraft: slices.ContainsFunc(e.workloads, workload.Money),
+		Followers:   e.load.Finish(following, position),
 	}
 	cancel()
 	var looks []*look
@@ -178,7 +184,12 @@ func (e *trial) ends(h *history.History) error {
 			how = history.Killed
 		}
 		h.Exits = append(h.Exits, history.Exit{
-			Node: fmt.Sprintf("n%d", exit.Node), At: now - time.Since(exit.At), How: how, Code: exit.Code, Status: exit.String(), LastLine: exit.LastLine,
+			Node:     fmt.Sprintf("n%d", exit.Node),
+			At:       now - time.Since(exit.At),
+			How:      how,
+			Code:     exit.Code,
+			Status:   exit.String(),
+			LastLine: exit.LastLine,
 		})
 	}
 	for i, n := range e.lab.Nodes() {

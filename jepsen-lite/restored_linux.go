@@ -33,7 +33,13 @@ func (e *trial) restore(ctx context.Context, position uint64) (made *backup.Rest
 		return nil, err
 	}
 	o := backup.RestoreOptions{
-		FS: eventlog.Disk, Data: e.restoredDir(), NodeID: restoredID, Raft: "127.0.0.1:7071", Now: time.Now, Position: position, KeepTokens: true,
+		FS:          eventlog.Disk,
+		Data:        e.restoredDir(),
+		NodeID:      restoredID,
+		Raft:        "127.0.0.1:7071",
+		Now:         time.Now,
+		Position:    position,
+		KeepTokens:  true,
 		WithoutLost: true, // the archive may lack data that was deleted after that position
 	}
 	if o.FromFS, o.From, err = backup.Open(ctx, e.archiveDir()); err != nil {

@@ -14,7 +14,7 @@ var acknowledged = checker{
 }
 
 func checkAcknowledged(v *evidence, _ Options, verdict *Verdict) {
-	there, refused, unknown, happened := 0, 0, 0, 0
+	var there, refused, unknown, happened int
 	for _, op := range v.appends {
 		switch op.Outcome {
 		case history.OK:

@@ -48,7 +48,8 @@ func checkDecisions(v *evidence, _ Options, verdict *Verdict) {
 			}
 			byLanguage[op.Decision.Language]++
 			fault = fmt.Sprintf("%s in %s %s: %s", opName(op), op.Decision.Language, rule.violation, fault)
-			if verdict.Counts[rule.violation]++; verdict.Counts[rule.violation] <= 2 {
+			verdict.Counts[rule.violation]++
+			if verdict.Counts[rule.violation] <= 2 {
 				verdict.problem("%s", fault)
 			} else {
 				later = append(later, fault)
@@ -92,7 +93,10 @@ func (v *evidence) committedOnOtherState(op *history.Op) string {
 // that was acknowledged before it, and ends before the first event that was sent after it, so delays only widen it.
 func (v *evidence) sawImpossibleState(op *history.Op) string {
 	d := op.Decision
-	s, from, to, state := v.selectionOf(&d.Call), v.least(op), v.most(op.End), d.State
+	s := v.selectionOf(&d.Call)
+	from := v.least(op)
+	to := v.most(op.End)
+	state := d.State
 	switch d.Result {
 	case history.SawErased:
 		place := int(d.Position) - 1

@@ -38,7 +38,10 @@ func (v *evidence) findErased() {
 	for key, place := range v.at {
 		for _, sent := range v.attempts[key] {
 			if e := &v.log[place]; v.erased[place] > 0 && e.Erased || e.Deleted {
-				e.Erased, e.Sum, e.Amount, e.Data = false, sent.Sum, sent.Amount, sent.Data
+				e.Erased = false
+				e.Sum = sent.Sum
+				e.Amount = sent.Amount
+				e.Data = sent.Data
 			}
 		}
 	}
@@ -147,7 +150,9 @@ func (v *evidence) nothingLeft(place int, before uint64) bool {
 
 // meant reports whether an erasure was requested for the event at a position.
 func meant(r *history.Erase, e *history.Event, position uint64) bool {
-	return r.Stream != "" && e.Stream == r.Stream || r.Tag != "" && !own(e.Stream) && slices.Contains(e.Tags, r.Tag) || slices.Contains(r.Positions, position)
+	matchesStream := r.Stream != "" && e.Stream == r.Stream
+	matchesTag := r.Tag != "" && !own(e.Stream) && slices.Contains(e.Tags, r.Tag)
+	return matchesStream || matchesTag || slices.Contains(r.Positions, position)
 }
 
 // checkAsked finds events that are erased without a request.

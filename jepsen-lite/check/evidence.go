@@ -61,7 +61,13 @@ type group struct {
 const never = time.Duration(math.MaxInt64)
 
 func newEvidence(h *history.History) *evidence {
-	v := &evidence{h: h, at: map[eventKey]int{}, byStream: map[string][]int{}, groupOf: map[eventKey]*group{}, attempts: map[eventKey][]attempt{}}
+	v := &evidence{
+		h:        h,
+		at:       map[eventKey]int{},
+		byStream: map[string][]int{},
+		groupOf:  map[eventKey]*group{},
+		attempts: map[eventKey][]attempt{},
+	}
 	for i := range h.Nodes {
 		if n := &h.Nodes[i]; i == 0 || len(n.Events) > len(v.log) {
 			v.node, v.log = n, n.Events
@@ -231,7 +237,9 @@ func reached(op *history.Op) uint64 {
 
 // local reports whether an operation is a read of one node's own state.
 func local(op *history.Op) bool {
-	return op.Append == nil && (op.Read != nil && op.Read.Local || op.State != nil && op.State.Local)
+	isLocalRead := op.Read != nil && op.Read.Local
+	isLocalState := op.State != nil && op.State.Local
+	return op.Append == nil && (isLocalRead || isLocalState)
 }
 
 // least returns a lower bound on the log's length when op began, from earlier responses and the positions that op specifies.

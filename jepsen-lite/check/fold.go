@@ -177,7 +177,12 @@ func (d *definitions) take(e *event.Event) {
 			continue // these have thousands of generations, and the decisions checker has its own model of their rows
 		}
 		if live, _ := next.Find(name); live != nil && live.Live == e.Position {
-			d.generations = append(d.generations, &generation{Generation: live, until: math.MaxUint64, rows: map[string][]rowState{}, events: map[string][]*event.Event{}})
+			d.generations = append(d.generations, &generation{
+				Generation: live,
+				until:      math.MaxUint64,
+				rows:       map[string][]rowState{},
+				events:     map[string][]*event.Event{},
+			})
 		}
 	}
 }
@@ -275,14 +280,20 @@ func (g *generation) take(c *projection.Catalog, e *event.Event) {
 	case changed && next == nil: // the event removes the row
 		g.rows[key] = append(g.rows[key], rowState{position: e.Position, last: e.Position, ended: true})
 	case changed:
-		now.state, now.events, now.last, now.position, now.ended = next, now.events+1, e.Position, e.Position, false
+		now.state = next
+		now.events++
+		now.last = e.Position
+		now.position = e.Position
+		now.ended = false
 		g.rows[key] = append(g.rows[key], now)
 	}
 }
 
 // stop marks a row as stopped at an event that can't be folded.
 func (g *generation) stop(key string, now rowState, e *event.Event) {
-	now.failed, now.position, now.ended = e.Position, e.Position, false
+	now.failed = e.Position
+	now.position = e.Position
+	now.ended = false
 	if now.state == nil {
 		now.state = g.Definition().Init
 	}

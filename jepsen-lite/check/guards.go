@@ -62,7 +62,8 @@ func (v *evidence) checkBank(verdict *Verdict) (moves int) {
 			verdict.problem("%s at position %d has no amount: %s", eventName(e), i+1, e.Data)
 			continue
 		}
-		if balance[e.Stream] += *data.Amount; balance[e.Stream] < 0 {
+		balance[e.Stream] += *data.Amount
+		if balance[e.Stream] < 0 {
 			verdict.problem("account %q is at %d at version %d, position %d", e.Stream, balance[e.Stream], e.Version, i+1)
 		}
 	}
@@ -106,7 +107,9 @@ func (t *trial) explains() bool {
 	r := t.op.Refusal
 	states := t.g.rows[r.Key]
 	for i := -1; i < len(states); i++ {
-		begin, end, s := uint64(0), t.to, rowState{}
+		begin := uint64(0)
+		end := t.to
+		s := rowState{}
 		if i >= 0 {
 			begin, s = states[i].position, states[i]
 		}

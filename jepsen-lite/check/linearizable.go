@@ -29,7 +29,7 @@ const (
 func checkLinearizable(v *evidence, o Options, verdict *Verdict) {
 	parts := v.partitions()
 	results := checkPartitions(parts, o.Timeout)
-	ops, largest, unknown := 0, 0, 0
+	var ops, largest, unknown int
 	for i, p := range parts {
 		ops += len(p.ops)
 		largest = max(largest, len(p.ops))

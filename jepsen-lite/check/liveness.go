@@ -78,7 +78,8 @@ func (e *episode) checkService() {
 		case p.Failed != "":
 			e.problem(p.Node, p.At, "the client does not find a node that serves: %s", p.Failed)
 		case !serves:
-			if stalls++; stalls > 1 { // a client may need one timeout to notice the fault
+			stalls++
+			if stalls > 1 { // a client may need one timeout to notice the fault
 				e.problem(p.Node, p.At, "the client keeps returning to a node that does not serve")
 			}
 		}

@@ -82,7 +82,10 @@ const leastUse = 3
 
 // checkUsed checks that every requested workload completed enough operations.
 func checkUsed(v *evidence, verdict *Verdict) {
-	used, refused, seen, erased, ended := map[string]int{follow: len(v.h.Deliveries)}, map[string]int{}, map[string]int{}, 0, 0
+	used := map[string]int{follow: len(v.h.Deliveries)}
+	refused := map[string]int{}
+	seen := map[string]int{}
+	var erased, ended int
 	for i := range v.h.Ops {
 		op := &v.h.Ops[i]
 		switch {

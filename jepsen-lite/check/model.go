@@ -230,7 +230,10 @@ func cut(stream string, ops []porcupine.Operation) []partition {
 		return cmp.Or(cmp.Compare(a.Call, b.Call), cmp.Compare(a.Input.(*step).op.ID, b.Input.(*step).op.ID))
 	})
 	var parts []partition
-	begin, version, next, end := 0, uint64(0), uint64(0), int64(0)
+	begin := 0
+	version := uint64(0)
+	next := uint64(0)
+	end := int64(0)
 	for i := range ops {
 		if i-begin >= partitionSize && ops[i].Call > end {
 			parts = append(parts, partition{stream, version, ops[begin:i]})

@@ -95,7 +95,9 @@ func unlikeGiven(got, stored *history.Event, raw bool) string {
 		same.Sum = stored.Sum
 	}
 	if !raw && (got.Schema != stored.Schema || got.Type != stored.Type) {
-		same.Type, same.Schema, same.Sum = stored.Type, stored.Schema, stored.Sum
+		same.Type = stored.Type
+		same.Schema = stored.Schema
+		same.Sum = stored.Sum
 	}
 	return unequal(&same, stored)
 }

@@ -126,7 +126,8 @@ func (o *order) check(h *history.History, tag string, mustEnd bool, verdict *Ver
 	if o.isStopped() {
 		whole = stoppedOrder
 	}
-	if (ended || mustEnd) && !whole.MatchString(story) || checked > 1 || added["Thanked"] > 1 {
+	hasRepeatedStep := checked > 1 || added["Thanked"] > 1
+	if (ended || mustEnd) && !whole.MatchString(story) || hasRepeatedStep {
 		verdict.problem("the process of %s, placed at position %d, has an invalid step sequence (checked %d times, thanked %d times): %s", tag, o.placed.Position, checked, added["Thanked"], story)
 		return
 	}

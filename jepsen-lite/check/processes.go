@@ -53,6 +53,7 @@ func checkProcesses(v *evidence, _ Options, verdict *Verdict) {
 // excused reports whether a fault on the node explains its exit.
 func (v *evidence) excused(e *history.Exit) bool {
 	return slices.ContainsFunc(v.h.Faults, func(f history.Fault) bool {
-		return slices.Contains(mayEnd(), f.Nemesis) && slices.Contains(f.Nodes, e.Node) && f.Start <= e.At && e.At <= f.End+excuse
+		duringFault := f.Start <= e.At && e.At <= f.End+excuse
+		return slices.Contains(mayEnd(), f.Nemesis) && slices.Contains(f.Nodes, e.Node) && duringFault
 	})
 }

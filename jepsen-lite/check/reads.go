@@ -14,7 +14,7 @@ var reads = checker{
 }
 
 func checkReads(v *evidence, _ Options, verdict *Verdict) {
-	local, linear, events := 0, 0, 0
+	var local, linear, events int
 	pauses := majorityPauses(v.h)
 	for _, op := range v.reads {
 		r := op.Read

@@ -21,7 +21,7 @@ func checkRows(v *evidence, _ Options, verdict *Verdict) {
 	for _, fault := range d.faults {
 		verdict.problem("%s", fault)
 	}
-	reads, past, histories := 0, 0, 0
+	var reads, past, histories int
 	for i := range v.h.Ops {
 		op := &v.h.Ops[i]
 		switch {

@@ -125,7 +125,9 @@ func (v *evidence) wronglyRefused(op *history.Op) string {
 		return "the response does not identify the event"
 	}
 	e := &op.Append.Events[r.Event]
-	d, least, most := v.defined(), v.least(op), v.most(op.End)
+	d := v.defined()
+	least := v.least(op)
+	most := v.most(op.End)
 	first, last := d.at(least).Types().Newest(e.Type), d.at(max(least, most)).Types().Newest(e.Type)
 	if e.Schema > 0 && r.Schema != e.Schema {
 		return fmt.Sprintf("for schema %d instead of %d, which it specifies", r.Schema, e.Schema)

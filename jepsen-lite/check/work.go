@@ -120,7 +120,9 @@ func (j *jobs) hand(e *history.Event, k *event.KeyLeased) {
 	case len(s.has) > 0 && e.Time < s.until:
 		j.verdict.problem("position %d delivers %v of stream %q, %v before another worker's lease expires", e.Position, k.Positions, k.Key, time.Duration(s.until-e.Time))
 	}
-	s.has, s.fence, s.until = slices.Clone(k.Positions), e.Position, e.Time+int64(j.lease)
+	s.has = slices.Clone(k.Positions)
+	s.fence = e.Position
+	s.until = e.Time + int64(j.lease)
 }
 
 // result applies a worker's result if it belongs to the current lease.
@@ -134,7 +136,8 @@ func (j *jobs) result(e *history.Event, r *event.Result) {
 	case event.ResultExtend:
 		s.until = e.Time + int64(j.lease)
 	case event.ResultRetry:
-		if s.has = s.has[:at]; at == 0 && r.In == nil {
+		s.has = s.has[:at]
+		if at == 0 && r.In == nil {
 			s.until = e.Time
 		}
 	case event.ResultDone:
@@ -145,7 +148,9 @@ func (j *jobs) result(e *history.Event, r *event.Result) {
 }
 
 func (j *jobs) done(s *job, position uint64) {
-	s.open, s.has, s.settled = s.open[1:], s.has[1:], position
+	s.open = s.open[1:]
+	s.has = s.has[1:]
+	s.settled = position
 	j.settled++
 }
 

@@ -47,7 +47,15 @@ type call struct {
 func (d *Workload) newCall(caller *workload.Actor, number int, b *book) *call {
 	rng := rand.New(rand.NewPCG(d.run.Options().Seed+1, uint64(number)))
 	oneIn := func(n int) bool { return rng.IntN(n) == 0 }
-	c := &call{of: d, number: number, book: b, actor: caller.Fork(rng), rng: rng, explicit: oneIn(3), scenario: scenarioOf(number/len(history.Languages), rng)}
+	c := &call{
+		of:       d,
+		number:   number,
+		book:     b,
+		actor:    caller.Fork(rng),
+		rng:      rng,
+		explicit: oneIn(3),
+		scenario: scenarioOf(number/len(history.Languages), rng),
+	}
 	c.record.Language = history.Languages[number%len(history.Languages)]
 	category := history.LedgerCategory
 	if c.expires {
@@ -144,7 +152,11 @@ func (c *call) warmCache(ctx context.Context) {
 }
 
 func (c *call) save(op history.Op, d *history.Decision) {
-	op.Client, op.Workload, op.Node, op.Detail, op.Decision = c.actor.Number(), workload.Decisions, history.AnyNode, c.name, d
+	op.Client = c.actor.Number()
+	op.Workload = workload.Decisions
+	op.Node = history.AnyNode
+	op.Detail = c.name
+	op.Decision = d
 	op.Outcome = outcomeOf(d.Result)
 	c.of.run.Options().Recorder.Op(op)
 }

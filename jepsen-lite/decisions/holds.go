@@ -92,7 +92,12 @@ func (d *Workload) defineWorkflow(ctx context.Context, language string) error {
 	name := history.HoldWorkflow + language
 	suffix := history.Hold{Language: language, Recipe: history.WorkflowRecipe}.Suffix()
 	match := fmt.Appendf(nil, `{"types":[%q,%q,%q]}`, history.HoldPlaced+suffix, name+".Woken", history.HoldPaid+suffix)
-	_, err := d.admin.DefineGroup(ctx, name, client.GroupDefinition{Match: match, Key: "tag:" + history.HoldCategory, Lease: "3s", Attempts: 1000})
+	_, err := d.admin.DefineGroup(ctx, name, client.GroupDefinition{
+		Match:    match,
+		Key:      "tag:" + history.HoldCategory,
+		Lease:    "3s",
+		Attempts: 1000,
+	})
 	return err
 }
 

@@ -43,7 +43,9 @@ const longEvery = 1500
 
 // scenarioOf returns the scenario for a client's nth call. Every other call has none, and only competes for a shared ledger.
 func scenarioOf(n int, rng *rand.Rand) scenario {
-	fill, rival, deleteAll := (*call).fill, (*call).rival, (*call).deleteAll
+	fill := (*call).fill
+	rival := (*call).rival
+	deleteAll := (*call).deleteAll
 	if n%longEvery == 41 {
 		return scenario{name: "erasure during a long read", private: true, long: true, before: fill, during: (*call).erase}
 	}
@@ -85,7 +87,13 @@ func (c *call) append(ctx context.Context, events ...event.Event) {
 // sendCommand appends an event for the application's consumer group.
 func (c *call) sendCommand(ctx context.Context) {
 	id := c.unique()
-	c.append(ctx, event.Event{Stream: commandCategory + "-" + c.record.Language + "-" + id, Type: "Requested", ID: id, IDChosen: true, Data: []byte("{}")})
+	c.append(ctx, event.Event{
+		Stream:   commandCategory + "-" + c.record.Language + "-" + id,
+		Type:     "Requested",
+		ID:       id,
+		IDChosen: true,
+		Data:     []byte("{}"),
+	})
 }
 
 func (c *call) rival(ctx context.Context) { c.append(ctx, c.entries(c.unique(), 1)...) }

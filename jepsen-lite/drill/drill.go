@@ -83,7 +83,13 @@ func (d *Drill) Run(ctx context.Context, patience time.Duration) (*Result, error
 	d.recorder = history.InMemory()
 	r := &Result{Began: time.Now(), Addresses: d.options.Addresses, Streams: d.Prefix() + "*"}
 	d.feel = &feel{now: d.recorder.Now, say: d.options.Say}
-	o := workload.Options{Names: workload.Scoped(), Rate: d.options.Rate, Seed: uint64(r.Began.UnixNano()), Recorder: d.recorder, Scope: d.scope}
+	o := workload.Options{
+		Names:    workload.Scoped(),
+		Rate:     d.options.Rate,
+		Seed:     uint64(r.Began.UnixNano()),
+		Recorder: d.recorder,
+		Scope:    d.scope,
+	}
 	for _, address := range d.options.Addresses {
 		o.Nodes = append(o.Nodes, workload.Node{Name: address, URL: address, Token: d.options.Client.Token})
 	}

@@ -107,8 +107,15 @@ func addDeleted(n *history.Node, fs vfs.FS, segments []string) error {
 			e := p.Record.Event
 			delete(missing, e.Position)
 			n.Events = append(n.Events, history.Event{
-				Position: e.Position, Version: e.Version, Time: e.Time, Stream: e.Stream, Type: e.Type, ID: e.ID, Tags: slices.Clone(e.Tags),
-				Schema: e.Schema, Deleted: true,
+				Position: e.Position,
+				Version:  e.Version,
+				Time:     e.Time,
+				Stream:   e.Stream,
+				Type:     e.Type,
+				ID:       e.ID,
+				Tags:     slices.Clone(e.Tags),
+				Schema:   e.Schema,
+				Deleted:  true,
 			})
 			return nil
 		})

@@ -135,7 +135,13 @@ func (n *Node) startLocked() (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	at := launch.Node{ID: c.ID, Data: c.Data, HTTP: address(n.number, httpPort), Raft: address(n.number, partial.RaftPort), Gossip: n.Gossip()}
+	at := launch.Node{
+		ID:     c.ID,
+		Data:   c.Data,
+		HTTP:   address(n.number, httpPort),
+		Raft:   address(n.number, partial.RaftPort),
+		Gossip: n.Gossip(),
+	}
 	secret := []string{"-secret-file", n.lab.secretFile()}
 	cmd := exec.Command(c.Binary, slices.Concat(at.Args(c.Expect, c.Join), secret, n.guards(), c.Args)...)
 	cmd.Stdout, cmd.Stderr = log, log

@@ -35,8 +35,10 @@ func (w *World) power(ctx context.Context) (*fault, error) {
 		bit["names undone"] += lost.Names
 	}
 	return &fault{
-		what: fmt.Sprintf("power failure of %s (%s), %.0f %% of what was not fsynced is kept", names(nodes), who, 100*keep), nodes: nodes, leader: leads,
-		heal: func(context.Context) (map[string]int64, error) { return bit, w.start(nodes) },
+		what:   fmt.Sprintf("power failure of %s (%s), %.0f %% of what was not fsynced is kept", names(nodes), who, 100*keep),
+		nodes:  nodes,
+		leader: leads,
+		heal:   func(context.Context) (map[string]int64, error) { return bit, w.start(nodes) },
 	}, nil
 }
 
@@ -105,8 +107,10 @@ func (w *World) usurp(ctx context.Context) (*fault, error) {
 	before := w.Lab.Traffic(links...)
 	w.Lab.Cut(links...)
 	return &fault{
-		what: fmt.Sprintf("%s, the leader, hangs in a write and is cut off from the other nodes, not from clients", l.Name()), nodes: []*lab.Node{l}, leader: true,
-		lasts: w.between(2*time.Second, 6*time.Second),
+		what:   fmt.Sprintf("%s, the leader, hangs in a write and is cut off from the other nodes, not from clients", l.Name()),
+		nodes:  []*lab.Node{l},
+		leader: true,
+		lasts:  w.between(2*time.Second, 6*time.Second),
 		heal: func(context.Context) (map[string]int64, error) {
 			release()
 			w.Lab.Restore(links...)

@@ -18,7 +18,10 @@ func (w *World) membership(ctx context.Context) (*fault, error) {
 	n := nodes[0]
 	if w.rng.IntN(2) == 0 { // a running node must exit when it is removed
 		return &fault{
-			what: fmt.Sprintf("%s is removed while it runs and comes back empty, under a new id", n.Name()), nodes: []*lab.Node{n}, lasts: time.Millisecond, last: true,
+			what:  fmt.Sprintf("%s is removed while it runs and comes back empty, under a new id", n.Name()),
+			nodes: []*lab.Node{n},
+			lasts: time.Millisecond,
+			last:  true,
 			heal: func(ctx context.Context) (map[string]int64, error) {
 				before := n.Command().ID
 				if err := w.remove(ctx, before); err != nil {

@@ -153,7 +153,11 @@ func (w *World) absence(ctx context.Context) (*fault, error) {
 		return nil, err
 	}
 	return &fault{
-		what: fmt.Sprintf("%s is down until it needs a snapshot to catch up", n.Name()), nodes: []*lab.Node{n}, lasts: time.Millisecond, last: true, leader: leads,
+		what:   fmt.Sprintf("%s is down until it needs a snapshot to catch up", n.Name()),
+		nodes:  []*lab.Node{n},
+		lasts:  time.Millisecond,
+		last:   true,
+		leader: leads,
 		heal: func(ctx context.Context) (map[string]int64, error) {
 			w.awaitSnapshots(ctx, n)
 			all := w.Lab.Nodes()

@@ -189,7 +189,15 @@ func (w *World) heal(ctx context.Context, s *struck) error {
 	if err != nil {
 		return err
 	}
-	record := history.Fault{Nemesis: s.kind, What: s.what, Start: s.start, End: w.Recorder.Now(), Bit: bit, Leader: s.leader, Paused: s.paused}
+	record := history.Fault{
+		Nemesis: s.kind,
+		What:    s.what,
+		Start:   s.start,
+		End:     w.Recorder.Now(),
+		Bit:     bit,
+		Leader:  s.leader,
+		Paused:  s.paused,
+	}
 	for _, n := range s.nodes {
 		record.Nodes = append(record.Nodes, n.Name())
 		delete(w.busy, n.Number())

@@ -61,7 +61,14 @@ func (s *script) probe(ctx context.Context) {
 
 // refund requests the same refund twice, of which the second must have no effect.
 func (s *script) refund(ctx context.Context, account string) {
-	c := app.Command{Op: app.Refund, Stream: account, Kind: bank.Refunded, Amount: 1 + s.random.IntN(20), Query: s.oneIn(2), Cached: s.oneIn(2)}
+	c := app.Command{
+		Op:     app.Refund,
+		Stream: account,
+		Kind:   bank.Refunded,
+		Amount: 1 + s.random.IntN(20),
+		Query:  s.oneIn(2),
+		Cached: s.oneIn(2),
+	}
 	s.do(ctx, c)
 	s.do(ctx, c)
 }

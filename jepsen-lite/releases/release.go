@@ -38,7 +38,12 @@ const commandsPerRelease = 10
 func (s *script) releaseOptions() bank.Options {
 	// Prefer the types that have changed before, because running code is pinned to their intermediate versions.
 	changed := slices.DeleteFunc(slices.Clone(s.kinds), func(kind bank.Kind) bool { return !s.definitions.HasChanged(kind) })
-	return bank.Options{Changes: s.changes, Kinds: slices.Concat(s.kinds, changed, changed), Stepwise: s.oneIn(4), Atomic: s.version >= atomicReleases}
+	return bank.Options{
+		Changes:  s.changes,
+		Kinds:    slices.Concat(s.kinds, changed, changed),
+		Stepwise: s.oneIn(4),
+		Atomic:   s.version >= atomicReleases,
+	}
 }
 
 // round makes one release while the application is in use, and then deploys code for it.

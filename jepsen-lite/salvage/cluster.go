@@ -44,7 +44,9 @@ func (c *cluster) start(nodes ...launch.Node) error {
 			return err
 		}
 		cmd := exec.Command(c.node, append(n.Args(len(c.nodes), join), "-segment-size", "8KiB", "-disk-reserve", "0")...)
-		cmd.Env, cmd.Stdout, cmd.Stderr = launch.Environment(), out, out
+		cmd.Env = launch.Environment()
+		cmd.Stdout = out
+		cmd.Stderr = out
 		p, err := launch.Start(cmd)
 		_ = out.Close() // the process has its own descriptor
 		if err != nil {

@@ -61,7 +61,8 @@ const overstay = "overstay"
 
 // causes reports whether this nemesis injects the named fault.
 func (n *nemesis) causes(name, group string) bool {
-	return strings.Contains(n.groups, group) && (n.only == name || n.only == "" && name != overstay && name != amnesia)
+	byDefault := n.only == "" && name != overstay && name != amnesia
+	return strings.Contains(n.groups, group) && (n.only == name || byDefault)
 }
 
 // Faults returns the names of all faults.

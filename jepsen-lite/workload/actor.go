@@ -75,7 +75,12 @@ func (a *Actor) Name(format string, args ...any) string {
 // Event returns an event with a new ID and size bytes of padding.
 func (a *Actor) Event(stream, typ string, amount int64, size int) event.Event {
 	a.made++
-	e := event.Event{Stream: stream, Type: a.of.opts.Scope.typeName(typ), ID: a.Name("%s-%d-%d", a.workload, a.number, a.made), IDChosen: true}
+	e := event.Event{
+		Stream:   stream,
+		Type:     a.of.opts.Scope.typeName(typ),
+		ID:       a.Name("%s-%d-%d", a.workload, a.number, a.made),
+		IDChosen: true,
+	}
 	ballast := make([]byte, size)
 	for i := range ballast {
 		ballast[i] = 'a' + byte(a.rng.IntN(26))
@@ -100,7 +105,11 @@ func (a *Actor) AppendWith(ctx context.Context, c *client.Client, node string, w
 	answer, err := c.AppendMany(ctx, what)
 	op.Refusal = refusal(err)
 	if err == nil {
-		sent.First, sent.Last, sent.Versions, sent.Duplicate, sent.Deleted = answer.First, answer.Last, answer.Versions, answer.Duplicate, answer.Deleted
+		sent.First = answer.First
+		sent.Last = answer.Last
+		sent.Versions = answer.Versions
+		sent.Duplicate = answer.Duplicate
+		sent.Deleted = answer.Deleted
 		maps.Copy(a.known, answer.Versions)
 	}
 	return answer, a.end(op, err)
@@ -130,7 +139,9 @@ func (a *Actor) Read(ctx context.Context, node int, what history.Read) (seen []h
 	}
 	op.Outcome, op.Code, op.Detail = outcome(err)
 	if err == nil {
-		what.Position, what.Version, a.asOf = page.Position, page.Version, page.Position
+		what.Position = page.Position
+		what.Version = page.Version
+		a.asOf = page.Position
 		if page.Next != "" { // the page ended before the limit, because it got too large
 			what.Limit = len(page.Events)
 		}
@@ -153,7 +164,8 @@ func ReadEvents(ctx context.Context, c *client.Client, filter event.Filter, o cl
 		for i := range page.Events {
 			n.Events = append(n.Events, Seen(&page.Events[i]))
 		}
-		if n.LogID = page.Log; page.Next == "" {
+		n.LogID = page.Log
+		if page.Next == "" {
 			return n, page.Position, nil
 		}
 	}
@@ -189,7 +201,14 @@ func refusal(err error) *history.Refusal {
 	}
 	switch p.Code {
 	case client.CodeGuardFailed, client.CodeFoldFailed, client.CodeSchemaViolation:
-		return &history.Refusal{Event: p.Event, Projection: p.Projection, Key: p.Key, Guard: p.Guard, State: p.StatePosition, Schema: p.Schema}
+		return &history.Refusal{
+			Event:      p.Event,
+			Projection: p.Projection,
+			Key:        p.Key,
+			Guard:      p.Guard,
+			State:      p.StatePosition,
+			Schema:     p.Schema,
+		}
 	}
 	return nil
 }

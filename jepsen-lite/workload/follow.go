@@ -50,7 +50,11 @@ func (r *Run) follow(ctx context.Context) {
 		{Form: "ndjson", Types: []string{"Left", "Arrived", "PaidIn"}},
 		{Form: "sse", Types: []string{"Begun", "NameTaken"}, Prefix: "streams-"},
 	}
-	var transport http.RoundTripper = &http.Transport{DisableKeepAlives: true, ResponseHeaderTimeout: AttemptTimeout, DialContext: r.opts.Dial}
+	var transport http.RoundTripper = &http.Transport{
+		DisableKeepAlives:     true,
+		ResponseHeaderTimeout: AttemptTimeout,
+		DialContext:           r.opts.Dial,
+	}
 	if s := r.opts.Scope; s != nil {
 		all = []history.Follower{{Form: "sse", Prefix: s.Prefix(), After: s.After}, {Form: "ndjson", Prefix: s.Prefix(), After: s.After}}
 		transport = s.Transport

@@ -45,18 +45,21 @@ func orders(version int, watch func(tag string) (begins func(step string))) proc
 			do("Charged", 0)
 			return err
 		}
-		if do("Charged", 0); err != nil {
+		do("Charged", 0)
+		if err != nil {
 			return err
 		}
 		process.OnFailure(p, "Refunded", step("Refunded"))
-		if do("Checked", 1); err != nil {
+		do("Checked", 1)
+		if err != nil {
 			return err
 		}
 		if paid := p.WaitFor(orderWait, hears...); paid == nil || paid.Type != "Paid" {
 			return process.Failure("not paid")
 		}
 		p.Sleep(orderPause)
-		if do("Shipped", 0); err == nil {
+		do("Shipped", 0)
+		if err == nil {
 			p.Restart("shipped")
 		}
 		return err
@@ -69,7 +72,11 @@ func (a *Actor) stepProcess(ctx context.Context) {
 	node := a.AnyNode()
 	if !a.shares {
 		_, err := a.of.clients[node].DefineGroup(ctx, orderGroup, client.GroupDefinition{
-			Match: []byte(`{"types":["OrderPlaced","` + orderGroup + `.Woken","Paid"]}`), Key: "tag:order", Lease: jobLease, Attempts: 1000, Replaces: new(uint64),
+			Match:    []byte(`{"types":["OrderPlaced","` + orderGroup + `.Woken","Paid"]}`),
+			Key:      "tag:order",
+			Lease:    jobLease,
+			Attempts: 1000,
+			Replaces: new(uint64),
 		})
 		a.shares = err == nil || client.IsConflict(err) // or another client has done that
 		return

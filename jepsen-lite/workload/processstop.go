@@ -21,7 +21,9 @@ func (a *Actor) stopOrder(ctx context.Context, node int) {
 	told := &history.Process{Tag: fmt.Sprintf("order:%d", a.order), Command: []string{api.CommandCancel, api.CommandCancel, api.CommandEnd}[a.rng.IntN(3)]}
 	op := a.begin(node)
 	answer, err := a.of.clients[node].TellProcess(ctx, orderGroup, told.Command, api.ProcessCommand{Process: told.Tag, Reason: "the customer has called"})
-	op.Process, told.Answer, a.order = told, answer.Done, 0
+	op.Process = told
+	told.Answer = answer.Done
+	a.order = 0
 	a.end(op, err)
 }
 

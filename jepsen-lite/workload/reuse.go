@@ -33,7 +33,9 @@ func (a *Actor) stepReuse(ctx context.Context) {
 	}
 	old := a.held[0].name
 	a.held = a.held[1:]
-	again, deleteAt, takeAt := a.take(old+"-again", old), a.AnyNode(), a.AnyNode()
+	again := a.take(old+"-again", old)
+	deleteAt := a.AnyNode()
+	takeAt := a.AnyNode()
 	a.beside(func(b *Actor) {
 		if b.Delete(ctx, deleteAt, history.Delete{Stream: old}) {
 			// Advance virtual time, because the checker treats operations that share an instant as concurrent.

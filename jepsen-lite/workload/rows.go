@@ -132,7 +132,9 @@ func (a *Actor) readOwn(ctx context.Context, stream string, answer *client.Resul
 	case 2:
 		r.AtPosition = answer.Last
 	case 3:
-		r.History, r.After, r.Limit = true, answer.First-1, 10
+		r.History = true
+		r.After = answer.First - 1
+		r.Limit = 10
 	}
 	a.readState(ctx, a.AnyNode(), r)
 }
@@ -168,7 +170,9 @@ func (a *Actor) readRows(ctx context.Context) {
 // chooseHistory makes it a read of the row's history: of any part, or of the end, where an event
 // that was just appended could be missing.
 func (a *Actor) chooseHistory(r *history.StateRead) {
-	r.History, r.After, r.Limit = true, a.last-min(a.last, 100), 1000
+	r.History = true
+	r.After = a.last - min(a.last, 100)
+	r.Limit = 1000
 	if a.rng.IntN(3) == 0 {
 		r.After, r.Limit = a.rng.Uint64N(a.last+1), 1+a.rng.IntN(20)
 	}

@@ -20,7 +20,9 @@ func (a *Actor) readState(ctx context.Context, node int, what history.StateRead)
 	err := answerState(ctx, a.of.clients[node], &what)
 	var absent *client.Problem
 	if client.IsNotFound(err) && errors.As(err, &absent) && absent.Position > 0 {
-		what.Missing, what.AsOf, err = true, absent.Position, nil
+		what.Missing = true
+		what.AsOf = absent.Position
+		err = nil
 	}
 	op.State = &what
 	a.end(op, err)
@@ -47,13 +49,18 @@ func answerState(ctx context.Context, c *client.Client, what *history.StateRead)
 		if err != nil {
 			return err
 		}
-		what.Rows, what.AsOf, what.Generation, what.Final = []history.Row{Row(&row)}, row.AsOf, row.Generation, row.Final
+		what.Rows = []history.Row{Row(&row)}
+		what.AsOf = row.AsOf
+		what.Generation = row.Generation
+		what.Final = row.Final
 	default:
 		for row, err := range c.Rows(ctx, what.Projection, client.RowsOptions{Prefix: what.Prefix, Limit: what.Limit, StateOptions: o}) {
 			if err != nil {
 				return err
 			}
-			what.Rows, what.AsOf, what.Generation = append(what.Rows, Row(&row)), row.AsOf, row.Generation
+			what.Rows = append(what.Rows, Row(&row))
+			what.AsOf = row.AsOf
+			what.Generation = row.Generation
 		}
 	}
 	return nil

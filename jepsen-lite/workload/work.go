@@ -47,7 +47,8 @@ func (a *Actor) setTimer(ctx context.Context, node int, what event.Append) {
 	op.Append = &history.Append{Events: []history.Event{Seen(&what.Events[0])}}
 	_, err := a.of.clients[node].AppendAt(ctx, time.Now().Add(time.Duration(a.rng.IntN(5000))*time.Millisecond), what)
 	op.End = a.of.opts.Recorder.Now()
-	if op.Outcome, op.Code, op.Detail = outcome(err); err == nil {
+	op.Outcome, op.Code, op.Detail = outcome(err)
+	if err == nil {
 		op.Outcome = history.Unknown
 	}
 	a.of.opts.Recorder.Op(op)
@@ -55,7 +56,11 @@ func (a *Actor) setTimer(ctx context.Context, node int, what event.Append) {
 
 // work leases events and settles them with an append, with a result, after the lease has expired, or not at all.
 func (a *Actor) work(ctx context.Context, node int) {
-	got, err := a.of.clients[node].Lease(ctx, jobGroup, client.LeaseOptions{Worker: fmt.Sprint(a.number), Max: 1 + a.rng.IntN(4), Run: 1 + a.rng.IntN(2)})
+	got, err := a.of.clients[node].Lease(ctx, jobGroup, client.LeaseOptions{
+		Worker: fmt.Sprint(a.number),
+		Max:    1 + a.rng.IntN(4),
+		Run:    1 + a.rng.IntN(2),
+	})
 	if err != nil {
 		return // the log shows whether it happened
 	}

@@ -46,7 +46,9 @@ type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 // Client returns a client of one node.
 func (d Dial) Client(n Node, c client.Config) (*client.Client, error) {
-	c.Nodes, c.Token, c.Fixed = []string{n.URL}, n.Token, true
+	c.Nodes = []string{n.URL}
+	c.Token = n.Token
+	c.Fixed = true
 	return d.Configured(c)
 }
 
@@ -144,7 +146,9 @@ func Start(ctx context.Context, o Options) (*Run, error) {
 	}
 	r, config := &Run{opts: o}, client.Config{AttemptTimeout: AttemptTimeout, RetryFor: -1}
 	if s := o.Scope; s != nil {
-		config.CA, config.Transport, config.Streaming = s.Client.CA, s.Client.Transport, s.Client.Streaming
+		config.CA = s.Client.CA
+		config.Transport = s.Client.Transport
+		config.Streaming = s.Client.Streaming
 	}
 	for _, n := range o.Nodes {
 		c, err := o.Dial.Client(n, config)

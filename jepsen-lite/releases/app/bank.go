@@ -19,7 +19,13 @@ import (
 
 // Connect returns a client that is patient enough for an overloaded machine.
 func Connect(nodes []string, pins map[string]uint32) (*client.Client, error) {
-	return client.New(client.Config{Nodes: nodes, Schemas: pins, AttemptTimeout: 15 * time.Second, RetryFor: time.Minute, Logger: slog.New(slog.DiscardHandler)})
+	return client.New(client.Config{
+		Nodes:          nodes,
+		Schemas:        pins,
+		AttemptTimeout: 15 * time.Second,
+		RetryFor:       time.Minute,
+		Logger:         slog.New(slog.DiscardHandler),
+	})
 }
 
 type goApp struct {

@@ -68,7 +68,13 @@ func (c Code) PinsRename(kind Kind) bool {
 
 // Code returns application code that is written for the latest versions, and pins them.
 func (d *Definitions) Code() Code {
-	c := Code{Prefix: d.Prefix, Forms: map[Kind]Form{}, Pins: map[string]uint32{}, Hears: []string{d.Form(Paid).Type}, Index: indexName(d.indexes)}
+	c := Code{
+		Prefix: d.Prefix,
+		Forms:  map[Kind]Form{},
+		Pins:   map[string]uint32{},
+		Hears:  []string{d.Form(Paid).Type},
+		Index:  indexName(d.indexes),
+	}
 	for _, kind := range Kinds {
 		c.Forms[kind] = d.Form(kind)
 		if d.HasSchema(kind) {
