@@ -97,12 +97,22 @@ func maxAge(x *request.Exchange) time.Duration {
 func statusOf(s cluster.Status) api.Cluster {
 	status := api.Cluster{
 		Log: s.Log, Leader: nodeid.Of(s.Leader), Term: s.Term, Size: s.Size, Survives: s.Survives, Members: make([]api.Member, len(s.Members)),
-		ClusterVersion: s.ClusterVersion, Upgrade: (*api.Upgrade)(s.Upgrade), Secret: (*api.SecretUse)(s.Secret), TimeAhead: seconds(s.TimeAhead), DiskFull: s.DiskFull, Reason: s.Reason,
+		ClusterVersion: s.ClusterVersion,
+		Upgrade:        (*api.Upgrade)(s.Upgrade),
+		Secret:         (*api.SecretUse)(s.Secret),
+		TimeAhead:      seconds(s.TimeAhead),
+		DiskFull:       s.DiskFull,
+		Reason:         s.Reason,
 	}
 	for i, member := range s.Members {
 		status.Members[i] = api.Member{
 			ID: nodeid.Of(member.ID), Server: member.ID, HTTP: member.HTTP, Role: string(member.Role), Alive: member.Alive,
-			Applied: member.Applied, Lag: member.Lag, Version: member.Version, ClockOff: seconds(member.ClockOff), Disk: diskOf(member.Room), Error: member.Failure,
+			Applied:            member.Applied,
+			Lag:                member.Lag,
+			Version:            member.Version,
+			ClockOff:           seconds(member.ClockOff),
+			Disk:               diskOf(member.Room),
+			Error:              member.Failure,
 			CertificateExpires: member.CertificateExpires.UTC(), Standby: member.Standby,
 		}
 		if member.Standby && status.Members[i].Role == "non-voter" {
@@ -112,7 +122,12 @@ func statusOf(s cluster.Status) api.Cluster {
 			if !member.Alive { // its last report is outdated
 				break
 			}
-			status.FailingTasks = append(status.FailingTasks, api.FailingTask{Node: nodeid.Of(member.ID), Task: f.Task, Since: f.Since, Error: f.Error})
+			status.FailingTasks = append(status.FailingTasks, api.FailingTask{
+				Node:  nodeid.Of(member.ID),
+				Task:  f.Task,
+				Since: f.Since,
+				Error: f.Error,
+			})
 		}
 		if member.Archive != nil {
 			status.Members[i].ArchiveError = member.Archive.Failure

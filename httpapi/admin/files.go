@@ -31,7 +31,9 @@ type SnapshotInfo struct {
 // logFiles handles GET /v1/segments.
 func (s *Service) logFiles(x *request.Exchange) error {
 	p := x.Params()
-	q, after, limit := p.ReadOptions(), p.Position("after", 0), p.ListLimit()
+	q := p.ReadOptions()
+	after := p.Position("after", 0)
+	limit := p.ListLimit()
 	if _, err := x.AwaitOptions(p, q); err != nil {
 		return err
 	}
@@ -62,7 +64,12 @@ func segmentsOf(have *fsm.LogFiles) api.LogFiles {
 		list.Segments = append(list.Segments, api.SegmentFile{Name: f.Name, Base: f.Base, Last: f.Last, Size: f.Size, Hash: f.Hash})
 	}
 	if have.Active != "" {
-		list.Segments = append(list.Segments, api.SegmentFile{Name: have.Active, Base: have.ActiveBase, Last: have.Position, Size: have.ActiveSize})
+		list.Segments = append(list.Segments, api.SegmentFile{
+			Name: have.Active,
+			Base: have.ActiveBase,
+			Last: have.Position,
+			Size: have.ActiveSize,
+		})
 		list.EndHash = have.ActiveHash
 	}
 	return list

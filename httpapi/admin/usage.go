@@ -79,7 +79,10 @@ func (s *Service) sample(x *request.Exchange, all bool) usage.Sample {
 	}
 	own := &api.Usage{Tokens: s.Usage.Totals()}
 	for _, c := range s.Reads.ProjectionCosts() {
-		own.Projections = append(own.Projections, api.ProjectionUsage{Name: c.Name, Total: api.Spent{Folding: c.Folding.Seconds(), Guards: c.Guards.Seconds()}})
+		own.Projections = append(own.Projections, api.ProjectionUsage{
+			Name:  c.Name,
+			Total: api.Spent{Folding: c.Folding.Seconds(), Guards: c.Guards.Seconds()},
+		})
 	}
 	sample[s.NodeID] = own
 	return sample

@@ -116,7 +116,8 @@ func (f *Tail) Until(mark string) (positions []uint64) {
 			f.T.Errorf("%v: %s", err, data)
 			return positions
 		}
-		if positions = append(positions, e.Position); strings.Contains(data, mark) {
+		positions = append(positions, e.Position)
+		if strings.Contains(data, mark) {
 			return positions
 		}
 	}

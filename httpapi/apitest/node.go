@@ -98,7 +98,10 @@ func Filled(n int) *Node {
 	for i := range n {
 		e := event.Event{Stream: fmt.Sprintf("a-%d", i%5), Type: "T" + strconv.Itoa(i%3), ID: strconv.Itoa(i), IDChosen: true, Tags: []string{"mod:" + strconv.Itoa(i%7)}}
 		if i%10 == 9 {
-			e.Stream, e.CorrelationID, e.CausationID, e.Compensates = "b", "c1", "c2", "c3"
+			e.Stream = "b"
+			e.CorrelationID = "c1"
+			e.CausationID = "c2"
+			e.Compensates = "c3"
 		}
 		store.AddEvents(e)
 	}
@@ -242,7 +245,11 @@ func (f *Node) ReadIndex(ctx context.Context) error {
 func (f *Node) Status(ctx context.Context) cluster.Status {
 	defer f.come()
 	s := f.Node.Status(ctx)
-	s.Leader, s.Term, s.Size, s.Survives, s.ClusterVersion = "node-9~5f3a01bc", 3, 3, 1, 2
+	s.Leader = "node-9~5f3a01bc"
+	s.Term = 3
+	s.Size = 3
+	s.Survives = 1
+	s.ClusterVersion = 2
 	s.Upgrade = &membership.Rise{Version: 3, Held: true, WaitsFor: []string{"node-2"}}
 	s.Members = []membership.Member{{
 		ID: "node-9~5f3a01bc", HTTP: "http://leader:7070", Role: membership.RoleLeader, Alive: true, Applied: f.Last(), Version: "test",

@@ -99,7 +99,10 @@ func (s *Service) appendNothing(x *request.Exchange, conditions []event.Conditio
 		if err != nil {
 			return err
 		}
-		if c.Kind == event.StreamAtVersion && version != c.Version || c.Kind == event.StreamExists && version == 0 || c.Kind == event.StreamMissing && version > 0 {
+		wrongVersion := c.Kind == event.StreamAtVersion && version != c.Version
+		notCreated := c.Kind == event.StreamExists && version == 0
+		alreadyCreated := c.Kind == event.StreamMissing && version > 0
+		if wrongVersion || notCreated || alreadyCreated {
 			conflict := event.Conflict{Condition: i, Kind: c.Kind, Stream: c.Stream, Expected: c.Version, Actual: version, Position: v.Position()}
 			return request.OutcomeProblem(&event.Outcome{Code: event.ConditionFailed, Conflict: &conflict}, 0, http.StatusPreconditionFailed)
 		}
@@ -259,7 +262,9 @@ func keyIDs(a *event.Append, key string) {
 	allHaveIDs := true
 	for i := range a.Events {
 		if e := &a.Events[i]; !e.IDChosen {
-			e.ID, e.IDChosen, allHaveIDs = idempotency.ID(key, i), true, false
+			e.ID = idempotency.ID(key, i)
+			e.IDChosen = true
+			allHaveIDs = false
 		}
 	}
 	if allHaveIDs {

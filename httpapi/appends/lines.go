@@ -229,7 +229,9 @@ func (l *lineAppends) readAll() {
 				return
 			}
 			l.parse(line, p)
-			if p.simple = p.fault == nil && len(p.append.Conditions) == 0 && !compensates(&p.append) && l.s.groups.HasSettledKeys(l.lines.x, &p.append); p.simple {
+			unconditional := p.fault == nil && len(p.append.Conditions) == 0
+			p.simple = unconditional && !compensates(&p.append) && l.s.groups.HasSettledKeys(l.lines.x, &p.append)
+			if p.simple {
 				p.stream = onlyStream(p.append.Events)
 			}
 		}
@@ -386,7 +388,8 @@ func (l *lineAppends) forgetDone() {
 			delete(l.newest, stream)
 			continue
 		}
-		if l.newest[stream] = p; p == l.lost {
+		l.newest[stream] = p
+		if p == l.lost {
 			lost++
 		}
 	}

@@ -53,7 +53,9 @@ func (l *lineAppends) join(p *pending) bool {
 	if c.left || c.bytes+p.size > groupBytes || c.events+len(p.append.Events) > groupEvents {
 		return false
 	}
-	c.lines, c.bytes, c.events = append(c.lines, p), c.bytes+p.size, c.events+len(p.append.Events)
+	c.lines = append(c.lines, p)
+	c.bytes += p.size
+	c.events += len(p.append.Events)
 	p.group = c
 	return true
 }
@@ -171,7 +173,9 @@ func (p *pending) setOutcome(o *event.Outcome, fault *request.Problem, applied u
 }
 
 func (p *pending) fail(fault *request.Problem) {
-	p.fault, p.failed, p.undone = fault, true, fault.Code.IsRetryable()
+	p.fault = fault
+	p.failed = true
+	p.undone = fault.Code.IsRetryable()
 }
 
 // appendAnswer encodes the finished line's response onto dst, followed by a newline.

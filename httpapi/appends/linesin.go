@@ -135,7 +135,8 @@ func (l *lineReader) read() error {
 	l.x.Meter.CountReceived(n)
 	l.buf.B = l.buf.B[:len(l.buf.B)+n]
 	l.full = len(l.buf.B) == cap(l.buf.B)
-	if l.err = err; err == io.EOF {
+	l.err = err
+	if err == io.EOF {
 		l.whole.Store(true)
 		l.liftReadDeadline()
 	}
@@ -184,7 +185,9 @@ func (l *lineReader) expire() { _ = l.x.Controller.SetReadDeadline(time.Unix(1, 
 func (l *lineReader) skipLine() error {
 	l.long = len(l.buf.B) - l.start
 	for l.err == nil {
-		l.buf.B, l.start, l.scanned = l.buf.B[:1], 0, 0 // keep one byte so that setDeadline still sees a partial line
+		l.buf.B = l.buf.B[:1] // keep one byte so that setDeadline still sees a partial line
+		l.start = 0
+		l.scanned = 0
 		if err := l.read(); err != nil {
 			return err
 		}

@@ -62,7 +62,9 @@ func (l *lineAppends) addNamed(p *pending) {
 // block.
 func (l *lineAppends) sendNamed() {
 	if lines := l.named.gathered; lines != nil {
-		l.named.gathered, l.named.bytes, l.named.events = nil, 0, 0
+		l.named.gathered = nil
+		l.named.bytes = 0
+		l.named.events = 0
 		l.start(&l.named.work, func() { l.runNamed(lines) })
 	}
 }

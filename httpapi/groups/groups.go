@@ -236,7 +236,8 @@ func (s *Service) listGroups(x *request.Exchange) error {
 		return err
 	}
 	for i, size := 0, 0; i < len(groups)-1; i++ {
-		if size += len(groups[i].Canonical()); size > request.PageBytes/2 { // the response holds a decoded and an encoded copy
+		size += len(groups[i].Canonical())
+		if size > request.PageBytes/2 { // the response holds a decoded and an encoded copy
 			groups, more = groups[:i+1], true
 		}
 	}

@@ -236,7 +236,14 @@ func (d *deliveries) read(ctx context.Context, g *group.Group, q request.ReadOpt
 // begun is false if no worker can have received the event.
 func (d *deliveries) retry(delivery dispatch.Delivery, pause time.Duration, begun bool) event.Result {
 	in := int64(pause)
-	return event.Result{Key: delivery.ID.Key, Position: delivery.Position, Fence: d.lease.Fence, Result: event.ResultRetry, In: &in, Begun: &begun}
+	return event.Result{
+		Key:      delivery.ID.Key,
+		Position: delivery.Position,
+		Fence:    d.lease.Fence,
+		Result:   event.ResultRetry,
+		In:       &in,
+		Begun:    &begun,
+	}
 }
 
 // add adds an event to the body, if there is room.

@@ -16,7 +16,9 @@ import (
 // listParked handles GET /v1/groups/{name}/parked.
 func (s *Service) listParked(x *request.Exchange, name string) error {
 	p := x.Params()
-	after, limit, cause := p.Position("after", 0), int(p.Number("limit", request.DefaultLimit, 1, request.MaxRows)), p.Text("cause")
+	after := p.Position("after", 0)
+	limit := int(p.Number("limit", request.DefaultLimit, 1, request.MaxRows))
+	cause := p.Text("cause")
 	if _, err := x.AwaitRead(p); err != nil {
 		return err
 	}

@@ -207,7 +207,9 @@ func (n *Node) All() (events []event.Event) {
 	defer c.Close()
 	for c.Next() {
 		e := *c.Event()
-		e.Data, e.Meta, e.Tags = append([]byte(nil), e.Data...), append([]byte(nil), e.Meta...), append([]string(nil), e.Tags...)
+		e.Data = append([]byte(nil), e.Data...)
+		e.Meta = append([]byte(nil), e.Meta...)
+		e.Tags = append([]string(nil), e.Tags...)
 		events = append(events, e)
 	}
 	if c.Err() != nil {
@@ -259,7 +261,8 @@ func (n *Node) ProposeAll(ctx context.Context, appends []*event.Append, link eve
 	decided, err := n.Apply(n.Now(), commands...)
 	var stale []*event.Append
 	for k, o := range decided {
-		if outcomes[places[k]] = o; o.Code == event.SchemaChanged {
+		outcomes[places[k]] = o
+		if o.Code == event.SchemaChanged {
 			stale = append(stale, appends[places[k]])
 		}
 	}

@@ -71,7 +71,9 @@ func (s *Service) defineGroup(ctx context.Context, x *request.Exchange, name str
 		if err := cmp.Or(groups.CheckWork(x, name), checkGroup(g, d)); err != nil {
 			return err
 		}
-		known, within, *next.Replaces = g.Match.Types, g.Match.Within, g.Defined
+		known = g.Match.Types
+		within = g.Match.Within
+		*next.Replaces = g.Defined
 	} else if right := request.MissingForProcesses(x.Caller, name); right != "" && x.Caller.MayDefine(name) {
 		return x.Access.Lacks(right, "Processes keep their events in these streams. Give them a name whose streams the token may read and append to")
 	} else if err := s.checkName(ctx, name); err != nil {

@@ -40,15 +40,19 @@ func (s *Service) listFinished(x *request.Exchange, name string) error {
 	v := s.Reads.View(0)
 	x.SetPosition(v.Position())
 	var page api.FinishedProcesses
-	needs, examined, size := removal.NeedsOfProcesses(v), 0, 0
+	needs := removal.NeedsOfProcesses(v)
+	examined := 0
+	size := 0
 	err = v.Each(ctx, selection, func(e *event.Event) (bool, error) {
 		f, err := needs.Finished(ctx, all, e)
 		listed := f != nil && (outcome == "" || f.Outcome == outcome) && x.Caller.MayRead(f.Stream)
 		full := len(page.Finished) == limit || size > request.PageBytes
-		if examined++; examined > maxExamined || listed && full {
+		examined++
+		if examined > maxExamined || listed && full {
 			page.Next = x.NextAfter(strconv.FormatUint(e.Position+1, 10))
 		} else if listed {
-			page.Finished, size = append(page.Finished, *f), size+len(f.Reason)
+			page.Finished = append(page.Finished, *f)
+			size += len(f.Reason)
 		}
 		return page.Next == "", err
 	})

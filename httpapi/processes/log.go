@@ -130,7 +130,8 @@ func (l *nodeLog) SetTimer(ctx context.Context, key string, at time.Time, e even
 func (l *nodeLog) CancelTimer(ctx context.Context, key string) {
 	t, err := work.TimerByID(l.Reads, idempotency.ID(key, 0))
 	woken := func(e event.Event) bool { return e.Stream == l.Group.Name && e.ID == key }
-	if err == nil && t.Result == "" && t.Append != nil && slices.ContainsFunc(t.Append.Events, woken) { // a worker may cancel only the timer that wakes this workflow
+	isPending := err == nil && t.Result == "" && t.Append != nil
+	if isPending && slices.ContainsFunc(t.Append.Events, woken) { // a worker may cancel only the timer that wakes this workflow
 		err = l.timers.Cancel(ctx, t.Position)
 	}
 	if err != nil && !request.IsNotFound(err) {

@@ -13,7 +13,8 @@ import (
 // report handles POST /v1/processes/{name}/report.
 func (s *Service) report(x *request.Exchange, name string) error {
 	p := x.Params()
-	if x.Schemas = p.Schemas(); p.Err != nil {
+	x.Schemas = p.Schemas()
+	if p.Err != nil {
 		return p.Err
 	}
 	x.PinsKnown = true // workers of every release send their pins with a report

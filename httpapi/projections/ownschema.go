@@ -213,7 +213,8 @@ func (o *ownSchema) harmToOthers(t *trial.SchemaPreview) string {
 func (o *ownSchema) checkUnblocked(c *projection.Catalog) error {
 	for _, g := range c.Generations() {
 		live, _ := c.Find(g.Name)
-		if isChange := live != nil && g != live; !o.r.Converts() || !isChange || !owns(o.x, c, g.Name) {
+		isChange := live != nil && g != live
+		if !o.r.Converts() || !isChange || !owns(o.x, c, g.Name) {
 			continue
 		}
 		blocked, err := rows.Blocked(o.Reads, g)

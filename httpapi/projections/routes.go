@@ -17,13 +17,30 @@ func (s *Service) Routes() []request.Route {
 		{
 			Method: "GET", Path: "/v1/streams/{stream}/state", Handle: request.WithStream(s.streamState), Authorize: request.MayReadHere, Traits: request.TakesParams,
 			ID: "streamState", Summary: "Get a stream's state by merging its events' data",
-			Params:    []request.Param{request.ParamAtVersion, request.ParamAtPosition, request.ParamAtTime, request.ParamSchemas, request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamOrigins},
+			Params: []request.Param{
+				request.ParamAtVersion,
+				request.ParamAtPosition,
+				request.ParamAtTime,
+				request.ParamSchemas,
+				request.ParamConsistency,
+				request.ParamMinPosition,
+				request.ParamTimeout,
+				request.ParamOrigins,
+			},
 			Responses: []request.Response{{Status: 200, Form: "StreamState", Text: "The state."}},
 		},
 		{
 			Method: "GET", Path: "/v1/projections/{name}/rows/{key}", Handle: request.Rechecked(mayRead, s.readRow), Authorize: mayReadProjection, Traits: request.TakesParams,
 			ID: "readRow", Summary: "Get the current or a past state of a read model row",
-			Params:    []request.Param{request.ParamAtVersion, request.ParamAtPosition, request.ParamAtTime, request.ParamConsistency, request.ParamMinPosition, request.ParamTimeout, request.ParamOrigins},
+			Params: []request.Param{
+				request.ParamAtVersion,
+				request.ParamAtPosition,
+				request.ParamAtTime,
+				request.ParamConsistency,
+				request.ParamMinPosition,
+				request.ParamTimeout,
+				request.ParamOrigins,
+			},
 			Responses: []request.Response{{Status: 200, Form: "RowState", Text: "The row."}},
 		},
 		{

@@ -58,7 +58,13 @@ func (s *Service) readRow(x *request.Exchange, name string) error {
 	if err != nil {
 		return x.WithValidity(s.RowError(err, name, key), &read, row.AsOf)
 	}
-	answer := RowState{Row: rowOf(row), Replayed: row.Replayed, Final: row.Final, AsOf: AsOf(row.AsOf), Generation: Generation(row.Generation)}
+	answer := RowState{
+		Row:        rowOf(row),
+		Replayed:   row.Replayed,
+		Final:      row.Final,
+		AsOf:       AsOf(row.AsOf),
+		Generation: Generation(row.Generation),
+	}
 	if origins {
 		answer.Origins = originsOf(&set)
 	}
@@ -92,7 +98,9 @@ func (s *Service) readRows(x *request.Exchange, name string) error {
 		answer.Deleted.Streams, answer.Deleted.Stream = uint64(gone.Streams), apischema.StreamName(gone.Stream)
 	}
 	if failed := &page.Unjudged; failed.Rows > 0 {
-		answer.Failed.Rows, answer.Failed.Key, answer.Failed.Reason = uint64(failed.Rows), RowKey(failed.Key), failed.Reason
+		answer.Failed.Rows = uint64(failed.Rows)
+		answer.Failed.Key = RowKey(failed.Key)
+		answer.Failed.Reason = failed.Reason
 	}
 	return x.AnswerJSON(http.StatusOK, &answer)
 }
@@ -149,8 +157,11 @@ func (s *Service) historyOf(x *request.Exchange, entries []rows.HistoryEntry, q 
 	size := 0
 	for i, entry := range entries {
 		all = append(all, historyEntry{HistoryEntry: HistoryEntry{
-			Position: apischema.Position(entry.Position), Version: apischema.Version(entry.Version), Type: entry.Type, Stream: apischema.StreamName(entry.Stream),
-			Time: apischema.TimeOf(entry.Time), By: entry.By, Before: entry.Before, State: entry.State, Ended: entry.State == nil,
+			Position: apischema.Position(entry.Position),
+			Version:  apischema.Version(entry.Version),
+			Type:     entry.Type,
+			Stream:   apischema.StreamName(entry.Stream),
+			Time:     apischema.TimeOf(entry.Time), By: entry.By, Before: entry.Before, State: entry.State, Ended: entry.State == nil,
 		}})
 		size += len(entry.Before) + len(entry.State)
 		if q.Preview == 0 || !x.Caller.MayRead(entry.Stream) {
@@ -168,7 +179,8 @@ func (s *Service) historyOf(x *request.Exchange, entries []rows.HistoryEntry, q 
 			return nil, err
 		}
 		all[i].Event = event.AppendJSON(nil, sent)
-		if size += len(all[i].Event); size > request.PageBytes {
+		size += len(all[i].Event)
+		if size > request.PageBytes {
 			break
 		}
 	}

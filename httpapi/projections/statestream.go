@@ -25,7 +25,8 @@ func stateReadOf(p *request.Params, stream string) stateRead {
 	given := 0
 	for _, name := range [...]string{"at_version", "at_position", "at_time"} {
 		if p.Has(name) {
-			if given++; given > 1 {
+			given++
+			if given > 1 {
 				p.Fault(name, "conflicts with another point in time; give one of at_version, at_position and at_time")
 			}
 		}
@@ -96,7 +97,15 @@ func (s *Service) streamState(x *request.Exchange, name string) error {
 func originsOf(o *rows.Origins) ValueOrigins {
 	all := ValueOrigins{Events: make([]ValueOrigin, len(o.Events)), LookedAt: uint64(o.LookedAt), Complete: o.Complete}
 	for i, e := range o.Events {
-		all.Events[i] = ValueOrigin{apischema.Position(e.Position), apischema.Version(e.Version), e.Type, apischema.StreamName(e.Stream), apischema.TimeOf(e.Time), e.By, e.Set}
+		all.Events[i] = ValueOrigin{
+			apischema.Position(e.Position),
+			apischema.Version(e.Version),
+			e.Type,
+			apischema.StreamName(e.Stream),
+			apischema.TimeOf(e.Time),
+			e.By,
+			e.Set,
+		}
 	}
 	return all
 }

@@ -65,8 +65,14 @@ func (l *lineReads) serve(r *lineRead) {
 	}()
 	all := l.x.Request
 	get := http.Request{
-		Method: http.MethodGet, URL: target, RequestURI: asked.Target, Body: http.NoBody, Host: all.Host, RemoteAddr: all.RemoteAddr, TLS: all.TLS,
-		Proto: all.Proto, ProtoMajor: all.ProtoMajor, ProtoMinor: all.ProtoMinor,
+		Method:     http.MethodGet,
+		URL:        target,
+		RequestURI: asked.Target,
+		Body:       http.NoBody,
+		Host:       all.Host,
+		RemoteAddr: all.RemoteAddr,
+		TLS:        all.TLS,
+		Proto:      all.Proto, ProtoMajor: all.ProtoMajor, ProtoMinor: all.ProtoMinor,
 		Header: http.Header{"Authorization": all.Header["Authorization"], "X-Forwarded-Prefix": all.Header["X-Forwarded-Prefix"], "Cairn-Log": all.Header["Cairn-Log"], "Accept": l.accept},
 	}
 	if asked.Log != "" {

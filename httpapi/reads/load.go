@@ -115,7 +115,13 @@ func (l *listing) load(cache *streamcache.Cache) (done bool, err error) {
 		begin := len(out.B) + min(l.page.count, len(form.Separator()))
 		action := l.add(e)
 		if action != stopBefore {
-			events = append(events, streamcache.Event{Position: e.Position, Version: e.Version, Begin: begin, End: len(out.B), Payload: len(e.Data)})
+			events = append(events, streamcache.Event{
+				Position: e.Position,
+				Version:  e.Version,
+				Begin:    begin,
+				End:      len(out.B),
+				Payload:  len(e.Data),
+			})
 		}
 		return action
 	})

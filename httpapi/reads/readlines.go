@@ -55,7 +55,16 @@ func (s *Service) readLines(x *request.Exchange) error {
 
 	ctx, cancel := context.WithCancel(x.Request.Context())
 	defer cancel()
-	l := &lineReads{s: s, x: x, accept: accept, ctx: ctx, cancel: cancel, room: make(chan struct{}, maxLineReads), idle: make(chan *lineRead), answers: make(chan *lineRead, maxLineReads)}
+	l := &lineReads{
+		s:       s,
+		x:       x,
+		accept:  accept,
+		ctx:     ctx,
+		cancel:  cancel,
+		room:    make(chan struct{}, maxLineReads),
+		idle:    make(chan *lineRead),
+		answers: make(chan *lineRead, maxLineReads),
+	}
 	l.sending, l.stalled = make(chan struct{}, 1), x.StallAlarm()
 	defer l.stalled.Close()
 	stopReading := func() { _ = x.Controller.SetReadDeadline(time.Unix(1, 0)) } // fails only for test writers, which do not support deadlines

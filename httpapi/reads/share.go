@@ -96,7 +96,8 @@ func (s *shared) find(subject string, source any, now hidden, from spanCursor, a
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range slices.Backward(s.chunks) {
-		if c.from == from && c.last <= at && c.of == subject && c.source == source && c.hidden == now {
+		inRange := c.from == from && c.last <= at
+		if inRange && c.of == subject && c.source == source && c.hidden == now {
 			return c
 		}
 	}

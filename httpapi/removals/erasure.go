@@ -168,7 +168,9 @@ func (s *Service) readErasure(x *request.Exchange) error {
 // listErasures handles GET /v1/erasures.
 func (s *Service) listErasures(x *request.Exchange) error {
 	p := x.Params()
-	of, after, limit := p.Position("position", 1), p.Position("after", 0), p.ListLimit()
+	of := p.Position("position", 1)
+	after := p.Position("after", 0)
+	limit := p.ListLimit()
 	if _, err := x.AwaitRead(p); err != nil {
 		return err
 	}

@@ -45,7 +45,8 @@ func (a *Access) EndWithToken() {
 		a.x.Ending, end = ending, func(err error) {
 			defer askAgain()
 			mayGoOn := HasCode(err, api.CodeOverloaded) // the client can continue with a new request
-			if looks++; !mayGoOn || looks > graceChecks {
+			looks++
+			if !mayGoOn || looks > graceChecks {
 				cut(err)
 			}
 		}
@@ -53,7 +54,8 @@ func (a *Access) EndWithToken() {
 	g := &a.x.Node.watched
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.ends[a.x] = end; len(g.ends) == 1 {
+	g.ends[a.x] = end
+	if len(g.ends) == 1 {
 		select {
 		case g.came <- struct{}{}:
 		default:

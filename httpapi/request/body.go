@@ -149,7 +149,8 @@ func (b *Body) MediaType(allowed ...string) (string, error) {
 	media, params, err := mime.ParseMediaType(values[0])
 	for _, a := range allowed {
 		charset, given := params["charset"]
-		if err == nil && media == a && (!given || strings.EqualFold(charset, "utf-8")) {
+		isUTF8 := !given || strings.EqualFold(charset, "utf-8")
+		if err == nil && media == a && isUTF8 {
 			return a, nil
 		}
 	}

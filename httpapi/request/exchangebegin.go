@@ -14,7 +14,11 @@ func (n *Node) Begin(w http.ResponseWriter, r *http.Request, fromNode bool) (x *
 	x = &Exchange{
 		Node: n, Writer: w, Request: r, Controller: http.NewResponseController(w), Route: "other", fromNode: fromNode, paced: fromNode, Ending: n.Ending,
 	}
-	x.Access.x, x.Body.x, x.Meter.x, x.Timer.x, x.Timer.begun = x, x, x, x, time.Now()
+	x.Access.x = x
+	x.Body.x = x
+	x.Meter.x = x
+	x.Timer.x = x
+	x.Timer.begun = time.Now()
 	h := w.Header()
 	h["Cairn-Node"] = n.id
 	h["Cache-Control"] = noStore

@@ -59,12 +59,14 @@ func (x *Exchange) AnswerList(page any, limit int, each func(add AddItem) error)
 		}
 		return x.SendLines(out)
 	})
-	if out.B = append(out.B, ']'); errors.Is(err, errPageFull) {
+	out.B = append(out.B, ']')
+	if errors.Is(err, errPageFull) {
 		out.B = AppendText(append(out.B, `,"next":`...), x.NextAfter(last))
 	} else if err != nil {
 		return err
 	}
-	if out.B = Newline(append(out.B, tail...)); x.Status == 0 {
+	out.B = Newline(append(out.B, tail...))
+	if x.Status == 0 {
 		return x.Answer(http.StatusOK, out.B)
 	}
 	return x.SendLines(out)

@@ -225,7 +225,9 @@ func (x *Exchange) Accepted(query url.Values, offered ...Format) Format {
 	if len(headers) == 1 && headers[0] == MediaFrames[0] && slices.Contains(offered, AsFrames) { // skip the parser for loads
 		return AsFrames
 	}
-	best, weight, others := AsPage, 0.0, 0.0
+	best := AsPage
+	weight := 0.0
+	others := 0.0
 	for _, header := range headers {
 		for part := range strings.SplitSeq(header, ",") {
 			name, params, err := mime.ParseMediaType(strings.TrimSpace(part))

@@ -151,7 +151,8 @@ func (p *Params) KnowsStream(stream string, version uint64) {
 func ParsePosition(s, log string) (Position, bool) {
 	number, named, marked := strings.Cut(s, "@")
 	n, ok := parseNumber(number)
-	if !ok || marked && (named == "" || len(named) > event.MaxID) {
+	invalidLogID := marked && (named == "" || len(named) > event.MaxID)
+	if !ok || invalidLogID {
 		return Position{}, false
 	}
 	if marked {

@@ -86,8 +86,10 @@ func (s *ReadScheduler) pause(now time.Time, took time.Duration) (pause time.Dur
 		s.spent = 0
 		return 0
 	}
-	if s.spent += took; s.spent >= pauseAfter {
-		pause, s.spent = pauseFactor*s.spent, 0
+	s.spent += took
+	if s.spent >= pauseAfter {
+		pause = pauseFactor * s.spent
+		s.spent = 0
 	}
 	return pause
 }

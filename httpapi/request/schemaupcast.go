@@ -167,7 +167,9 @@ func (f *Converter) Know(names []string) (adopted []string) {
 		reader, _ = f.Types.Reader(nil) // only a requested version can be missing
 	}
 	if reader, adopted = reader.Knowing(names); len(adopted) > 0 {
-		f.Upcasts, f.Source, f.Stops = reader, reader, true
+		f.Upcasts = reader
+		f.Source = reader
+		f.Stops = true
 	}
 	return adopted
 }

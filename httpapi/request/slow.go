@@ -88,7 +88,8 @@ func (t *Timer) noteIfSlow(took time.Duration) {
 		return
 	}
 	spent := &t.times
-	if took -= spent.of(asked); took < t.x.Node.SlowAfter {
+	took -= spent.of(asked)
+	if took < t.x.Node.SlowAfter {
 		return
 	}
 	working := max(0, took-spent.of(receiving)-spent.of(confirming)-spent.of(deciding)-spent.of(sending))

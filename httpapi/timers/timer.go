@@ -52,7 +52,9 @@ func (m *Moment) Due(now time.Time) (time.Time, error) {
 // Set sets the timer r, which must already be validated and authorized. A second call with the same key returns the
 // first call's timer, unless that timer belongs to another team.
 func (s *Service) Set(ctx context.Context, caller *access.Caller, r *Scheduled) (api.TimerSet, error) {
-	a, when, key := &r.Append, r.When, r.Key
+	a := &r.Append
+	when := r.When
+	key := r.Key
 	if err := s.groups.CheckInForce(ctx); err != nil {
 		return api.TimerSet{}, err
 	}
@@ -84,7 +86,8 @@ func (s *Service) Set(ctx context.Context, caller *access.Caller, r *Scheduled) 
 	if o.Code == event.Duplicate && t.IsForeign(caller.MayAppend) { // another team took the ID concurrently
 		return s.Set(ctx, caller, r)
 	}
-	if isOthers := t.ByNumber != 0 && t.By != caller.Name; o.Code == event.Duplicate && t.Append == nil && isOthers {
+	isOthers := t.ByNumber != 0 && t.By != caller.Name
+	if o.Code == event.Duplicate && t.Append == nil && isOthers {
 		return api.TimerSet{}, request.Problemf(api.CodeIDReused, "another token used this Idempotency-Key for a timer that was erased: nothing was written")
 	}
 	if o.Code == event.Duplicate && t.Append != nil && !slices.EqualFunc(t.Append.Events, a.Events, s.sameWaiting) {
@@ -175,7 +178,13 @@ func mayReadTimer(t *work.Timer, c *access.Caller) bool {
 // timerOf converts t to its API representation, omitting the events if c may not read them.
 func timerOf(t *work.Timer, c *access.Caller) api.Timer {
 	a := api.Timer{
-		ID: t.ID, At: time.Unix(0, t.Due).UTC(), Set: time.Unix(0, t.Set).UTC(), State: api.TimerWaiting, Position: t.First, Reason: t.Reason, By: t.By,
+		ID:         t.ID,
+		At:         time.Unix(0, t.Due).UTC(),
+		Set:        time.Unix(0, t.Set).UTC(),
+		State:      api.TimerWaiting,
+		Position:   t.First,
+		Reason:     t.Reason,
+		By:         t.By,
 		Unexpected: t.Unexpected,
 	}
 	if t.Result != "" {

@@ -91,7 +91,14 @@ func (s *Service) needVersion(what string, needs uint32) error {
 // makeToken creates a token, and returns it with its number and secret once it is committed.
 func (s *Service) makeToken(ctx context.Context, t api.Token) (api.Token, error) {
 	secret := access.NewSecret()
-	o, err := s.Change(ctx, event.StreamAccess, event.TypeTokenCreated, event.TokenCreated{Name: t.Name, Hash: secret.Hash(), Rights: t.Rights, Expires: t.Expires, Limit: t.Limit, Role: t.Role})
+	o, err := s.Change(ctx, event.StreamAccess, event.TypeTokenCreated, event.TokenCreated{
+		Name:    t.Name,
+		Hash:    secret.Hash(),
+		Rights:  t.Rights,
+		Expires: t.Expires,
+		Limit:   t.Limit,
+		Role:    t.Role,
+	})
 	if err != nil {
 		return t, err
 	}

@@ -95,7 +95,8 @@ func (p page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name := "index.html"
 	if rest := strings.TrimPrefix(r.URL.Path, Root); rest != "" {
 		build, file, _ := strings.Cut(rest, "/")
-		if name = file; build != p.build {
+		name = file
+		if build != p.build {
 			name = ""
 		}
 		h.Set("Cache-Control", "public, max-age=31536000, immutable")
