@@ -9,7 +9,7 @@ if command -v systemd-tmpfiles >/dev/null; then
   systemd-tmpfiles ${DPKG_ROOT:+--root="$DPKG_ROOT"} --create cairn.conf
 fi
 # The settings belong to the machine's operator: an upgrade neither changes them nor asks about them.
-# They may have the keys of the archive, so only root reads them.
+# They may contain archive credentials, so only root can read them.
 settings=$DPKG_ROOT/etc/cairn/node.env
 if [ ! -e "$settings" ]; then
   install -D -m 600 "$DPKG_ROOT/usr/share/cairn/node.env" "$settings"
