@@ -23,7 +23,8 @@
 //	listener/, cors.go, origin.go       connections, CORS and origin checks
 //	refusals.go                         recently rejected appends
 //	request/                            routing, parameters, bodies, authorization and problem documents
-//	form/, apischemas*.go per folder    request and response schemas for openapi.json
+//	apischema/, */apischemas.go         request and response schemas for openapi.json
+//	openapi/                            the generator of openapi.json, and schemas that no handler uses
 //	appends/, timers/                   appends and scheduled appends
 //	reads/                              reads and subscriptions
 //	groups/, processes/                 consumer groups and durable workflows

@@ -42,7 +42,8 @@ allowed() {
     feature/backup) echo "$core" snapshot/datadir feature/archive ;;
 
     client/process) echo event client client/api feature/process ;; # its tests run the rules of the nodes
-    httpapi/ui | httpapi/apischema | httpapi/apipage | httpapi/openapi) echo event internal client/api ;;
+    httpapi/ui | httpapi/apischema | httpapi/apipage) echo event internal client/api ;;
+    httpapi/openapi) echo event internal client/api httpapi/apischema httpapi/request ;;
     httpapi/memnode) echo "$core" proof cluster feature ;;
     httpapi/listener) echo httpapi/request ;; # it answers a request without TLS itself
     httpapi/memserver) echo httpapi httpapi/memnode feature/process/waker feature/task ;;

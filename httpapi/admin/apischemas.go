@@ -1,6 +1,6 @@
 package admin
 
-// This file declares the OpenAPI schemas of this package's routes. They are only documentation; see package form.
+// This file declares the OpenAPI schemas of this package's routes. They are only documentation; see package apischema.
 
 //api:inline
 type TransferJson struct {

@@ -1,5 +1,5 @@
 // Package apischema declares the OpenAPI schemas (forms) shared by several resources. Resource-specific schemas are in each
-// package's apischemas.go. Those that no handler uses can be in its apischemas_test.go.
+// package's apischemas.go. Those that no handler uses can be in package openapi, which the node does not link.
 //
 // Most forms exist only for documentation, because hot paths encode JSON by hand and other code uses package api.
 // Package openapi parses this source, so the comments become descriptions for client authors. All forms share one

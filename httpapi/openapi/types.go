@@ -1,6 +1,8 @@
-// Package openapi generates OpenAPI schemas from Go types. It parses source files, because the first paragraph of each
-// comment becomes the description, without a leading "TypeName is". Additional rules come from an `api:"…"` struct tag,
-// or from an api: directive after a type's comment:
+// Package openapi generates the OpenAPI document from the route table and from Go types. It also declares the path
+// parameters, and schemas that no handler uses.
+//
+// It parses source files, because the first paragraph of each comment becomes the description, without a leading
+// "TypeName is". Additional rules come from an `api:"…"` struct tag, or from an api: directive after a type's comment:
 //
 //	min=1 max=256       bounds of a number, a string's length or a list's length
 //	enum=hold|skip      allowed values; also pattern=, example=, default= and format=
@@ -158,14 +160,14 @@ func (all Types) Used(from ...any) (names []string) {
 }
 
 var (
-	count  = Object{{"type", "integer"}, {"format", "int64"}, {"minimum", 0}}
-	moment = Object{{"type", "string"}, {"format", "date-time"}}
-	bytes  = Object{{"type", "string"}, {"format", "byte"}}
+	count       = Object{{"type", "integer"}, {"format", "int64"}, {"minimum", 0}}
+	moment      = Object{{"type", "string"}, {"format", "date-time"}}
+	bytesSchema = Object{{"type", "string"}, {"format", "byte"}}
 
 	// basic maps primitive Go types to their OpenAPI schemas.
 	basic = map[string]Object{
 		"string": {{"type", "string"}}, "bool": {{"type", "boolean"}}, "float64": {{"type", "number"}}, "any": {}, "jsontext.Value": {},
-		"uint64": count, "uint32": count, "int": count, "int64": count[:2], "uint": count[:1], "time.Time": moment, "[]byte": bytes,
+		"uint64": count, "uint32": count, "int": count, "int64": count[:2], "uint": count[:1], "time.Time": moment, "[]byte": bytesSchema,
 	}
 )
 
@@ -193,7 +195,7 @@ func (all Types) of(t ast.Expr, about string, r rules) (o Object) {
 		return all.named(t.Name, about, r)
 	case *ast.ArrayType:
 		if e, ok := t.Elt.(*ast.Ident); ok && e.Name == "byte" {
-			return scalar(bytes, about, r)
+			return scalar(bytesSchema, about, r)
 		}
 		o.Add("type", "array")
 		o.Add("description", about)

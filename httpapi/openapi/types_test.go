@@ -59,7 +59,7 @@ type Replaced bool
 `
 
 func TestTypes_Of(t *testing.T) {
-	types := read(t, shop, "package form\ntype Replaced string")
+	types := read(t, shop, "package apischema\ntype Replaced string")
 	const name, count = `{"$ref":"#/components/schemas/Name"}`, `{"$ref":"#/components/schemas/Count"}`
 	for form, want := range map[string]string{
 		"uint64":                     `{"type":"integer","format":"int64","minimum":0}`,
@@ -93,7 +93,7 @@ func TestTypes_Used(t *testing.T) {
 }
 
 func TestTypes_Panics(t *testing.T) {
-	const form = "package form\ntype Name string"
+	const form = "package apischema\ntype Name string"
 	for want, describe := range map[string]func(){
 		"there is no type Missing":     func() { read(t, shop).Of("Missing") },
 		"can't be described":           func() { read(t, shop).Of("func()") },

@@ -7,7 +7,7 @@ import (
 	"cairn/httpapi/apischema"
 )
 
-// This file declares the OpenAPI schemas of this package's routes; see package form.
+// This file declares the OpenAPI schemas of this package's routes; see package apischema.
 
 // The projection definition as a single YAML document.
 //

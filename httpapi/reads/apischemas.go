@@ -2,7 +2,7 @@ package reads
 
 import "cairn/httpapi/apischema"
 
-// This file declares the OpenAPI schemas that this package's handlers also use; see package form.
+// This file declares the OpenAPI schemas that this package's handlers also use; see package apischema.
 
 // ReadLine is one line of `POST /v1/reads`, which requests a page of a stream.
 type ReadLine struct {

@@ -2,7 +2,7 @@ package removals
 
 import "cairn/client/api"
 
-// This file declares the OpenAPI schemas of this package's routes. They are only documentation; see package form.
+// This file declares the OpenAPI schemas of this package's routes. They are only documentation; see package apischema.
 
 //api:inline
 type ListErasuresJson struct {

@@ -6,8 +6,8 @@ import "strings"
 // /v1/openapi.json. The generator adds the error response, the Cairn-Log request header, and the position, log, node
 // and leader response headers.
 //
-// A form is a schema written as a Go type: a type from package api, package form or the apischemas*.go next to the route, or
-// a basic type followed by the rules that package openapi defines.
+// A form is a schema written as a Go type: a type from package api, apischema or openapi or from the apischemas.go next to
+// the route, or a basic type followed by the rules that package openapi defines.
 type Route struct {
 	Method, Path string
 	Handle       func(*Exchange) error

@@ -2,7 +2,7 @@ package tokens
 
 import "cairn/client/api"
 
-// This file declares the OpenAPI schemas that this package's handlers also use; see package form.
+// This file declares the OpenAPI schemas that this package's handlers also use; see package apischema.
 
 //api:inline
 type ListTokensJson struct {

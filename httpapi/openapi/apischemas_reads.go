@@ -1,8 +1,8 @@
-package reads
+package openapi
 
 import "cairn/httpapi/apischema"
 
-// This file declares the OpenAPI schemas that only the generator of openapi.json reads; see package form.
+// This file declares the schemas of package reads that no handler uses; see package apischema.
 
 // Server-sent events. Each event has `id: <position>@<log id>` and `data: <event>`. `event: caught_up` marks the end of
 // the history. `event: heartbeat` is sent every 10 s with the last position scanned. Errors are sent with status 200 as

@@ -1,11 +1,11 @@
-package groups
+package openapi
 
 import (
 	"cairn/client/api"
 	"cairn/httpapi/apischema"
 )
 
-// This file declares the OpenAPI schemas that only the generator of openapi.json reads; see package form.
+// This file declares the schemas of package groups that no handler uses; see package apischema.
 
 //api:inline
 type EmptyJson struct {

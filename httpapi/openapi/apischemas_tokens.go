@@ -1,4 +1,4 @@
-package tokens
+package openapi
 
 import (
 	"time"
@@ -7,7 +7,7 @@ import (
 	"cairn/httpapi/apischema"
 )
 
-// This file declares the OpenAPI schemas that only the generator of openapi.json reads; see package form.
+// This file declares the schemas of package tokens that no handler uses; see package apischema.
 
 type NewToken struct {
 	Name string `json:"name" api:"min=1 max=128"`

@@ -1,4 +1,4 @@
-package appends
+package openapi
 
 import (
 	"time"
@@ -7,7 +7,7 @@ import (
 	"cairn/httpapi/apischema"
 )
 
-// This file declares the OpenAPI schemas that only the generator of openapi.json reads; see package form.
+// This file declares the schemas of package appends that no handler uses; see package apischema.
 
 // The data of a CloudEvent in binary mode. Any Content-Type is allowed.
 //

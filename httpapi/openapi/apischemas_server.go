@@ -1,8 +1,8 @@
-package httpapi
+package openapi
 
 import "time"
 
-// This file declares the OpenAPI schemas that only the generator of openapi.json reads; see package form.
+// This file declares the schemas of package httpapi that no handler uses; see package apischema.
 
 //api:inline
 type GetLimitsJson struct {

@@ -1,4 +1,4 @@
-package httpapi_test
+package openapi
 
 import (
 	"cairn/httpapi/request"
