@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -74,6 +75,7 @@ func (c *Config) applyAdvertise() {
 	if c.Advertise == "" {
 		return
 	}
+	c.Advertise = strings.Trim(c.Advertise, "[]")
 	for _, a := range c.addresses() {
 		_, port, err := splitAddress(*a.bind)
 		if err != nil { // a Unix socket, or an error that Validate reports
@@ -85,6 +87,23 @@ func (c *Config) applyAdvertise() {
 		*a.advertise = cmp.Or(*a.advertise, net.JoinHostPort(c.Advertise, port))
 	}
 }
+
+// normalizeAddresses removes the brackets around any host but an IPv6 address, because URLs do not allow them. Templates
+// write "[$IP]:7071" so that they work with both IP versions.
+func (c *Config) normalizeAddresses() {
+	for _, a := range c.addresses() {
+		*a.bind = normalized(*a.bind)
+		*a.advertise = normalized(*a.advertise)
+	}
+	for i, address := range c.Cluster.Join {
+		c.Cluster.Join[i] = normalized(address)
+	}
+}
+
+// needlessBrackets matches a bracketed host without a colon, at the start of an address or a URL.
+var needlessBrackets = regexp.MustCompile(`^(https?://)?\[([^:\[\]]+)\]`)
+
+func normalized(address string) string { return needlessBrackets.ReplaceAllString(address, "$1$2") }
 
 // Limits for size settings. They catch a wrong unit at startup rather than when the disk fills up.
 const (
@@ -124,8 +143,10 @@ func (c *Config) Validate() error {
 			fault("join", "%s", reason)
 		}
 	}
-	if c.ID != "" && !nodeid.Valid(c.ID) {
-		fault("id", "%q is not %s", c.ID, nodeid.Form)
+	for _, s := range []struct{ name, value string }{{"id", c.ID}, {"zone", c.Cluster.Zone}, {"leader-zone", c.Cluster.LeaderZone}} {
+		if s.value != "" && !nodeid.Valid(s.value) {
+			fault(s.name, "%q is not %s", s.value, nodeid.Form)
+		}
 	}
 	for _, s := range []struct {
 		name string

@@ -35,6 +35,8 @@ func (c *Config) settings() []setting {
 		{"expect", "N", "number of nodes that form a new cluster (default 1)", parsed(&c.Cluster.Expect, strconv.Atoi, "not a number")},
 		{"join", "ADDRESS[,…]", "gossip addresses of other nodes", list(&c.Cluster.Join)},
 		{"standby", "", "never become a voter; for reads in another region and for disaster recovery", parsed(&c.Cluster.Standby, strconv.ParseBool, "neither true nor false")},
+		{"zone", "NAME", "this node's availability zone, site or rack; voters are spread over the zones", text(&c.Cluster.Zone)},
+		{"leader-zone", "NAME", "keep the leader in this zone while a voter there is healthy; set the same value on all nodes", text(&c.Cluster.LeaderZone)},
 		{"id", "NAME", "name of this node (default: a new one, stored in the data directory)", text(&c.ID)},
 		{"upgrade-after", "TIME", "downgrade window after the last node is upgraded (default 1h, 0 = none)",
 			duration(&c.Cluster.UpgradeAfter, 0)},

@@ -58,6 +58,7 @@ func parseCommand(args []string, getenv func(string) string) (command, error) {
 		}
 	}
 	cmd.config.applyAdvertise()
+	cmd.config.normalizeAddresses()
 	// A value that could not be parsed has left the setting unchanged, so Validate does not report
 	// it again.
 	return cmd, errors.Join(append(faults, cmd.config.Validate())...)

@@ -27,6 +27,9 @@ type Config struct {
 
 	Standby bool // this node never becomes a voter and never bootstraps a cluster
 
+	Zone       string // this node's failure domain, such as an availability zone; "" = unknown
+	LeaderZone string // the zone in which this node wants the leader to be; "" = no preference
+
 	ReadSecret   func() ([]byte, error) // reloads the cluster secret, up to once a second; nil disables rotation
 	UpgradeAfter time.Duration          // how long all nodes must support the next cluster version before it is raised automatically
 	ReplaceAfter time.Duration          // how long a server must be unreachable before a non-voter may replace it; 0 = 10 minutes
