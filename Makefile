@@ -143,7 +143,9 @@ bench-programs:
 	cd bench/peers && go build -o ../../bin/bench-peers .
 ifneq ($(BEFORE),)
 	cd '$(BEFORE)' && go build -ldflags "-s -X main.version=$$(git describe --tags --always --dirty)" -o '$(CURDIR)/bin/before/cairn-node' ./cmd/node
-	cd '$(BEFORE)' && go build -o '$(CURDIR)/bin/before/bench-caller' $(abspath $(filter-out %_test.go,$(wildcard bench/caller/*.go)))
+	printf '{"Replace": {"bench/measure/arrivals.go": "%s"}}' '$(CURDIR)/bench/measure/arrivals.go' >bin/before/overlay.json
+	cd '$(BEFORE)' && go build -overlay '$(CURDIR)/bin/before/overlay.json' -o '$(CURDIR)/bin/before/bench-caller' \
+		$(abspath $(filter-out %_test.go,$(wildcard bench/caller/*.go)))
 	ln -sfn '$(abspath $(BEFORE))/clients' bin/before/clients
 endif
 

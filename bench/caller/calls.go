@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"cairn/bench/measure"
 )
 
 // store is a client. Any goroutine may call its methods. Its connections end with the program.
@@ -30,7 +32,7 @@ var errGaveUp = errors.New("too many conflicts")
 
 func connect(ctx context.Context, o *order, callers int) (store, error) {
 	if o.Postgres != "" {
-		return connectPostgres(ctx, o.Postgres, callers)
+		return connectPostgres(ctx, o.Postgres, min(callers, o.Pool))
 	}
 	c, err := connectCairn(o, o.Nodes, o.Fixed)
 	return cairn{c}, err
@@ -59,6 +61,12 @@ func prepareCalls(ctx context.Context, o *order) (work, error) {
 	}
 	if err := first.Wait(); err != nil && !errors.Is(err, errGaveUp) {
 		return nil, err
+	}
+	if o.Rate > 0 {
+		return func(ctx context.Context, p period) (result, error) {
+			took, err := measure.Arrivals(ctx, o.Rate, p.begin, p.end, func(ctx context.Context) error { return call(ctx, o, stores[0]) })
+			return result{Took: took}, err
+		}, nil
 	}
 	return func(ctx context.Context, p period) (all result, err error) {
 		results := make([]result, o.Callers)

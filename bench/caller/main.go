@@ -21,13 +21,16 @@ func main() {
 // order says what to do, and with which store.
 type order struct {
 	Postgres string   `json:"postgres"` // its URL; "" = the store is Cairn
+	Pool     int      `json:"pool"`     // most connections of a client to Postgres
 	Nodes    []string `json:"nodes"`    // of Cairn, the leader first
 	Fixed    bool     `json:"fixed"`    // the client uses only these nodes
 	CA       string   `json:"ca"`       // file with the servers' certificate; "" = without TLS
 
 	Work    string `json:"work"` // load, scan, decide, dcb, append or follow
 	Callers int    `json:"callers"`
-	Apart   bool   `json:"apart"` // each caller has its own client
+	Rate    int    `json:"rate"`    // calls start at random times, so many per second; 0 = each caller waits for its last call
+	Session bool   `json:"session"` // loads are session reads, if the client has them
+	Apart   bool   `json:"apart"`   // each caller has its own client
 
 	// Each call picks one of so many streams at random, from cart-First on. They had so many events when the store was filled.
 	First   int  `json:"first"`

@@ -11,9 +11,6 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// poolSize is the most connections of a client. More only make the server switch between its processes.
-const poolSize = 32
-
 // pgx prepares each statement once for a connection. None needs a transaction, so each takes one round trip.
 const (
 	columns     = `SELECT position, version, id, type, time, data FROM events `
@@ -28,12 +25,12 @@ const (
 type postgres struct{ pool *pgxpool.Pool }
 
 // connectPostgres opens all connections, so that none is opened during the measurement.
-func connectPostgres(ctx context.Context, url string, callers int) (store, error) {
+func connectPostgres(ctx context.Context, url string, connections int) (store, error) {
 	cfg, err := pgxpool.ParseConfig(url)
 	if err != nil {
 		return nil, err
 	}
-	cfg.MaxConns = int32(min(callers, poolSize))
+	cfg.MaxConns = int32(connections)
 	pool, err := pgxpool.NewWithConfig(ctx, cfg)
 	if err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -30,6 +31,8 @@ type Node struct {
 
 	User *syscall.Credential // if set, the process runs as this user, in Dir
 	Env  []string            // nil inherits the environment
+
+	Wrapper []string // a command that runs the server in its own process, such as strace -D; may be empty
 
 	command []string
 	process atomic.Pointer[launch.Process] // the latest process, or nil before the first start
@@ -72,7 +75,9 @@ func (n *Node) Start(binary string, arguments ...string) error {
 		return err
 	}
 	defer out.Close() // the child has its own descriptor
-	cmd := exec.Command(binary, arguments...)
+	n.command = append([]string{binary}, arguments...)
+	wrapped := slices.Concat(n.Wrapper, n.command)
+	cmd := exec.Command(wrapped[0], wrapped[1:]...)
 	cmd.Stdout = out
 	cmd.Stderr = out
 	cmd.Env = n.Env
@@ -86,7 +91,6 @@ func (n *Node) Start(binary string, arguments ...string) error {
 		return fmt.Errorf("start %s: %w", n.Name, err)
 	}
 	n.process.Store(p)
-	n.command = cmd.Args
 	return nil
 }
 

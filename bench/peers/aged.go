@@ -32,6 +32,8 @@ type agedCluster struct {
 	*agedStore
 	nodes []*local.Node
 	tls   *certificate
+	// distant maps each address of a server to the one by which other zones reach it.
+	distant map[string]string
 
 	// Its start sets these.
 	server     agedServer
@@ -43,7 +45,7 @@ type agedCluster struct {
 	primed    map[bool]bool // by job.elsewhere, whether the node has served every aged stream once
 }
 
-// agedServer is what differs between Cairn and Postgres once they run.
+// agedServer is what differs between the stores once they run.
 type agedServer interface {
 	// direct tells an order where the store is. It returns the servers, the leader first.
 	direct(ctx context.Context, j *job, o *order) ([]*local.Node, error)
@@ -70,6 +72,9 @@ func (s *settings) measureAged(ctx context.Context, stdout, stderr io.Writer) er
 	for i := range s.aged {
 		c := &agedCluster{agedStore: &s.aged[i], tls: tls, nextCart: s.streams, primed: map[bool]bool{}}
 		if c.nodes, err = s.newNodes(c.folder()); err != nil {
+			return err
+		}
+		if err := s.separate(ctx, c); err != nil {
 			return err
 		}
 		defer c.stop()
@@ -144,7 +149,9 @@ func (c *agedCluster) stop() {
 
 // takeTurns measures one job with all stores. Every second round has them in the opposite order.
 func (s *settings) takeTurns(ctx context.Context, r *agedReport, all []*local.Node, j *job, l *language) error {
-	clusters := slices.DeleteFunc(slices.Clone(r.clusters), func(c *agedCluster) bool { return !c.server.can(j) })
+	clusters := slices.DeleteFunc(slices.Clone(r.clusters), func(c *agedCluster) bool {
+		return !c.server.can(j) || c.name == etcdName && l.name != "go"
+	})
 	for range s.repeat {
 		for _, c := range clusters {
 			err := awaitRest(ctx, all)

@@ -62,7 +62,8 @@ func startCairn(ctx context.Context, s *settings, c *agedCluster) (err error) {
 		return err
 	}
 	for _, n := range c.nodes {
-		if err := n.Start(binary, append(n.Arguments(c.nodes), options...)...); err != nil {
+		arguments := slices.Concat(n.Arguments(c.nodes), options, []string{"-advertise-raft", c.distant[n.Peer]})
+		if err := n.Start(binary, arguments...); err != nil {
 			return err
 		}
 	}
@@ -228,8 +229,12 @@ func (a *agedCairn) direct(ctx context.Context, j *job, o *order) ([]*local.Node
 	}
 	nodes := slices.Concat(a.nodes[i:], a.nodes[:i])
 	o.Nodes = a.urls(nodes)
-	if j.elsewhere {
+	// A client pays for no distance to a node, so it must stay with the node of its own zone.
+	switch {
+	case j.elsewhere:
 		o.Nodes, o.Fixed = o.Nodes[1:2], true
+	case j.session:
+		o.Nodes, o.Fixed = o.Nodes[:1], true
 	}
 	return nodes, nil
 }

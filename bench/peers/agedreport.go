@@ -15,6 +15,7 @@ type agedFigure struct {
 	took, others measure.Histogram // as in outcome
 	seconds      float64
 	turns        []float64 // calls per second in each turn
+	medians      []float64 // median latency of each turn, in microseconds
 	longest      time.Duration
 	gaveUp       int
 	cpu          cpu
@@ -27,6 +28,10 @@ func (f *agedFigure) add(got *outcome, seconds float64, used cpu, memory ...int6
 	}
 	for _, took := range got.Others {
 		f.others.Add(time.Duration(took) * time.Microsecond)
+	}
+	if len(got.Took) > 0 {
+		slices.Sort(got.Took)
+		f.medians = append(f.medians, float64(got.Took[len(got.Took)/2]))
 	}
 	f.seconds += seconds
 	f.turns = append(f.turns, float64(len(got.Took))/seconds)
@@ -65,8 +70,11 @@ func (r *agedReport) String() string {
 	with := map[bool]string{false: "without", true: "with"}
 	text := fmt.Sprintf("%s, %s/%s, %d cores. Three servers, their clients and their disk on this machine; %s streams of %d events; %s TLS between servers, %s TLS for clients; %g s a figure, %d times.\n\n",
 		r.begun.Format(time.DateOnly), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), measure.Count(s.streams), cartEvents, with[s.secret], with[s.https], s.seconds, s.repeat)
+	if s.roundTrip+s.fsync > 0 {
+		text += fmt.Sprintf("Added: a round trip of %s between the servers, and %s to each fsync.\n\n", s.roundTrip, s.fsync)
+	}
 	for _, l := range s.languages {
-		text += r.rates(&l) + r.costs(&l)
+		text += r.latencies(&l) + r.rates(&l) + r.costs(&l)
 	}
 	return text + r.sizes()
 }
@@ -115,10 +123,34 @@ func ratios(turns, base []float64) string {
 	return fmt.Sprintf("**%.2f** (%.2f–%.2f)", (all[last/2]+all[len(all)/2])/2, all[0], all[last])
 }
 
+// latencies shows the jobs with random arrivals, whose rate is the same for all stores.
+func (r *agedReport) latencies(l *language) string {
+	jobs := slices.DeleteFunc(slices.Clone(r.settings.jobs), func(j job) bool { return !j.random || !l.can(&j) })
+	if len(jobs) == 0 {
+		return ""
+	}
+	t := r.newTable(fmt.Sprintf("%d calls per second: (median, 99th percentile), and the median as a multiple of Postgres's (range)", r.settings.rate))
+	for _, j := range jobs {
+		base := r.figures[cell{j.name, l.name, postgresName}]
+		r.row(t, j.title, &j, l, func(f *agedFigure) string {
+			text := quantiles(&f.took)
+			paired := base != nil && base != f && len(base.medians) == len(f.medians)
+			if paired && len(f.medians) > 0 {
+				text += " " + ratios(f.medians, base.medians)
+			}
+			return text
+		})
+	}
+	return t.String() + "\n"
+}
+
 // rates shows how quick the stores are.
 func (r *agedReport) rates(l *language) string {
 	t := r.newTable(l.title + ": per second (median, 99th percentile), and the median ratio to Postgres (range)")
 	for _, j := range r.settings.jobs {
+		if j.random {
+			continue
+		}
 		if j.work == "follow" {
 			r.row(t, j.title+": delay on the leader", &j, l, func(f *agedFigure) string { return quantiles(&f.took) })
 			r.row(t, "the same on the other nodes", &j, l, func(f *agedFigure) string { return quantiles(&f.others) })

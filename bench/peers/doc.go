@@ -2,6 +2,7 @@
 //
 //	make bench-peers
 //	make bench-peers PEERSFLAGS='-jobs aged -streams 100000 -secret -https -repeat 3'
+//	make bench-peers PEERSFLAGS='-jobs zones -streams 1000 -round-trip 2ms -fsync 2ms'
 //	make bench-peers BEFORE=../cairn-0.4
 //	make bench-languages bench-peers PEERSFLAGS='-jobs aged -languages python,asyncio,typescript'
 //	make bench-programs && bin/bench-peers -jobs load64 -only cairn -profile
@@ -36,6 +37,16 @@
 //
 // The callers in Python and TypeScript load and decide in the same way, and parse the data of each event. make bench-languages
 // installs their drivers for Postgres, and needs micromamba and npm.
+//
+// # Zones
+//
+// With -round-trip, the servers of each aged store reach each other through relays that delay the bytes. With -fsync,
+// they run under strace, which delays the return of each sync. In both cases a client has up to 64 connections to Postgres.
+//
+// The jobs "zones" also measure etcd, with one key per event. Most of them have random arrivals: calls start as a
+// Poisson process, however long earlier ones take. A client in a follower's zone uses the node of Cairn or etcd in that
+// zone, or the distant primary of Postgres. Postgres never asks a standby before a read, so its loads are not
+// linearizable during a failover.
 //
 // # Fresh stores, compared with etcd and NATS
 //

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,21 +16,24 @@ import (
 
 // etcd stores each event under a new key, below that of its stream.
 func etcd() *contender {
-	return &contender{name: "etcd", server: "etcd", arguments: etcdArguments, open: openEtcd}
+	arguments := func(n *local.Node, all []*local.Node) ([]string, error) { return etcdArguments(n, all, nil), nil }
+	return &contender{name: etcdName, server: "etcd", arguments: arguments, open: openEtcd}
 }
 
-func etcdArguments(n *local.Node, all []*local.Node) ([]string, error) {
+// etcdArguments returns the flags of a member. distant is as in agedCluster, or nil.
+func etcdArguments(n *local.Node, all []*local.Node, distant map[string]string) []string {
+	advertised := func(n *local.Node) string { return "http://" + cmp.Or(distant[n.Peer], n.Peer) }
 	var cluster []string
 	for _, other := range all {
-		cluster = append(cluster, other.Name+"=http://"+other.Peer)
+		cluster = append(cluster, other.Name+"="+advertised(other))
 	}
 	return []string{
 		"--name", n.Name, "--data-dir", n.Dir, "--log-level", "warn",
 		"--listen-client-urls", "http://" + n.Client, "--advertise-client-urls", "http://" + n.Client,
-		"--listen-peer-urls", "http://" + n.Peer, "--initial-advertise-peer-urls", "http://" + n.Peer,
+		"--listen-peer-urls", "http://" + n.Peer, "--initial-advertise-peer-urls", advertised(n),
 		"--initial-cluster", strings.Join(cluster, ","),
 		"--quota-backend-bytes", "8589934592", // the default of 2 GiB would end a long run
-	}, nil
+	}
 }
 
 // etcdWriters is how many writers share a connection. One connection for all writers is a little

@@ -11,7 +11,10 @@ type job struct {
 	name, title string
 	work        string // see order
 	callers     int
-	elsewhere   bool // Cairn's callers use only a node that doesn't lead
+	elsewhere   bool // the callers are in a follower's zone, and use that follower if the store allows it
+	random      bool // calls arrive at random times, at -rate; callers is then the size of a connection pool
+	session     bool // a load must see its caller's writes, but need not be linearizable
+	zones       bool // the job is one of zoneJobs
 	apart       bool // each caller has its own client
 	zipf        bool // a few streams get most calls
 	cold        bool // each turn starts with restarted servers whose files are not in the page cache
@@ -30,11 +33,19 @@ var allJobs = []job{
 	{name: "load-zipf", title: "load, 64 callers, Zipf distribution", work: "load", callers: 64, zipf: true, to: 10},
 	{name: "load1", title: "load, 1 caller", work: "load", callers: 1, to: 10},
 	{name: "load-other", title: "load, 1 caller, through a follower", work: "load", callers: 1, elsewhere: true, to: 10},
+	arriving(job{name: "random-load", title: "linearizable load", work: "load", to: 10}),
+	arriving(job{name: "random-session", title: "session load", work: "load", session: true, to: 10}),
+	arriving(job{name: "random-load-other", title: "linearizable load in a follower's zone", work: "load", elsewhere: true, to: 10}),
+	arriving(job{name: "random-session-other", title: "session load in a follower's zone", work: "load", session: true, elsewhere: true, to: 10}),
 	{name: "scan", title: "events of a scan of 10,000", work: "scan", callers: 1, to: 10},
 	{name: "scan-all", title: "events of a scan of the whole log", work: "scan", callers: 1, whole: true, to: 10},
 	{name: "decide64", title: "decide, 64 callers", work: "decide", callers: 64, to: 7},
 	{name: "decide1", title: "decide, 1 caller", work: "decide", callers: 1, from: 7, to: 9},
 	{name: "decide-other", title: "decide, 1 caller, through a follower", work: "decide", callers: 1, elsewhere: true, from: 9, to: 10},
+	arriving(job{name: "random-decide", title: "decide", work: "decide", to: 10}),
+	arriving(job{name: "random-decide-other", title: "decide in a follower's zone", work: "decide", elsewhere: true, to: 10}),
+	arriving(job{name: "random-append", title: "append", work: "append", newStreams: streams}),
+	arriving(job{name: "random-append-other", title: "append in a follower's zone", work: "append", elsewhere: true, newStreams: streams}),
 	{name: "dcb64", title: "decide over a tag query (DCB), 64 callers", work: "dcb", callers: 64, newStreams: 10_000},
 	{name: "dcb1", title: "decide over a tag query, 1 caller", work: "dcb", callers: 1, newStreams: 1000},
 	{name: "busy", title: "8 callers on one stream, one client", work: "decide", callers: 8, newStreams: 1},
@@ -42,18 +53,34 @@ var allJobs = []job{
 	{name: "follow", title: "1,000 subscribers, each to its own stream", work: "follow", callers: 1000, newStreams: 1000},
 	{name: "follow-one", title: "1,000 subscribers to one stream", work: "follow", callers: 1000, newStreams: 1},
 	{name: "append1", title: "append without a condition, 1 caller", work: "append", callers: 1, newStreams: streams},
-	{name: "append64", title: "append without a condition, 64 callers", work: "append", callers: 64, newStreams: streams},
+	{name: "append64", title: "append without a condition, 64 callers", work: "append", callers: 64, zones: true, newStreams: streams},
 	{name: "append200", title: "append without a condition, 200 callers", work: "append", callers: 200, newStreams: streams},
 }
 
-// freshJob names the appends and the scan on new stores, beside etcd and NATS. agedJobs names all others.
-const freshJob, agedJobs = "fresh", "aged"
+// arriving returns j with calls that arrive independently of each other, as the requests of a web application do.
+func arriving(j job) job {
+	j.title += ", random arrivals"
+	j.callers = 32
+	j.random = true
+	j.zones = true
+	return j
+}
+
+// onlyCairn reports whether the job uses a feature that the other stores lack.
+func (j *job) onlyCairn() bool { return j.work == "follow" }
+
+// Names for sets of jobs.
+const (
+	freshJob = "fresh" // the appends and the scan on new stores, beside etcd and NATS
+	agedJobs = "aged"  // all others
+	zoneJobs = "zones" // the aged jobs that are meant for -round-trip, also beside etcd
+)
 
 func jobNames() (names []string) {
 	for _, j := range allJobs {
 		names = append(names, j.name)
 	}
-	return append(names, agedJobs, freshJob)
+	return append(names, agedJobs, zoneJobs, freshJob)
 }
 
 // chooseJobs takes the jobs that a list names; "" = all.
@@ -68,8 +95,10 @@ func (s *settings) chooseJobs(list string) error {
 		}
 	}
 	s.fresh = slices.Contains(names, freshJob)
+	s.zones = slices.Contains(names, zoneJobs)
 	for _, j := range allJobs {
-		if slices.Contains(names, j.name) || slices.Contains(names, agedJobs) {
+		inSet := slices.Contains(names, agedJobs) || s.zones && j.zones
+		if inSet || slices.Contains(names, j.name) {
 			s.jobs = append(s.jobs, j)
 		}
 	}

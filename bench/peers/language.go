@@ -27,7 +27,8 @@ var allLanguages = []language{
 
 // loadsOrDecides leaves out the jobs through another node, which measure the nodes and not the client.
 func loadsOrDecides(j *job) bool {
-	return (j.work == "load" || j.work == "decide") && !j.elsewhere && !j.zipf && !j.cold
+	plain := !j.elsewhere && !j.zipf && !j.cold
+	return (j.work == "load" || j.work == "decide") && plain && !j.random
 }
 
 func pythonCaller(file string) func(context.Context, *settings, *agedStore) *exec.Cmd {

@@ -33,7 +33,11 @@ type settings struct {
 	stores          []*contender
 	bin, data, out  string
 
-	fresh         bool // the job of stores is wanted
+	fresh         bool          // the job of stores is wanted
+	zones         bool          // zoneJobs are wanted
+	roundTrip     time.Duration // added between the servers of an aged store
+	fsync         time.Duration // added to each of their syncs
+	rate          int           // random arrivals per second
 	aged          []agedStore
 	jobs          []job // of the aged stores
 	languages     []language
@@ -102,6 +106,9 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	languages := flags.String("languages", "go", "of the programs that use the aged stores: "+strings.Join(languageNames(), ","))
 	flags.IntVar(&s.streams, "streams", 10_000, "streams of the aged stores, with 20 events each")
 	flags.IntVar(&s.cache, "cache", 0, "MiB for Cairn's stream cache and for the buffers of Postgres; 0 = Cairn's default, and buffers for all events")
+	flags.DurationVar(&s.roundTrip, "round-trip", 0, "round trip to add between the servers of an aged store, such as 2ms")
+	flags.DurationVar(&s.fsync, "fsync", 0, "time to add to each fsync of an aged store; needs strace")
+	flags.IntVar(&s.rate, "rate", 300, "calls per second in the jobs with random arrivals")
 	flags.BoolVar(&s.uncached, "uncached", false, "also measure Cairn without its stream cache")
 	flags.IntVar(&s.expiring, "expiring", 0, "unrelated streams that expire per second in an aged Cairn store during its turns")
 	flags.BoolVar(&s.secret, "secret", false, "the servers of an aged store use TLS among themselves, Cairn's with a secret")
@@ -124,6 +131,10 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 		return nil, errors.New("-repeat must be from 1 to 100")
 	case s.events < 1000 || s.events > 10_000_000 || s.events%1000 != 0:
 		return nil, errors.New("-events must be a number of thousands up to 10,000,000")
+	case min(s.roundTrip, s.fsync) < 0 || max(s.roundTrip, s.fsync) > 200*time.Millisecond:
+		return nil, errors.New("-round-trip and -fsync must be from 0 to 200ms")
+	case s.rate < 1 || s.rate > 100_000:
+		return nil, errors.New("-rate must be from 1 to 100,000")
 	case s.streams < 100 || s.streams > 1_000_000:
 		return nil, errors.New("-streams must be from 100 to 1,000,000")
 	}
@@ -139,6 +150,9 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	if err := errors.Join(s.chooseJobs(*jobs), s.chooseLanguages(*languages)); err != nil {
 		return nil, err
 	}
+	if s.fresh && s.roundTrip+s.fsync > 0 {
+		return nil, errors.New("-round-trip and -fsync apply only to aged stores: use -jobs zones")
+	}
 	return s, s.chooseStores(*only, *before)
 }
 
@@ -150,6 +164,9 @@ func (s *settings) chooseStores(only, before string) error {
 	}
 	clients := filepath.Join(s.source, "clients")
 	s.stores, s.aged = contenders(), []agedStore{{postgresName, s.bin, clients, nil, startPostgres}}
+	if s.zones && !s.secret && !s.https { // the benchmark has no TLS for etcd
+		s.aged = append(s.aged, agedStore{etcdName, s.bin, clients, nil, startEtcd})
+	}
 	if before != "" {
 		s.stores = append(s.stores, cairnBefore(before)...)
 		s.aged = append(s.aged, agedStore{"Cairn before", before, filepath.Join(before, "clients"), nil, startCairn})

@@ -91,7 +91,7 @@ func startPostgres(ctx context.Context, s *settings, c *agedCluster) (err error)
 	}
 	var conn *pgx.Conn
 	err = local.Await(ctx, startLimit, p.nodes[:1], func(ctx context.Context) (err error) {
-		conn, err = pgx.Connect(ctx, p.url(s.https))
+		conn, err = pgx.Connect(ctx, p.url(s.https, false))
 		return err
 	})
 	if err != nil {
@@ -104,13 +104,17 @@ func startPostgres(ctx context.Context, s *settings, c *agedCluster) (err error)
 	return p.startStandbys(ctx, conn)
 }
 
-// url returns how to reach the primary.
-func (p *postgres) url(tls bool) string {
+// url returns how to reach the primary, from its own zone or from another one.
+func (p *postgres) url(tls, distant bool) string {
+	address := p.nodes[0].Client
+	if distant {
+		address = p.distant[address]
+	}
 	mode := "disable"
 	if tls {
 		mode = "verify-full&sslrootcert=" + url.QueryEscape(p.tls.file)
 	}
-	return fmt.Sprintf("postgres://bench:%s@%s/postgres?sslmode=%s", p.password, p.nodes[0].Client, mode)
+	return fmt.Sprintf("postgres://bench:%s@%s/postgres?sslmode=%s", p.password, address, mode)
 }
 
 // own gives a file to the user of Postgres alone.
@@ -207,7 +211,7 @@ func (p *postgres) fill(ctx context.Context, conn *pgx.Conn) error {
 // startStandbys copies the primary, and returns when commits wait for either copy.
 func (p *postgres) startStandbys(ctx context.Context, conn *pgx.Conn) error {
 	for _, n := range p.nodes[1:] {
-		if err := p.run(ctx, "pg_basebackup", "-d", p.url(p.settings.secret), "-D", n.Dir, "--write-recovery-conf", "--checkpoint=fast", "--no-manifest"); err != nil {
+		if err := p.run(ctx, "pg_basebackup", "-d", p.url(p.settings.secret, true), "-D", n.Dir, "--write-recovery-conf", "--checkpoint=fast", "--no-manifest"); err != nil {
 			return err
 		}
 		if err := p.startServer(n); err != nil {
@@ -224,7 +228,7 @@ func (p *postgres) startStandbys(ctx context.Context, conn *pgx.Conn) error {
 
 func (p *postgres) ready(ctx context.Context) error {
 	return local.Await(ctx, startLimit, p.nodes, func(ctx context.Context) error {
-		conn, err := pgx.Connect(ctx, p.url(p.settings.https))
+		conn, err := pgx.Connect(ctx, p.url(p.settings.https, false))
 		if err != nil {
 			return err
 		}
@@ -239,12 +243,17 @@ func (p *postgres) ready(ctx context.Context) error {
 }
 
 // direct always names the primary. A standby can't decide, and its loads may lack the newest events.
-func (p *postgres) direct(_ context.Context, _ *job, o *order) ([]*local.Node, error) {
-	o.Postgres = p.url(p.settings.https)
+func (p *postgres) direct(_ context.Context, j *job, o *order) ([]*local.Node, error) {
+	o.Postgres = p.url(p.settings.https, j.elsewhere)
+	// More connections only make the server switch between its processes, unless they mostly wait for a standby.
+	o.Pool = 32
+	if p.settings.roundTrip+p.settings.fsync > 0 {
+		o.Pool = 64
+	}
 	return p.nodes, nil
 }
 
-func (p *postgres) can(j *job) bool { return j.work != "follow" }
+func (p *postgres) can(j *job) bool { return !j.onlyCairn() }
 
 // stop has each server end its other processes and free its shared memory, without a checkpoint.
 func (p *postgres) stop() { local.End(syscall.SIGQUIT, p.nodes...) }

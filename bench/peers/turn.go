@@ -21,6 +21,7 @@ import (
 // order is what a caller reads, and outcome what it prints. bench/caller explains the fields.
 type order struct {
 	Postgres string   `json:"postgres"`
+	Pool     int      `json:"pool"`
 	Nodes    []string `json:"nodes"`
 	Fixed    bool     `json:"fixed"`
 	CA       string   `json:"ca"`
@@ -31,6 +32,8 @@ type order struct {
 	Streams  int      `json:"streams"`
 	Events   int      `json:"events"`
 	Zipf     bool     `json:"zipf,omitzero"`
+	Rate     int      `json:"rate,omitzero"`
+	Session  bool     `json:"session,omitzero"`
 	Prime    bool     `json:"prime,omitzero"`
 	Scanned  int      `json:"scanned"`
 	Items    []string `json:"items"`
@@ -57,6 +60,10 @@ func (s *settings) scanned(j *job) int {
 // newOrder returns the order for a turn, without the place of the store.
 func (s *settings) newOrder(c *agedCluster, j *job) *order {
 	o := &order{Work: j.work, Callers: j.callers, Apart: j.apart, Zipf: j.zipf, Scanned: s.scanned(j), Warmup: s.warmup, Seconds: s.seconds}
+	o.Session = j.session
+	if j.random {
+		o.Rate = s.rate
+	}
 	if j.newStreams > 0 {
 		o.First, o.Streams = c.nextCart, j.newStreams
 		c.nextCart += j.newStreams
@@ -108,7 +115,13 @@ func (s *settings) turn(ctx context.Context, c *agedCluster, j *job, l *language
 			return err
 		}
 	}
-	got, used, err := runCaller(l.command(ctx, s, c.agedStore), o, nodes, begun)
+	var got outcome
+	var used cpu
+	if etcd, ok := c.server.(*agedEtcd); ok {
+		got, used, err = etcd.run(ctx, o, nodes)
+	} else {
+		got, used, err = runCaller(l.command(ctx, s, c.agedStore), o, nodes, begun)
+	}
 	if err := errors.Join(err, profiling.Wait(), stopExpiry(), local.Check(nodes...)); err != nil {
 		return err
 	}
@@ -166,5 +179,5 @@ func runCaller(cmd *exec.Cmd, o *order, nodes []*local.Node, begun func()) (got 
 	if failed := cmd.Wait(); failed != nil {
 		err = fmt.Errorf("%s: %w: %s", cmd, failed, strings.TrimSpace(complaint.String()))
 	}
-	return got, cpu{after.leader - before.leader, after.followers - before.followers, after.clients - before.clients}, err
+	return got, after.since(before), err
 }

@@ -135,3 +135,8 @@ func diskOf(dir string) (sum int64, err error) {
 	})
 	return sum, err
 }
+
+// since returns the processor time that was used after an earlier reading.
+func (c cpu) since(before cpu) cpu {
+	return cpu{c.leader - before.leader, c.followers - before.followers, c.clients - before.clients}
+}
