@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/jackc/pgx/v5/pgxpool"
+	"golang.org/x/sync/errgroup"
 )
 
 // pgx prepares each statement once for a connection. None needs a transaction, so each takes one round trip.
@@ -31,16 +32,33 @@ func connectPostgres(ctx context.Context, url string, connections int) (store, e
 		return nil, err
 	}
 	cfg.MaxConns = int32(connections)
+	// Neither a ping nor preparing a statement may add a round trip to a measured call.
+	cfg.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false }
+	cfg.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
+		for _, statement := range []string{selectAfter, insertAt, insertAny} {
+			if _, err := conn.Prepare(ctx, statement, statement); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 	pool, err := pgxpool.NewWithConfig(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
-	for range cfg.MaxConns {
-		conn, err := pool.Acquire(ctx)
-		if err != nil {
-			return nil, err
-		}
-		defer conn.Release()
+	opened := make([]*pgxpool.Conn, connections)
+	var opening errgroup.Group
+	for i := range opened {
+		opening.Go(func() (err error) {
+			opened[i], err = pool.Acquire(ctx)
+			return err
+		})
+	}
+	if err := opening.Wait(); err != nil {
+		return nil, err
+	}
+	for _, conn := range opened {
+		conn.Release()
 	}
 	return postgres{pool}, nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os/exec"
+	"runtime"
 	"time"
 
 	"cairn/bench/local"
@@ -16,6 +17,7 @@ func (s *settings) distant(ctx context.Context, target string) (string, error) {
 	if s.roundTrip == 0 {
 		return target, nil
 	}
+	runtime.GOMAXPROCS(32) // a relay that sleeps keeps its processor from the others for a while
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", err
