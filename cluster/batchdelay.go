@@ -7,7 +7,8 @@ import "time"
 // Clients often append again as soon as they get a response. Without a delay they would split into two alternating
 // halves: while the responses to one entry are in transit, the next entry is proposed with the other half. So after an
 // entry is applied, the next batch may wait briefly for that entry's clients. The queue backs off from delaying unless
-// nearly all of those clients return in time.
+// nearly all of those clients return in time. Entries that overlap (pacer.go) need no delay, because a late client does
+// not have to wait for a whole entry.
 
 const (
 	// maxBatchDelay caps the base delay of a batch, which is half the latency of the previous entry.
@@ -41,6 +42,8 @@ func (q *queue) delayNext(applied int) bool {
 	all := applied + q.count
 	want := all - all/8 // some clients are always late
 	switch {
+	case q.pacer.gap > 0 || q.pacer.inFlight > 1:
+		return false
 	case q.want > 0 || all < 2 || q.count >= want || q.closed:
 		return false
 	case q.skipped > 0:

@@ -13,7 +13,7 @@ import (
 // afterEntry returns a queue whose first batch was applied, with this many proposals waiting.
 func afterEntry(t *testing.T, waiting int) *queue {
 	t.Helper()
-	q := newQueue(1000, 1<<20, 1, 1<<20)
+	q := newTestQueue(1000, 1<<20, 1, 1<<20)
 	if !q.put(groupOf("first")) || len(q.nextBatch()) != 1 {
 		t.Fatal("the first batch is not sent")
 	}

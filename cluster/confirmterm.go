@@ -22,9 +22,9 @@ const (
 	// A voter's response counts as late after leastPatience plus four times the duration of the last round that queried
 	// all voters.
 	leastPatience = 5 * time.Millisecond
-	// callsPerVoter limits the outstanding term RPCs per voter. An RPC may outlive its round, because cancelling it
-	// would drop its connection.
-	callsPerVoter = 4
+	// callsPerVoter limits the outstanding term RPCs per voter. An RPC may outlive its round, because a round
+	// needs only a quorum.
+	callsPerVoter = maxOverlap + 4
 )
 
 // termCalls tracks, across read index rounds, which voters respond fastest and how many term RPCs are outstanding.
@@ -126,6 +126,12 @@ func (n *Node) otherVoters() (others []raft.Server, needed int) {
 		}
 	}
 	return others, voters/2 + 1 - (voters - len(others))
+}
+
+// quorumRoundTrip returns the leader's distance from the nearest quorum, or 0 if it is unknown.
+func (n *Node) quorumRoundTrip() time.Duration {
+	others, needed := n.otherVoters()
+	return n.distance.ToNearest(needed, others)
 }
 
 // confirmTerm returns nil once a quorum of voters, including this node, has reported the given Raft term and none has

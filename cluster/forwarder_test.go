@@ -87,7 +87,7 @@ func (f *fakePeers) Call(ctx context.Context, _, name string, body []byte) ([]by
 
 func newTestForwarder(answer func(ctx context.Context, name string, body []byte) ([]byte, error)) *forwarder {
 	f := &forwarder{
-		queue: newQueue(1000, 1<<20, 1, entryBytes), peers: wire.NewClient(&fakePeers{answer: answer}),
+		queue: newTestQueue(1000, 1<<20, 1, entryBytes), peers: wire.NewClient(&fakePeers{answer: answer}),
 		addr: func() string { return "leader" }, timeout: 5 * time.Second, stats: newMetrics(),
 	}
 	f.start(&sync.WaitGroup{})

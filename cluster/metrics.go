@@ -7,6 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"cairn/cluster/wire"
 )
 
 // metrics are the metrics of this package. Counters and histograms are stored here; gauges are read
@@ -33,6 +35,7 @@ type metrics struct {
 	logEntries prometheus.Counter
 	logBytes   prometheus.Counter
 	logWrite   prometheus.Histogram
+	syncs      wire.Latency // the newest samples of logWrite
 }
 
 func newMetrics() *metrics {
@@ -71,6 +74,7 @@ func (m *metrics) stored(entries int, bytes int64, took time.Duration) {
 	m.logEntries.Add(float64(entries))
 	m.logBytes.Add(float64(bytes))
 	m.logWrite.Observe(took.Seconds())
+	m.syncs.Record(took)
 }
 
 func (m *metrics) proposed(appends, bytes int) {

@@ -330,14 +330,12 @@ func TestPropose_TimesOutInQueue(t *testing.T) {
 		m.hold = hold
 		m.mu.Unlock()
 		var running sync.WaitGroup
-		for i := range entriesInFlight { // as many entries as may be in flight
-			running.Go(func() {
-				if _, err := n.Propose(context.Background(), one(fmt.Sprint(i))); err != nil {
-					t.Error(err)
-				}
-			})
-			synctest.Wait()
-		}
+		running.Go(func() { // without a distance, only this entry may be in flight
+			if _, err := n.Propose(context.Background(), one("first")); err != nil {
+				t.Error(err)
+			}
+		})
+		synctest.Wait()
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		_, err := n.Propose(ctx, one("late"))
@@ -350,7 +348,7 @@ func TestPropose_TimesOutInQueue(t *testing.T) {
 		close(hold)
 		running.Wait()
 		c.propose(l, "next")
-		if got := m.events(); slices.Contains(got, "late") || len(got) != entriesInFlight+1 {
+		if got := m.events(); slices.Contains(got, "late") || len(got) != 2 {
 			t.Errorf("the log has %v", got)
 		}
 	})

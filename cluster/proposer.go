@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -18,13 +19,12 @@ const (
 	// entryBytes is the maximum size of a batch of commands in one Raft entry. A larger append gets an entry to itself.
 	// Raft has no byte limit on messages, so entryBytes and MaxAppendEntries bound their size.
 	entryBytes = 512 << 10
-	// entriesInFlight limits the entries that are proposed but not yet applied. With two, each entry would be half as
-	// large and the fixed cost per entry would be paid twice as often.
-	entriesInFlight = 1
+	// overlapBytes bounds the memory and the unwritten bytes in flight: no further batch overlaps batches of this size.
+	overlapBytes = 2 << 20
 	// queueAppends and queueBytes limit the number and total size of commands waiting to be proposed or forwarded.
 	queueAppends = 16 << 10
 	queueBytes   = 64 << 20
-	// enqueueTimeout bounds the wait for a slot in Raft's internal queue, whose capacity exceeds entriesInFlight.
+	// enqueueTimeout bounds the wait for a slot in Raft's internal queue.
 	enqueueTimeout = 5 * time.Second
 )
 
@@ -34,8 +34,8 @@ type applier interface {
 }
 
 // proposer batches queued proposals into Raft entries on the leader. If a proposal can be sent immediately, the
-// caller's goroutine builds the entry. Otherwise awaitEntries builds the next entry from the proposals that arrived in
-// the meantime. Proposals keep their queue order.
+// caller's goroutine builds the entry. Otherwise awaitEntries or the pacer's timer builds it from the proposals that
+// arrived in the meantime. Proposals keep their queue order.
 type proposer struct {
 	queue *queue
 	raft  applier
@@ -46,6 +46,9 @@ type proposer struct {
 	diskFull func() error
 	// stripErased is StateMachine.StripErased, or nil. It is set before the queue is opened.
 	stripErased func([][]byte, uint64) (uint64, error)
+	// roundTrip returns the network time of a commit. It is set before the queue is opened.
+	roundTrip func() time.Duration
+	latency   wire.Latency // of entries, until they are applied
 
 	sending sync.Mutex // keeps entries in order; acquired before the queue's mutex
 	entries chan inFlightEntry
@@ -63,10 +66,12 @@ type inFlightEntry struct {
 func newProposer(q *queue, r applier, stamp func() int64, stats *metrics) *proposer {
 	p := &proposer{
 		queue: q, raft: r, stamp: stamp, stats: stats, diskFull: func() error { return nil },
-		entries: make(chan inFlightEntry, q.maxInFlight),
-		done:    make(chan struct{}),
+		roundTrip: func() time.Duration { return 0 },
+		entries:   make(chan inFlightEntry, maxOverlap),
+		done:      make(chan struct{}),
 	}
 	q.send = p.send
+	q.needsFence = removesPayloads
 	p.delay = time.AfterFunc(time.Hour, func() {
 		if q.endDelay() {
 			p.send()
@@ -117,13 +122,29 @@ func (p *proposer) awaitEntries() {
 		took := time.Since(f.begun)
 		p.stats.applied(took, err)
 		results := entryResults(f.future, len(f.batch), err)
+		if err == nil {
+			p.latency.Record(took)
+		}
+		p.queue.completed(f.batch, overlapGap(p.latency.Median(), p.roundTrip(), p.stats.syncs.Median()))
 		if p.queue.delayNext(len(f.batch)) {
 			p.delay.Reset(longestDelay(took, len(f.batch)))
-		} else {
+		} else if p.queue.renew() {
 			p.send()
 		}
 		p.queue.finish(f.batch, results)
 	}
+}
+
+// removesPayloads reports whether applying a proposal can change the result of StateMachine.StripErased. Its group needs
+// a fence: a retry in a later entry would otherwise return the payload to the part of the Raft log that the removal keeps.
+func removesPayloads(p proposal) bool {
+	if !event.IsSystemCommand(p.command) {
+		return false
+	}
+	c, err := event.DecodeCommand(p.command)
+	return err == nil && slices.ContainsFunc(c.Append.Events, func(e event.Event) bool {
+		return e.Type == event.TypePayloadsErased || e.Type == event.TypeDeletionsReleased
+	})
 }
 
 // entryResults returns the results of an entry's commands.

@@ -68,7 +68,7 @@ func (f *fakeFuture) accept(t *testing.T) int {
 }
 
 func newTestProposer(r applier, inFlight int) *proposer {
-	return newProposer(newQueue(10_000, 1<<20, inFlight, entryBytes), r, func() int64 { return 42 }, newMetrics())
+	return newProposer(newTestQueue(10_000, 1<<20, inFlight, entryBytes), r, func() int64 { return 42 }, newMetrics())
 }
 
 // While one entry is in flight, all appends that come are collected in the next one. Each append
@@ -238,7 +238,7 @@ func TestProposer_KeepsOrder(t *testing.T) {
 
 // When the disks become full, queued appends are rejected, but commands that free space are kept.
 func TestQueue_RefuseWaiting(t *testing.T) {
-	q := newQueue(10, 1<<20, 1, entryBytes)
+	q := newTestQueue(10, 1<<20, 1, entryBytes)
 	appends, refused := groupOfAll([][]byte{{1}, {2}})
 	appends.needsSpace = true
 	frees, _ := groupOfAll([][]byte{{3}})

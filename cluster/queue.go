@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"cairn/cluster/wire"
 	"cairn/event"
@@ -55,6 +56,7 @@ type group struct {
 	proposals  []proposal
 	bytes      int           // total size of the encoded commands
 	needsSpace bool          // reject the group if the disks fill up before it is sent
+	fence      bool          // no later batch is built while this group is in flight
 	stripped   uint64        // the commands have no payload of the erasures up to this position
 	left       int           // number of proposals without a result; guarded by the queue's mutex
 	done       chan struct{} // closed when left is 0; from then on the results don't change
@@ -91,27 +93,68 @@ const (
 // itself.
 const finishedKept = 1024
 
-// queue collects proposals into batches. While maxInFlight batches are in flight, the next one accumulates. The queue
+// queue collects proposals into batches. The next batch accumulates until the pacer has a slot for it. The queue
 // is bounded by count and by bytes.
 type queue struct {
-	maxCount    int
-	maxBytes    int64
-	maxInFlight int             // maximum number of batches in flight
-	batchBytes  int             // maximum size of a batch, unless a single proposal is larger
-	send        func()          // called when another batch may be sent; must call nextBatch
-	stopped     <-chan struct{} // closed at shutdown to release waiting callers; may be nil
+	maxCount   int
+	maxBytes   int64
+	batchBytes int                 // maximum size of a batch, unless a single proposal is larger
+	send       func()              // called when another batch may be sent; must call nextBatch
+	needsFence func(proposal) bool // may be nil
+	stopped    <-chan struct{}     // closed at shutdown to release waiting callers; may be nil
 
-	mu       sync.Mutex
-	closed   bool        // guarded by mu
-	waiting  []*proposal // guarded by mu; oldest first; may include finished proposals
-	count    int         // guarded by mu; number of unfinished proposals in waiting
-	bytes    int64       // guarded by mu; total size of the unfinished proposals in waiting
-	inFlight int         // guarded by mu; number of batches in flight, including a delayed batch
+	mu        sync.Mutex
+	closed    bool        // guarded by mu
+	waiting   []*proposal // guarded by mu; oldest first; may include finished proposals
+	count     int         // guarded by mu; number of unfinished proposals in waiting
+	bytes     int64       // guarded by mu; total size of the unfinished proposals in waiting
+	pacer     pacer       // guarded by mu; a delayed batch also holds a slot
+	sentBytes int         // guarded by mu; total size of the batches in flight
+	fenced    bool        // guarded by mu; a batch in flight has a fence
 	batchDelay
+}
+
+// newQueue returns a queue that may always have so many batches in flight. The caller must set send.
+func newQueue(slots int, stopped <-chan struct{}) *queue {
+	q := &queue{maxCount: queueAppends, maxBytes: queueBytes, batchBytes: entryBytes, stopped: stopped}
+	q.pacer = pacer{slots: slots, wake: func() {
+		q.mu.Lock()
+		send := q.acquireLocked()
+		q.mu.Unlock()
+		if send {
+			q.send()
+		}
+	}}
+	return q
+}
+
+// acquireLocked takes a slot if proposals are waiting and may be sent now.
+func (q *queue) acquireLocked() bool {
+	return q.count > 0 && !q.fenced && q.pacer.acquire(q.sentBytes < overlapBytes)
+}
+
+// completed records that a batch is no longer in flight, and sets the overlapGap. The caller still holds its slot.
+func (q *queue) completed(batch []*proposal, gap time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.pacer.gap = gap
+	for _, p := range batch {
+		q.sentBytes -= len(p.command)
+		q.fenced = q.fenced && !p.group.fence
+	}
+}
+
+// renew releases the caller's slot. If it returns true, the caller holds a new one and must call nextBatch.
+func (q *queue) renew() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.pacer.release()
+	return q.acquireLocked()
 }
 
 // propose enqueues g and blocks until each of its commands has a result.
 func (q *queue) propose(ctx context.Context, g *group) {
+	g.fence = q.needsFence != nil && slices.ContainsFunc(g.proposals, q.needsFence)
 	if q.put(g) {
 		q.send()
 	}
@@ -158,11 +201,7 @@ func (q *queue) put(g *group) (send bool) {
 	}
 	q.count += len(g.proposals)
 	q.bytes += bytes
-	if q.inFlight < q.maxInFlight {
-		q.inFlight++
-		return true
-	}
-	return q.endDelayLocked()
+	return q.acquireLocked() || q.endDelayLocked()
 }
 
 func (q *queue) refuseLocked(g *group, err error) {
@@ -198,10 +237,14 @@ func (q *queue) refuseWaiting(err error) {
 	}
 }
 
-// nextBatch dequeues the next batch. If the queue is empty, it releases the caller's in-flight slot and returns nil.
+// nextBatch dequeues the next batch. If none can be sent, it releases the caller's in-flight slot and returns nil.
 func (q *queue) nextBatch() []*proposal {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if q.fenced { // since the caller took its slot
+		q.pacer.release()
+		return nil
+	}
 	n, size := 0, 0
 	var batch []*proposal
 	for _, p := range q.waiting {
@@ -214,18 +257,24 @@ func (q *queue) nextBatch() []*proposal {
 			}
 			size += len(p.command)
 			p.state = sent
+			q.fenced = q.fenced || p.group.fence
 			batch = append(batch, p)
 		}
 		n++
 	}
 	clear(q.waiting[:n])
-	if q.waiting = q.waiting[n:]; len(q.waiting) == 0 {
+	q.waiting = q.waiting[n:]
+	if len(q.waiting) == 0 {
 		q.waiting = nil
 	}
 	q.count -= len(batch)
 	q.bytes -= int64(size)
+	q.sentBytes += size
 	if batch == nil {
-		q.inFlight--
+		q.pacer.release()
+	}
+	if wait, ok := q.pacer.untilNext(); ok && q.count > 0 { // the rest did not fit into the batch
+		q.pacer.wakeAfter(wait)
 	}
 	return batch
 }
@@ -296,7 +345,7 @@ func (q *queue) reopen() {
 func (q *queue) idle() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.inFlight == 0
+	return q.pacer.inFlight == 0
 }
 
 // depth returns the number and total size of the queued proposals.

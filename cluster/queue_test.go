@@ -9,8 +9,12 @@ import (
 	"cairn/cluster/wire"
 )
 
-func newQueue(count int, bytes int64, inFlight, batch int) *queue {
-	return &queue{maxCount: count, maxBytes: bytes, maxInFlight: inFlight, batchBytes: batch, stopped: make(chan struct{})}
+func newTestQueue(count int, bytes int64, inFlight, batch int) *queue {
+	q := newQueue(inFlight, make(chan struct{}))
+	q.maxCount = count
+	q.maxBytes = bytes
+	q.batchBytes = batch
+	return q
 }
 
 func commands(c ...string) [][]byte {
@@ -45,7 +49,7 @@ func commandsOf(batch []*proposal) (s []string) {
 
 // While the maximum number of batches is in flight, new proposals are collected in the next batch, in their order.
 func TestQueue_Coalesces(t *testing.T) {
-	q := newQueue(100, 1000, 1, 10)
+	q := newTestQueue(100, 1000, 1, 10)
 	if !q.put(groupOf("a1")) {
 		t.Fatal("the first group is not sent")
 	}
@@ -74,7 +78,7 @@ func TestQueue_Coalesces(t *testing.T) {
 
 // A group of proposals that fits into one batch is not split, so that it is written completely or not at all.
 func TestQueue_KeepsGroupsTogether(t *testing.T) {
-	q := newQueue(100, 1000, 1, 10)
+	q := newTestQueue(100, 1000, 1, 10)
 	for _, commands := range [][]string{{"sixsix"}, {"abc", "def"}, {"ghi", "j"}, {"k"}} {
 		q.put(groupOf(commands...))
 	}
@@ -86,7 +90,7 @@ func TestQueue_KeepsGroupsTogether(t *testing.T) {
 }
 
 func TestQueue_Bounds(t *testing.T) {
-	q := newQueue(4, 100, 1, 1000)
+	q := newTestQueue(4, 100, 1, 1000)
 	put := func(commands ...[]byte) error {
 		g, _ := groupOfAll(commands)
 		q.put(g)
@@ -116,7 +120,7 @@ func TestQueue_Bounds(t *testing.T) {
 // A caller that gives up learns for each command whether it may have been written. This result does
 // not change later.
 func TestQueue_Abandon(t *testing.T) {
-	q := newQueue(100, 1000, 1, 4)
+	q := newTestQueue(100, 1000, 1, 4)
 	first, last := groupOf("1234", "5678"), groupOf("last")
 	q.put(first)
 	q.put(last)
@@ -143,7 +147,7 @@ func TestQueue_Abandon(t *testing.T) {
 
 // Shutting the queue fails waiting proposals as not written. Proposals that were already sent are unaffected.
 func TestQueue_Shut(t *testing.T) {
-	q := newQueue(100, 1000, 1, 4)
+	q := newTestQueue(100, 1000, 1, 4)
 	sent, waits := groupOf("1234"), groupOf("5678")
 	q.put(sent)
 	q.put(waits)

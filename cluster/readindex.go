@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -25,7 +24,7 @@ import (
 //  4. The read index is that of the last command entry at or before c, because no-op, barrier and
 //     configuration entries never reach the state machine.
 //
-// One execution of steps 2 to 4 is a round. Reads are batched: while one round runs, the next one collects readers.
+// One execution of steps 2 to 4 is a round. Concurrent reads share rounds (readrounds.go).
 const (
 	callTerm      = wire.CallTerm
 	callReadIndex = wire.CallReadIndex
@@ -41,78 +40,6 @@ var (
 	errNoQuorum  = errors.New("no quorum of voters responded")
 	errOtherNode = errors.New("a different node responded at this address")
 )
-
-// readRounds batches concurrent read index requests into rounds. For linearizability, each reader joins a round that
-// starts after the reader arrived.
-type readRounds struct {
-	run    func(context.Context) (uint64, error)
-	ending context.Context // context of the rounds that several readers share
-
-	mu      sync.Mutex
-	next    *readRound // guarded by mu; the round that is collecting readers and has not started
-	running bool       // guarded by mu
-}
-
-type readRound struct {
-	done  chan struct{} // closed when index and err are set
-	index uint64
-	err   error
-}
-
-// join returns the next read index round, which starts when the current one finishes. If none is running, it returns
-// nil, and the caller must run a round for itself.
-func (r *readRounds) join() *readRound {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !r.running {
-		r.running = true
-		return nil
-	}
-	if r.next == nil {
-		r.next = &readRound{done: make(chan struct{})}
-	}
-	return r.next
-}
-
-// read returns the read index of a round that starts after the call, or an error if ctx is done first. start must run
-// its argument on a goroutine that the caller owns.
-//
-// A reader that finds no round running runs one on its own goroutine, which saves two goroutine switches. No other
-// reader shares that round, so ctx may cancel it.
-func (r *readRounds) read(ctx context.Context, start func(func())) (uint64, error) {
-	joined := r.join()
-	if joined == nil {
-		defer func() {
-			if waiting := r.take(); waiting != nil {
-				start(func() { r.loop(waiting) })
-			}
-		}()
-		return r.run(ctx)
-	}
-	select {
-	case <-joined.done:
-		return joined.index, joined.err
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	}
-}
-
-// take ends the current round. It returns the next one, which the caller must run, or nil if no reader waits.
-func (r *readRounds) take() *readRound {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	next := r.next
-	r.next = nil
-	r.running = next != nil
-	return next
-}
-
-func (r *readRounds) loop(round *readRound) {
-	for ; round != nil; round = r.take() {
-		round.index, round.err = r.run(r.ending)
-		close(round.done)
-	}
-}
 
 // ReadIndex returns nil once the local state machine has applied everything that any node had acknowledged before the
 // call, which makes a subsequent read linearizable. While no leader responds, it retries until ctx is done, for at most
@@ -162,7 +89,7 @@ func (n *Node) askReadIndex(ctx context.Context, v *leadership) (uint64, error) 
 	case v.forward == nil:
 		return 0, wire.ErrNoLeader
 	}
-	return r.read(ctx, n.running.Go)
+	return r.read(ctx)
 }
 
 // readRemote runs one read index round on a follower by querying the leader.
@@ -197,7 +124,7 @@ func (n *Node) serveReadIndex(ctx context.Context, ownTerm []byte) ([]byte, erro
 	if committed := n.raft.CommitIndex(); n.confirmedBy(ownTerm, v.term) {
 		index, err = lastCommand(n.cache, committed, n.sm.Applied)
 	} else {
-		index, err = n.localReads.read(ctx, n.running.Go)
+		index, err = n.localReads.read(ctx)
 	}
 	if err != nil {
 		return nil, err

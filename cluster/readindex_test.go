@@ -142,17 +142,17 @@ func TestReadIndex_AfterElectionWithoutCommands(t *testing.T) {
 // The first reader can cancel its own round without affecting them.
 func TestReadIndex_Batches(t *testing.T) {
 	begun, ran := make(chan struct{}), uint64(0)
-	r := &readRounds{ending: t.Context(), run: func(ctx context.Context) (uint64, error) {
+	r := newReadRounds(t.Context(), func(f func()) { go f() }, func(ctx context.Context) (uint64, error) {
 		if ran++; ran == 1 {
 			close(begun)
 			<-ctx.Done()
 		}
 		return ran, ctx.Err()
-	}}
+	})
 	ctx, cancel := context.WithCancel(t.Context())
 	first := make(chan readRound)
 	go func() {
-		index, err := r.read(ctx, func(f func()) { go f() })
+		index, err := r.read(ctx)
 		first <- readRound{index: index, err: err}
 	}()
 	<-begun

@@ -68,9 +68,3 @@ func (c *termCalls) fastest(voters []raft.Server) (_ []raft.Server, patience tim
 	voters = slices.DeleteFunc(voters, func(s raft.Server) bool { return !slices.Contains(c.quickest, s.ID) })
 	return voters, c.patience, time.Now().After(c.until)
 }
-
-func (r *readRounds) isRunning() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.running
-}

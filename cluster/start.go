@@ -130,7 +130,7 @@ func (n *Node) startNetwork(context.Context, storage.Snapshots) error {
 			}
 			return n.members.Bind(id)
 		},
-		Offer: n.offer, News: &n.news,
+		Offer: n.offer, News: &n.news, RoundTrips: &n.distance,
 		Address: func(id raft.ServerID) (address raft.ServerAddress, known bool) {
 			if exists() {
 				address, known = n.members.Address(id)
@@ -207,13 +207,14 @@ func (n *Node) makeMembers(deps membership.Deps) (memberships, error) {
 
 // startRaft starts Raft. It may apply entries before this returns.
 func (n *Node) startRaft(_ context.Context, snaps storage.Snapshots) error {
-	n.localReads, n.remoteReads = &readRounds{run: n.readLocal, ending: n.ending}, &readRounds{run: n.readRemote, ending: n.ending}
+	n.localReads = newReadRounds(n.ending, n.running.Go, n.readLocal)
+	n.remoteReads = newReadRounds(n.ending, n.running.Go, n.readRemote)
 	logs, stable, shown := n.stores.ForRaft(snaps, n.replayed, func() uint64 { index, _ := n.sm.Applied(); return index })
 	votes := wire.NewVoteTransport(n.network.Transport(), n.members, n.noteVote)
 	votes.Unfit = n.health.Unfit
 	transport := &wire.LeaderTransport{
 		Transport: votes, Written: n.log.Written, Replicates: n.replicates, HasSpace: n.members.HasSpace, Commits: &n.commits,
-		Log: logs, Votes: n.votes, Unfit: n.health.Unfit,
+		Log: logs, Votes: n.votes, RoundTrips: &n.distance, Unfit: n.health.Unfit,
 	}
 	r, err := raft.NewRaft(n.raftConfig(), n.machine, logs, stable, shown, transport)
 	if err != nil {
@@ -242,13 +243,12 @@ func (n *Node) startRaft(_ context.Context, snaps storage.Snapshots) error {
 		}
 		return false
 	}))
-	q := &queue{
-		maxCount: queueAppends, maxBytes: queueBytes, maxInFlight: entriesInFlight, batchBytes: entryBytes, stopped: n.stopped,
-		closed: true, // opened when this node becomes the leader
-	}
+	q := newQueue(1, n.stopped)
+	q.shut() // until this node becomes the leader
 	n.proposer = newProposer(q, r, n.members.ClockStamp, n.stats)
 	n.proposer.stripErased = n.sm.StripErased
 	n.proposer.diskFull = n.diskFull
+	n.proposer.roundTrip = n.quorumRoundTrip
 	return n.registerMetrics(n.cfg.Registerer)
 }
 

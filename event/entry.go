@@ -178,6 +178,11 @@ func SetVerifiedTo(command []byte, position uint64) {
 	binary.LittleEndian.PutUint64(command[verifiedToOffset:], position)
 }
 
+// IsSystemCommand reports whether an encoded command is of KindSystem, without decoding it.
+func IsSystemCommand(command []byte) bool {
+	return len(command) > 0 && CommandKind(command[0]&^commandFlags) == KindSystem
+}
+
 // DecodeCommand decodes the output of EncodeCommand. The result, including its strings, aliases b, so b must not be
 // modified afterwards except by SetVerifiedTo.
 func DecodeCommand(b []byte) (Command, error) {

@@ -27,8 +27,8 @@ const (
 	headerTimeout = "Cairn-Timeout" // how many milliseconds the caller will wait
 	callMedia     = "application/octet-stream"
 
-	idleCalls   = 16 // idle connections kept to each peer
-	maxCalls    = 64 // maximum connections per peer, so that a hung peer cannot exhaust the file descriptors
+	idleCalls   = 40 // idle connections kept to each peer
+	maxCalls    = 96 // maximum connections per peer, so that a hung peer cannot exhaust the file descriptors
 	idleTimeout = time.Minute
 )
 

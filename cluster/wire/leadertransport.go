@@ -22,7 +22,7 @@ const contactPause = 25 * time.Millisecond
 // LeaderTransport wraps a Raft transport to correct the leader's side of replication:
 //
 //   - Requests are limited in size, and never commit beyond their own last entry (limit).
-//   - Non-voters keep up even over high-latency links (fill).
+//   - Followers catch up even over high-latency links (fill).
 //   - Followers learn the commit index promptly (commits.go).
 //   - A follower does not reject entries forever after a snapshot install (afterInstall).
 //   - A failed request blocks until the server responds again. The Raft library doubles its backoff after each failure,
@@ -36,6 +36,7 @@ type LeaderTransport struct {
 	Log        raft.LogStore            // the local Raft log
 	Votes      func(raft.ServerID) bool // whether a server is a voter; nil = all are
 	Commits    *Commits
+	RoundTrips *RoundTrips // receives the durations of heartbeats
 	Unfit      Unfit
 	answered   sync.Map // maps raft.ServerID to the time.Time of its last response
 	installed  sync.Map // maps raft.ServerID to the last index (uint64) of the snapshot that it installed
@@ -52,6 +53,9 @@ func (t *LeaderTransport) AppendEntries(id raft.ServerID, target raft.ServerAddr
 	switch {
 	case err == nil:
 		t.answered.Store(id, time.Now())
+		if IsHeartbeat(args) {
+			t.RoundTrips.Record(id, time.Since(begun))
+		}
 		end, installed := t.installed.Load(id)
 		followsSnapshot := installed && args.PrevLogEntry == end && resp.LastLog == end
 		if followsSnapshot && !resp.Success && resp.Term == args.Term {
@@ -91,10 +95,17 @@ func (p limitedPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *ra
 // shape adjusts the entries and the commit index of an AppendEntries request before it is sent.
 func (t *LeaderTransport) shape(id raft.ServerID, args *raft.AppendEntriesRequest) {
 	behind := len(args.Entries) > 0 && args.Entries[len(args.Entries)-1].Index < args.LeaderCommitIndex
-	if behind && t.Votes != nil && !t.Votes(id) {
+	if behind && t.needsLargeRequests(id) {
 		fill(args, t.Log)
 	}
 	limit(args, t.Written())
+}
+
+// needsLargeRequests reports whether the leader may create entries faster than Raft's small requests deliver them to a
+// server. Commits do not wait for a non-voter, and entries overlap if the voters are distant.
+func (t *LeaderTransport) needsLargeRequests(id raft.ServerID) bool {
+	roundTrip, _ := t.RoundTrips.To(id)
+	return roundTrip >= LeastDistance || t.Votes != nil && !t.Votes(id)
 }
 
 // fill appends further committed entries to a non-empty request, and Raft then continues after the last one. Raft

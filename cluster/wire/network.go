@@ -113,4 +113,6 @@ type Options struct {
 	Offer  func(id raft.ServerID, addr, snapshot string, manifest []byte) (ready bool, err error)
 	News   *News // wakes idle replication pipelines on local Raft activity; may be nil
 	Logger *slog.Logger
+	// RoundTrips sizes the windows of the replication pipelines. It may be nil.
+	RoundTrips *RoundTrips
 }

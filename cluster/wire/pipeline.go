@@ -2,7 +2,6 @@ package wire
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -11,8 +10,7 @@ import (
 // pipeline works around a deadlock in the pipeline of hashicorp/raft v1.7.3. There, AppendEntries blocks until a
 // response is read from Consumer. Raft stops reading at the first rejection or newer term, so the sender, which would
 // close the pipeline, blocks forever. The follower then receives nothing more from this leader except possibly stale
-// heartbeats, and Shutdown never returns. With the low in-flight limit used here, two requests after the rejection are
-// enough (hashicorp/raft#612).
+// heartbeats, and Shutdown never returns. See hashicorp/raft#612.
 //
 // pipeline therefore drains responses immediately and buffers them. The buffer stays small, because the sender checks
 // whether to stop between requests.
@@ -27,12 +25,15 @@ type pipeline struct {
 	once    sync.Once
 	running sync.WaitGroup
 
-	news     *News
-	seen     uint64                    // news.count at the last request; owned by the sending goroutine
-	changed  time.Time                 // when seen last changed; owned by the sending goroutine
-	inFlight atomic.Int64              // messages without a response
-	last     raft.AppendEntriesRequest // the last request sent; owned by the sending goroutine
-	sent     time.Time                 // when the last request was sent; owned by the sending goroutine
+	window       window
+	acknowledged chan struct{} // receives a signal when the window has shrunk
+
+	news    *News
+	failed  error                     // why a request could not be sent; owned by the sending goroutine
+	seen    uint64                    // news.count at the last request; owned by the sending goroutine
+	changed time.Time                 // when seen last changed; owned by the sending goroutine
+	last    raft.AppendEntriesRequest // the last request sent; owned by the sending goroutine
+	sent    time.Time                 // when the last request was sent; owned by the sending goroutine
 }
 
 const (
@@ -46,21 +47,43 @@ const (
 )
 
 // AppendEntries sends a request unless it is redundant. In that case it returns a nil future, which is safe because
-// Raft ignores the future and does not need a response to every request.
+// Raft ignores the future and does not need a response to every request. It returns when the window admits
+// another request, so that Raft builds that one as late as possible.
 func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	if p.failed != nil { // the sender of a commit notice does not tell Raft
+		return nil, p.failed
+	}
 	if count := p.news.count.Load(); count != p.seen {
 		p.seen, p.changed = count, time.Now()
 	}
-	if rest := keepAlive - time.Since(p.sent); rest > 0 && p.inFlight.Load() == 0 && saysNothingNew(args, &p.last) {
-		if time.Since(p.changed) >= newsPause {
-			p.news.await(p.seen, rest)
+	if saysNothingNew(args, &p.last) {
+		if !p.window.isEmpty() { // do not block, because Raft must notice if an outstanding request fails
+			return nil, nil
 		}
-		return nil, nil
+		if rest := keepAlive - time.Since(p.sent); rest > 0 {
+			if time.Since(p.changed) >= newsPause {
+				p.news.await(p.seen, rest)
+			}
+			return nil, nil
+		}
 	}
-	p.inFlight.Add(1)
+
+	p.window.add(args)
 	p.last, p.sent = *args, time.Now()
 	p.last.Entries = nil // do not retain the entries, which may be large
-	return p.AppendPipeline.AppendEntries(args, resp)
+	future, err := p.AppendPipeline.AppendEntries(args, resp)
+	if err != nil {
+		p.failed = err
+		return nil, err
+	}
+	for p.window.isFull() {
+		select {
+		case <-p.acknowledged: // also after a timeout or a broken connection
+		case <-p.closed:
+			return nil, raft.ErrPipelineShutdown
+		}
+	}
+	return future, nil
 }
 
 // saysNothingNew reports whether args has no entries and repeats the term, commit index and previous entry of the last
@@ -70,8 +93,15 @@ func saysNothingNew(args, last *raft.AppendEntriesRequest) bool {
 		args.PrevLogEntry == last.PrevLogEntry && args.PrevLogTerm == last.PrevLogTerm
 }
 
-func newPipeline(under raft.AppendPipeline, news *News) *pipeline {
-	p := &pipeline{AppendPipeline: under, news: news, answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
+func newPipeline(under raft.AppendPipeline, news *News, roundTrip func() time.Duration) *pipeline {
+	p := &pipeline{
+		AppendPipeline: under,
+		news:           news,
+		window:         window{roundTrip: roundTrip},
+		acknowledged:   make(chan struct{}, 1),
+		answers:        make(chan raft.AppendFuture),
+		closed:         make(chan struct{}),
+	}
 	p.running.Go(p.forward)
 	return p
 }
@@ -87,7 +117,11 @@ func (p *pipeline) forward() {
 		}
 		select {
 		case answer := <-p.AppendPipeline.Consumer():
-			p.inFlight.Add(-1)
+			p.window.acknowledge()
+			select {
+			case p.acknowledged <- struct{}{}:
+			default:
+			}
 			waiting = append(waiting, answer)
 		case out <- next:
 			waiting = waiting[1:]

@@ -79,12 +79,12 @@ func (s *sentMessages) Consumer() <-chan raft.AppendFuture { return s.responses 
 
 func (s *sentMessages) Close() error { return nil }
 
-// An idle leader suppresses redundant messages. It still sends a new commit index immediately, and suppresses nothing while a
-// response is outstanding, because a caller may be waiting for it.
+// An idle leader suppresses redundant messages. It still sends a new commit index immediately, and never blocks Raft while a
+// response is outstanding, because that may report a failure.
 func TestPipeline_SuppressesRedundantMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sent, news := &sentMessages{responses: make(chan raft.AppendFuture), silent: true}, new(News)
-		p := newPipeline(sent, news)
+		p := newPipeline(sent, news, func() time.Duration { return 0 })
 		defer p.Close()
 		const commitTimeout = 5 * time.Millisecond
 		var commit atomic.Uint64
@@ -98,16 +98,15 @@ func TestPipeline_SuppressesRedundantMessages(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for range 10 {
+		first := time.Now()
+		for range 100 {
 			step()
 		}
-		if len(sent.commits) != 10 {
-			t.Errorf("%d messages were sent while none had a response, want 10", len(sent.commits))
+		if took := time.Since(first); len(sent.commits) != 1 || took != 100*commitTimeout {
+			t.Errorf("%d messages were sent in %s without a response, want 1 in %s", len(sent.commits), took, 100*commitTimeout)
 		}
 		sent.silent = false
-		for range 10 {
-			sent.responses <- nil
-		}
+		sent.responses <- nil
 		synctest.Wait()
 
 		before, begun := len(sent.commits), time.Now()

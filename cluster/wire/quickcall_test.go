@@ -75,16 +75,17 @@ func TestQuickCall(t *testing.T) {
 		t.Errorf("%d requests of HTTP", n)
 	}
 
+	idle := *p.last.Load()
 	_, err := p.call(t.Context(), p.addr, CallReadIndex, nil)
 	if refused, ok := errors.AsType[*PeerError](err); !ok || refused.Code != "no-leader" || len(refused.Message) != maxField {
 		t.Errorf("a refusal: %v", err)
 	}
-	p.echo("after a refusal", 1)
+	p.echo("after a refusal of the other kind of call", 2)
 
-	if err := (*p.last.Load()).Close(); err != nil {
+	if err := idle.Close(); err != nil {
 		t.Fatal(err)
 	}
-	p.echo("after the idle connection broke", 2)
+	p.echo("after the idle connection broke", 3)
 
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() { <-hanging; cancel() }()

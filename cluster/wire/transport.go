@@ -101,9 +101,9 @@ func OpenTCP(o Options) (Network, error) {
 		Logger:          raftlogger.New(o.Logger, "raft-net"),
 		Stream:          raftStream{n.raftConns, n},
 		MaxPool:         raftPool,
-		MaxRPCsInFlight: 2,
+		MaxRPCsInFlight: maxRequests,
 		Timeout:         dialTimeout, // applies only to dialing; pacedConn sets the message deadlines
-	}), address: o.Address, offer: o.Offer, news: o.News}
+	}), address: o.Address, offer: o.Offer, news: o.News, roundTrips: o.RoundTrips}
 	n.client = newCallClient(n.dialPeer)
 	if o.Keys != nil {
 		o.Keys.changed = n.keysChanged
@@ -125,6 +125,8 @@ type raftTransport struct {
 	address func(raft.ServerID) (raft.ServerAddress, bool)
 	offer   func(id raft.ServerID, addr, snapshot string, manifest []byte) (ready bool, err error)
 	news    *News
+
+	roundTrips *RoundTrips
 }
 
 // SetHeartbeatHandler does nothing, which disables the fast path. Heartbeats are queued like other messages, so they
@@ -145,7 +147,10 @@ func (t *raftTransport) AppendEntriesPipeline(id raft.ServerID, target raft.Serv
 	if err != nil {
 		return nil, err
 	}
-	return newPipeline(p, t.news), nil
+	return newPipeline(p, t.news, func() time.Duration {
+		roundTrip, _ := t.roundTrips.To(id)
+		return roundTrip
+	}), nil
 }
 
 // AppendEntries sends entries or a heartbeat.

@@ -1,0 +1,106 @@
+package cluster
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"cairn/cluster/wire"
+)
+
+// readRounds batches concurrent read index requests into rounds. For linearizability, each reader joins a round that
+// starts after the reader arrived. Rounds are independent of each other, so they may overlap and finish in any order.
+type readRounds struct {
+	run     func(context.Context) (uint64, error)
+	ending  context.Context // context of the rounds that several readers share
+	start   func(func())    // runs such a round on a goroutine that the node owns
+	latency wire.Latency
+
+	mu    sync.Mutex
+	next  *readRound // guarded by mu; the round that is collecting readers and has not started
+	pacer pacer      // guarded by mu
+}
+
+type readRound struct {
+	done  chan struct{} // closed when index and err are set
+	index uint64
+	err   error
+}
+
+func newReadRounds(ending context.Context, start func(func()), run func(context.Context) (uint64, error)) *readRounds {
+	r := &readRounds{run: run, ending: ending, start: start}
+	r.pacer = pacer{slots: 1, wake: func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.startNextLocked()
+	}}
+	return r
+}
+
+// read returns the read index of a round that starts after the call, or an error if ctx is done first.
+//
+// A reader that need not wait runs a round on its own goroutine, which saves two goroutine switches. No other reader
+// shares that round, so ctx may cancel it.
+func (r *readRounds) read(ctx context.Context) (uint64, error) {
+	joined := r.join()
+	if joined == nil {
+		return r.runRound(ctx)
+	}
+	select {
+	case <-joined.done:
+		return joined.index, joined.err
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	}
+}
+
+// join returns the next round. If it returns nil, the caller holds a slot and must call runRound.
+func (r *readRounds) join() *readRound {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.next == nil {
+		if r.pacer.acquire(true) {
+			return nil
+		}
+		r.next = &readRound{done: make(chan struct{})}
+	}
+	return r.next
+}
+
+// runRound runs a round and releases its slot.
+func (r *readRounds) runRound(ctx context.Context) (uint64, error) {
+	defer r.release()
+	begun := time.Now()
+	index, err := r.run(ctx)
+	if err == nil {
+		r.latency.Record(time.Since(begun))
+	}
+	return index, err
+}
+
+func (r *readRounds) release() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.pacer.gap = overlapGap(r.latency.Median(), r.latency.Least(), 0)
+	r.pacer.release()
+	r.startNextLocked()
+}
+
+// startNextLocked starts the round that has collected readers, if a slot is free.
+func (r *readRounds) startNextLocked() {
+	round := r.next
+	if round == nil || !r.pacer.acquire(true) {
+		return
+	}
+	r.next = nil
+	r.start(func() {
+		round.index, round.err = r.runRound(r.ending)
+		close(round.done)
+	})
+}
+
+func (r *readRounds) isRunning() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.pacer.inFlight > 0
+}
