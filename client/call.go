@@ -20,6 +20,7 @@ import (
 
 const (
 	headerPosition       = "Cairn-Position"
+	headerApplied        = "Cairn-Applied"
 	headerLog            = "Cairn-Log"
 	headerIdempotencyKey = "Idempotency-Key"
 	headerSchemas        = "Cairn-Schemas"
@@ -55,6 +56,8 @@ type call struct {
 	buffer []byte        // optional buffer for the response body
 
 	final func(*Problem) bool // replaces Problem.isFinal if it is not nil
+
+	defaultConsistency bool // the request starts a read that does not set Local
 
 	redirects bool // follow HTTP redirects
 	shares    bool // the request reads the first page of a stream, so it may use a shared connection
@@ -128,6 +131,9 @@ func (c *Client) do(ctx context.Context, r *call) (*response, error) {
 			return nil, fmt.Errorf("encode the request: %w", err)
 		}
 	}
+	if c.isSessionRead(ctx, r) {
+		return c.readInSession(ctx, &sent)
+	}
 	return c.try(ctx, &sent, nil)
 }
 
@@ -138,12 +144,21 @@ type failedAttempt struct {
 	err   error
 }
 
-// try is the retry loop of do, for a request whose log ID is already resolved. If first is non-nil, it counts as the
+// try is do for a request whose log ID is already resolved. If first is non-nil, it counts as the
 // first attempt.
 func (c *Client) try(ctx context.Context, r *call, first *failedAttempt) (*response, error) {
 	if err := cmp.Or(checkNames(r.target), checkHeader(r.header)); err != nil {
 		return nil, err
 	}
+	a, err := c.retry(ctx, r, first)
+	if r.write && !isPlaced(a, err) {
+		c.unplaced.add()
+	}
+	return a, err
+}
+
+// retry makes the attempts of try.
+func (c *Client) retry(ctx context.Context, r *call, first *failedAttempt) (*response, error) {
 	t := c.newRetries(r.leader)
 	for {
 		var a *response
@@ -159,6 +174,7 @@ func (c *Client) try(ctx context.Context, r *call, first *failedAttempt) (*respo
 		if err == nil {
 			c.noteResponse(a.node, a.header)
 			c.history.noteSeen(a.header.Get(headerLog), a.position())
+			c.noteApplied(a.header)
 			return a, nil
 		}
 		t.noteFailure(ctx, err, r.write)

@@ -38,7 +38,8 @@
 // # Consistency
 //
 // Reads are linearizable: they reflect everything that was committed before the call. Setting Local in the read options
-// skips the quorum check and may return stale data.
+// skips the quorum check and may return stale data. Config.SessionReads skips it too, but guarantees read-your-writes and
+// monotonic reads.
 //
 // After a restore from backup or a recovery from quorum loss, the cluster has a log with a new ID, which may lack the
 // most recent events. The client continues transparently if the new log contains everything that the client has seen.
@@ -48,8 +49,8 @@
 //
 // Concurrent appends share one connection to the leader, served by two goroutines until it has been idle for 10
 // seconds. Frequent stream reads share a second such connection. Failed nodes are probed in the background, for up to 2
-// seconds per probe. All other goroutines exit with the call that started them, and their connections are closed or
-// returned to the transport's pool.
+// seconds per probe, as are all nodes with session reads. All other goroutines exit with the call that started them, and
+// their connections are closed or returned to the transport's pool.
 //
 // # Request and response types
 //
@@ -85,6 +86,16 @@ type Config struct {
 	// Fixed disables discovery. The client tries only the addresses in Nodes, in order, and does not prefer the leader.
 	// Use it in tests, or when the addresses that the nodes advertise are unreachable from the client.
 	Fixed bool
+
+	// SessionReads serves reads of events and rows, and [Load], from the nearest ready node without a quorum round. They
+	// reflect everything that this client has written or read before, but may lack recent writes of other clients; see
+	// [Client.SessionToken]. With Fixed, the first ready node serves them. Decisions, subscriptions and reads that set
+	// Local keep their consistency.
+	SessionReads bool
+
+	// RecordDecisions makes [Decide] store its streams, query or row in the metadata of its events, as decided_on. The web
+	// UI, `cairn why --event` and MCP then show exactly what the decision read.
+	RecordDecisions bool
 
 	// AttemptTimeout is how long the client waits for data from a node before it tries another node. It does not limit
 	// a response that keeps making progress. Zero means 3 seconds.
@@ -177,6 +188,7 @@ type Client struct {
 	delay     time.Duration // probeDelay, or longer in tests
 	nodes     nodes
 	history   history
+	unplaced  unplacedWrites
 	sharing   sharing
 	reading   readSharing
 	underWay  underWay
@@ -214,6 +226,9 @@ func New(cfg Config) (*Client, error) {
 			return nil, fmt.Errorf("client: %w", err)
 		}
 		c.nodes.seeds = append(c.nodes.seeds, base)
+		if cfg.Fixed && cfg.SessionReads { // keep the order while the first measurements arrive
+			c.nodes.noteReady(readyNode{address: base}, true)
+		}
 	}
 	c.nodes.secure = !slices.ContainsFunc(c.nodes.seeds, func(node string) bool { return !strings.HasPrefix(node, "https:") })
 	var roots *x509.CertPool

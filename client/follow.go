@@ -269,6 +269,7 @@ func (f *subscription) handle(node string, m *message) error {
 	if e.Position <= f.position {
 		return nil // already delivered before the reconnection
 	}
+	f.c.history.raiseFloor(f.log, e.Position) // the loop body may read what the event has changed
 	if !f.yield(e, nil) {
 		f.stopped = true
 		return nil

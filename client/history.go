@@ -24,7 +24,7 @@ import (
 type history struct {
 	mu        sync.Mutex
 	log       string                      // ID of the newest log; empty until one is known
-	rejected  uint64                      // highest position of the newest log at which a request was rejected
+	implied   uint64                      // highest position of the newest log that was passed to raiseFloor
 	seen      map[string]uint64           // highest position returned to callers, by log ID
 	ancestors map[string][]event.Ancestor // ancestors by log ID; fetched on demand and immutable
 }
@@ -38,20 +38,27 @@ func (h *history) noteSeen(log string, position uint64) {
 	}
 }
 
-// noteRejected records the position at which a request was rejected, for example because a stream did not exist.
-func (h *history) noteRejected(p *Problem) {
+// raiseFloor records a position that a response reflects without returning it, such as the one at which a stream did not
+// exist.
+func (h *history) raiseFloor(log string, position uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if p.Log == h.log {
-		h.rejected = max(h.rejected, p.Position)
+	if log == h.log {
+		h.implied = max(h.implied, position)
 	}
+}
+
+// hasReached reports whether log is the newest log and readFloor covers position.
+func (h *history) hasReached(log string, position uint64) bool {
+	newest, floor := h.readFloor()
+	return log == newest && position <= floor
 }
 
 // readFloor returns the newest log and the position that a read must reach to reflect all earlier responses.
 func (h *history) readFloor() (log string, position uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.log, max(h.seen[h.log], h.rejected)
+	return h.log, max(h.seen[h.log], h.implied)
 }
 
 // newest returns the ID of the newest known log.
@@ -70,7 +77,7 @@ func (h *history) move(from, to string) bool {
 		return false
 	}
 	if from != to {
-		h.log, h.rejected = to, 0
+		h.log, h.implied = to, 0
 	}
 	if _, known := h.seen[to]; !known { // noteSeen ignores logs without an entry
 		h.seen[to] = 0

@@ -11,7 +11,7 @@ import (
 )
 
 // Load returns the state that [Decide] would pass to d.Decide, and the log position at which it was read. The read is
-// linearizable. d.Decide is not called and may be nil.
+// linearizable, unless Config.SessionReads is set. d.Decide is not called and may be nil.
 func Load[S any](ctx context.Context, c *Client, d Decider[S]) (state S, position uint64, err error) {
 	r, err := newDeciding(c, d)
 	if err == nil {
@@ -24,11 +24,11 @@ func Load[S any](ctx context.Context, c *Client, d Decider[S]) (state S, positio
 }
 
 // LoadWithConditions is like [Load], but returns append conditions that fail once the state is outdated. Use it if something other
-// than [Decide] appends the events, as a workflow step does.
+// than [Decide] appends the events, as a workflow step does. Its read is always linearizable.
 func LoadWithConditions[S any](ctx context.Context, c *Client, d Decider[S]) (state S, conditions []event.Condition, err error) {
 	r, err := newDeciding(c, d)
 	if err == nil {
-		err = r.read(ctx)
+		err = r.read(c.withoutSession(ctx))
 	}
 	if err != nil {
 		return state, nil, err

@@ -38,6 +38,9 @@ type nodes struct {
 	failing map[string]*cooldown // nodes that have failed and not responded since
 	learned time.Time            // when the member list was last refreshed
 	changed bool                 // a node has failed or the leader has changed since the last refresh
+
+	ready    []readyNode // with session reads, the ready nodes in order of preference
+	measured time.Time   // when the last measurement of the nodes began
 }
 
 // cooldown is the period during which a failed node is avoided. Afterwards the node is probed in the background while
@@ -93,9 +96,12 @@ func (n *nodes) toProbe() string {
 // candidatesLocked returns all known addresses in order of preference. The list may contain empty strings and
 // duplicates.
 func (n *nodes) candidatesLocked(preferLeader bool) []string {
-	list := make([]string, 0, 2+len(n.members)+len(n.seeds)+len(n.former))
+	list := make([]string, 0, 2+len(n.ready)+len(n.members)+len(n.seeds)+len(n.former))
 	if preferLeader {
 		list = append(list, n.leader)
+	}
+	for _, node := range n.ready {
+		list = append(list, node.address)
 	}
 	list = append(list, n.current)
 	// Configured addresses may be aliases of members, so they come after the members. Former members are the last
@@ -135,6 +141,7 @@ func (n *nodes) failed(node string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.changed = true
+	n.noteUnreadyLocked(node)
 	if n.leader == node {
 		n.leader = ""
 	}
@@ -171,6 +178,9 @@ func (n *nodes) learn(members []string, leader string) {
 	}
 	n.former = slices.DeleteFunc(n.former, func(node string) bool { return slices.Contains(members, node) })
 	n.former = n.former[:min(len(n.former), maxFormer)]
+	if !slices.Equal(n.members, members) {
+		n.measured = time.Time{} // a new member may be nearer
+	}
 	n.members = members
 	n.leader = leader
 	n.learned = time.Now()

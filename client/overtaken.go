@@ -29,7 +29,7 @@ func (p *pipeline) noteBegun(ctx context.Context) {
 		return
 	}
 	p.asks = false
-	r := p.c.read("/v1/types", &ReadOptions{}, nil) // a read that requires no permission, as in Client.Position
+	r := p.c.positionCall(false)
 	r.limit = min(p.c.cfg.AttemptTimeout, discoverLimit)
 	var tried []string
 	for ctx.Err() == nil {
@@ -108,7 +108,7 @@ func (p *pipeline) orderOf(stream string) string {
 
 // lookUp searches the log for the lines whose indexes are in due, and stores the results in found.
 func (p *pipeline) lookUp(ctx context.Context, lines []*queuedLine, due []int, found []lookup) error {
-	lookups, within := errgroup.WithContext(ctx)
+	lookups, within := errgroup.WithContext(p.c.withoutSession(ctx))
 	lookups.SetLimit(lookupsAtOnce)
 	for _, i := range due {
 		lookups.Go(func() error {

@@ -70,6 +70,7 @@ func eachLinked[P, T any](ctx context.Context, c *Client, r *call, limit int, yi
 		r.target = localTarget(a.node, next)
 		r.log = a.header.Get(headerLog)
 		r.position = a.position()
+		r.defaultConsistency = false
 		return items, next != "", nil
 	})
 }
@@ -116,6 +117,9 @@ func (c *Client) iterate(ctx context.Context, o ReadOptions, first func(*ReadOpt
 			clear(events)
 			if p, err = a.page(asked, events); err != nil {
 				break
+			}
+			if p.Stale { // a streamed page has no header with the position of the erasure or deletion
+				c.unplaced.add()
 			}
 			if p.Stale && o.Basis != "" {
 				err = staleProblem("after the basis; read again without it")
@@ -174,6 +178,7 @@ func (p *Page) next() *call {
 	r.log = p.Log
 	r.position = p.Position
 	r.shares = false
+	r.defaultConsistency = false
 	r.pages = 1
 	return &r
 }

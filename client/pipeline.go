@@ -92,6 +92,9 @@ func (c *Client) AppendStream(ctx context.Context, lines iter.Seq[event.Append],
 		unhook()
 		cancel(nil)
 		p.queue.stop()
+		if len(p.queue.taken()) > 0 { // these lines have no outcome
+			c.unplaced.add()
+		}
 		if err != nil {
 			yield(LineOutcome{}, err) // yield before Wait, so that the caller can unblock the lines iterator
 		}
@@ -394,6 +397,9 @@ func (p *pipeline) yieldUnsendable() bool {
 
 func (p *pipeline) deliver(out LineOutcome) bool {
 	p.c.history.noteSeen(p.log, out.Result.Last)
+	if out.Err != nil || out.Result.Deleted {
+		p.c.unplaced.add()
+	}
 	out.Line = p.answered
 	p.answered++
 	p.stopped = !p.yield(out, nil)

@@ -39,6 +39,7 @@ func (c *Client) newRetries(leader bool) *retries {
 // next returns the node for the next attempt.
 func (t *retries) next() string {
 	t.c.probe()
+	t.c.measureIfDue()
 	node := t.c.nodes.pick(t.leader, t.tried)
 	if node == "" {
 		t.tried = t.tried[:0]
@@ -68,7 +69,8 @@ func (t *retries) noteFailure(ctx context.Context, err error, write bool) {
 	t.unknown = t.unknown || isWrongLog(err)
 	if refused, ok := errors.AsType[*refusedError](err); ok {
 		t.problem = refused.Problem
-		t.c.history.noteRejected(refused.Problem)
+		t.c.history.raiseFloor(refused.Log, refused.Position)
+		t.c.noteApplied(refused.header)
 		if refused.Code == CodeRateLimited { // rate limiting is not a failure, so it does not count against RetryFor
 			t.start = time.Now()
 		}

@@ -96,6 +96,9 @@ func (s *sharedConn) read(ctx context.Context, r *call) (*response, error) {
 	}
 	header := http.Header{headerLog: {answer.Log}, headerPosition: {strconv.FormatUint(answer.Position, 10)}}
 	header[headerRewritten], header[headerSystemVersions] = []string{string(answer.Rewritten)}, []string{answer.System}
+	if answer.Applied > 0 {
+		header[headerApplied] = []string{strconv.FormatUint(answer.Applied, 10)}
+	}
 	switch answer.Status {
 	case http.StatusOK:
 		return &response{status: answer.Status, header: header, body: answer.Body, memory: answer.memory, node: s.node}, nil
@@ -148,6 +151,7 @@ type readAnswer struct {
 	Log       string         `json:"log"`
 	Rewritten jsontext.Value `json:"rewritten"` // a number; nil if absent
 	System    string         `json:"system_versions"`
+	Applied   uint64         `json:"applied"`
 	Body      jsontext.Value `json:"body"`
 
 	memory *pageMemory // pooled buffer that backs Body
@@ -171,6 +175,9 @@ func decodeReadAnswer(line []byte) (a readAnswer, err error) {
 	}
 	if p.optional(`,"system_versions":`) {
 		a.System = string(p.plain())
+	}
+	if p.optional(`,"applied":`) {
+		a.Applied = p.number()
 	}
 	p.literal(`,"body":`)
 	if end := len(p.rest) - 1; !p.failed && end > 0 && p.rest[end] == '}' {

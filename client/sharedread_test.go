@@ -132,7 +132,7 @@ func FuzzDecodeReadAnswer(f *testing.F) {
 	for _, line := range []string{
 		`{"request":7,"status":200,"position":12,"log":"a","body":{"events":[],"version":1}}`, `{"request":0,"status":303}`,
 		`{"request":7,"status":404,"position":12,"log":"a\"","body":{"type":"x"}}`, `{"request":7,"status":200,"position":1,"log":"a","body":}`, `{"type":"x"}`,
-		`{"request":7,"status":200,"position":12,"log":"a","rewritten":0,"system_versions":"1,0,2","body":{}}`,
+		`{"request":7,"status":200,"position":12,"log":"a","rewritten":0,"system_versions":"1,0,2","applied":14,"body":{}}`,
 	} {
 		f.Add([]byte(line))
 	}
@@ -145,7 +145,7 @@ func FuzzDecodeReadAnswer(f *testing.F) {
 		var want readAnswer
 		err = json.Unmarshal(line, &fields)
 		for name, to := range map[string]any{"request": &want.Request, "status": &want.Status, "position": &want.Position, "log": &want.Log,
-			"rewritten": &want.Rewritten, "system_versions": &want.System} {
+			"rewritten": &want.Rewritten, "system_versions": &want.System, "applied": &want.Applied} {
 			if fields[name] != nil {
 				err = errors.Join(err, json.Unmarshal(fields[name], to))
 			}

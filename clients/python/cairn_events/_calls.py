@@ -20,6 +20,7 @@ from ._io import IO
 from ._json import decoder
 from ._nodes import Nodes
 from ._requests import NotSent, Options, Refusal, Request, Untrusted, checked_token, is_transient, may_have_written, may_hold_later
+from ._session import Session, is_placed, is_session_read
 from ._turns import Turns
 from .errors import CairnError, Closed, DiskFull, NoLeader, NotFound, OutcomeUnknown, Overloaded, Problem, RateLimited, TimedOut, Unauthenticated, Unavailable
 
@@ -30,6 +31,8 @@ _LONGEST_LIMIT_PAUSE = 10  # whatever the node has said, because the limit may h
 _UPLOAD_RATE = 256 << 10
 # How long a node may take to describe the cluster.
 _LEARN_LIMIT = 2.0
+# The number of requests that measure the distance of a node. The fastest counts, because one may have to connect.
+_SAMPLES = 3
 # How many connections to a node are kept for later requests. Each is a file that the program has open.
 _MOST_IDLE = 32
 
@@ -42,8 +45,12 @@ class Caller:
         self.options = options
         self.decode = decoder(options.decimals)
         self._pins = ",".join(quote(pin, safe=":") for pin in self.schemas()) or "none"
-        self.nodes = Nodes(options.nodes)
+        self.nodes = Nodes(options.nodes, options.fixed)
+        if options.fixed and options.session_reads:  # keep the order while the first measurements arrive
+            for node in options.nodes:
+                self.nodes.note_ready(node, 0)
         self.history = History()
+        self.session = Session(self)
         self.turns = Turns(io)
         self.has_basis = False
         """The last read of a decision returned a basis, so an append can validate a local read."""
@@ -69,6 +76,20 @@ class Caller:
 
     async def do(self, request: Request, failed: tuple[Address, Exception] | None = None) -> Response:
         """Send a request until a node serves or refuses it. failed is an attempt that was made already."""
+        if self.options.session_reads and is_session_read(request):
+            return await self.session.read(request)
+        try:
+            response = await self.send(request, failed)
+        except BaseException as error:  # a cancelled write may commit too
+            if request.write and not is_placed(error):
+                self.session.note_unplaced()
+            raise
+        if request.write and not response.position:
+            self.session.note_unplaced()
+        return response
+
+    async def send(self, request: Request, failed: tuple[Address, Exception] | None = None) -> Response:
+        """Make the attempts of do, without changing the consistency of the request."""
         self.learn_if_due()
         sent = request.in_log(self.history.log_for(request.log, request.position, request.write))
         tries = Retries(self, request.leader, once=request.once, is_final=request.is_final)
@@ -91,6 +112,8 @@ class Caller:
                 continue
             self.note(response)
             self.history.note(response.log, response.position)
+            if applied := response.applied:
+                self.history.raise_floor(response.log, applied)
             return response
 
     async def fetch(self, request: Request) -> Any:
@@ -255,6 +278,22 @@ class Caller:
             self.io.spawn("cairn-learn", self._learn())
         if node := self.nodes.to_probe():
             self.io.spawn("cairn-probe", self._probe(node))
+        if self.options.session_reads:
+            for node in self.nodes.to_measure():
+                self.io.spawn("cairn-measure", self._measure(node))
+
+    async def _measure(self, node: Address) -> None:
+        """Record whether a node is ready, and its round-trip time."""
+        fastest = limit = min(self.options.attempt_timeout, _LEARN_LIMIT)
+        for _ in range(_SAMPLES):
+            begun = time.perf_counter()
+            try:
+                await self.exchange(node, Request("/readyz", limit=limit))
+            except (Refusal, OSError):
+                self.nodes.note_unready(node)
+                return
+            fastest = min(fastest, time.perf_counter() - begun)
+        self.nodes.note_ready(node, fastest)
 
     async def _learn(self) -> None:
         for node in self.nodes.all():
@@ -363,7 +402,7 @@ class Retries:
             self._caller.abandon(self._node)
             return
         self._problem = error.problem
-        self._caller.history.note_rejection(error.response.log, error.problem.as_of)
+        self._caller.history.raise_floor(error.response.log, max(error.problem.as_of, error.response.applied))
         self.unknown |= write and may_have_written(error.problem)
         can_serve = error.problem.status < 500 or isinstance(error.problem, (Overloaded, DiskFull, NoLeader))
         if can_serve and not error.other_log:

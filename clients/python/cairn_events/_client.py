@@ -64,9 +64,9 @@ class AsyncCairn(Client):
     def __init__(
         self, nodes: str | Iterable[str] | None = None, *, token: str | Callable[[], str | Awaitable[str]] | None = None,
         ca: str | os.PathLike[str] | None = None, schemas: Mapping[str, int] | None = None, decimals: bool = False,
-        attempt_timeout: float = 3, retry_for: float = 30,
+        attempt_timeout: float = 3, retry_for: float = 30, fixed: bool = False, session_reads: bool = False, record_decisions: bool = False,
     ) -> None:
-        super().__init__(AsyncIO(), _options(nodes, token, ca, schemas, decimals, attempt_timeout, retry_for))
+        super().__init__(AsyncIO(), _options(nodes, token, ca, schemas, decimals, attempt_timeout, retry_for, fixed, session_reads, record_decisions))
 
     async def __aenter__(self) -> AsyncCairn:
         return self
@@ -89,15 +89,22 @@ class Cairn:
     fraction read as Decimal. A node may send nothing for attempt_timeout seconds before another one is tried, and a
     call is tried again for up to retry_for seconds. While the token is over its rate or paused, a call waits for as long as
     that takes.
+
+    fixed disables discovery, so that the client uses only nodes, in the given order.
+
+    With session_reads, the nearest ready node serves reads of events and rows, and load, without a quorum round. They reflect
+    everything that this client has written or read before, but may lack recent writes of other clients; see session_token.
+
+    record_decisions makes decide store its streams, query or row in the metadata of its events, as decided_on.
     """
 
     def __init__(
         self, nodes: str | Iterable[str] | None = None, *, token: str | Callable[[], str] | None = None,
         ca: str | os.PathLike[str] | None = None, schemas: Mapping[str, int] | None = None, decimals: bool = False,
-        attempt_timeout: float = 3, retry_for: float = 30,
+        attempt_timeout: float = 3, retry_for: float = 30, fixed: bool = False, session_reads: bool = False, record_decisions: bool = False,
     ) -> None:
         self._io = BlockingIO()
-        self._client = Client(self._io, _options(nodes, token, ca, schemas, decimals, attempt_timeout, retry_for))
+        self._client = Client(self._io, _options(nodes, token, ca, schemas, decimals, attempt_timeout, retry_for, fixed, session_reads, record_decisions))
 
     @staticmethod
     def _blocking(method: Callable[Concatenate[Client, P], Coroutine[Any, Any, T]]) -> Callable[Concatenate[Any, P], T]:
@@ -138,6 +145,7 @@ class Cairn:
     row = _blocking(Client.row)
     stream_state = _blocking(Client.stream_state)
     position = _blocking(Client.position)
+    resume_session = _blocking(Client.resume_session)
     define_group = _blocking(Client.define_group)
     define_process = _blocking(Client.define_process)
     process_cancellations = _blocking(Client.process_cancellations)
@@ -226,6 +234,11 @@ class Cairn:
 
     load.__doc__ = Client.load.__doc__
 
+    def session_token(self) -> str:
+        return self._client.session_token()
+
+    session_token.__doc__ = Client.session_token.__doc__
+
     def work(
         self, group: str, handle: Callable[[Delivery], Answer], *, parallel: int = 1, worker: str = "", stop: Stop | None = None,
         erased: bool = False, inherit_tags: bool = False,
@@ -298,6 +311,7 @@ class Cairn:
 def _options(
     nodes: str | Iterable[str] | None, token: str | Callable[[], object] | None, ca: str | os.PathLike[str] | None,
     schemas: Mapping[str, int] | None, decimals: bool, attempt_timeout: float, retry_for: float,
+    fixed: bool, session_reads: bool, record_decisions: bool,
 ) -> Options:
     token = os.environ.get("CAIRN_TOKEN", "").strip() if token is None else token
     if not callable(token):
@@ -305,4 +319,4 @@ def _options(
     found = addresses(nodes)
     file = os.environ.get("CAIRN_CA") if ca is None else ca
     tls = ssl.create_default_context(cafile=file or None) if any(node.secure for node in found) else None
-    return Options(found, token, tls, dict(schemas or {}), decimals, attempt_timeout, retry_for)
+    return Options(found, token, tls, dict(schemas or {}), decimals, attempt_timeout, retry_for, fixed, session_reads, record_decisions)

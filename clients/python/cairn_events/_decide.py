@@ -63,8 +63,8 @@ class Decides(Appends):
     async def load(
         self, aggregate: Aggregate[S], streams: str | Iterable[str] = (), *, query: Iterable[QueryItem] | Query = (), fail_on_erased: bool = False,
     ) -> tuple[S, int]:
-        """Return the state of an aggregate, and the position at which it was read. The read is linearizable."""
-        model = Model(self._caller, texts(streams), query_of(query))
+        """Return the state of an aggregate, and the position at which it was read. The read is linearizable, or a session read."""
+        model = Model(self._caller, texts(streams), query_of(query), in_session=True)
         source = Folded(model, None, aggregate.fold, aggregate, fail_on_erased=fail_on_erased, local=False)
         await source.refresh(True)
         return source.state, model.position

@@ -23,7 +23,7 @@ async def unchanged_since(caller: Caller, sources: Sequence[Request], position: 
     or none if the node is older than release 0.6 or the token may not read the events."""
     async def header(source: Request, name: str, **parameters: object) -> str:
         target = with_query(source.target, {"limit": 1, "raw": True, **parameters})
-        return (await caller.do(replace(source, target=target, may_be_missing=True))).header.get(name, "")
+        return (await caller.do(replace(source, target=target, may_be_missing=True, outside_session=True))).header.get(name, "")
 
     try:
         versions = await header(sources[0], "cairn-system-versions", consistency="local", min_position=position)

@@ -31,7 +31,7 @@ class History:
         self.ancestors: dict[str, list[Ancestor]] = {}
         """By log, once they were needed. They never change."""
         self._seen: dict[str, int] = {}
-        self._rejected: dict[str, int] = {}
+        self._implied: dict[str, int] = {}
 
     def note(self, log: str, position: int) -> None:
         """Note that the program sees a position of a log."""
@@ -39,15 +39,15 @@ class History:
             with self.lock:
                 self._seen[log] = max(self._seen[log], position)
 
-    def note_rejection(self, log: str, position: int) -> None:
-        """Record the position at which a request was rejected, for example because a stream did not exist."""
+    def raise_floor(self, log: str, position: int) -> None:
+        """Record a position that a response reflects without returning it, such as the one at which a stream did not exist."""
         with self.lock:
-            self._rejected[log] = max(self._rejected.get(log, 0), position)
+            self._implied[log] = max(self._implied.get(log, 0), position)
 
     def floor(self) -> tuple[str, int]:
         """Return the newest log, and the position that a read must reach to reflect all earlier responses."""
         log = self.log
-        return log, max(self._seen.get(log, 0), self._rejected.get(log, 0))
+        return log, max(self._seen.get(log, 0), self._implied.get(log, 0))
 
     def move(self, before: str, log: str) -> bool:
         """Make log the newest, unless another call was faster."""

@@ -64,6 +64,12 @@ class Response:
         return int(text) if text.isdecimal() else 0
 
     @property
+    def applied(self) -> int:
+        """The position up to which the response may reflect erasures and deletions, or 0 if that is its own position."""
+        text = self.header.get("cairn-applied", "")
+        return int(text) if text.isdecimal() else 0
+
+    @property
     def log(self) -> str:
         return self.header.get("cairn-log", "")
 

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from ._aio import AsyncIO
 from ._blocking import BlockingIO
 from ._client import AsyncCairn, Cairn, Client
+from ._session import require_linearizable
 
 
 @dataclass(slots=True)
@@ -33,6 +34,7 @@ def ways(cairn: Cairn | AsyncCairn | None) -> tuple[Client, Way, Way]:
     cairn = cairn or Cairn()
     given = cairn._client if isinstance(cairn, Cairn) else cairn
     options, io = given._caller.options, given._caller.io
+    require_linearizable(options)
     return (given, Way(given if isinstance(io, BlockingIO) else Client(BlockingIO(), options), True),
             Way(given if isinstance(io, AsyncIO) else Client(AsyncIO(), options), False))
 

@@ -47,6 +47,8 @@ class Model:
     """Identifies what the last read saw; empty if the nodes return none."""
     local: bool = False
     """Reads skip the quorum round."""
+    in_session: bool = False
+    """No decision depends on the state, so session reads may serve it."""
     provisional: bool = False
     """The state started from a cached state or from a local read."""
     system: list[Condition] = field(default_factory=list[Condition])
@@ -156,6 +158,7 @@ class Model:
         """Add the events of all pages to found. Return the first page, or the problem document of a missing stream."""
         caller, schemas = self.caller, self.caller.schemas()
         target = with_query(request.target, parameters | {"at_position": self._at or None, "limit": _PAGE, "schema": schemas})
+        request.outside_session = not self.in_session
         first = None
         while target:
             request.target, request.log, request.position = target, self.log, max(self.position, self._at)

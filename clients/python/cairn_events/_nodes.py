@@ -12,6 +12,8 @@ from ._address import Address
 # How old the known members may get, and how old after a node has failed or the leader has changed.
 _LEARN_EVERY = 5.0
 _LEARN_AGAIN = 1.0
+# The interval at which a client with session reads checks the readiness and distance of each node.
+_MEASURE_EVERY = 5.0
 # A node that failed is not asked for a while, longer after each failure.
 _MIN_COOLDOWN = 0.25
 _MAX_COOLDOWN = 10.0
@@ -27,9 +29,10 @@ class _Cooldown:
 class Nodes:
     """The nodes, and the leader. Any thread may call all methods."""
 
-    def __init__(self, seeds: list[Address]) -> None:
+    def __init__(self, seeds: list[Address], fixed: bool) -> None:
         self.lock = threading.Lock()
         self._seeds = seeds
+        self._fixed = fixed
         # With these the client uses neither plain text nor sockets just because the cluster names such nodes.
         self._secure = all(node.secure for node in seeds)
         self._sockets = any(node.socket for node in seeds)
@@ -40,12 +43,15 @@ class Nodes:
         self._failing: dict[Address, _Cooldown] = {}
         self._learned = float("-inf")
         self._changed = False
+        # With session reads, the round-trip times of the ready nodes, in order of preference.
+        self._ready: dict[Address, float] = {}
+        self._measured = float("-inf")
 
     def pick(self, leader: bool, tried: Collection[Address] = ()) -> Address | None:
         """Return the best node that is not in tried. Nodes that have failed come last."""
         with self.lock:
             if not tried and not self._failing:
-                best = self._leader if leader and self._leader else self._current
+                best = self._leader if leader and self._leader else next(iter(self._ready), self._current)
                 if best:
                     return best
             known = [node for node in self._known(leader) if node not in tried]
@@ -54,7 +60,7 @@ class Nodes:
     def _known(self, leader: bool) -> Iterable[Address]:
         # The seeds may be other names for the members, so they come after them. If all nodes have moved, they
         # may have moved back.
-        first = [node for node in (self._leader if leader else None, self._current) if node]
+        first = [node for node in (self._leader if leader else None, *self._ready, self._current) if node]
         return dict.fromkeys([*first, *self._members, *self._seeds, *self._former])
 
     def all(self) -> list[Address]:
@@ -67,6 +73,8 @@ class Nodes:
             return
         with self.lock:
             self._failing.pop(node, None)
+            if self._fixed:
+                return
             self._current = node
             if leader and leader != self._leader and self._may_ask(leader):
                 self._leader, self._changed = leader, True
@@ -75,6 +83,7 @@ class Nodes:
         """Note that a node did not respond, or can't serve."""
         with self.lock:
             self._changed = True
+            self._ready.pop(node, None)
             if self._leader == node:
                 self._leader = None
             if self._current == node:
@@ -96,10 +105,14 @@ class Nodes:
 
     def learn(self, members: list[Address], leader: Address | None) -> None:
         """Take the members and the leader from the cluster's state."""
+        if self._fixed:
+            return
         with self.lock:
             members = [node for node in members if self._may_ask(node)]
             left = [node for node in self._members if node not in members]
             self._former = [node for node in dict.fromkeys(left + self._former) if node not in members][:64]
+            if members != self._members:
+                self._measured = float("-inf")  # a new member may be nearer
             self._members = members
             self._leader = leader if leader and self._may_ask(leader) else None
             self._learned, self._changed = time.monotonic(), False
@@ -110,7 +123,7 @@ class Nodes:
     def due(self) -> bool:
         """Tell one caller that it should ask for the members now."""
         age = time.monotonic() - self._learned
-        if age < (_LEARN_AGAIN if self._changed else _LEARN_EVERY):
+        if self._fixed or age < (_LEARN_AGAIN if self._changed else _LEARN_EVERY):
             return False
         with self.lock:
             if time.monotonic() - self._learned < age:
@@ -120,3 +133,29 @@ class Nodes:
 
     def learn_soon(self) -> None:
         self._changed = True
+
+    def to_measure(self) -> list[Address]:
+        """Return all nodes to one caller per interval, which calls note_ready or note_unready for each."""
+        with self.lock:
+            if time.monotonic() - self._measured < _MEASURE_EVERY:
+                return []
+            self._measured = time.monotonic()
+            known = list(self._known(False))
+        return known if len(known) > 1 else []
+
+    def note_ready(self, node: Address, round_trip: float) -> None:
+        """Rank a node by its round-trip time or, if the nodes are fixed, by the configured order."""
+        with self.lock:
+            preferred = next(iter(self._ready), None)
+            times = self._ready | {node: round_trip}
+
+            def rank(one: Address) -> float:
+                if self._fixed:
+                    return self._seeds.index(one)
+                return times[one] * (0.75 if one == preferred else 1)  # jitter must not move reads between equally distant nodes
+
+            self._ready = {one: times[one] for one in sorted(times, key=rank)}
+
+    def note_unready(self, node: Address) -> None:
+        with self.lock:
+            self._ready.pop(node, None)

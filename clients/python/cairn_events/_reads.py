@@ -153,6 +153,19 @@ class Reads:
         response = await self._caller.do(Request("/v1/types"))  # this read needs no right
         return f"{response.position}@{response.log}"
 
+    def session_token(self) -> str:
+        """Return a short text that covers everything that this client has written or read. Pass it to resume_session in another
+        process, for example through a cookie. It grants no access."""
+        return self._caller.session.token()
+
+    async def resume_session(self, token: str | None) -> None:
+        """Make all later session reads of this client reflect what a session_token covers. An empty token has no effect.
+
+        The token may come from an untrusted source, because a forged one does not affect other calls. It raises InvalidRequest, or
+        LogChanged if a restore has lost its position or it is from another cluster. Discard the token then, and continue."""
+        if token:
+            await self._caller.session.resume(token)
+
     async def cluster(self) -> Cluster:
         """Return the state of the cluster, as one node sees it."""
         state: Cluster = await self._caller.fetch(Request("/v1/cluster"))
@@ -175,4 +188,4 @@ class Reads:
         limit = timeout or long_poll + (CHANGE_LIMIT if method.upper() == "POST" else self._caller.options.attempt_timeout)
         form = None if body is None else encode(body).encode()
         return await self._caller.fetch(Request(checked(target), method.upper(), form, header, leader=write, write=write,
-                                                once=once, limit=limit))
+                                                once=once, limit=limit, outside_session=True))

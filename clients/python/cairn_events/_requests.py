@@ -31,6 +31,9 @@ class Options:
     decimals: bool
     attempt_timeout: float
     retry_for: float
+    fixed: bool
+    session_reads: bool
+    record_decisions: bool
 
 
 @dataclass(slots=True)
@@ -57,11 +60,13 @@ class Request:
     """A not-found problem is returned as a response."""
     is_final: Callable[[Problem], bool] | None = None
     """Reports whether a rejection also rules out an earlier attempt with an unknown outcome; None = unless may_hold_later."""
+    outside_session: bool = False
+    """The read keeps its consistency even if the client has session reads."""
 
     def in_log(self, log: str) -> Request:
         """Return a copy that names another log. dataclasses.replace takes much longer."""
         return Request(self.target, self.method, self.body, self.header, log, self.position, self.leader, self.write, self.once, self.limit,
-                       self.alone, self.may_be_missing, self.is_final)
+                       self.alone, self.may_be_missing, self.is_final, self.outside_session)
 
 
 class NotSent(OSError):

@@ -102,8 +102,12 @@ class Sharing:
         if len(members) > _LONGEST or query and way.together:
             return None
         line = Line(self._caller, members)
-        await way.send(line)
-        await line.waiter.wait(None)  # the way fails lines that nobody answers
+        try:
+            await way.send(line)
+            await line.waiter.wait(None)  # the way fails lines that nobody answers
+        except BaseException:  # a cancelled append may commit too
+            self._caller.session.note_unplaced()
+            raise
         if line.error:
             raise FailedLine(way.node, line.error)
         if line.answer.get("type") == "urn:cairn:error:timeout":

@@ -162,7 +162,7 @@ class RowSource(Source):
 
     async def _read(self, needed: bool) -> bool:
         model = self.model
-        response = await model.caller.do(Request(path("projections", self._name, "rows", self._key), may_be_missing=True))
+        response = await model.caller.do(Request(path("projections", self._name, "rows", self._key), may_be_missing=True, outside_session=True))
         body = model.caller.decode(response.body)
         if body.get("stale"):
             raise Stale

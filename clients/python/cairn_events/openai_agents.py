@@ -23,6 +23,7 @@ from ._event import Event, new_id
 from ._json import encode
 from ._openai_agents_items import FORM, approved, canonical, has_result, plain, result_of, size_in_event
 from ._openai_agents_said import current_agent, note_tools, said_by
+from ._session import require_linearizable
 from .errors import CairnError, ConditionFailed, NotFound
 from .types import Condition
 
@@ -92,6 +93,7 @@ class CairnSession(SessionABC):
             raise ValueError("the id of a session can't be '': is a variable empty?")
         self.session_id = session_id or new_id()
         self._cairn = cairn or AsyncCairn()
+        require_linearizable(self._cairn._caller.options)  # pyright: ignore[reportPrivateUsage]
         self._since_read = SinceRead(self._cairn)
         self._stream = f"{category}-{self.session_id}"
         self._tags = as_tags(tags)

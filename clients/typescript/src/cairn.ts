@@ -125,6 +125,16 @@ export interface Options {
   schemas?: Readonly<Record<string, number>>;
   /** Disables discovery, so that the client uses only `nodes`, in the given order. */
   fixed?: boolean;
+  /**
+   * Serves reads of events and rows, and `load`, from the nearest ready node without a quorum round. They reflect everything
+   * that this client has written or read before, but may lack recent writes of other clients; see `sessionToken`.
+   */
+  sessionReads?: boolean;
+  /**
+   * Makes `decide` store its streams, query or row in the metadata of its events, as `decided_on`. The web UI,
+   * `cairn why --event` and MCP then show exactly what the decision read.
+   */
+  recordDecisions?: boolean;
   /** How long a node may stay silent before the client tries another, in milliseconds. Default: 3,000. */
   attemptTimeout?: number;
   /**
@@ -186,9 +196,10 @@ export abstract class Client {
 
   protected constructor(platform: Platform, given: string | Options = {}) {
     if (typeof given !== "string")
-      checkOptions("Cairn", given ?? {}, ["nodes", "token", "ca", "schemas", "fixed", "attemptTimeout", "retryFor"]);
+      checkOptions("Cairn", given ?? {}, ["nodes", "token", "ca", "schemas", "fixed", "sessionReads", "recordDecisions", "attemptTimeout", "retryFor"]);
     const options = { ...platform.defaults(), ...(typeof given === "string" ? { nodes: given } : given) };
     const { token = "", schemas = {}, fixed = false, attemptTimeout = 3_000, retryFor = 30_000 } = options;
+    const { sessionReads = false, recordDecisions = false } = options;
     const nodes = [options.nodes ?? []].flat().map((node) => {
       const base = address(node);
       if (base === undefined) throw new TypeError(`${node} is not an address such as http://127.0.0.1:7010`);
@@ -196,7 +207,7 @@ export abstract class Client {
     });
     if (nodes.length === 0) throw new TypeError("nodes: at least one address is needed");
     this.#cluster = new Cluster(
-      { nodes, token, schemas, fixed, attemptTimeout, retryFor },
+      { nodes, token, schemas, fixed, sessionReads, recordDecisions, attemptTimeout, retryFor },
       platform.transport(options.ca),
     );
     this.#platform = platform;
@@ -491,7 +502,7 @@ export abstract class Client {
     return decide(this.#cluster, this.#appends, decider);
   }
 
-  /** Returns the state of an aggregate, and the position at which it was read. The read is linearizable. */
+  /** Returns the state of an aggregate, and the position at which it was read. The read is linearizable, or a session read. */
   load<E extends AnyEvent, S>(
     aggregate: Aggregate<E, S>,
     options: LoadOptions,
@@ -940,6 +951,30 @@ export abstract class Client {
   async position(): Promise<string> {
     const { position, log } = await this.#cluster.request({ path: "/v1/types" }); // this route requires no permission
     return `${position}@${log}`;
+  }
+
+  /** Whether the client was created with the option `sessionReads`. */
+  get sessionReads(): boolean {
+    return this.#cluster.settings.sessionReads;
+  }
+
+  /**
+   * Returns a short text that covers everything that this client has written or read. Pass it to `resumeSession` in another
+   * process, for example through a cookie. It grants no access.
+   */
+  sessionToken(): string {
+    return this.#cluster.session.token();
+  }
+
+  /**
+   * Makes all later session reads of this client reflect what a `sessionToken` covers. An empty token has no effect.
+   *
+   * The token may come from an untrusted source, because a forged one does not affect other calls. It throws `InvalidRequest`,
+   * or `LogChanged` if a restore has lost its position or it is from another cluster. Discard the token then, and continue.
+   */
+  async resumeSession(token: string | null | undefined, options?: CallOptions): Promise<void> {
+    const signal = signalOf("resumeSession", options);
+    if (token) await this.#cluster.session.resume(token, signal);
   }
 
   /** Returns the status of the cluster, as one node sees it. */

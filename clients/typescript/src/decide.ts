@@ -23,6 +23,7 @@ export async function load<E extends AnyEvent, S>(
 ): Promise<{ state: S; position: number }> {
   checkOptions("load", options, ["streams", "query", "failOnErased", "signal"]);
   const source = new Folded(cluster, { ...options, aggregate }, false);
+  source.model.inSession = true;
   await source.refresh(true);
   return { state: source.held.state, position: source.model.place.position };
 }

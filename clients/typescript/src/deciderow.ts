@@ -78,7 +78,8 @@ export class RowSource<S> implements StateSource<S> {
 
   #get(...parts: string[]) {
     const path = apiPath("projections", this.#row.projection, ...parts);
-    return this.#cluster.request(readCall(this.#cluster, path, { signal: this.model.signal }, {}));
+    const call = readCall(this.#cluster, path, { signal: this.model.signal }, {});
+    return this.#cluster.request({ ...call, outsideSession: true });
   }
 }
 

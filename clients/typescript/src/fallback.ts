@@ -30,6 +30,7 @@ export async function systemConditions(
     cluster.request({
       ...readCall(cluster, path, { limit: 1, raw: true, signal, ...options }, {}, body),
       mayBeMissing: true,
+      outsideSession: true,
     });
   const local = { local: true, minPosition: `${place.position}@${place.log}` };
   const first = await probe(sources[0] as Source, local).catch((error) => {

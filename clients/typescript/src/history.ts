@@ -40,8 +40,8 @@ export class History {
   readonly #seen = new Map<string, number>();
   /** Caches, by log ID, the earlier logs from which that log was restored or recovered. */
   readonly #ancestors = new Map<string, Ancestors>();
-  /** The highest position of the newest log at which a request was rejected. */
-  #rejected = 0;
+  /** The highest position of the newest log that was passed to `raiseFloor`. */
+  #implied = 0;
   readonly #ask: (node: string) => Promise<{ log: string; ancestors: Ancestors }>;
 
   constructor(ask: (node: string) => Promise<{ log: string; ancestors: Ancestors }>) {
@@ -52,14 +52,14 @@ export class History {
     if (log && position > (this.#seen.get(log) ?? 0)) this.#seen.set(log, position);
   }
 
-  /** Records the position at which a request was rejected, for example because a stream did not exist. */
-  seeRejection({ log, position }: Parted): void {
-    if (log === this.newest) this.#rejected = Math.max(this.#rejected, position);
+  /** Records a position that a response reflects without returning it, such as the one at which a stream did not exist. */
+  raiseFloor({ log, position }: Parted): void {
+    if (log === this.newest) this.#implied = Math.max(this.#implied, position);
   }
 
   /** The lowest position that a node must have applied for a read to reflect everything that this client has seen. */
   get floor(): number {
-    return Math.max(this.#seen.get(this.newest) ?? 0, this.#rejected);
+    return Math.max(this.#seen.get(this.newest) ?? 0, this.#implied);
   }
 
   /**
@@ -86,7 +86,7 @@ export class History {
       if (before && before !== log) await this.common(node, log, before);
       if (this.newest !== known) continue; // a concurrent call has switched logs
       this.newest = log;
-      this.#rejected = 0;
+      this.#implied = 0;
     }
   }
 

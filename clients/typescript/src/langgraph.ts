@@ -48,6 +48,7 @@ import {
 } from "./langgraphtuple.js";
 import { settledAround, type Turn, turnOf } from "./langgraphturn.js";
 import { saidIn } from "./said.js";
+import { requireLinearizable } from "./session.js";
 
 export { CairnStore, type CairnStoreOptions } from "./langgraphstore.js";
 
@@ -102,6 +103,7 @@ export class CairnSaver extends BaseCheckpointSaver {
   constructor(cairn: Cairn = new Cairn(), { category = "langgraph", serde }: CairnSaverOptions = {}) {
     super(serde);
     if (category === "" || category.includes("-")) throw new TypeError(`invalid category ${JSON.stringify(category)}`);
+    requireLinearizable(cairn);
     this.#cairn = cairn;
     this.#category = category;
   }

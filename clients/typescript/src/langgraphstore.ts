@@ -14,6 +14,7 @@ import { CairnError, Forbidden, NotFound } from "./errors.js";
 import type { Recorded } from "./events.js";
 import { Cairn } from "./index.js";
 import { matches } from "./langgraphfilter.js";
+import { requireLinearizable } from "./session.js";
 
 export interface CairnStoreOptions {
   /** The category of the streams. Default: `store`. */
@@ -46,6 +47,7 @@ export class CairnStore extends BaseStore {
   constructor(cairn: Cairn = new Cairn(), { category = "store", threads = "langgraph", tags }: CairnStoreOptions = {}) {
     super();
     if (category === "" || category.includes("-")) throw new TypeError(`invalid category ${JSON.stringify(category)}`);
+    requireLinearizable(cairn);
     this.#cairn = cairn;
     this.#category = category;
     this.#threads = threads;

@@ -19,6 +19,7 @@ import { currentAgent, saidBy } from "./openaisaid.js";
 import { overtaken } from "./overtaken.js";
 import { appendParts, fits, joined, part } from "./parts.js";
 import { durationOf, saidIn } from "./said.js";
+import { requireLinearizable } from "./session.js";
 
 type SessionEvent =
   | { type: "ItemAdded"; data: ItemData }
@@ -123,6 +124,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     if (id === "") throw new TypeError('the id of a session can\'t be "": is a variable empty?');
     const given: CairnSessionOptions = typeof options === "string" ? { category: options } : options;
     this.#id = id;
+    requireLinearizable(cairn);
     this.#cairn = cairn;
     this.#sinceRead = new SinceRead(cairn);
     this.#stream = `${given.category ?? "openai"}-${id}`;

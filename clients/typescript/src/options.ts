@@ -41,6 +41,8 @@ const destructive = new Set([
 const harmless = new Set([
   "schemas",
   "fixed",
+  "sessionReads",
+  "recordDecisions",
   "attemptTimeout",
   "retryFor",
   "timeout",

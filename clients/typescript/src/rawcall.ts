@@ -31,6 +31,7 @@ export function rawCall(cluster: Cluster, method: string, path: string, body: un
     path,
     headers,
     write,
+    outsideSession: true,
     once: method === "POST" && !headers["idempotency-key"],
     limit: options.timeout ?? limit,
     signal: options.signal,
