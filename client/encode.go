@@ -18,8 +18,8 @@ func EncodeEvent(dst []byte, e *event.Event) ([]byte, error) {
 
 // filterParameters encodes f as query parameters for GET /v1/events. It omits f.Stream, which belongs in the path.
 func filterParameters(f *event.Filter, to url.Values) error {
-	if f.Query.Category != "" || f.Query.Streams != nil {
-		return fmt.Errorf("a query that names streams or a category can't be part of a filter: use Query, or the filter's own fields")
+	if f.Query.NamesStreams() || f.Query.Streams != nil {
+		return fmt.Errorf("a query that names streams, a stream prefix or a category can't be part of a filter: use Query, or the filter's own fields")
 	}
 	switch len(f.Query.Items) {
 	case 0:

@@ -1,6 +1,9 @@
 package event
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // ConditionKind specifies what a Condition requires. Its values are part of the Raft entry format.
 type ConditionKind uint8
@@ -66,19 +69,25 @@ func (c *Condition) HasQuery() bool {
 // Query selects events by type and tags. An event matches if it matches any of Items, or if Items is empty. System
 // events never match.
 //
-// Category and Streams restrict the query to one category and to any of the listed streams. A token then needs read
-// permission only for those. Using them in a condition requires ClusterVersionNamedStreams.
+// Category, Streams and StreamPrefix each restrict the query further, and none of them is a pattern. A token then needs
+// read permission only for those streams. In a condition, Category and Streams require ClusterVersionNamedStreams, and
+// StreamPrefix requires ClusterVersionTenants.
 type Query struct {
 	Items    []QueryItem
 	Category string   // empty matches any category
 	Streams  []string // nil matches any stream
+
+	// StreamPrefix selects the streams whose names begin with it, such as "acme." for a tenant.
+	StreamPrefix string
 }
 
 // IsZero reports whether q has no criteria, and so matches every non-system event.
 func (q Query) IsZero() bool { return len(q.Items) == 0 && !q.NamesStreams() }
 
-// NamesStreams reports whether q is limited to a category or to streams.
-func (q Query) NamesStreams() bool { return q.Category != "" || len(q.Streams) > 0 }
+// NamesStreams reports whether q is limited to a category, to streams or to a stream prefix.
+func (q Query) NamesStreams() bool {
+	return q.Category != "" || len(q.Streams) > 0 || q.StreamPrefix != ""
+}
 
 // QueryItem matches an event that has one of Types, if there are any, and all of Tags.
 type QueryItem struct {
@@ -88,7 +97,7 @@ type QueryItem struct {
 
 // Matches reports whether q matches e. Events of '$' streams never match.
 func (q Query) Matches(e *Event) bool {
-	if IsSystem(e.Stream) ||
+	if IsSystem(e.Stream) || !strings.HasPrefix(e.Stream, q.StreamPrefix) ||
 		q.Category != "" && q.Category != Category(e.Stream) ||
 		len(q.Streams) > 0 && !slices.Contains(q.Streams, e.Stream) {
 		return false

@@ -27,8 +27,9 @@ import (
 //   - 0x10: Append.Settles, encoded by AppendSettlements and length-prefixed (since ClusterVersionGroups).
 //
 // A condition consists of kind, stream, version, after and the query items, each with its types and tags. If bit 0x80
-// of its kind is set, the query's category and streams follow (since ClusterVersionNamedStreams). A condition of kind
-// UnchangedSince ends with its projection (since ClusterVersionBasis).
+// of its kind is set, the query's category and streams follow (since ClusterVersionNamedStreams). If bit 0x40 is set, its
+// stream prefix follows (since ClusterVersionTenants). A condition of kind UnchangedSince ends with its projection
+// (since ClusterVersionBasis).
 //
 // An event consists of flags, stream, type, ID, schema, tags, correlation ID, causation ID, compensates, content type,
 // data and meta. The flags are:
@@ -294,8 +295,11 @@ func (r *reader) event() Event {
 	return e
 }
 
-// flagStreams is set in a condition's kind byte if its query is restricted to a category or to streams.
-const flagStreams = 0x80
+// These bits in a condition's kind byte indicate how its query is restricted.
+const (
+	flagStreams = 0x80 // to a category or to streams
+	flagPrefix  = 0x40 // to a stream prefix
+)
 
 func appendCondition(dst []byte, c *Condition) []byte {
 	kind := len(dst)
@@ -307,9 +311,13 @@ func appendCondition(dst []byte, c *Condition) []byte {
 		dst = appendTexts(dst, item.Types)
 		dst = appendTexts(dst, item.Tags)
 	}
-	if c.Query.NamesStreams() {
+	if c.Query.Category != "" || len(c.Query.Streams) > 0 {
 		dst[kind] |= flagStreams
 		dst = appendTexts(appendText(dst, c.Query.Category), c.Query.Streams)
+	}
+	if c.Query.StreamPrefix != "" {
+		dst[kind] |= flagPrefix
+		dst = appendText(dst, c.Query.StreamPrefix)
 	}
 	if c.Kind == UnchangedSince {
 		dst = appendText(dst, c.Projection)
@@ -319,7 +327,7 @@ func appendCondition(dst []byte, c *Condition) []byte {
 
 func (r *reader) condition() Condition {
 	kind := r.byte()
-	c := Condition{Kind: ConditionKind(kind &^ flagStreams), Stream: r.text(), Version: r.uvarint(), After: r.uvarint()}
+	c := Condition{Kind: ConditionKind(kind &^ (flagStreams | flagPrefix)), Stream: r.text(), Version: r.uvarint(), After: r.uvarint()}
 	if n := r.count(2); n > 0 {
 		c.Query.Items = make([]QueryItem, n)
 		for i := range c.Query.Items {
@@ -329,6 +337,10 @@ func (r *reader) condition() Condition {
 	if kind&flagStreams != 0 {
 		c.Query.Category, c.Query.Streams = r.text(), r.texts()
 		r.bad = r.bad || !c.Query.NamesStreams()
+	}
+	if kind&flagPrefix != 0 {
+		c.Query.StreamPrefix = r.text()
+		r.bad = r.bad || c.Query.StreamPrefix == ""
 	}
 	if c.Kind == UnchangedSince {
 		c.Projection = r.text()

@@ -34,6 +34,8 @@ type PayloadsErased struct {
 	History
 	// Wiped is true if this log never had the payloads, because it was restored without them.
 	Wiped bool `json:"wiped,omitempty"`
+	// StreamPrefix records the request's stream prefix. It requires ClusterVersionTenants.
+	StreamPrefix string `json:"stream_prefix,omitempty"`
 }
 
 // Check validates the erasure without consulting the log, and returns the first error.

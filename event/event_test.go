@@ -159,7 +159,7 @@ func TestCommand_RoundTrip(t *testing.T) {
 		c.Append.Conditions = []Condition{
 			{Kind: StreamAtVersion, Stream: "s", Version: rapid.Uint64().Draw(t, "version")},
 			{Kind: NoMatch, After: 7, Query: Query{Items: []QueryItem{{Types: []string{"T"}}, {Tags: []string{"a", "b"}}}}},
-			{Kind: NoMatch, Query: Query{Category: rapid.SampledFrom([]string{"", "order"}).Draw(t, "category"), Streams: rapid.SampledFrom([][]string{nil, {"a", "b-1"}}).Draw(t, "streams")}},
+			{Kind: NoMatch, Query: Query{StreamPrefix: rapid.SampledFrom([]string{"", "acme."}).Draw(t, "prefix"), Category: rapid.SampledFrom([]string{"", "order"}).Draw(t, "category"), Streams: rapid.SampledFrom([][]string{nil, {"a", "b-1"}}).Draw(t, "streams")}},
 		}
 		b := EncodeCommand(nil, &c)
 		at := rapid.Uint64().Draw(t, "verified")

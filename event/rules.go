@@ -250,7 +250,7 @@ func (q Query) check(at string) error {
 	return nil
 }
 
-// checkStreams rejects a category or stream that no client event can have, because a condition that uses it could never
+// checkStreams rejects a category, prefix or stream that no client event can have, because a condition that uses it could never
 // fail.
 func (q Query) checkStreams(at string) error {
 	const system = "must not begin with '$': queries never match events of system streams"
@@ -262,6 +262,13 @@ func (q Query) checkStreams(at string) error {
 			return err
 		}
 	}
+	if IsSystem(q.StreamPrefix) {
+		return &InvalidError{at + "stream_prefix", system}
+	}
+	names := Names{Category: q.Category, StreamPrefix: q.StreamPrefix}
+	if err := names.Check(); err != nil {
+		return under(at, err)
+	}
 	for i, name := range q.Streams {
 		field := fmt.Sprintf("%sstreams[%d]", at, i)
 		if err := checkStreamName(field, name); err != nil {
@@ -271,10 +278,11 @@ func (q Query) checkStreams(at string) error {
 			return &InvalidError{field, system}
 		}
 	}
-	// A client may combine its token's category with arbitrary streams to select the ones that it may read, so it is
-	// enough that one stream is in the category.
-	if q.Category != "" && len(q.Streams) > 0 && !slices.ContainsFunc(q.Streams, func(name string) bool { return Category(name) == q.Category }) {
-		return Names{Category: q.Category}.checkStream(at+"streams[0]", q.Streams[0])
+	// A client may combine its token's category or prefix with arbitrary streams to select the ones that it may read, so
+	// it is enough that one stream fits.
+	fits := func(name string) bool { return names.checkStream("", name) == nil }
+	if len(q.Streams) > 0 && !slices.ContainsFunc(q.Streams, fits) {
+		return names.checkStream(at+"streams[0]", q.Streams[0])
 	}
 	return nil
 }

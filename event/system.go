@@ -208,7 +208,10 @@ const (
 	// its events in fired timers. A shared key, a restore or a new schema no longer defeats a timer.
 	ClusterVersionTimeouts = 10
 
-	// ClusterVersionSecretCursors guarantees that all nodes know the secret cursor key.
+	// ClusterVersionTenants adds stream prefixes to conditions and erasures, and key prefixes to permissions for rows.
+	ClusterVersionTenants = 10
+
+	// ClusterVersionSecretCursors guarantees that all nodes know the secret cursor key, and accept cursors without an index.
 	ClusterVersionSecretCursors = 10
 
 	// ClusterVersionPlainRenames is the first cluster version in which a rename that keeps the data also covers events that no

@@ -116,7 +116,9 @@ func (h *basisHistory) change(step int) []event.Command {
 // read adds a basis for a random selection.
 func (h *basisHistory) read() {
 	c := event.Condition{Kind: event.UnchangedSince, After: h.m.Position()}
-	switch h.draw("stream", "row", "tag", "type") {
+	switch h.draw("stream", "row", "tag", "type", "prefix") {
+	case "prefix":
+		c.Query.StreamPrefix = h.draw("acc", "account-", "account-1", "o")
 	case "stream":
 		c.Stream = h.stream()
 	case "row":

@@ -147,6 +147,8 @@ func unsupported(conditions []event.Condition, version uint32) *event.Outcome {
 	for i := range conditions {
 		what, needs := "", uint32(0)
 		switch c := &conditions[i]; {
+		case c.Query.StreamPrefix != "":
+			what, needs = "whose query has a stream prefix", event.ClusterVersionTenants
 		case c.Kind == event.UnchangedSince:
 			what, needs = "with a basis", event.ClusterVersionBasis
 		case c.Query.NamesStreams():

@@ -195,6 +195,7 @@ func anyCondition(t *rapid.T) event.Condition {
 		c.Query.Items = append(c.Query.Items, item)
 	}
 	c.Query.Category = rapid.SampledFrom([]string{"", "", "a", "b"}).Draw(t, "of category")
+	c.Query.StreamPrefix = rapid.SampledFrom([]string{"", "", "", "a", "b-", "a-1"}).Draw(t, "stream prefix")
 	c.Query.Streams = rapid.SampledFrom([][]string{nil, nil, {"a"}, {"b-1", "c"}}).Draw(t, "of streams")
 	return c
 }

@@ -25,6 +25,7 @@ func (w *Encoder) Query(q event.Query) {
 		w.Raw("}")
 	})
 	w.Member("category", q.Category)
+	w.Member("stream_prefix", q.StreamPrefix)
 	if q.Streams != nil { // send an empty list too, so that the cluster rejects it as a likely mistake
 		w.Raw(`,"streams":`)
 		w.texts(q.Streams)
@@ -46,6 +47,11 @@ func DecodeQuery(d *event.Decoder) (event.Query, error) {
 		case "items":
 		case "category": // an accidentally empty category would match every stream
 			if err := d.Text(&q.Category); err != nil || q.Category != "" {
+				return err
+			}
+			return errors.New("must not be empty: leave it out to match all streams")
+		case "stream_prefix":
+			if err := d.Text(&q.StreamPrefix); err != nil || q.StreamPrefix != "" {
 				return err
 			}
 			return errors.New("must not be empty: leave it out to match all streams")

@@ -19,6 +19,7 @@ var ErrManyNames = fmt.Errorf("more than %d streams have this prefix: give a lon
 // posting block per position.
 func (v *View) Counts(f *event.Filter, positions []uint64) ([]uint64, error) {
 	counts := make([]uint64, len(positions))
+	f = withQueryPrefix(f)
 	if v.err != nil || contradicts(f) {
 		return counts, v.err
 	}
@@ -98,9 +99,8 @@ func (p *plan) exact(f *event.Filter) (sets []part, err error) {
 // prefixed returns the events of the streams whose names have a prefix.
 func (p *plan) prefixed(prefix string) (part, error) {
 	category, rest, inName := strings.Cut(prefix, "-")
-	if inName && rest == "" { // "name-" matches the whole category except the stream called "name"
-		all := p.term(kindCategory, category)
-		return part{without{all.source.(countable), p.term(kindStream, category).source.(countable)}, all.count}, nil
+	if inName && rest == "" {
+		return p.dashed(category), nil
 	}
 	k := kindStream
 	if !inName {

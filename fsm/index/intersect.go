@@ -20,6 +20,17 @@ func (v *View) Intersects(q event.Query, events Events) (bool, error) {
 	if v.err != nil {
 		return false, v.err
 	}
+	for after := ""; ; {
+		found, next, err := v.intersectsSubset(q, after, events)
+		if found || err != nil || next == "" {
+			return found, err
+		}
+		after = next
+	}
+}
+
+// intersectsSubset is Intersects for one result of plan.subset.
+func (v *View) intersectsSubset(q event.Query, after string, events Events) (found bool, next string, err error) {
 	p := plan{v: v}
 	defer p.close()
 	sources := make([]source, 0, len(events.Lists)+len(events.Types))
@@ -33,11 +44,11 @@ func (v *View) Intersects(q event.Query, events Events) (bool, error) {
 		sources = append(sources, p.term(kindType, typ).source)
 	}
 	if len(sources) == 0 {
-		return false, nil
+		return false, "", nil
 	}
-	matches, _ := p.query(q)
-	_, found := both{matches.source, newEither(sources)}.seek(1)
-	return found && p.err == nil, p.err
+	matches, next := p.subset(q, after)
+	_, found = both{matches.source, newEither(sources)}.seek(1)
+	return found && p.err == nil, next, p.err
 }
 
 // ascending adapts a sorted slice of positions to the source interface.

@@ -133,6 +133,9 @@ func randomQuery(rng *rand.Rand) (q event.Query) {
 	if rng.IntN(4) == 0 {
 		q.Streams = []string{pick(rng, userStreams), pick(rng, userStreams), "unknown"}
 	}
+	if rng.IntN(3) == 0 {
+		q.StreamPrefix = pick(rng, prefixWords)
+	}
 	return q
 }
 
@@ -169,7 +172,7 @@ func indexed(f *event.Filter) bool {
 		return len(it.Types) == 0 && len(it.Tags) == 0
 	})
 	return !all || f.Query.NamesStreams() || f.Stream != "" || f.Category != "" || f.CorrelationID != "" || f.CausationID != "" || f.Compensates != "" ||
-		strings.Contains(f.StreamPrefix, "-")
+		f.StreamPrefix != ""
 }
 
 // seen counts the cases that the checks have covered, so that a test can fail if one never occurred.

@@ -105,10 +105,7 @@ func (v *View) eachName(k kind, prefix, after string, limit int, visit func(name
 	if v.err != nil || limit <= 0 {
 		return v.err
 	}
-	from := prefix
-	if after >= from && after != "" {
-		from = after + "\x00" // the smallest name greater than after
-	}
+	from := firstName(prefix, after)
 	added, counted := v.addedNames(k, prefix, from, limit), 0
 	add := func(name string, stored *head) error {
 		counts, err := visit(name, stored)
@@ -141,6 +138,14 @@ func (v *View) eachName(k kind, prefix, after string, limit int, visit func(name
 	return nil
 }
 
+// firstName returns the lower bound of the names that have the prefix and are greater than after.
+func firstName(prefix, after string) string {
+	if after >= prefix && after != "" {
+		return after + "\x00"
+	}
+	return prefix
+}
+
 // addedNames returns the sorted matching names from the in-memory overlays. It includes at least the first limit
 // matches and may return more.
 func (v *View) addedNames(k kind, prefix, from string, limit int) []string {
@@ -150,6 +155,8 @@ func (v *View) addedNames(k kind, prefix, from string, limit int) []string {
 		case o == nil:
 		case k == kindStream:
 			names = append(names, o.listStreams(v.index.mu.RLocker(), prefix, from, v.at, limit)...)
+		case k == kindCategory:
+			names = append(names, o.listCategories(v.index.mu.RLocker(), prefix, from, v.at, limit)...)
 		default:
 			names = append(names, o.listNames(v.index.mu.RLocker(), k, prefix, from, v.at)...)
 		}

@@ -29,6 +29,9 @@ type overlay struct {
 	rows    map[string]*overlayRow
 	rowList []*overlayRow // the values of rows, in insertion order
 
+	categories    []uint32         // like streams, for the category entries
+	categoryOrder keyOrder[uint32] // categories sorted by name
+
 	names    keyOrder[uint32]      // streams sorted by name
 	rowOrder keyOrder[*overlayRow] // rowList sorted by key
 	gathered []byte                // scratch, guarded by the write lock: term and ID bytes buffered by gather
@@ -122,7 +125,12 @@ func (o *overlay) post() {
 	for i := range o.postings {
 		p := &o.postings[i]
 		term := o.gathered[p.from:p.to]
-		if ent, isNew := o.terms.post(term, p.tag, p.off); isNew && kind(term[0]) == kindStream {
+		ent, isNew := o.terms.post(term, p.tag, p.off)
+		switch {
+		case isNew && kind(term[0]) == kindCategory:
+			o.categories = append(o.categories, o.terms.count-1)
+			o.bytes += postingBytes
+		case isNew && kind(term[0]) == kindStream:
 			ent.base = p.before
 			o.streams = append(o.streams, o.terms.count-1)
 			o.bytes += postingBytes
@@ -215,7 +223,7 @@ func (s *span) searchAfter(p uint64) int {
 }
 
 // keyOrder is a lazily sorted copy of an overlay's append-only entry list. Readers that need key order update it, so
-// Apply never has to sort.
+// Apply sorts only for a condition with a stream prefix.
 type keyOrder[E any] struct {
 	mu     sync.Mutex
 	sorted []E // sorted copy of the list's first len(sorted) entries; copy-on-write
@@ -238,7 +246,7 @@ func (o *keyOrder[E]) split(all []E, compare func(a, b E) int) (sorted, others [
 }
 
 // listNames returns the names of kind k that have the prefix, are ≥ from, and have an event at or before position at.
-// It scans all index terms; use listStreams for streams. lock is the read lock of Index.mu.
+// It scans all index terms; prefer listStreams and listCategories. lock is the read lock of Index.mu.
 func (o *overlay) listNames(lock sync.Locker, k kind, prefix, from string, at uint64) (names []string) {
 	lock.Lock()
 	t := o.terms
@@ -255,11 +263,20 @@ func (o *overlay) listNames(lock sync.Locker, k kind, prefix, from string, at ui
 // listStreams returns up to limit sorted stream names that have the prefix, are ≥ from, and have an event at or before
 // position at. lock is the read lock of Index.mu.
 func (o *overlay) listStreams(lock sync.Locker, prefix, from string, at uint64, limit int) []string {
+	return o.listSorted(lock, &o.streams, &o.names, prefix, from, at, limit)
+}
+
+// listCategories is like listStreams, for categories.
+func (o *overlay) listCategories(lock sync.Locker, prefix, from string, at uint64, limit int) []string {
+	return o.listSorted(lock, &o.categories, &o.categoryOrder, prefix, from, at, limit)
+}
+
+func (o *overlay) listSorted(lock sync.Locker, entries *[]uint32, order *keyOrder[uint32], prefix, from string, at uint64, limit int) []string {
 	lock.Lock()
-	all, t := o.streams, o.terms
+	all, t := *entries, o.terms
 	lock.Unlock()
 	name := func(number uint32) []byte { return t.term(t.at(number))[1:] } // skip the kind byte
-	sorted, others := o.names.split(all, func(a, b uint32) int { return bytes.Compare(name(a), name(b)) })
+	sorted, others := order.split(all, func(a, b uint32) int { return bytes.Compare(name(a), name(b)) })
 	lock.Lock()
 	t = o.terms // refresh the copy, because a concurrent listing may have added newer entries to sorted
 	lock.Unlock()

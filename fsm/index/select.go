@@ -36,8 +36,8 @@ func (p *plan) term(k kind, text string) part {
 	return part{forward{l}, n}
 }
 
-// query returns the events that a query matches; all is true if these are all events except those
-// of '$' streams.
+// query returns the events that a query matches, ignoring its stream prefix; all is true if these are all events except
+// those of '$' streams.
 func (p *plan) query(q event.Query) (matches part, all bool) {
 	sets := p.named(q)
 	all = len(q.Items) == 0
@@ -63,11 +63,7 @@ func (p *plan) named(q event.Query) (sets []part) {
 		sets = append(sets, p.term(kindCategory, q.Category))
 	}
 	if len(q.Streams) > 0 {
-		var streams []part
-		for _, name := range q.Streams {
-			streams = append(streams, p.term(kindStream, name))
-		}
-		sets = append(sets, union(streams))
+		sets = append(sets, p.anyOf(kindStream, q.Streams))
 	}
 	return sets
 }
@@ -83,11 +79,7 @@ func (p *plan) item(it event.QueryItem) part {
 		parts = append(parts, tagged)
 	}
 	if len(it.Types) > 0 {
-		var types []part
-		for _, t := range it.Types {
-			types = append(types, p.term(kindType, t))
-		}
-		parts = append(parts, union(types))
+		parts = append(parts, p.anyOf(kindType, it.Types))
 	}
 	return intersection(parts)
 }
@@ -133,6 +125,7 @@ func compareCounts(a, b part) int { return cmp.Compare(a.count, b.count) }
 // filter returns a superset of the positions that match f, ignoring its time range. exact reports that there are no
 // false positives. ok is false if no index term narrows the filter.
 func (p *plan) filter(f *event.Filter) (candidates part, exact, ok bool) {
+	f = withQueryPrefix(f)
 	if contradicts(f) {
 		return part{source: nothing{}}, true, true
 	}
@@ -155,7 +148,11 @@ func (p *plan) filter(f *event.Filter) (candidates part, exact, ok bool) {
 		category = event.Category(f.StreamPrefix)
 		exact = false
 	case category == "" && f.StreamPrefix != "":
-		exact = false
+		categories := p.namesUnder(kindCategory, f.StreamPrefix, "")
+		exact = len(categories) < namesTogether
+		if exact {
+			parts = append(parts, p.anyOf(kindCategory, categories))
+		}
 	}
 	if category != "" {
 		parts = append(parts, p.term(kindCategory, category))
@@ -184,8 +181,11 @@ func (p *plan) worthwhile(parts []part) (kept []part, dropped bool) {
 	return kept, len(kept) < len(parts)
 }
 
-// contradicts reports whether no stream name can satisfy a filter.
+// contradicts reports whether no stream name can satisfy a result of withQueryPrefix.
 func contradicts(f *event.Filter) bool {
+	if !strings.HasPrefix(f.StreamPrefix, f.Query.StreamPrefix) {
+		return true
+	}
 	if f.Stream != "" {
 		return !strings.HasPrefix(f.Stream, f.StreamPrefix) ||
 			f.Category != "" && event.Category(f.Stream) != f.Category

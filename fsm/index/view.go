@@ -153,12 +153,20 @@ func (v *View) Conflict(q event.Query, after uint64) (position uint64, ok bool, 
 	if v.err != nil || after >= v.at {
 		return 0, false, v.err
 	}
-	p := plan{v: v, low: after}
-	matches, _ := p.query(q)
-	it := p.iter(matches.source, after)
-	position, ok = it.Next()
-	it.Close()
-	return position, ok, it.Err()
+	for next := ""; ; {
+		p := plan{v: v, low: after}
+		var matches part
+		matches, next = p.subset(q, next)
+		it := p.iter(matches.source, after)
+		first, found := it.Next()
+		it.Close()
+		if found && (!ok || first < position) {
+			position, ok = first, true
+		}
+		if it.Err() != nil || next == "" {
+			return position, ok, it.Err()
+		}
+	}
 }
 
 // Stream iterates over the positions of a stream's events, starting at fromVersion. Zero starts at the first version,

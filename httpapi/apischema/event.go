@@ -122,13 +122,16 @@ type CloudEvent struct {
 // CloudEvents in batched mode.
 type CloudEvents []CloudEvent
 
-// Selects events that match any of `items`, restricted to `category` and `streams` if those are set. An empty query
-// matches every event. System events (`$` streams) never match. The token needs read permission for `category` or for
-// each of `streams`, and otherwise for `*`. In append conditions, `category` and `streams` require cluster version 5.
+// Selects events that match any of `items`, restricted to `category`, `stream_prefix` and `streams` if those are set.
+// None of them is a pattern. An empty query matches every event. System events (`$` streams) never match. The token
+// needs read permission for `category`, for `stream_prefix` or for each of `streams`, and otherwise for `*`. In append
+// conditions, `category` and `streams` require cluster version 5, and `stream_prefix` version 10.
 type Query struct {
 	Items    []QueryItem  `json:"items,omitzero"`
 	Category string       `json:"category,omitzero" api:"min=1 max=512"` // The part of a stream name before the first `-`.
 	Streams  []StreamName `json:"streams,omitzero" api:"min=1 max=256"`
+	// The beginning of the stream names, such as `acme.` for a tenant.
+	StreamPrefix string `json:"stream_prefix,omitzero" api:"min=1 max=512"`
 }
 
 // Matches events that have one of `types` (any type if empty) and all of `tags`. A query may contain up to 256 items,
