@@ -19,6 +19,9 @@ type (
 	// DeletionPlan describes the effects that deleting a stream would have.
 	DeletionPlan = api.DeletionPlan
 
+	// PrefixDeletion describes the deletion of all streams with a prefix, or its dry run.
+	PrefixDeletion = api.PrefixDeletion
+
 	// NeedingProcesses lists the workflows (processes) that still depend on events that a deletion or erasure would
 	// remove.
 	NeedingProcesses = api.NeedingProcesses
@@ -53,7 +56,7 @@ const removalLimit = 105 * time.Second
 // If the stream never existed, the error satisfies [IsNotFound]. Delete is idempotent, so call it again if the outcome
 // is unknown. If another client may have recreated the stream in the meantime, set o.Version to protect the new events.
 func (c *Client) Delete(ctx context.Context, stream string, o DeleteOptions) (Deletion, error) {
-	d, err := fetch[Deletion](ctx, c, c.deletion(stream, &o, false))
+	d, err := fetch[Deletion](ctx, c, deletion(streamPath(stream), url.Values{}, &o, false))
 	return d, explainUnknown(err, "the stream was deleted; delete it again, unless it has been recreated since")
 }
 
@@ -69,11 +72,10 @@ func (c *Client) Truncate(ctx context.Context, stream string, before uint64) (De
 // PlanDeletion is a dry run of [Client.Delete]. It reports what would be deleted and how projections and consumer
 // groups would be affected.
 func (c *Client) PlanDeletion(ctx context.Context, stream string, o DeleteOptions) (DeletionPlan, error) {
-	return fetch[DeletionPlan](ctx, c, c.deletion(stream, &o, true))
+	return fetch[DeletionPlan](ctx, c, deletion(streamPath(stream), url.Values{}, &o, true))
 }
 
-func (c *Client) deletion(stream string, o *DeleteOptions, dry bool) *call {
-	to := url.Values{}
+func deletion(path string, to url.Values, o *DeleteOptions, dry bool) *call {
 	if o.Before > 0 {
 		to.Set("before", strconv.FormatUint(o.Before, 10))
 	}
@@ -83,7 +85,7 @@ func (c *Client) deletion(stream string, o *DeleteOptions, dry bool) *call {
 	if dry {
 		to.Set("dry_run", "true")
 	}
-	r := change(http.MethodDelete, withQuery(streamPath(stream), to), nil)
+	r := change(http.MethodDelete, withQuery(path, to), nil)
 	r.write = !dry
 	r.limit = removalLimit
 	r.log = o.Log
@@ -92,4 +94,19 @@ func (c *Client) deletion(stream string, o *DeleteOptions, dry bool) *call {
 		r.header["If-Match"] = fmt.Sprintf(`"%d"`, o.Version)
 	}
 	return r
+}
+
+// DeleteStreamsOptions configures [Client.DeleteStreams].
+type DeleteStreamsOptions struct {
+	By     string // identifies the requester, and is stored permanently in the log
+	DryRun bool   // only report what would be deleted
+}
+
+// DeleteStreams permanently deletes every stream whose name begins with prefix, which must not be empty. Each is deleted
+// as by [Client.Delete], but not all at once, so call it again after an error. A stream that is written during the call
+// may remain. It requires nodes of release 0.8.
+func (c *Client) DeleteStreams(ctx context.Context, prefix string, o DeleteStreamsOptions) (PrefixDeletion, error) {
+	r := deletion("/v1/streams", url.Values{"prefix": {prefix}}, &DeleteOptions{By: o.By}, o.DryRun)
+	d, err := fetch[PrefixDeletion](ctx, c, r)
+	return d, explainUnknown(err, "the streams were deleted; delete them again")
 }

@@ -27,6 +27,8 @@ type FollowRowsOptions struct {
 	// Interrupted is called before a retry, if the cluster is unavailable or the projection is being built. If it is nil,
 	// outages are logged to Config.Logger.
 	Interrupted func(err error)
+	// Prefix selects only the rows whose keys begin with it. A checkpoint is valid only for the same prefix.
+	Prefix string
 }
 
 const (
@@ -40,7 +42,7 @@ const (
 // It retries through outages. It yields an error and stops when ctx is done or the cluster rejects a request.
 func (c *Client) FollowRows(ctx context.Context, projection string, o FollowRowsOptions) iter.Seq2[RowBatch, error] {
 	return func(yield func(RowBatch, error) bool) {
-		f := &rowFeed{c: c, projection: projection, size: o.BatchSize, after: o.After, yield: yield}
+		f := &rowFeed{c: c, projection: projection, prefix: o.Prefix, size: o.BatchSize, after: o.After, yield: yield}
 		if f.size <= 0 {
 			f.size = rowsPage
 		}
@@ -56,6 +58,7 @@ var errLoopExited = errors.New("the caller left the loop")
 type rowFeed struct {
 	c          *Client
 	projection string
+	prefix     string
 	size       int
 	yield      func(RowBatch, error) bool
 	after      Checkpoint // zero if the application needs a full copy
@@ -92,7 +95,7 @@ func (f *rowFeed) poll(ctx context.Context) error {
 	if f.after == (Checkpoint{}) {
 		f.target = 0 // an interrupted full copy starts over
 	}
-	o := RowChangesOptions{After: f.after, AsOf: f.target, Limit: f.size}
+	o := RowChangesOptions{After: f.after, AsOf: f.target, Limit: f.size, Prefix: f.prefix}
 	if f.target == 0 {
 		o.Wait = rowsLongPoll
 	}
@@ -119,7 +122,7 @@ func (f *rowFeed) poll(ctx context.Context) error {
 func (f *rowFeed) copyAll(ctx context.Context, at Checkpoint, generation uint64) error {
 	f.after, f.target = Checkpoint{}, at.Position
 	// One extra row shows whether another batch follows.
-	o := RowsOptions{Limit: f.size + 1, StateOptions: StateOptions{AtPosition: at.Position, Log: at.Log}}
+	o := RowsOptions{Prefix: f.prefix, Limit: f.size + 1, StateOptions: StateOptions{AtPosition: at.Position, Log: at.Log}}
 	for reset := true; ; reset = false {
 		batch := RowBatch{Reset: reset}
 		for row, err := range f.c.Rows(ctx, f.projection, o) {

@@ -31,6 +31,8 @@ type RowChangesOptions struct {
 	AsOf  uint64        // AsOf of the previous response if it had More set, so that paging terminates; zero means the latest position
 	Wait  time.Duration // how long to wait for a change, up to a minute; zero returns immediately
 	Limit int           // approximate number of rows per response, up to 10,000; zero means 1,000
+	// Prefix selects only the rows whose keys begin with it. Nodes up to release 0.7 reject it.
+	Prefix string
 }
 
 // RowChanges returns the rows of a projection that changed after a checkpoint. The result has no rows if nothing
@@ -39,6 +41,9 @@ func (c *Client) RowChanges(ctx context.Context, projection string, o RowChanges
 	v := url.Values{}
 	if o.After != (Checkpoint{}) {
 		v.Set("after", o.After.String())
+	}
+	if o.Prefix != "" {
+		v.Set("prefix", o.Prefix)
 	}
 	if o.Wait > 0 {
 		v.Set("wait", o.Wait.String())

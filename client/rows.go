@@ -12,14 +12,14 @@ import (
 // RowsOptions selects the rows that [Client.Rows] and [Client.RowsPage] return, and the point in time.
 type RowsOptions struct {
 	Prefix string // return only rows whose keys have this prefix
-	After  string // return only rows whose keys sort after this one; with Index, a RowPage.Next
+	After  string // return only rows whose keys sort after this one, or that follow a RowPage.Next
 	Limit  int    // maximum number of rows; zero means all
 	// Where is a CEL filter expression over key and state, such as state.total > 100. Rows for which it is false or
 	// cannot be evaluated are skipped.
 	Where string
 	// Params is a map or struct that Where can read as params, as in state.total > params.least. Use it for user input.
 	Params any
-	// Index is the name of the projection's index that sorts the rows. It excludes Prefix, AtPosition and AtTime.
+	// Index is the name of the projection's index that sorts the rows. It excludes AtPosition and AtTime.
 	Index string
 	// Match is a map with a scalar for each of the leading fields of Index. A nil value selects only the rows in which the
 	// field is null or missing.
@@ -29,6 +29,8 @@ type RowsOptions struct {
 	Range any
 	// Descending reverses the order of Index.
 	Descending bool
+	// Count makes [Client.RowsPage] set RowPage.Count. Nodes up to release 0.7 reject it.
+	Count bool
 	// Failed, if non-nil, receives a summary of the rows for which Where could not be evaluated. Read it after the
 	// iteration. If it is nil, the first failure is logged to Config.Logger.
 	Failed *FailedRows
@@ -81,6 +83,10 @@ type RowPage struct {
 	AsOf       uint64 // the position as of which the rows were read
 	Log        string // ID of the log that AsOf refers to
 	Generation uint64 // generation (build) of the projection
+	// Count is the number of selected rows on all pages, if RowsOptions.Count is set. If CountCapped is true, there may be
+	// more, because the node stops counting at 10,000 rows or after one second.
+	Count       int
+	CountCapped bool
 }
 
 // RowsPage returns one page of up to o.Limit rows, which defaults to 100 and must not exceed 1,000. A page before the
@@ -98,6 +104,7 @@ func (c *Client) Rows(ctx context.Context, projection string, o RowsOptions) ite
 	return func(yield func(Row, error) bool) {
 		generation, next := uint64(0), o
 		next.Limit = pageLimit(o.Limit, rowsPage)
+		next.Count = false
 		eachPage(o.Limit, yield, func() ([]Row, bool, error) {
 			page, err := c.fetchRows(ctx, projection, &next)
 			if err == nil && o.Index == "" {
@@ -127,6 +134,8 @@ func (c *Client) fetchRows(ctx context.Context, projection string, o *RowsOption
 	var form struct {
 		Rows       []rowForm   `json:"rows"`
 		Next       string      `json:"next"`
+		Count      int         `json:"count"`
+		Capped     bool        `json:"count_capped"`
 		Failed     FailedRows  `json:"failed"`
 		Deleted    DeletedRows `json:"deleted"`
 		AsOf       uint64      `json:"as_of"`
@@ -153,7 +162,10 @@ func (c *Client) fetchRows(ctx context.Context, projection string, o *RowsOption
 	if o.AsOf != nil {
 		*o.AsOf = form.AsOf
 	}
-	return RowPage{Rows: rows, Next: form.Next, AsOf: form.AsOf, Log: a.header.Get(headerLog), Generation: form.Generation}, nil
+	return RowPage{
+		Rows: rows, Next: form.Next, AsOf: form.AsOf, Log: a.header.Get(headerLog), Generation: form.Generation,
+		Count: form.Count, CountCapped: form.Capped,
+	}, nil
 }
 
 // encode adds the query parameters that select and sort rows to v.
@@ -171,6 +183,9 @@ func (o *RowsOptions) encode(v url.Values) error {
 		if string(text) != "null" {
 			v.Set(name, string(text))
 		}
+	}
+	if o.Count {
+		v.Set("count", "true")
 	}
 	if o.Descending {
 		v.Set("order", "desc")

@@ -20,6 +20,20 @@ type Deletion struct {
 	First  uint64 `json:"first,omitzero"` // Oldest remaining version of the stream. Omitted if no events remain.
 }
 
+// PrefixDeletion is the result of deleting the streams with a prefix, or of a dry run. Only a dry run reports more than
+// the numbers of streams and events.
+type PrefixDeletion struct {
+	Prefix  string   `json:"prefix"`
+	Streams uint64   `json:"streams"`                    // Number of streams that this request deleted, or would delete.
+	Events  uint64   `json:"events"`                     // Number of their events.
+	Bytes   int64    `json:"bytes,omitzero" api:"min=0"` // Total size of the events' data and metadata.
+	Keeping []string `json:"keeping,omitempty"`          // Projections whose rows keep the effects of the deleted events.
+	Ending  []string `json:"ending,omitempty"`           // Projections in which the streams' rows would be deleted.
+	Groups  []string `json:"groups,omitempty"`           // Consumer groups that have yet to process some of the events, which would not be delivered.
+
+	Processes *NeedingProcesses `json:"processes,omitzero"` // Workflows that depend on the events. Omitted if there are none.
+}
+
 // NeedingProcesses is a summary of the unfinished workflow instances (processes) that depend on data that a deletion or
 // erasure would remove.
 type NeedingProcesses struct {

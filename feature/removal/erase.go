@@ -2,6 +2,7 @@ package removal
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/google/uuid"
 
@@ -20,13 +21,17 @@ func (s *Remover) planErasure(ctx context.Context, r api.ErasureRequest) (EraseP
 	if version := s.Reads.ClusterVersion(); version < event.ClusterVersionErasure {
 		return ErasePlan{}, &fsm.RefusedError{Reason: fsm.TooOldToErase(version)}
 	}
+	if version := s.Reads.ClusterVersion(); r.StreamPrefix != "" && version < event.ClusterVersionTenants {
+		return ErasePlan{}, &fsm.RefusedError{Reason: fmt.Sprintf("an erasure by stream prefix needs cluster version %d, and this cluster has version %d: "+
+			"upgrade all nodes, then run 'cairn cluster upgrade'", event.ClusterVersionTenants, version)}
+	}
 	return s.Planner.PlanErasure(ctx, targetOf(&r))
 }
 
 func targetOf(r *api.ErasureRequest) EraseTarget {
 	return EraseTarget{
 		Positions: r.Positions, Streams: AskedFor(r.Stream, r.Streams), Tags: AskedFor(r.Tag, r.Tags), Projection: r.Projection, Row: r.Row,
-		WholeStreams: r.WholeStreams, Processes: r.EndProcesses,
+		StreamPrefix: r.StreamPrefix, WholeStreams: r.WholeStreams, Processes: r.EndProcesses,
 	}
 }
 
@@ -71,6 +76,7 @@ func (s *Remover) PreviewErasure(ctx context.Context, r api.ErasureRequest) (api
 	plan.Changed = tried.Changed
 	plan.Stops = tried.Stops
 	plan.Removed = tried.Removed
+	plan.MoreRemoved = tried.MoreRemoved
 	plan.Shared = tried.Shared
 	if len(p.ofRow) <= maxRowPositions {
 		plan.RowPositions = p.ofRow
@@ -181,7 +187,7 @@ func (s *Remover) eraseAll(ctx context.Context, r *api.ErasureRequest, p *EraseP
 func (s *Remover) erasurePart(r *api.ErasureRequest, p *ErasePlan, id string, positions []uint64) (event.PayloadsErased, error) {
 	body := event.PayloadsErased{
 		Erasure: id, Reason: r.Reason, By: r.By, Stream: r.Stream, Tag: r.Tag, Streams: r.Streams, Tags: r.Tags,
-		Positions: positions, Projections: p.Projections, Through: p.Through,
+		StreamPrefix: r.StreamPrefix, Positions: positions, Projections: p.Projections, Through: p.Through,
 	}
 	if s.Reads.ClusterVersion() >= event.ClusterVersionNamedErasures {
 		body.History = event.History{Log: s.Reads.LogID(), Ancestors: s.Reads.Ancestors()}

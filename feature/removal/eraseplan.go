@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"cairn/event"
 	"cairn/feature/process"
@@ -16,11 +17,12 @@ import (
 	"cairn/fsm/removed"
 )
 
-// EraseTarget selects the events to erase: the union of those at Positions, in Streams, with any of Tags, and applied
-// to one projection row.
+// EraseTarget selects the events to erase: the union of those at Positions, in Streams or under StreamPrefix, with any
+// of Tags, and applied to one projection row.
 type EraseTarget struct {
 	Positions       []uint64
 	Streams, Tags   []string
+	StreamPrefix    string // empty selects no stream
 	Projection, Row string // projection name and row key; empty selects no row
 	WholeStreams    bool   // also erase the rest of each stream, unless it is shared with another data subject
 	Processes       bool   // also erase the streams and timers of the workflows that the selected events started
@@ -34,7 +36,8 @@ type EraseTarget struct {
 // selects reports whether a target selects an event by its stream or tags.
 func (t *EraseTarget) selects(e *event.Event) bool {
 	isSelected := func(tag string) bool { return slices.Contains(t.Tags, tag) }
-	return slices.Contains(t.Streams, e.Stream) || slices.ContainsFunc(e.Tags, isSelected)
+	hasPrefix := t.StreamPrefix != "" && strings.HasPrefix(e.Stream, t.StreamPrefix)
+	return hasPrefix || slices.Contains(t.Streams, e.Stream) || slices.ContainsFunc(e.Tags, isSelected)
 }
 
 // ErasePlan describes an erasure before it happens, as of position Through.
@@ -130,7 +133,7 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 		extracts: v.State(), workflows: workflowGroups(planner.m), concerned: map[string]StartedProcess{},
 	}
 	p.catalog = planner.m.Catalog()
-	if slices.ContainsFunc(target.Streams, event.IsSystem) {
+	if slices.ContainsFunc(target.Streams, event.IsSystem) || event.IsSystem(target.StreamPrefix) {
 		return p.ErasePlan, &event.InvalidError{Field: "stream", Reason: "is a system stream, which can't be erased"}
 	}
 	var selected []fsm.Selection
@@ -150,6 +153,9 @@ func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (Er
 	}
 	for _, stream := range target.Streams {
 		selected = append(selected, fsm.Selection{Filter: event.Filter{Stream: stream}})
+	}
+	if target.StreamPrefix != "" {
+		selected = append(selected, fsm.Selection{Filter: event.Filter{StreamPrefix: target.StreamPrefix}})
 	}
 	for _, s := range selected {
 		s.After, s.Before = target.After, target.Before
@@ -212,7 +218,7 @@ func (p *planning) addAll(ctx context.Context, v *fsm.View, s fsm.Selection) err
 		p.add(e)
 		if len(p.Positions) > p.maxEvents {
 			return false, &event.InvalidError{Field: "erasure", Reason: fmt.Sprintf(
-				"selects more than %d events: split it into several requests, by stream, tag or position", p.maxEvents)}
+				"selects more than %d events: split it into several requests, by stream, prefix, tag or position", p.maxEvents)}
 		}
 		return true, nil
 	})

@@ -90,7 +90,7 @@ func (r *RecordedErasure) IsResumedBy(p *ErasePlan, reason string) bool {
 
 // hasNamesOf reports whether t selects the same streams and tags as a recorded erasure.
 func (t *EraseTarget) hasNamesOf(e *event.PayloadsErased) bool {
-	return sameNames(t.Streams, e.Stream, e.Streams) && sameNames(t.Tags, e.Tag, e.Tags)
+	return t.StreamPrefix == e.StreamPrefix && sameNames(t.Streams, e.Stream, e.Streams) && sameNames(t.Tags, e.Tag, e.Tags)
 }
 
 // sameNames reports whether asked is the same set as a recorded singular field and its plural counterpart.

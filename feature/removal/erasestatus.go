@@ -91,6 +91,7 @@ func (s *Remover) erasureOf(part removed.ErasedPart) (api.Erasure, error) {
 	return api.Erasure{
 		ID: part.ID, Position: part.Position, Time: time.Unix(0, part.Time).UTC(), Events: part.Events,
 		Reason: body.Reason, By: body.By, Caller: e.By, Stream: body.Stream, Tag: body.Tag, Streams: body.Streams, Tags: body.Tags, Nodes: []api.ErasureNode{},
+		StreamPrefix: body.StreamPrefix,
 	}, nil
 }
 
@@ -131,7 +132,8 @@ func statement(log string, e *api.Erasure, now time.Time) string {
 		what  string
 		texts []string
 	}{
-		{"tag", AskedFor(e.Tag, e.Tags)}, {"stream", AskedFor(e.Stream, e.Streams)}, {"reason", AskedFor(e.Reason, nil)}, {"by", AskedFor(e.By, nil)}, {"caller", AskedFor(e.Caller, nil)},
+		{"tag", AskedFor(e.Tag, e.Tags)}, {"stream", AskedFor(e.Stream, e.Streams)}, {"stream prefix", AskedFor(e.StreamPrefix, nil)},
+		{"reason", AskedFor(e.Reason, nil)}, {"by", AskedFor(e.By, nil)}, {"caller", AskedFor(e.Caller, nil)},
 	} {
 		for _, text := range line.texts {
 			fmt.Fprintf(&b, "%s %q\n", line.what, text)

@@ -170,6 +170,9 @@ func (t *timerNames) find(ctx context.Context, v *fsm.View, target *EraseTarget)
 	for _, name := range slices.Concat(target.Streams, target.Tags) {
 		wanted = append(wanted, nameBits(name))
 	}
+	if target.StreamPrefix != "" {
+		wanted = []uint64{0} // matches every timer, because the filters hold only whole names
+	}
 	for _, named := range t.known {
 		if named.position <= v.Position() && slices.ContainsFunc(wanted, func(bits uint64) bool { return named.names&bits == bits }) {
 			may = append(may, named.position)

@@ -35,6 +35,10 @@ func (planner *Planner) TryErasure(ctx context.Context, p *ErasePlan) (t EraseTr
 			break
 		}
 	}
+	cutShort := ctx.Err() != nil || len(t.Stops) == rows.MaxStops
+	if cutShort && len(t.Removed) > 0 {
+		t.MoreRemoved = true
+	}
 	if ctx.Err() != nil {
 		return t, nil
 	}

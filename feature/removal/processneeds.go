@@ -19,20 +19,22 @@ type NeedingProcess struct {
 	Timer     bool   // depends on an affected timer to end its wait
 }
 
-// NeedingDeleted returns the workflows that depend on events selected by t, ordered by name and tag.
-func NeedingDeleted(ctx context.Context, m fsm.Reader, t DeleteTarget) ([]NeedingProcess, error) {
+// NeedingDeleted returns the workflows that depend on events selected by the targets, ordered by name and tag.
+func NeedingDeleted(ctx context.Context, m fsm.Reader, targets ...DeleteTarget) ([]NeedingProcess, error) {
 	n := newNeeds(m)
 	defer n.view.Close()
 	n.deleting = true
 	for _, g := range n.groups {
-		err := n.view.Each(ctx, fsm.Selection{Filter: g.Concerning(t.Stream)}, func(e *event.Event) (bool, error) {
-			if t.Before > 0 && e.Version >= t.Before {
-				return false, nil
+		for _, t := range targets {
+			err := n.view.Each(ctx, fsm.Selection{Filter: g.Concerning(t.Stream)}, func(e *event.Event) (bool, error) {
+				if t.Before > 0 && e.Version >= t.Before {
+					return false, nil
+				}
+				return true, n.add(ctx, g, e)
+			})
+			if err != nil {
+				return nil, err
 			}
-			return true, n.add(ctx, g, e)
-		})
-		if err != nil {
-			return nil, err
 		}
 	}
 	return n.sorted(), nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"cairn/event"
@@ -18,6 +19,8 @@ type ChangesQuery struct {
 	At    uint64 // include changes up to this position; 0 means now
 	Limit int    // soft limit on rows; the rows of one event are never split
 	Bytes int    // limit on the total size of the states; at least one row is returned
+
+	Prefix string // key prefix
 }
 
 // Changes lists the rows that changed after a position. There is no stored change log: the affected keys are derived
@@ -60,6 +63,9 @@ const (
 // RowChanges returns the rows that changed after a position. The errors are those of Row.
 func (rd *Reader) RowChanges(ctx context.Context, name string, q ChangesQuery, least uint64) (Changes, error) {
 	return readRows(ctx, rd, name, "", Moment{Position: q.At}, least, func(r *generationReader) (Changes, error) {
+		if err := r.checkPrefix(q.Prefix); err != nil {
+			return Changes{}, err
+		}
 		return r.changes(ctx, &q)
 	})
 }
@@ -196,7 +202,7 @@ func (r *generationReader) touched(ctx context.Context, q *ChangesQuery, window 
 	visited := 0
 	due := fsm.PageEnd(ctx)
 	take := func(at uint64, keys []string) (more bool) {
-		keys = slices.DeleteFunc(keys, func(key string) bool { return seen[key] })
+		keys = slices.DeleteFunc(keys, func(key string) bool { return seen[key] || !strings.HasPrefix(key, q.Prefix) })
 		if len(keys) > 0 && len(rows) >= q.Limit {
 			through = at - 1
 			return false

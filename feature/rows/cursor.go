@@ -14,10 +14,10 @@ import (
 	"cairn/fsm/projection"
 )
 
-// CursorPrefix distinguishes the cursor of an index from a row key.
+// CursorPrefix distinguishes a cursor from a row key.
 const CursorPrefix = "cairn-index."
 
-// cursors converts between index entries and page cursors. A cursor is encrypted, because applications pass it to their
+// cursors converts between index entries or row keys and page cursors. A cursor is encrypted, because applications pass it to their
 // users, and its entry may hold the fields of a row that the page's condition excluded. It is valid on every node, and in
 // every generation in which the index has the same fields.
 type cursors struct {
@@ -64,7 +64,7 @@ func cipherOf(v *fsm.View, position uint64) (cipher.AEAD, error) {
 
 // after returns the cursor with which a scan continues after an entry.
 func (c *cursors) after(s *projection.Scan, entry []byte) string {
-	return CursorPrefix + base64.RawURLEncoding.EncodeToString(c.Seal(nil, nil, entry[len(s.Equal):], s.Identity()))
+	return c.seal(entry[len(s.Equal):], s.Identity())
 }
 
 // resume moves a scan past a cursor, which is "" for the first page.
@@ -72,14 +72,48 @@ func (c *cursors) resume(s *projection.Scan, cursor string) error {
 	if cursor == "" {
 		return nil
 	}
-	sealed, malformed := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(cursor, CursorPrefix))
-	entry, err := c.Open(slices.Clone(s.Equal), nil, sealed, s.Identity())
-	if err != nil {
-		entry, err = c.other.Open(slices.Clone(s.Equal), nil, sealed, s.Identity())
-	}
-	if malformed != nil || err != nil {
+	entry, ok := c.open(cursor, s.Identity())
+	if !ok {
 		return &projection.QueryError{Parameter: "after", Reason: "is not the next value of a page with this index and match: start again without it"}
 	}
-	s.Pass(entry)
+	s.Pass(slices.Concat(s.Equal, entry))
 	return nil
+}
+
+// keyIdentity binds the cursor of a listing in key order to its projection. No projection.Scan has this identity.
+func keyIdentity(r *generationReader) []byte { return []byte("keys of " + r.gen.Name) }
+
+// sealKey returns the cursor with which a listing in key order continues after a key.
+func (rd *Reader) sealKey(r *generationReader, key string) (string, error) {
+	c, err := rd.cursorsOf(r.view)
+	if err != nil {
+		return "", err
+	}
+	return c.seal([]byte(key), keyIdentity(r)), nil
+}
+
+// openKey returns the key in a result of sealKey.
+func (rd *Reader) openKey(r *generationReader, cursor string) (string, error) {
+	c, err := rd.cursorsOf(r.view)
+	if err != nil {
+		return "", err
+	}
+	key, ok := c.open(cursor, keyIdentity(r))
+	if !ok {
+		return "", &projection.QueryError{Parameter: "after", Reason: "is the cursor of an index or of another projection: pass the same index and match as for the previous page"}
+	}
+	return string(key), nil
+}
+
+func (c *cursors) seal(content, identity []byte) string {
+	return CursorPrefix + base64.RawURLEncoding.EncodeToString(c.Seal(nil, nil, content, identity))
+}
+
+func (c *cursors) open(cursor string, identity []byte) (content []byte, ok bool) {
+	sealed, malformed := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(cursor, CursorPrefix))
+	content, err := c.Open(nil, nil, sealed, identity)
+	if err != nil {
+		content, err = c.other.Open(nil, nil, sealed, identity)
+	}
+	return content, malformed == nil && err == nil
 }

@@ -73,12 +73,12 @@ func (r *generationReader) deletedRows(ctx context.Context, prefix string) (foun
 	looked, failed := 0, error(nil)
 	err = r.streamsDeleted(r.moment.position, r.view.Position(), func(at uint64, streams []string) (more bool) {
 		for _, stream := range streams {
+			if !strings.HasPrefix(stream, prefix) {
+				continue
+			}
 			looked++
 			if looked > maxDeletedSearched || found.Streams == maxDeletedRows {
 				return false
-			}
-			if !strings.HasPrefix(stream, prefix) {
-				continue
 			}
 			last, err := r.view.Index().LastThrough(stream, r.moment.position)
 			ended := uint64(0)
@@ -95,7 +95,8 @@ func (r *generationReader) deletedRows(ctx context.Context, prefix string) (foun
 				}
 			}
 		}
-		return true
+		failed = ctx.Err()
+		return failed == nil
 	})
 	return found, cmp.Or(err, failed)
 }

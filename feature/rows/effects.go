@@ -26,9 +26,10 @@ type Effects struct {
 
 // EffectsQuery selects the projections and the page for Reader.Effects.
 type EffectsQuery struct {
-	May   func(projection string) bool // reports whether the caller may read a projection
-	From  int                          // Effects.Next of the previous page; 0 for the first page
-	Bytes int                          // limit on the total size of the states; at least one effect is returned
+	May   func(projection string) bool      // reports whether the caller may read rows of a projection
+	Hides func(projection, key string) bool // reports whether a row must be omitted; may be nil
+	From  int                               // Effects.Next of the previous page; 0 for the first page
+	Bytes int                               // limit on the total size of the states; at least one effect is returned
 }
 
 // maxEffects is the maximum number of rows examined for one page.
@@ -99,6 +100,9 @@ func (s *effectSearch) of(ctx context.Context, r *generationReader) (list []Effe
 		}
 	}
 	for _, key := range r.catalog.KeysOf(r.gen, &e) {
+		if s.Hides != nil && s.Hides(r.gen.Name, key) {
+			continue
+		}
 		if s.seen < s.From {
 			s.seen++
 			continue

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
@@ -14,7 +15,7 @@ import (
 // indexListing fills a page from a secondary index.
 //
 // Index entries have no history, but rows do. The listing therefore reads a batch of entries atomically, and then their
-// rows as of the position of that batch. One batch fills the page, unless a condition or a removal excludes rows.
+// rows as of the position of that batch. One batch fills the page, unless a prefix, a condition or a removal excludes rows.
 type indexListing struct {
 	*generationReader
 	rd         *Reader
@@ -52,7 +53,7 @@ func (rd *Reader) indexedRows(ctx context.Context, r *generationReader, q *Query
 	return buildPage(ctx, rd, func() (Page, error) {
 		l.page = newPageBuilder(ctx, q, r.gen.ID)
 		err := l.fill(ctx)
-		if l.page.More {
+		if l.page.More && !q.counting {
 			l.page.Next = cursors.after(scan, l.last)
 		}
 		return l.page.Page, err
@@ -61,6 +62,9 @@ func (rd *Reader) indexedRows(ctx context.Context, r *generationReader, q *Query
 
 func (l *indexListing) fill(ctx context.Context) error {
 	size := l.page.q.Limit + 1
+	if l.page.q.counting {
+		size = countTogether
+	}
 	stored, err := l.begin(ctx, size)
 	for l.page.AsOf = l.moment.position; err == nil; stored, err = l.entries(ctx, size) {
 		entries := l.merge(stored, size)
@@ -68,8 +72,11 @@ func (l *indexListing) fill(ctx context.Context) error {
 		if more {
 			l.scan.Pass(entries[size-1].Sort)
 		}
-		if err := l.add(ctx, slices.DeleteFunc(entries, l.isErased)); err != nil || l.page.More || !more {
+		if err := l.add(ctx, slices.DeleteFunc(entries, l.isExcluded)); err != nil || l.page.More || !more {
 			return err
+		}
+		if l.page.endsAmongOthers() {
+			return nil
 		}
 		size = max(size, readTogether)
 	}
@@ -109,6 +116,10 @@ func (l *indexListing) merge(stored []fold.Entry, limit int) []fold.Entry {
 	}
 	all = slices.CompactFunc(all, func(a, b fold.Entry) bool { return compareEntries(a, b) == 0 })
 	return all[:min(len(all), limit)]
+}
+
+func (l *indexListing) isExcluded(e fold.Entry) bool {
+	return !strings.HasPrefix(e.Key, l.page.q.Prefix) || l.isErased(e)
 }
 
 // isErased reports whether a stored index entry is obsolete, because an erasure has removed its row or changed the indexed fields.

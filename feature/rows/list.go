@@ -3,23 +3,29 @@ package rows
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
 
+	"cairn/event"
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
+	"cairn/internal/pattern"
 )
 
 // Query selects rows.
 type Query struct {
 	Prefix string                // key prefix
-	After  string                // exclusive lower bound on keys, or a cursor of Index
+	After  string                // exclusive lower bound on keys, or a cursor from Page.Next
 	Limit  int                   // maximum rows per page
 	Bytes  int                   // limit for the size of all states; a page has at least one row
 	At     Moment                // its Version must be 0
 	Where  *projection.Condition // nil = all rows. If the time runs out, a page may be short or empty although More is true
-	Index  projection.IndexQuery // if it has a name, Prefix and At must be zero
+	Index  projection.IndexQuery // if it has a name, At must be zero
+	Count  bool                  // also count the selected rows of all pages
+
+	counting bool // the page only counts its rows
 }
 
 // Page is one page of the selected rows.
@@ -31,20 +37,63 @@ type Page struct {
 	Deleted    DeletedRows // rows missing from a historical listing; set only on the first page
 	AsOf       uint64      // the rows include events up to this position
 	Generation uint64      // projection generation that served the read
+	Count      Count       // set if Query.Count is true
+
+	matched int // number of rows on the page, even if it only counts them
 }
 
 // Rows returns rows of a projection, sorted by key or by q.Index. The errors are those of Row, and
 // *projection.QueryError.
 func (rd *Reader) Rows(ctx context.Context, name string, q Query, least uint64) (Page, error) {
 	return readRows(ctx, rd, name, "", q.At, least, func(r *generationReader) (Page, error) {
-		if q.Index.Name != "" {
-			return rd.indexedRows(ctx, r, &q)
+		if err := r.checkPrefix(q.Prefix); err != nil {
+			return Page{}, err
 		}
-		return buildPage(ctx, rd, func() (Page, error) { return r.rows(ctx, &q) })
+		page, err := rd.list(ctx, r, q)
+		if err == nil && q.Count {
+			page.Count, err = rd.count(ctx, r, q, &page)
+		}
+		return page, err
 	})
 }
 
-// rows is Reader.Rows for one generation.
+// checkPrefix rejects a key prefix that resembles a pattern, unless a row literally has it.
+func (r *generationReader) checkPrefix(prefix string) error {
+	if !pattern.Resembles(prefix) {
+		return nil
+	}
+	found, _, err := r.stored.List(prefix, "", 1)
+	if err != nil || len(found) > 0 {
+		return err
+	}
+	return &projection.QueryError{Parameter: "prefix", Reason: fmt.Sprintf("%q is not a pattern, and no key begins with it: leave out the '*'", prefix)}
+}
+
+// list returns one page of a generation's rows.
+func (rd *Reader) list(ctx context.Context, r *generationReader, q Query) (page Page, err error) {
+	if q.Index.Name != "" {
+		return rd.indexedRows(ctx, r, &q)
+	}
+	if strings.HasPrefix(q.After, CursorPrefix) {
+		if q.After, err = rd.openKey(r, q.After); err != nil {
+			return Page{}, err
+		}
+	}
+	page, err = buildPage(ctx, rd, func() (Page, error) { return r.rows(ctx, &q) })
+	if err == nil && page.needsCursor() && rd.m.ClusterVersion() >= event.ClusterVersionSecretCursors {
+		page.Next, err = rd.sealKey(r, page.Next)
+	}
+	return page, err
+}
+
+// needsCursor reports whether the key in Next must be encrypted, because the condition excluded its row or because it
+// would be mistaken for a cursor.
+func (p *Page) needsCursor() bool {
+	isListed := len(p.Rows) > 0 && p.Rows[len(p.Rows)-1].Key == p.Next
+	return p.More && (!isListed || strings.HasPrefix(p.Next, CursorPrefix))
+}
+
+// rows returns one page in key order.
 func (r *generationReader) rows(ctx context.Context, q *Query) (Page, error) {
 	next, err := r.rowsFrom(ctx, q)
 	if err != nil {
@@ -61,7 +110,7 @@ type nextRows func() (rows []State, more bool, err error)
 func (r *generationReader) page(ctx context.Context, q *Query, next nextRows) (Page, error) {
 	page := newPageBuilder(ctx, q, r.gen.ID)
 	var err error
-	if q.After == "" {
+	if q.After == "" && !q.counting {
 		if page.Deleted, err = r.deletedRows(ctx, q.Prefix); err != nil {
 			return Page{}, err
 		}
@@ -143,7 +192,7 @@ const fewRows = 1 << 14
 // bornBefore returns the keys of a query's rows that existed at its Moment, sorted. few is false if
 // there are too many, or if they are not known.
 func (r *generationReader) bornBefore(q *Query) (keys []string, few bool, err error) {
-	if r.moment.position == math.MaxUint64 {
+	if r.moment.position == math.MaxUint64 || q.counting && q.At == (Moment{}) {
 		return nil, false, nil
 	}
 	if q.After != "" && !r.gen.Parted() && r.view.Position() < r.moment.position+fewRows {

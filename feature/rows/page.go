@@ -7,7 +7,7 @@ import (
 	"cairn/fsm"
 )
 
-// filterTime is how long a query with a condition searches before it returns a partial page.
+// filterTime is how long a query searches or counts before it returns a partial result.
 const filterTime = time.Second
 
 // Unjudged counts the rows for which a query's condition could not be evaluated. They are not on the page. Key and Reason are those
@@ -21,6 +21,7 @@ type Unjudged struct {
 type pageBuilder struct {
 	Page
 	q        *Query
+	begun    time.Time
 	size     int         // total size of the states in Rows
 	due      func() bool // reports whether the time budget is spent
 	advanced bool        // at least one row was examined, so ending the page here still makes progress
@@ -28,15 +29,24 @@ type pageBuilder struct {
 
 func newPageBuilder(ctx context.Context, q *Query, generation uint64) *pageBuilder {
 	begun, due := time.Now(), fsm.PageEnd(ctx)
-	return &pageBuilder{Page: Page{Generation: generation}, q: q, due: func() bool {
-		return due() || q.Where != nil && time.Since(begun) >= filterTime
+	searches := q.Where != nil || q.counting
+	return &pageBuilder{Page: Page{Generation: generation}, q: q, begun: begun, due: func() bool {
+		return due() || searches && time.Since(begun) >= filterTime
 	}}
 }
 
 // endsBefore reports whether s must be left for the next page, and sets More if so.
 func (b *pageBuilder) endsBefore(s *State) bool {
-	full := len(b.Rows) == b.q.Limit || len(b.Rows) > 0 && b.size+len(s.Row.State) > b.q.Bytes
+	full := b.matched == b.q.Limit || len(b.Rows) > 0 && b.size+len(s.Row.State) > b.q.Bytes
 	b.More = full || b.advanced && b.due()
+	return b.More
+}
+
+// endsAmongOthers reports whether the page ends while an index yields keys without the query's prefix, and sets More if
+// so. The caller may have no permission for those keys, so a cursor never continues from one of them.
+func (b *pageBuilder) endsAmongOthers() bool {
+	canEnd := b.advanced || b.q.counting
+	b.More = b.q.Prefix != "" && canEnd && time.Since(b.begun) >= filterTime
 	return b.More
 }
 
@@ -46,8 +56,11 @@ func (b *pageBuilder) offer(s *State) bool {
 	if !b.satisfies(s) {
 		return false
 	}
-	b.size += len(s.Row.State)
-	b.Rows = append(b.Rows, *s)
+	b.matched++
+	if !b.q.counting {
+		b.size += len(s.Row.State)
+		b.Rows = append(b.Rows, *s)
+	}
 	return true
 }
 

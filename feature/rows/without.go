@@ -18,6 +18,8 @@ type Without struct {
 	Stops []api.StoppedRow
 	// Removed are rows of projections with guards that would cease to exist.
 	Removed []api.RemovedRow
+	// MoreRemoved means that Removed may be incomplete.
+	MoreRemoved bool
 	// Changed is an example of a row that would still exist, with another state. It is nil if none was found.
 	Changed *api.ChangedRow
 }
@@ -100,12 +102,20 @@ func (r *generationReader) tryRow(ctx context.Context, key string, t *Without) e
 	if f := row.Failed; f != nil {
 		failed := api.FailedRow{Key: key, Position: f.Position, Reason: f.Reason}
 		t.Stops = append(t.Stops, api.StoppedRow{Projection: r.gen.Name, Guarding: r.gen.Guarding(), FailedRow: failed})
-	} else if removed := fold.Exists(&now.Row) && !fold.Exists(&row); removed && r.gen.Guarding() && len(t.Removed) < maxRemoved {
-		t.Removed = append(t.Removed, api.RemovedRow{Projection: r.gen.Name, Key: key})
+	} else if removed := fold.Exists(&now.Row) && !fold.Exists(&row); removed && r.gen.Guarding() {
+		t.addRemoved(api.RemovedRow{Projection: r.gen.Name, Key: key})
 	} else if t.Changed == nil && fold.Exists(&now.Row) && r.isExample(key, &now.Row, &row) {
 		t.Changed = &api.ChangedRow{Projection: r.gen.Name, Key: key, Before: now.Row.State, After: row.State}
 	}
 	return nil
+}
+
+func (t *Without) addRemoved(row api.RemovedRow) {
+	if len(t.Removed) == maxRemoved {
+		t.MoreRemoved = true
+		return
+	}
+	t.Removed = append(t.Removed, row)
 }
 
 // isExample reports whether a row is a suitable example of the erasure's effect. now is the stored row, and then is the

@@ -16,7 +16,7 @@ import (
 //	read         read streams, by name or pattern; '*' matches all but system streams
 //	append       append to streams, by name or pattern, with expected versions; 'order-*:OrderPlaced'
 //	             allows only events of that type
-//	projections  read the rows of projections, by name
+//	projections  read the rows of projections, by name; 'tasks:acme.*' allows only keys with that prefix
 //	condition    use queries as append conditions; the response reveals only whether they are met
 //	work         lease and acknowledge events of consumer groups, by name; appending a result also needs append
 //	delete       delete streams, by name or pattern; not implied by append or read
@@ -106,6 +106,8 @@ func (c *Caller) MissingQuery(q *event.Query) string {
 	switch {
 	case c.MayReadAll(), q.Category != "" && c.MayReadCategory(q.Category):
 		return ""
+	case q.StreamPrefix != "" && c.MayReadPrefix(q.StreamPrefix):
+		return ""
 	case len(q.Streams) > 0:
 		for _, stream := range q.Streams {
 			if !c.MayRead(stream) {
@@ -113,6 +115,8 @@ func (c *Caller) MissingQuery(q *event.Query) string {
 			}
 		}
 		return ""
+	case q.StreamPrefix != "":
+		return "read " + q.StreamPrefix + "*"
 	case q.Category != "":
 		return "read " + q.Category + "-*"
 	}
@@ -160,7 +164,7 @@ func (c *Caller) Categories() []Names {
 	return apart
 }
 
-// MayReadProjection reports whether the caller may read the rows of a projection.
+// MayReadProjection reports whether the caller may read all rows of a projection.
 func (c *Caller) MayReadProjection(name string) bool {
 	return c.MayReadAll() || slices.Contains(c.Rights.Projections, name) || slices.Contains(c.Rights.Projections, "*")
 }
@@ -168,6 +172,11 @@ func (c *Caller) MayReadProjection(name string) bool {
 // MayDelete reports whether the caller may delete a stream. That also allows it to see the stream's size.
 func (c *Caller) MayDelete(stream string) bool {
 	return c.Rights.Admin || pattern.AnyCovers(c.Rights.Delete, stream)
+}
+
+// MayDeletePrefix reports whether the caller may delete every stream with a prefix.
+func (c *Caller) MayDeletePrefix(prefix string) bool {
+	return c.missing("delete", []string{prefix + "*"}, c.Rights.Delete) == ""
 }
 
 // MayWork reports whether the caller may lease and acknowledge the events of a consumer group.
@@ -223,7 +232,7 @@ func faults(r *event.Rights) (all []error) {
 		name     string
 		patterns []string
 		check    func(pattern string) string
-	}{{"read", r.Read, faultOfRead}, {"append", r.Append, faultOfAppend}, {"projections", r.Projections, faultOfName}, {"work", r.Work, faultOfName}, {"delete", r.Delete, faultOfDelete}, {"define", r.Define, faultOfDefine}} {
+	}{{"read", r.Read, faultOfRead}, {"append", r.Append, faultOfAppend}, {"projections", r.Projections, faultOfProjection}, {"work", r.Work, faultOfName}, {"delete", r.Delete, faultOfDelete}, {"define", r.Define, faultOfDefine}} {
 		if n := len(list.patterns); n > MaxPatterns {
 			all = append(all, &event.TooLargeError{Field: list.name, Size: n, Limit: MaxPatterns})
 		}

@@ -20,11 +20,19 @@ func CompileCondition(source string) (*Condition, error) {
 	return &Condition{holds: p}, err
 }
 
-// CompileFilter is like CompileCondition, but the condition can also read the map params.
+// CompileFilter is like CompileCondition, but the condition can also read the map params and call nocase().
 func CompileFilter(source string, params expr.Value) (*Condition, error) {
-	c := compiler{engine: Engine}
-	p, err := c.one("where", source, "true or false", []expr.Kind{expr.Bool}, "key", "state", "params")
-	return &Condition{p, []expr.Value{params}}, err
+	p, err := expr.CompileFilter(source, "key", "state", "params")
+	if at, ok := errors.AsType[*expr.Error](err); ok {
+		err = &Error{Path: "where", Line: at.Line, Column: at.Column, Message: at.Message}
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !p.Yields(expr.Bool) {
+		return nil, &Error{Path: "where", Line: 1, Column: 1, Message: "must yield true or false"}
+	}
+	return &Condition{&program{Program: p, path: "where"}, []expr.Value{params}}, nil
 }
 
 // Holds reports whether the condition is true for a row.

@@ -4,6 +4,7 @@ import (
 	"cairn/event"
 	"cairn/fsm/access"
 	"cairn/httpapi/request"
+	"cairn/internal/pattern"
 )
 
 func mayAppendHere(x *request.Exchange) error {
@@ -42,7 +43,7 @@ func authorizeAppend(x *request.Exchange, a *event.Append) error {
 	}
 	for i := range a.Conditions {
 		on := &a.Conditions[i]
-		if on.Projection != "" && !x.Node.MayReadProjection(c, on.Projection) {
+		if on.Projection != "" && !x.Node.MayReadRows(c, on.Projection, on.Stream) {
 			return x.Access.Missing("projection " + on.Projection)
 		}
 		if c.Rights.Condition && on.HasQuery() {
@@ -59,6 +60,22 @@ func authorizeAppend(x *request.Exchange, a *event.Append) error {
 	for i := range a.Settles {
 		if name := a.Settles[i].Group; !x.Node.MayWork(c, name) {
 			return x.Access.Missing("work " + name)
+		}
+	}
+	return checkLiteral(x, a)
+}
+
+// checkLiteral rejects a condition that could never fail because it names a pattern. It consults the log, so it must
+// follow the authorization.
+func checkLiteral(x *request.Exchange, a *event.Append) error {
+	for i := range a.Conditions {
+		on := &a.Conditions[i]
+		selection := on.Query
+		if pattern.Resembles(on.Stream) {
+			selection = event.Query{Streams: []string{on.Stream}}
+		}
+		if err := x.CheckLiteral(selection, a.Events); err != nil {
+			return err
 		}
 	}
 	return nil

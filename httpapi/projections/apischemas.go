@@ -104,10 +104,14 @@ type RowState struct {
 type RowPage struct {
 	Rows []Row `json:"rows"`
 	// The `after` value for the next page. Without `index`, set `at_position` to `as_of` for a consistent listing.
-	// Omitted on the last page.
+	// With `index` or `where`, it can be an encrypted cursor instead of a key. Omitted on the last page.
 	Next       string     `json:"next,omitzero"`
 	AsOf       AsOf       `json:"as_of"`
 	Generation Generation `json:"generation"`
+	// With `count=true`, the number of selected rows on all pages, regardless of `after` and `limit`.
+	Count *uint64 `json:"count,omitzero"`
+	// There may be more rows than `count`, because counting stopped at 10,000 rows or at its time limit.
+	CountCapped bool `json:"count_capped,omitzero"`
 	// Streams that were deleted after the requested point in time, whose rows are therefore missing from the list.
 	// Reported on the first page only.
 	Deleted struct {

@@ -23,6 +23,7 @@ func (s *Service) readRowChanges(x *request.Exchange, name string) error {
 		p.Fault("wait", "cannot be combined with at_position; leave one of them out")
 	}
 	q := rows.ChangesQuery{At: read.At.N, Limit: int(p.Number("limit", defaultChanges, 1, request.MaxLimit)), Bytes: request.PageBytes}
+	q.Prefix = p.Bounded("prefix", request.MaxRowKey)
 	least, err := x.AwaitOptions(p, read)
 	if err != nil {
 		return err

@@ -9,13 +9,14 @@ import (
 	"cairn/httpapi/request"
 )
 
-// readEffects handles GET /v1/events/{position}/changes. It includes only the projections that the caller may read.
+// readEffects handles GET /v1/events/{position}/changes. It includes only the rows that the caller may read.
 func (s *Service) readEffects(x *request.Exchange) error {
 	p := x.Params()
 	only := p.Text("projection")
 	q := rows.EffectsQuery{
 		Bytes: request.PageBytes, From: int(p.Number("after", 0, 1, request.MaxNumber>>1)),
-		May: func(name string) bool { return (only == "" || only == name) && s.MayReadProjection(x.Caller, name) },
+		May:   func(name string) bool { return (only == "" || only == name) && maySee(x, name) == nil },
+		Hides: func(name, key string) bool { return !s.MayReadRows(x.Caller, name, key) },
 	}
 	position, err := s.AwaitEvent(x, p, (*fsm.View).Event)
 	if err != nil {

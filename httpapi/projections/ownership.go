@@ -3,11 +3,13 @@ package projections
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/rows"
 	"cairn/feature/rows/trial"
+	"cairn/fsm/access"
 	"cairn/fsm/projection"
 	"cairn/fsm/projection/schema"
 	"cairn/httpapi/request"
@@ -20,7 +22,7 @@ import (
 // projectionsShare is the quota of projections under one token's name patterns, a quarter of the cluster's limit.
 const projectionsShare = 32
 
-// mayRead returns an error if the caller may not read the rows of a projection.
+// mayRead returns an error if the caller may not read all rows of a projection.
 func mayRead(x *request.Exchange, name string) error {
 	switch {
 	case x.Node.MayReadProjection(x.Caller, name):
@@ -33,11 +35,39 @@ func mayRead(x *request.Exchange, name string) error {
 	return x.Access.Beyond("projection "+name, "projection", name)
 }
 
-var mayReadProjection = request.MayUse(mayRead)
+// maySee returns an error unless the caller may read some rows of a projection, and therefore its definition.
+func maySee(x *request.Exchange, name string) error {
+	if len(x.Caller.RowPrefixes(name)) > 0 {
+		return nil
+	}
+	return mayRead(x, name)
+}
 
-// mayListProjections allows callers who may read all projections or may define their own.
+// mayReadRow returns an error if the caller may not read the row in the path.
+func mayReadRow(x *request.Exchange, name string) error {
+	key, _ := x.PathText("key") // the handler reports an invalid key
+	return mayReadUnder(x, name, key)
+}
+
+// mayListRows returns an error unless the caller may read all rows with the requested prefix. A wider request is
+// rejected, never silently filtered.
+func mayListRows(x *request.Exchange, name string) error {
+	return mayReadUnder(x, name, x.Request.URL.Query().Get("prefix"))
+}
+
+func mayReadUnder(x *request.Exchange, name, prefix string) error {
+	if x.Node.MayReadRows(x.Caller, name, prefix) {
+		return nil
+	}
+	if allowed := x.Caller.RowPrefixes(name); len(allowed) > 0 {
+		return x.Access.Lacks("projection "+name, "Without it, give a key or prefix that begins with '%s'", strings.Join(allowed, "' or '"))
+	}
+	return mayRead(x, name)
+}
+
+// mayListProjections allows callers who may read all projections or the rows with a key prefix, or may define their own.
 func mayListProjections(x *request.Exchange) error {
-	return x.Access.Needs("read *", x.Caller.MayReadProjection("*") || x.Caller.DefinesSome())
+	return x.Access.Needs("read *", x.Caller.MayReadProjection("*") || access.NamesKeys(&x.Caller.Rights) || x.Caller.DefinesSome())
 }
 
 func mayTry(x *request.Exchange) error {

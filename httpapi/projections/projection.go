@@ -159,10 +159,10 @@ func (s *Service) listProjections(x *request.Exchange) error {
 	catalog := s.Reads.Catalog() // use one catalog snapshot, so that a concurrent deletion cannot fail the listing
 	list := []ProjectionStatus{}
 	for _, name := range catalog.Names() {
-		if !rows.MayRead(catalog, x.Caller, name) {
+		if !rows.MayRead(catalog, x.Caller, name) && len(x.Caller.RowPrefixes(name)) == 0 {
 			continue
 		}
-		status, err := s.statusOf(catalog, name, trial.ShownFailures)
+		status, err := s.statusOf(catalog, name, shownFailures(x, catalog, name, trial.ShownFailures))
 		if err != nil {
 			return err
 		}
@@ -185,7 +185,8 @@ func (s *Service) projection(x *request.Exchange, name string) error {
 	if _, err := x.AwaitRead(p); err != nil {
 		return err
 	}
-	status, err := s.statusOf(s.Reads.Catalog(), name, failures)
+	catalog := s.Reads.Catalog()
+	status, err := s.statusOf(catalog, name, shownFailures(x, catalog, name, failures))
 	if err != nil {
 		return s.projectionError(err, name)
 	}
@@ -193,6 +194,15 @@ func (s *Service) projection(x *request.Exchange, name string) error {
 		return s.answerDefinition(x, &status)
 	}
 	return x.AnswerJSON(http.StatusOK, &status)
+}
+
+// shownFailures returns how many failed rows a status may list. It is 0, which also omits their number, unless the
+// caller may read all rows.
+func shownFailures(x *request.Exchange, c *projection.Catalog, name string, wanted int) int {
+	if !rows.MayRead(c, x.Caller, name) {
+		return 0
+	}
+	return wanted
 }
 
 // ProjectionStatus is the server-side encoding of api.Projection. It describes the live build (generation) of a

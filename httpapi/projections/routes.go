@@ -2,6 +2,8 @@ package projections
 
 import "cairn/httpapi/request"
 
+var paramKeyPrefix = request.Param{Name: "prefix", Form: "string", Text: "Return only keys with this prefix. Required if the token may read only the rows with a key prefix."}
+
 // Routes returns the routes of this package.
 func (s *Service) Routes() []request.Route {
 	return []request.Route{
@@ -30,7 +32,7 @@ func (s *Service) Routes() []request.Route {
 			Responses: []request.Response{{Status: 200, Form: "StreamState", Text: "The state."}},
 		},
 		{
-			Method: "GET", Path: "/v1/projections/{name}/rows/{key}", Handle: request.Rechecked(mayRead, s.readRow), Authorize: mayReadProjection, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/projections/{name}/rows/{key}", Handle: request.Rechecked(mayReadRow, s.readRow), Authorize: request.MayUse(mayReadRow), Traits: request.TakesParams,
 			ID: "readRow", Summary: "Get the current or a past state of a read model row",
 			Params: []request.Param{
 				request.ParamAtVersion,
@@ -44,7 +46,7 @@ func (s *Service) Routes() []request.Route {
 			Responses: []request.Response{{Status: 200, Form: "RowState", Text: "The row."}},
 		},
 		{
-			Method: "GET", Path: "/v1/projections/{name}/rows/{key}/history", Handle: request.Rechecked(mayRead, s.rowHistory), Authorize: mayReadProjection, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/projections/{name}/rows/{key}/history", Handle: request.Rechecked(mayReadRow, s.rowHistory), Authorize: request.MayUse(mayReadRow), Traits: request.TakesParams,
 			ID: "rowHistory", Summary: "Get the history of a read model row",
 			Params: request.Reads(
 				request.ParamAfter,
@@ -54,16 +56,17 @@ func (s *Service) Routes() []request.Route {
 			Responses: []request.Response{{Status: 200, Form: "RowHistory", Text: "The row's events, oldest first, each with the resulting state."}},
 		},
 		{
-			Method: "GET", Path: "/v1/projections/{name}/rows", Handle: request.Rechecked(mayRead, s.readRows), Authorize: mayReadProjection, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/projections/{name}/rows", Handle: request.Rechecked(mayListRows, s.readRows), Authorize: request.MayUse(mayListRows), Traits: request.TakesParams,
 			ID: "readRows", Summary: "List the rows of a projection (read model)",
 			Params: request.Reads(
-				request.Param{Name: "prefix", Form: "string", Text: "Return only keys with this prefix."},
-				request.Param{Name: "after", Form: "string", Text: "Return only keys that sort after this one. With `index`, the `next` value of the previous page."},
+				paramKeyPrefix,
+				request.Param{Name: "after", Form: "string", Text: "The `next` value of the previous page. Without `index`, it can also be any key."},
 				request.Param{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Maximum number of rows per page. A page also ends at about 4 MiB."},
 				request.Param{Name: "where", Form: "string max=4096", Text: "A CEL filter over `key` and `state`, such as `state.total > 100`. The node searches for up to a second per page, after which a page may " +
-					"be short or empty and still have `next`."},
+					"be short or empty and still have `next`. To ignore case, write `nocase(state.title).contains(nocase(params.text))`."},
+				request.Param{Name: "count", Form: "Flag", Text: "If `true`, also count the selected rows of all pages, up to 10,000 rows and for up to a second."},
 				request.Param{Name: "params", Form: "string max=4096", Text: "A JSON object that `where` can read as `params`. Use it for user input."},
-				request.Param{Name: "index", Form: "string", Text: "Sort the current rows by this index of the projection. Cannot be combined with `prefix`, `at_position` or `at_time`."},
+				request.Param{Name: "index", Form: "string", Text: "Sort the current rows by this index of the projection. Cannot be combined with `at_position` or `at_time`."},
 				request.Param{Name: "match", Form: "string max=4096", Text: "A JSON object with a string, number, boolean or null for each of the leading fields of `index`."},
 				request.Param{Name: "range", Form: "string max=4096", Text: "A JSON object that maps the first field of `index` that is not in `match` to " +
 					"an object with `gt`, `gte`, `lt`, `lte` or `prefix`."},
@@ -74,7 +77,7 @@ func (s *Service) Routes() []request.Route {
 			Responses: []request.Response{{Status: 200, Form: "RowPage", Text: "The rows, in the order of `index`, or else in byte order of their keys."}},
 		},
 		{
-			Method: "GET", Path: "/v1/projections/{name}/changes", Handle: request.Rechecked(mayRead, s.readRowChanges), Authorize: mayReadProjection, Traits: request.TakesParams,
+			Method: "GET", Path: "/v1/projections/{name}/changes", Handle: request.Rechecked(mayListRows, s.readRowChanges), Authorize: request.MayUse(mayListRows), Traits: request.TakesParams,
 			ID: "readRowChanges", Summary: "Poll for changes to a projection's rows",
 			Description: "Returns the current state of each row that changed since an earlier response. Store `checkpoint` together with the rows and " +
 				"send it as `after` in the next request. If `more` is set, request the rest with `at_position` set to `as_of`. If `compare` is " +
@@ -82,6 +85,7 @@ func (s *Service) Routes() []request.Route {
 				"continue from that checkpoint. A new client starts the same way, by omitting `after`.",
 			Params: []request.Param{
 				{Name: "after", Form: "Place", Text: "The `checkpoint` of the last response."},
+				paramKeyPrefix,
 				{Name: "wait", Form: "string", Text: "How long to wait if nothing has changed, such as `20s`, up to `1m`. By default the response is immediate."},
 				{Name: "limit", Form: "uint min=1 max=10000 default=1000", Text: "Approximate maximum number of rows per response. A response also ends at about 4 MiB."},
 				request.ParamAtPosition,
@@ -118,7 +122,7 @@ func (s *Service) Routes() []request.Route {
 			},
 		},
 		{
-			Method: "GET", Path: pathProjection, Handle: request.Rechecked(mayRead, s.projection), Authorize: mayReadProjection, Traits: request.TakesParams | request.ForNodes,
+			Method: "GET", Path: pathProjection, Handle: request.Rechecked(maySee, s.projection), Authorize: request.MayUse(maySee), Traits: request.TakesParams | request.ForNodes,
 			ID: "readProjection", Summary: "Get the status of a projection",
 			Params: request.Reads(
 				request.Param{Name: "accept", Form: "string enum=application/json|application/yaml", Text: "With `application/yaml`, return only the latest definition, as a file for `cairn projection apply`. Overrides the Accept " +

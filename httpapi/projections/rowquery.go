@@ -11,32 +11,30 @@ import (
 	"cairn/httpapi/request"
 )
 
-// maxQueryValue limits the parameters match, range and params, and an index cursor, in bytes.
+// maxQueryValue limits the parameters match, range and params, and a cursor, in bytes.
 const maxQueryValue = 4096
 
 // rowQueryOf parses the parameters of a row listing.
 func rowQueryOf(p *request.Params, at rows.Moment) rows.Query {
 	q := rows.Query{At: at, Bytes: request.PageBytes, Limit: int(p.Number("limit", request.DefaultLimit, 1, request.MaxRows)), Where: where(p)}
+	q.Prefix = p.Bounded("prefix", request.MaxRowKey)
+	q.After = p.Bounded("after", maxQueryValue)
+	q.Count = p.Flag("count")
 	descending := p.Choice("order", "asc", "desc") == "desc"
 	if p.Text("index") == "" {
 		if descending || p.Has("match") || p.Has("range") {
 			p.Fault("index", "is required for match, range and descending order: name one of the projection's indexes")
 		}
-		if strings.HasPrefix(p.Text("after"), rows.CursorPrefix) {
-			p.Fault("after", "is the cursor of an index: pass the same index and match as for the previous page")
+		if !strings.HasPrefix(q.After, rows.CursorPrefix) {
+			q.After = p.Bounded("after", request.MaxRowKey)
 		}
-		q.Prefix, q.After = p.Bounded("prefix", request.MaxRowKey), p.Bounded("after", request.MaxRowKey)
 		return q
-	}
-	if p.Text("prefix") != "" {
-		p.Fault("prefix", "cannot be combined with index: use range, or key.startsWith() in where")
 	}
 	if p.Has("at_position") || p.Has("at_time") {
 		p.Fault("index", "covers only the current rows: filter past rows with where")
 	}
 	q.Index = projection.IndexQuery{Name: p.Bounded("index", request.MaxRowKey), Descending: descending}
 	q.Index.Match, q.Index.Range = jsonObject(p, "match"), jsonObject(p, "range")
-	q.After = p.Bounded("after", maxQueryValue)
 	return q
 }
 

@@ -94,6 +94,10 @@ func (s *Service) readRows(x *request.Exchange, name string) error {
 	if page.More {
 		answer.Next = page.Next
 	}
+	if q.Count {
+		answer.Count = new(uint64(page.Count.Rows))
+		answer.CountCapped = page.Count.Capped
+	}
 	if gone := &page.Deleted; gone.Streams > 0 {
 		answer.Deleted.Streams, answer.Deleted.Stream = uint64(gone.Streams), apischema.StreamName(gone.Stream)
 	}

@@ -9,6 +9,7 @@ import (
 	"cairn/fsm"
 	"cairn/fsm/access"
 	"cairn/httpapi/request"
+	"cairn/internal/pattern"
 )
 
 const (
@@ -24,6 +25,9 @@ func (s *Service) readCounts(x *request.Exchange) error {
 	filter := chosen(x, filterOf(p), p.Choice("system", "true", "false") == "true")
 	at, err := x.AwaitRead(p)
 	if err != nil {
+		return err
+	}
+	if err := x.CheckFilter(&filter); err != nil {
 		return err
 	}
 	ctx := x.Within(q.Timeout)
@@ -97,6 +101,10 @@ func (s *Service) listNames(x *request.Exchange) error {
 	}()
 	if err != nil {
 		return err
+	}
+	isEmpty := names.After == "" && page.Next == "" && len(page.Names) == 0
+	if isEmpty && pattern.Resembles(names.Prefix) {
+		return request.NotPattern("the prefix", names.Prefix, "leave out the '*'")
 	}
 	answer := struct {
 		Names []api.Name `json:"names"`

@@ -132,6 +132,9 @@ func (s *Service) listStreams(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
+	if err := x.CheckLiteral(event.Query{StreamPrefix: prefix}, nil); err != nil {
+		return err
+	}
 	streams, err := func() ([]event.StreamVersion, error) {
 		v := s.Reads.View(at)
 		defer v.Close()

@@ -6,6 +6,7 @@ import (
 
 	"cairn/event"
 	"cairn/httpapi/request"
+	"cairn/internal/pattern"
 )
 
 // readEvents handles GET /v1/events.
@@ -14,7 +15,7 @@ func (s *Service) readEvents(x *request.Exchange) error {
 	if p.Has("row") != p.Has("projection") {
 		p.Fault("row", "and projection must be given together")
 	} else if name := p.Text("projection"); p.Has("row") {
-		if err := x.Access.Needs("projection "+name, s.MayReadProjection(x.Caller, name)); err != nil {
+		if err := x.Access.Needs("projection "+name, s.MayReadRows(x.Caller, name, p.Text("row"))); err != nil {
 			return err
 		}
 		if p.Bounded("row", request.MaxRowKey) == "" {
@@ -55,6 +56,17 @@ type selection struct {
 	search *textSearch
 }
 
+// checkLiteral rejects patterns. A plain read of one stream is exempt, because it reports a missing stream as not
+// found, which a client needs before it creates one.
+func (from *selection) checkLiteral(x *request.Exchange, subscribes bool) error {
+	if !subscribes && pattern.Resembles(from.stream) {
+		return nil
+	}
+	f := from.filter
+	f.Stream = from.stream
+	return x.CheckFilter(&f)
+}
+
 // events responds with a page, an NDJSON stream or a subscription, as the request specifies.
 func (s *Service) events(x *request.Exchange, p *request.Params, from selection) error {
 	as := p.Format(x, request.AsPage, request.AsLines, request.AsSSE, request.AsBatch, request.AsFrames)
@@ -64,7 +76,11 @@ func (s *Service) events(x *request.Exchange, p *request.Params, from selection)
 	}
 	q := p.ReadOptions()
 	p.Previews(as)
-	if follows(p, as) {
+	subscribes := follows(p, as)
+	if p.Err == nil {
+		p.Err = from.checkLiteral(x, subscribes)
+	}
+	if subscribes {
 		if from.limit > 0 {
 			p.Fault("limit", "has no meaning for a subscription")
 		}

@@ -49,6 +49,13 @@ func (s *Service) erase(x *request.Exchange) error {
 	if err := s.CheckPositions(ctx, last...); err != nil {
 		return err
 	}
+	names := event.Query{
+		Streams: removal.AskedFor(r.Stream, r.Streams), StreamPrefix: r.StreamPrefix,
+		Items: []event.QueryItem{{Tags: removal.AskedFor(r.Tag, r.Tags)}},
+	}
+	if err := x.CheckLiteral(names, nil); err != nil {
+		return err
+	}
 	if dry {
 		x.SetPosition(s.Applied()) // read the position first, because the plan may not reflect later events
 		plan, err := s.remover.PreviewErasure(ctx, r)
@@ -106,6 +113,8 @@ func decodeErasure(body []byte, log string) (r api.ErasureRequest, last []reques
 			})
 		case "stream":
 			return d.Text(&r.Stream)
+		case "stream_prefix":
+			return d.Text(&r.StreamPrefix)
 		case "tag":
 			return d.Text(&r.Tag)
 		case "streams":
@@ -130,8 +139,8 @@ func decodeErasure(body []byte, log string) (r api.ErasureRequest, last []reques
 	if err == nil && (r.Projection == "") != (r.Row == "") {
 		err = &event.InvalidError{Field: "row", Reason: "and projection must be given together"}
 	}
-	if err == nil && len(r.Positions)+len(r.Streams)+len(r.Tags) == 0 && r.Stream+r.Tag+r.Row == "" {
-		err = &event.InvalidError{Field: "body", Reason: "must have positions, a stream, a tag or a row"}
+	if err == nil && len(r.Positions)+len(r.Streams)+len(r.Tags) == 0 && r.Stream+r.StreamPrefix+r.Tag+r.Row == "" {
+		err = &event.InvalidError{Field: "body", Reason: "must have positions, a stream, a stream_prefix, a tag or a row"}
 	}
 	if err == nil && (slices.Contains(r.Streams, "") || slices.Contains(r.Tags, "")) {
 		err = &event.InvalidError{Field: "body", Reason: "must have no empty name among its streams and tags"}
@@ -142,7 +151,7 @@ func decodeErasure(body []byte, log string) (r api.ErasureRequest, last []reques
 	for _, tag := range removal.AskedFor(r.Tag, r.Tags) {
 		err = cmp.Or(err, event.CheckTag(tag))
 	}
-	return r, last, err
+	return r, last, cmp.Or(err, event.Names{StreamPrefix: r.StreamPrefix}.Check())
 }
 
 // readErasure handles GET /v1/erasures/{id}.

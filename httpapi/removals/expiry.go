@@ -38,6 +38,9 @@ func (s *Service) setExpiry(x *request.Exchange) error {
 	if err != nil {
 		return request.RequestError(err)
 	}
+	if err := x.CheckLiteral(event.Query{Category: category}, nil); err != nil {
+		return err
+	}
 	ctx := x.Within(request.ClusterTimeout)
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return err

@@ -21,6 +21,19 @@ func (s *Service) Routes() []request.Route {
 			Responses: []request.Response{{Status: 200, Form: "DeletionPlan|Deletion", Text: "The completed deletion, or the result of a dry run."}},
 		},
 		{
+			Method: "DELETE", Path: "/v1/streams", Handle: s.deleteStreams, Authorize: mayDeleteUnder, Traits: request.Writes | request.TakesParams,
+			ID: "deleteStreams", Summary: "Delete all streams with a prefix",
+			Description: "Deletes the streams in batches of up to 1,000, so repeat the request after an error. A stream that is written during the " +
+				"request may remain. Requires the `delete` permission for the whole prefix.",
+			Params: []request.Param{
+				{Name: "prefix", Form: "string min=1 required", Text: "The beginning of the stream names, such as `acme.` for a tenant."},
+				{Name: "by", Form: "string max=1024", Text: "Identifies the requester. It is stored permanently in the `$deletions` stream."},
+				{Name: "dry_run", Form: "Flag", Text: "If `true`, report the effect without deleting anything."},
+				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "Makes retries safe: if a request with this key already completed the deletion, events appended since then are kept."},
+			},
+			Responses: []request.Response{{Status: 200, Form: "PrefixDeletion", Text: "The completed deletion, or the result of a dry run."}},
+		},
+		{
 			Method: "POST", Path: "/v1/erasures", Handle: s.erase, Authorize: request.MayAdminister, Traits: request.Writes | request.TakesParams,
 			ID: "erase", Summary: "Erase event payloads (GDPR erasure)",
 			Description: "Data and metadata are hidden from all readers immediately, and then removed from the files on every node. Positions, types, " +

@@ -175,7 +175,7 @@ func (a *Access) MayQuery(q *event.Query, unnamed string) error {
 		return a.Missing(right)
 	}
 	p := a.Missing(unnamed)
-	p.Detail += ". Without it, the query must name a category or streams that the token may read"
+	p.Detail += ". Without it, the query must name a stream_prefix, a category or streams that the token may read"
 	return p
 }
 

@@ -25,9 +25,14 @@ import (
 // definition therefore survives the revocation of its author's token, and a caller loses ownership if an admin widens
 // the definition beyond the caller's permissions.
 
-// MayReadProjection reports whether c may read a projection's rows, either by explicit permission or as its owner.
+// MayReadProjection reports whether c may read all rows of a projection, either by explicit permission or as its owner.
 func (n *Node) MayReadProjection(c *access.Caller, name string) bool {
 	return rows.MayRead(n.Reads.Catalog(), c, name)
+}
+
+// MayReadRows reports whether c may read every row of a projection whose key begins with prefix, which may be a whole key.
+func (n *Node) MayReadRows(c *access.Caller, name, prefix string) bool {
+	return c.MayReadRows(name, prefix) || n.MayReadProjection(c, name)
 }
 
 // MayWork reports whether c may lease and acknowledge a consumer group's events, either by explicit permission or as

@@ -75,6 +75,9 @@ func (s *Service) checkVersion(t *api.Token) error {
 	if t.Provider != "" {
 		what, needs = "roles", event.ClusterVersionSignIn
 	}
+	if access.NamesKeys(r) {
+		what, needs = "permissions for a key prefix, such as 'tasks:acme.*',", event.ClusterVersionTenants
+	}
 	return s.needVersion(what, needs)
 }
 

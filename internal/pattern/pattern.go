@@ -29,6 +29,24 @@ func AnyCovers(patterns []string, name string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool { return Covers(p, name) })
 }
 
+// separators usually divide the parts of a name.
+const separators = "-._:/@"
+
+// Resembles reports whether a name was probably meant as a pattern: it has a '*' at either end, or between separators.
+func Resembles(name string) bool {
+	if !strings.Contains(name, "*") {
+		return false
+	}
+	parts := strings.FieldsFunc(name, func(r rune) bool { return strings.ContainsRune(separators, r) })
+	return strings.HasPrefix(name, "*") || strings.HasSuffix(name, "*") || slices.Contains(parts, "*")
+}
+
+// TagResembles is like Resembles, but requires that the tag's last part is only a '*'. Tags often contain user input,
+// such as a user name that a query expects to be unused.
+func TagResembles(tag string) bool {
+	return strings.HasSuffix(tag, "*") && tag[strings.LastIndexAny(tag, separators)+1:] == "*"
+}
+
 // includes reports whether outer covers every name that inner does.
 func includes(outer, inner string) bool {
 	begin, open := strings.CutSuffix(inner, "*")

@@ -33,7 +33,7 @@ func (p *Program) splitFields(variables []string) []Field {
 			return nil
 		}
 		alone := ast.NewExprFactory().NewMap(tree.Expr().ID(), []ast.EntryExpr{entry})
-		program, err := compileTree(p.engine, p.source, ast.NewAST(alone, tree.SourceInfo()), variables)
+		program, err := compileTree(p.engine, functionsOf(p.engine), p.source, ast.NewAST(alone, tree.SourceInfo()), variables)
 		if err != nil {
 			return nil
 		}

@@ -209,6 +209,8 @@ func (c *compiler) hint(name string) string {
 		return fmt.Sprintf("; write %s(x)", name)
 	case name == "matches":
 		return "; write x.matches('pattern')"
+	case name == "nocase":
+		return " here: use it in an index, or in the where of a row listing"
 	case name == "now":
 		return ": there is no clock; event.time is when the event was accepted"
 	case name == "uint":

@@ -94,6 +94,10 @@ func Compile(engine int, source string, variables ...string) (*Program, error) {
 	if engine < Doubles || engine > Newest {
 		return nil, &Error{1, 1, fmt.Sprintf("it is for expression engine %d, this program has those up to %d", engine, Newest)}
 	}
+	return compileWith(engine, functionsOf(engine), source, variables)
+}
+
+func compileWith(engine int, fs *functions, source string, variables []string) (*Program, error) {
 	if len(source) > MaxSource {
 		return nil, &Error{1, 1, fmt.Sprintf("the expression has %d bytes, the most is %d", len(source), MaxSource)}
 	}
@@ -104,12 +108,12 @@ func Compile(engine int, source string, variables ...string) (*Program, error) {
 	if err != nil {
 		return nil, err
 	}
-	return compileTree(engine, source, tree, variables)
+	return compileTree(engine, fs, source, tree, variables)
 }
 
-func compileTree(engine int, source string, tree *ast.AST, variables []string) (*Program, error) {
+func compileTree(engine int, fs *functions, source string, tree *ast.AST, variables []string) (*Program, error) {
 	c := &compiler{
-		engine: engine, arithmetic: arithmeticOf(engine), functions: functionsOf(engine),
+		engine: engine, arithmetic: arithmeticOf(engine), functions: fs,
 		source: []rune(source), info: tree.SourceInfo(), reads: map[string]*reads{}, slots: len(variables),
 	}
 	for i, name := range variables {
