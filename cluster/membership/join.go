@@ -76,7 +76,7 @@ func (m *Membership) logJoinFailure(target string, err error, silent time.Durati
 		// Log the address as an error value, which log deduplication ignores, so that one wrong secret produces one
 		// warning.
 		m.log.Warn("not allowed to join: the node there has another cluster secret", "address", errors.New(target),
-			"hint", "give all nodes of a cluster the same -secret-file")
+			"hint", "give all nodes of a cluster the same -secret-file; during a rotation, 'cairn cluster status' shows which nodes it waits for")
 	case silent >= m.tune.patience && slices.Contains(m.cfg.Join, target) && !slices.Contains(m.missing(nil), target):
 		m.log.Warn("a -join address is unreachable", "address", target, "error", err,
 			"hint", "start the node there, or remove the address from -join")

@@ -115,7 +115,7 @@ func (m *Membership) behind(secret string) (lack, linger []string) {
 }
 
 // secrets returns the last known secret names of all Raft servers and gossip members. A server not seen in gossip since
-// this node started counts as having no secret.
+// this node started counts as having no secret. A dead server whose disk was replaced is omitted.
 func (m *Membership) secrets() map[string]secretNames {
 	all := map[string]secretNames{}
 	for _, i := range m.roster.alive() {
@@ -123,10 +123,26 @@ func (m *Membership) secrets() map[string]secretNames {
 	}
 	for _, s := range Servers(m.deps.Raft()) {
 		i, _ := m.roster.get(string(s.ID))
-		all[string(s.ID)] = secretNamesOf(&i.profile)
+		dead := !i.alive && !m.Answers(s.ID)
+		if !dead || !m.successorHasSecret(string(s.ID)) {
+			all[string(s.ID)] = secretNamesOf(&i.profile)
+		}
 	}
 	all[m.cfg.NodeID] = m.secretNames()
 	return all
+}
+
+// successorHasSecret reports whether a server's node has appeared under another server ID, with this node's newest secret. A
+// rotation must not wait for such a server once it is dead, because a successor that has only the new secret cannot replace it
+// before the rotation. Until then the successor cannot decrypt gossip probes either, so it need not seem alive.
+func (m *Membership) successorHasSecret(server string) bool {
+	newest := m.secretNames().newest
+	for _, i := range m.roster.state.Load().byID {
+		if sameNode(i.ID, server) && secretNamesOf(&i.profile).newest == newest {
+			return true
+		}
+	}
+	return false
 }
 
 // secretStatus returns the status of the secret rotation, or nil if the cluster has no secret.

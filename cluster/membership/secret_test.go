@@ -74,3 +74,33 @@ func TestSecret_Plain(t *testing.T) {
 		}
 	}
 }
+
+// A node whose disk is replaced during a rotation has only the new secret, so the rotation must not wait for its old server.
+func TestSecret_ChangeWithReplacedDisk(t *testing.T) {
+	t.Parallel()
+	const before, after = "the old secret", "the new secret"
+	var file atomic.Value
+	file.Store(before)
+	board := newSwitchboard()
+	var join []string
+	start := func(id, secret string) *member {
+		n := startMember(t, board, memberOptions{
+			id: id, expect: 3, join: join, secret: secret, read: func() ([]byte, error) { return []byte(file.Load().(string)), nil },
+			tune: func(u *tuning) { u.secretTick, u.secretOverlap = 10*time.Millisecond, 50*time.Millisecond },
+		})
+		join = append(join, n.seeds()...)
+		return n
+	}
+	nodes := []*member{start("a", before), start("b", before), start("c~1", before)}
+	eventually.True(t, "one cluster", func() bool { return oneCluster(nodes) })
+	nodes[2].stop(t, true)
+	file.Store(after)
+	eventually.True(t, "the rotation to wait for c", func() bool { return slices.Equal(nodes[0].secretStatus().WaitsFor, []string{"c"}) })
+	board.mute("raft-c~2", true) // real connections fail until the callers use the new secret
+	nodes[2] = start("c~2", after)
+	eventually.True(t, "the new secret", func() bool {
+		return !slices.ContainsFunc(nodes, func(n *member) bool { return n.secretNames() != nodes[2].secretNames() })
+	})
+	board.mute("raft-c~2", false)
+	eventually.True(t, "the new server to vote", func() bool { return oneCluster(nodes) })
+}
