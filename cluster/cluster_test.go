@@ -65,8 +65,9 @@ func (m *fixedMembers) Start(context.Context) error {
 	m.list.set(raft.ServerID(m.cfg.NodeID), raft.ServerAddress(m.cfg.Raft.Advertise))
 	return nil
 }
-func (m *fixedMembers) Ping(string) bool           { return true }
-func (m *fixedMembers) Answers(raft.ServerID) bool { return false }
+func (m *fixedMembers) ByGossip(string) (string, string) { return "", "" }
+func (m *fixedMembers) Ping(string) bool                 { return true }
+func (m *fixedMembers) Answers(raft.ServerID) bool       { return false }
 
 func (m *fixedMembers) Address(id raft.ServerID) (raft.ServerAddress, bool) { return m.list.get(id) }
 func (m *fixedMembers) ClockOffset() time.Duration                          { return 0 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cairn/cluster/membership"
+	"cairn/cluster/wire"
 )
 
 // A follower can detect that the leader's process has died long before the heartbeat timeout. It keeps a watch RPC
@@ -57,7 +58,7 @@ func (n *Node) leaderDied(ctx context.Context, v *leadership) bool {
 	probe, cancel := context.WithTimeout(ctx, refusedTimeout)
 	defer cancel()
 	_, err = n.peers.Call(probe, v.forward.addr(), callTerm, []byte(v.leader))
-	return errors.Is(err, syscall.ECONNREFUSED)
+	return errors.Is(err, syscall.ECONNREFUSED) || wire.Repairing(err) != ""
 }
 
 // watchSilence starts an election as soon as the leader has been silent for the heartbeat timeout, which Raft's own timer

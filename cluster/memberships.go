@@ -17,9 +17,11 @@ type memberships interface {
 	// current. Raft must already be running. Start does not wait for a cluster to form. An error means that this node
 	// cannot participate.
 	Start(ctx context.Context) error
-	// Address returns a member's Raft address from gossip. It is called for every message, so it
+	// Address returns the Raft address at which a member may be dialed, or wire.NoAddress and false. It is called for every message, so it
 	// must not block or allocate much.
 	Address(id raft.ServerID) (raft.ServerAddress, bool)
+	// ByGossip implements wire.Options.ByGossip.
+	ByGossip(addr string) (server, direct string)
 	// Answers reports whether a server has responded to an RPC in the last few seconds.
 	Answers(id raft.ServerID) bool
 	// Ping blocks briefly and reports whether a server responds on its gossip port.

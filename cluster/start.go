@@ -131,11 +131,17 @@ func (n *Node) startNetwork(context.Context, storage.Snapshots) error {
 			return n.members.Bind(id)
 		},
 		Offer: n.offer, News: &n.news, RoundTrips: &n.distance,
-		Address: func(id raft.ServerID) (address raft.ServerAddress, known bool) {
-			if exists() {
-				address, known = n.members.Address(id)
+		Address: func(id raft.ServerID) (raft.ServerAddress, bool) {
+			if !exists() {
+				return wire.NoAddress, true
 			}
-			return address, known
+			return raft.ServerAddress(n.peerAddress(id, wire.NoAddress)), true
+		},
+		ByGossip: func(addr string) (server, direct string) {
+			if !exists() {
+				return "", ""
+			}
+			return n.members.ByGossip(addr)
 		},
 		Answers: func(id raft.ServerID) bool { return exists() && n.members.Answers(id) },
 	}

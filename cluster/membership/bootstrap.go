@@ -215,7 +215,7 @@ func (m *Membership) isOver(ctx context.Context, p *promise) bool {
 		return false
 	}
 	elsewhere := 0
-	for _, a := range m.askAll(ctx, m.addresses(firstServers(p.Servers)), m.tune.call) {
+	for _, a := range m.askAll(ctx, m.founders(p), m.tune.call) {
 		if a.LogID != "" && a.LogID != p.LogID && a.LastIndex > 0 {
 			elsewhere++
 		}
@@ -255,6 +255,16 @@ func (m *Membership) findOver(ctx context.Context, list []listedServer, bound *p
 		}
 	}
 	return slices.Sorted(maps.Keys(binding)), nil
+}
+
+// founders returns the Raft addresses of the servers in a promise, by ID.
+func (m *Membership) founders(p *promise) map[string]string {
+	addrs := map[string]string{}
+	for _, s := range p.Servers {
+		i, _ := m.roster.get(s.ID)
+		addrs[s.ID] = cmp.Or(i.Raft, s.Addr)
+	}
+	return addrs
 }
 
 // firstServers returns the servers of a new cluster's first configuration: all are voters.
@@ -367,7 +377,7 @@ func (m *Membership) probeAll(ctx context.Context, list []listedServer) error {
 // withdraw asks the coordinator that holds this node's promise to abort its attempt, and releases the promise if it
 // agrees.
 func (m *Membership) withdraw(ctx context.Context, bound *promise) error {
-	addr := m.addresses(firstServers(bound.Servers))[bound.Coordinator]
+	addr := m.founders(bound)[bound.Coordinator]
 	if addr == "" {
 		return fmt.Errorf("has promised to form a cluster with %s, which is not on its own list", bound.Coordinator)
 	}

@@ -48,6 +48,8 @@ type Config struct {
 
 	// MayBootstrap returns an error if this node must not bootstrap a new cluster. It must not block, and may be nil.
 	MayBootstrap func() error
+	// MayAppend returns an error if the log must accept no appends. leads is true on the leader. It must not block, and may be nil.
+	MayAppend func(leads bool) error
 	// JustRestored reports whether the log was restored from a backup and no client has appended since. It may be nil.
 	JustRestored func() (bool, error)
 	// Rivals returns this node's peers in oldLog that were recovered separately. It does not call those that have

@@ -22,18 +22,20 @@ var ErrCopied = errors.New("another node runs with a copy of this data directory
 // another address, it returns that address. Otherwise it returns "".
 func (m *Membership) otherRun(ctx context.Context, h *handshake) string {
 	m.handshakes.mu.Lock()
-	before, at := m.metLocked(h.Server), []string{m.handshakes.addresses[h.Server]}
+	before := m.metLocked(h.Server)
 	m.handshakes.mu.Unlock()
 	if before.Run == "" || h.Run == "" || before.Run == h.Run {
 		return ""
 	}
+	var at []string
+	if m.trusts(before) {
+		at = append(at, before.Raft)
+	}
 	for _, i := range m.roster.duplicates()[h.Server] {
 		at = append(at, i.Raft)
 	}
-	for _, s := range Servers(m.deps.Raft()) {
-		if string(s.ID) == h.Server {
-			at = append(at, string(s.Address))
-		}
+	if i, ok := m.roster.get(h.Server); ok {
+		at = append(at, i.Raft)
 	}
 	slices.Sort(at)
 	ctx, cancel := context.WithTimeout(ctx, m.tune.call)

@@ -41,6 +41,7 @@ type handshake struct {
 	Applied uint64 `json:"applied"` // the sender's applied Raft index
 	Since   int64  `json:"since"`   // the sender's uptime in nanoseconds
 	Standby bool   `json:"standby,omitzero"`
+	Zone    string `json:"zone,omitzero"`
 
 	Last     Entry `json:"last"`   // the last command that both have applied, as far as the sender knows
 	Diverged bool  `json:"parted"` // sender and receiver have applied different entries
@@ -77,7 +78,6 @@ type handshakes struct {
 	suspicions map[string]struct{}       // peers whose records suggest that this node was rolled back; guarded by mu
 	diverged   map[string]bool           // peers that have applied different entries than this node; guarded by mu
 	applied    map[string]uint64         // per peer: the applied Raft index from its last handshake; guarded by mu
-	addresses  map[string]string         // per peer: the Raft address of its recorded run; guarded by mu
 	unsaved    map[string]nodeid.Meeting // per peer: the run ID and applied index not yet persisted; guarded by mu
 	earlier    map[string]bool           // per run ID of a clone: whether it started before this node; guarded by mu
 	begun      time.Time
@@ -88,7 +88,7 @@ type handshakes struct {
 func newHandshakes() handshakes {
 	return handshakes{
 		known: map[string]string{}, last: map[string]time.Time{}, suspicions: map[string]struct{}{},
-		diverged: map[string]bool{}, applied: map[string]uint64{}, addresses: map[string]string{},
+		diverged: map[string]bool{}, applied: map[string]uint64{},
 		unsaved: map[string]nodeid.Meeting{}, earlier: map[string]bool{}, begun: time.Now(),
 	}
 }
@@ -220,7 +220,7 @@ func (m *Membership) newHandshake(server string) handshake {
 	h := handshake{
 		To: server, Server: m.cfg.NodeID, Run: m.run, Raft: m.raftAddress(), Applied: m.appliedIndex(),
 		Since: int64(time.Since(m.handshakes.begun)), Knows: m.handshakes.known[server],
-		Diverged: m.handshakes.diverged[server], Leads: m.deps.Raft().State() == raft.Leader, Standby: m.cfg.Standby,
+		Diverged: m.handshakes.diverged[server], Leads: m.deps.Raft().State() == raft.Leader, Standby: m.cfg.Standby, Zone: m.cfg.Zone,
 	}
 	through := h.Applied
 	applied, heard := m.handshakes.applied[server]
@@ -262,10 +262,10 @@ func (m *Membership) receive(h *handshake) error {
 		m.handshakes.mu.Unlock()
 		return nil
 	}
-	now := nodeid.Meeting{Run: h.Run, Reached: max(before.Reached, h.Applied), Standby: h.Standby}
-	m.handshakes.unsaved[h.Server], m.handshakes.addresses[h.Server] = now, h.Raft
+	now := nodeid.Meeting{Run: h.Run, Reached: max(before.Reached, h.Applied), Standby: h.Standby, Zone: h.Zone, Raft: h.Raft, From: m.cfg.place()}
+	m.handshakes.unsaved[h.Server] = now
 	m.handshakes.mu.Unlock()
-	if before.Run == now.Run {
+	if before.Run == now.Run && before.From == now.From {
 		return nil // only the applied index changed, and handshakeLoop persists that later
 	}
 	return m.saveRuns()

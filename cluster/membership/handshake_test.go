@@ -107,6 +107,7 @@ func TestHandshake_KeepsEvidenceOfRollback(t *testing.T) {
 		if err := n.saveRuns(); err != nil {
 			t.Fatal(err)
 		}
+		want.From = n.cfg.place()
 		if got := n.cfg.Memory.Met("b"); got != want {
 			t.Errorf("after run %s, which knows %q: %+v, want %+v", run, knows, got, want)
 		}

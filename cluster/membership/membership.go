@@ -64,7 +64,8 @@ type Membership struct {
 	rivals    atomic.Pointer[[]string]   // IDs of the former peers to which this log yields
 	reported  atomic.Pointer[[]string]   // the same, according to all members in the last poll
 
-	joinTried chan struct{} // closed when each address of -join was tried once
+	joinTried   chan struct{}          // closed when each address of -join was tried once
+	formerPlace atomic.Pointer[string] // the previous run's place, if its peers may be dialed (place.go)
 
 	removed  atomic.Bool  // a peer reported that this node was permanently removed
 	joinedUp atomic.Bool  // set permanently once this node need not wait for others to join after a restore
@@ -155,6 +156,10 @@ func handle[In addressed, Out any](m *Membership, name string, serve func(contex
 func (m *Membership) Start(ctx context.Context) error {
 	m.roster.setLogID(m.LogID())
 	m.upgrade.begin(m.deps.Raft().CurrentTerm())
+	previous, err := m.notePlace()
+	if err != nil {
+		return err
+	}
 	// Detach from the context of Start, so that only Close stops the loops.
 	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	if err := m.enterGossip(ctx, lifetime); err != nil {
@@ -162,6 +167,7 @@ func (m *Membership) Start(ctx context.Context) error {
 		return err
 	}
 	m.cancel = cancel
+	m.loops.Go(func() { m.compareJoin(lifetime, previous) })
 	for _, loop := range []func(context.Context){m.duplicatesLoop, m.joinLoop, m.bootstrapLoop, m.pollLoop, m.selfLoop, m.handshakeLoop, m.secretLoop, m.rivalsLoop} {
 		m.loops.Go(func() { loop(lifetime) })
 	}
@@ -188,12 +194,6 @@ func (m *Membership) rosterChanged() {
 	m.bootstrapSignal.notify()
 	m.pollSignal.notify()
 	m.leaderSignal.notify()
-}
-
-// Address returns a member's Raft address according to gossip.
-func (m *Membership) Address(id raft.ServerID) (raft.ServerAddress, bool) {
-	i, _ := m.roster.get(string(id))
-	return raft.ServerAddress(i.Raft), i.Raft != ""
 }
 
 // LogID returns the ID of the log that this node belongs to, or "" if there is none yet. A node adopts a log ID before

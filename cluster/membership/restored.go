@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hashicorp/raft"
+
 	"cairn/cluster/wire"
 	"cairn/internal/nodeid"
 )
@@ -23,10 +25,21 @@ func (e unjoinedError) Error() string { return string(e) }
 
 func (e unjoinedError) Unwrap() error { return wire.ErrNoLeader }
 
-// Unjoined returns an error if this node must reject appends, because it was restored and too few nodes have joined, or
-// because a competing log exists (rivals.go).
+// Unjoined returns an error if this node must reject appends, because it was restored and too few nodes have joined,
+// because a competing log exists (rivals.go), or because Config.MayAppend objects.
 func (m *Membership) Unjoined() error {
-	return cmp.Or(m.awaitedNodes(), m.rivalry())
+	return cmp.Or(m.awaitedNodes(), m.rivalry(), m.vetoed())
+}
+
+// vetoed returns the objection of Config.MayAppend, if it has one.
+func (m *Membership) vetoed() error {
+	if m.cfg.MayAppend == nil {
+		return nil
+	}
+	if err := m.cfg.MayAppend(m.deps.Raft().State() == raft.Leader); err != nil {
+		return unjoinedError(err.Error())
+	}
+	return nil
 }
 
 // awaitedNodes returns an error while a freshly restored node is waiting for a majority of the nodes to join.

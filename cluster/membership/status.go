@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cairn/cluster/health"
+	"cairn/cluster/wire"
 	"cairn/event"
 	"cairn/internal/nodeid"
 	"cairn/internal/space"
@@ -58,6 +59,7 @@ type Member struct {
 	Standby bool   `json:"standby,omitzero"` // the member is never promoted to voter
 	Alive   bool   `json:"alive"`            // the member responded recently
 	Failure string `json:"failure,omitzero"` // error of the last RPC; "" if the member is alive or merely slow
+	Repair  string `json:"repair,omitzero"`  // why the member cannot start, if it waits for the repair of damaged data
 	Applied uint64 `json:"applied"`          // last applied event position
 	Lag     uint64 `json:"lag"`              // number of events by which the member trails the leader
 	Version string `json:"version"`
@@ -231,6 +233,8 @@ func (m *Membership) askAll(ctx context.Context, addrs map[string]string, within
 			var err error
 			if id == m.cfg.NodeID {
 				a.peerStatus, err = m.ownStatus(id)
+			} else if addr == wire.NoAddress {
+				err = wire.ErrNoAddress
 			} else {
 				a.peerStatus, err = m.askStatus(ctx, addr)
 			}
@@ -288,7 +292,7 @@ func (m *Membership) addresses(list []raft.Server) map[string]string {
 	addrs := make(map[string]string, len(list))
 	for _, s := range list {
 		known, _ := m.Address(s.ID)
-		addrs[string(s.ID)] = string(cmp.Or(known, s.Address))
+		addrs[string(s.ID)] = string(known)
 	}
 	return addrs
 }
@@ -436,7 +440,8 @@ func (m *Membership) member(s raft.Server, leader string, first uint64, lately t
 		FailingTasks:       last.FailingTasks,
 	}
 	if !one.Alive && last.why != nil {
-		one.Failure = last.why.Error()
+		one.Repair = wire.Repairing(last.why)
+		one.Failure = cmp.Or(one.Repair, last.why.Error())
 	}
 	if s.Suffrage == raft.Voter {
 		one.Role = RoleVoter

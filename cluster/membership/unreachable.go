@@ -26,7 +26,7 @@ func (m *Membership) warnUnreachable(seen poll) {
 	if noMajority(all, missing) {
 		slices.Sort(missing)
 		missing = slices.Compact(missing) // a node whose disk was wiped counts as several servers
-		hint := cmp.Or(m.lostMajority(all, missing), "start the missing nodes, or repair the network to them; only if their disks are lost: cairn recover")
+		hint := cmp.Or(m.lostMajority(all, missing), m.unmetHint(all), "start the missing nodes, or repair the network to them; only if their disks are lost: cairn recover")
 		m.log.Warn("no majority: appends and linearizable reads are blocked",
 			"voters", len(all), "missing", strings.Join(missing, ", "), "hint", hint)
 		return
@@ -37,7 +37,7 @@ func (m *Membership) warnUnreachable(seen poll) {
 	for id, lasts := range silent {
 		if _, listed := FindServer(seen.servers, id); listed {
 			m.log.Warn("node does not answer", "id", nodeid.Of(id), "for", lasts,
-				"hint", "start it, or remove it permanently: cairn cluster remove "+id)
+				"hint", cmp.Or(m.repairs(id), "start it, or remove it permanently: cairn cluster remove "+id))
 		} else {
 			i, _ := m.roster.get(id)
 			m.log.Warn("node not added: it does not answer at the Raft address that it advertises",
@@ -62,6 +62,27 @@ func (m *Membership) lostMajority(voters, missing []string) string {
 	if renewed := m.otherServers(voters, missing); len(renewed) > 0 {
 		return strings.Join(renewed, ", ") +
 			" runs with a disk that was emptied or rolled back, which has no vote: start it with the disk it had, or see docs/recovery.md, 'Lost the majority'"
+	}
+	return m.repairs(voters...)
+}
+
+// repairs returns what those of the servers that wait for a repair have reported, or "" if none does.
+func (m *Membership) repairs(servers ...string) string {
+	var reports []string
+	for _, id := range servers {
+		if report := wire.Repairing(m.lastAnswer(id).why); report != "" {
+			reports = append(reports, nodeid.Of(id)+": "+report)
+		}
+	}
+	return strings.Join(reports, "; ")
+}
+
+// unmetHint explains why this node does not dial one of the voters, or returns "" if it dials all.
+func (m *Membership) unmetHint(voters []string) string {
+	for _, id := range voters {
+		if why := m.lastAnswer(id).why; errors.Is(why, wire.ErrNoAddress) {
+			return fmt.Sprintf("%s: %v; only if the disks of the missing nodes are lost: cairn recover", nodeid.Of(id), why)
+		}
 	}
 	return ""
 }

@@ -106,6 +106,9 @@ type Options struct {
 	Bind func(logID string) error
 	// Address returns the current address of a member.
 	Address func(id raft.ServerID) (raft.ServerAddress, bool)
+	// ByGossip returns the server at a Raft address, and an IP address and port to try if the host name does not connect. It
+	// returns empty strings if it knows none, and may be nil.
+	ByGossip func(addr string) (server, direct string)
 	// Answers reports whether a server has responded to an RPC in the last few seconds. It may be nil.
 	Answers func(id raft.ServerID) bool
 	// Offer asks the server at addr to download the snapshot files listed in manifest. It returns true when the server

@@ -16,8 +16,17 @@ const peerTimeout = 10 * time.Second
 const (
 	CodeFailed    = "failed"
 	CodeNoHandler = "no-handler"
+	CodeRepairing = "repairing" // the response to every call while the node cannot start because its data is damaged
 	codeTooLarge  = "too-large"
 )
+
+// Repairing returns the peer's explanation if err has CodeRepairing, and "" otherwise.
+func Repairing(err error) string {
+	if refused, ok := errors.AsType[*PeerError](err); ok && refused.Code == CodeRepairing {
+		return refused.Message
+	}
+	return ""
+}
 
 // Handler handles an RPC from another node. It may retain body.
 type Handler func(ctx context.Context, body []byte) ([]byte, error)

@@ -308,7 +308,7 @@ func (n *tcpNetwork) Dial(ctx context.Context, addr, server string) (net.Conn, e
 // Reach omits the handshake, so it costs no cryptography, and the kernel of an overloaded peer still responds.
 func (n *tcpNetwork) Reach(ctx context.Context, addr string) error {
 	d := net.Dialer{Timeout: dialTimeout, KeepAlive: -1}
-	conn, err := d.DialContext(ctx, "tcp", addr)
+	conn, err := n.connect(ctx, d.DialContext, addr, "", withoutHandshake)
 	if err != nil {
 		return err
 	}
@@ -327,10 +327,13 @@ func (n *tcpNetwork) dialPeer(ctx context.Context, addr string) (net.Conn, error
 // dial connects to addr and performs the handshake. Unless node is empty, the peer must have that ID.
 func (n *tcpNetwork) dial(ctx context.Context, addr, node string, kind connKind, timeout time.Duration) (net.Conn, error) {
 	d := net.Dialer{Timeout: timeout}
-	raw, err := d.DialContext(ctx, "tcp", addr)
-	if err != nil {
-		return nil, fmt.Errorf("dial: %w", err)
-	}
+	return n.connect(ctx, d.DialContext, addr, node, func(ctx context.Context, raw net.Conn, node string) (net.Conn, error) {
+		return n.greet(ctx, raw, addr, node, kind)
+	})
+}
+
+// greet tracks an outgoing connection and performs the handshake. It closes the connection if that fails.
+func (n *tcpNetwork) greet(ctx context.Context, raw net.Conn, addr, node string, kind connKind) (net.Conn, error) {
 	conn, err := n.track(raw)
 	if err != nil {
 		return nil, err

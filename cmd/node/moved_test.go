@@ -2,8 +2,10 @@ package main
 
 import (
 	"fmt"
+	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"cairn/client"
@@ -108,5 +110,44 @@ func TestProcess_StaleFlags(t *testing.T) {
 		if got := p.ids("s", head); !slices.Equal(got, []string{"before", "after"}) {
 			t.Errorf("%s has %v", p.name, got)
 		}
+	}
+}
+
+// Copies of two of three nodes form their own cluster, which is also how a whole cluster moves. They never dial the original
+// addresses: not for the missing third node, not after a restart, and not from an empty node that joins them.
+func TestProcess_CopyStaysApart(t *testing.T) {
+	t.Parallel()
+	original, copied := newCluster(t, 3), newCluster(t, 2)
+	original.up()
+	appendUntil(t, original.nodes, "s", "before")
+	for _, p := range original.nodes {
+		p.kill()
+	}
+	var dials atomic.Int64
+	for _, p := range original.nodes {
+		l, err := net.Listen("tcp", p.raft)
+		must(t, err)
+		defer l.Close()
+		go func() {
+			for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+				dials.Add(1)
+				_ = conn.Close()
+			}
+		}()
+	}
+	for i, p := range copied.nodes {
+		must(t, copyData(p.dir, original.nodes[i].dir))
+	}
+	copied.up()
+	appendUntil(t, copied.nodes, "s", "copied")
+	copied.nodes[0].kill()
+	copied.nodes[0].start()
+	copied.add().start()
+	copied.ready()
+	if got, want := copied.nodes[2].ids("s", copied.leader().head()), []string{"before", "copied"}; !slices.Equal(got, want) {
+		t.Errorf("the new node has %v, want %v", got, want)
+	}
+	if got := dials.Load(); got != 0 {
+		t.Errorf("the copies dialed the original addresses %d times, want 0", got)
 	}
 }

@@ -113,6 +113,7 @@ func statusOf(s cluster.Status) api.Cluster {
 			ClockOff:           seconds(member.ClockOff),
 			Disk:               diskOf(member.Room),
 			Error:              member.Failure,
+			Repair:             member.Repair,
 			CertificateExpires: member.CertificateExpires.UTC(), Standby: member.Standby,
 		}
 		if member.Standby && status.Members[i].Role == "non-voter" {

@@ -47,6 +47,12 @@ type Meeting struct {
 	Run     string `json:"run"`              // identifies the peer's process run that was last seen
 	Reached uint64 `json:"reached"`          // last Raft index that the peer had applied in that run
 	Standby bool   `json:"standby,omitzero"` // the peer was a standby in that run
+	Zone    string `json:"zone,omitzero"`    // the peer's zone in that run
+
+	// These fields keep a copied data directory away from its original (cluster/membership/place.go).
+	Raft string `json:"raft,omitzero"` // the peer's Raft address
+	From string `json:"from,omitzero"` // the recording server's own addresses at that time
+	Join string `json:"join,omitzero"` // only in a server's record of itself: its resolved -join addresses
 }
 
 func random() string {
