@@ -16,6 +16,8 @@ const maxOverlapWait = 50 * time.Millisecond
 // the caller must use ReadIndex instead: on a follower, while committed entries are unapplied, and under load, when
 // shared rounds are cheaper.
 //
+// This saves a single caller about a tenth of a load's latency, as the job load1 of bench/peers shows without it.
+//
 // The steps are those of readindex.go, and no clock affects their safety. The state already covers the commit index of
 // step 2 when the caller starts to read it, and step 3 proves afterwards that this index was the latest.
 func (n *Node) BeginRead() (confirmed func() bool) {

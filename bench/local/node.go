@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -32,7 +31,7 @@ type Node struct {
 	User *syscall.Credential // if set, the process runs as this user, in Dir
 	Env  []string            // nil inherits the environment
 
-	Wrapper []string // a command that runs the server in its own process, such as strace -D; may be empty
+	SyncDelay time.Duration // added to each fsync of the process and its children
 
 	command []string
 	process atomic.Pointer[launch.Process] // the latest process, or nil before the first start
@@ -75,9 +74,7 @@ func (n *Node) Start(binary string, arguments ...string) error {
 		return err
 	}
 	defer out.Close() // the child has its own descriptor
-	n.command = append([]string{binary}, arguments...)
-	wrapped := slices.Concat(n.Wrapper, n.command)
-	cmd := exec.Command(wrapped[0], wrapped[1:]...)
+	cmd := exec.Command(binary, arguments...)
 	cmd.Stdout = out
 	cmd.Stderr = out
 	cmd.Env = n.Env
@@ -86,11 +83,17 @@ func (n *Node) Start(binary string, arguments ...string) error {
 	if n.User != nil {
 		cmd.Dir = n.Dir
 	}
-	p, err := launch.Start(cmd)
+	p, err := launch.StartAfter(cmd, func() error {
+		if n.SyncDelay == 0 {
+			return nil
+		}
+		return slowSyncs(n.SyncDelay)
+	})
 	if err != nil {
 		return fmt.Errorf("start %s: %w", n.Name, err)
 	}
 	n.process.Store(p)
+	n.command = cmd.Args
 	return nil
 }
 

@@ -3,9 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"net"
-	"os/exec"
 	"runtime"
 	"time"
 
@@ -17,7 +15,6 @@ func (s *settings) distant(ctx context.Context, target string) (string, error) {
 	if s.roundTrip == 0 {
 		return target, nil
 	}
-	runtime.GOMAXPROCS(32) // a relay that sleeps keeps its processor from the others for a while
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", err
@@ -70,28 +67,18 @@ func copyDelayed(dst, src net.Conn, delay time.Duration) {
 
 // separate puts each server of a store into a zone of its own, with the disk of -fsync.
 func (s *settings) separate(ctx context.Context, c *agedCluster) error {
+	if s.roundTrip+s.fsync > 0 {
+		runtime.GOMAXPROCS(32) // a goroutine in SleepUntil keeps its processor from the others for a while
+	}
 	c.distant = map[string]string{}
 	for _, n := range c.nodes {
+		n.SyncDelay = s.fsync
 		for _, address := range []string{n.Client, n.Peer} {
 			distant, err := s.distant(ctx, address)
 			if err != nil {
 				return err
 			}
 			c.distant[address] = distant
-		}
-	}
-	if s.fsync == 0 {
-		return nil
-	}
-	strace, err := exec.LookPath("strace")
-	if err != nil {
-		return fmt.Errorf("-fsync needs strace: %w", err)
-	}
-	for _, n := range c.nodes {
-		// With -D the server keeps its process ID. With the seccomp filter, other system calls do not stop it.
-		n.Wrapper = []string{
-			strace, "-D", "-f", "--seccomp-bpf", "-o", "/dev/null", "-e", "trace=fsync,fdatasync",
-			"-e", fmt.Sprintf("inject=fsync,fdatasync:delay_exit=%d", s.fsync.Microseconds()),
 		}
 	}
 	return nil

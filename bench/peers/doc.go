@@ -41,7 +41,7 @@
 // # Zones
 //
 // With -round-trip, the servers of each aged store reach each other through relays that delay the bytes. With -fsync,
-// they run under strace, which delays the return of each sync. In both cases a client has up to 64 connections to Postgres.
+// a seccomp filter holds each of their syncs for that time. In both cases a client has up to 64 connections to Postgres.
 //
 // The jobs "zones" also measure etcd, with one key per event. Most of them have random arrivals: calls start as a
 // Poisson process, however long earlier ones take. A client in a follower's zone uses the node of Cairn or etcd in that

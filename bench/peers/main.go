@@ -107,7 +107,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	flags.IntVar(&s.streams, "streams", 10_000, "streams of the aged stores, with 20 events each")
 	flags.IntVar(&s.cache, "cache", 0, "MiB for Cairn's stream cache and for the buffers of Postgres; 0 = Cairn's default, and buffers for all events")
 	flags.DurationVar(&s.roundTrip, "round-trip", 0, "round trip to add between the servers of an aged store, such as 2ms")
-	flags.DurationVar(&s.fsync, "fsync", 0, "time to add to each fsync of an aged store; needs strace")
+	flags.DurationVar(&s.fsync, "fsync", 0, "time to add to each fsync of an aged store")
 	flags.IntVar(&s.rate, "rate", 300, "calls per second in the jobs with random arrivals")
 	flags.BoolVar(&s.uncached, "uncached", false, "also measure Cairn without its stream cache")
 	flags.IntVar(&s.expiring, "expiring", 0, "unrelated streams that expire per second in an aged Cairn store during its turns")
