@@ -262,21 +262,22 @@ func (c *Config) HTTPURL() string {
 	}
 	switch {
 	case strings.Contains(c.AdvertiseHTTP, "://"):
-		return strings.TrimSuffix(address, "/")
+		return strings.TrimRight(address, "/")
 	case socketPath(address) != "":
 		return "unix:" + socketPath(address)
 	}
 	return scheme + address
 }
 
-// advertised returns the host:port of an advertised address. Only the HTTP address may be given as a URL.
+// advertised returns the host:port of an advertised address. Only the HTTP address may be given as a URL, whose path
+// is a proxy's prefix.
 func advertised(name, address string) string {
 	if name != "http" || !strings.Contains(address, "://") {
 		return address
 	}
 	u, err := url.Parse(address)
 	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
-	if !isHTTP || (u.Path != "" && u.Path != "/") {
+	if !isHTTP || len(u.Path) > 1 && strings.ContainsAny(address, "?#") {
 		return address
 	}
 	if u.Port() == "" {

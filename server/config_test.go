@@ -197,6 +197,7 @@ func TestConfig_Advertise(t *testing.T) {
 	for _, tt := range []struct{ value, want string }{
 		{"cairn-1.example:7070", "http://cairn-1.example:7070"},
 		{"https://cairn-1.example/", "https://cairn-1.example"},
+		{"https://example.com/cairn/1/", "https://example.com/cairn/1"},
 		{"http://10.0.0.1:80", "http://10.0.0.1:80"},
 	} {
 		cmd, err := parseCommand([]string{"-http", "0.0.0.0:7070", "-advertise-http", tt.value}, environment())
@@ -207,7 +208,7 @@ func TestConfig_Advertise(t *testing.T) {
 			t.Errorf("HTTPURL with %s = %s, want %s", tt.value, got, tt.want)
 		}
 	}
-	for _, bad := range []string{"ftp://host:1", "http://host/path", "host", "http://:80"} {
+	for _, bad := range []string{"ftp://host:1", "http://host/path?a=1", "http://host/path#a", "host:80/path", "host", "http://:80"} {
 		if _, err := parseCommand([]string{"-advertise-http", bad}, environment()); err == nil {
 			t.Errorf("-advertise-http %s was taken", bad)
 		}
