@@ -26,6 +26,7 @@
 //
 //	propose.go, queue.go          the path of an append, from the call to its result
 //	proposer.go, forwarder.go     batching on the leader, forwarding on followers
+//	pacer.go                      when entries and read rounds overlap
 //	leadership.go, leader.go      leader tracking, and the steps after winning an election
 //	readindex.go                  linearizable reads
 //	replica.go, replay.go         delivery of entries to the state machine

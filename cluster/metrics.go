@@ -22,6 +22,7 @@ type metrics struct {
 	entryAppends prometheus.Histogram
 	commit       prometheus.Histogram
 	lost         prometheus.Counter
+	overlaps     *prometheus.CounterVec
 
 	forwards       prometheus.Counter
 	forwardAppends prometheus.Counter
@@ -54,6 +55,10 @@ func newMetrics() *metrics {
 	m.entryAppends = histogram("proposed_entry_appends", "Appends in each entry proposed.", prometheus.ExponentialBuckets(1, 2, 12))
 	m.commit = histogram("commit_seconds", "Time from proposing an entry until it was applied here.", latency)
 	m.lost = counter("proposed_entries_unknown_total", "Entries whose outcome this node could not learn.")
+	m.overlaps = registered.NewCounterVec(prometheus.CounterOpts{
+		Name: "cairn_entry_overlaps_total",
+		Help: "Times that several entries were in flight at a proposal, a leader_change, a full_disk or a removal of payloads.",
+	}, []string{"at"})
 
 	m.forwards = counter("forwarded_batches_total", "Batches of appends sent to the leader.")
 	m.forwardAppends = counter("forwarded_appends_total", "Appends sent to the leader.")

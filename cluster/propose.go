@@ -320,6 +320,9 @@ func (n *Node) proposeLocal(ctx context.Context, commands [][]byte, ready []int,
 			return
 		}
 	}
+	if errors.As(full, new(*wire.DiskFullError)) {
+		n.proposer.countOverlap("full_disk")
+	}
 	var small []int
 	for _, i := range ready {
 		results[i].err = full

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -53,6 +54,7 @@ type proposer struct {
 	sending sync.Mutex // keeps entries in order; acquired before the queue's mutex
 	entries chan inFlightEntry
 	delay   *time.Timer   // runs while a batch waits for more proposals
+	pending atomic.Int32  // entries that Raft has not finished
 	done    chan struct{} // closed when awaitEntries has returned
 }
 
@@ -87,6 +89,7 @@ func (p *proposer) send() {
 	p.sending.Lock()
 	defer p.sending.Unlock()
 	if full := p.diskFull(); full != nil { // check again, because the queued commands may exceed the reserved disk space
+		p.countOverlap("full_disk")
 		p.queue.refuseWaiting(full)
 	}
 	batch := p.queue.nextBatch()
@@ -109,6 +112,11 @@ func (p *proposer) send() {
 	f := inFlightEntry{batch: batch, begun: time.Now()}
 	f.future = p.raft.ApplyLog(raft.Log{Data: entry}, enqueueTimeout)
 	p.stats.proposed(len(batch), len(entry))
+	p.pending.Add(1)
+	p.countOverlap("proposal")
+	if slices.ContainsFunc(batch, func(b *proposal) bool { return b.group.fence }) {
+		p.countOverlap("removal")
+	}
 	p.entries <- f // never blocks, because the channel's capacity is the in-flight limit
 }
 
@@ -117,10 +125,16 @@ func (p *proposer) send() {
 // goroutine.
 func (p *proposer) awaitEntries() {
 	defer close(p.done)
+	leading := true
 	for f := range p.entries {
 		err := f.future.Error()
 		took := time.Since(f.begun)
 		p.stats.applied(took, err)
+		if leading && errors.Is(err, raft.ErrLeadershipLost) {
+			p.countOverlap("leader_change")
+		}
+		leading = err == nil
+		p.pending.Add(-1)
 		results := entryResults(f.future, len(f.batch), err)
 		if err == nil {
 			p.latency.Record(took)
@@ -132,6 +146,13 @@ func (p *proposer) awaitEntries() {
 			p.send()
 		}
 		p.queue.finish(f.batch, results)
+	}
+}
+
+// countOverlap records if several entries are in flight, so that fault tests can show that they cover this case.
+func (p *proposer) countOverlap(at string) {
+	if p.pending.Load() > 1 {
+		p.stats.overlaps.WithLabelValues(at).Inc()
 	}
 }
 

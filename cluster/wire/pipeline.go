@@ -93,7 +93,12 @@ func saysNothingNew(args, last *raft.AppendEntriesRequest) bool {
 		args.PrevLogEntry == last.PrevLogEntry && args.PrevLogTerm == last.PrevLogTerm
 }
 
-func newPipeline(under raft.AppendPipeline, news *News, roundTrip func() time.Duration) *pipeline {
+// WrapPipeline adds flow control to a transport's pipeline to a server. under must accept MaxRequests requests in flight.
+func WrapPipeline(under raft.AppendPipeline, id raft.ServerID, news *News, distance *RoundTrips) raft.AppendPipeline {
+	roundTrip := func() time.Duration {
+		took, _ := distance.To(id)
+		return took
+	}
 	p := &pipeline{
 		AppendPipeline: under,
 		news:           news,

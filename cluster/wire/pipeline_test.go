@@ -84,7 +84,7 @@ func (s *sentMessages) Close() error { return nil }
 func TestPipeline_SuppressesRedundantMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sent, news := &sentMessages{responses: make(chan raft.AppendFuture), silent: true}, new(News)
-		p := newPipeline(sent, news, func() time.Duration { return 0 })
+		p := WrapPipeline(sent, "follower", news, nil)
 		defer p.Close()
 		const commitTimeout = 5 * time.Millisecond
 		var commit atomic.Uint64

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -133,4 +134,35 @@ func FuzzQuickCall(f *testing.F) {
 			t.Errorf("%q is read as %q, %q and sent as %q, %v", b, name, body, written.Bytes(), err)
 		}
 	})
+}
+
+// Concurrent calls share a connection and are handled at the same time. Each gets its own response.
+func TestQuickCall_Concurrent(t *testing.T) {
+	const callers = 20
+	var arrived sync.WaitGroup
+	arrived.Add(callers)
+	p := newQuickPair(t, newCallServer(func(_ context.Context, _ string, body []byte) ([]byte, error) {
+		if len(body) == 0 {
+			<-time.After(2 * LeastDistance) // shows the server that this handler asks other nodes
+			return nil, nil
+		}
+		arrived.Done()
+		arrived.Wait()
+		return body, nil
+	}, nil))
+	if _, err := p.call(t.Context(), p.addr, CallReadIndex, nil); err != nil {
+		t.Fatal(err)
+	}
+	var calls sync.WaitGroup
+	for i := range byte(callers) {
+		calls.Go(func() {
+			if got, err := p.call(t.Context(), p.addr, CallReadIndex, []byte{i}); err != nil || !bytes.Equal(got, []byte{i}) {
+				t.Errorf("got %v, %v; want [%d]", got, err, i)
+			}
+		})
+	}
+	calls.Wait()
+	if got := p.dialed.Load(); got != 1 {
+		t.Errorf("got %d connections, want 1", got)
+	}
 }

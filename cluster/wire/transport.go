@@ -101,7 +101,7 @@ func OpenTCP(o Options) (Network, error) {
 		Logger:          raftlogger.New(o.Logger, "raft-net"),
 		Stream:          raftStream{n.raftConns, n},
 		MaxPool:         raftPool,
-		MaxRPCsInFlight: maxRequests,
+		MaxRPCsInFlight: MaxRequests,
 		Timeout:         dialTimeout, // applies only to dialing; pacedConn sets the message deadlines
 	}), address: o.Address, offer: o.Offer, news: o.News, roundTrips: o.RoundTrips}
 	n.client = newCallClient(n.dialPeer)
@@ -147,10 +147,7 @@ func (t *raftTransport) AppendEntriesPipeline(id raft.ServerID, target raft.Serv
 	if err != nil {
 		return nil, err
 	}
-	return newPipeline(p, t.news, func() time.Duration {
-		roundTrip, _ := t.roundTrips.To(id)
-		return roundTrip
-	}), nil
+	return WrapPipeline(p, id, t.news, t.roundTrips), nil
 }
 
 // AppendEntries sends entries or a heartbeat.

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// maxRequests limits the unanswered requests of a pipeline, including commit notices.
-	maxRequests = 128
+	// MaxRequests limits the unanswered requests of a pipeline, including commit notices.
+	MaxRequests = 128
 	// queuedWrites is how many requests with entries may be at a follower: one that it stores, and the next one.
 	queuedWrites = 2
 	// maxWindowBytes limits the entries that a pipeline retains until they are acknowledged, but for its last request.
