@@ -14,12 +14,16 @@ import (
 
 // measured maps metric names to their names in the history.
 func measured() map[string]string {
-	return map[string]string{
+	names := map[string]string{
 		"cairn_log_rolls_total": "rolls", "cairn_savepoints_total": "savepoints", "cairn_raft_snapshots_total": "snapshots",
 		"cairn_raft_installs_total": "installs", "cairn_index_flushes_total": "flushes", "cairn_index_compactions_total": "compactions",
 		"cairn_index_write_stalls_total": "write stalls", "cairn_leadership_changes_total": "leadership changes",
 		"cairn_log_saved_bytes": "packing", "cairn_scrub_passes_total": "scrubs",
 	}
+	for _, at := range overlapOccasions {
+		names[`cairn_entry_overlaps_total{at="`+at+`"}`] = "overlaps at " + at
+	}
+	return names
 }
 
 // counters sums each node's metrics across restarts. It misses increments in the last second before a process exits.

@@ -37,6 +37,7 @@ type settings struct {
 	nemeses   []string
 	partial   []string
 	length    time.Duration
+	roundTrip time.Duration
 	rate      float64
 	seed      uint64
 	out       string
@@ -97,6 +98,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 	f.StringVar(&nemeses, "nemesis", "kill,pause,partition", "comma-separated fault types, all or none")
 	f.StringVar(&partials, "partial", "none", "comma-separated partial faults that follow, for 20 s each (needs FUSE): all, none, "+strings.Join(partial.Names(), ", "))
 	f.DurationVar(&s.length, "time", time.Minute, "duration of the fault-injection phase")
+	f.DurationVar(&s.roundTrip, "round-trip", 0, "round trip between the nodes, as if each were in a zone of its own")
 	f.Float64Var(&s.rate, "rate", 200, "operations per second")
 	f.Uint64Var(&s.seed, "seed", 0, "seed of all random choices; 0 = a random one, which is printed")
 	f.StringVar(&s.out, "out", "jepsen-report", "directory for the report; an earlier report there is replaced")
@@ -180,6 +182,8 @@ func (s *settings) validate() error {
 		return errors.New("-standby cannot be used with nine nodes, or with -upgrade-from because the older binary may not support standbys")
 	case s.length < time.Second || s.length > 24*time.Hour:
 		return fmt.Errorf("-time: %s is not between 1 s and 24 h", s.length)
+	case s.roundTrip < 0 || s.roundTrip > 200*time.Millisecond:
+		return fmt.Errorf("-round-trip: %s is not between 0 and 200 ms", s.roundTrip)
 	case s.rate < 1 || s.rate > 5000:
 		return fmt.Errorf("-rate: %g is not between 1 and 5000", s.rate)
 	case len(s.workloads) == 0 && s.again == "":
@@ -211,6 +215,9 @@ func (s *settings) command() string {
 		s.nodes, strings.Join(s.workloads, ","), cmp.Or(strings.Join(s.nemeses, ","), "none"), s.length, s.rate, s.seed)
 	if len(s.partial) > 0 {
 		text += " -partial " + strings.Join(s.partial, ",")
+	}
+	if s.roundTrip > 0 {
+		text += " -round-trip " + s.roundTrip.String()
 	}
 	if s.naive {
 		text += " -naive-timeouts"
@@ -247,6 +254,7 @@ func checkHistory(s *settings, h *history.History, dir string, stdout io.Writer)
 			fmt.Fprintf(stdout, "           %s\n", p)
 		}
 	}
+	printOverlaps(h, stdout)
 	err := timeline(h, dir, options)
 	fmt.Fprintf(stdout, "\nreport: %s\nrerun:  %s\n", dir, h.Command)
 	switch {
@@ -256,6 +264,26 @@ func checkHistory(s *settings, h *history.History, dir string, stdout io.Writer)
 		return errors.Join(errTooLittle, err)
 	}
 	return err
+}
+
+// overlapOccasions are the labels of the metric cairn_entry_overlaps_total.
+var overlapOccasions = []string{"proposal", "leader_change", "full_disk", "removal"}
+
+// printOverlaps shows which faults met several Raft entries in flight, if any entries overlapped.
+func printOverlaps(h *history.History, stdout io.Writer) {
+	var counts []string
+	total := int64(0)
+	for _, at := range overlapOccasions {
+		sum := int64(0)
+		for i := range h.Nodes {
+			sum += h.Nodes[i].Worked["overlaps at "+at]
+		}
+		total += sum
+		counts = append(counts, fmt.Sprintf("%s %d", strings.ReplaceAll(at, "_", " "), sum))
+	}
+	if total > 0 {
+		fmt.Fprintf(stdout, "\ntimes with several entries in flight: %s\n", strings.Join(counts, ", "))
+	}
 }
 
 // timeline writes Porcupine's visualization of one stream's history.

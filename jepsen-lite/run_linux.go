@@ -183,7 +183,7 @@ func (e *trial) open() (err error) {
 		args = append(args, "-archive", dir)
 	}
 	e.lab, err = lab.New(lab.Options{
-		Nodes: e.nodes, Dir: filepath.Join(e.out, "lab"), Seed: e.seed,
+		Nodes: e.nodes, Dir: filepath.Join(e.out, "lab"), Seed: e.seed, RoundTrip: e.roundTrip,
 		Binary:  cmp.Or(os.Getenv(builtOld), os.Getenv(builtBinary)), // the nemesis upgrades an older binary
 		Guarded: os.Getenv(builtOld) == "",                           // an older binary may not support the cluster secret
 		Args:    func(int) []string { return slices.Clone(args) },

@@ -19,6 +19,7 @@ minutes=$1 release=$2
 # plan ROUND SEED REPORT sets command.
 plan() {
   local real=(go run ./jepsen-lite -seed "$2" -out "$3" -nodes $(($2 % 3 ? 3 : 5))) sim=(make sim "SEED=$2") bugs
+  real+=(-round-trip "$(($2 % 2 * 10))ms")
   local slow=(leader-{stalled-apply,slow-apply,loss-10,loss-30,flapping,throttled} follower-loss-20 all-disks-slow)
   case $1 in
     damage) command=("${real[@]}" -nemesis damage -time 2m) ;;

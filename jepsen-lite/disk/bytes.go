@@ -213,6 +213,11 @@ func (v *volume) StatFs(_ <-chan struct{}, _ *fuse.InHeader, out *fuse.StatfsOut
 	out.Blocks = s.Blocks * scale / pageSize
 	out.Bfree = s.Bfree * scale / pageSize
 	out.Bavail = s.Bavail * scale / pageSize
+	if free := v.faults.free.Load(); free != nil {
+		v.faults.reportedFull.Add(1)
+		out.Bfree = *free / pageSize
+		out.Bavail = out.Bfree
+	}
 	out.Files, out.Ffree = s.Files, s.Ffree
 	return fuse.OK
 }

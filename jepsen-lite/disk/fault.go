@@ -55,6 +55,9 @@ type active struct {
 type faults struct {
 	failed, stalled, torn atomic.Int64
 
+	free         atomic.Pointer[uint64] // the free bytes to report; nil for those of the backing directory
+	reportedFull atomic.Int64
+
 	now atomic.Pointer[[]*active] // copy-on-write list of the active faults; writers hold mu
 
 	mu     sync.Mutex
@@ -66,6 +69,17 @@ func newFaults() *faults {
 	f := &faults{power: make(chan struct{})}
 	f.now.Store(&[]*active{})
 	return f
+}
+
+// Fill makes the disk report only so many free bytes, as if another program had used the rest. Writes still succeed.
+// release returns how often the free space was queried meanwhile.
+func (d *Disk) Fill(free uint64) (release func() int64) {
+	f := d.v.faults
+	f.free.Store(&free)
+	return func() int64 {
+		f.free.Store(nil)
+		return f.reportedFull.Swap(0)
+	}
 }
 
 // Inject activates a fault until release or Unmount is called. release is idempotent.

@@ -23,6 +23,8 @@ type Options struct {
 	// Guarded makes the nodes require TLS and a token, see Admit.
 	Guarded bool
 
+	RoundTrip time.Duration // between any two nodes, in addition to the delays of Degrade
+
 	Seed uint64 // seeds packet loss and delays
 }
 
@@ -65,6 +67,11 @@ func New(opts Options) (*Lab, error) {
 	if opts.Guarded {
 		if err := l.certify(); err != nil {
 			return nil, errors.Join(fmt.Errorf("make a certificate: %w", err), l.Close())
+		}
+	}
+	for _, k := range allLinks() {
+		if k.From != Client && k.To != Client {
+			l.net.links[k.From][k.To].distance = opts.RoundTrip / 2
 		}
 	}
 	home, err := currentNamespace()

@@ -40,6 +40,7 @@ func (t *Traffic) add(o Traffic) {
 type link struct {
 	net      *ethernet
 	from, to int
+	distance time.Duration // delays every packet; set before the first one
 
 	mu      sync.Mutex
 	cut     bool
@@ -80,7 +81,7 @@ func (l *link) carry(frame []byte) {
 		l.free = l.free.Add(time.Duration(len(frame)) * time.Second / time.Duration(l.quality.Rate))
 		due = l.free
 	}
-	due = due.Add(l.quality.Delay)
+	due = due.Add(l.distance + l.quality.Delay)
 	if l.quality.Jitter > 0 {
 		due = due.Add(time.Duration(l.rng.Int64N(int64(l.quality.Jitter))))
 	}

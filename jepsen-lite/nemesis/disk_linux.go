@@ -3,6 +3,7 @@ package nemesis
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"cairn/internal/sleep"
@@ -11,7 +12,9 @@ import (
 )
 
 // NeedsDisks reports whether a kind of fault requires World.Disks.
-func NeedsDisks(kind string) bool { return kind == "power" || kind == "disk" || kind == "usurp" }
+func NeedsDisks(kind string) bool {
+	return slices.Contains([]string{"power", "disk", "full", "usurp"}, kind)
+}
 
 // power kills nodes, and their disks lose all or a part of the data that was not fsynced.
 func (w *World) power(ctx context.Context) (*fault, error) {
@@ -39,6 +42,30 @@ func (w *World) power(ctx context.Context) (*fault, error) {
 		nodes:  nodes,
 		leader: leads,
 		heal:   func(context.Context) (map[string]int64, error) { return bit, w.start(nodes) },
+	}, nil
+}
+
+// fillDisks leaves less than the default reserve free on the disks of all nodes that have no other fault.
+func (w *World) fillDisks(ctx context.Context) (*fault, error) {
+	nodes := w.free()
+	if len(nodes) == 0 {
+		return nil, nil
+	}
+	var releases []func() int64
+	for _, n := range nodes {
+		releases = append(releases, w.Disks[n.Number()].Fill(300<<20))
+	}
+	_ = sleep.For(ctx, 2*time.Second) // nodes check their disks at least this often; the caller notices if ctx is done
+	return &fault{
+		what:  fmt.Sprintf("the disks of %s are nearly full", names(nodes)),
+		nodes: nodes,
+		heal: func(context.Context) (map[string]int64, error) {
+			queries := int64(0)
+			for _, release := range releases {
+				queries += release()
+			}
+			return map[string]int64{"queries of free space": queries}, nil
+		},
 	}, nil
 }
 

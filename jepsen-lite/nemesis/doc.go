@@ -27,6 +27,7 @@ func kinds() []kind {
 		{"slow", "links are slow or lose packets"},
 		{"power", "nodes are killed and lose data that was not fsynced, as in a power failure (needs FUSE)"},
 		{"disk", "a disk fails (EIO), tears a write or stalls (needs FUSE)"},
+		{"full", "the disks have less free space than their reserve (needs FUSE)"},
 		{"corrupt", "bits flip in the headers, dictionaries, blocks and trailers of a node's segments, and in its state"},
 		{"damage", "any files of a minority get flipped bits or zeroed sectors, or are truncated, deleted or rolled back, before an election"},
 		{"recover", "a node is killed and its data is copied; the run ends with 'cairn recover' on the copy"},

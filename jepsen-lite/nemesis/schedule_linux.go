@@ -40,7 +40,7 @@ func strikes() map[string]strike {
 	return map[string]strike{
 		"kill": (*World).kill, "pause": (*World).pause, "partition": (*World).partition, "slow": (*World).slow,
 		"power": (*World).power, "disk": (*World).failDisk, "usurp": (*World).usurp, "membership": (*World).membership,
-		"install": (*World).absence, "restart": (*World).restart, "upgrade": (*World).upgrade,
+		"install": (*World).absence, "restart": (*World).restart, "upgrade": (*World).upgrade, "full": (*World).fillDisks,
 		"archive": (*World).unmount, "corrupt": (*World).corrupt, "damage": (*World).damageFiles, "recover": (*World).survivor,
 	}
 }

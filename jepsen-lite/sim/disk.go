@@ -36,7 +36,8 @@ type disk struct {
 	delay func()       // blocks for the duration of a sync
 	fuse  atomic.Int64 // number of changes until burn is called; 0 = never
 	burn  func()
-	apply func() // blocks for the duration of a write to a segment; may be nil
+	apply func()        // blocks for the duration of a write to a segment; may be nil
+	free  *atomic.Int64 // the bytes that it reports as available; may be nil
 }
 
 func newDisk(fs vfs.FS, delay, burn func()) *disk {
@@ -47,6 +48,20 @@ func newDisk(fs vfs.FS, delay, burn func()) *disk {
 
 // Unwrap returns the file system below.
 func (d *disk) Unwrap() vfs.FS { return d.FS }
+
+// diskReserve is small, because a node fills a quarter of it with files.
+const diskReserve = 256 << 10
+
+// plentyOfSpace is the free space of a disk without a fault.
+const plentyOfSpace = 1 << 40
+
+// GetDiskUsage reports the free space that a fault has chosen. The total only determines the node's reserve.
+func (d *disk) GetDiskUsage(path string) (vfs.DiskUsage, error) {
+	if d.free == nil {
+		return d.FS.GetDiskUsage(path)
+	}
+	return vfs.DiskUsage{AvailBytes: uint64(d.free.Load()), TotalBytes: 4 * diskReserve}, nil
+}
 
 // before is called before each operation. No operation fails.
 func (d *disk) before(op errorfs.Op) error {

@@ -44,6 +44,7 @@ var faults = []struct {
 	{"usurp", "network", 2, (*nemesis).usurp},
 	{overstay, "network", 1, (*nemesis).overstay},
 	{"slow-disk", "other", 3, (*nemesis).slowDisk},
+	{"full-disk", "other", 3, (*nemesis).fullDisk},
 	{"clock", "other", 3, (*nemesis).clock},
 	{"transfer", "other", 3, (*nemesis).transfer},
 }
@@ -343,6 +344,24 @@ func (n *nemesis) slowDisk(ctx context.Context) (string, []*host, map[string]int
 		after += h.stalled.Load()
 	}
 	return fmt.Sprintf("syncs of %s take up to %s", hostNames(hosts), longest), hosts, map[string]int64{"stalled": after - before}
+}
+
+// fullDisk uses up a part of the disk reserve of some hosts, or all of it. Their writes still succeed.
+func (n *nemesis) fullDisk(ctx context.Context) (string, []*host, map[string]int64) {
+	hosts := n.some()
+	free := n.rng.Int64N(diskReserve / 2)
+	for _, h := range hosts {
+		h.free.Store(free)
+	}
+	n.wait(ctx, 3*time.Second, 6*time.Second) // nodes look every two seconds
+	running := int64(0)
+	for _, h := range hosts {
+		h.free.Store(plentyOfSpace)
+		if h.current() != nil {
+			running++
+		}
+	}
+	return fmt.Sprintf("the disks of %s have %d bytes free", hostNames(hosts), free), hosts, map[string]int64{"running nodes": running}
 }
 
 // clock changes the clocks of some nodes.

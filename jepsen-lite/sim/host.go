@@ -31,6 +31,7 @@ type host struct {
 	stall   atomic.Int64 // maximum extra delay of each disk sync, in nanoseconds
 	latency atomic.Int64 // minimum duration of each sync, nanoseconds
 	stalled atomic.Int64 // number of syncs that took longer because of stall
+	free    atomic.Int64 // bytes available on the disk
 
 	damaged atomic.Bool // a fault has damaged its files, so its node may refuse to start
 
@@ -55,7 +56,9 @@ type run struct {
 }
 
 func newHost(w *world, i int) *host {
-	return &host{world: w, number: i + 1, name: fmt.Sprintf("n%d", i+1), address: fmt.Sprintf("10.0.0.%d", i+1), fs: crashfs.New()}
+	h := &host{world: w, number: i + 1, name: fmt.Sprintf("n%d", i+1), address: fmt.Sprintf("10.0.0.%d", i+1), fs: crashfs.New()}
+	h.free.Store(plentyOfSpace)
+	return h
 }
 
 // current returns the host's node process if it has finished starting, and otherwise nil.
@@ -91,6 +94,7 @@ func (h *host) start(fuse int64) {
 		}
 	})
 	r.disk.apply = h.awaitApply
+	r.disk.free = &h.free
 	r.disk.fuse.Store(fuse)
 	h.run = r
 	h.past.Go(r.live)
@@ -196,7 +200,7 @@ func (r *run) options() node.Options {
 	h, w := r.host, r.host.world
 	return node.Options{
 		Dir: dataDir, FS: r.disk, ID: h.name, Version: "sim", Stores: raftStores{r.disk},
-		SavepointBytes: w.sizes.savepoint, CacheBytes: 1 << 20, StreamCache: 256 << 10,
+		SavepointBytes: w.sizes.savepoint, CacheBytes: 1 << 20, StreamCache: 256 << 10, DiskReserve: diskReserve,
 		Cluster: cluster.Config{
 			Members: cluster.Members{
 				HTTP:        "http://" + h.address,

@@ -24,6 +24,8 @@ var (
 // network simulates the network between nodes. While a link is cut, TCP traffic (Raft, RPCs, HTTP) blocks until the sender times out, and
 // UDP gossip packets are dropped.
 type network struct {
+	roundTrip time.Duration // added between any two nodes; set before they start
+
 	mu       sync.Mutex
 	rng      *rand.Rand           // guarded by mu
 	ends     map[string]*endpoint // by address; guarded by mu
@@ -221,10 +223,11 @@ func (n *network) at(address string) *endpoint {
 	return n.ends[address]
 }
 
-// delayLocked returns a message's latency: 0.1 to 1 ms, plus any delay injected on the link, plus 200 ms for each TCP retransmission.
+// delayLocked returns a message's latency: 0.1 to 1 ms, plus the distance and any delay injected on the link, plus
+// 200 ms for each TCP retransmission.
 func (n *network) delayLocked(w way) time.Duration {
 	q := n.links[w]
-	d := 100*time.Microsecond + time.Duration(n.rng.Int64N(int64(900*time.Microsecond)))
+	d := n.roundTrip/2 + 100*time.Microsecond + time.Duration(n.rng.Int64N(int64(900*time.Microsecond)))
 	if q.delay > 0 {
 		n.slowed.Add(1)
 		d += time.Duration(n.rng.Int64N(int64(q.delay)))

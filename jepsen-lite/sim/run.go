@@ -107,6 +107,9 @@ func (w *world) live(o Options) *history.History {
 		w.sizes = sizes{segment: 1 << 20, commitTimeout: w.sizes.commitTimeout, stallTimeout: time.Hour}
 		load.Names, load.Rate = []string{"append", "retry"}, rate/4
 	}
+	if o.Fault == "full-disk" { // so that several entries are in flight at the moment when the leader notices
+		load.Rate = 5 * rate
+	}
 	if o.idle() {
 		load.Names = nil
 	}

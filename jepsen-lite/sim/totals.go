@@ -10,6 +10,9 @@ import (
 	"cairn/jepsen-lite/history"
 )
 
+// overlaps is the metric that counts the times when several entries were in flight.
+const overlaps = "cairn_entry_overlaps_total"
+
 // Totals adds up the results of runs. The zero value is ready to use.
 type Totals struct {
 	Runs, Invalid  int
@@ -72,6 +75,10 @@ func (t *Totals) String() string {
 		{"rolls", "cairn_log_rolls_total"}, {"savepoints", "cairn_savepoints_total"},
 		{"snapshots", "cairn_raft_snapshots_total"}, {"installs", "cairn_installs_total"},
 		{"leaders won or lost", "cairn_leadership_changes_total"}, {"read index rounds", "cairn_read_index_rounds_total"},
+		{"entries that overlapped", overlaps + " proposal"},
+		{"  at leader changes", overlaps + " leader_change"},
+		{"  at full disks", overlaps + " full_disk"},
+		{"  at removals", overlaps + " removal"},
 	} {
 		line(m.name, "%.0f", t.Metrics[m.metric])
 	}

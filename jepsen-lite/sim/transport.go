@@ -108,6 +108,13 @@ func copyEntries(args *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 
 // call sends a message and waits for the response.
 func call[T any](t *transport, id raft.ServerID, target raft.ServerAddress, args any, resp *T, data *stream, timeout time.Duration) error {
+	return callInTurn(t, id, target, args, resp, data, timeout, nil)
+}
+
+// callInTurn is like call. Unless order is nil, the receiver handles the message only after its predecessor.
+func callInTurn[T any](
+	t *transport, id raft.ServerID, target raft.ServerAddress, args any, resp *T, data *stream, timeout time.Duration, order *turn,
+) error {
 	done, stop := after(timeout)
 	defer stop()
 	size := 0
@@ -120,6 +127,15 @@ func call[T any](t *transport, id raft.ServerID, target raft.ServerAddress, args
 	if err != nil {
 		return err
 	}
+	if order != nil {
+		select {
+		case <-order.previous:
+		case <-order.broken:
+			return errReset
+		case <-done:
+			return errTimeout
+		}
+	}
 	answer := make(chan raft.RPCResponse, 1)
 	rpc := raft.RPC{Command: args, RespChan: answer}
 	if data != nil {
@@ -131,6 +147,9 @@ func call[T any](t *transport, id raft.ServerID, target raft.ServerAddress, args
 		case inbox <- rpc:
 			inbox = nil // it is delivered, so only the response remains
 		case r := <-answer:
+			if order != nil {
+				close(order.handled)
+			}
 			if err := cmp.Or(peer.respond(done, t.end, 0), r.Error); err != nil {
 				return err
 			}

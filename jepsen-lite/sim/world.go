@@ -41,6 +41,9 @@ type sizes struct {
 	commitTimeout, stallTimeout            time.Duration
 }
 
+// roundTrips are the distances between the nodes, by seed. Their number is prime to those of the seed's other choices.
+var roundTrips = []time.Duration{0, 60 * time.Millisecond, 0, 20 * time.Millisecond, 2 * time.Millisecond}
+
 func newWorld(seed uint64, nodes int, log *journal) *world {
 	rng := rand.New(rand.NewPCG(seed, 0xCA1))
 	w := &world{
@@ -51,6 +54,7 @@ func newWorld(seed uint64, nodes int, log *journal) *world {
 			commitTimeout: 100 * time.Millisecond,
 		},
 	}
+	w.net.roundTrip = roundTrips[seed%uint64(len(roundTrips))]
 	for i := range nodes {
 		w.hosts = append(w.hosts, newHost(w, i))
 	}
@@ -118,6 +122,9 @@ func (w *world) count(n *node.Node) {
 		for _, m := range f.Metric {
 			if c := m.GetCounter(); c != nil {
 				w.totals[f.GetName()] += c.GetValue()
+				for _, label := range m.Label {
+					w.totals[f.GetName()+" "+label.GetValue()] += c.GetValue()
+				}
 			}
 		}
 	}
