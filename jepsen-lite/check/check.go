@@ -86,7 +86,7 @@ type checker struct {
 	check        func(*evidence, Options, *Verdict)
 }
 
-var checkers = []checker{linearizable, acknowledged, finalLog, equalNodes, realTime, atomic, conditions, totals, guards, reads, rows, schemas, erasures, deletion, decisions, work, orders, restore, followers, recovery, liveness, processes, meaning}
+var checkers = []checker{linearizable, acknowledged, finalLog, equalNodes, realTime, atomic, conditions, totals, guards, reads, sessions, rows, schemas, erasures, deletion, decisions, work, orders, restore, followers, recovery, liveness, processes, meaning}
 
 // All runs every checker. The most important ones come first.
 func All(h *history.History, o Options) []Verdict { return runAll(checkers, h, o) }

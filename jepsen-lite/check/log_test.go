@@ -35,6 +35,7 @@ func TestAll_GoodHistory(t *testing.T) {
 		"orders":          "0 orders finished, 0 of them shipped",
 		"restore":         "no process was restored",
 		"reads":           "1 linearizable read and 1 local read with 3 events",
+		"sessions":        "0 reads in 0 sessions",
 		"followers":       "10 deliveries in 4 connections of 2 followers",
 		"recovery":        "recovered from 1 fault, median 150ms, worst 150ms; not measured: 0 within another fault, 0 with too little time after",
 		"liveness":        "0 probes in 0 episodes",

@@ -40,6 +40,8 @@ type Actor struct {
 	shares   bool // the group of the workload is defined
 
 	held []heldName // the oldest first
+
+	session *session // nil except in the workload of that name
 }
 
 // Number identifies the client in the history.
@@ -67,6 +69,14 @@ func (a *Actor) Run(ctx context.Context, pause time.Duration, step func(*Actor, 
 // AnyNode returns the number of a node, from 0.
 func (a *Actor) AnyNode() int { return a.rng.IntN(len(a.of.clients)) }
 
+// via returns the client for an operation on a node, and the node's name in the history.
+func (a *Actor) via(node int) (*client.Client, string) {
+	if a.session != nil {
+		return a.session.active, history.AnyNode
+	}
+	return a.of.clients[node], a.of.opts.Nodes[node].Name
+}
+
 // Name makes the name of a stream, a tag or an id within the scope.
 func (a *Actor) Name(format string, args ...any) string {
 	return a.of.opts.Scope.Prefix() + fmt.Sprintf(format, args...)
@@ -91,7 +101,8 @@ func (a *Actor) Event(stream, typ string, amount int64, size int) event.Event {
 
 // Append sends an append to a node and records the result.
 func (a *Actor) Append(ctx context.Context, node int, what event.Append) (client.Result, history.Outcome) {
-	answer, op := a.AppendWith(ctx, a.of.clients[node], a.of.opts.Nodes[node].Name, what)
+	c, name := a.via(node)
+	answer, op := a.AppendWith(ctx, c, name, what)
 	return answer, op.Outcome
 }
 
@@ -117,8 +128,10 @@ func (a *Actor) AppendWith(ctx context.Context, c *client.Client, node string, w
 
 // Read reads from a node and records the result. Stream "" is the whole log, or all of the scope.
 func (a *Actor) Read(ctx context.Context, node int, what history.Read) (seen []history.Event, ok bool) {
-	c, o := a.of.clients[node], client.ReadOptions{Limit: what.Limit, Local: what.Local, MinPosition: what.MinPosition, Raw: what.Raw}
+	c, _ := a.via(node)
+	o := client.ReadOptions{Limit: what.Limit, Local: what.Local, MinPosition: what.MinPosition, Raw: what.Raw}
 	op := a.begin(node)
+	what.Local = what.Local || a.session != nil
 	op.Read = &what
 	var page client.Page
 	var err error

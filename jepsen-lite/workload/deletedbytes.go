@@ -31,7 +31,8 @@ func (a *Actor) passBy(ctx context.Context) {
 // Delete deletes a stream or its first versions, and records the result.
 func (a *Actor) Delete(ctx context.Context, node int, what history.Delete) (done bool) {
 	op := a.begin(node)
-	answer, err := a.of.clients[node].Delete(ctx, what.Stream, client.DeleteOptions{Before: what.Before})
+	c, _ := a.via(node)
+	answer, err := c.Delete(ctx, what.Stream, client.DeleteOptions{Before: what.Before})
 	what.Events, what.First = answer.Events, answer.First
 	op.Delete = &what
 	a.end(op, err)

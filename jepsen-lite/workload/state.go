@@ -17,7 +17,9 @@ const patience = 30 * time.Second
 // readState reads rows of a projection and records the result.
 func (a *Actor) readState(ctx context.Context, node int, what history.StateRead) {
 	op := a.begin(node)
-	err := answerState(ctx, a.of.clients[node], &what)
+	c, _ := a.via(node)
+	err := answerState(ctx, c, &what)
+	what.Local = what.Local || a.session != nil
 	var absent *client.Problem
 	if client.IsNotFound(err) && errors.As(err, &absent) && absent.Position > 0 {
 		what.Missing = true
@@ -109,7 +111,8 @@ func (a *Actor) Register(ctx context.Context, node int, typ string, number uint3
 
 // begin starts an operation; end records it with its result.
 func (a *Actor) begin(node int) history.Op {
-	return history.Op{Client: a.number, Workload: a.workload, Node: a.of.opts.Nodes[node].Name, Start: a.of.opts.Recorder.Now()}
+	_, name := a.via(node)
+	return history.Op{Client: a.number, Workload: a.workload, Node: name, Start: a.of.opts.Recorder.Now()}
 }
 
 func (a *Actor) end(op history.Op, err error) history.Op {

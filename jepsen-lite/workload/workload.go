@@ -87,8 +87,22 @@ func loads() []load {
 		{Deletion, "streams are deleted, recreated, read from earlier versions, and written to by late retries", 4, 4, visitProjections.define, (*Actor).stepDeletion},
 		{"work", "workers share a consumer group; some crash, stall or repeat requests; timers append events later", 6, 4, nil, (*Actor).stepWork},
 		{"process", "workers run three versions of a durable workflow; some crash, and operators cancel and terminate processes", 8, 4, nil, (*Actor).stepProcess},
+		{sessionWorkload, "users with session reads write, read events and rows, and move between nodes and processes", 4, 2, sessionProjections.define, (*Actor).stepSession},
 		{Reuse, "names are freed by deleting their streams, and claimed again at any node, including a deposed leader", 1, 20, nil, (*Actor).stepReuse},
 	}
+}
+
+// prepare sets up one of the workload's clients.
+func (l *load) prepare(ctx context.Context, a *Actor, first bool) error {
+	if first && l.begin != nil {
+		if err := l.begin(a, ctx); err != nil {
+			return err
+		}
+	}
+	if l.name == sessionWorkload {
+		return a.openSession()
+	}
+	return nil
 }
 
 // follow is the subscription workload. It has no steps.
@@ -179,13 +193,14 @@ func Start(ctx context.Context, o Options) (*Run, error) {
 		for i := range l.clients {
 			r.actors++
 			a := r.newActor(r.actors, l.name, group)
-			if i == 0 && l.begin != nil {
-				if err := l.begin(a, ctx); err != nil {
-					r.Stop()
-					return nil, fmt.Errorf("set up workload %s: %w", l.name, err)
-				}
+			if err := l.prepare(ctx, a, i == 0); err != nil {
+				r.Stop()
+				return nil, fmt.Errorf("set up workload %s: %w", l.name, err)
 			}
-			r.loads.Go(func() { a.Run(running, pause, l.step) })
+			r.loads.Go(func() {
+				defer a.session.close()
+				a.Run(running, pause, l.step)
+			})
 		}
 	}
 	if slices.Contains(o.Names, follow) {
