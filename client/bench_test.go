@@ -13,6 +13,7 @@ import (
 
 	"cairn/client/internal/clienttest"
 	"cairn/event"
+	"cairn/event/frames"
 )
 
 // BenchmarkAppend measures what an append costs the client and the connection if the node responds at
@@ -132,4 +133,37 @@ func BenchmarkPage(b *testing.B) {
 			b.Fatal(len(p.Events), err)
 		}
 	}
+}
+
+// BenchmarkEventDecoders compares the three ways in which the client decodes an event.
+func BenchmarkEventDecoders(b *testing.B) {
+	e := event.Event{
+		Position: 812345, Stream: "order-7", Version: 3, Time: 1767225845000000006, ID: event.NewID(), Type: "OrderPlaced", Tags: []string{"customer:7"},
+		Data: []byte(`{"customer":"c-7","items":[{"sku":"tea-250","count":2,"price":4.5},{"sku":"cup","count":1,"price":12}],"note":"Leave it at the door"}`),
+	}
+	text := event.AppendJSON(nil, &e)
+	b.Run("general", func(b *testing.B) {
+		for b.Loop() {
+			if _, err := event.DecodeEvent(text); err != nil {
+				b.Fatal(err)
+			}
+		}
+	})
+	b.Run("layout", func(b *testing.B) {
+		var p eventParser
+		for b.Loop() {
+			if _, err := p.only(text); err != nil {
+				b.Fatal(err)
+			}
+		}
+	})
+	b.Run("frames", func(b *testing.B) {
+		frame := frames.Append(nil, &e)
+		events := make([]event.Event, 0, 1)
+		for b.Loop() {
+			if got, _, err := frames.Decode(events, frame); err != nil || len(got) != 1 {
+				b.Fatalf("got %d events and error %v, want 1 event", len(got), err)
+			}
+		}
+	})
 }

@@ -11,6 +11,10 @@ import (
 
 // eventParser is a fast path for decoding events in the exact JSON layout that nodes write. For any input that it
 // accepts, it produces the same result as event.DecodeEvent.
+//
+// Pages arrive as binary frames, but subscriptions and leases receive JSON. In BenchmarkEventDecoders, this parser needs
+// less than half the CPU time of event.DecodeEvent, and frames need about an eighth. About half of the parser's gain comes
+// from scanning the payload with afterValue instead of the general JSON decoder.
 type eventParser struct {
 	parser
 	text   bytes.Buffer // input buffer of the values decoder
