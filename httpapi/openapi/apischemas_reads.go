@@ -65,6 +65,7 @@ type ReadAnswer struct {
 		Log            string         `json:"log,omitzero"`             // Same as the `Cairn-Log` header.
 		Rewritten      uint64         `json:"rewritten,omitzero"`       // Same as the `Cairn-Rewritten` header.
 		SystemVersions string         `json:"system_versions,omitzero"` // Same as the `Cairn-System-Versions` header.
+		Applied        uint64         `json:"applied,omitzero"`         // Same as the `Cairn-Applied` header.
 		Body           map[string]any `json:"body,omitzero"`            // The page or problem document. This is always the last field.
 	}
 	Kind2 apischema.Problem

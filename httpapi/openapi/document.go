@@ -130,6 +130,8 @@ func (d *describer) answer(g *request.Response, write bool) (o Object) {
 		headers = append(headers, "Cairn-Position", "Cairn-Log", "Cairn-Node")
 		if write {
 			headers = append(headers, "Cairn-Leader")
+		} else {
+			headers = append(headers, "Cairn-Applied")
 		}
 	}
 	var all Object

@@ -102,7 +102,7 @@ func (r *lineRead) SetWriteDeadline(time.Time) error { return nil }
 func (r *lineRead) WriteHeader(status int) { r.status, r.line.B = status, r.line.B[:0] }
 
 // maxEnvelope is an upper bound on the size of a response line without its body.
-const maxEnvelope = 320
+const maxEnvelope = 352
 
 // Write appends part of the body. Its JSON contains no newline except a trailing one.
 func (r *lineRead) Write(b []byte) (int, error) {
@@ -129,6 +129,9 @@ func (r *lineRead) end() {
 	}
 	if versions := r.header["Cairn-System-Versions"]; len(versions) > 0 {
 		b = request.AppendText(append(b, `,"system_versions":`...), versions[0])
+	}
+	if applied := r.header["Cairn-Applied"]; len(applied) > 0 {
+		b = append(append(b, `,"applied":`...), applied[0]...)
 	}
 	if len(r.line.B) > 0 {
 		b = append(b, `,"body":`...)

@@ -53,6 +53,7 @@ type Exchange struct {
 	inPath      string   // still percent-encoded stream name, if the router matched PathStreamEvents
 	Log         string   // log ID from the Cairn-Log request header; empty if absent
 	Status      int      // HTTP status; 0 until the response header is written
+	position    uint64   // the argument of the last SetPosition
 	Caller      *access.Caller
 	fromNode    bool            // the request comes from another node and skips permission checks
 	write       bool            // the route modifies state
@@ -84,6 +85,8 @@ func (x *Exchange) WriteHeader(status int) {
 			if _, leader := x.Node.Cluster.Leader(); leader != "" {
 				x.Header()["Cairn-Leader"] = []string{leader}
 			}
+		} else {
+			x.setApplied()
 		}
 	}
 	x.Writer.WriteHeader(status)
@@ -122,10 +125,22 @@ func (x *Exchange) SetLength(bytes int) { x.Header()["Content-Length"] = []strin
 // SetPosition sets the Cairn-Position and Cairn-Log headers to the log position that the response reflects and the
 // log's ID.
 func (x *Exchange) SetPosition(position uint64) {
+	x.position = position
 	h := x.Header()
 	h["Cairn-Position"] = []string{strconv.FormatUint(position, 10)}
 	if id := x.Node.Reads.LogID(); id != "" {
 		h["Cairn-Log"] = []string{id}
+	}
+}
+
+// setApplied sets the Cairn-Applied header if the node is beyond the position of a read. Erasures, deletions and new
+// definitions also change how earlier positions are read, so monotonic reads must continue from the applied position.
+func (x *Exchange) setApplied() {
+	if x.position == 0 {
+		return
+	}
+	if applied := x.Node.Applied(); applied > x.position {
+		x.Header()["Cairn-Applied"] = []string{strconv.FormatUint(applied, 10)}
 	}
 }
 
