@@ -43,6 +43,9 @@ func (c *Client) append(ctx context.Context, a *appendCall) (Result, error) {
 		r, err := c.appendOnce(ctx, a)
 		if err == nil {
 			c.underWay.noteSettled(a.Settles)
+			if r.Deleted { // the position of a duplicate precedes the deletion
+				c.unplaced.add()
+			}
 			return r, nil
 		}
 		again := c.underWay.noteRefused(a.Settles, err)

@@ -58,6 +58,8 @@ type oneCase struct {
 		RetryFor       string            `json:"retry_for"`
 		Schemas        map[string]uint32 `json:"schemas"`
 		Token          string            `json:"token"`
+		Fixed          bool              `json:"fixed"`
+		SessionReads   bool              `json:"session_reads"`
 	}
 	Secure, Socket bool
 	Version        uint32 `json:"cluster_version"`
@@ -97,6 +99,7 @@ type step struct {
 	FollowRows       *rowArguments `json:"follow_rows"`
 	Erase            *client.ErasureRequest
 	Do               *action
+	HandOver         *handOver `json:"hand_over"`
 	Given            *scenario
 	RefusedTimers    *struct{ Unexpected bool } `json:"refused_timers"`
 
@@ -153,7 +156,8 @@ type program struct {
 	t       *testing.T
 	cluster *cluster
 	client  *client.Client
-	folder  string // checkpoint directory
+	other   *client.Client // takes over at hand_over
+	folder  string         // checkpoint directory
 	sums    *client.Aggregate[sum]
 }
 
@@ -169,6 +173,8 @@ func (one *oneCase) run(t *testing.T) {
 	})
 	o := c.options()
 	cfg := client.Config{Nodes: o.Nodes, Token: cmp.Or(one.Client.Token, o.Token), Schemas: one.Client.Schemas, AttemptTimeout: duration(one.Client.AttemptTimeout), RetryFor: duration(one.Client.RetryFor)}
+	cfg.Fixed = one.Client.Fixed
+	cfg.SessionReads = one.Client.SessionReads
 	if o.CA != "" {
 		cfg.CA = []byte(o.CA)
 	}
@@ -177,6 +183,10 @@ func (one *oneCase) run(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(p.client.Close)
+	if p.other, err = client.New(cfg); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.other.Close)
 	p.steps(one.Steps)
 }
 
@@ -305,6 +315,8 @@ func (p *program) call(ctx context.Context, s *step) (any, error) {
 	switch {
 	case s.Do != nil:
 		return p.cluster.do(s.Do)
+	case s.HandOver != nil:
+		return nil, p.handOver(ctx, s.HandOver)
 	case s.Append != nil:
 		return p.append(ctx, s.Append)
 	case s.AppendAt != nil:

@@ -27,6 +27,7 @@ import (
 //	mix     the request arrives, and the client gets the response to another one
 //	precede another program's request arrives first
 //	lag     like precede, except that a local read does not see the other request yet, as on a lagging follower
+//	stale   a local read gets the oldest earlier response that its min_position allows
 //	late    the connection is closed, and the request arrives only at the action "deliver"
 //	refuse  the client gets a problem; without a code, it gets a proxy's 502 page. With for, Retry-After says how long
 //	        to wait, and a request that comes earlier is refused for good
@@ -43,7 +44,8 @@ type fault struct {
 
 	Request *request `json:"request"` // precede, lag: the other request
 
-	again time.Time // refuse: no request may come before
+	again time.Time      // refuse: no request may come before
+	past  []pastResponse // stale: guarded by cluster.mu
 }
 
 // find returns the fault that hits a request, or nil, and counts the request.
@@ -85,6 +87,8 @@ func kindOf(r *http.Request) string {
 		return "follow"
 	case path == "/v1/cluster" || path == "/v1/limits":
 		return "cluster"
+	case path == "/readyz":
+		return "ready"
 	}
 	return "read"
 }
@@ -118,6 +122,9 @@ func (f *fault) meddle(c *cluster, x *passage, r *http.Request, node http.Handle
 		node.ServeHTTP(httptest.NewRecorder(), again)
 	case "precede", "lag":
 		f.race(c, x, r, node)
+		return
+	case "stale":
+		f.serveStale(c, x, r, node)
 		return
 	case "late":
 		body, _ := io.ReadAll(r.Body) // the node rejects an incomplete body

@@ -178,13 +178,18 @@ class Appends(Reads):
                     answer: Appended | None = await self._sharing.append(members, named, query)
                     if answer:
                         self._caller.history.note(named, answer["last_position"])
-                        return answer
+                        return self._note_deleted(answer)
                 except FailedLine as line:
                     failed = line.attempt
             response = await self._caller.do(request, failed)
         finally:
             self._appending.pop()
-        result: Appended = self._caller.decode(response.body)
+        return self._note_deleted(self._caller.decode(response.body))
+
+    def _note_deleted(self, result: Appended) -> Appended:
+        """Make session reads reflect the deletion that a duplicate reports, which follows the duplicate's position."""
+        if result.get("deleted"):
+            self._caller.session.note_unplaced()
         return result
 
     def _members(

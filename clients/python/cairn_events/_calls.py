@@ -332,7 +332,7 @@ class Caller:
         self.closed = True
         for connection in list(self._long):
             connection.abort()
-        for idle in self._idle.values():
+        for idle in list(self._idle.values()):  # a background request may add a node
             while idle:
                 idle.pop().close()
 

@@ -51,7 +51,8 @@ class Nodes:
         """Return the best node that is not in tried. Nodes that have failed come last."""
         with self.lock:
             if not tried and not self._failing:
-                best = self._leader if leader and self._leader else next(iter(self._ready), self._current)
+                nearest = next(iter(self._ready), None)
+                best = self._leader if leader and self._leader else nearest or self._current
                 if best:
                     return best
             known = [node for node in self._known(leader) if node not in tried]

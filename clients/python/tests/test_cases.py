@@ -67,6 +67,13 @@ def passes(when: dict[str, Any], then: dict[str, Any]) -> bool:
     return True
 
 
+def forged(token: str, a: dict[str, str]) -> str:
+    """Return a session token with the changes that the arguments of hand_over specify."""
+    if "position" in a:
+        return a["position"] + token.lstrip("0123456789")
+    return a.get("token", token)
+
+
 def reading(a: dict[str, Any]) -> dict[str, Any]:
     return {"from_version" if name == "from" else name: value for name, value in a.items()
             if name not in ("take", "throw", "checkpoint", "from_now")}
@@ -200,7 +207,7 @@ class Runner:
 
 class Blocking(Runner):
     def run(self) -> None:
-        with Cairn(**self.options) as self.client:
+        with Cairn(**self.options) as self.client, Cairn(**self.options) as self.other:
             self.steps(self.case["steps"])
 
     def steps(self, steps: list[dict[str, Any]]) -> None:
@@ -226,6 +233,9 @@ class Blocking(Runner):
     def call(self, name: str, a: Any, meanwhile: list[dict[str, Any]]) -> Any:
         if name == "do":
             return self.proxy.ask("/do", a)
+        if name == "hand_over":
+            self.client, self.other = self.other, self.client
+            return self.client.resume_session(forged(self.other.session_token(), a))
         if name == "reaction_id":
             return reaction(**a)
         if name == "given":
@@ -323,7 +333,7 @@ class Awaiting(Runner):
         asyncio.run(self.main())
 
     async def main(self) -> None:
-        async with AsyncCairn(**self.options) as self.client:
+        async with AsyncCairn(**self.options) as self.client, AsyncCairn(**self.options) as self.other:
             await self.steps(self.case["steps"])
 
     async def steps(self, steps: list[dict[str, Any]]) -> None:
@@ -346,6 +356,9 @@ class Awaiting(Runner):
     async def call(self, name: str, a: Any, meanwhile: list[dict[str, Any]]) -> Any:
         if name == "do":
             return await asyncio.to_thread(self.proxy.ask, "/do", a)
+        if name == "hand_over":
+            self.client, self.other = self.other, self.client
+            return await self.client.resume_session(forged(self.other.session_token(), a))
         if name == "reaction_id":
             return reaction(**a)
         if name == "given":

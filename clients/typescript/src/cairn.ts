@@ -196,7 +196,17 @@ export abstract class Client {
 
   protected constructor(platform: Platform, given: string | Options = {}) {
     if (typeof given !== "string")
-      checkOptions("Cairn", given ?? {}, ["nodes", "token", "ca", "schemas", "fixed", "sessionReads", "recordDecisions", "attemptTimeout", "retryFor"]);
+      checkOptions("Cairn", given ?? {}, [
+        "nodes",
+        "token",
+        "ca",
+        "schemas",
+        "fixed",
+        "sessionReads",
+        "recordDecisions",
+        "attemptTimeout",
+        "retryFor",
+      ]);
     const options = { ...platform.defaults(), ...(typeof given === "string" ? { nodes: given } : given) };
     const { token = "", schemas = {}, fixed = false, attemptTimeout = 3_000, retryFor = 30_000 } = options;
     const { sessionReads = false, recordDecisions = false } = options;

@@ -87,14 +87,17 @@ function summing(begin: () => { n: number }) {
 
 /** Runs the steps of one conformance case that all client libraries share. */
 class Program {
-  readonly #cairn: Cairn;
+  #cairn: Cairn;
+  /** The client that takes over at `hand_over`. */
+  #other: Cairn;
   readonly #nodes: FaultyNodes;
   readonly #folder: string;
   readonly #begin = { n: 0 };
   readonly #aggregate = aggregate({ begin: () => ({ n: 0 }), fold: summing(() => ({ n: 0 })) });
 
-  constructor(cairn: Cairn, nodes: FaultyNodes, folder: string) {
+  constructor(cairn: Cairn, other: Cairn, nodes: FaultyNodes, folder: string) {
     this.#cairn = cairn;
+    this.#other = other;
     this.#nodes = nodes;
     this.#folder = folder;
   }
@@ -141,6 +144,10 @@ class Program {
     const options = optionsOf(given, "stream", "events", "projection", "in", "at", "id");
     if (given.timers) options.timers = given.timers.map((timer: Arguments) => optionsOf(timer));
     switch (call) {
+      case "hand_over":
+        this.#cairn = this.#other;
+        this.#other = cairn;
+        return this.#cairn.resumeSession(given.token ?? cairn.sessionToken().replace(/^\d+/, given.position ?? "$&"));
       case "given":
         return passes(given);
       case "do":
@@ -410,14 +417,17 @@ for (const [i, file] of [...files, "generated"].entries()) {
     for (const one of cases) {
       test(one.name, { timeout: 120_000 }, async () => {
         const { attempt_timeout = "3s", retry_for = "30s", ...options } = one.client ?? {};
-        const cairn = new Cairn({
+        const settings = {
           ...(await faulty.begin(stringify(one))),
-          ...options,
+          ...optionsOf(options),
           attemptTimeout: milliseconds(attempt_timeout),
           retryFor: milliseconds(retry_for),
-        });
-        await new Program(cairn, faulty, await mkdtemp(join(tmpdir(), "cairn-cases-"))).run(one.steps);
+        };
+        const cairn = new Cairn(settings);
+        const other = new Cairn(settings);
+        await new Program(cairn, other, faulty, await mkdtemp(join(tmpdir(), "cairn-cases-"))).run(one.steps);
         cairn.close();
+        other.close();
       });
     }
   });

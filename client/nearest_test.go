@@ -1,0 +1,29 @@
+package client
+
+import "testing"
+
+func TestNodes_Nearest(t *testing.T) {
+	n := &nodes{seeds: []string{"a", "b", "c"}, leader: "c"}
+	for _, step := range []struct {
+		name string
+		do   func()
+		want string
+	}{
+		{"the first measurement", func() { n.noteReady(readyNode{"b", 100}, false) }, "b"},
+		{"a response from the leader", func() { n.answered("c", "c", false) }, "b"},
+		{"a slightly faster node", func() { n.noteReady(readyNode{"a", 90}, false) }, "b"},
+		{"a much faster node", func() { n.noteReady(readyNode{"a", 50}, false) }, "a"},
+		{"its failure", func() { n.failed("a") }, "b"},
+		{"its status, which does not show that it is ready", func() { n.answered("a", "", false) }, "b"},
+		{"its next measurement", func() { n.noteReady(readyNode{"a", 50}, false) }, "a"},
+		{"a failed readiness check", func() { n.noteUnready("a") }, "b"},
+	} {
+		step.do()
+		if got := n.pick(false, nil); got != step.want {
+			t.Errorf("after %s, reads go to %s, want %s", step.name, got, step.want)
+		}
+		if got := n.pick(true, nil); got != "c" {
+			t.Errorf("after %s, writes go to %s, want c", step.name, got)
+		}
+	}
+}
