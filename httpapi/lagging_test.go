@@ -207,6 +207,7 @@ func TestBehind_RevokedToken(t *testing.T) {
 		{"POST", "/v1/groups/mail/parked/drop", "{}"},
 		{"POST", "/v1/erasures?dry_run=true", `{"stream":"order-1"}`},
 		{"DELETE", "/v1/streams/order-1?dry_run=true", ""},
+		{"DELETE", "/v1/streams?prefix=order-&dry_run=true", ""},
 		{"PUT", "/v1/expiry/order?dry_run=true", `{"after":"30d"}`},
 		{"PUT", "/v1/types/Placed/schemas/1?dry_run=true", `{"schema":{}}`},
 		{"POST", "/v1/cluster/transfer", "{}"},

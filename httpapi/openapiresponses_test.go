@@ -16,6 +16,7 @@ func checkDeletions(check func(method, path, target, body string, headers ...str
 	check("DELETE", stream, "/v1/streams/new?before=2", "")
 	check("DELETE", stream, "/v1/streams/new", "")
 	check("DELETE", stream, "/v1/streams/none", "")
+	check("DELETE", "/v1/streams", "/v1/streams?prefix=new", "")
 	check("GET", stream+"/events", "/v1/streams/new/events?from=2", "")
 }
 

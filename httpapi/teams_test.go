@@ -61,7 +61,7 @@ const (
 )
 
 var verdicts = map[int]string{
-	forNobody: `DELETE /v1/streams/{stream}, POST /v1/erasures, GET /v1/erasures, GET /v1/erasures/{id}, PUT /v1/expiry/{category},
+	forNobody: `DELETE /v1/streams, DELETE /v1/streams/{stream}, POST /v1/erasures, GET /v1/erasures, GET /v1/erasures/{id}, PUT /v1/expiry/{category},
 		DELETE /v1/expiry/{category}, GET /v1/expiry, GET /debug/pprof/{profile}, POST /v1/cluster/transfer, POST /v1/cluster/upgrade,
 		PUT /v1/cluster/size, DELETE /v1/cluster/members/{id}, POST /v1/cluster/resume, GET /v1/segments, GET /v1/segments/{name},
 		HEAD /v1/segments/{name}, POST /v1/snapshots, POST /v1/backups, GET /v1/snapshots/{id}/state/{name},

@@ -110,6 +110,14 @@ func (h *indexHistory) delete() {
 	h.payments = slices.DeleteFunc(h.payments, func(p payment) bool { return p.stream == stream })
 }
 
+// offboard erases and deletes all streams with a prefix.
+func (h *indexHistory) offboard() {
+	prefix := h.payments[h.rng.IntN(len(h.payments))].stream[:3]
+	h.ask("POST", "/v1/erasures", `{"stream_prefix":"`+prefix+`","reason":"test"}`, nil)
+	h.payments = slices.DeleteFunc(h.payments, func(p payment) bool { return strings.HasPrefix(p.stream, prefix) })
+	h.check("async", func() { h.ask("DELETE", "/v1/streams?prefix="+prefix, "", nil) })
+}
+
 func (h *indexHistory) expire() {
 	h.ask("PUT", "/v1/expiry/cart", `{"after":"1s"}`, nil)
 	for _, n := range h.nodes {
@@ -166,7 +174,7 @@ func (h *indexHistory) anyQuery() (url.Values, []paymentRow) {
 	want := slices.SortedFunc(maps.Values(byKey), func(a, b paymentRow) int {
 		return cmp.Or(cmp.Compare(strings.ToLower(a.State.Owner), strings.ToLower(b.State.Owner)), a.State.Sum-b.State.Sum, cmp.Compare(a.Key, b.Key))
 	})
-	query := url.Values{"index": {"owner"}, "limit": {"2"}, "order": {h.anyOf("asc", "desc")}}
+	query := url.Values{"index": {"owner"}, "limit": {"2"}, "count": {"true"}, "order": {h.anyOf("asc", "desc")}}
 	if query.Get("order") == "desc" {
 		slices.Reverse(want)
 	}
@@ -175,16 +183,23 @@ func (h *indexHistory) anyQuery() (url.Values, []paymentRow) {
 		query.Set("range", fmt.Sprintf(`{"sum":{"gte":%d}}`, least))
 		want = slices.DeleteFunc(want, func(r paymentRow) bool { return r.State.Owner == "bo" || r.State.Sum < least })
 	}
+	if prefix := h.anyOf("", "", "cart-"); prefix != "" {
+		query.Set("prefix", prefix)
+		want = slices.DeleteFunc(want, func(r paymentRow) bool { return !strings.HasPrefix(r.Key, prefix) })
+	}
 	return query, want
 }
 
 // check reads each page of a query from a random node. It calls between after the first page.
 func (h *indexHistory) check(name string, between func()) {
 	query, want := h.anyQuery()
+	total := len(want)
 	for more := true; more; between = func() {} {
 		var page struct {
-			Rows []paymentRow
-			Next string
+			Rows   []paymentRow
+			Next   string
+			Count  int
+			Capped bool `json:"count_capped"`
 		}
 		begun := time.Now()
 		h.ask("GET", "/v1/projections/"+name+"/rows?"+query.Encode(), "", &page)
@@ -194,6 +209,10 @@ func (h *indexHistory) check(name string, between func()) {
 		}
 		if more = page.Next != ""; !slices.Equal(page.Rows, want[:n]) || more != (n < len(want)) {
 			h.t.Fatalf("%s, %v: got %+v, want %d of %+v", name, query, page, n, want)
+		}
+		mayBeCapped := time.Since(begun) >= time.Second
+		if page.Capped && !mayBeCapped || !page.Capped && page.Count != total {
+			h.t.Fatalf("%s, %v: got %+v, want a count of %d", name, query, page, total)
 		}
 		want = want[n:]
 		query.Set("after", page.Next)
@@ -211,7 +230,7 @@ func TestIndex_ClusterMatchesModel(t *testing.T) {
 	h.reindex()
 	paging := func(step func()) func() { return func() { h.check(h.anyOf("async", "guarded"), step) } }
 	steps := map[string]func(){
-		"upcast": h.upcast, "erase": h.erase, "delete": h.delete, "expire": h.expire,
+		"upcast": h.upcast, "erase": h.erase, "delete": h.delete, "expire": h.expire, "offboard": h.offboard,
 		"rename": paging(h.rename), "reindex": paging(h.reindex), "change the leader": paging(h.changeLeader), "restore": paging(h.restore),
 	}
 	order := slices.Repeat(append(slices.Sorted(maps.Keys(steps)), "erase", "erase", "upcast"), sample.Size(1, 5))

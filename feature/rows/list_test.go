@@ -46,8 +46,15 @@ func TestPages_ShortenedNearDeadline(t *testing.T) {
 			if !page.More {
 				page.Next = ""
 			}
+			if where != nil && page.More && !strings.HasPrefix(page.Next, rows.CursorPrefix) {
+				t.Errorf("next = %q, want a cursor that hides the excluded key", page.Next)
+			}
 			return page.Next, len(page.Rows), err
 		}
+	}
+	counted, err := m.Rows(hurried{t.Context()}, "parts", rows.Query{Limit: 100, Bytes: 1 << 20, Count: true}, end)
+	if want := (rows.Count{Rows: 1, Capped: true}); err != nil || counted.Count != want {
+		t.Errorf("count = %+v, %v, want %+v", counted.Count, err, want)
 	}
 	for name, c := range map[string]struct {
 		read         func(ctx context.Context, after string) (next string, found int, err error)

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"cairn/event"
+	"cairn/internal/pattern"
 )
 
 // A new definition is rejected if it contains a name that no event can have (event.Names). Earlier releases accepted
@@ -30,7 +30,7 @@ func (m *Match) Faults() (faults []error) {
 func (m *Match) Warnings() []string {
 	warnings := Sentences(m.Faults())
 	for _, name := range slices.Concat([]string{m.Category, m.StreamPrefix}, m.Streams, m.Types, m.Tags) {
-		if strings.HasSuffix(name, "*") {
+		if pattern.Resembles(name) {
 			warnings = append(warnings, fmt.Sprintf("match: %q is not a pattern: it matches only names that really have the '*'.", name))
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"cairn/feature/rows/trial"
 	"cairn/fsm/projection/schema"
 	"cairn/httpapi/request"
+	"cairn/internal/pattern"
 )
 
 const (
@@ -70,6 +71,9 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 
 func (s *Service) answerAttempt(x *request.Exchange, a *trial.Attempt, refusal, prefix string, limit int) error {
 	rows, more := a.Rows(prefix, limit, request.PageBytes)
+	if len(rows) == 0 && pattern.Resembles(prefix) {
+		return request.NotPattern("the prefix", prefix, "leave out the '*'")
+	}
 	return x.AnswerJSON(http.StatusOK, struct {
 		Rows []Row `json:"rows"`
 		api.Attempt

@@ -107,6 +107,7 @@ func TestFixture_New(t *testing.T) {
 			eraseInFixture(t, n, "order-20")
 		case 37: // makes a projection with guards recompute some rows
 			eraseInFixture(t, n, "account-6")
+			tenantsInFixture(t, n)
 		case 24:
 			indexInFixture(t, n)
 		case 38:
@@ -630,6 +631,7 @@ func openFixture(t *testing.T, dir string, golden, rows []byte) {
 	}
 	if len(n.Machine().Ancestors()) == 0 { // skipped for a restored log, because a restore invalidates tokens
 		wantTeams(t, n, golden)
+		wantTenants(t, n, golden)
 	}
 	v := n.Machine().View(0)
 	head, err := v.Head("account-3")
